@@ -8,8 +8,8 @@ struct store;
 
 /* Bytes of holes that are still mapped, beyond store_footprint's `bytes`. Allowed at any time. */
 uint64_t store_mapped_holes(const struct store *store);
-/* Gives some memory of deleted values back to the system. Unlike store_tidy it moves nothing, so it is allowed in the
- * pauses of reads and trials. Not while a write is executed. */
+/* Return some memory of deleted values to the system. Unlike store_tidy this moves no blocks, so the owner may call it
+ * while a read or a speculation is paused, but not while a write is executing. */
 void store_give_back(struct store *store);
 
 #endif

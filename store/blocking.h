@@ -1,30 +1,29 @@
-/* Commands that wait until there is something to take (COMMAND_BLOCKING), such as BLPOP. The store never waits: where
- * there is nothing, it replies so at once, as in a transaction. The owner of the store runs the command again when one
- * of its keys has changed. Any thread. */
+/* Support for blocking commands (COMMAND_BLOCKING), such as BLPOP. The store never blocks: without data it replies at
+ * once, as in a transaction. Its owner runs the command again when one of the keys has changed. Any thread. */
 #ifndef LOCKSTEP_STORE_BLOCKING_H
 #define LOCKSTEP_STORE_BLOCKING_H
 
 #include "store/store.h"
 
-/* Longest time, in milliseconds. */
+/* The longest timeout of a blocking command. */
 #define STORE_BLOCK_MS_MAX (INT64_MAX / 4)
 
-/* How long does the client of the command wait? 0: without an end. `waits` is false if it does not want to, as XREAD
- * without BLOCK, or any command that is not blocking. Gives the error if it is no time, and else NULL. */
+/* Parse a command's timeout into `*ms` (0: forever). `*waits` is false if the call does not block, such as XREAD
+ * without BLOCK. Returns NULL, or the error if the timeout is invalid. */
 const char *store_block_time(const struct store_command *command, const struct iovec *argv, unsigned argc, bool *waits,
                              uint64_t *ms);
 
-/* Does this LOCK have valid arguments? If not, the error is replied. A client that waits for others before it sends its
- * LOCK needs to know that at once. */
+/* Check the arguments of LOCK, and reply with the error if they are invalid. A client that queues behind other waiters
+ * must get that error at once, not when its LOCK is finally executed. */
 bool store_lock_check(struct store *store, const struct iovec *argv, unsigned argc, struct store_reply *reply);
 
-/* Whoever decides which client tries next looks with these functions, between entries of the log. They are no reads:
- * the key does not count as used. */
-/* How many elements has the key, if TYPE says `type` of it? "none": 1 if there is no such key. */
+/* The owner calls the following functions between log entries, to decide which blocked client to retry. They don't
+ * count as an access to the key. */
+/* The number of elements of the key if its TYPE is `type`. For the type "none": 1 if the key does not exist. */
 uint64_t store_elements_of(const struct store *store, unsigned database, struct iovec key, const char *type);
-/* Does XREAD from this id get entries of the key? */
+/* True if XREAD from this id would return entries of the stream. */
 bool store_stream_has_after(const struct store *store, unsigned database, struct iovec key, struct iovec id);
-/* May XREADGROUP with ">" get new entries of this key, or an error? */
+/* True if XREADGROUP with ">" may return new entries of this key, or an error. */
 bool store_group_has_news(const struct store *store, unsigned database, struct iovec key, struct iovec group);
 /* The time from which XREADGROUP with CLAIM may get a pending entry of this key. UINT64_MAX: none is pending. */
 uint64_t store_group_claim_ms(const struct store *store, unsigned database, struct iovec key, struct iovec group,

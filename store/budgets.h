@@ -3,7 +3,7 @@
 #ifndef LOCKSTEP_STORE_BUDGETS_H
 #define LOCKSTEP_STORE_BUDGETS_H
 
-/* A step is one mutation that ends overdue parts of a hash or ledger. */
+/* A step is an expiry op: one mutation that expires overdue parts of a hash or ledger (store/overdue.h). */
 struct store_budgets {
     unsigned entry_keys;    /* keys that an entry may expire before its records */
     unsigned record_keys;   /* further keys for each of its records */

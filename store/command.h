@@ -18,19 +18,19 @@ struct store_call;
 struct store_growth;
 struct store_reply;
 
-/* The version of Redis that clients and scripts are told. Lockstep has most commands of later versions too, but from
+/* The Redis version that is reported to clients and scripts. Lockstep has most commands of later versions too, but from
  * 8.0 on clients take JSON and search for granted. */
 #define REDIS_VERSION "7.4.0"
 #define REDIS_VERSION_NUM 0x00070400
 
-/* The first word of a comment is how COMMAND INFO names the flag; without one clients are not told. */
+/* Flags that COMMAND INFO reports have their Redis name as the first word of the comment. The others are internal. */
 enum command_flags {
     COMMAND_WRITE = 1u << 0,         /* write: goes through the log */
     COMMAND_READ = 1u << 1,          /* readonly: never changes state; store_read executes it */
     COMMAND_DENYOOM = 1u << 2,       /* denyoom: may grow memory; the caller refuses it at the memory limit */
     COMMAND_ADMIN = 1u << 3,         /* admin */
     COMMAND_NOSCRIPT = 1u << 4,      /* noscript */
-    COMMAND_LOADING = 1u << 5,       /* loading: allowed while the content is loaded */
+    COMMAND_LOADING = 1u << 5,       /* loading: allowed while the dataset is loaded */
     COMMAND_STALE = 1u << 6,         /* stale: needs no data */
     COMMAND_FAST = 1u << 7,          /* fast */
     COMMAND_NO_AUTH = 1u << 8,       /* no_auth */
@@ -41,7 +41,7 @@ enum command_flags {
     COMMAND_NO_MULTI = 1u << 13,     /* refused inside a transaction */
     COMMAND_HIDDEN = 1u << 14,       /* COMMAND does not list it */
     COMMAND_SKIP_SLOWLOG = 1u << 15, /* skip_slowlog */
-    COMMAND_INTERNAL = 1u << 16,     /* for nodes alone: to clients there is no such command */
+    COMMAND_INTERNAL = 1u << 16,     /* only nodes may send it; clients get "unknown command" */
     COMMAND_SCRIPT = 1u << 17,       /* the leader executes it before it is logged, as EVAL (store/script.h) */
     COMMAND_SKIP_MONITOR = 1u << 18, /* skip_monitor */
     COMMAND_ANY_KEYS = 1u << 19,     /* no_mandatory_keys: a call may name none */
@@ -49,7 +49,7 @@ enum command_flags {
     COMMAND_PUBSUB = 1u << 21,       /* pubsub */
     COMMAND_LOGGED = 1u << 22,       /* goes through the log, although it changes nothing: PUBLISH */
     COMMAND_LEDGER = 1u << 23,       /* writes to ledgers that hold money; all others are refused there */
-    COMMAND_GUARD = 1u << 24,        /* stands before another command: IDMP and CHECK (store/guards/guard.h) */
+    COMMAND_GUARD = 1u << 24,        /* a prefix of another command: IDMP, CHECK (store/guards/guard.h) */
     COMMAND_LENDS = 1u << 25,        /* a `bulk` in its reply is the whole reply, and lives as long as the value */
     COMMAND_INSPECTS = 1u << 26,     /* a read that shows a revision or layout, so overdue fields must be ended first */
     COMMAND_SETS_STRINGS = 1u << 27  /* arguments become whole strings, so they may be compressed */
@@ -85,7 +85,7 @@ enum store_category {
 #define CATEGORIES 24u
 extern const char *const store_category_names[CATEGORIES]; /* by bit, without the @ */
 
-/* How a command uses keys, in the words of Redis's key specifications. */
+/* How a command uses keys, in the terms of Redis's key specifications. */
 enum store_key_use {
     KEY_RO = 1u << 0, /* read only */
     KEY_RW = 1u << 1, /* read and written */
@@ -104,11 +104,11 @@ extern const char *const store_key_use_names[KEY_USES]; /* by bit */
 /* Some keys of a command: every `step`-th argument from `first` to `last`, which counts from the end if it is negative.
  * If `last` is KEYS_COUNTED, the argument before the first key says how many there are. `use` is 0 in rows that are not
  * used.
- * If `last` is KEYS_BEHIND_STORE, the key stands behind the last word STORE or STOREDIST from `first` on, if there is
+ * If `last` is KEYS_BEHIND_STORE, the key follows the last token STORE or STOREDIST from `first` on, if there is
  * one.
- * If `last` is KEYS_BEHIND_STREAMS, the first half of the arguments behind the word STREAMS are keys. Clients are told
- * to look for that word from `first` on.
- * If `last` is KEYS_BEHIND_GUARDS, the keys are those of the conditions, and of the command that stands behind.
+ * If `last` is KEYS_BEHIND_STREAMS, the first half of the arguments after the token STREAMS are keys. Clients are told
+ * to look for that token from `first` on.
+ * If `last` is KEYS_BEHIND_GUARDS, the keys are those of the conditions, and of the wrapped command.
  * If `last` is KEYS_OF_CONDITIONS, the arguments are the conditions of EXEC, and the keys are theirs. */
 #define KEYS_COUNTED INT16_MAX
 #define KEYS_BEHIND_STORE (INT16_MAX - 1)
@@ -121,7 +121,7 @@ struct store_key_range {
 };
 #define COMMAND_KEY_RANGES 2u
 
-/* How long the reply to a call may be: IDMP keeps it (store/guards/receipt.h). Errors are always short. */
+/* An upper bound on a command's reply, which IDMP must store (store/guards/receipt.h). Errors are always short. */
 enum store_reply_size {
     REPLY_SIZE_ANY,     /* but a command without KEY_ACCESS replies only a number or a word */
     REPLY_SIZE_NUMBER,  /* an integer, or the text of a `double` */
@@ -134,7 +134,7 @@ enum store_reply_size {
 enum store_cross {
     CROSS_NONE,        /* it has at most one key, or only nodes send it */
     CROSS_SPLIT,       /* each shard executes its part, and the replies are merged */
-    CROSS_CHECK_FIRST, /* the same, if a condition holds in all shards */
+    CROSS_CHECK_FIRST, /* as CROSS_SPLIT, but only if a condition holds in all shards */
     CROSS_FIRST_MATCH, /* it is executed for the first key that exists */
     CROSS_ELEMENT,     /* an element is removed from one key, and added to the other */
     CROSS_COPY,        /* it is executed on copies of the values, and its changes are written back */
@@ -149,16 +149,16 @@ struct store_command {
     uint8_t name_len;      /* of the store's own rows */
     uint8_t options_level; /* below this level, its arity was exact; 0: the arity never changed */
     uint32_t flags;
-    uint32_t categories; /* beside those that follow from the flags: see store_command_categories */
+    uint32_t categories; /* in addition to those implied by the flags: see store_command_categories */
     struct store_key_range keys[COMMAND_KEY_RANGES];
-    /* Of a command that writes: how much a call may add to the content (store/growth.h). NULL: with COMMAND_DENYOOM no
-     * more than its arguments and one key, and without it nothing. */
+    /* For a write: an upper bound on what a call adds to the dataset (store/growth.h). If NULL, a COMMAND_DENYOOM
+     * command adds at most its arguments and one key, and any other command adds nothing. */
     uint64_t (*growth)(struct store_growth *growth, const struct iovec *argv, unsigned argc);
-    /* Of a command that may touch keys that it does not name, as SORT does with BY: calls `each` for those. `each` may
-     * copy keys into the store. If the store is NULL, tells only whether there may be some. NULL: there are none. */
+    /* For a command that touches keys that it does not name, such as SORT with BY: calls `each` for those keys. `each`
+     * may copy keys into the store. With a NULL store, only returns whether there may be any. NULL: no such keys. */
     bool (*reaches)(struct store *store, const struct iovec *argv, unsigned argc,
                     void (*each)(void *ctx, struct iovec key), void *ctx);
-    /* Of a command that writes only with STORE: the command that does the same without. */
+    /* For a command that writes only with the STORE option: the name of its read-only variant. */
     const char *read_only;
     enum store_reply_size reply_size; /* of a command that writes */
     enum store_cross cross;
@@ -175,16 +175,16 @@ struct store_command {
 
 /* store_command_find (store/store.h) finds a row by its name. */
 
-/* All rows of the store, subcommands behind their containers; NULL after the last. */
+/* Row `i` of the store's table, or NULL past the end. Subcommands follow their containers. */
 const struct store_command *store_command_at(unsigned i);
 /* The row of a container's subcommand argv[1], NULL if there is none. */
 const struct store_command *store_subcommand_find(const struct store_command *command, const struct iovec *argv,
                                                   unsigned argc);
-/* What a call is measured as: the command behind IDMP or CHECK, and the subcommand of a container. If there is neither,
- * the row itself. */
+/* The row under which a call is counted in statistics: the command wrapped in IDMP or CHECK, the subcommand of a
+ * container, or else `command` itself. */
 const struct store_command *store_command_measured(const struct store_command *command, const struct iovec *argv,
                                                    unsigned argc);
-/* Is `row` a subcommand of `command`? */
+/* True if `row` is a subcommand of `command`. */
 bool store_command_contains(const struct store_command *command, const struct store_command *row);
 
 /* --- What follows from a row -------------------------------------------------------------------------------------- */
@@ -199,7 +199,7 @@ static inline unsigned store_command_level(const struct store_command *command, 
 {
     return command->options_level != 0 && argc > (unsigned)-command->arity ? command->options_level : command->level;
 }
-/* Is this the command that changes users (store/settings.h)? `command` NULL: a transaction, which never does. */
+/* store_changes_users is true for this command (store/settings.h), and false for NULL, which means a transaction. */
 #define STORE_USERS_COMMAND "lockstep.users"
 static inline bool store_changes_users(const struct store_command *command)
 {
@@ -207,7 +207,7 @@ static inline bool store_changes_users(const struct store_command *command)
            strcmp(command->name, STORE_USERS_COMMAND) == 0;
 }
 /* All of Redis's checks before a command may be queued or executed: its arity and, for a container, the subcommand and
- * its arity. Gives the error reply and false if one fails. */
+ * its arity. Returns the error reply and false if one fails. */
 bool store_command_check(const struct store_command *command, const struct iovec *argv, unsigned argc,
                          struct store_reply *reply);
 /* Bits of store_category. */
@@ -218,29 +218,29 @@ uint32_t store_command_categories(const struct store_command *command);
 bool store_command_keys(const struct store_command *command, const struct iovec *argv, unsigned argc,
                         void (*each)(void *ctx, struct iovec key, unsigned use), void *ctx);
 
-/* The command behind IDMP and CHECK, to which `argv` and `argc` move. Of any other row that is the row itself. NULL:
- * there is none, or the call will be refused. */
+/* Unwrap IDMP and CHECK: returns the wrapped command, and advances `argv` and `argc` to it. Any other command is
+ * returned as it is. NULL if nothing is wrapped, or if the call will be refused. */
 const struct store_command *store_command_guarded(const struct store_command *command, const struct iovec **argv,
                                                   unsigned *argc);
 
-/* May IDMP or CHECK be queued so in a transaction? There they take no command: they are for all of it. NULL, or the
- * text of an error. */
+/* Check an IDMP or CHECK that is queued in a transaction, where it applies to the whole transaction and must not wrap a
+ * command. Returns NULL, or the error text. */
 const char *store_guard_refusal(const struct iovec *argv, unsigned argc);
-/* Are the arguments of this EXEC conditions, and nothing else? */
+/* True if all arguments of this EXEC are valid conditions. */
 bool store_conditions_ok(const struct iovec *argv, unsigned argc);
 
-/* Is this a CHECK before a command that changes nothing, without IDMP? */
+/* True if the call is a CHECK, without IDMP, that wraps a command that changes nothing. */
 bool store_guard_reads(const struct iovec *argv, unsigned argc);
 
-/* The row as which a client's call is executed. These need no log: SORT and the like without STORE, and CHECK before a
- * read. */
+/* The row to execute for a client's call: a read-only row if the call needs no log entry (SORT and the like without
+ * STORE, or CHECK around a read), else `command`. */
 const struct store_command *store_command_as_read(const struct store_command *command, const struct iovec *argv,
                                                   unsigned argc);
 
-/* Where that key is; 0: there is none. */
+/* The argv index of the key after the last STORE or STOREDIST from `first` on; 0: there is none. */
 unsigned store_command_stored_key(const struct iovec *argv, unsigned argc, unsigned first);
-/* XREAD and XREADGROUP: where the first key behind STREAMS is. `*n` keys follow each other, then as many ids. 0: there
- * are none, or not as many ids as keys. */
+/* For XREAD and XREADGROUP: the argv index of the first key after STREAMS. `*n` keys are followed by as many ids.
+ * Returns 0 if there are no keys, or not as many ids as keys. */
 unsigned store_command_streams(const struct iovec *argv, unsigned argc, unsigned *n);
 
 enum store_argument_type {
@@ -256,7 +256,7 @@ enum store_argument_type {
 };
 extern const char *const store_argument_type_names[]; /* by store_argument_type: "string", "pure-token" */
 
-/* A piece of a row's text; not terminated by a zero. */
+/* A substring of a row's syntax text; not NUL-terminated. */
 struct store_word {
     const char *text;
     size_t len; /* 0: there is none */
@@ -264,15 +264,15 @@ struct store_word {
 
 /* One argument of a command's syntax. */
 struct store_argument {
-    struct store_word name;  /* of a token alone: the token, of which clients are told in lower case */
+    struct store_word name;  /* for a pure token, the token itself; reported in lower case */
     struct store_word token; /* stands before the argument */
     struct store_word since; /* version of Redis that introduced it, if it is younger than the command */
     enum store_argument_type type;
     bool optional;
-    bool multiple;       /* may be repeated ... */
-    bool multiple_token; /* ... together with its token */
+    bool multiple;       /* the argument may be repeated */
+    bool multiple_token; /* each repetition includes the token */
     int key_range;       /* of a key: which of command.keys it belongs to; -1: of none */
-    unsigned inside;     /* so many arguments are directly inside this one: they follow it, each with what is inside */
+    unsigned inside;     /* number of direct children, which follow in depth-first order */
 };
 #define COMMAND_ARGUMENTS_MAX 64u
 

@@ -1,7 +1,7 @@
-/* For a new cluster whose shards divide the keys of an old one. The store of a new shard takes its part from the store
- * of each old shard, or from that of an unsharded cluster. Call these functions before the new cluster exists: they are
- * no entries of a log. With the same stores in the same order, all nodes of a shard come to the same content. They
- * abort when memory is exhausted. */
+/* Restores the keys of an old cluster into a new one with other shards. The store of each new shard copies its slots
+ * from the store of each old shard, or of an unsharded cluster. These functions bypass the log, so call them before the
+ * new cluster exists. Given the same stores in the same order, all nodes of a shard reach the same dataset. They abort
+ * when memory is exhausted. */
 #ifndef LOCKSTEP_STORE_DIVISION_H
 #define LOCKSTEP_STORE_DIVISION_H
 
@@ -14,16 +14,16 @@ static inline unsigned store_division_owner(unsigned slot, unsigned n_shards)
     return slot * n_shards / KEY_SLOTS;
 }
 
-/* Does the store have all keys of these slots? It does if they are open, frozen or ready, or if it is not sharded. */
+/* True if the store has all keys of these slots: they are open, frozen or ready, or the store is not sharded. */
 bool store_division_has(const struct store *store, const struct slot_set *slots);
-/* `to`, which is not sharded and has no keys of `slots`, gets copies of those of `from` with their revisions and
- * receipts, and its loaded scripts. Revision, token and time rise to those of `from`. With `is_first` it also gets the
- * settings, the prefixes and the libraries of functions.
- * False: nothing was taken, since a merge group has no room for the version vectors of so many shards. */
+/* `to`, which is not sharded and has no keys of `slots`, gets copies of `from`'s keys in `slots` with their revisions
+ * and idempotency records, and its loaded scripts. Revision, token and time rise to those of `from`. With `is_first` it
+ * also gets the settings, the prefixes and the libraries of functions. False: nothing was taken, since a merge group
+ * has no room for the version vectors of so many shards. */
 bool store_division_take(struct store *to, struct store *from, const struct slot_set *slots, bool is_first);
-/* Gives a setting a text; "" removes it. False: there is no room. */
+/* Set a text setting; "" removes it. False if the settings would exceed their size limit. */
 bool store_division_set(struct store *store, const char *name, const char *text);
-/* The store becomes that of a shard, with the slots that store_division_owner gives it. */
+/* Make the store shard number `shard`, owning the slots that store_division_owner assigns to it. */
 void store_division_own(struct store *store, unsigned shard, unsigned n_shards, const struct together *together);
 /* For reading a file: commands see the keys of these slots, and no others. Does nothing if the store is not sharded. */
 void store_division_show(struct store *store, const struct slot_set *slots);

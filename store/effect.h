@@ -1,5 +1,5 @@
-/* What a change has made of its key, for those who keep a copy somewhere else, such as in another Redis. Only an
- * observer may ask (struct store_observer), and only while it hears of the change. Knows nothing of files and
+/* Describes a key's change as a value or a command, for consumers that keep a copy elsewhere, such as in another Redis.
+ * Only an observer (struct store_observer) may call this, from its `changed` callback. Knows nothing of files and
  * protocols. */
 #ifndef LOCKSTEP_STORE_EFFECT_H
 #define LOCKSTEP_STORE_EFFECT_H
@@ -7,10 +7,10 @@
 #include "store/store.h"
 
 enum store_effect_kind {
-    STORE_EFFECT_NONE,     /* there is nothing to repeat, or the key is gone */
+    STORE_EFFECT_NONE,     /* there is nothing to replay, or the key was removed */
     STORE_EFFECT_VALUE,    /* the key is a string, and has this value and deadline now */
     STORE_EFFECT_COMMAND,  /* this command does the same to an equal key, on any Redis from version 7.0 on */
-    STORE_EFFECT_TOO_LARGE /* the value is too large to be repeated here: read the key */
+    STORE_EFFECT_TOO_LARGE /* the value is too large to include: the consumer must read the key */
 };
 
 #define STORE_EFFECT_WORDS 8u
@@ -19,7 +19,7 @@ enum store_effect_kind {
 struct store_effect {
     enum store_effect_kind kind;
     struct iovec value;
-    /* The command: the words of `head`, and then those of `tail`. */
+    /* The command's arguments: `head`, followed by `tail`. */
     struct iovec head[STORE_EFFECT_WORDS];
     unsigned n_head;
     const struct iovec *tail;

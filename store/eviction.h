@@ -1,10 +1,9 @@
-/* Which keys may go when memory is short. The store only proposes victims: the owner puts STORE_EVICT_COMMAND into the
- * log, and every replica removes the key, unless it has changed meanwhile.
+/* Chooses keys to evict when memory is short. The store only proposes victims: the owner puts STORE_EVICT_COMMAND into
+ * the log, and every replica removes the key, unless it has changed meanwhile.
  *
  *   lockstep.evict KEY REVISION
  *
- * How recently and how often keys are used is knowledge of this process, not content. Called from the store's thread.
- */
+ * How recently and how often keys are used is local to this process, not replicated. Called from the store's thread. */
 #ifndef LOCKSTEP_STORE_EVICTION_H
 #define LOCKSTEP_STORE_EVICTION_H
 
@@ -15,15 +14,15 @@
 /* Redis's maxmemory-policy. "Volatile" keys have a deadline. */
 enum store_policy {
     STORE_NOEVICTION,
-    STORE_VOLATILE_LRU, /* the key that was not used for longest */
-    STORE_VOLATILE_LFU, /* the same, but keys that were used often stay longer */
+    STORE_VOLATILE_LRU, /* the least recently used key */
+    STORE_VOLATILE_LFU, /* as LRU, but frequently used keys stay longer */
     STORE_VOLATILE_RANDOM,
     STORE_VOLATILE_TTL, /* the key that expires first */
     STORE_ALLKEYS_LRU,
     STORE_ALLKEYS_LFU,
     STORE_ALLKEYS_RANDOM
 };
-/* Their names, in the same order. */
+/* The policies' names, in the order of the enum. */
 #define STORE_POLICY_WORDS                                                                                             \
     "noeviction, volatile-lru, volatile-lfu, volatile-random, volatile-ttl, allkeys-lru, allkeys-lfu, allkeys-random"
 
@@ -35,23 +34,23 @@ static inline bool store_policy_is_volatile(enum store_policy policy)
 /* LRU and LFU need 8 to 16 bytes of memory for each key from then on. Without them the policy is as if random. */
 void store_set_policy(struct store *store, enum store_policy policy);
 
-/* Replicas report to each other which keys they have read. A *use* is a word of 64 bits that any store of the
- * cluster understands. Gives a sample of at most 4096 uses since the last call, borrowed until the next read. */
+/* Replicas report their reads to each other for LRU and LFU. A *use* is a 64-bit record of one access, valid in any
+ * store of the cluster. Returns a sample of at most 4096 uses since the last call, borrowed until the next read. */
 struct iovec store_take_uses(struct store *store);
-/* True if so many keys were evicted since then that the next report should not wait. */
+/* True if so many keys were evicted since the last store_take_uses that the next report should be sent now. */
 bool store_uses_are_urgent(const struct store *store);
-/* Allowed at any time. Any bytes will do; a rest of less than a word is ignored. */
+/* Merge another replica's report. Allowed at any time, with any bytes; a remainder below 8 bytes is ignored. */
 void store_add_uses(struct store *store, struct iovec uses);
 
 struct store_victim {
     struct iovec name; /* borrowed until the store changes */
     unsigned database;
     uint64_t revision;
-    uint64_t bytes;     /* what its end takes from store_memory */
-    unsigned looked_at; /* so many keys were compared; also if none was found */
+    uint64_t bytes;     /* by how much its eviction lowers store_memory */
+    unsigned looked_at; /* candidates examined; set even if no victim was found */
 };
-/* Choose a key to be evicted. `again`: the victims chosen before may still be there, and are not meant. False: the
- * policy allows none, or thousands of others stand between those that it allows. */
+/* Choose a key to evict. With `again`, skip the victims of earlier calls, which may not have been removed yet. False if
+ * the policy allows no key, or if eligible keys are too rare among thousands of others to be found. */
 bool store_choose_victim(struct store *store, bool again, struct store_victim *victim);
 
 #endif

@@ -1,12 +1,12 @@
-/* Keys that one client fills while others wait (GETFILL). The store never waits. The owner of the store first asks with
- * STORE_FILL_LOOK, a read with the arguments of the GETFILL, and executes the GETFILL itself only if nobody fills the
- * key yet. So hits cost no more than a GET, and who waits writes nothing into the log. */
+/* GETFILL: after a cache miss, one client loads (*fills*) the value while the others wait. The store never blocks. Its
+ * owner first probes with STORE_FILL_LOOK, a read with GETFILL's arguments, and logs the GETFILL only if no client is
+ * filling the key yet. So a hit costs no more than a GET, and waiting clients write nothing to the log. */
 #ifndef LOCKSTEP_STORE_FILL_H
 #define LOCKSTEP_STORE_FILL_H
 
 #define STORE_FILL_LOOK "lockstep.getfill"
 
-/* It replies with the value, or nil, and one of these, or the milliseconds that are left of another client's lease. */
+/* The probe replies with the value or nil, and with one of these codes or the ms left of another client's lease. */
 #define STORE_FILL_NOT_NEEDED 0 /* the value is good */
 #define STORE_FILL_FREE (-1)    /* the value is absent or expires soon, and nobody fills the key */
 

@@ -1,5 +1,5 @@
-/* How many of this replica's recent reads would have been hits with less or more memory. It is an estimate from a
- * sample of keys, under LRU and LFU only, and not content. Called from the store's thread, at any time. */
+/* Estimates how many of this replica's recent reads would have been hits with less or more memory, from a sample of
+ * keys. Works only under LRU and LFU, and is not replicated. Called from the store's thread, at any time. */
 #ifndef LOCKSTEP_STORE_FORECAST_H
 #define LOCKSTEP_STORE_FORECAST_H
 
@@ -14,7 +14,7 @@ struct store_forecast {
     uint64_t hits[STORE_FORECAST_SIZES];
 };
 
-/* Call it regularly, since it does the halving. `now_ms`: the wall clock. */
+/* Call this regularly, since it also halves the counts. `now_ms` is the wall clock. */
 void store_forecast(struct store *store, uint64_t limit_bytes, uint64_t now_ms, struct store_forecast *forecast);
 
 #endif

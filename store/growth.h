@@ -1,7 +1,7 @@
-/* How much writes may add to the content, known before they are applied. A leader asks before it puts a write into the
- * log: every replica has to apply what is committed, and a replica without memory for that can only stop. Knows the
- * keys of the store, and remembers how large the writes in the log may make values, since later ones may copy or extend
- * them. Loop thread. */
+/* Bounds how much memory a write may add to the dataset, before it is applied. The leader checks this before it logs a
+ * write, since a replica that lacks the memory for a committed entry can only stop. Reads the store's keys, and
+ * remembers how large logged but unapplied writes may make values, since later writes may copy or extend them. Loop
+ * thread. */
 #ifndef LOCKSTEP_STORE_GROWTH_H
 #define LOCKSTEP_STORE_GROWTH_H
 
@@ -17,19 +17,19 @@ void store_growth_free(struct store_growth *growth);
  * `entry` numbers the log entry that the request goes to; later entries have greater numbers, from 1. With indexes, an
  * estimate of the new postings is added. */
 uint64_t store_growth_bound(struct store_growth *growth, const struct store_request *request, uint64_t entry);
-/* True if the last bound is *rough*: a worst case that may be far above what the write adds. A trial can measure such a
- * write instead (store_trial_measure). */
+/* True if the last bound is *rough*: a worst case that may be far above what the write adds. Speculative execution can
+ * measure such a write instead (store_trial_measure). */
 bool store_growth_is_rough(const struct store_growth *growth);
 /* The last request will be measured, so no memory is reserved for it: later writes must not count on any. */
 void store_growth_measured(struct store_growth *growth);
 /* The bound if any key may have any value by then, as after a script. Remembers nothing of the request. */
 uint64_t store_growth_worst(struct store_growth *growth, const struct store_request *request, uint64_t entry);
-/* The request that was asked about last does not go into the log: forget it. */
+/* Forget the last request passed to store_growth_bound: it will not be logged. */
 void store_growth_refused(struct store_growth *growth);
 /* The entries up to this number are applied, or never will be. */
 void store_growth_settled(struct store_growth *growth, uint64_t entry);
-/* Is there a write, not settled yet, whose bound leaves out the memory that a value has already? If an earlier write
- * deletes that value, the write needs the memory again. So nobody else may have it meanwhile. */
+/* True if the bound of an unapplied write excludes the memory that its value has already. If an earlier write deletes
+ * that value, the write needs the memory again, so the freed memory must not be promised to other writes. */
 bool store_growth_relies(const struct store_growth *growth);
 
 /* Memory that a command may use while it runs, beyond its bound. Nodes keep that much free for large requests. */

@@ -6,18 +6,18 @@
 /* The newest feature level whose commands and options the store knows. An entry of a higher level is one of a newer
  * version. Entries that were written before there were levels are of level 1. */
 #define STORE_LEVEL_MAX 11u
-/* The level from which on there are databases beside 0. */
+/* The level that brought databases other than 0. */
 #define STORE_LEVEL_DATABASES 3u
 /* From this level on
  * - SORT counts what its patterns copy with 64 bits;
  * - RESTORE doesn't count names that the entries of a stream share;
  * - old texts of EVAL make room for new texts of scripts. */
 #define STORE_LEVEL_BOUNDS 5u
-/* From this level on, only the journal of a ledger remembers transfers that were made at once (ledger_record.h). */
+/* From this level on, a ledger records immediate transfers only in its journal (ledger_record.h). */
 #define STORE_LEVEL_JOURNAL 6u
 /* The level from which on SPOP's picks depend on the key. */
 #define STORE_LEVEL_PICKS 6u
-/* The level from which on digests of long strings are sums over their pieces (store/keyspace/digest/pieces.h). */
+/* The level from which on digests of long strings are sums over their chunks (store/keyspace/digest/pieces.h). */
 #define STORE_LEVEL_PIECES 6u
 /* From this level on
  * - INCREX takes NX and XX;

@@ -1,23 +1,23 @@
-/* Hash fields, holds and refusals whose deadlines have passed, and which the bounded expiry of entries has not reached
- * (docs/internals/EXPIRY.md). A *step* is a command that does nothing but end some of them in one key.
+/* Hash fields, and holds and refusals of ledgers, whose deadlines have passed, but which the bounded expiry work of log
+ * entries has not reached yet (docs/internals/EXPIRY.md). An *expiry op* (step) is a command that only expires some of
+ * them in one key.
  *
- * This header is for the owner, who logs steps: a read can't take one, and a write must not hold up
- * the group while it releases a million holds. Called from the store's thread, also while an entry is paused. */
+ * This header is for the store's owner, which logs expiry ops: a read can't execute one, and a write must not stall the
+ * group while it releases a million holds. Called from the store's thread, also while an entry is paused. */
 #ifndef LOCKSTEP_STORE_OVERDUE_H
 #define LOCKSTEP_STORE_OVERDUE_H
 
 #include "store/store.h"
 
-/* From this level on, a record first ends all that is overdue in the keys that it names or watches. */
+/* From this level on, a record first expires all that is overdue in the keys that it names or watches. */
 #define STORE_LEVEL_OVERDUE 10u
 
 #define STORE_STEP_WORDS_MAX 7u
-/* A step of a hash, which ends all its overdue fields, or of a ledger. At any feature level. Borrows `argv` and `name`.
- */
+/* Build an expiry op for a ledger, or for all overdue fields of a hash. Any feature level. Borrows `argv`, `name`. */
 struct store_request store_overdue_step(struct iovec argv[STORE_STEP_WORDS_MAX], unsigned database, struct iovec name,
                                         bool is_hash);
 
-/* False is certain. Takes a few instructions. */
+/* False only if the store certainly has no ledger. Takes a few instructions. */
 bool store_may_have_ledgers(const struct store *store);
 
 /* The work that is due in a ledger or hash. All zeros for other keys, and if the slot or prefix is not open. */
@@ -30,8 +30,8 @@ struct store_backlog {
 struct store_backlog store_key_backlog(const struct store *store, unsigned database, struct iovec name,
                                        uint64_t time_ms);
 
-/* For store_observer.settled: names the keys in which the running entry may have made something overdue that it has not
- * reclaimed. False: the backlog is too long for that, and any key may be such a one. */
+/* For store_observer.settled: calls `each` for the keys in which the running entry may have left expired parts that it
+ * has not reclaimed. False if the backlog is too long to list: then any key may be affected. */
 bool store_each_unreported_expiry(const struct store *store, void (*each)(void *ctx, struct iovec name), void *ctx);
 
 /* Calls `each` for every key that the request names or watches, with the database that is selected for it. */

@@ -10,8 +10,8 @@
 
 /* The feature level from which on entries may be parts. */
 #define STORE_LEVEL_PARTS 8u
-/* The largest entry that may be logged in parts, without its stamps. Replicas check it, and snapshots copy it, without
- * a pause: at this size that takes less than 100 ms. */
+/* The largest entry that may be logged in parts, without its request ids. Replicas check it, and snapshots copy it,
+ * without a pause: at this size that takes less than 100 ms. */
 #define STORE_WHOLE_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
 struct store_part {
@@ -22,7 +22,7 @@ struct store_part {
 /* The part of a sealed entry that begins at `offset`. It has at most `bytes_max` bytes, and never more than 1 MiB. */
 struct store_part store_part_new(struct iovec whole, size_t offset, size_t bytes_max);
 
-/* Is this checked entry a part? */
+/* True if this checked entry is a part. */
 bool store_entry_is_part(const void *data);
 /* Apply a checked part. The last one gives the whole entry, checked and not applied yet: free(). Otherwise `iov_base`
  * is NULL. store_apply does this by itself; it is for owners that need to look at the whole entry. */

@@ -1,17 +1,17 @@
-/* Inside store/: planted bugs. STORE_PLANT(x) is 0 in ordinary builds. With LOCKSTEP_PLANT the global selects the one
- * rule that is broken, to show that tests and simulator catch it. */
+/* Inside store/: deliberately injected bugs. STORE_PLANT(x) is 0 in ordinary builds. With LOCKSTEP_PLANT, the global
+ * store_plant selects one bug, to show that the tests and the simulator catch it. Each comment describes its bug. */
 #ifndef LOCKSTEP_STORE_PLANT_H
 #define LOCKSTEP_STORE_PLANT_H
 
 enum store_plant {
     STORE_PLANT_NONE,
     STORE_PLANT_SKIP_SAVE,      /* writes don't save what the snapshot has not walked; its own check is left in place */
-    STORE_PLANT_NOT_A_CUT,      /* nor does the walk leave out what is newer, nor do writer and loader check anything */
+    STORE_PLANT_NOT_A_CUT,      /* snapshots include later writes, and neither writer nor loader checks them */
     STORE_PLANT_GIVE_UNSCANNED, /* a prefix is given away although there are keys */
     STORE_PLANT_PREFIX_UNCHECKED_READS, /* reads are executed wherever the key belongs */
     STORE_PLANT_EFFECTS_REVERSED,       /* the last effect of a script is logged first */
-    STORE_PLANT_TRIAL_UNSETTLED,        /* a trial uses keys with overdue parts as they are */
-    STORE_PLANT_TRIAL_UNCHECKED,        /* the same, and its effects have no checksum */
+    STORE_PLANT_TRIAL_UNSETTLED,        /* speculation does not expire a key's overdue parts first */
+    STORE_PLANT_TRIAL_UNCHECKED,        /* speculation ignores overdue parts, and logs no checksum */
     STORE_PLANT_DIGEST_MISSES,          /* an element that leaves a large collection stays in its digest */
     STORE_PLANT_SHARED_CHANGES,         /* nodes of a collection are changed although a snapshot shares them */
     STORE_PLANT_EVICT_BLINDLY,          /* a key is evicted although it has changed since it was chosen */
@@ -21,10 +21,10 @@ enum store_plant {
     STORE_PLANT_LEDGER_NO_WATERMARK,    /* a timed id is accepted however old it is */
     STORE_PLANT_TOKEN_REUSED,           /* tokens don't follow the time: after a restore they come again */
     STORE_PLANT_PICK_BY_PLACE,          /* what SPOP takes depends on where the set lies in memory */
-    STORE_PLANT_RECEIPT_EARLY,          /* the receipt of a command behind IDMP goes before its time */
-    STORE_PLANT_RECEIPTS_STAY,          /* receipts don't go with a prefix to another group */
-    STORE_PLANT_FENCE_OF_ANYBODY,       /* a fence holds as long as anybody has the lock (jepsen/) */
-    STORE_PLANT_REFUSE_UNSEEN,          /* such a command is refused, and nobody asks whether it was executed before */
+    STORE_PLANT_RECEIPT_EARLY,          /* an idempotency record expires too early */
+    STORE_PLANT_RECEIPTS_STAY,          /* idempotency records don't migrate with their prefix */
+    STORE_PLANT_FENCE_OF_ANYBODY,       /* a FENCE condition passes whichever client has the lock (jepsen/) */
+    STORE_PLANT_REFUSE_UNSEEN,          /* an IDMP request is refused without an idempotency lookup */
     STORE_PLANT_CANCEL_KEEPS_FILLS,     /* CANCELFILLS ends no fills */
     STORE_PLANT_INSTALL_KEEPS_FILLS,    /* a node keeps its own fills when it installs a snapshot */
     /* Moves of slots (store/slots.h) */
@@ -39,10 +39,10 @@ enum store_plant {
     STORE_PLANT_MOVE_ANY_BATCH,        /* batches are applied whatever their number is */
     STORE_PLANT_MOVE_TRUSTS,           /* `ready` compares neither batches nor checksums */
     STORE_PLANT_MOVE_LOSES_CHANGES,    /* changes behind the walk are not sent; `ready` should notice that */
-    STORE_PLANT_MOVE_LEAVES_RECEIPTS,  /* receipts of IDMP are not sent */
+    STORE_PLANT_MOVE_LEAVES_RECEIPTS,  /* idempotency records are not sent */
     STORE_PLANT_MOVE_OPENS_EARLY,      /* `open` does not wait for the time of `give` */
     STORE_PLANT_MOVE_KEEPS_REVISION,   /* the target's revision is not raised above the source's */
-    STORE_PLANT_MOVE_KEEPS_TOKEN,      /* nor is its token */
+    STORE_PLANT_MOVE_KEEPS_TOKEN,      /* the target's fencing token is not raised above the source's */
     STORE_PLANT_MOVE_FORGETS_REMOVALS, /* an absent key that was watched before `open` counts as unchanged */
     STORE_PLANT_MOVE_EXPIRES_ARRIVING, /* the target expires keys before `open` */
     STORE_PLANT_MOVE_EXPIRES_FROZEN,   /* the source expires keys of frozen slots */
@@ -53,9 +53,9 @@ enum store_plant {
     STORE_PLANT_RESTORE_TAKES_HIDDEN,  /* a restore takes keys from a shard that does not own their slots */
     STORE_PLANT_PREFIX_FROZEN_IN_MOVE, /* a prefix is frozen while its group takes part in a move */
     STORE_PLANT_PREFIX_FROZEN_MOVES,   /* a group with a frozen prefix begins or expects a move */
-    STORE_PLANT_PREFIX_MOVE_UNLIKE,    /* slots move to a group that has missed a gift */
-    STORE_PLANT_PREFIX_FOLLOWS_OLD,    /* a further shard takes an outdated table of prefixes */
-    STORE_PLANT_PREFIX_OWN_COUNTERS,   /* a gift has the revision and the token of the first shard alone */
+    STORE_PLANT_PREFIX_MOVE_UNLIKE,    /* slots move to a group that has missed a prefix assignment */
+    STORE_PLANT_PREFIX_FOLLOWS_OLD,    /* a secondary shard takes an outdated table of prefixes */
+    STORE_PLANT_PREFIX_OWN_COUNTERS,   /* a prefix migrates with only the first shard's revision and token */
     /* Merge prefixes (docs/internals/MERGE.md) */
     STORE_PLANT_RECOVERY_TRUSTS_COPY,      /* a recovered shard takes all slots of its copy */
     STORE_PLANT_RECOVERY_IGNORES_MOVE,     /* the keys at the living end of a move don't count as a copy */
@@ -65,29 +65,29 @@ enum store_plant {
     STORE_PLANT_MERGE_DEADLINE_FORGOTTEN,  /* a write that survives a DEL has no deadline */
     STORE_PLANT_MERGE_NO_MARKER,           /* removing another origin's total leaves no marker */
     STORE_PLANT_MERGE_MARKER_EARLY,        /* a third region drops a marker */
-    STORE_PLANT_MERGE_CLEANUP_UNSTAMPED,   /* cleaning up after a join takes no stamp */
-    STORE_PLANT_MERGE_GAP_IGNORED,         /* a step is merged whatever it needs */
-    STORE_PLANT_MERGE_JUMP_AS_STEP,        /* the end of a comparison is an ordinary step */
+    STORE_PLANT_MERGE_CLEANUP_UNSTAMPED,   /* cleaning up after a CRDT join takes no timestamp */
+    STORE_PLANT_MERGE_GAP_IGNORED,         /* a delta is merged although its dependencies are missing */
+    STORE_PLANT_MERGE_JUMP_AS_STEP,        /* the end of a comparison is treated as an ordinary delta */
     STORE_PLANT_MERGE_ONE_SIDED,           /* a comparison walks only the source */
     STORE_PLANT_MERGE_NO_CONTEXT,          /* compared keys get no context */
     STORE_PLANT_MERGE_CONTEXT_NOT_SENT,    /* the source's contexts are not inherited */
-    STORE_PLANT_MERGE_NEEDS_NO_CONTEXT,    /* a step does not need the contexts of its keys */
-    STORE_PLANT_MERGE_CONTEXT_SHARED,      /* the context of one key of a step counts for all */
-    STORE_PLANT_MERGE_STEPS_IN_COMPARISON, /* steps are merged during a comparison, which goes on */
+    STORE_PLANT_MERGE_NEEDS_NO_CONTEXT,    /* a delta does not depend on the contexts of its keys */
+    STORE_PLANT_MERGE_CONTEXT_SHARED,      /* the context of one key of a delta counts for all */
+    STORE_PLANT_MERGE_STEPS_IN_COMPARISON, /* deltas are merged during a comparison, which goes on */
     STORE_PLANT_MERGE_SEAL_EARLY,          /* a retired origin is sealed without comparisons */
     STORE_PLANT_MERGE_SPEND_TOTAL,         /* a region spends the shares of others */
     STORE_PLANT_MERGE_ONE_WINNER,          /* a command with one winner is accepted in each region */
     STORE_PLANT_MERGE_RESET_REVIVES,       /* units that were rebalanced survive a concurrent delete */
     STORE_PLANT_MERGE_IGNORES_MEMORY,      /* a merge is proposed although it does not fit */
     STORE_PLANT_MERGE_COMPARES_BACKLOG,    /* a copy is compared before it has applied its backlog */
-    STORE_PLANT_MERGE_STAGES_FREELY,       /* the pieces of a staged merge need no room */
+    STORE_PLANT_MERGE_STAGES_FREELY,       /* the chunks of a staged merge skip the memory check */
     STORE_PLANT_MERGE_RESERVES_NOTHING,    /* clients of each region may fill all free memory */
     STORE_PLANT_MERGE_ANY_SLOTS,           /* a group merges from a copy that lacks some of its slots */
-    STORE_PLANT_MERGE_OLD_STEPS,           /* steps count for slots that their group got later */
+    STORE_PLANT_MERGE_OLD_STEPS,           /* old deltas count for slots that their group got later */
     STORE_PLANT_MERGE_VECTOR_STAYS,        /* the target's vector counts for the slots that arrive */
     STORE_PLANT_MERGE_MOVES_NO_CONTEXT,    /* slots arrive without the source's vector */
     STORE_PLANT_MERGE_WHILE_UNDECIDED,     /* frozen sources and ready targets merge */
-    STORE_PLANT_MERGE_STAMPS_REPEAT,       /* the target may repeat the source's stamps */
+    STORE_PLANT_MERGE_STAMPS_REPEAT,       /* the target may repeat the source's timestamps */
     STORE_PLANT_READ_IGNORES_LOCK,         /* a read does not wait for a locked slot */
     STORE_PLANT_WRITE_IGNORES_LOCK,        /* a write does not wait for a locked slot */
     STORE_PLANT_MOVE_IGNORES_LOCK,         /* a locked slot is frozen and given away */
@@ -100,11 +100,11 @@ enum store_plant {
     STORE_PLANT_READ_SLOTS_UNLOCKED,       /* slots that a batch has only read are not locked */
     STORE_PLANT_FINISH_OWN_TIME,           /* finish applies the effects at its own time */
     STORE_PLANT_PREPARE_UNRESERVED,        /* a prepared batch reserves no memory */
-    STORE_PLANT_EARLY_PASSES_BARRIER,      /* an early trial runs behind a flush, or a command of a node */
-    STORE_PLANT_EARLY_TOKENS,              /* an early trial hands out tokens */
-    STORE_PLANT_EARLY_RECEIPTS,            /* an early trial looks for idempotency records */
-    STORE_PLANT_EARLY_STEPS,               /* an early trial ends overdue holds */
-    STORE_PLANT_MERGE_ADOPT_EARLY          /* an heir takes shares before the seal */
+    STORE_PLANT_EARLY_PASSES_BARRIER,      /* pipelined speculation overtakes a flush or an internal command */
+    STORE_PLANT_EARLY_TOKENS,              /* pipelined speculation hands out fencing tokens */
+    STORE_PLANT_EARLY_RECEIPTS,            /* pipelined speculation reads idempotency records */
+    STORE_PLANT_EARLY_STEPS,               /* pipelined speculation expires overdue holds */
+    STORE_PLANT_MERGE_ADOPT_EARLY          /* shares are inherited before their origin is sealed */
 };
 
 #ifdef LOCKSTEP_PLANT

@@ -25,10 +25,10 @@
 /* For any store. */
 bool store_is_recovering(const struct store *store);
 
-/* These two are no entries of a log: call them before the new group exists. The store is of this shard, or has no
- * table. Without a table, that of shard 0 has the keys of all slots, unless its revision is 0. */
+/* Start recovery, bypassing the log: call this before the new group exists. The store is of this shard, or has no slot
+ * table. A store of shard 0 without a table counts as having the keys of all slots, unless its revision is 0. */
 void store_recovery_begin(struct store *store, unsigned shard);
-/* Before that, in a cluster with prefixes that stay together: a store without a table gets one that has them. */
+/* Call before store_recovery_begin if the cluster has `together` prefixes: adds a missing slot table with them. */
 void store_recovery_table(struct store *store, unsigned shard, const struct together *together);
 /* `store` has no table. It has taken the keys of the ready slots of `of`, which recovers, and those of `added` from
  * copies of other shards (store/division.h). It recovers in the place of `of`. */
@@ -42,7 +42,7 @@ struct store_verdict_round {
     unsigned shard;        /* that is to resume */
     uint64_t listed, lost; /* a bit for each shard of the cluster, and for each that recovers */
 };
-/* Gives (free). NULL: out of memory. */
+/* The caller frees the result with free(). NULL: out of memory. */
 struct store_verdict *store_verdict_new(const struct store_verdict_round *round);
 /* Takes a shard's reply to `fence`. False: it is malformed, or contradicts `lost`. */
 bool store_verdict_hear(struct store_verdict *verdict, unsigned shard, struct iovec report);
@@ -51,11 +51,11 @@ struct store_verdict_summary {
     unsigned kept, empty; /* slots that the shard will own: with the keys of its copy, and without keys */
     unsigned left;        /* slots of its copy that other shards own */
 };
-/* Once, after all reports. */
+/* Call once, after all reports have been added. */
 struct store_verdict_summary store_verdict_decide(struct store_verdict *verdict);
 
 #define STORE_VERDICT_WORDS 8u
-/* `settle` for another shard, `resume` for the own one. The words are borrowed until the next call. Returns argc. */
+/* Build `settle` for another shard, `resume` for the own one. argv is borrowed until the next call. Returns argc. */
 unsigned store_verdict_command(struct store_verdict *verdict, unsigned shard, struct iovec argv[STORE_VERDICT_WORDS]);
 
 #endif

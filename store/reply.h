@@ -22,11 +22,11 @@ enum store_aggregate {
     STORE_ROW /* n is 2 */
 };
 
-/* Where a reply goes. Owners embed this as their first member. Everything passed is borrowed until return. A NULL
- * `struct store_reply *` means that nobody listens. */
+/* A sink for replies. Owners embed this as their first member. All arguments are borrowed until return. A NULL `struct
+ * store_reply *` means that the reply is not wanted. */
 struct store_reply {
     const struct store_reply_ops *ops;
-    bool has_error; /* set by `error` of some sinks, cleared by those who want to know */
+    bool has_error; /* some sinks set this in `error`; a caller that checks it clears it first */
 };
 
 /* A reply that RESP2 and RESP3 shape differently. `write` gives a command's whole reply for `proto`, 2 or 3. It may be
@@ -42,7 +42,7 @@ struct store_reply_ops {
     void (*integer)(struct store_reply *r, int64_t value);
     void (*real)(struct store_reply *r, double value); /* RESP3 double, RESP2 bulk */
     void (*bulk)(struct store_reply *r, const void *data, size_t len);
-    /* A bulk string of `len` bytes in pieces: `len` bytes follow in calls of bulk_piece, before anything else. */
+    /* A bulk string of `len` bytes in chunks: `len` bytes follow in calls of bulk_piece, before anything else. */
     void (*bulk_begin)(struct store_reply *r, size_t len);
     void (*bulk_piece)(struct store_reply *r, const void *data, size_t len);
     void (*boolean)(struct store_reply *r, bool value); /* RESP3 boolean, RESP2 integer. NULL: an integer is given */
@@ -58,7 +58,7 @@ struct store_reply_ops {
 };
 #define STORE_OPEN_MAX 8u
 
-/* `to` may be NULL. Nodes below feature level 9 can't read a record of this. */
+/* Emit a reply that depends on the protocol. `to` may be NULL. Nodes below feature level 9 can't read it recorded. */
 static inline void store_reply_forms(struct store_reply *to, struct store_forms forms)
 {
     if (to != NULL && to->ops->forms != NULL) {

@@ -6,10 +6,10 @@
 
 struct store;
 
-/* Ignores everything. In store_pause.ask, the owner may give these to the sink of the record that is being applied. The
- * reads of that record then end early or are skipped, as on replicas where nobody listens. Its writes go on. */
+/* A sink that ignores everything. In store_pause.ask, the owner may install it in the sink of the record being applied.
+ * That record's reads then end early or are skipped, as on replicas without a client. Its writes go on. */
 extern const struct store_reply_ops reply_discard_ops;
-/* For store_pause.ask: is the command of the entry a read? */
+/* For store_pause.ask: true if the entry's running command is a read. */
 bool store_is_reading(const struct store *store);
 
 #endif

@@ -17,8 +17,8 @@ struct reply_record {
     uint8_t *data;
     size_t len;
     size_t max;        /* 0: no limit */
-    bool failed;       /* the record is incomplete: above `max`, an element of 4 GiB or more ... */
-    bool lacks_memory; /* ... or out of memory. Where all replicas keep the record, the process must end then */
+    bool failed;       /* incomplete: above `max`, an element of 4 GiB or more, or out of memory */
+    bool lacks_memory; /* out of memory: fatal if all replicas must store this reply */
     /* private */
     size_t capacity;
     unsigned n_open;
@@ -38,7 +38,7 @@ struct reply_tee {
     struct store_reply *to;   /* NULL: nobody else listens */
     struct reply_record record;
 };
-/* `max` is that of the record, which the caller frees. */
+/* `max` limits tee->record, which the caller frees. */
 void reply_tee_init(struct reply_tee *tee, struct store_reply *to, size_t max);
 
 /* --- Reading ------------------------------------------------------------------------------------------------------ */
@@ -77,7 +77,7 @@ struct reply_reader {
     size_t left;
 };
 
-/* Are these bytes exactly one whole reply? Bytes that come from outside must pass this before they are read. */
+/* True if the bytes are exactly one complete reply. Bytes from outside must pass this before they are read. */
 bool reply_check(const void *data, size_t len);
 /* Borrows a reply that is known to be whole. */
 void reply_reader_init(struct reply_reader *reader, const void *data, size_t len);

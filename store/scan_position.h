@@ -1,4 +1,4 @@
-/* Where SCAN meets a key. Stores with the same hash seed agree on it, so one cursor serves them all. */
+/* A key's position in SCAN order. Stores with the same hash seed agree on it, so one cursor serves them all. */
 #ifndef LOCKSTEP_STORE_SCAN_POSITION_H
 #define LOCKSTEP_STORE_SCAN_POSITION_H
 

@@ -1,4 +1,4 @@
-/* Settings of the whole cluster: named values that are part of the content. They change through entries of the log, so
+/* Settings of the whole cluster: named values that are part of the dataset. They change through entries of the log, so
  * they are equal on all replicas, and snapshots and backups hold them. FLUSHALL keeps them. Which
  * names there are, what values are allowed and what counts without one is the owner's business. The store itself reads
  * only the limits of OBJECT ENCODING (store/commands/keys/encoding.c) and `databases`, how many of them clients can
@@ -46,11 +46,11 @@ struct store_setting {
 
 /* False: it has no value. */
 bool store_setting_find(const struct store *store, const char *name, struct store_setting *setting);
-/* The same for a number. */
+/* As store_setting_find, for a numeric setting. */
 bool store_setting_number(const struct store *store, const char *name, uint64_t *number);
 /* Setting `i` in the order of names. False: there are no more. */
 bool store_setting_at(const struct store *store, unsigned i, struct store_setting *setting);
-/* Another number after every change, also when a snapshot brought it. 0: there are no settings. */
+/* A digest that differs after every change of a setting, also by a snapshot. 0: there are no settings. */
 uint64_t store_settings_digest(const struct store *store);
 
 #endif

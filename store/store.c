@@ -1,4 +1,4 @@
-/* The outside of the store: its life, reading, observers, and what the owner may ask. */
+/* The store's interface: creation and destruction, reads, observers and accessors. */
 #include "store/store.h"
 
 #include <assert.h>
@@ -147,7 +147,7 @@ void store_set_time(struct store *store, uint64_t time_ms)
     store->time_ms = time_ms;
 }
 
-/* Of everything that is no key. */
+/* The sum of the digests of everything but keys. */
 uint64_t tables_digests(const struct store *store)
 {
     return store->settings.digests + store->prefixes.digests + store->scripts.digests + store->tokens.digests +
@@ -193,7 +193,7 @@ uint64_t store_memory(const struct store *store)
 uint64_t store_next_deadline_ms(const struct store *store)
 {
     uint64_t next_ms = store->prefixes.thaw_ms;
-    for (unsigned i = 0; i < store->n_databases && i != DATABASE_CELLS; i++) { /* those deadlines never come */
+    for (unsigned i = 0; i < store->n_databases && i != DATABASE_CELLS; i++) { /* cells never expire this way */
         const struct deadline *first = deadlines_first(database_deadlines(store, i));
         next_ms = first != NULL && first->at_ms < next_ms ? first->at_ms : next_ms;
     }

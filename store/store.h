@@ -1,5 +1,5 @@
 /* The cache state machine. Owns the keyspace, its revisions, deadlines and digest. Knows nothing of RESP, Raft, sockets
- * or clocks. Deterministic: equal sequences of store_apply give equal content, revision and digest, whatever the
+ * or clocks. Deterministic: equal sequences of store_apply give equal dataset, revision and digest, whatever the
  * process, role or hash seed. Not thread-safe: one thread at a time. */
 #ifndef LOCKSTEP_STORE_STORE_H
 #define LOCKSTEP_STORE_STORE_H
@@ -31,8 +31,7 @@ enum store_status {
 };
 
 struct store_config {
-    uint64_t
-        hash_seed; /* the same on all nodes of a cluster (from its uuid), so that SCAN cursors survive a failover */
+    uint64_t hash_seed; /* equal on all nodes (from the cluster's uuid), so that SCAN cursors survive a failover */
     /* Random, and known to this process alone: so no client can choose names whose hashes are equal. */
     uint32_t secret_seed;
 };
@@ -69,8 +68,8 @@ struct store_request {
 /* A command of the store, by its name in any case; NULL if unknown. Subcommands are found through their container. */
 const struct store_command *store_command_find(const char *name, size_t len);
 
-/* For going through the commands of a request of either kind: their number, and each as a request of its own. In a
- * transaction `command` is NULL for a name that the store does not know. */
+/* Iterate over a single command or a transaction alike: store_request_at gives each command as a request of its own. In
+ * a transaction, `command` is NULL for a name that the store does not know. */
 static inline unsigned store_request_count(const struct store_request *request)
 {
     return request->command != NULL ? 1 : request->n_commands;
@@ -92,13 +91,14 @@ struct store_record {
     uint32_t len;
     uint8_t bytes[];
 };
-/* NULL: out of memory, or not a request that an entry could hold. */
+/* Serialize a request. NULL: out of memory, or not a request that an entry could hold. */
 struct store_record *store_record_new(const struct store_request *request);
 struct store_record *store_record_copy(const void *bytes, size_t len);
-/* The two halves of store_record_new, for other memory: the record's `len`, or 0; and its `bytes`. */
+/* Serialize into the caller's memory: store_request_bytes gives the size (0: invalid), store_request_write the
+ * bytes. */
 size_t store_request_bytes(const struct store_request *request);
 void store_request_write(uint8_t *at, const struct store_request *request, size_t bytes);
-/* Check bytes that come from elsewhere, completely: whatever takes records demands this. */
+/* Fully validate a record that comes from elsewhere. All functions that take records require valid ones. */
 enum store_status store_record_check(const void *bytes, size_t len) __attribute__((warn_unused_result));
 
 /* Reads records. The request points into the record and into arrays of the reader, until the next read. Starts as
@@ -136,15 +136,15 @@ enum store_status store_batch_add_request(struct store_batch *batch, const struc
     __attribute__((warn_unused_result));
 enum store_status store_batch_add_record(struct store_batch *batch, const struct store_record *record)
     __attribute__((warn_unused_result));
-/* The same for a command by its name, and for a transaction. */
+/* As store_batch_add_request, for a command given by its name, and for a transaction. */
 enum store_status store_batch_add(struct store_batch *batch, const struct iovec *argv, unsigned argc)
     __attribute__((warn_unused_result));
 enum store_status store_batch_add_transaction(struct store_batch *batch, const struct store_watch *watches,
                                               unsigned n_watches, const struct store_queued *commands,
                                               unsigned n_commands) __attribute__((warn_unused_result));
-/* Add the commands of another batch, which holds nothing else, as one transaction. `checksum` is that of their replies
- * in the trial, and 0 below STORE_LEVEL_CHECKSUMS. A long copy calls `pause`, if there is one, and goes on whatever the
- * answer. */
+/* From this level on, effects carry the checksum of their replies in speculation; below it, `checksum` is 0.
+ * store_batch_add_effects adds the commands of another batch, which holds nothing else, as one transaction. A long copy
+ * calls `pause`, if there is one, and ignores its answer. */
 #define STORE_LEVEL_CHECKSUMS 10u
 struct store_pause;
 enum store_status store_batch_add_effects(struct store_batch *batch, const struct store_batch *commands,
@@ -152,7 +152,7 @@ enum store_status store_batch_add_effects(struct store_batch *batch, const struc
     __attribute__((warn_unused_result));
 /* Forget what was added. Keeps a moderate amount of memory. */
 void store_batch_clear(struct store_batch *batch);
-/* Forget what was added after the batch had `count` commands and `bytes` bytes. */
+/* Truncate the batch to an earlier state, in which it had `count` commands and `bytes` bytes. */
 void store_batch_cut(struct store_batch *batch, unsigned count, size_t bytes);
 unsigned store_batch_count(const struct store_batch *batch);
 size_t store_batch_bytes(const struct store_batch *batch);
@@ -160,7 +160,7 @@ size_t store_batch_bytes(const struct store_batch *batch);
  * empties the batch. A batch without commands gives a tick: an entry that only moves time. */
 enum store_status store_batch_seal(struct store_batch *batch, uint64_t time_ms, unsigned level, void **data,
                                    size_t *len) __attribute__((warn_unused_result));
-/* Compress the strings that a sealed entry stores, before it gets its stamps; `*data` may be replaced. Readers and
+/* Compress the strings that a sealed entry stores, before it gets its request ids; `*data` may be replaced. Readers and
  * commands see no difference. Does nothing a second time, below the feature level of compression, or without memory. */
 void store_entry_compress(void **data, size_t *len);
 /* Replace the cluster time of a sealed entry. */
@@ -173,9 +173,9 @@ uint64_t store_entry_time_ms(const void *data, size_t len);
 
 /* Reads a checked entry back, request by request, in the order in which they were added. */
 struct store_entry_reader {
-    struct store_request request; /* until the next step */
-    const uint8_t *bytes;         /* its record ... */
-    size_t len;                   /* ... of so many bytes */
+    struct store_request request; /* valid until the next read */
+    const uint8_t *bytes;         /* the request's record */
+    size_t len;                   /* of that record */
     bool no_memory;               /* why store_entry_next gave up before the end */
     /* private */
     const uint8_t *next;
@@ -185,9 +185,9 @@ struct store_entry_reader {
     struct store_request_reader record;
 };
 void store_entry_reader_init(struct store_entry_reader *reader, const void *data, size_t len);
-/* False: there is no further one, or memory is exhausted. */
+/* Read the next request. False at the end of the entry, or if memory is exhausted. */
 bool store_entry_next(struct store_entry_reader *reader);
-/* The same, but gives the commands of a transaction one by one, so that no step is long. */
+/* As store_entry_next, but returns the commands of a transaction one by one, so that no call takes long. */
 bool store_entry_next_command(struct store_entry_reader *reader);
 /* Pass over the next record, which must exist, without reading it. Returns the number of its commands. */
 unsigned store_entry_skip(struct store_entry_reader *reader);
@@ -201,23 +201,22 @@ bool store_entry_keys(const struct store *store, const void *data, size_t len, v
 /* Called around each command of an entry while it is applied. */
 struct store_apply_hooks {
     void *ctx;
-    /* Where the reply of command `i` (0-based) goes, NULL if nobody listens. */
+    /* Returns the sink for the reply of command `i` (0-based), or NULL if no client waits for it. */
     struct store_reply *(*begin)(void *ctx, unsigned i);
     /* Command `i` has been executed: the store may be read here, seeing exactly the commands up to `i`. */
     void (*end)(void *ctx, unsigned i);
-    /* Called instead of these two: command `i` is not executed, because some of its keys are not in this group, or are
-     * frozen (store/prefixes.h). `row` is borrowed until return. It is NULL if slots are the reason
+    /* Called instead of `begin` and `end`: command `i` is not executed, because some of its keys are not in this group,
+     * or are frozen (store/prefixes.h). `row` is borrowed until return. It is NULL if slots are the reason
      * (store/slots.h). The hook may be NULL in a group without prefixes and slots. */
     void (*not_here)(void *ctx, unsigned i, const struct store_prefix *row);
-    /* Called around the execution of each single command, also of those in a transaction. `executes` gets the command
-     * behind IDMP or CHECK, and `executed` all that the client has sent. All borrowed until return. Both or none; NULL
-     * allowed. */
+    /* Called around each single command, also in a transaction. `executes` gets the command without IDMP or CHECK, and
+     * `executed` all that the client has sent. All is borrowed until return. Set both or neither. */
     void (*executes)(void *ctx, const struct store_command *command);
     void (*executed)(void *ctx, const struct store_command *command, const struct iovec *argv, unsigned argc);
     /* Called after `begin` below STORE_LEVEL_CHECKSUMS: gives store_trial_checksum, or 0. NULL allowed. */
     uint32_t (*checksum)(void *ctx);
-    /* Called before `end` if effects have replied otherwise than in their trial. The trial's replies to this record and
-     * to all later ones of the entry may then be false. NULL allowed. */
+    /* Called before `end` if the effects' replies differ from those of their speculation. The speculative replies to
+     * this record and to all later ones of the entry may then be wrong. NULL allowed. */
     void (*mismatched)(void *ctx);
 };
 /* Apply a checked entry: moves time forward, removes expired keys, and executes the commands in order. `hooks` may be
@@ -233,34 +232,34 @@ void store_apply(struct store *store, const void *data, size_t len, const struct
  * `revision`. The store can't be used any more. */
 bool store_apply_until(struct store *store, const void *data, size_t len, uint64_t revision, uint64_t *before);
 
-/* Memory that commands free in bulk (FLUSHALL, large values) goes back to the system in pieces, one per store_apply.
- * Call this when idle to give back another piece, and to go on with compaction; false when nothing is left. Never
- * changes content. */
+/* Memory that commands free in bulk (FLUSHALL, large values) goes back to the system in chunks, one per store_apply.
+ * Call this when idle to give back another chunk, and to go on with compaction; false when nothing is left. Never
+ * changes the dataset. */
 bool store_tidy(struct store *store);
 /* Call it every 100 ms or so: if deletes have left many pages sparse, store_tidy begins to move their blocks together.
  * `is_short`: the node is short of memory, so a smaller gain is worth the work. */
 void store_plan_compaction(struct store *store, bool is_short);
 
-/* The real memory of the content. It may differ between replicas. */
+/* The real memory of the dataset. It may differ between replicas. */
 struct store_footprint {
     uint64_t bytes;          /* held from the system, with holes */
-    uint64_t overhead_bytes; /* of live blocks beyond store_memory: indexes, rounding, room to grow */
-    uint64_t spare_bytes;    /* the part of `bytes` that is given up when data needs the room */
-    bool has_garbage;        /* these may include deleted data that is not freed yet, or a half-applied entry */
+    uint64_t overhead_bytes; /* of live blocks beyond store_memory: indexes, rounding, spare capacity */
+    uint64_t spare_bytes;    /* the part of `bytes` that is released when data needs the memory */
+    bool has_garbage;        /* the sizes may include deleted data not yet freed, or a half-applied entry */
 };
 /* Allowed at any time. Takes about a microsecond. */
 void store_footprint(const struct store *store, struct store_footprint *footprint);
 
-/* Execute a command that is no COMMAND_WRITE against the current content. */
+/* Execute a command without COMMAND_WRITE against the current dataset. */
 void store_read(struct store *store, const struct store_command *command, const struct iovec *argv, unsigned argc,
                 struct store_reply *reply);
 /* Set the cluster time for reads. TTL and PTTL count down to it, so that they don't stand still while nothing is
- * written. It changes neither content nor the life of keys. A time at or below store_time_ms is ignored, so 0 resets
- * it. Set it only around store_read of a COMMAND_CLOCK command: apply must not see it. */
+ * written. It changes neither the dataset nor the life of keys. A time at or below store_time_ms is ignored, so 0
+ * resets it. Set it only around store_read of a COMMAND_CLOCK command: apply must not see it. */
 void store_set_read_time(struct store *store, uint64_t time_ms);
 /* Set the time, also backwards, and remove no key. For a store that replays a file; a replica would diverge. */
 void store_set_time(struct store *store, uint64_t time_ms);
-/* Seed for the random picks of reads (RANDOMKEY) and of eviction; never affects content. */
+/* Seed for the random picks of reads (RANDOMKEY) and of eviction; never affects the dataset. */
 void store_seed_reads(struct store *store, uint64_t seed);
 
 /* --- Long work ---------------------------------------------------------------------------------------------------- */
@@ -271,22 +270,22 @@ void store_seed_reads(struct store *store, uint64_t seed);
  * answers are those from before the entry. While a read is paused, store_read is allowed as well. Pauses never change
  * the outcome. */
 struct store_pause {
-    /* True: go on. False gives up a read, which then ends soon with an incomplete reply; after it the owner calls
-     * store_read_given_up. Not allowed while a command of an entry is executed. */
+    /* Return true to continue. False aborts a read, which then ends soon with an incomplete reply; afterwards the owner
+     * calls store_read_given_up. Must not return false while a command of an entry is executing. */
     bool (*ask)(void *ctx);
     void *ctx;
 };
 void store_set_pause(struct store *store, const struct store_pause *pause);
 void store_read_given_up(struct store *store);
-/* An observer has done as much as to touch `bytes`: `ask` comes that much sooner. May be called from an observer. */
+/* Charge work equal to touching `bytes`, so that `ask` is called sooner. May be called from an observer. */
 void store_add_work(struct store *store, uint64_t bytes);
 /* An estimate of the work of all entries that were applied, as the bytes of an ordinary log that take at least as long
- * to replay. Only grows; not content. */
+ * to replay. Only grows; not replicated. */
 uint64_t store_replay_bytes(const struct store *store);
 
 /* --- Observers ---------------------------------------------------------------------------------------------------- */
 
-/* What happened to a key, in the words of Redis's keyspace notifications: X(constant, word). */
+/* What happened to a key, named as in Redis's keyspace notifications: X(constant, word). */
 #define STORE_EVENTS(X)                                                                                                \
     X(STORE_EVENT_SET, "set")                                                                                          \
     X(STORE_EVENT_SETRANGE, "setrange")                                                                                \
@@ -337,7 +336,7 @@ uint64_t store_replay_bytes(const struct store *store);
     X(STORE_EVENT_XGROUP_DESTROY, "xgroup-destroy")                                                                    \
     X(STORE_EVENT_XGROUP_CREATECONSUMER, "xgroup-createconsumer")                                                      \
     X(STORE_EVENT_XGROUP_DELCONSUMER, "xgroup-delconsumer")                                                            \
-    X(STORE_EVENT_XREADGROUP, "xreadgroup") /* Redis tells nobody of this one and the next five */                     \
+    X(STORE_EVENT_XREADGROUP, "xreadgroup") /* this and the next five: not in Redis */                                 \
     X(STORE_EVENT_XACK, "xack")                                                                                        \
     X(STORE_EVENT_XCLAIM, "xclaim")                                                                                    \
     X(STORE_EVENT_XNACK, "xnack")                                                                                      \
@@ -375,16 +374,16 @@ uint64_t store_replay_bytes(const struct store *store);
     X(STORE_EVENT_BF_RESERVE, "bf.reserve")                                                                            \
     X(STORE_EVENT_BF_ADD, "bf.add")                                                                                    \
     X(STORE_EVENT_BF_LOADCHUNK, "bf.loadchunk")                                                                        \
-    X(STORE_EVENT_FILL, "fill")         /* a client begins to fill a key; with `removed` none does any more */         \
+    X(STORE_EVENT_FILL, "fill")         /* a client begins to fill a key; with `removed`, the fill ends */             \
     X(STORE_EVENT_PUBLISH, "publish")   /* a message to a channel: nothing has changed */                              \
-    X(STORE_EVENT_SPUBLISH, "spublish") /* the same to a shard channel */                                              \
+    X(STORE_EVENT_SPUBLISH, "spublish") /* as PUBLISH, to a shard channel */                                           \
     X(STORE_EVENT_FLUSH, "flush")       /* all keys are gone */                                                        \
-    X(STORE_EVENT_SWAP, "swapdb")       /* any key of the database may be another one */                               \
-    X(STORE_EVENT_SETTINGS, "settings") /* some of them have changed: store/settings.h */                              \
+    X(STORE_EVENT_SWAP, "swapdb")       /* any key of the database may have changed */                                 \
+    X(STORE_EVENT_SETTINGS, "settings") /* cluster settings have changed: store/settings.h */                          \
     X(STORE_EVENT_PREFIXES, "prefixes") /* a change of who owns keys: store/prefixes.h */                              \
     X(STORE_EVENT_SLOTS, "slots")       /* some hash slots have other states: store/slots.h */                         \
-    X(STORE_EVENT_SCRIPTS, "scripts")   /* their texts have changed: store/script.h */                                 \
-    X(STORE_EVENT_REPLACED, "replaced") /* by the content of a snapshot */
+    X(STORE_EVENT_SCRIPTS, "scripts")   /* script texts have changed: store/script.h */                                \
+    X(STORE_EVENT_REPLACED, "replaced") /* a snapshot has replaced the dataset */
 
 enum store_event {
 #define STORE_EVENT_CONSTANT(constant, word) constant,
@@ -396,9 +395,9 @@ const char *store_event_name(enum store_event event);
 struct store_change {
     enum store_event event;
     unsigned database;     /* of the key, or which one was flushed or swapped; STORE_DATABASES: all of them */
-    struct iovec name;     /* of the key; borrowed until the call returns. Empty for events of the whole content */
-    bool removed;          /* the key is gone, whatever the event is ... */
-    bool expires;          /* ... or has a deadline now */
+    struct iovec name;     /* of the key; borrowed until the call returns. Empty for events of the whole dataset */
+    bool removed;          /* the key no longer exists, whatever the event is */
+    bool expires;          /* the key exists, and has a deadline now */
     bool created;          /* there was no such key before */
     bool has_new_consumer; /* a read or a claim for a consumer group has created one */
     bool has_trimmed;      /* of STORE_EVENT_XADD: it has removed entries, too */
@@ -410,41 +409,41 @@ struct store_change {
     const struct key *key; /* NULL: it is gone, or there is none */
 };
 
-/* Hears of every change of the content, on every replica, in the order of revisions. Embedded by its owner. */
+/* Is notified of every change of the dataset, on every replica, in revision order. Embedded by its owner. */
 struct store_observer {
     /* public */
     void (*changed)(void *ctx, const struct store_change *change); /* must not call the store */
-    /* The changes since the last call belong together: they are those of one command or transaction, or of the passage
-     * of time. May be called without any. What the owner may ask at any time is allowed. NULL: nobody wants to know. */
+    /* Ends a group of changes: those of one command or transaction, or of expiry. The group may be empty. The callback
+     * may use the functions under "What the owner may ask". NULL allowed. */
     void (*settled)(void *ctx);
     void *ctx;
     /* private */
     struct store_observer *next;
 };
 void store_observe(struct store *store, struct store_observer *observer);
-/* Before the observer's memory goes. */
+/* Must be called before the observer is freed. */
 void store_unobserve(struct store *store, struct store_observer *observer);
 
 /* --- What the owner may ask --------------------------------------------------------------------------------------- */
 
 uint64_t store_revision(const struct store *store); /* gap-free count of mutations, the same on all replicas */
 uint64_t store_time_ms(const struct store *store);  /* cluster time of the last applied entry */
-/* Of keys, values, deadlines, settings, prefixes, slots, revisions and time (docs/internals/FORMATS.md, section Digest
- * of the content). Digests are compared only if they are of the same formula. */
+/* The digest of keys, values, deadlines, settings, prefixes, slots, revisions and time (docs/internals/FORMATS.md,
+ * section Digest of the content). Digests are compared only if they are of the same formula. */
 uint64_t store_digest(const struct store *store);
 #define STORE_DIGEST_FORMULA 1u
-/* Keys not yet removed, of all databases: unlike DBSIZE, it counts those that are dead and still wait to be
- * removed. Hidden keys (store/slots.h) don't count. */
+/* The number of keys in all databases. Unlike DBSIZE, it includes expired keys that are not removed yet. Hidden keys
+ * (store/slots.h) don't count. */
 uint64_t store_keys(const struct store *store);
 uint64_t store_keys_with_deadline(const struct store *store);
-/* The same of one database. While an entry is applied, these figures may show a part of it. */
+/* The key counts of one database. While an entry is being applied, they may reflect a part of it. */
 struct store_database {
     uint64_t keys, with_deadline;
 };
 void store_database(const struct store *store, unsigned database, struct store_database *figures);
-/* Logical size in bytes (docs/internals/FORMATS.md): depends on content only, the same on all replicas. */
+/* Logical size in bytes (docs/internals/FORMATS.md): depends on the dataset only, the same on all replicas. */
 uint64_t store_memory(const struct store *store);
-/* When time alone changes the content next: the earliest deadline of a key that is still to be removed, or the end of a
+/* When time alone changes the dataset next: the earliest deadline of a key that is still to be removed, or the end of a
  * freeze (store/prefixes.h, store/slots.h). UINT64_MAX: never. At or below the wall clock: propose a tick. */
 uint64_t store_next_deadline_ms(const struct store *store);
 
@@ -464,22 +463,21 @@ uint64_t store_watch_revision(const struct store *store, struct iovec name);
 
 /* Hash of a key; the same for equal keys in all stores with one seed. Allowed at any time. */
 uint64_t store_key_hash(const struct store *store, struct iovec name);
-/* When time changes a live key next: its deadline, or that of a field of a hash. UINT64_MAX: never, or there is no such
- * key. */
+/* The next deadline of a live key: its own, or that of a hash field. UINT64_MAX: none, or no such key. */
 uint64_t store_key_deadline_ms(const struct store *store, struct iovec name);
 
 struct store_stats {
-    uint64_t hits, misses, expired, evicted; /* of this process; not part of the content */
-    uint64_t mismatches;                     /* the same: effects that replied otherwise than in their trial */
+    uint64_t hits, misses, expired, evicted; /* of this process; not part of the dataset */
+    uint64_t mismatches;                     /* effects that replied otherwise than in speculation; local, too */
     uint64_t table_bytes, entry_bytes;       /* real memory of the table and of the entries */
     uint64_t compressed_keys, saved_bytes;   /* compressed strings, and by how much they have shrunk */
-    unsigned scripts, libraries;             /* whose texts are part of the content (store/script.h) */
+    unsigned scripts, libraries;             /* whose texts are part of the dataset (store/script.h) */
 };
 void store_stats(const struct store *store, struct store_stats *stats);
 /* store_stats.mismatches, in constant time. */
 uint64_t store_mismatches(const struct store *store);
 void store_stats_reset(struct store *store);
-/* Is there a library of functions with exactly this text? */
+/* True if a function library with exactly this source text is loaded. */
 bool store_has_library(const struct store *store, struct iovec text);
 
 #endif

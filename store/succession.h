@@ -1,6 +1,6 @@
-/* For a new group that takes the place of a lost one of the same name. The new group begins with a copy of the lost
- * group's content, which may be older than what the lost group had last acknowledged. Call these functions before the
- * new group exists: they are no entries of a log. */
+/* Prepares the store of a new group that replaces a lost one of the same name. The new group starts from a copy of the
+ * lost group's dataset, which may lack its last acknowledged writes. These functions bypass the log, so call them
+ * before the new group exists. */
 #ifndef LOCKSTEP_STORE_SUCCESSION_H
 #define LOCKSTEP_STORE_SUCCESSION_H
 
@@ -9,13 +9,13 @@
 /* Another group has opened `prefix`: the keys of the prefix belong to that group, whatever the copy says. False: there
  * are too many prefixes, or prefix or group are not valid. */
 bool store_succession_away(struct store *store, struct iovec prefix, struct iovec group);
-/* The same for a prefix that the lost group has opened. */
+/* Record that the lost group has opened `prefix`. Fails as store_succession_away does. */
 bool store_succession_open(struct store *store, struct iovec prefix);
-/* A further shard may have missed a gift. Freezes all that is open in it, until the first shard sends its prefixes.
- * Other stores stay as they are. False: there are too many prefixes. */
+/* A secondary shard may have missed a prefix assignment, so freeze all its open prefixes until the first shard sends
+ * its table. Does nothing to other stores. False: there are too many prefixes. */
 bool store_succession_hold(struct store *store);
-/* Remove the keys that belong to other groups. Returns how many there were. Receipts stay: the other group may not have
- * opened the prefix yet, and takes them before it does (store/prefixes.h). */
+/* Remove the keys that belong to other groups. Returns how many there were. Idempotency records stay: the other group
+ * may not have opened the prefix yet, and takes them before it does (store/prefixes.h). */
 uint64_t store_succession_drop(struct store *store);
 /* A revision above all that a lost group can have given, if it had `revision` at `known_ms`. Times are in ms since
  * 1970; 0: unknown.
@@ -24,10 +24,10 @@ uint64_t store_succession_drop(struct store *store);
  * also above the revisions of all earlier restores and recoveries, which this copy may know nothing of. Only a group
  * that was ahead of the clock, or a clock that is wrong or unknown, needs a margin of 2^32 instead. */
 uint64_t store_succession_revision(uint64_t revision, uint64_t known_ms, uint64_t now_ms);
-/* Gives the store that revision, so that none is given a second time. The store records `now_ms`: its own time advances
- * only with the next entry, and until then it would seem to be ahead of the clock. */
+/* Raise the store's revision to store_succession_revision, so that none is issued twice. The store records `now_ms`:
+ * its own time advances only with the next entry, and until then the revision would seem to be ahead of the clock. */
 void store_succession_lift(struct store *store, uint64_t now_ms);
-/* `to` has taken the revision of `from`, and now gets that record, too. */
+/* After `to` has taken the revision of `from`, copy the time that store_succession_lift has recorded, too. */
 void store_succession_inherit(struct store *to, const struct store *from);
 
 #endif

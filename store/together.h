@@ -1,4 +1,4 @@
-/* Prefixes that stay together: each acts as the hash tag of its keys that have none. The list is part of the table of
+/* Prefixes whose keys share a slot: each acts as the hash tag of its untagged keys. The list is part of the table of
  * slots (store/slots.h), and is fixed when a store gets that table. So no key ever changes its slot.
  *
  * As text, the prefixes are sorted and separated by commas. */
@@ -31,7 +31,7 @@ struct together {
 
 /* Returns NULL, or why the prefix is refused and what to do. Adding one that is there changes nothing. */
 const char *together_add(struct together *list, struct iovec prefix);
-/* Adds the prefixes of a text. Returns the same. */
+/* Add the prefixes of a comma-separated text. Returns as together_add does. */
 const char *together_parse(struct together *list, struct iovec text);
 /* Returns the length. */
 size_t together_format(const struct together *list, char text[TOGETHER_TEXT_BYTES]);
@@ -43,7 +43,7 @@ uint64_t together_digest(const struct together *list);
 const struct together_prefix *together_find(const struct together *list, struct iovec key);
 unsigned together_slot(const struct together *list, struct iovec key);
 
-/* Empty without a table. Borrowed until the next entry is applied. */
+/* The store's list; empty if it has no slot table. Borrowed until the next entry is applied. */
 const struct together *store_together(const struct store *store);
 
 #endif

@@ -42,7 +42,7 @@ void store_prefetch(const struct store *store, unsigned database, const struct i
     }
 }
 
-/* False: it has none in a place that is quickly found. */
+/* Find the record's first key. False if it has none at a fixed argument position. */
 static bool first_key(const uint8_t *record, const struct record_header *header, struct iovec *key)
 {
     if (header->kind != RECORD_COMMAND) {
@@ -63,14 +63,14 @@ static bool first_key(const uint8_t *record, const struct record_header *header,
 
 /* --- Elements of large collections -------------------------------------------------------------------------------- */
 
-/* Arguments behind the key that tell what a command looks for: the id and the accounts of a transfer. */
+/* How many arguments after the key name the elements to prefetch: at most a transfer's id and two accounts. */
 #define AHEAD_ARGUMENTS 3u
 
-/* What several commands will look for. A command may look for three elements. */
+/* The tree lookups that the next commands will make: up to three for each command. */
 struct searches {
     struct tree_ahead at[AHEAD_ARGUMENTS * AHEAD_RECORDS];
     unsigned n;
-    /* Members of sorted sets, and which search leads to their scores. Their places follow from those. */
+    /* Sorted set members, each with the lookup that finds its score. The score then gives its position. */
     struct {
         const struct large *zset;
         unsigned search;
@@ -88,7 +88,7 @@ static void add_search(struct searches *searches, const struct tree *tree, uint6
     searches->at[searches->n++] = (struct tree_ahead){tree->root, mark};
 }
 
-/* The arguments behind the key of ZADD, ZINCRBY or ZREM. */
+/* Queue the lookup of a member. `arguments` follow the key of ZADD, ZINCRBY or ZREM. */
 static void add_member(struct searches *searches, const struct large *zset, const struct iovec arguments[2])
 {
     double score;
@@ -102,7 +102,7 @@ static void add_member(struct searches *searches, const struct large *zset, cons
     }
 }
 
-/* The arguments behind the key of LEDGER.TRANSFER. */
+/* Queue the lookups of a transfer. `arguments` follow the key of LEDGER.TRANSFER. */
 static void add_transfer(struct searches *searches, const struct large *ledger, const struct iovec arguments[3])
 {
     if (arguments[1].iov_len <= LEDGER_NAME_BYTES_MAX && arguments[2].iov_len <= LEDGER_NAME_BYTES_MAX) {

@@ -1,6 +1,6 @@
-/* Inside store/: while the commands of an entry are executed, what the next ones will read is fetched into the cache.
- * One after the other they would wait for memory at each step of the way to a key, and to an element of a large
- * collection. Nothing depends on what is fetched. */
+/* Inside store/: while an entry's commands are executed, prefetches what the next ones will read. Otherwise each would
+ * stall on cache misses on the way to its key, and to an element of a large collection. Results never depend on
+ * this. */
 #ifndef LOCKSTEP_STORE_ENTRY_AHEAD_H
 #define LOCKSTEP_STORE_ENTRY_AHEAD_H
 
@@ -15,7 +15,7 @@ struct store;
 #define AHEAD_RECORDS 16u
 
 struct ahead {
-    const uint8_t *at; /* the first record that was not looked at */
+    const uint8_t *at; /* the first record that was not prefetched */
     const uint8_t *end;
     unsigned left; /* records before it that are still to be executed */
 };
@@ -29,7 +29,7 @@ static inline void ahead_begin(struct ahead *ahead, const void *data, size_t len
 /* Fetch the keys of the next records; with `elements`, also what they look for in large collections. */
 void ahead_fetch(struct ahead *ahead, const struct store *store, bool elements);
 
-/* Before each record. True: call ahead_fetch. */
+/* Call before each record. True: it is time to call ahead_fetch. */
 static inline bool ahead_is_due(struct ahead *ahead)
 {
     ahead->left = (ahead->left + AHEAD_RECORDS - 1) % AHEAD_RECORDS;

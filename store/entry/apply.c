@@ -1,4 +1,4 @@
-/* Applying entries: the one way in which the content changes. */
+/* Applying entries: the one way in which the dataset changes. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -41,7 +41,7 @@ static void argv_reserve(struct store *store, unsigned n)
     store->argv_capacity = capacity;
 }
 
-/* Execute a command, and tell the hooks. */
+/* Execute a command, and call the hooks around it. */
 __attribute__((always_inline)) static inline void execute(struct store_call *call,
                                                           const struct store_apply_hooks *hooks)
 {
@@ -49,7 +49,7 @@ __attribute__((always_inline)) static inline void execute(struct store_call *cal
         call_execute(call);
         return;
     }
-    const struct store_command *command = call->command; /* IDMP and CHECK move the call on to what is behind them */
+    const struct store_command *command = call->command; /* IDMP and CHECK advance `call` to the wrapped command */
     const struct iovec *argv = call->argv;
     const unsigned argc = call->argc;
     const bool is_guard = (command->flags & COMMAND_GUARD) != 0;
@@ -58,7 +58,7 @@ __attribute__((always_inline)) static inline void execute(struct store_call *cal
     hooks->executed(hooks->ctx, command, argv, argc);
 }
 
-/* The owner may abandon the reply meanwhile (store/reply_discard.h). */
+/* Execute a read inside an entry. The owner may abandon the reply meanwhile (store/reply_discard.h). */
 __attribute__((noinline)) static void execute_read(struct store_call *call, const struct store_apply_hooks *hooks)
 {
     struct store *store = call->store;
@@ -118,14 +118,14 @@ static void request_end(struct store *store)
     }
 }
 
-/* Does the transaction begin with IDMP, CHECK or the conditions of EXEC? */
+/* True if the transaction begins with IDMP, CHECK or the conditions of EXEC. */
 static bool is_guarded(const uint8_t *at)
 {
     return record_header_load(at).n > 0 &&
            (command_by_number(record_header_load(record_commands(at)).number)->flags & COMMAND_GUARD) != 0;
 }
 
-/* A transaction behind IDMP, CHECK or the conditions of EXEC. */
+/* Apply a transaction that is guarded by IDMP, CHECK or the conditions of EXEC. */
 static void apply_guarded(struct store *store, const uint8_t *at, unsigned level, struct store_reply *reply,
                           const struct store_apply_hooks *hooks)
 {
@@ -133,7 +133,7 @@ static void apply_guarded(struct store *store, const uint8_t *at, unsigned level
     request_end(store);
 }
 
-/* In a store that merges, a transaction is refused as a whole. */
+/* A CRDT store refuses a transaction as a whole. True if it has refused this one. */
 __attribute__((noinline)) static bool is_refused(struct store *store, const uint8_t *at, struct store_reply *reply)
 {
     const char *error = store_merge_refusal(store, read_request(store, at));
@@ -268,7 +268,7 @@ void entry_apply_records(struct store *store, const uint8_t *entry)
 {
     const struct entry_header header = entry_header_load(entry);
     const uint8_t *at = entry + ENTRY_HEADER_BYTES;
-    /* The running command has its words in one of these. */
+    /* The running command's arguments are in one of these buffers, so the nested records get their own. */
     struct iovec *argv = store->argv;
     const unsigned argv_capacity = store->argv_capacity;
     const struct store_request_reader requests = store->requests;
@@ -293,7 +293,7 @@ void entry_apply_records(struct store *store, const uint8_t *entry)
     end_expansion(store, expansion);
 }
 
-/* Are all keys of the record in this group? Only asked in a group with prefixes. */
+/* True if this group owns all keys of the record. Only called in a group with prefixes. */
 __attribute__((noinline)) static bool record_is_here(struct store *store, const uint8_t *at, struct store_prefix *row)
 {
     struct iovec key;
@@ -302,7 +302,7 @@ __attribute__((noinline)) static bool record_is_here(struct store *store, const 
     return here;
 }
 
-/* The same in a group with slots. */
+/* True if the slots of all the record's keys accept it. Only called in a group with slots. */
 __attribute__((noinline)) static bool record_is_open(struct store *store, const uint8_t *at)
 {
     const bool is_open = slots_allow(store, read_request(store, at));
@@ -310,7 +310,7 @@ __attribute__((noinline)) static bool record_is_open(struct store *store, const 
     return is_open;
 }
 
-/* Effects bring their own steps. */
+/* Expire the overdue parts of the record's keys. Logged effects are skipped: they include their own expiry ops. */
 __attribute__((noinline)) static void settle_keys(struct store *store, const uint8_t *at, unsigned level)
 {
     if (level >= STORE_LEVEL_OVERDUE && record_checksum(at, level) == 0) {
@@ -352,7 +352,7 @@ static void apply_with_hooks(struct store *store, const uint8_t *at, unsigned le
     }
 }
 
-/* Time moves forward: dead keys, old freezes and old fills end. `last`: no revision after this one is made. */
+/* Advance time, which expires keys, prefix freezes and fills. No revision above `last` is created. */
 static void advance(struct store *store, const struct entry_header *entry, uint64_t last)
 {
     keyspace_advance_until(store, entry->time_ms, entry_expires(entry->count), last);
@@ -368,8 +368,8 @@ static void advance(struct store *store, const struct entry_header *entry, uint6
     mutation_settled(store);
 }
 
-/* Every replica starts to note removals, and to sum long strings by pieces, at the same entry: the first one of that
- * level. */
+/* Every replica starts to track removals, and to digest long strings in chunks, at the same entry: the first one with
+ * the feature level for it. */
 static void note_level(struct store *store, const struct entry_header *entry)
 {
     store->level = entry->level;
@@ -431,7 +431,7 @@ static bool apply_whole_until(struct store *store, const void *data, uint64_t re
     }
     end_expansion(store, NULL);
     const bool is_below = store->revision <= revision;
-    if (store->merge != NULL) { /* cells are nothing without the vector, whatever revision that takes */
+    if (store->merge != NULL) { /* CRDT cells need the version vector, even if it passes `revision` */
         merge_entry_end(store);
     }
     return is_below;

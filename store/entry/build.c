@@ -53,7 +53,7 @@ static bool batch_grow(struct store_batch *batch, size_t needed)
     return data != NULL;
 }
 
-/* Room for `bytes` more (and the entry's header before them); `*at` is where they go. */
+/* Reserve `bytes` more (and the entry's header before them); `*at` is where they go. */
 static inline enum store_status batch_reserve(struct store_batch *batch, size_t bytes, uint8_t **at)
 {
     const size_t len = store_batch_bytes(batch);
@@ -154,7 +154,7 @@ __attribute__((noinline)) static void put_transaction(uint8_t *at, const struct 
     }
 }
 
-/* Bytes of its record; 0: it would be refused. */
+/* The size of the request's record; 0: store_entry_check would refuse it. */
 size_t store_request_bytes(const struct store_request *request)
 {
     const struct store_queued single = {request->argv, request->argc, request->database};
@@ -329,7 +329,7 @@ enum store_status store_batch_seal(struct store_batch *batch, uint64_t time_ms, 
     }
     size_t bytes = store_batch_bytes(batch);
     level = level < STORE_LEVEL_MAX ? level : STORE_LEVEL_MAX; /* a level may bring nothing new for the store */
-    level = level == 4 ? 3 : level; /* as level 4 does, whose versions refuse entries that name it */
+    level = level == 4 ? 3 : level; /* level 4 brought nothing, and its versions refuse entries that name it */
     memset(batch->data, 0, ENTRY_HEADER_BYTES);
     batch->data[0] = ENTRY_VERSION;
     batch->data[2] = (uint8_t)(level > 1 ? level : 0);

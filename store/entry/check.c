@@ -13,7 +13,7 @@ struct reader {
 /* What the entry allows its records. */
 struct rules {
     unsigned level;
-    size_t compressible; /* plain bytes of further compressed arguments */
+    size_t compressible; /* remaining budget for the plain bytes of compressed arguments */
 };
 
 static bool skip(struct reader *reader, size_t bytes)
@@ -73,7 +73,7 @@ static inline enum store_status check_command(const struct record_header *header
     const unsigned level = rules->level;
     const struct store_command *command = command_by_number(header->number);
     if (command == NULL || header->database >= STORE_DATABASES) {
-        return STORE_VERSION; /* a newer version's */
+        return STORE_VERSION; /* a command of a newer version */
     }
     if (command->level > level || (header->database != 0 && level < STORE_LEVEL_DATABASES) ||
         header->n >= ENTRY_ARGUMENTS_MAX || !store_command_arity_ok(command, header->n + 1)) {

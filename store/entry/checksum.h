@@ -1,4 +1,4 @@
-/* Inside store/: the checksum of the replies to a request's effects, by which apply is compared with the trial
+/* Inside store/: the checksum of the replies to a request's effects, by which apply is compared with the speculation
  * (docs/internals/FORMATS.md, section Effects). Pure. */
 #ifndef LOCKSTEP_STORE_ENTRY_CHECKSUM_H
 #define LOCKSTEP_STORE_ENTRY_CHECKSUM_H
@@ -14,10 +14,10 @@ struct reply_hash {
     uint64_t value;
     /* private */
     struct store_reply *to;
-    size_t left; /* bytes of a bulk string that arrives in pieces */
+    size_t left; /* bytes of a bulk string that arrives in chunks */
     XXH3_state_t pieces;
 };
-/* `to` NULL: nobody else listens. */
+/* `to` is the next sink, and may be NULL. */
 void reply_hash_init(struct reply_hash *hash, struct store_reply *to);
 
 /* Adds the hash of a command's reply to a checksum, which begins as 0. The result has 24 bits. It is 0 only while no

@@ -11,14 +11,14 @@
 #define ENTRY_VERSION 1u
 #define ENTRY_HEADER_BYTES 16u
 #define ENTRY_BYTES_MAX UINT32_MAX
-/* In the flags: stamps follow the records (store/stamps.h). */
+/* In the flags: request ids follow the records (store/stamps.h). */
 #define ENTRY_HAS_STAMPS 1u
 /* In the flags: it is a part of a larger entry (store/parts.h); it is the last one, too. */
 #define ENTRY_IS_PART 2u
 #define ENTRY_IS_LAST_PART 4u
 /* In the flags: arguments of commands may be compressed. Read such records through expansion.h. */
 #define ENTRY_IS_COMPRESSED 8u
-/* Their plain bytes together, at most: compressing has no pauses. */
+/* The limit on the plain bytes of an entry's compressed arguments together, since compression can't pause. */
 #define ENTRY_COMPRESSIBLE_BYTES ((size_t)8 * 1024 * 1024)
 
 #define RECORD_HEADER_BYTES 12u
@@ -48,13 +48,13 @@ struct record_header {
     uint32_t bytes; /* of the record, with this header */
     uint8_t kind;
     uint8_t database; /* of the command's keys */
-    uint16_t number;  /* of the command. In a transaction, these two hold record_checksum */
+    uint16_t number;  /* of the command. In a transaction, `database` and `number` hold record_checksum */
     uint32_t n;       /* arguments after the name, or commands of the transaction */
 };
 
 /* Where the records of a checked entry end. */
 size_t entry_records_end(const uint8_t *entry, size_t len);
-/* Is what follows the records valid? */
+/* True if the request ids after the records are well-formed. */
 bool entry_stamps_are_valid(const uint8_t *entry, size_t len, size_t records_end);
 
 /* Executes the records of a checked entry as a part of the running command: at the store's time, without replies, and
@@ -102,7 +102,7 @@ static inline uint8_t *entry_store64(uint8_t *to, uint64_t value)
     return to + sizeof value;
 }
 
-/* An argument, borrowed from the record. Gives its end. */
+/* An argument, borrowed from the record. Returns its end. */
 static inline const uint8_t *entry_take_argument(const uint8_t *at, struct iovec *argument)
 {
     argument->iov_len = entry_load32(at);
@@ -119,7 +119,7 @@ static inline uint8_t *entry_put_argument(uint8_t *at, struct iovec bytes)
     return at + bytes.iov_len;
 }
 
-/* The records of a transaction's commands, which reach to its end. Of a command, its own record. */
+/* The first command record inside a transaction's record; the others follow. A command's record is returned as is. */
 static inline const uint8_t *record_commands(const uint8_t *record)
 {
     if (record[4] != RECORD_TRANSACTION) {
@@ -156,7 +156,7 @@ static inline struct record_header record_header_load(const uint8_t *from)
                                   .n = entry_load32(from + 8)};
 }
 
-/* Of the effects of a trial (checksum.h). 0: the record has none. */
+/* The reply checksum of a speculation's effects (checksum.h). 0: the record has none. */
 static inline uint32_t record_checksum(const uint8_t *record, unsigned level)
 {
     return record[4] == RECORD_TRANSACTION && level >= STORE_LEVEL_CHECKSUMS ? entry_load32(record + 4) >> 8 : 0;

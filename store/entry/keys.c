@@ -1,5 +1,5 @@
-/* Which keys an entry touches by name, without applying it: what local reads and early trials must know of entries that
- * are not applied yet. */
+/* Which keys an entry touches by name, without applying it: what local reads and pipelined speculation must know of
+ * entries that are not applied yet. */
 #include "store/arg.h"
 #include "store/entry/format.h"
 #include "store/guards/receipt.h"
@@ -25,7 +25,8 @@ static void walk_key(void *ctx, struct iovec key, unsigned use)
     walk->each(walk->ctx, store_key_hash(walk->store, key));
 }
 
-/* Such as settings and the texts of scripts. An early trial uses no idempotency records. */
+/* True for commands that change settings, script texts and the like. Pipelined speculation reads no idempotency
+ * records. */
 static bool changes_shared_state(const struct store_command *command)
 {
     return (command->flags & (COMMAND_INTERNAL | COMMAND_WRITE)) == (COMMAND_INTERNAL | COMMAND_WRITE) &&
@@ -45,13 +46,13 @@ static void walk_command(struct walk *walk, const struct store_command *command,
     }
 }
 
-/* `prepare` touches the keys of its effects, since their transactions may be acknowledged before `finish`. That touches
- * none: they are locked until it is applied. */
+/* `prepare` counts as touching the keys of its effects, since their transactions may be acknowledged before `finish`.
+ * `finish` touches no keys: they are locked until it is applied. */
 static void walk_batch(struct walk *walk, const struct store_request *step)
 {
     struct store_prepared batch;
     struct store_entry_reader reader;
-    if (walk->is_for_trial) { /* which sees only the locks that are applied */
+    if (walk->is_for_trial) { /* a speculation sees only the locks that are already applied */
         walk->named = walk->named && !arg_is(step->argv[1], "prepare");
         return;
     }

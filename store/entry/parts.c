@@ -84,7 +84,7 @@ struct iovec store_join(struct store *store, const void *data, size_t len)
 
     assert(store_entry_is_part(data));
     if (offset != parts->len) {
-        parts_fini(parts); /* those of a leader that was lost */
+        parts_fini(parts); /* discard the parts that a failed leader has left */
     }
     if (offset != parts->len) {
         return whole;

@@ -13,13 +13,13 @@ struct parts {
     uint8_t *data;
     size_t len, capacity;
 };
-/* Discard them. */
+/* Discard the collected parts. */
 void parts_fini(struct parts *parts);
 
-/* Is an entry with ENTRY_IS_PART valid beyond its header? */
+/* True if the body of an entry with ENTRY_IS_PART is valid. */
 bool part_is_valid(const uint8_t *entry, size_t len);
 
-/* The parts as records of a snapshot stream: their length, and their end. */
+/* The parts as records of a snapshot stream: parts_bytes gives their size, parts_encode returns their end. */
 size_t parts_bytes(const struct parts *parts);
 uint8_t *parts_encode(uint8_t *to, const struct parts *parts);
 struct snapshot_record;

@@ -6,7 +6,7 @@
 static_assert(STAMP_TABLE_ROWS * STAMP_ROW_BYTES <= SNAPSHOT_WHOLE_MAX, "one record holds the table");
 static_assert(STORE_FENCES_MAX * sizeof(uint64_t) <= SNAPSHOT_WHOLE_MAX, "one record holds the fences");
 
-/* --- Fences ------------------------------------------------------------------------------------------------------- */
+/* --- Barriers ----------------------------------------------------------------------------------------------------- */
 
 static unsigned count_below(const struct store_fences *fences, uint64_t opened)
 {

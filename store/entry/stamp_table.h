@@ -1,7 +1,6 @@
-/* Inside store/: the highest applied number of each node session and the fences (store/stamps.h). The table is the same
- * on all replicas, and snapshots hold it. It is no part of the dataset, so neither the digest nor the logical size
- * covers it.
- */
+/* Inside store/: the highest applied request id of each node session, and the barriers (store/stamps.h). The table is
+ * the same on all replicas, and in snapshots. It is not in the dataset, so neither digest nor logical size covers
+ * it. */
 #ifndef LOCKSTEP_STORE_ENTRY_STAMP_TABLE_H
 #define LOCKSTEP_STORE_ENTRY_STAMP_TABLE_H
 
@@ -25,10 +24,10 @@ struct stamp_table {
     struct store_fences fences;
 };
 
-/* A checked entry is applied at this cluster time. */
+/* Record the request ids of a checked entry that is applied at this cluster time. */
 void stamp_table_note(struct stamp_table *table, const void *data, size_t len, uint64_t time_ms);
 
-/* The table as records of a snapshot stream: their length, which is 0 for an empty table; and their end. */
+/* The table as snapshot records: stamp_table_bytes gives their size (0 if empty), stamp_table_encode their end. */
 size_t stamp_table_bytes(const struct stamp_table *table);
 uint8_t *stamp_table_encode(uint8_t *to, const struct stamp_table *table);
 struct snapshot_record;

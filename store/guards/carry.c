@@ -1,5 +1,6 @@
-/* Receipts that go with a prefix to another group. Its leader copies them from its node's copy of the giver, before it
- * opens the prefix. Nothing is executed on these keys meanwhile, so the giver gets no further ones. */
+/* Migrates idempotency records with a prefix. Before the target's leader opens the prefix, it copies the records from
+ * its node's replica of the source group. Nothing is executed on these keys meanwhile, so the source gets no new
+ * ones. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -11,7 +12,7 @@
 #include "store/plant.h"
 #include "store/prefixes.h"
 
-/* The clocks of two groups may differ: no receipt ends early. */
+/* Added to the deadlines, so that no record expires early if the clocks of the two groups differ. */
 #define MARGIN_MS 60000u
 #define BYTES_MAX ((size_t)1024 * 1024)
 /* Buckets of the table that are looked at in one call. */
@@ -24,8 +25,8 @@ struct search {
     bool is_full;
 };
 
-/* The giver may have had no leader for long. Then its copy has receipts that would end as soon as the receiver took
- * them, and would be found again and again. */
+/* Skip records that would expire as soon as the target took them, and would be found again and again. The source has
+ * such records if it has had no leader for long. */
 static bool is_wanted(const struct search *search, const struct key *key)
 {
     const struct iovec subject = receipt_subject(key);
@@ -69,7 +70,7 @@ void store_prefix_receipts_next(const struct store_prefix_opening *opening, stru
     found->bytes = 0;
     for (unsigned i = 0; i < STEPS_MAX && table->n_keys > 0 && !search.is_full; i++) {
         const uint64_t next = table_scan(table, *cursor, search_cb, &search);
-        *cursor = search.is_full ? *cursor : next; /* the receiver will have those that were found */
+        *cursor = search.is_full ? *cursor : next; /* repeat the bucket: the target will have those found */
         if (next == 0) {
             break;
         }

@@ -1,4 +1,4 @@
-/* Reading guards, and what follows from them for the command behind. */
+/* Parses guards, and finds the command that they wrap. */
 #include "store/guards/guard.h"
 
 #include <string.h>
@@ -6,7 +6,7 @@
 #include "store/arg.h"
 #include "store/command.h"
 
-/* --- Words -------------------------------------------------------------------------------------------------------- */
+/* --- Arguments ---------------------------------------------------------------------------------------------------- */
 
 static const char syntax_error[] = "ERR syntax error";
 static const char with_command[] = "ERR IDMP and CHECK take no command in a transaction: they are for all of it";
@@ -27,7 +27,7 @@ static size_t kind_of(struct iovec word)
     return kind;
 }
 
-/* From argv[*at] on, as far as there are conditions. */
+/* Parse conditions from argv[*at] on, up to the first argument that begins none. */
 static const char *read_conditions(struct guard *guard, const struct iovec *argv, unsigned argc, unsigned database,
                                    unsigned *at)
 {
@@ -160,7 +160,7 @@ const char *guard_read_transaction(struct guard *guard, const struct store_reque
     return error;
 }
 
-/* --- The command behind ------------------------------------------------------------------------------------------- */
+/* --- The wrapped command ------------------------------------------------------------------------------------------ */
 
 const struct store_command *store_command_guarded(const struct store_command *command, const struct iovec **argv,
                                                   unsigned *argc)
@@ -207,7 +207,7 @@ const char *store_guard_refusal(const struct iovec *argv, unsigned argc)
     return error != NULL || at == argc ? error : with_command;
 }
 
-/* EXEC has conditions alone: an IDMP would come in without the right to use its producer. */
+/* EXEC accepts only conditions: an IDMP there would bypass the permission check for its producer. */
 static const char *read_exec(struct guard *guard, const struct iovec *argv, unsigned argc)
 {
     unsigned at = 1;

@@ -1,11 +1,11 @@
-/* Inside store/: what a client puts before a command, or at the beginning of a transaction:
+/* Inside store/: *guards* are clauses before a command, or at the beginning of a transaction:
  *
  *   IDMP producer id [EX seconds]   it is executed once for each producer and id; a retry gets the first reply
  *   CHECK condition ...             it is executed only if all conditions hold
  *
  * Both may stand before the same command. The conditions of EXEC are in the log as a command of their own, which has no
  * reply. An entry holds a guarded command as the client has sent it, and a guarded transaction begins with its guards.
- * So every replica decides by itself, at the entry's place in the log. Receipts: receipt.h. */
+ * So every replica decides by itself, when it applies the entry. Idempotency records: receipt.h. */
 #ifndef LOCKSTEP_STORE_GUARDS_GUARD_H
 #define LOCKSTEP_STORE_GUARDS_GUARD_H
 
@@ -36,27 +36,27 @@ struct guard_condition {
     struct iovec key, wanted;
 };
 
-/* All guards of a command or transaction. Borrows the words of the client. */
+/* All guards of a command or transaction. Borrows the client's arguments. */
 struct guard {
-    bool is_once; /* there is an IDMP: */
+    bool is_once; /* there is an IDMP, and the next three fields are set */
     struct iovec producer, id;
     uint64_t keep_ms;
     unsigned n_conditions;
     struct guard_condition conditions[GUARD_CONDITIONS_MAX];
 };
 
-/* The guards of a single command: `*at` is where the command begins, or `argc` if there is none. Returns NULL, or the
- * text of an error. */
+/* Parse the guards of a single command. `*at` gets the index of the wrapped command, or `argc` if there is none.
+ * Returns NULL, or the text of an error. */
 const char *guard_read(struct guard *guard, const struct iovec *argv, unsigned argc, unsigned database, unsigned *at);
 
-/* Writes a GUARD_EXEC_COMMAND with this condition alone, and returns the number of its words. */
+/* guard_condition_words builds a GUARD_EXEC_COMMAND with one condition, and returns its argc: at most this. */
 #define GUARD_CONDITION_WORDS 4u
 unsigned guard_condition_words(const struct guard_condition *condition, struct iovec argv[GUARD_CONDITION_WORDS]);
 
 /* Calls `each` for the keys of the conditions. */
 void guard_keys(const struct iovec *argv, unsigned argc, void (*each)(void *ctx, struct iovec key, unsigned use),
                 void *ctx);
-/* The same for EXEC. Conditions that EXEC refuses have no keys. */
+/* As guard_keys, for the arguments of EXEC. Conditions that EXEC refuses have no keys. */
 void conditions_keys(const struct iovec *argv, unsigned argc, void (*each)(void *ctx, struct iovec key, unsigned use),
                      void *ctx);
 
@@ -66,25 +66,24 @@ static inline const struct store_command *queued_command(const struct store_queu
     return store_command_find(queued->argv[0].iov_base, queued->argv[0].iov_len);
 }
 
-/* Does the transaction begin with a guard? */
+/* True if the transaction begins with a guard. */
 bool guard_is_in_front(const struct store_request *transaction);
-/* Its guards are its first `*n` commands. The first `*n_silent` of them have no reply. */
+/* Parse a transaction's guards: its first `*n` commands, of which the first `*n_silent` have no reply. */
 const char *guard_read_transaction(struct guard *guard, const struct store_request *transaction, unsigned *n,
                                    unsigned *n_silent);
 
-/* May the command stand behind these guards? Otherwise the error is replied. */
+/* True if these guards may wrap the command. Otherwise replies with the error. */
 bool guard_accepts(const struct guard *guard, const struct store_command *command, const struct iovec *argv,
                    unsigned argc, unsigned level, struct store_reply *reply);
-/* Is this a read, or a command that writes only with STORE and has none? */
+/* True for a read, and for a command that writes only with STORE and lacks that option. */
 bool guard_changes_nothing(const struct store_command *command, const struct iovec *argv, unsigned argc);
-/* Moves from a guarded command to the command behind its guards, for its execution. False: the call is refused, and the
- * error was replied. */
+/* Parse the guards of a call, and advance `call` to the wrapped command. False: the call was refused with an error. */
 struct store_call;
 bool guard_take(struct guard *guard, struct store_call *call);
-/* Does a condition depend on a revision that the log has not given yet? Then a trial (store/script.h) can't tell
- * whether it will hold. */
+/* True if a condition names a revision that the log has not assigned yet. A speculation (store/script.h) then can't
+ * know whether the condition will hold. */
 bool guard_is_ahead(const struct store *trial, const struct guard *guard);
-/* Do all conditions hold? Otherwise the refusal is replied. */
+/* True if all conditions hold. Otherwise replies with the refusal. */
 bool guard_holds(const struct store *store, const struct guard *guard, bool in_transaction, struct store_reply *reply);
 
 #endif

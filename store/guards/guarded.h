@@ -1,4 +1,4 @@
-/* Inside store/: transactions that begin with guards. The store executes them when the entry is applied. A trial
+/* Inside store/: transactions that begin with guards. The store executes them when the entry is applied. A speculation
  * (store/script.h) takes the same steps on its overlay. */
 #ifndef LOCKSTEP_STORE_GUARDS_GUARDED_H
 #define LOCKSTEP_STORE_GUARDS_GUARDED_H
@@ -17,7 +17,7 @@ bool guarded_read(struct guarded *guarded, const struct store_request *transacti
 /* Begin the array that EXEC replies: each guard that the client has queued has an OK in it. */
 void guarded_reply_begin(const struct guarded *guarded, const struct store_request *transaction,
                          struct store_reply *reply);
-/* Execute the transaction, or refuse it. Tells the hooks of each command; `hooks` may be NULL. */
+/* Execute the transaction, or refuse it. Calls the hooks for each command; `hooks` may be NULL. */
 void guarded_run(struct store *store, const struct store_request *transaction, unsigned level,
                  struct store_reply *reply, const struct store_apply_hooks *hooks);
 

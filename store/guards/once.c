@@ -12,7 +12,7 @@
 #include "store/keyspace/state.h"
 #include "store/plant.h"
 
-/* Does the request have an IDMP? Then `receipt` is that of the request. */
+/* True if the request has an IDMP. Then `receipt` describes the request's idempotency record. */
 static bool read_receipt(const struct store_request *request, struct receipt *receipt)
 {
     struct guard guard;
@@ -92,8 +92,8 @@ uint64_t store_receipt_bytes(const struct store *store)
     return store->databases[DATABASE_RECEIPTS].logical_bytes;
 }
 
-/* The arguments of RECALL_COMMAND: producer, id, hash, refusal; then for a transaction what is behind its guards, and
- * how many of these reply OK; then the transfers. */
+/* The arguments of RECALL_COMMAND: producer, id, hash, refusal; for a transaction, the number of commands after its
+ * guards and of guards that reply OK; then the transfers. */
 #define RECALL_WORDS 5u
 #define RECALL_COUNTS 7u
 #define NO_TRANSACTION (-1)
@@ -124,7 +124,7 @@ bool store_recall_init(struct store_recall *recall, const struct store_request *
     recall->request = (struct store_request){.command = store_command_find(RECALL_COMMAND, sizeof RECALL_COMMAND - 1),
                                              .argv = recall->argv,
                                              .argc = RECALL_COUNTS};
-    /* A ledger remembers for longer than IDMP, and the first run may have had another id of IDMP. */
+    /* Check transfers too: a ledger remembers longer than IDMP, and the first attempt may have had another IDMP id. */
     if (!ledger_recall_append(recall, refused) && !receipt.is_transaction) {
         recall->request.argc = RECALL_WORDS;
     }

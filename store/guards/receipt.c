@@ -24,9 +24,9 @@ static_assert(HEAD_BYTES + RECEIPT_SUBJECT_MAX + NAME_BYTES_MAX + KEYSPACE_KEY_B
                   RECEIPT_BYTES_MAX,
               "the bound is one");
 
-/* --- What a receipt is of ----------------------------------------------------------------------------------------- */
+/* --- Identifying the request -------------------------------------------------------------------------------------- */
 
-/* The same for equal commands, however their name was written. */
+/* Equal commands get the same hash, whatever the case of their name. */
 static void hash_command(XXH3_state_t *state, const struct store_command *command, const struct store_queued *words)
 {
     const uint64_t head[3] = {command->number, words->argc, words->database};
@@ -52,7 +52,7 @@ static struct receipt receipt_for(const struct guard *guard)
     return (struct receipt){.producer = guard->producer, .id = guard->id, .keep_ms = guard->keep_ms};
 }
 
-/* Commands without keys belong to where their conditions do. */
+/* For a command without keys, the key of its first condition decides which group owns the record. */
 static void finish(struct receipt *receipt, const struct guard *guard)
 {
     if (receipt->subject.iov_base == NULL && guard->n_conditions > 0) {
@@ -99,9 +99,9 @@ struct receipt receipt_of_transaction(const struct guard *guard, const struct st
     return receipt;
 }
 
-/* --- The key of a receipt ----------------------------------------------------------------------------------------- */
+/* --- The key of an idempotency record ----------------------------------------------------------------------------- */
 
-/* The length of the producer, the producer, the id. */
+/* Build the record's key name: the length of the producer, the producer, the id. */
 static struct iovec name_of(const struct receipt *receipt, uint8_t bytes[NAME_BYTES_MAX])
 {
     bytes[0] = (uint8_t)receipt->producer.iov_len;
@@ -149,7 +149,7 @@ static void reply_error_text(struct store_reply *reply, const char *text)
     reply->ops->error(reply, text, strlen(text));
 }
 
-/* The replies of the commands behind the guards are the first run's, and the OKs those of this one. */
+/* Replay a transaction's stored reply: an OK for each guard of this retry, then the first attempt's replies. */
 static void play_transaction(struct reply_reader *reader, const struct receipt *receipt, struct store_reply *reply)
 {
     struct reply_reader elements = *reader;
@@ -230,7 +230,8 @@ void receipt_put(struct store *store, const struct receipt *receipt, const struc
     database_select(store, selected);
 }
 
-/* A retry must neither execute the request again, nor get the reply of its trial. */
+/* After a checksum mismatch, store an error: a retry must neither run the request again nor get the speculative
+ * reply. */
 static void put_mismatch(struct store *store, const struct receipt *receipt)
 {
     struct reply_record error;
@@ -243,7 +244,7 @@ static void put_mismatch(struct store *store, const struct receipt *receipt)
     reply_record_fini(&error);
 }
 
-/* The leader has executed a script, and knows the reply. */
+/* Store the idempotency record of a script that the leader has executed speculatively. */
 void cmd_receipt(struct store_call *call)
 {
     int64_t keep_ms = 0, hash = 0;

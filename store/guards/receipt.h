@@ -1,7 +1,7 @@
-/* Inside store/: the receipts of IDMP: which commands were executed, and what they replied. A receipt is content: a key
- * of DATABASE_RECEIPTS, so that deadlines, memory, digest and snapshots include it. Its name holds producer and id. Its
- * value (docs/internals/FORMATS.md, section Receipts) holds a hash of the command, the first key that the command
- * named, and the reply. */
+/* Inside store/: idempotency records, which remember that an IDMP request was executed, and its reply. Each is a key of
+ * DATABASE_RECEIPTS, so that expiry, memory, digest and snapshots include it. Its name holds producer and id. Its value
+ * (docs/internals/FORMATS.md, section Receipts) holds a hash of the command, the *subject* (the beginning of the
+ * command's first key), and the reply. */
 #ifndef LOCKSTEP_STORE_GUARDS_RECEIPT_H
 #define LOCKSTEP_STORE_GUARDS_RECEIPT_H
 
@@ -13,64 +13,66 @@ struct key;
 /* A longer reply is not kept. */
 #define RECEIPT_REPLY_MAX ((size_t)64 * 1024)
 #define RECEIPT_READ_TOO_LONG "ERR IDMP keeps replies of reads up to 64 KiB; read without IDMP"
-/* Of the first key; prefixes are not longer. */
+/* How many bytes of the command's first key are stored; no prefix is longer. */
 #define RECEIPT_SUBJECT_MAX 128u
-/* What a receipt adds to store_memory, without the reply, at most. */
+/* What an idempotency record adds to store_memory, without the reply, at most. */
 #define RECEIPT_BYTES_MAX 512u
 
-/* The command that scripts leave in the log: their replies are known before. Arguments: producer, id, milliseconds,
- * hash, subject, and the reply unless it was too large. */
+/* Writes the idempotency record of a script, whose reply is known before it is logged. Arguments: producer, id,
+ * milliseconds, hash, subject, and the reply unless it was too large. */
 #define RECEIPT_COMMAND "lockstep.receipt"
 
-/* What a receipt says, beside the reply. */
+/* The fields of an idempotency record, without the reply. */
 struct receipt {
     struct iovec producer, id;
     uint64_t keep_ms;
     uint64_t hash;
     struct iovec subject;
-    struct iovec first_key; /* the whole of the subject; not stored */
-    /* Of a transaction: the commands behind its guards, and the guards that reply OK. A retry may have other guards
-     * than the first run. */
+    struct iovec first_key; /* the key of which `subject` is the beginning; not stored */
+    /* For a transaction: the number of commands after its guards, and of guards that reply OK. A retry may have other
+     * guards than the first attempt. */
     bool is_transaction;
     unsigned n_behind, n_ok;
 };
 
-/* The command that takes the place of a refused one: see store/once.h. Arguments: producer, id, hash, the refusal, and
- * for a transaction n_behind and n_ok. */
+/* The lookup that is logged instead of a refused request: see store/once.h. Arguments: producer, id, hash, the refusal,
+ * and for a transaction n_behind and n_ok. */
 #define RECALL_COMMAND "lockstep.recall"
 
-/* Of a single command behind its guards, and of a transaction behind its `n_guards` first commands, of which `n_silent`
- * reply nothing. Producer and id are those of the guard. */
+/* Build the record for a wrapped command, or for a transaction whose first `n_guards` commands are guards, of which
+ * `n_silent` have no reply. Producer and id are those of the guard. */
 struct receipt receipt_of_command(const struct guard *guard, const struct store_command *command,
                                   const struct store_queued *words);
 struct receipt receipt_of_transaction(const struct guard *guard, const struct store_request *transaction,
                                       unsigned n_guards, unsigned n_silent);
 
-/* The key of the receipt, by producer and id; NULL: there is none. */
+/* The key of the idempotency record, by producer and id; NULL: there is none. */
 const struct key *receipt_find(const struct store *store, const struct receipt *receipt);
-/* Was the command executed before? Then its reply is given, or an error says why it can't be. */
+/* True if the command was executed before. Then replies with the stored reply, or with an error if that is not
+ * possible. */
 bool receipt_answers(const struct store *store, const struct receipt *receipt, struct store_reply *reply);
-/* The command has been executed. `reply` holds a recorded reply; NULL: it was too large. */
+/* Store the record of an executed command. `reply` is its recorded reply; NULL: it was too large. */
 void receipt_put(struct store *store, const struct receipt *receipt, const struct iovec *reply);
 
-/* Records a reply on its way to the client. Lives on the stack of who executes the command. */
+/* Records a reply on its way to the client. Lives on the stack of the function that executes the command. */
 struct receipt_writer {
     struct reply_tee tee; /* the sink for the command's reply */
     struct store *store;
     uint64_t random;
 };
 void receipt_writer_begin(struct receipt_writer *writer, struct store *store, struct store_reply *to);
-/* Writes the receipt. NULL: the reply is forgotten. */
+/* Store the idempotency record with the recorded reply. If `receipt` is NULL, store nothing. */
 void receipt_writer_end(struct receipt_writer *writer, const struct receipt *receipt);
 
-/* Takes receipts that go with a prefix (store/prefixes.h). Arguments: name, value and deadline of each. */
+/* Imports idempotency records that migrate with a prefix (store/prefixes.h). Arguments: name, value, deadline of
+ * each. */
 #define RECEIPTS_COMMAND "lockstep.receipts"
 
-/* May a key of DATABASE_RECEIPTS have this name and value? They may come from a damaged snapshot. */
+/* True if name and value form a valid idempotency record. They may come from a damaged snapshot. */
 bool receipt_is_valid(struct iovec name, struct iovec value);
-/* The beginning of the first key that the command named: the receipt belongs to the group of that key. */
+/* The beginning of the first key that the command named: the idempotency record belongs to the group of that key. */
 struct iovec receipt_subject(const struct key *key);
-/* The same of a valid value. */
+/* As receipt_subject, from a record's valid value. */
 struct iovec receipt_subject_of(struct iovec value);
 
 #endif

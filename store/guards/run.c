@@ -1,5 +1,5 @@
-/* Executing what stands behind guards, when the entry is applied. In this order: a receipt answers a retry; watched
- * keys and conditions may refuse; then the command is executed, and leaves a receipt. */
+/* Executes guarded requests when their entry is applied. First an idempotency record may answer a retry; then watched
+ * keys and conditions may refuse; then the command is executed, and its idempotency record is stored. */
 #include <stdio.h>
 #include <string.h>
 
@@ -22,9 +22,9 @@ static void reply_error_text(struct store_reply *reply, const char *text)
     }
 }
 
-/* --- What may stand behind ---------------------------------------------------------------------------------------- */
+/* --- Which commands may be guarded -------------------------------------------------------------------------------- */
 
-/* Is the reply the same on all replicas? Some tell of the memory of a process, or list keys in the order of a table. */
+/* True if the reply is the same on all replicas. Some commands report process memory, or list keys in table order. */
 static bool is_repeatable(const struct store_command *command)
 {
     const bool walks = (command->flags & (COMMAND_READ | COMMAND_ALL_KEYS)) == (COMMAND_READ | COMMAND_ALL_KEYS);
@@ -97,7 +97,7 @@ static bool compares_value(enum guard_kind kind)
     return kind == GUARD_IFEQ || kind == GUARD_IFNE || kind == GUARD_FENCE;
 }
 
-/* A client that names such a revision has guessed it. */
+/* A client can only have guessed a revision that the log has not assigned yet. */
 bool guard_is_ahead(const struct store *trial, const struct guard *guard)
 {
     bool ahead = false;
@@ -145,8 +145,8 @@ static bool changes_nothing(const struct store_call *call)
     return guard_changes_nothing(call->command, call->argv, call->argc);
 }
 
-/* All replicas execute a read behind IDMP, since they keep its reply. So the read ends when its reply is too long for
- * that, and replies an error. */
+/* All replicas execute a read wrapped in IDMP, since they store its reply. If the reply gets too long to store, the
+ * read ends with an error. */
 static void read_once(struct store_call *call)
 {
     struct store *store = call->store;
@@ -182,8 +182,8 @@ static void execute_once(struct store_call *call)
     }
 }
 
-/* Without a ledger, nothing remembers the id of a transfer. Neither does IDMP: the client makes the ledger, and sends
- * the command again. So it does with a decrement whose units are in other regions. */
+/* True for errors that IDMP does not store, since the client removes the cause and retries with the same id: a transfer
+ * to a ledger that does not exist, or a decrement whose units are in other regions. */
 static bool is_sent_again(const struct store_call *call, const struct receipt_writer *writer)
 {
     const bool of_ledger = call->level >= STORE_LEVEL_REFUSALS && (call->command->flags & COMMAND_LEDGER) != 0;
@@ -207,7 +207,7 @@ static void run_once(struct store_call *call, const struct receipt *receipt)
     receipt_writer_end(&writer, is_sent_again(call, &writer) ? NULL : receipt);
 }
 
-/* Entries of older nodes have reads behind CHECK. Nobody needs those where no client waits for the reply. */
+/* Entries from older nodes contain reads wrapped in CHECK. A replica skips them if no client waits for the reply. */
 static void run_checked(struct store_call *call, const struct guard *guard)
 {
     if (changes_nothing(call)) {
@@ -312,7 +312,7 @@ static void run_queued(struct store *store, const struct store_command *command,
     (void)pause_after(store, KEYSPACE_WORK_KEY);
 }
 
-/* Are all commands such that may stand behind these guards? */
+/* True if the guards accept all commands of the transaction. */
 static bool accepts_all(const struct guarded *guarded, const struct store_request *transaction, unsigned level,
                         struct store_reply *reply)
 {
@@ -368,7 +368,7 @@ static void run_all(struct store *store, const struct guarded *guarded, const st
     }
 }
 
-/* False: the transaction was answered, or refused. */
+/* False if the transaction must not run: an idempotency record has answered it, or it was refused. */
 static bool guards_let_pass(struct store *store, struct guarded *guarded, const struct store_request *transaction,
                             unsigned level, struct store_reply *reply)
 {
@@ -385,7 +385,7 @@ static bool guards_let_pass(struct store *store, struct guarded *guarded, const 
     return guard_holds(store, &guarded->guard, true, reply);
 }
 
-/* The hooks hear of the first guard, and not of the others. */
+/* The hooks are called for the first guard only, not for the other guards. */
 void guarded_run(struct store *store, const struct store_request *transaction, unsigned level,
                  struct store_reply *reply, const struct store_apply_hooks *hooks)
 {

@@ -1,4 +1,4 @@
-/* Records the reply of a command for its receipt. */
+/* Records the reply of a command for its idempotency record. */
 #include "store/guards/receipt.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/state.h"
@@ -7,7 +7,7 @@ void receipt_writer_begin(struct receipt_writer *writer, struct store *store, st
 {
     writer->store = store;
     writer->random = store->read_random;
-    store->read_random = store->revision; /* the reply is content now: equal on all replicas */
+    store->read_random = store->revision; /* the reply is replicated now: equal on all replicas */
     reply_tee_init(&writer->tee, to, RECEIPT_REPLY_MAX);
 }
 

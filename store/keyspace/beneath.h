@@ -1,5 +1,6 @@
-/* Inside store/: the keys that an overlay (store/script/overlay.h) has not copied from the store beneath it. Commands
- * that count or walk all keys see them beside the overlay's own. All is about the overlay's selected database. */
+/* Inside store/: how an overlay (store/script/overlay.h) sees the keys that it has not copied from its base store.
+ * Commands that count or scan all keys see them in addition to the overlay's own. All refers to the selected
+ * database. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_BENEATH_H
 #define LOCKSTEP_STORE_KEYSPACE_BENEATH_H
 
@@ -7,20 +8,20 @@
 #include "store/keyspace/databases/table.h"
 
 struct beneath {
-    /* Gives the table, with the same seed as the overlay's; and how many of its keys are not hidden. NULL: none. */
+    /* Returns the base table (NULL: none), which has the overlay's seed, and the number of its keys not hidden. */
     const struct table *(*table)(void *ctx, uint64_t *n_keys);
     const struct deadlines *(*deadlines)(void *ctx); /* of that table's keys */
-    /* Has the overlay its own idea of this key of that table? */
+    /* True if the overlay shadows this key of the base table. */
     bool (*hides)(void *ctx, const struct key *key);
     void *ctx;
     const struct store *store; /* for its prefixes and slots */
-    /* Set while a command runs that the trial may still refuse: see beneath_admits. */
+    /* Set while a command runs that the speculation may still refuse: see beneath_admits. */
     bool (*admits)(void *trial, uint64_t bytes);
     void *trial;
 };
 
-/* A write asks this before it takes far more memory than its arguments have. False: the trial has refused the request,
- * and the write must end with any error. `beneath` is the store's, so NULL when an entry is applied. */
+/* A write calls this before it allocates far more memory than its arguments have. False: the speculation has refused
+ * the request, and the write must end with any error. `beneath` is NULL while an entry is applied. */
 static inline bool beneath_admits(const struct beneath *beneath, uint64_t bytes)
 {
     return beneath == NULL || beneath->admits == NULL || beneath->admits(beneath->trial, bytes);

@@ -1,4 +1,4 @@
-/* Inside store/: one mutation of a string that writes any number of pieces into it. On the stack, one at a time, and no
+/* Inside store/: one mutation of a string that writes any number of chunks into it. On the stack, one at a time, and no
  * other change of the store in between. Implemented in keyspace.c. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_EDIT_H
 #define LOCKSTEP_STORE_KEYSPACE_EDIT_H
@@ -22,9 +22,9 @@ struct iovec edit_value(const struct edit *edit);
 /* Overwrites the value from `offset` on, and fills a gap behind it with zeros. `piece` must not point into the
  * keyspace. */
 void edit_write(struct edit *edit, size_t offset, struct iovec piece);
-/* What is written next counts as another change: it takes a revision of its own. */
+/* Start a new change within the edit: the following writes get a revision of their own. */
 void edit_next(struct edit *edit);
-/* The value must have its length by now. */
+/* Finish the mutation. The value must have reached the length given to edit_begin. */
 void edit_end(struct edit *edit, enum store_event event);
 
 #endif

@@ -1,4 +1,4 @@
-/* All keys at once: flushes, and content that takes the place of the old one. */
+/* Operations on all keys at once: flushes, and replacing the dataset by a loaded one. */
 #include <assert.h>
 #include <stdlib.h>
 
@@ -10,7 +10,7 @@
 #include "store/search/hooks.h"
 #include "store/slots/table.h"
 
-/* All databases are to be made anew. */
+/* Discard all databases. The caller initializes them again. */
 static void content_give_up(struct store *store)
 {
     search_keys_cleared(store);
@@ -40,7 +40,7 @@ static void content_give_up(struct store *store)
 void keyspace_replace(struct store *store, struct store *loaded)
 {
     assert(loaded->cut == NULL);
-    /* Callers have hashes of keys, clients have cursors. */
+    /* The seeds must match: callers hold hashes of keys, and clients hold SCAN cursors. */
     assert(loaded->table.seed == store->table.seed);
     content_give_up(store);
     memory_absorb(loaded->memory, store->memory);
@@ -78,11 +78,11 @@ void keyspace_clear(struct store *store)
     mutation_end_flushed(&m, STORE_DATABASES);
 }
 
-/* The last ones of some keys that are to be removed. They may all have one hash: then the first ones would take longer,
- * since all behind them have to move. */
+/* The last keys that a scan step has found, to be removed. If all have one hash, removing the first ones instead would
+ * be slower, since all later slots would have to move. */
 struct doomed {
     struct key *keys[64];
-    uint64_t n; /* with the others */
+    uint64_t n; /* keys found, including those that no longer fit */
 };
 #define DOOMED_MAX (sizeof((struct doomed *)0)->keys / sizeof(struct key *))
 
@@ -118,7 +118,7 @@ static void remove_one_by_one(struct store *store, struct mutation *m)
     }
 }
 
-/* False: the keys have to go one by one. */
+/* Discard all memory at once, but keep the idempotency records. False: the keys must be removed one by one. */
 static bool clear_all_but_receipts(struct store *store)
 {
     if (!aside_pays(store) || (store->merge != NULL && !store->is_trial)) { /* cells stay, too */

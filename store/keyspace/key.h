@@ -3,11 +3,11 @@
  *   revision     6 bytes, little-endian
  *   info         1 byte: type (bits 0-2; KEY_LOCK is a string that LOCK has made), has a deadline (3), long name (4),
  *                width of the value length (5-6), large collection (7): the value is a pointer to its `struct large`
- *                (store/value/value.h). Of a string, bit 7 tells that it is in pieces (digest/pieces.h)
+ *                (store/value/value.h). Of a string, bit 7 tells that it is in chunks (digest/pieces.h)
  *   name length  1 byte, or in the long form 4 bytes and a subtype: what to add to the type KEY_ESCAPE. Types that
  * don't fit the three bits always have the long form, so the others don't pay for them value length 1, 2 or 4 bytes
  *   deadline     8 bytes, KEYSPACE_NO_DEADLINE if only fields of the hash have one, and
- *   place        4 bytes, index in the queue of deadlines: both only if the key or a field has a deadline. A value
+ *   place        4 bytes, index in the expiry queue: both only if the key or a field has a deadline. A value
  *                above 64 KiB always has room for them, so that EXPIRE and PERSIST need not move it
  *   name, value
  *
@@ -36,10 +36,10 @@ struct key {
     uint8_t rest[];
 };
 
-/* A key taken apart. */
+/* The decoded fields of a key's block. */
 struct key_view {
     size_t name_len, value_len;
-    uint8_t *deadline; /* and then the place; meaningful if the key has a deadline */
+    uint8_t *deadline; /* followed by the queue index; meaningful if the key has a deadline */
     uint8_t *name;
     uint8_t *value;
     size_t bytes; /* of the whole */
@@ -80,14 +80,14 @@ static inline void key_view(const struct key *key, struct key_view *view)
     view->bytes = (size_t)(view->value - (uint8_t *)key) + view->value_len;
 }
 
-/* Tells locks and compressed strings from other strings. */
+/* The key's type, with locks and compressed strings distinguished from other strings. */
 static inline unsigned key_type_exact(const struct key *key)
 {
     const unsigned type = key->info & KEY_TYPE_MASK;
     return type == KEY_ESCAPE && (key->info & KEY_LONG_NAME) ? type + key->rest[KEY_SUBTYPE_AT] : type;
 }
 
-/* The value of such a string has the bytes of store/value/compressed.h. Read it through plain.h. */
+/* A compressed string's value has the format of store/value/compressed.h. Read it through plain.h. */
 static inline bool key_is_compressed(const struct key *key)
 {
     return (key->info & KEY_LONG_NAME) && key->rest[KEY_SUBTYPE_AT] == KEY_COMPRESSED - KEY_ESCAPE;

@@ -1,4 +1,4 @@
-/* Inside store/keyspace/: what the files share that find, remove and walk keys. All is about the selected database. */
+/* Inside store/keyspace/: shared helpers that find, remove and scan keys of the selected database. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_KEYS_H
 #define LOCKSTEP_STORE_KEYSPACE_KEYS_H
 
@@ -11,7 +11,7 @@ static inline uint64_t keyspace_hash(const struct store *store, struct iovec nam
     return table_hash(&store->table, name.iov_base, name.iov_len);
 }
 
-/* Has the deadline passed? Such a key is still in the table, and no command sees it. */
+/* True if the key has expired. Such a *dead* key is still in the table, but no command sees it. */
 static inline bool keyspace_is_dead(const struct store *store, const struct key *key)
 {
     return key_has_deadline(key) && key_deadline_get(key) <= store->time_ms;
@@ -23,10 +23,10 @@ static inline struct key *keyspace_find_any(const struct store *store, struct io
     return table_find(&store->table, keyspace_hash(store, name), name.iov_base, name.iov_len);
 }
 
-/* Of what is found at `time_ms`, which it includes. `key` may be dead, or NULL. */
+/* The time span, including `time_ms`, in which a lookup gives the same result. `key` may be expired, or NULL. */
 struct lifespan keyspace_lifespan(const struct key *key, uint64_t time_ms);
 
-/* Remove dead keys that the caller has taken out of the queue of deadlines: one mutation for each, in this order. */
+/* Remove dead keys that the caller has taken out of the expiry queue: one mutation for each, in this order. */
 #define KEYSPACE_EXPIRE_MAX 16u
 void keyspace_expire(struct store *store, struct key *const *keys, unsigned n);
 /* Give back the block of a key that is no longer in the table. */

@@ -1,4 +1,4 @@
-/* Keys in blocks of memory, in the table and in the queue of deadlines. Every change goes through mutation.h. */
+/* Keys in blocks of memory, in the table and in the expiry queue. Every change goes through mutation.h. */
 #include "store/keyspace/keyspace.h"
 
 #include <assert.h>
@@ -184,7 +184,7 @@ struct key *keyspace_find_read(struct store *store, struct iovec name)
 
 /* --- Blocks ------------------------------------------------------------------------------------------------------- */
 
-/* Does a running snapshot need this block as it is? */
+/* True if a running snapshot needs this block unchanged. */
 static bool block_is_kept(const struct store *store, const struct key *key)
 {
     return store->cut != NULL && cut_keeps(store->cut, key);
@@ -195,7 +195,7 @@ static bool block_is_huge(const struct key *key)
     return key_value(key).iov_len >= RELOCATE_BYTES_MIN && key_type_exact(key) == KEYSPACE_STRING;
 }
 
-/* May a mutation that has begun use the block itself? It changes the value only through edit_write. */
+/* True if a mutation that has begun may reuse the block. It must change the value only through edit_write. */
 static bool block_claim(struct store *store, struct key *key)
 {
     if (!block_is_kept(store, key)) {
@@ -245,7 +245,7 @@ static unsigned block_type(const struct key *key)
     return key_type_exact(key) | (key->info & KEY_LARGE);
 }
 
-/* The beginning of `key`'s value goes into another block as well: the tree of a large collection has a new owner. */
+/* Copy the first `len` bytes of `key`'s value to another block. A large collection's tree gains an owner. */
 static void block_share(struct store *store, struct key *to, const struct key *key, size_t len)
 {
     pause_copy(store, key_value(to).iov_base, key_value(key).iov_base, len);
@@ -284,7 +284,7 @@ static struct key *block_copy(struct store *store, const struct key *key, struct
     return copy;
 }
 
-/* Can the block hold a value of `value_len`, and a deadline or not, without moving anything before the value? */
+/* True if the block can hold `value_len` bytes, with or without a deadline, without moving what precedes the value. */
 static bool block_fits(const struct key *key, unsigned type, size_t value_len, bool has_deadline)
 {
     struct key_view view;
@@ -309,9 +309,8 @@ static struct key *block_replace(struct store *store, struct key *key, struct ke
     return moved;
 }
 
-/* Make room for a value of `value_len`, and a deadline or not, in the key's block or in another one that takes its
- * place in the table. The first `keep` bytes of the value stay. The old block is released: mutation_begin was before
- * this. */
+/* Resize for a value of `value_len`, with or without a deadline: in the key's block, or in a new one that replaces it
+ * in the table. The first `keep` bytes of the value stay. Call mutation_begin first: the old block is released. */
 static struct key *block_resize(struct store *store, struct key *key, size_t value_len, bool has_deadline, size_t keep)
 {
     struct iovec name = key_name(key);
@@ -329,7 +328,7 @@ static struct key *block_resize(struct store *store, struct key *key, size_t val
     return block_replace(store, key, moved);
 }
 
-/* The same for a compressed string, which becomes the beginning of a plain one. */
+/* As block_resize, for a compressed string, which becomes the beginning of a plain one. */
 static struct key *block_expand(struct store *store, struct key *key, size_t value_len)
 {
     struct key *moved = block_new(store, KEYSPACE_STRING, key_name(key), value_len, key_has_deadline(key));
@@ -339,7 +338,7 @@ static struct key *block_expand(struct store *store, struct key *key, size_t val
 
 /* --- Mutations ---------------------------------------------------------------------------------------------------- */
 
-/* Of a key whose value changes in parts, or stays. */
+/* Begin the mutation of a key whose value changes only partly, or not at all. */
 static void begin_part(struct mutation *m, struct store *store, const struct key *key)
 {
     if (key_in_pieces(key)) {
@@ -410,7 +409,7 @@ static struct key *find_to_write(struct store *store, uint64_t hash, struct iove
     return key;
 }
 
-/* Put `key`, a finished block, into the place of `old`, whose state has already left the sums. NULL: there was no such
+/* Replace `old` by `key`, a finished block. mutation_begin has already subtracted `old`, which is NULL for a new
  * key. */
 static void put_key(struct mutation *m, struct store *store, uint64_t hash, struct key *key, struct key *old,
                     uint64_t deadline_ms, enum store_event event)
@@ -499,7 +498,7 @@ void edit_begin(struct edit *edit, struct store *store, struct iovec name, struc
     edit->key = key_is_compressed(key) ? block_expand(store, key, len)
                                        : block_resize(store, key, len, key_has_deadline(key), edit->end);
     if (key_type_exact(edit->key) == KEY_LOCK) {
-        edit->key->info &= (uint8_t)~KEY_TYPE_MASK; /* a value that somebody has written is no token */
+        edit->key->info &= (uint8_t)~KEY_TYPE_MASK; /* an edited lock is an ordinary string */
     }
     edit->key->info |= (uint8_t)pieces_type(store, key_value(edit->key).iov_len);
     key_revision_set(edit->key, edit->mutation.revision); /* a running snapshot has the old value: see put_take_large */
@@ -510,7 +509,7 @@ struct iovec edit_value(const struct edit *edit)
     return (struct iovec){.iov_base = key_value(edit->key).iov_base, .iov_len = edit->end};
 }
 
-/* The sum of the pieces that have bytes from `from` up to `to`, if the mutation wants to know it. */
+/* The digest sum of the chunks that overlap the bytes from `from` up to `to`, if the mutation needs it. */
 static uint64_t edit_sum(const struct edit *edit, size_t from, size_t to)
 {
     struct store *store = edit->mutation.store;
@@ -705,7 +704,7 @@ struct large *put_take_large(const struct mutation *m, struct key *key)
         m->store->changing_bytes = key_value_bytes(key);
         key_revision_set(key, m->revision); /* a running snapshot has the value, and must not save what is left here */
         key->info &= (uint8_t)~KEY_LARGE;
-        memset(key_value(key).iov_base, 0, sizeof large); /* no elements, for whoever looks during a pause */
+        memset(key_value(key).iov_base, 0, sizeof large); /* an empty value, for readers during a pause */
     }
     return large;
 }

@@ -36,22 +36,22 @@ struct key; /* one key, borrowed until the next mutation */
 /* NULL: there is no such key, or its deadline has passed. */
 struct key *keyspace_find(const struct store *store, struct iovec name);
 /* True for a hash whose fields are all overdue. A write finds none (store/overdue.h); a read can't remove it, and must
- * take it for absent. Always false in entries below STORE_LEVEL_OVERDUE. */
+ * treat it as absent. Always false in entries below STORE_LEVEL_OVERDUE. */
 bool keyspace_is_emptied(const struct store *store, const struct key *key);
-/* As keyspace_find, but also NULL for such a hash. */
+/* As keyspace_find, but also NULL for a hash whose fields are all overdue. */
 struct key *keyspace_peek(const struct store *store, struct iovec name);
-/* The same for a command that reads the value: counts a hit or a miss, and notes the use for eviction. */
+/* As keyspace_peek, for a command that reads the value: counts a hit or a miss, and notes the use for eviction. */
 struct key *keyspace_find_read(struct store *store, struct iovec name);
 /* As keyspace_find, in any database. */
 const struct key *keyspace_find_in(const struct store *store, unsigned database, struct iovec name);
-/* The same, but also finds a key that has expired and is not reclaimed yet. */
+/* As keyspace_find_in, but also finds a key that has expired and is not reclaimed yet. */
 const struct key *keyspace_find_any_in(const struct store *store, unsigned database, struct iovec name);
 /* For eviction: a key was used. keyspace_find_read and mutations do it by themselves. */
 void keyspace_note_use(struct store *store, const struct key *key);
 /* How often the key was used, on a scale from 0 to 255 as Redis's. False: the policy does not count that. */
 bool keyspace_frequency(const struct store *store, const struct key *key, unsigned *frequency);
 
-/* False: other groups have keys of their own (store/prefixes.h, store/slots.h). */
+/* True if this store has the cluster's whole keyspace; false if other groups own keys (prefixes.h, slots.h). */
 bool keyspace_is_whole(const struct store *store);
 /* True if any string is compressed. */
 bool keyspace_has_compressed(const struct store *store);
@@ -59,13 +59,13 @@ bool keyspace_has_compressed(const struct store *store);
 unsigned keyspace_selected(const struct store *store);
 /* How many databases clients can use: the setting `databases`, from 1 to STORE_DATABASES. */
 unsigned keyspace_databases(const struct store *store);
-/* Keys of the selected database, with those that are dead and not removed yet. */
+/* The number of keys in the selected database, including expired keys that are not removed yet. */
 uint64_t keyspace_size(const struct store *store);
-/* Without those, and without emptied hashes. Takes as long as there are any, and pauses. */
+/* As keyspace_size, without expired keys and emptied hashes. Takes time in proportion to those, and may pause. */
 uint64_t keyspace_size_live(struct store *store);
-/* Ledgers that hold money, in this database; STORE_DATABASES: in all. No command may remove them. */
+/* The number of ledgers that hold money in this database (STORE_DATABASES: in all). No command may remove them. */
 uint64_t keyspace_protected(const struct store *store, unsigned database);
-/* True if there is one, leaving out those that only overdue holds protect. Takes time for each overdue key. Pauses. */
+/* True if a ledger holds money, not counting overdue holds. Takes time for each overdue key, and may pause. */
 bool keyspace_is_protected(struct store *store, unsigned database);
 
 enum keyspace_type key_type(const struct key *key);
@@ -73,19 +73,19 @@ const char *keyspace_type_name(enum keyspace_type type); /* as clients know it: 
 struct iovec key_name(const struct key *key);
 struct iovec key_value(const struct key *key);   /* as stored (see plain.h); borrowed until the next mutation */
 uint64_t key_value_bytes(const struct key *key); /* of any type, as store_memory counts it uncompressed */
-/* The same for whoever looks at a store that pauses in the middle of an entry. Its keys may be changing: then at least
- * as much as before the change. */
+/* As key_value_bytes, but safe while the store is paused in the middle of an entry. For a key that is being changed,
+ * the result is at least its size before the change. */
 uint64_t keyspace_value_bytes(const struct store *store, const struct key *key);
 bool keyspace_is_changing(const struct store *store, const struct key *key);
 uint64_t key_deadline_ms(const struct key *key); /* absolute, KEYSPACE_NO_DEADLINE if none */
 uint64_t key_revision(const struct key *key);
-/* Was the key changed in a trial (store/script.h)? Then its revision is not the one that the log will give. */
+/* True if a speculation (store/script.h) has changed the key, so that its revision is only provisional. */
 bool keyspace_is_tried(const struct store *store, const struct key *key);
 
-/* Mutations. Each call is one mutation: see mutation.h. `event` is what observers are told. Aborts when memory is
+/* Mutations. Each call is one mutation: see mutation.h. `event` is what observers receive. Aborts when memory is
  * exhausted: a replica that skips an operation has diverged. */
 
-/* Create or replace with a string; deadline KEYSPACE_NO_DEADLINE: none. `value` may be a piece of the key's own old
+/* Create or replace with a string; deadline KEYSPACE_NO_DEADLINE: none. `value` may be a substring of the key's own old
  * value. If it is an argument that the running entry holds compressed, the key gets that form. */
 void keyspace_set_string(struct store *store, struct iovec name, struct iovec value, uint64_t deadline_ms,
                          enum store_event event);
@@ -98,13 +98,13 @@ void keyspace_set_range(struct store *store, struct key *key, size_t offset, str
                         enum store_event event);
 void keyspace_set_deadline(struct store *store, struct key *key, uint64_t deadline_ms); /* NO_DEADLINE: persist */
 void keyspace_delete(struct store *store, struct key *key, enum store_event event);
-/* The same for want of memory: counts in store_stats. */
+/* Delete a key to free memory, and count the eviction in store_stats. */
 void keyspace_evict(struct store *store, struct key *key);
 /* Move: `to` (not equal to the source) gets type, value and deadline; an existing one is replaced. */
 void keyspace_rename(struct store *store, struct key *key, struct iovec to);
 /* Copy into a database under a name, which must not be the key itself; an existing one is replaced. */
 void keyspace_copy(struct store *store, struct key *key, unsigned database, struct iovec to);
-/* The same into the selected database, from any, and with another deadline. */
+/* As keyspace_copy, from any database into the selected one, and with a new deadline. */
 void keyspace_put_copy(struct store *store, const struct key *key, struct iovec to, uint64_t deadline_ms,
                        enum store_event event);
 /* Move to another database, where there is no live key of that name: two mutations, so that the revision of the key is
@@ -117,38 +117,39 @@ void keyspace_swap(struct store *store, unsigned a, unsigned b);
  * large collection: the copy must go before the other store changes, by keyspace_delete and nodes_step. `is_blank`: the
  * key is a string, and the caller copies its bytes before they are read. */
 void keyspace_import(struct store *store, const struct key *key, bool is_blank);
-/* Remove all keys of the selected database: one mutation. Takes as long as there are keys if other databases have some,
- * too. Receipts stay. */
+/* Remove all keys of the selected database, as one mutation. Takes time in proportion to its keys if other databases
+ * have keys, too. Idempotency records stay. */
 void keyspace_flush(struct store *store);
-/* Remove the keys of all databases: one mutation. Receipts stay, and the flush takes as long as there are any. */
+/* Remove the keys of all databases: one mutation. Idempotency records stay, and cost time in proportion. */
 void keyspace_flush_all(struct store *store);
-/* The same, with the receipts. Memory is given back step by step by later calls, not here. */
+/* As keyspace_flush_all, but removes idempotency records too. Later calls free the memory incrementally. */
 void keyspace_clear(struct store *store);
 
-/* A token: higher than all that the cluster has given before (store/keyspace/locks/tokens.h). */
+/* A fencing token, higher than all that the cluster has issued before (store/keyspace/locks/tokens.h). */
 uint64_t keyspace_new_token(struct store *store);
 /* Set an absent key to a token. Such a key is a lock, which is never evicted, until it gets another value. */
 void keyspace_set_lock(struct store *store, struct iovec name, struct iovec token, uint64_t deadline_ms);
 bool keyspace_is_lock(const struct key *key);
-/* Who loads the value of a key that may be absent? `*token` is that client's, and `*until_ms` the end of its lease,
- * which may have passed. False: nobody. */
+/* Find the client that is loading this key's value after GETFILL; the key may be absent. `*token` is that client's, and
+ * `*until_ms` the end of its lease, which may have passed. False: no client is. */
 bool keyspace_filler(const struct store *store, struct iovec name, uint64_t *token, uint64_t *until_ms);
-/* Another client does, from now on: one mutation. Returns its token. The next change of the key ends that. */
+/* Grant the key's fill lease to a new client, as one mutation. Returns its token. The key's next change ends the
+ * fill. */
 uint64_t keyspace_fill(struct store *store, struct iovec name, uint64_t until_ms);
-/* A client removes the key `name`. NULL: the key is absent already. Then this ends its fill: who loads its value comes
- * too late. One mutation, or none if there is neither a key nor a fill. */
+/* Delete the key `name` for a client. If `key` is NULL, the key is absent and only its fill ends, so that the filling
+ * client can't store a stale value. One mutation, or none if there is neither a key nor a fill. */
 void keyspace_remove(struct store *store, struct iovec name, struct key *key);
-/* The same for a command that has found nothing to store in this key. But below STORE_LEVEL_REFUSALS the fill of an
- * absent key goes on. False: no key was removed. */
+/* As keyspace_remove, for a command whose result to store is empty. Below STORE_LEVEL_REFUSALS, the fill of an absent
+ * key continues. False: no key was removed. */
 bool keyspace_store_nothing(struct store *store, struct iovec name);
-/* May any key be filled? Then a flush changes something, even without keys. */
+/* True if a GETFILL lease may be open. Then a flush changes state even if there are no keys. */
 bool keyspace_has_fills(const struct store *store);
 /* Ends the fills of all databases. One mutation, whose change has no name; none without keyspace_has_fills. */
 void keyspace_end_fills(struct store *store);
 
-/* Commands call this in every loop that may be long, and tell how much they have done: KEYSPACE_WORK_KEY for a key, or
- * the number of bytes. The owner of the store may pause there (store_pause in store/store.h). False: the command only
- * reads, and is to end at once; its reply is dropped. */
+/* Commands call this in every loop that may be long, and report how much they have done: KEYSPACE_WORK_KEY for a key,
+ * or the number of bytes. The owner of the store may pause there (store_pause in store/store.h). False: the command
+ * only reads, and is to end at once; its reply is dropped. */
 bool keyspace_goes_on(struct store *store, uint64_t work);
 #define KEYSPACE_WORK_KEY 512u    /* finding a key, or an element of a collection */
 #define KEYSPACE_WORK_ELEMENT 64u /* going on to the next element */
@@ -162,12 +163,12 @@ uint64_t keyspace_scan(const struct store *store, uint64_t cursor, void (*each)(
 struct key *keyspace_random(struct store *store, uint64_t random);
 /* The time that replies count down to: the store's, or a later one set by store_set_read_time. */
 uint64_t keyspace_read_time_ms(const struct store *store);
-/* The same for TTL and its relatives: the time from which keyspace_deadline_after counts. */
+/* The current time for TTL and its relatives: the time from which keyspace_deadline_after counts. */
 uint64_t keyspace_ttl_time_ms(const struct store *store);
 /* The end of a lifetime of `ms` that begins now; both numbers are below 2^63. In a batch across shards, now is the
  * coordinator's time, so that one TTL gives one deadline in all shards. A lifetime above 0 still outlasts the batch. */
 uint64_t keyspace_deadline_after(const struct store *store, uint64_t ms);
-/* 64 random bits for reads only. Behind IDMP they are the same on all replicas. */
+/* 64 random bits, for reads only. In a command wrapped in IDMP they are the same on all replicas. */
 uint64_t keyspace_read_random(struct store *store);
 /* 64 random bits for eviction. The leader chooses victims while an entry is paused, so they must not come from the
  * numbers of reads. */
@@ -177,7 +178,7 @@ uint64_t keyspace_victim_random(struct store *store);
  * key bytes), one mutation each. A key of which only fields are due loses up to `step_fields` (store/budgets.h) in a
  * mutation, and comes again if there are more. So does a ledger, of which each leg that ends counts as a key. */
 void keyspace_advance(struct store *store, uint64_t time_ms, unsigned budget);
-/* The same, but no further than to the revision `last`. */
+/* As keyspace_advance, but stops at the revision `last`. */
 void keyspace_advance_until(struct store *store, uint64_t time_ms, unsigned budget, uint64_t last);
 
 #endif

@@ -14,21 +14,21 @@
 struct mapping {
     struct link link; /* first: a link is its mapping */
     size_t bytes;     /* with this header and the gaps */
-    uint64_t gaps;    /* bit mask of unmapped pages, which may belong to somebody else by now */
+    uint64_t gaps;    /* bit mask of unmapped pages, which other mappings may have reused */
 };
 
 /* The lower of `ulimit -v` and `ulimit -d`, in bytes; 0: there is none. */
 size_t mapping_limit_bytes(void);
-/* The smallest mapping with which that limit comes before the system's limit on the number of mappings: a power of two
- * from MAPPING_PAGE_BYTES to MAPPING_ALIGNMENT. */
+/* The smallest mapping size at which `limit_bytes` is reached before the system's limit on the number of mappings: a
+ * power of two from MAPPING_PAGE_BYTES to MAPPING_ALIGNMENT. */
 size_t mapping_grain_bytes(size_t limit_bytes);
 
-/* `bytes` is a multiple of the system's page size. Give a mapping, for mapping_shrink. */
+/* Map `bytes`, a multiple of the system's page size. Free the result with mapping_shrink. */
 struct mapping *mapping_new(size_t bytes);
 struct mapping *mapping_new_aligned(size_t bytes, bool allows_huge_pages);
-/* For one of mapping_new that is in no list. It may move; the added bytes are zeros. */
+/* Grow a mapping from mapping_new that is in no list. It may move; the added bytes are zeros. */
 struct mapping *mapping_grow(struct mapping *mapping, size_t bytes);
-/* For whole pages that belong to no `struct mapping`. */
+/* Unmap whole pages that belong to no `struct mapping`. */
 void mapping_unmap(void *address, size_t bytes);
 /* Unmaps the adjacent pages of a bit mask, which lacks the first page. */
 void mapping_add_gap(struct mapping *mapping, uint64_t pages);

@@ -1,7 +1,7 @@
-/* A region is REGION_BYTES of address space, aligned to its size, and cut into pages. A page serves blocks of one size
- * class: first new ones from its unused end, then freed ones from a list. A page whose blocks are all free can serve
- * any class. All page descriptions stand at the beginning of the region. So blocks need no header, and a block's page
- * is found by masking its address.
+/* A region is REGION_BYTES of address space, aligned to its size, and divided into pages. A page serves blocks of one
+ * size class: first new ones from its unused end, then freed ones from a list. A page whose blocks are all free can
+ * serve any class. All page descriptions stand at the beginning of the region. So blocks need no header, and a block's
+ * page is found by masking its address.
  *
  * Size classes are 2 bytes apart up to 64 bytes. Above that there are 32 classes per doubling, so at most 3 % are lost
  * by rounding. This many classes pay off: with tens of millions of blocks, rounding is the largest overhead. A page
@@ -38,7 +38,7 @@
 #define SPARSE_SLOTS 16u
 /* memory_gather leaves a page alone if less than this part of it is free. */
 #define DENSE_PART 32u
-/* To move so many bytes costs about as much as to gather a small block. */
+/* Moving this many bytes costs about as much as relocating one small block. */
 #define GATHER_COST_BYTES 1024u
 /* Moves that one released block pays for, and the most that one call makes. */
 #define MOVES_PER_RELEASE 2u
@@ -74,7 +74,7 @@ static_assert(REGION_PAGES == 64, "a region's free pages are one bit mask");
 #define HEAD_BYTES ((size_t)4096)
 static_assert(sizeof(struct region) <= HEAD_BYTES, "page 0 begins with the region's description");
 
-/* A block above SPAN_BLOCK_MAX is mapped by itself, so that it can be given back in pieces. */
+/* A block above SPAN_BLOCK_MAX has a mapping of its own, so that it can be unmapped incrementally. */
 static_assert(sizeof(struct mapping) % 16 == 0, "large blocks are aligned as malloc's");
 
 struct memory {
@@ -87,10 +87,10 @@ struct memory {
     struct link warm; /* regions with a warm page */
     struct link open; /* other regions with a free page */
     struct link full; /* regions without */
-    struct link dead; /* discarded regions: for reuse, or to be given back */
+    struct link dead; /* regions without a free page */
     struct spans spans;
     struct link large;  /* live large blocks */
-    struct link doomed; /* mappings that are given back piece by piece */
+    struct link doomed; /* mappings that are being unmapped incrementally */
     size_t n_free_pages, n_pages;
     unsigned n_warm_pages;
     bool keeps_region; /* memory_keep_region */
@@ -154,7 +154,7 @@ size_t memory_usable(size_t size)
     if (size <= SPAN_BLOCK_MAX) {
         return spans_usable(size);
     }
-    /* Room to grow in place costs address space only. */
+    /* Spare capacity for growing in place costs only address space. */
     const size_t bytes = size + sizeof(struct mapping);
     const size_t unit = (size_t)1 << (60u - (unsigned)__builtin_clzll((unsigned long long)bytes));
     return (bytes + unit - 1) / unit * unit - sizeof(struct mapping);
@@ -192,7 +192,7 @@ __attribute__((noinline)) static void region_open(struct memory *memory)
     memory->n_pages += REGION_PAGES;
 }
 
-/* Its free or warm pages have changed. */
+/* Move a region to the right list after its free or warm pages have changed. */
 static void region_relist(struct memory *memory, struct region *region)
 {
     list_remove(&region->mapping.link);
@@ -318,8 +318,8 @@ static bool grain_unmap(struct memory *memory, struct region *region, unsigned i
     return true;
 }
 
-/* Gives back the memory of a warm page. Not done as the page becomes free: when keys are removed in random order, each
- * of the last thousands frees one. */
+/* Return the memory of a warm page to the system. That is not done as soon as a page becomes free: when keys are
+ * removed in random order, each of the last thousands frees a page. */
 static void page_purge(struct memory *memory)
 {
     assert(!list_empty(&memory->warm));
@@ -390,7 +390,7 @@ static void victim_choose(struct memory *memory, unsigned class)
         }
         looked_at++;
     }
-    /* What is moved needs another page to go to, at best not a new one. */
+    /* The moved blocks need another page, preferably not a new one. */
     if (looked_at < 2) {
         return;
     }
@@ -473,7 +473,7 @@ static void victim_move(struct memory *memory, memory_move *move, void *ctx)
     unsigned class = page->class;
     move(ctx, (enum memory_kind)(class / N_CLASSES), small_alloc(memory, class), from, bytes);
     small_release(memory, from, class);
-    /* On with the next page while the class has more to win. */
+    /* Continue with the next page while the class is still sparse. */
     if (memory->victim == NULL && class_is_sparse(memory, class)) {
         victim_choose(memory, class);
     }
@@ -486,7 +486,7 @@ void memory_tidy(struct memory *memory, memory_move *move, void *ctx)
         memory->moves_owed--;
         victim_move(memory, move, ctx);
     }
-    /* Debts are not piled up: a command that releases thousands of blocks does not slow down all later ones. */
+    /* Cap the owed moves, so that a command that releases thousands of blocks does not slow down all later ones. */
     memory->moves_owed = memory->victim == NULL ? 0 : memory->moves_owed < 1024 ? memory->moves_owed : 1024;
 }
 
@@ -633,7 +633,7 @@ void memory_prefetch(const void *block)
     __builtin_prefetch(&region_of(block)->pages[(uintptr_t)block % REGION_BYTES / PAGE_BYTES].used, 1);
 }
 
-/* To be called when the live blocks went elsewhere. */
+/* Reset the bookkeeping after the live blocks were discarded or detached. */
 static void forget_live(struct memory *memory)
 {
     memset(memory->classes, 0, sizeof memory->classes);

@@ -18,7 +18,7 @@ struct memory;
 enum memory_kind {
     MEMORY_FIXED, /* stays where it is, unless its owner calls memory_gather */
     MEMORY_KEY,   /* small ones may be moved by memory_tidy */
-    MEMORY_SLOTS, /* as well */
+    MEMORY_SLOTS, /* hash table slots; small ones may be moved, too */
     MEMORY_KINDS
 };
 
@@ -27,16 +27,16 @@ void memory_free(struct memory *memory);
 
 /* `size` from 1. The block is not zeroed, and aligned to 2 only, or to 64 if the size is a multiple of 64. */
 void *memory_alloc(struct memory *memory, enum memory_kind kind, size_t size);
-/* `kind` and `size` as given to memory_alloc, or any size of equal memory_usable. Any size costs the same here: the
- * rest is memory_step's. */
+/* Free a block. `kind` and `size` are as given to memory_alloc, or any size of equal memory_usable. Takes constant
+ * time: memory_step returns the pages to the system later. */
 void memory_release(struct memory *memory, enum memory_kind kind, void *block, size_t size);
-/* Blocks of at least this size begin as zeros, and have these two functions. */
+/* Blocks of at least this size start zeroed, and support memory_grow and memory_split. */
 #define MEMORY_MAPPED_MIN ((size_t)1024 * 1024)
 /* Makes the block hold at least `size` bytes, without a second copy. It may move. */
 void *memory_grow(struct memory *memory, void *block, size_t size);
-/* Gives the whole pages after the first `size` bytes, for mapping_unmap. The block is released as before. */
+/* Returns the whole pages after the first `size` bytes, for mapping_unmap. The block is released as before. */
 struct iovec memory_split(struct memory *memory, void *block, size_t size);
-/* Fetch ahead what memory_release will touch, if this is a small block. Harmless for any other. */
+/* Prefetch what memory_release will touch, if this is a small block. Harmless for any other. */
 void memory_prefetch(const void *block);
 /* Bytes that a block of `size` really holds. Depends on `size` alone. */
 size_t memory_usable(size_t size);
@@ -44,10 +44,10 @@ size_t memory_usable(size_t size);
 /* Give up every block at once. Costs no more than a few list operations: the memory is reused by later allocations or
  * given back to the system by memory_step. */
 void memory_discard(struct memory *memory);
-/* Moves every live block, where it lies, to a memory of its own, and leaves this one as if it had given them up. As
- * cheap as memory_discard. Gives a memory, for memory_absorb. */
+/* Transfer all live blocks, without moving them, to a new allocator, and leave this one as after memory_discard, which
+ * costs the same. Pass the result to memory_absorb in the end. */
 struct memory *memory_detach(struct memory *memory);
-/* Takes `other`, whose live blocks are given up: they are given back through `memory`. */
+/* Take over `other` and discard its live blocks: `memory` returns them to the system. */
 void memory_absorb(struct memory *memory, struct memory *other);
 
 /* Give back at most about `bytes` of what was discarded or released; false when nothing is left to give back. */
@@ -61,21 +61,21 @@ void memory_keep_region(struct memory *memory);
 typedef void memory_move(void *ctx, enum memory_kind kind, void *to, void *from, size_t bytes);
 void memory_tidy(struct memory *memory, memory_move *move, void *ctx);
 
-/* The same for one block, of any kind, that its owner comes across: if it lies in a page or span with holes, and its
- * class could do with fewer of those, it is moved. They become free when this has been done with all their blocks.
- * Returns the cost: 1, and more for moving a medium block. */
+/* Defragment one block of any kind: move it if its page or span has holes, and its size class could do with fewer
+ * pages. A page becomes free once this was done for all its blocks. Returns the cost: 1, or more for moving a medium
+ * block. */
 unsigned memory_gather(struct memory *memory, enum memory_kind kind, struct iovec block, memory_move *move, void *ctx);
-/* The bytes of all blocks for which that was ever called. */
+/* The total bytes of all blocks that were ever passed to memory_gather. */
 size_t memory_visited(const struct memory *memory);
-/* Bytes of the pages and spans that would become free if all blocks were gathered. Takes about a microsecond. */
+/* Bytes of the pages and spans that a full defragmentation would free. Takes about a microsecond. */
 size_t memory_scattered(const struct memory *memory);
-/* Bytes of live blocks, by memory_usable. Takes as long. */
+/* Bytes of live blocks, by memory_usable. Takes about a microsecond. */
 size_t memory_used(const struct memory *memory);
 
 /* Bytes held from the system for live blocks and free space within their pages; what waits for memory_step is not
  * counted. */
 size_t memory_bytes(const struct memory *memory);
-/* The same with all holes that still take address space. */
+/* As memory_bytes, plus all holes that still take address space. */
 size_t memory_mapped(const struct memory *memory);
 /* The process's limit on address space, in bytes, when this memory was made; 0: none. */
 size_t memory_limit(const struct memory *memory);

@@ -91,7 +91,7 @@ static uint64_t digest_of(const struct mutation *m, const struct key *key)
     return digest_key_summed(key, m->sum);
 }
 
-/* Of a store with slots: the state of a key comes into the counters, or leaves them. */
+/* In a sharded store: add a key to its slot's counters, or subtract it. */
 __attribute__((noinline)) static void count_in_slot(struct store *store, const struct key *key, uint64_t digest,
                                                     uint64_t by)
 {
@@ -100,7 +100,7 @@ __attribute__((noinline)) static void count_in_slot(struct store *store, const s
     }
 }
 
-/* Of a store with slots: is a key visible that has changed, or is gone? */
+/* In a sharded store: true if observers may see this changed or removed key. */
 __attribute__((noinline)) static bool is_visible(struct store *store, const struct key *key, bool is_removed)
 {
     /* A hidden key that exists is among hidden_keys by now. */
@@ -126,7 +126,7 @@ void mutation_join(struct mutation *m, const struct key *key)
     }
     const uint64_t digest = digest_of(m, key);
     if (store->cut != NULL) {
-        /* Of strings in pieces the digest is not needed: their blocks are not copied. */
+        /* The digest of a chunked string is not needed, since its block is not copied. */
         cut_save(store->cut, key, m->by_sum && !key_in_pieces(key) ? digest_key(key) : digest);
     }
     if (store->slots != NULL) {
@@ -161,7 +161,7 @@ void mutation_extend(struct mutation *m)
     m->revision = next_revision(m->store);
 }
 
-/* The queue of deadlines follows the key: from none, in the same place, or into none. */
+/* Update the expiry queue for the key's new due time: add, change or remove its entry. */
 static void deadline_follow(const struct mutation *m, struct key *key, uint64_t due_ms)
 {
     struct deadlines *deadlines = &m->store->deadlines;
@@ -177,7 +177,7 @@ static void deadline_follow(const struct mutation *m, struct key *key, uint64_t 
     }
 }
 
-/* Who loads the value of a key that changes comes too late. */
+/* A change of a key ends its fill: the value that the filling client is loading would be stale. */
 static void end_fill(struct store *store, const struct key *key)
 {
     if (store->tokens.n_fills > 0) {
@@ -255,7 +255,7 @@ void mutation_end_removed(struct mutation *m, enum store_event event)
     if (database_is_internal(m->store->selected)) {
         return; /* nobody watches it */
     }
-    if (event != STORE_EVENT_EXPIRED && event != STORE_EVENT_EVICTED) { /* then the new value is needed all the more */
+    if (event != STORE_EVENT_EXPIRED && event != STORE_EVENT_EVICTED) { /* the fill outlives these */
         end_fill(m->store, m->old);
     }
     /* A client that has watched an overdue key found it absent, and must not see its reclaiming as a change. */

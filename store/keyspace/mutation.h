@@ -1,5 +1,5 @@
 /* Inside store/: the one way to change a key. All consequences of a change happen here: the revision, the digest and
- * the size of the content, the key's deadline, old values for a running snapshot, and the call to observers.
+ * the size of the dataset, the key's deadline, old values for a running snapshot, and the call to observers.
  *
  *   mutation_begin  takes the old state of the key out of the sums
  *   the caller      changes the key in place, or puts another block into the table
@@ -14,36 +14,36 @@
 struct mutation {
     /* public */
     bool has_new_consumer, has_trimmed; /* for struct store_change; false at the beginning */
-    /* No client's data changes, so WATCH and IFREV must not notice: the key, which exists, keeps its revision. False at
-     * the beginning. */
+    /* Set this if no client-visible data changes: the existing key keeps its revision, so that WATCH and IFREV don't
+     * notice. Initially false. */
     bool keeps_revision;
     /* private */
     struct store *store;
     uint64_t revision, old_revision;
     const struct key *old; /* NULL: there was no such key */
     uint64_t old_due_ms;   /* KEYSPACE_NO_DEADLINE: none */
-    uint32_t old_place;    /* in the queue of deadlines, if it had one */
+    uint32_t old_place;    /* in the expiry queue, if it had one */
     bool by_sum;           /* see mutation_begin_by_sum */
     uint64_t sum;
 };
 
 /* `key` is about to change or to be removed; NULL: it is about to be created. */
 void mutation_begin(struct mutation *mutation, struct store *store, const struct key *key);
-/* The same for a collection, a string in pieces, or a new key. By the end, the caller puts into `sum` by how much the
- * sum of all elements (store/value/tree/sum.h) or pieces has changed. So nobody has to read them all. */
+/* As mutation_begin, for a collection, a chunked string or a new key. Before the end, the caller sets `sum` to the
+ * change in the sum over all elements (store/value/tree/sum.h) or chunks, so that they need not all be read. */
 void mutation_begin_by_sum(struct mutation *mutation, struct store *store, const struct key *key);
 /* The mutation takes one more revision. */
 void mutation_extend(struct mutation *mutation);
 /* Begin a second key, after the first one has ended. It gets the same revision: both changes are one mutation. */
 void mutation_join(struct mutation *mutation, const struct key *key);
-/* `key` is in the table and in its new form, in the old block or in another one, which has room for the deadline if
- * there is one. The old block may be released already. */
+/* Finish the mutation. `key` is in the table in its new form, in the old block or another one, with space for the
+ * deadline if there is one. The old block may be released already. */
 void mutation_end(struct mutation *mutation, struct key *key, uint64_t deadline_ms, enum store_event event);
-/* The key is not in the table any more. Its block is released after this. */
+/* Finish a mutation that has removed the key from the table. The caller releases its block afterwards. */
 void mutation_end_removed(struct mutation *mutation, enum store_event event);
-/* The key leaves the queue of deadlines, as one of all keys of a flush. */
+/* During a flush, remove the mutation's key from the expiry queue. */
 void mutation_leave(struct mutation *mutation);
-/* No key is left in a database; STORE_DATABASES: in any. */
+/* Finish a mutation that has emptied a database (STORE_DATABASES: all of them). */
 void mutation_end_flushed(struct mutation *mutation, unsigned database);
 /* The keys of two databases have been exchanged, as one mutation. */
 void mutation_swapped(struct store *store, unsigned a, unsigned b);
@@ -54,19 +54,18 @@ void mutation_raise(struct store *store, uint64_t revision);
 /* The content was replaced by that of another store, revision and sums included. */
 void mutation_replaced(struct store *store);
 
-/* Another client fills a key from now on, or, if `ended`, none does, although the key has not changed. A mutation. */
+/* Record, as a mutation, that a new client fills the key, or that its fill has `ended`. The key itself is unchanged. */
 void mutation_fill(struct store *store, struct iovec name, bool ended);
 
-/* A message was published: no change, but observers hear of it in order with the changes. `event`: to which kind of
- * channel. */
+/* Notify observers of a published message, in order with the changes. `event` gives the kind of channel. */
 void mutation_published(struct store *store, enum store_event event, struct iovec channel, struct iovec message);
 
-/* A command or transaction has ended, or time has moved forward: observers are told. */
+/* Notify observers that a command or transaction has ended, or that time has advanced. */
 void mutation_settled(struct store *store);
 
-/* When time changes the key next: at its deadline, or at that of a field. KEYSPACE_NO_DEADLINE: never. */
+/* The key's next deadline: its own, or that of a field. KEYSPACE_NO_DEADLINE: none. */
 uint64_t mutation_due_ms(const struct key *key);
-/* A key of the selected database comes (`by` 1) or goes (`by` -1): counts the kinds that struct store counts. */
+/* Update the store's per-kind key counters when a key of the selected database is added (`by` 1) or removed (-1). */
 void mutation_count(struct store *store, const struct key *key, uint64_t by);
 /* What a key counts in store_memory. */
 uint64_t mutation_logical_bytes(const struct key *key);

@@ -3,7 +3,7 @@
 #include "store/address_space.h"
 #include "store/reply_discard.h"
 
-/* So much is done between two looks at the work. */
+/* Bytes processed between two checks for a pause. */
 #define PIECE ((size_t)256 * 1024)
 /* Several times what ordinary writes cause: their cost shows in the size of the log already. */
 #define WORK_PER_LOG_BYTE 128u
@@ -40,7 +40,7 @@ static void show(struct store *store, const struct figures *figures)
     store->others = figures->others;
 }
 
-/* In the middle of an entry nobody may see its effects: meanwhile the store shows its figures from before. */
+/* Pause in the middle of an entry. Its effects must stay invisible, so the store shows its earlier totals meanwhile. */
 static bool ask_in_entry(struct store *store)
 {
     const struct figures now = pause_figures(store);
@@ -71,7 +71,7 @@ bool pause_ask(struct store *store)
         return true;
     }
     const unsigned selected = store->selected;
-    database_select(store, 0); /* as everybody finds it who enters the store */
+    database_select(store, 0); /* every caller of the store expects database 0 */
     store->given_up = !(store->applying ? ask_in_entry(store) : store->pause.ask(store->pause.ctx));
     database_select(store, selected);
     store->work = store->given_up ? PAUSE_EVERY : 0;

@@ -8,7 +8,7 @@
 
 /* The owner is asked after so many bytes were touched, or as much other work: some 0.1 ms. */
 #define PAUSE_EVERY ((uint64_t)1024 * 1024)
-/* False: a read is to be given up. The work of a write goes on. */
+/* Let the owner pause the store. False: the running read must be aborted. A write always continues. */
 bool pause_ask(struct store *store);
 struct figures pause_figures(const struct store *store);
 

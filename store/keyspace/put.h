@@ -6,8 +6,7 @@
 
 struct large;
 
-/* mutation_begin for a live key, or for one that is about to be created (NULL); or mutation_begin_by_sum. Gives `key`.
- */
+/* Call mutation_begin, or mutation_begin_by_sum, for a live key or a new one (NULL). Returns `key`. */
 struct key *put_begin(struct mutation *mutation, struct store *store, struct iovec name, struct key *key, bool by_sum);
 /* Takes the tree from the block of `key`, whose mutation has begun. NULL: there is none. */
 struct large *put_take_large(const struct mutation *mutation, struct key *key);
@@ -29,7 +28,7 @@ void put_new(struct store *store, struct iovec name, const struct put_value *val
  * or its block has another size. */
 bool put_in_place(struct store *store, struct key *key, struct iovec value, uint64_t deadline_ms,
                   enum store_event event);
-/* mutation_end for a key that goes. */
+/* mutation_end for a key that is deleted. */
 void put_nothing(struct mutation *mutation, struct key *key, enum store_event event);
 
 #endif

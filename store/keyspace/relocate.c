@@ -13,7 +13,8 @@ static size_t smaller(size_t a, size_t b)
     return a < b ? a : b;
 }
 
-/* Most of a long string in a trial is never copied in (store/script/overlay.c), and must not become resident here. */
+/* Most of a long string in a speculation is never copied in (store/script/overlay.c), and must not become resident
+ * here. */
 static void copy_step(struct store *store, uint8_t *to, const uint8_t *from, size_t len)
 {
     if (len > 0 && !(store->is_trial && from[0] == 0 && memcmp(from, from + 1, len - 1) == 0)) {

@@ -5,10 +5,10 @@
 
 #include "store/keyspace/key.h"
 
-/* Only strings are this long. Shorter ones are simply copied. */
+/* Only strings get this long. Shorter values are simply copied. */
 #define RELOCATE_BYTES_MIN ((size_t)8 * 1024 * 1024)
 
-/* Gives a block of `bytes` with the value of `key` at `offset`. Only the header and the name of `key` stay readable.
+/* Returns a block of `bytes` with the value of `key` at `offset`. Only the header and the name of `key` stay readable.
  * Pauses. */
 struct key *relocate(struct store *store, struct key *key, size_t offset, size_t bytes);
 

@@ -79,7 +79,7 @@ static int compare(struct iovec a, struct iovec b)
     return order != 0 ? order : (a.iov_len > b.iov_len) - (a.iov_len < b.iov_len);
 }
 
-/* Where the setting is, or would be. */
+/* The index of the setting, or at which it would be inserted. */
 static unsigned place_of(const struct settings *settings, struct iovec name, bool *found)
 {
     unsigned low = 0, high = settings->n;

@@ -24,7 +24,7 @@ void settings_fini(struct settings *settings);
 /* Takes the settings of `other`, which is left empty. */
 void settings_replace(struct settings *settings, struct settings *other);
 
-/* May there be such a setting? Checks the bounds of its name and value, and the form of a number. */
+/* True if the setting's name and value are within bounds, and a number is well-formed. */
 bool setting_is_valid(const struct store_setting *setting);
 /* What a setting adds to settings.bytes. */
 size_t setting_bytes(const struct store_setting *setting);

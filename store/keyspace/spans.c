@@ -10,13 +10,14 @@
 
 #define HEAD_BYTES ((size_t)4096)
 #define WORDS (SPAN_BYTES / SPAN_BLOCK_ABOVE / 64)
-/* So much stays dirty, or this part of the used bytes if that is more. A reused block then costs no page faults. */
+/* Free blocks stay resident up to this size, or this part of the used bytes if that is more. Reusing them costs no page
+ * faults. */
 #define DIRTY_BYTES_KEPT ((size_t)4 * 1024 * 1024)
 #define DIRTY_PART_KEPT 16u
 /* Blocks stay in a span if no more than this part of it is free. */
 #define DENSE_PART 32u
 
-/* The lists of free blocks are bit masks here, since the blocks themselves may lose their bytes. */
+/* Free blocks are tracked in bit masks, not in lists, since their memory may be returned to the system. */
 struct span {
     struct mapping mapping;
     uint32_t class, block_bytes;
@@ -190,7 +191,7 @@ void spans_release(struct spans *spans, void *block, struct link *dead)
     spans->used_bytes -= span->block_bytes;
     spans->dirty_bytes += span->block_bytes;
     list_remove(&span->mapping.link);
-    /* A class keeps its last one, unless address space is limited. */
+    /* A class keeps its last span, unless address space is limited. */
     if (span->n_used > 0 || (span->mapping.bytes == SPAN_BYTES && list_empty(&spans->open[span->class]))) {
         enlist(spans, span);
         return;
@@ -229,7 +230,7 @@ void spans_move(struct spans *to, struct spans *from)
     spans_init(from);
 }
 
-/* Gives back the pages that lie within the free blocks from `first` up to before `end`. */
+/* Returns back the pages that lie within the free blocks from `first` up to before `end`. */
 static void purge_run(struct span *span, uint32_t first, uint32_t end)
 {
     const size_t page = getauxval(AT_PAGESZ);

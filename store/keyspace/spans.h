@@ -35,21 +35,21 @@ bool spans_have_room(const struct spans *spans, size_t size);
 size_t spans_length(size_t size, size_t grain_bytes);
 /* Takes a mapping of that length. */
 void spans_add(struct spans *spans, struct mapping *mapping, size_t size, bool is_resident);
-/* There must be room. */
+/* Requires spans_have_room. */
 void *spans_alloc(struct spans *spans, size_t size);
 /* A new block into which this one should move, so that its span can become free. NULL: it should stay. */
 void *spans_alloc_denser(struct spans *spans, void *block);
-/* The bytes of the spans that would become free. */
+/* The bytes of the spans that compaction would free. */
 size_t spans_scattered(const struct spans *spans);
-/* A region that is not needed any more goes into the list `dead`, by a link at its beginning. */
+/* Free a block. A span that is no longer needed is added to the list `dead`, by a link at its beginning. */
 void spans_release(struct spans *spans, void *block, struct link *dead);
-/* The same with all regions. */
+/* Add all spans to the list `dead`. */
 void spans_discard(struct spans *spans, struct link *dead);
 /* `to`, which is empty, takes all spans. */
 void spans_move(struct spans *to, struct spans *from);
 
-/* If more is dirty than new blocks will soon take, gives the free blocks of one span back to the system. Returns their
- * bytes; 0: there is nothing to do. */
+/* If more free blocks are resident than allocations will soon reuse, return those of one span to the system. Returns
+ * their bytes; 0: there is nothing to do. */
 size_t spans_purge(struct spans *spans);
 
 #endif

@@ -27,11 +27,11 @@
 /* Nodes of deleted collections that are freed at a time: at most some 30 us. */
 #define STORE_GIVE_BACK_NODES 256u
 
-/* What store/store.h tells of the content as a whole. */
+/* The totals of the dataset that store/store.h reports. */
 struct figures {
     uint64_t revision, time_ms, key_digests, settings_digests, prefix_digests, script_digests, token_digests,
         slot_digests, n_keys, hidden_keys, logical_bytes;
-    struct database_sums others; /* databases; the figures of keys above are of database 0 */
+    struct database_sums others; /* the other databases; the key totals above are of database 0 */
 };
 
 struct compressed_sums {
@@ -60,22 +60,22 @@ struct store {
 
     struct memory *memory;
     struct nodes nodes; /* of large collections */
-    uint64_t discards;  /* how often all nodes have gone with the memory, whoever owned them; not content */
+    uint64_t discards;  /* times that all nodes were freed with the allocator; not replicated */
     struct compaction compaction;
     struct settings settings;
-    const struct settings *settings_beneath; /* of the store on which this one is an overlay; NULL: it is none */
-    const struct beneath *beneath;           /* the same for keys */
+    const struct settings *settings_beneath; /* the base store's settings; NULL unless this is an overlay */
+    const struct beneath *beneath;           /* the base store's keys; NULL unless this is an overlay */
     struct prefixes prefixes;
     struct slots *slots;               /* store/slots/table.h; NULL: the store is not sharded */
-    const struct slots *slots_beneath; /* the same of the store on which this one is an overlay */
-    uint64_t slot_digests;             /* what the table adds to the digest of the content */
+    const struct slots *slots_beneath; /* the base store's slot table, if this is an overlay */
+    uint64_t slot_digests;             /* what the table adds to the digest of the dataset */
     uint64_t hidden_keys;              /* of other shards, in all databases */
-    struct store_migration *migration; /* NULL: there is none; not content */
-    bool is_trial;                     /* the overlay of a trial (store/script/overlay.h), above content ... */
-    uint64_t trial_revision;           /* ... of this revision */
-    bool is_part;                  /* of a cluster's content, although there are no prefixes: see keyspace_is_whole */
+    struct store_migration *migration; /* NULL: there is none; not replicated */
+    bool is_trial;                     /* this store is a speculation's overlay (store/script/overlay.h) */
+    uint64_t trial_revision;           /* the revision of the overlay's base store */
+    bool is_part;                  /* has only a part of the cluster's keys, even without prefixes: keyspace_is_whole */
     struct merge *merge;           /* store/merge/state.h; NULL: the store does not merge */
-    struct merge_sink *merge_sink; /* store/merge/step.h; NULL: no merger listens. Not content */
+    struct merge_sink *merge_sink; /* store/merge/step.h; NULL: no merger listens. Not replicated */
     struct script_texts scripts;
     struct removals removals;
     struct tokens tokens;
@@ -88,12 +88,12 @@ struct store {
     struct compressed_sums compressed;                /* in all databases */
     unsigned level;                                   /* feature level of the running entry; 0: there was none */
     uint64_t n_protected, protected[STORE_DATABASES]; /* ledgers that hold money: in all databases, and in each */
-    uint64_t protected_beneath[STORE_DATABASES];      /* in a trial: those of the store beneath that were not copied */
-    uint64_t read_random;                             /* state of keyspace_read_random; not content */
-    uint64_t victim_random;                           /* state of keyspace_victim_random; not content */
-    uint64_t read_time_ms;                            /* see store_set_read_time; not content */
-    uint64_t *ledger_marks;                           /* see ledger_marks.h; may be NULL; not content */
-    /* Eviction; not content */
+    uint64_t protected_beneath[STORE_DATABASES];      /* in an overlay: protected ledgers not copied from the base */
+    uint64_t read_random;                             /* state of keyspace_read_random; not replicated */
+    uint64_t victim_random;                           /* state of keyspace_victim_random; not replicated */
+    uint64_t read_time_ms;                            /* see store_set_read_time; not replicated */
+    uint64_t *ledger_marks;                           /* see ledger_marks.h; may be NULL; not replicated */
+    /* Eviction; not replicated */
     enum store_policy policy;
     struct uses *uses;     /* NULL: the policy is neither LRU nor LFU */
     uint32_t victim_bar;   /* see shortage/eviction.c */
@@ -102,7 +102,7 @@ struct store {
     struct store_observer *observers;
     /* For store/effect.h */
     const struct store_call *running; /* the command that is being executed; NULL: none is */
-    /* The part of a string that was written by the change of which observers hear. Length 0: the whole string. */
+    /* While observers are notified: the range of the string that was written. Length 0: the whole string. */
     size_t written_at, written_len;
     struct popped popped;
     struct store_stats stats;
@@ -113,20 +113,20 @@ struct store {
     /* Long work: see pause.h */
     struct store_pause pause;
     uint64_t work;         /* since the owner was last asked */
-    uint64_t applied_work; /* of all entries, up to then */
-    bool applying;         /* an entry: nothing else may change the content, nor read it */
-    struct figures before; /* that entry */
-    bool has_mismatch;     /* effects in that entry have missed the checksum that the log has for them */
+    uint64_t applied_work; /* of all entries, up to the last store_pause.ask */
+    bool applying;         /* an entry is being applied: nothing else may read or change the dataset */
+    struct figures before; /* the totals before the running entry */
+    bool has_mismatch;     /* effects in the running entry did not match their logged checksum */
     /* The key whose large value is being changed, and its bytes before: see keyspace_value_bytes. */
     const struct key *changing;
     uint64_t changing_bytes;
-    bool changes_large; /* lately: see store/entry/ahead.h; not content */
-    bool given_up;      /* the read that is being executed */
-    const bool *enough; /* becomes true when the read is to be given up, in the middle of an entry; NULL: never */
+    bool changes_large; /* recent entries changed large collections (store/entry/ahead.h); not replicated */
+    bool given_up;      /* the running read was aborted */
+    const bool *enough; /* inside an entry, the running read aborts once this is true; may be NULL */
     const struct store_reply *read_sink; /* of the read that an entry executes; NULL: it executes none */
     struct stamp_table stamps;
     struct parts parts;
-    /* Indexes (store/search/catalog.h); not content */
+    /* Indexes (store/search/catalog.h); not replicated */
     struct search_catalog *search;                                   /* NULL: there are none */
     uint64_t search_limit_bytes;                                     /* see store_search_set_limit */
     bool (*search_spawn)(void *(*run)(void *arg), void *arg);        /* see store_search_set_spawn */
@@ -136,11 +136,11 @@ struct store {
     bool has_indexes_beneath; /* of an overlay */
     struct known_count {
         uint64_t hash, count;
-    } hll_counts[STORE_HLL_COUNTS]; /* see PFCOUNT; not content */
+    } hll_counts[STORE_HLL_COUNTS]; /* see PFCOUNT; not replicated */
 };
 
-/* The parts of the database come into the store. Pointers to keys stay valid. Whoever enters the store finds database 0
- * selected, and leaves it so. */
+/* Move the database's table and queue into the store's own fields. Pointers to keys stay valid. Database 0 is selected
+ * on entry to the store, and must be selected again on return. */
 static inline void database_select(struct store *store, unsigned number)
 {
     if (number != store->selected) {
@@ -148,16 +148,16 @@ static inline void database_select(struct store *store, unsigned number)
     }
 }
 
-/* What settings, prefixes, slots, scripts and tokens add to the digest of the content. */
+/* What settings, prefixes, slots, scripts and tokens add to the digest of the dataset. */
 uint64_t tables_digests(const struct store *store);
 
 void keyspace_init(struct store *store, const struct store_config *config);
 void keyspace_fini(struct store *store);
-/* Take the content of `loaded`, which is left empty; revision, time and sums are the caller's. */
+/* Take the dataset of `loaded`, which is left empty; revision, time and sums are the caller's. */
 void keyspace_replace(struct store *store, struct store *loaded);
 /* Drop all keys without a mutation. `heir` gets their memory, and all that waits to be given back. */
 void keyspace_drop(struct store *store, struct memory *heir);
-/* Between commands: a bounded piece of the work that keeps memory dense. Pointers to keys end here. */
+/* Between commands: do a bounded amount of defragmentation. Invalidates pointers to keys. */
 void keyspace_tidy(struct store *store);
 /* The memory_move of keys and slots; `ctx` is the store. */
 memory_move keyspace_move_block;

@@ -1,4 +1,4 @@
-/* Walks over keys, for SCAN and KEYS, and random keys. In an overlay they include the keys beneath it. */
+/* Key iteration for SCAN and KEYS, and random keys. In an overlay, the keys of the base store are included. */
 #include "store/keyspace/keys.h"
 #include "store/keyspace/pause.h"
 #include "store/prefixes/conversion/marker.h"
@@ -23,7 +23,7 @@ static bool is_hidden(const struct store *store, const struct key *key)
     return store->beneath->hides(store->beneath->ctx, key);
 }
 
-/* Alive, and of no other shard or group. */
+/* True if the key is not expired, and belongs to no other shard or group. */
 static bool is_visible(const struct store *store, const struct key *key)
 {
     const bool may_be_foreign = store->hidden_keys > 0 || store->slots_beneath != NULL;
@@ -45,7 +45,7 @@ struct overdue_count {
     uint64_t n;
 };
 
-/* Time stands still for keys on their way to another shard or group. Replicas differ in whether they are due. */
+/* Keys that are migrating to another shard or group don't expire. Replicas differ in whether they have parked them. */
 static bool may_be_parked(const struct overdue_count *count, const struct key *key)
 {
     const struct store *store = count->store;
@@ -63,7 +63,7 @@ static bool count_overdue_cb(void *ctx, struct key *key)
     return pause_after(store, KEYSPACE_WORK_KEY);
 }
 
-/* Among the keys of the selected database in which anything is due. */
+/* Count the keys of the selected database that have an overdue deadline, and for which `counts` is true. */
 static uint64_t count_overdue(struct store *store, bool (*counts)(struct store *store, const struct key *key))
 {
     struct overdue_count count = {.store = store, .counts = counts};
@@ -132,7 +132,7 @@ static void each_between(void *ctx, struct key *key)
     }
 }
 
-/* One step in the table beneath, and the overlay's own keys of the same cursors. */
+/* One scan step in the base store's table, plus the overlay's own keys in the same cursor range. */
 static uint64_t scan_both(struct live_walk *walk, const struct table *beneath, uint64_t cursor)
 {
     const uint64_t next = table_scan(beneath, cursor, each_beneath, walk);
@@ -183,7 +183,7 @@ struct key *keyspace_random(struct store *store, uint64_t random)
             return key;
         }
     }
-    /* Then the first live one from a random point on, around the end. */
+    /* Fall back to the first live key from a random cursor on, wrapping around. */
     struct pick found = {.store = store};
     uint64_t cursor = random >> 16;
     unsigned ends = 0;

@@ -9,8 +9,8 @@
 
 /* --- Steps -------------------------------------------------------------------------------------------------------- */
 
-/* In every release, a write to a hash or ledger begins with one step (collection_change). The commands below change
- * nothing after that, so nodes of older versions can apply them. */
+/* In every release, a write to a hash or ledger begins with one expiry op (collection_change). The commands below
+ * change nothing after that, so nodes of older versions can apply them. */
 
 struct store_request store_overdue_step(struct iovec argv[STORE_STEP_WORDS_MAX], unsigned database, struct iovec name,
                                         bool is_hash)

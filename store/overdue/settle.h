@@ -1,12 +1,12 @@
-/* Inside store/: to *settle* a key is to take steps (store/overdue.h) until nothing in it is overdue. Expiry takes the
- * same steps, so the result does not depend on how many it has taken. Knows nothing of trials. */
+/* Inside store/: runs expiry ops (store/overdue.h) on a key until nothing in it is overdue. Background expiry runs the
+ * same ops, so the result does not depend on how far that has come. Knows nothing of speculation. */
 #ifndef LOCKSTEP_STORE_OVERDUE_SETTLE_H
 #define LOCKSTEP_STORE_OVERDUE_SETTLE_H
 
 #include "store/keyspace/state.h"
 #include "store/overdue.h"
 
-/* False: no key of the store needs a step. Every record asks. */
+/* False if no key of the store needs an expiry op. Called for every record. */
 static inline bool overdue_is_possible(const struct store *store)
 {
     return store->n_collections > 0 &&
@@ -16,7 +16,7 @@ static inline bool overdue_is_possible(const struct store *store)
 
 /* True if fields, holds or refusals of the key are overdue at this time. */
 bool overdue_in_key(const struct key *key, uint64_t time_ms);
-/* Settles the keys that the request names or watches, unless it consists of steps. Pauses. */
+/* Expire all overdue parts of the keys that the request names or watches, unless it consists of expiry ops. Pauses. */
 void overdue_settle(struct store *store, const struct store_request *request);
 
 #endif

@@ -1,4 +1,4 @@
-/* Observers hear of an expiry when it is reclaimed, but reads see it at once. */
+/* Observers are notified of an expiry only when it is reclaimed, but reads see it at once. */
 #include "store/overdue/settle.h"
 
 /* A longer backlog is not searched, since each entry would do that again. */

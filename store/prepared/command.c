@@ -5,7 +5,7 @@
 #include "store/keyspace/state.h"
 #include "store/slots/change.h"
 
-/* One mutation, of which observers don't hear. */
+/* Count the change as one mutation, without notifying observers. */
 static const char *changed(struct store *store)
 {
     prepared_refresh(store);
@@ -63,7 +63,7 @@ static const char *finish(struct store *store, struct iovec words, bool is_doubt
     if (batch == NULL || store->slots->is_recovering || store_batch_id_compare(batch->id, outcome.horizon) >= 0) {
         return NULL;
     }
-    const bool had_mismatch = store->has_mismatch; /* the effects are of another trial than this entry's */
+    const bool had_mismatch = store->has_mismatch; /* the effects are of another speculation than this entry's */
     store->has_mismatch = is_doubted;
     mutation_raise(store, store->revision + 1);
     prepared_end(store, store_batch_id_compare(batch->id, outcome.committed) == 0);

@@ -111,7 +111,7 @@ bool prepared_read(struct store_prepared *batch, const struct iovec *argv, unsig
 
 /* --- In snapshots ------------------------------------------------------------------------------------------------- */
 
-/* The first record. The others have the effects. */
+/* The first snapshot record of the state. The following records hold the effects. */
 struct head {
     struct batch_ids ids;
     uint64_t effects_len, growth;

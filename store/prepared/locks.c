@@ -52,7 +52,7 @@ static void search_cb(void *ctx, unsigned slot)
     search->found = search->found || slot_set_has(search->locks, slot);
 }
 
-/* SCRIPT, FUNCTION and the commands of nodes have the flag, too. Of those, only search depends on keys. */
+/* SCRIPT, FUNCTION and internal commands have COMMAND_ALL_KEYS too, but of those only search depends on keys. */
 static bool is_about_all_keys(struct store_request one)
 {
     const struct store_command *command =
@@ -92,7 +92,7 @@ bool store_request_meets_slots(const struct store *store, const struct store_req
 
 /* --- Parked keys -------------------------------------------------------------------------------------------------- */
 
-/* By name, since keys move in memory. */
+/* A parked key is remembered by name, since its block may move. */
 struct parked_key {
     struct parked_key *next;
     unsigned database;

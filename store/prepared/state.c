@@ -80,7 +80,7 @@ void prepared_hold(struct store *store, const struct store_prepared *batch)
     p->ids.last = batch->id;
 }
 
-/* The locked keys are as the trial has seen them. With its time, the effects therefore do what they did there. */
+/* The locked keys are as the speculation saw them, so at its time the effects give the same results again. */
 static void apply_effects(struct store *store, struct prepared *p)
 {
     const uint64_t now_ms = store->time_ms;

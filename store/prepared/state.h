@@ -15,12 +15,12 @@ struct batch_ids {
 
 /* Starts as zeros. */
 struct prepared {
-    /* Content */
+    /* Replicated state */
     struct batch_ids ids;
     struct store_prepared batch; /* owns its effects. All zeros: there is none */
     /* Derived */
     uint64_t digest; /* 0: there never was a batch */
-    bool flushes;    /* one of the effects does */
+    bool flushes;    /* one of the effects is a flush */
     bool is_finishing;
     struct parked_key *parked; /* locked keys that have become due */
 };
@@ -33,9 +33,9 @@ static inline bool prepared_has_batch(const struct prepared *prepared)
 /* --- state.c: for a store with a table ---------------------------------------------------------------------------- */
 
 void prepared_fini(struct prepared *prepared);
-/* The content has changed. */
+/* Recompute the derived fields after the replicated state has changed. */
 void prepared_refresh(struct store *store);
-/* Copies a batch whose effects are valid. The store has none. */
+/* Store a copy of a batch whose effects are valid. The store must not hold a batch yet. */
 void prepared_hold(struct store *store, const struct store_prepared *batch);
 /* Applies or discards the batch, and unlocks its slots. Pauses. */
 void prepared_end(struct store *store, bool commits);
@@ -44,7 +44,7 @@ void prepared_end(struct store *store, bool commits);
 
 /* Notes a key of the selected database that slots_park parks because of its lock. */
 void prepared_park(struct store *store, const struct key *key);
-/* These keys are due again. Pauses. */
+/* Make the keys that prepared_park has noted due again. Pauses. */
 void prepared_unpark(struct store *store);
 void prepared_forget_parked(struct prepared *prepared);
 
@@ -52,7 +52,7 @@ void prepared_forget_parked(struct prepared *prepared);
 
 enum { PREPARE_WORDS = 2, PREPARE_LOCKS, PREPARE_EFFECTS, PREPARE_ARGC };
 
-/* Of a STORE_BATCH_COMMAND. `batch` borrows from it. False: it is no valid `prepare`. */
+/* Parse a STORE_BATCH_COMMAND, from which `batch` borrows. False: it is not a valid `prepare`. */
 bool prepared_read(struct store_prepared *batch, const struct iovec *argv, unsigned argc);
 
 struct snapshot_record;

@@ -7,7 +7,7 @@
 #include "store/keyspace/shortage/exhausted.h"
 
 #define COUNT_BYTES 8u
-/* Of one element: two strings, and what its type adds. */
+/* The size limit of one element: two strings, and what its type adds. */
 #define ELEMENT_BYTES_MAX (2 * (size_t)STORE_VALUE_BYTES_MAX + 64)
 
 void collection_reader_init(struct collection_reader *r, struct nodes *nodes, enum keyspace_type type)
@@ -62,7 +62,7 @@ static void unit_read(struct collection_reader *r, const uint8_t *from)
     r->left--;
 }
 
-/* Adds to the unit of which a part is held. Gives the bytes taken. */
+/* Append input to the partly buffered count or element. Returns the bytes consumed. */
 static size_t held_feed(struct collection_reader *r, const uint8_t *data, size_t len)
 {
     const size_t unit = unit_bytes(r, r->held, r->n_held);

@@ -1,5 +1,5 @@
-/* Inside store/: large collections in a snapshot stream, on the way in (docs/internals/FORMATS.md, section Snapshot
- * stream). Their bytes come cut anywhere. Owns the tree until it is taken. Never trusts the bytes. */
+/* Inside store/: loads a large collection from a snapshot stream (docs/internals/FORMATS.md, section Snapshot stream).
+ * The input may be split anywhere, and is never trusted. Owns the tree until the caller takes it. */
 #ifndef LOCKSTEP_STORE_SNAPSHOT_COLLECTION_H
 #define LOCKSTEP_STORE_SNAPSHOT_COLLECTION_H
 
@@ -19,12 +19,12 @@ struct collection_reader {
 };
 
 void collection_reader_init(struct collection_reader *reader, struct nodes *nodes, enum keyspace_type type);
-/* Frees what was held, not the tree. */
+/* Frees the buffered partial element, but not the tree. */
 void collection_reader_fini(struct collection_reader *reader);
 /* True: the collection is complete, and `*taken` of the bytes belong to it. */
 bool collection_reader_feed(struct collection_reader *reader, const uint8_t *data, size_t len, size_t *taken);
 
-/* Are these bytes a small value of this type, as a key's block holds it? */
+/* True if the bytes are a valid small value of this type, as a key's block holds it. */
 bool collection_small_ok(struct iovec bytes, enum keyspace_type type);
 
 #endif

@@ -146,7 +146,7 @@ bool cut_has(const struct cut *cut, uint32_t table_id, const struct key *key)
     return true;
 }
 
-/* Does the key, of the selected database, belong to the cut, ahead of the front? */
+/* True if the key, of the selected database, is in the view and the walk has not reached it yet. */
 static bool is_ahead(const struct cut *cut, const struct key *key)
 {
     if (cut->failed || cut->detached || !cut_has(cut, cut->store->table.id, key) || saving_is_off()) {
@@ -157,7 +157,7 @@ static bool is_ahead(const struct cut *cut, const struct key *key)
     return table->id * TABLE_CURSOR_END + table_cursor(table_hash(table, name.iov_base, name.iov_len)) >= cut->front;
 }
 
-/* The limit is looked at before something is added: it may be passed by one chunk or block, of whatever size. */
+/* The limit is checked before something is added, so one chunk or block, of any size, may exceed it. */
 static bool side_is_full(struct cut *cut)
 {
     cut->failed = cut->side_bytes > cut->side_bytes_max;

@@ -17,21 +17,21 @@
 #define SNAPSHOT_MAGIC "LSTPKEYS"
 #define SNAPSHOT_VERSION 7u
 /* Version 6 holds nothing of transactions across shards. Version 5 holds neither slots nor cells. Version 4 holds
- * neither stamps nor parts. Version 3 holds no strings in pieces. Version 2 holds no prefixes. Version 1 begins like
+ * neither request ids nor parts. Version 3 holds no chunked strings. Version 2 holds no prefixes. Version 1 begins like
  * the files that hold such streams. It has no number of the digest's formula, which is 1, and holds neither settings
- * nor removals. Content is written in the first version that can hold it, so that older programs can load it. */
+ * nor removals. A dataset is written in the first version that can hold it, so that older programs can load it. */
 #define SNAPSHOT_MAGIC_1 "LSTPSNAP"
 #define SNAPSHOT_HEADER_BYTES 72u
 #define SNAPSHOT_RECORD_HEADER_BYTES 16u
 #define SNAPSHOT_TRAILER_BYTES 24u
-/* Name and value of a record that holds a key as a whole. */
+/* The size limit for name and value of a key that is written as a single record. */
 #define SNAPSHOT_WHOLE_MAX 4096u
 #define SNAPSHOT_RECORD_MAX (SNAPSHOT_RECORD_HEADER_BYTES + 8u + SNAPSHOT_WHOLE_MAX)
 static_assert(SNAPSHOT_WHOLE_MAX >= MEMORY_SMALL_MAX, "small blocks are written as a whole");
 static_assert(SNAPSHOT_WHOLE_MAX >= STORE_SETTING_NAME_MAX + STORE_SETTING_VALUE_MAX, "settings are, too");
 
 enum snapshot_record_kind {
-    SNAPSHOT_DATABASE = 0, /* how many keys a database beside 0 has */
+    SNAPSHOT_DATABASE = 0, /* how many keys a database other than 0 has */
     SNAPSHOT_KEY = 1,
     SNAPSHOT_LARGE = 2,
     SNAPSHOT_PIECE = 3,
@@ -39,9 +39,9 @@ enum snapshot_record_kind {
     SNAPSHOT_SETTING = 5, /* as SNAPSHOT_KEY, without a deadline */
     SNAPSHOT_REMOVALS = 6,
     SNAPSHOT_PREFIX = 7, /* as SNAPSHOT_SETTING, with a deadline if it is frozen */
-    /* In the bytes 0, with a type: enum script_origin, and SNAPSHOT_MORE. As SNAPSHOT_SETTING, but in pieces. */
+    /* In the bytes 0, with a type: enum script_origin, and SNAPSHOT_MORE. As SNAPSHOT_SETTING, but in chunks. */
     SNAPSHOT_SCRIPT = 8,
-    SNAPSHOT_TOKENS = 16 /* the same, with a type from SNAPSHOT_LAST_TOKEN on: store/snapshot/tokens.h */
+    SNAPSHOT_TOKENS = 16 /* encoded as SNAPSHOT_SCRIPT, with a type from SNAPSHOT_LAST_TOKEN on (tokens.h) */
 };
 
 /* Types of SNAPSHOT_TOKENS. */
@@ -50,14 +50,14 @@ enum snapshot_record_kind {
 #define SNAPSHOT_STAMPS 18u /* store/entry/stamp_table.h */
 #define SNAPSHOT_PARTS 19u  /* store/entry/parts.h */
 
-/* The table of slots, before all keys (store/slots/table.h). It is cut into values of SNAPSHOT_WHOLE_MAX bytes, and a
+/* The table of slots, before all keys (store/slots/table.h). It is split into values of SNAPSHOT_WHOLE_MAX bytes, and a
  * shorter last one. */
 #define SNAPSHOT_SLOTS 20u
 #define SNAPSHOT_PREPARED 21u /* after that table (store/prepared/state.h) */
 
-/* In the type of a script's record: further pieces of the text follow at once. */
+/* In the type of a script's record: further chunks of the text follow at once. */
 #define SNAPSHOT_MORE 4u
-/* Of a text in one record; names are short. */
+/* The most bytes of a script's text in one record; names are short. */
 #define SNAPSHOT_SCRIPT_PIECE 3584u
 
 struct snapshot_header {
@@ -69,21 +69,21 @@ struct snapshot_header {
     uint64_t digest; /* store_digest */
 };
 
-/* In the type of SNAPSHOT_LARGE: a large collection. Its pieces hold the name, the number of its elements (8 bytes),
+/* In the type of SNAPSHOT_LARGE: a large collection. Its chunks hold the name, the number of its elements (8 bytes),
  * and the elements as in runs (store/value/tree/packed.h). `value_len` is 0. */
 #define SNAPSHOT_COLLECTION 8u
 
-/* The type of SNAPSHOT_LARGE for a string in pieces (store/keyspace/digest/pieces.h). It is written as other strings
+/* The type of SNAPSHOT_LARGE for a chunked string (store/keyspace/digest/pieces.h). It is written as other strings
  * are. */
 #define SNAPSHOT_IN_PIECES 8u
 
 /* In the type of a key's record: it is of an internal database, whose number is written less STORE_DATABASES. */
 #define SNAPSHOT_INTERNAL 16u
 
-/* Of a key, whole or large, of a setting or of a prefix. */
+/* The decoded header of a record that holds a key (whole or large), a setting or a prefix. */
 struct snapshot_record {
     enum snapshot_record_kind kind;
-    unsigned type;     /* enum keyspace_type, store_setting_type or store_prefix_state; there is room for 256 */
+    unsigned type;     /* enum keyspace_type, store_setting_type or store_prefix_state; below 256 */
     unsigned database; /* below DATABASES_ALL */
     uint64_t revision;
     uint32_t name_len, value_len;
@@ -106,15 +106,15 @@ static inline uint8_t *snapshot_record_encode(uint8_t *to, const struct snapshot
     return record->has_deadline ? entry_store64(to, record->deadline_ms) : to;
 }
 
-/* Of an encoded record that says 0. */
+/* Set the database of a record that was encoded with database 0. */
 static inline void snapshot_record_set_database(uint8_t *record, unsigned database)
 {
     record[0] = (uint8_t)(record[0] | (database_is_internal(database) ? SNAPSHOT_INTERNAL : 0u));
     record[1] = (uint8_t)(record[1] | database % STORE_DATABASES << SNAPSHOT_DATABASE_SHIFT);
 }
 
-/* The first 8 bytes of the record that tells how many keys a database beside 0 has. Receipts have the number 0 there,
- * and so have cells, with a 1 in the next byte. */
+/* The first 8 bytes of the record that tells how many keys a database other than 0 has. Idempotency records have the
+ * number 0 there, and so have cells, with a 1 in the next byte. */
 static inline uint64_t snapshot_database_word(unsigned database)
 {
     return database_is_internal(database) ? (uint64_t)(database - STORE_DATABASES) << 16 | SNAPSHOT_DATABASE
@@ -168,7 +168,7 @@ static inline void snapshot_record_of(struct snapshot_record *record, enum snaps
                                        .deadline_ms = key_deadline_get(key)};
 }
 
-/* A small key as a whole; room for SNAPSHOT_RECORD_MAX. Gives the end. */
+/* Encode a small key as one record. `to` must have SNAPSHOT_RECORD_MAX bytes. Returns the end. */
 static inline uint8_t *snapshot_key_encode(uint8_t *to, const struct key *key)
 {
     struct key_view view;
@@ -180,7 +180,7 @@ static inline uint8_t *snapshot_key_encode(uint8_t *to, const struct key *key)
     return to + view.name_len + view.value_len;
 }
 
-/* Room for SNAPSHOT_RECORD_MAX. Gives the end. */
+/* `to` must have SNAPSHOT_RECORD_MAX bytes. Returns the end of the record. */
 static inline uint8_t *snapshot_setting_encode(uint8_t *to, const struct store_setting *setting)
 {
     const struct snapshot_record record = {.kind = SNAPSHOT_SETTING,
@@ -194,7 +194,7 @@ static inline uint8_t *snapshot_setting_encode(uint8_t *to, const struct store_s
     return to + setting->name.iov_len + setting->value.iov_len;
 }
 
-/* The same for a prefix. */
+/* As snapshot_setting_encode, for a prefix. */
 static inline uint8_t *snapshot_prefix_encode(uint8_t *to, const struct store_prefix *row)
 {
     const struct snapshot_record record = {.kind = SNAPSHOT_PREFIX,
@@ -210,14 +210,14 @@ static inline uint8_t *snapshot_prefix_encode(uint8_t *to, const struct store_pr
     return to + row->prefix.iov_len + row->group.iov_len;
 }
 
-/* What the records of a script take. */
+/* The encoded size of a script's records. */
 static inline size_t snapshot_script_bytes(const struct script_text *script)
 {
     const size_t pieces = script->text.iov_len / SNAPSHOT_SCRIPT_PIECE + 1;
     return script->text.iov_len + pieces * (SNAPSHOT_RECORD_HEADER_BYTES + script->name.iov_len);
 }
 
-/* Gives the end. The last piece may be empty. */
+/* Returns the end of the records. The last chunk may be empty. */
 static inline uint8_t *snapshot_script_encode(uint8_t *to, const struct script_text *script)
 {
     const char *text = script->text.iov_base;

@@ -29,9 +29,9 @@
 
 /* Keys between being read and being linked. */
 #define AHEAD 16u
-/* Keys for which the table is sized without further evidence. */
+/* The most keys for which the table is presized if the stream's length is unknown. */
 #define KEYS_UNPROVEN UINT64_C(1000000)
-/* The longest part of the stream that is looked at as a whole. */
+/* The largest unit of the stream (header, record or trailer) that is parsed as a whole. */
 #define UNIT_MAX SNAPSHOT_RECORD_MAX
 static_assert(UNIT_MAX >= SNAPSHOT_HEADER_BYTES, "a held unit fits its buffer");
 
@@ -44,7 +44,7 @@ struct ahead {
     unsigned database;
 };
 
-/* Of the memory of displaced content, for each byte of the stream: more than any content takes. */
+/* Bytes of the displaced dataset that are freed for each byte of the stream: more than loading allocates. */
 #define GIVE_BACK_PER_BYTE 16u
 
 struct store_loader {
@@ -64,12 +64,12 @@ struct store_loader {
     size_t open_left;
     size_t piece_left;
     XXH3_state_t *open_hash;
-    uint64_t open_sum;  /* of the pieces so far, if it is a string in pieces */
+    uint64_t open_sum;  /* of the chunks so far, if it is a chunked string */
     bool open_has_tree; /* a large collection, whose name ends after open_left bytes: the rest goes to `collection` */
     struct collection_reader collection;
-    uint64_t announced; /* keys of databases beside 0, for which room was made */
-    bool reserved;      /* the table of database 0, too */
-    /* A script of which only some pieces have come. */
+    uint64_t announced; /* keys of databases other than 0, for which tables were presized */
+    bool reserved;      /* the table of database 0 was presized, too */
+    /* A script of which only some chunks have come. */
     uint8_t *script;
     size_t script_len;
     struct slots_reader slots;
@@ -190,14 +190,14 @@ static bool header_read(struct store_loader *loader, const uint8_t *from)
     return true;
 }
 
-/* Make room for the keys of the selected database, which has none yet. */
+/* Presize the table of the selected database, which has no keys yet. */
 static void reserve(struct store_loader *loader, uint64_t n_keys)
 {
     const bool proven = loader->stream_bytes > 0 || n_keys < KEYS_UNPROVEN;
     table_reserve(&loader->store->table, proven ? n_keys : KEYS_UNPROVEN);
 }
 
-/* How many keys a database beside 0 has. */
+/* Read the record that gives the number of keys of a database other than 0. */
 static bool database_read(struct store_loader *loader, const uint8_t *from)
 {
     const unsigned written = from[1] >> SNAPSHOT_DATABASE_SHIFT;
@@ -334,7 +334,7 @@ static bool key_link(struct store_loader *loader, const struct ahead *ahead)
     return true;
 }
 
-/* A complete block, `digest` digest_key's: on its way into the table. */
+/* Queue a complete block for insertion into the table. `digest` is its digest_key. */
 static bool key_add(struct store_loader *loader, struct key *key, const struct snapshot_record *record, uint64_t digest)
 {
     struct store *store = loader->store;
@@ -458,7 +458,7 @@ static bool prefix_read(struct store_loader *loader, const struct snapshot_recor
 
 /* --- Scripts ------------------------------------------------------------------------------------------------------ */
 
-/* Append a piece to the text that is being read. */
+/* Append a chunk to the text that is being read. */
 static bool script_append(struct store_loader *loader, const uint8_t *piece, size_t len)
 {
     if (loader->script_len + len > SCRIPT_TEXTS_BYTES_MAX) {
@@ -614,7 +614,7 @@ static bool piece_read(struct store_loader *loader, const uint8_t *from)
     return true;
 }
 
-/* Name and value, which lie side by side. */
+/* Consume input for the open key's name and value, which are contiguous. */
 static size_t block_feed(struct store_loader *loader, const uint8_t *data, size_t len)
 {
     const size_t n = len < loader->open_left ? len : loader->open_left;
@@ -733,7 +733,7 @@ static bool unit_read(struct store_loader *loader, const uint8_t *from)
     }
 }
 
-/* Completes a unit of which a part is held, by at most what its length is known to be. Gives the bytes taken. */
+/* Completes a unit of which a part is held, by at most what its length is known to be. Returns the bytes taken. */
 static size_t held_feed(struct store_loader *loader, const uint8_t *data, size_t len)
 {
     size_t unit = unit_bytes(loader, loader->hold, loader->held);

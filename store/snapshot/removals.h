@@ -8,15 +8,15 @@
 
 #include "store/keyspace/watch/removals.h"
 
-/* Room for any such record. */
+/* The largest size of a removals record. */
 #define SNAPSHOT_REMOVALS_MAX (16u + 8u * REMOVALS_PER_BUCKET)
 
-/* Gives the end. */
+/* Encode one bucket, and return the end of the record. */
 uint8_t *snapshot_removals_encode(uint8_t *to, const struct removals *removals, unsigned bucket);
-/* Length of the record that begins with these 16 bytes; 0: it can't be right. */
+/* The length of the record that begins with these 16 bytes; 0: they are invalid. */
 size_t snapshot_removals_bytes(const uint8_t *from);
-/* Reads a whole record into `removals`, which begin with the first one. `revision` is that of the snapshot. NULL, or
- * what is wrong. */
+/* Read a whole record into `removals`, which the first record initializes. `revision` is that of the snapshot. Returns
+ * NULL, or an error text. */
 const char *snapshot_removals_decode(const uint8_t *from, struct removals *removals, uint64_t revision);
 
 #endif

@@ -1,7 +1,7 @@
-/* Settings, prefixes and scripts come first: they are few, so a copy of them all is made when the cut is fixed. From
- * then on a step emits, in this order: what writes have saved (so that it can't pile up), large keys, and then walks
- * on. A large key is written as a head and pieces, between which small ones may come; so that one write of 500 MB does
- * not make saved copies wait. */
+/* Writes the snapshot stream. Settings, prefixes and scripts come first: they are few, so they are copied when the
+ * snapshot begins. Then each step emits the old values that writes have saved (so that they can't pile up), then large
+ * keys, and then continues the walk. A large key is written as a head and chunks, between which small keys may come, so
+ * that a value of 500 MB does not hold up the saved ones. */
 #include "store/snapshot.h"
 
 #include <assert.h>
@@ -20,7 +20,7 @@
 #include "store/keyspace/state.h"
 #include "store/value/value.h"
 
-/* Records of the walk are gathered up to this before they are emitted. */
+/* Records of the walk are buffered up to this size before they are emitted. */
 #define GATHER_BYTES ((size_t)64 * 1024)
 #define PIECE_MIN ((size_t)4096)
 /* Of a step's budget in bytes: what it costs to look at a segment of the table, and at a key that is left out. */
@@ -39,18 +39,18 @@ struct store_snapshot {
     uint8_t *tables;
     size_t tables_at, tables_end; /* what is still to be emitted */
     uint64_t tables_digests;
-    struct removals removals; /* as they were at the cut, until they are emitted */
+    struct removals removals; /* as they were at the view, until they are emitted */
     unsigned removals_next;   /* the next bucket */
     /* The large key that is being emitted, NULL if none is. */
     struct cut_large *open;
     size_t open_at; /* of name and value, which lie side by side; of a collection: of the name, then of the run */
     XXH3_state_t *open_hash;
-    uint64_t open_sum; /* of the pieces so far, if it is a string in pieces */
+    uint64_t open_sum; /* of the chunks so far, if it is a chunked string */
     /* If it is a large collection: the run that is being emitted, how many elements were before, and their sum. */
     bool in_runs;
     struct place run;
     uint64_t run_begin, run_sum;
-    /* Of the running step. */
+    /* The state of the running store_snapshot_step. */
     int64_t budget;
     void (*emit)(void *ctx, const void *data, size_t len);
     void *emit_ctx;
@@ -134,7 +134,7 @@ static bool tables_copy(struct store_snapshot *snapshot, const struct store *sto
     return true;
 }
 
-/* The first version that can hold the content: during a rolling upgrade older programs must be able to load it. */
+/* The first version that can hold the dataset: during a rolling upgrade older programs must be able to load it. */
 static uint32_t version_of(const struct store *store)
 {
     if (store->slots != NULL && store->slots->prepared.digest != 0) {
@@ -163,7 +163,7 @@ struct store_snapshot *store_snapshot_begin(struct store *store, size_t side_byt
     if (snapshot == NULL) {
         return NULL;
     }
-    /* Not the gathering buffer, which needs no memory until it is used. */
+    /* Don't clear the output buffer, which is not resident until it is used. */
     memset(snapshot, 0, offsetof(struct store_snapshot, gather));
     snapshot->open_hash = XXH3_createState();
     if (snapshot->open_hash == NULL || !tables_copy(snapshot, store) ||
@@ -216,7 +216,7 @@ static void gather_flush(struct store_snapshot *snapshot)
     }
 }
 
-/* Room for one record; the bytes written there are to be counted by gather_add. */
+/* Reserve space for one record. The caller then passes the bytes it has written to gather_add. */
 static uint8_t *gather_room(struct store_snapshot *snapshot)
 {
     if (snapshot->gathered >= GATHER_BYTES) {
@@ -251,7 +251,7 @@ static void header_emit(struct store_snapshot *snapshot)
 
 /* --- Parts of a step ---------------------------------------------------------------------------------------------- */
 
-/* Buckets that hold something; the first one always, so that a loader learns `since`. */
+/* Emit the next bucket of removals unless it is empty. The first is always emitted, so that a loader learns `since`. */
 static void removals_emit(struct store_snapshot *snapshot)
 {
     struct removals *removals = &snapshot->removals;
@@ -265,7 +265,7 @@ static void removals_emit(struct store_snapshot *snapshot)
     }
 }
 
-/* A record may be cut where the budget ends: the next step goes on here, before anything else. */
+/* A record may be split where the budget ends: the next step continues here, before anything else. */
 static void tables_emit(struct store_snapshot *snapshot)
 {
     const size_t left = snapshot->tables_end - snapshot->tables_at;
@@ -276,7 +276,7 @@ static void tables_emit(struct store_snapshot *snapshot)
     emit_now(snapshot, data, bytes);
 }
 
-/* As above. */
+/* Emit saved old values. As in tables_emit, a record may be split where the budget ends. */
 static void chunk_emit(struct store_snapshot *snapshot)
 {
     struct cut_chunk *chunk = snapshot->cut.chunks;
@@ -316,7 +316,7 @@ static void large_end(struct store_snapshot *snapshot, uint64_t digest)
     snapshot->open = NULL;
 }
 
-/* The next piece of the open key, as far as the budget goes; gives its length. */
+/* The next chunk of the open key, as far as the budget goes; gives its length. */
 static size_t piece_of(struct store_snapshot *snapshot, const uint8_t *data, size_t left)
 {
     size_t bytes = snapshot->budget > (int64_t)PIECE_MIN ? (size_t)snapshot->budget : PIECE_MIN;
@@ -400,7 +400,7 @@ static void piece_emit(struct store_snapshot *snapshot)
     }
 }
 
-/* Of a large collection. */
+/* Emit elements of the open large collection's current run. */
 static void run_emit(struct store_snapshot *snapshot)
 {
     const struct key *key = snapshot->open->key;

@@ -11,7 +11,7 @@ static size_t pages_of(size_t len)
     return (len + PIECE_BYTES - 1) / PIECE_BYTES;
 }
 
-/* Of the pages from `first` up to `end`. */
+/* The string's bytes in the pages from `first` up to `end`. */
 static size_t bytes_of(const struct shared_string *s, size_t first, size_t end)
 {
     return (end * PIECE_BYTES < s->len ? end * PIECE_BYTES : s->len) - first * PIECE_BYTES;

@@ -1,6 +1,6 @@
 /* Inside store/: the version of a huge string that a snapshot still has to emit, while writes change the string in
  * place. Copy-on-write by pages: it owns a copy of each page that was overwritten, and reads the others from the
- * string's block. A string never gets shorter in place. Knows nothing of the cut. */
+ * string's block. A string never gets shorter in place. Knows nothing of the snapshot's view. */
 #ifndef LOCKSTEP_STORE_SNAPSHOT_SHARED_STRING_H
 #define LOCKSTEP_STORE_SNAPSHOT_SHARED_STRING_H
 
@@ -10,7 +10,7 @@
 struct shared_string {
     /* public */
     struct key *block; /* borrowed; follows the string when it grows or is renamed */
-    bool is_moving;    /* to another block, so it can't be read */
+    bool is_moving;    /* the string is being moved to another block, and can't be read */
     /* public, read only */
     struct key *head; /* a copy of the header and the name, without the value */
     /* private */
@@ -19,7 +19,7 @@ struct shared_string {
     uint8_t *pages[]; /* of PIECE_BYTES, in `memory`; NULL: unchanged */
 };
 
-/* Gives the string as it is now, for shared_string_free. */
+/* Capture the string as it is now. Free the result with shared_string_free. */
 struct shared_string *shared_string_new(struct key *key);
 void shared_string_free(struct shared_string *string, struct memory *memory);
 

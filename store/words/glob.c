@@ -17,7 +17,7 @@ static bool range_has(int8_t low, int8_t high, int8_t byte)
     return byte >= low && byte <= high;
 }
 
-/* A set that begins at `[`: is `byte` in it? *end gets the position behind the set. */
+/* True if `byte` is in the set that begins at `[`. *end gets the position after the set. */
 static bool set_has(const char *pattern, size_t len, size_t *end, char byte)
 {
     size_t at = 1;
@@ -46,7 +46,7 @@ static bool set_has(const char *pattern, size_t len, size_t *end, char byte)
     return found != inverted;
 }
 
-/* One element other than `*` at the start of the pattern: does `byte` match it? *end gets its length. */
+/* True if `byte` matches the pattern's first element, which is not `*`. *end gets the element's length. */
 static bool element_matches(const char *pattern, size_t len, size_t *end, char byte)
 {
     switch (pattern[0]) {
@@ -108,7 +108,7 @@ enum glob_result glob_go_on(struct glob *g, size_t steps)
             p_at = star;
             t_at = ++star_text;
         }
-        taken += length; /* a set takes as long as it is */
+        taken += length; /* a set costs one step for each of its bytes */
     }
     *g = (struct glob){g->pattern, g->text, taken, p_at, t_at, star, star_text};
     return result;

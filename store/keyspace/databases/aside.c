@@ -8,7 +8,7 @@
 #include "store/keyspace/pause.h"
 #include "store/keyspace/state.h"
 
-/* The copies may take so much memory, or this part of what the flush gives back. */
+/* The copies may take BYTES_FREE, or 1/BYTES_PART of the memory that the flush frees. */
 #define BYTES_FREE ((uint64_t)1024 * 1024)
 #define BYTES_PART 4u
 

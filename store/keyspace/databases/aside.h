@@ -1,5 +1,5 @@
-/* Inside store/: puts the receipts of IDMP aside while everything else is given up as a whole (FLUSHALL, FLUSHDB). So a
- * flush takes as long as there are receipts, however many keys there are. */
+/* Inside store/: copies the idempotency records out while FLUSHALL or FLUSHDB discards all memory at once. So the time
+ * of a flush depends on the number of these records, not on the number of keys. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_DATABASES_ASIDE_H
 #define LOCKSTEP_STORE_KEYSPACE_DATABASES_ASIDE_H
 
@@ -7,11 +7,11 @@
 
 struct aside;
 
-/* Is that worth its time and memory? Both copies of the receipts take memory for a moment. */
+/* True if copying the records out is worth its time and memory: for a moment they exist twice. */
 bool aside_pays(const struct store *store);
-/* Copy all receipts. Aborts when memory is exhausted: a replica that skips an operation has diverged. */
+/* Copy all idempotency records. Aborts when memory is exhausted: a replica that skips an operation has diverged. */
 struct aside *aside_take(struct store *store);
-/* Add them again, after their database has become empty. Revisions and digests are as before. Frees the copies. */
+/* Put the records back into their emptied database, with the same revisions and digests. Frees the copies. */
 void aside_put_back(struct store *store, struct aside *aside);
 
 #endif

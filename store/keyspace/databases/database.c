@@ -53,7 +53,7 @@ struct database_sums database_sums(const struct store *store)
 
 /* --- Selecting ---------------------------------------------------------------------------------------------------- */
 
-/* The parts of the selected database go to those of the others. Some database has to be taken out next. */
+/* Move the selected database's table and queue to store->databases. The caller must select another one next. */
 static void put_away(struct store *store)
 {
     struct database *database = &store->databases[store->selected];
@@ -77,8 +77,8 @@ static bool is_created(const struct database *database)
     return database->table.n_segments > 0;
 }
 
-/* The identity of a table follows its keys when databases are exchanged. Both exist then, so that of a database that
- * does not exist is free. */
+/* Create a database, with its number as the table's id. SWAPDB exchanges ids, but only between existing databases, so
+ * this id is still unused. */
 static void create(struct store *store, unsigned number)
 {
     struct database *database = &store->databases[number];

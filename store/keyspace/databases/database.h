@@ -1,9 +1,9 @@
-/* Inside store/: the databases 0 to 15. Each has its own table of keys and queue of deadlines; memory, revisions,
+/* Inside store/: the databases 0 to 15. Each has its own table of keys and expiry queue; memory, revisions,
  * removals and snapshots are common to all.
  *
  * One database is *selected*: its parts lie in struct store itself, where the rest of store/ works on them, and the
  * parts of the others lie in `databases`. So work on the selected database costs the same as if there were one.
- * Databases beside 0 take no memory until they are first selected. */
+ * Databases other than 0 take no memory until they are first selected. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_DATABASES_DATABASE_H
 #define LOCKSTEP_STORE_KEYSPACE_DATABASES_DATABASE_H
 
@@ -11,14 +11,14 @@
 #include "store/keyspace/databases/table.h"
 #include "store/store.h"
 
-/* The receipts of IDMP are keys of a database of their own (store/guards/receipt.h), and so are the cells of merge
+/* The idempotency records are keys of a database of their own (store/guards/receipt.h), and so are the cells of merge
  * prefixes (store/merge/merged.h). */
 #define DATABASE_RECEIPTS STORE_DATABASES
 #define DATABASE_CELLS (STORE_DATABASES + 1u)
 #define DATABASES_ALL (STORE_DATABASES + 2u)
 
-/* Is it one of these two? Clients can't select them, observers hear nothing of them, and their keys are neither
- * counted, evicted nor flushed like others. */
+/* True for DATABASE_RECEIPTS and DATABASE_CELLS. Clients can't select them, observers are not notified of them, and
+ * their keys are neither counted, evicted nor flushed like others. */
 static inline bool database_is_internal(unsigned number)
 {
     return number >= STORE_DATABASES;
@@ -37,7 +37,7 @@ struct database_sums {
     uint64_t n_keys, n_deadlines, logical_bytes;
 };
 
-/* What a database adds to the digest of the content. Its number is part of it, except that database 0 counts as it did
+/* What a database adds to the digest of the dataset. Its number is part of it, except that database 0 counts as it did
  * when it was the only one. */
 uint64_t database_digests(unsigned number, uint64_t key_digests, uint64_t n_keys);
 /* Over all databases, the selected one included. */
@@ -45,17 +45,17 @@ struct database_sums database_sums(const struct store *store);
 
 /* Select a database that is not selected: see database_select in store/keyspace/state.h. */
 void database_select_other(struct store *store, unsigned number);
-/* The parts of a database, wherever they are. */
+/* A database's table and expiry queue, whether or not it is selected. */
 const struct table *database_table(const struct store *store, unsigned number);
 const struct deadlines *database_deadlines(const struct store *store, unsigned number);
 /* Exchange the keys of two databases. Costs the same for any number of keys. */
 void database_exchange(struct store *store, unsigned a, unsigned b);
 
-/* All databases become new and empty; 0 is selected. The caller has given up what they held. */
+/* Make all databases empty, and select 0. The caller has already released what they held. */
 void databases_init(struct store *store, uint64_t seed);
-/* Take all databases of another store, which the caller makes anew. Those of `store` have been given up. */
+/* Move all databases from `from`, which the caller then reinitializes. Those of `store` are already released. */
 void databases_take(struct store *store, struct store *from);
-/* Give up the queues and, unless somebody has taken them, the tables. What lies in `memory` goes with it. */
+/* Release the expiry queues and, if `with_tables`, the hash tables. Blocks in store->memory are freed with that. */
 void databases_fini(struct store *store, bool with_tables);
 
 #endif

@@ -8,8 +8,9 @@
  * loser first differs from the winner, and what it has there (offset-value coding; Conner, 1977). When a key leaves,
  * the margins by which it won tell the order of its rivals. Only equal margins need the keys.
  *
- * The tree is cut into groups of 64 seats, so that it grows without copying. The seats of tier 0 are the places of the
- * keys. Seat i of a higher tier holds a copy of the winner of group i of the tier below. The top tier has one group. */
+ * The tree is divided into groups of 64 seats, so that it grows without copying. The seats of tier 0 are the places of
+ * the keys. Seat i of a higher tier holds a copy of the winner of group i of the tier below. The top tier has one
+ * group. */
 #include "store/keyspace/databases/deadline.h"
 
 #include <assert.h>
@@ -24,7 +25,7 @@
 
 static_assert(DEADLINE_TIERS_MAX * SEAT_BITS >= 32, "the tiers have a seat for every place");
 
-/* A margin grows with the loser. Names are cut into units, and padded with zeros. If they first differ in unit i, the
+/* A margin grows with the loser. Names are split into units, and padded with zeros. If they first differ in unit i, the
  * margin is UNITS - 1 - i, followed by the bits of the loser's unit. If they agree in the first UNITS, it is 0.
  * For keys a <= b <= c, the margin of a and c is the larger of the margins of a and b, and of b and c. */
 #define UNIT_BYTES 3u
@@ -151,8 +152,8 @@ static inline bool group_replay(struct deadline_group *group, unsigned seat, uin
     return true;
 }
 
-/* `behind` is as for group_replay. Never reads the key that had the place: each of its copies is overwritten before
- * that seat plays. */
+/* Set queue index `i`, and replay its matches. `behind` is as for group_replay. Never reads the key that was there:
+ * each of its copies is overwritten before that seat plays. */
 static void put(struct deadlines *deadlines, uint32_t i, struct deadline deadline, uint32_t behind)
 {
     for (unsigned tier = 0; tier < deadlines->n_tiers; tier++, i /= SEATS) {
@@ -170,7 +171,7 @@ static void put(struct deadlines *deadlines, uint32_t i, struct deadline deadlin
 
 /* The tiers from this one up are small enough to stay in the caches. */
 #define TIER_CACHED 2u
-/* For each key that leaves: itself, the one that fills its place, and those of a tie or two. */
+/* Each removal reads the removed key, the key that fills its slot, and the keys of a tie or two. */
 #define PREFETCH_KEYS_MAX (6 * DEADLINE_PREFETCH)
 /* In a key's block: about where names begin to differ. */
 #define PREFETCH_NAME_AT 40u
@@ -229,7 +230,7 @@ struct wanted {
     unsigned n;
 };
 
-/* It may lie in two cache lines. Inlined, because GCC drops calls of a function that only prefetches. */
+/* A seat may span two cache lines. Inlined, because GCC drops calls of a function that only prefetches. */
 __attribute__((always_inline)) static inline void seat_prefetch(const struct seat *seat)
 {
     __builtin_prefetch(seat);
@@ -244,9 +245,8 @@ static inline void want(struct wanted *wanted, const struct seat *seat)
     }
 }
 
-/* Rehearses the matches after the key in place `i` has left: fetches the seats of the winners, and wants those that
- * tie.
- */
+/* Simulate the matches after the removal of the key at index `i`: prefetch the winners' seats, and add the seats that
+ * tie to `wanted`. */
 static void rehearse(const struct deadlines *deadlines, uint32_t i, struct wanted *wanted)
 {
     uint32_t least = MARGIN_LATER;
@@ -383,8 +383,7 @@ void deadlines_change(struct deadlines *deadlines, uint32_t place, struct key *k
     put(deadlines, place, (struct deadline){.at_ms = at_ms, .key = key}, MARGIN_UNKNOWN);
 }
 
-/* The key of the last place fills the gap. `behind` is the margin by which it loses to the key that leaves, if known.
- */
+/* Remove a key; the last key fills the gap. `behind` is the margin by which that loses to the removed key, if known. */
 static void vacate(struct deadlines *deadlines, uint32_t place, uint32_t behind)
 {
     assert(place < deadlines->n);

@@ -1,5 +1,5 @@
 /* Inside store/: a priority queue of the keys that have a deadline, soonest first: their own, or that of a field of a
- * hash. Owns the queue, not the keys. Each key holds its place in the queue; the places from 0 to n - 1 are in no
+ * hash. Owns the queue, not the keys. Each key holds its index in the queue; the indexes from 0 to n - 1 are in no
  * order. Equal deadlines are ordered by name, as bytes, the shorter first. Knows nothing of time. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_DATABASES_DEADLINE_H
 #define LOCKSTEP_STORE_KEYSPACE_DATABASES_DEADLINE_H
@@ -30,23 +30,23 @@ struct deadlines {
 };
 
 void deadlines_init(struct deadlines *deadlines, struct memory *memory);
-/* The queue is given up with the memory it came from (memory_discard). */
+/* The queue's blocks are not freed one by one, but with their allocator (memory_discard). */
 void deadlines_fini(struct deadlines *deadlines);
 void deadlines_add(struct deadlines *deadlines, struct key *key, uint64_t at_ms);
-/* The key at this place has none any more. Its block may be released already. */
+/* Remove the key at this queue index. The key's block may be released already. */
 void deadlines_remove(struct deadlines *deadlines, uint32_t place);
-/* The same for the soonest key, whose block must still be there. Faster among equal deadlines. */
+/* Remove the soonest key, whose block must still be valid. Faster than deadlines_remove among equal deadlines. */
 void deadlines_remove_first(struct deadlines *deadlines);
-/* Fetch ahead what so many calls of deadlines_remove_first will touch, as far as the deadlines are equal. */
+/* deadlines_prefetch prefetches for this many calls of deadlines_remove_first, as far as the deadlines are equal. */
 #define DEADLINE_PREFETCH 16u
 void deadlines_prefetch(const struct deadlines *deadlines);
-/* The key at this place has another deadline or lies in another block, or both. */
+/* Update the entry at this queue index: its key has a new deadline, a new block, or both. */
 void deadlines_change(struct deadlines *deadlines, uint32_t place, struct key *key, uint64_t at_ms);
-/* The key's block has moved; its name and place have not. */
+/* Update the queue after the key's block has moved; its name and queue index are unchanged. */
 void deadlines_moved(struct deadlines *deadlines, struct key *key);
-/* The key at a place below `n`. */
+/* The key at a queue index below `n`. */
 const struct key *deadlines_at(const struct deadlines *deadlines, uint32_t place);
-/* The same with its time in the queue. */
+/* The key at a queue index, with the time by which it is queued. */
 struct deadline deadlines_seat(const struct deadlines *deadlines, uint32_t place);
 /* The soonest, NULL if there is none. */
 const struct deadline *deadlines_first(const struct deadlines *deadlines);

@@ -14,22 +14,21 @@
 #define SEGMENT_KEYS 192u
 #define SEGMENT_CAPACITY_MIN 15u
 #define CAPACITY_UNIT 16u
-/* A segment grows when more than this of 256 of its slots are used, to where GROWN of 256 are; it shrinks below SPARSE.
- */
+/* Fill rates, in 256ths. Above FILL_MAX a segment grows until it is at FILL_GROWN; below FILL_SPARSE it shrinks. */
 #define FILL_MAX 236u
 #define FILL_GROWN 224u
 #define FILL_SPARSE 176u
 #define POINTER_MASK ((UINT64_C(1) << 48) - 1)
 /* Cursors are the upper 48 bits of a point, so that clients which read them as signed numbers can. */
 #define CURSOR_SHIFT 16u
-/* Keys fetched ahead while a segment is split. */
+/* Keys prefetched while a segment is split. */
 #define SPLIT_AHEAD 12u
 #define DEPTH_MAX (48u - 16u - 1u)
 /* Keys fetched ahead of table_walk. */
 #define WALK_AHEAD 12u
 /* Slots that a lookup compares at a time. */
 #define SKIP_SLOTS 8u
-/* More memory than any machine has. */
+/* An upper bound that is beyond the memory of any machine. */
 #define SEGMENT_CAPACITY_MAX (1u << 30)
 
 /* --- Points and places -------------------------------------------------------------------------------------------- */
@@ -101,7 +100,7 @@ static inline unsigned home_of(unsigned tag, unsigned capacity)
     return (unsigned)((uint64_t)tag * capacity >> 16);
 }
 
-/* How far the slot at `place` is from where it would like to be. */
+/* The probe distance: how far the slot at `place` is from its home index. */
 static inline unsigned slot_distance(uint64_t slot, unsigned place, unsigned capacity)
 {
     unsigned home = home_of(slot_tag(slot), capacity);
@@ -113,7 +112,7 @@ static inline unsigned slot_distance(uint64_t slot, unsigned place, unsigned cap
 static unsigned capacity_for(uint64_t n, unsigned fill)
 {
     uint64_t slots = (n * 256 + fill - 1) / fill;
-    /* With the word before them they fill a multiple of the unit. */
+    /* Round up, so that the slots and the 8-byte header before them fill a multiple of the unit. */
     uint64_t unit = CAPACITY_UNIT;
     if (slots >= MEMORY_SMALL_MAX / sizeof(uint64_t)) {
         /* Each size of larger blocks maps a span of its own, so there are only four per doubling. Deletes in the order
@@ -143,7 +142,7 @@ static void segment_open(struct table *table, uint32_t i, unsigned capacity)
     table->slot_bytes += bytes;
 }
 
-/* `segment` is a copy of one that was opened anew, or is not used any more. */
+/* Free a segment's slots. `segment` is a copy of one that was reallocated, or is no longer used. */
 static void segment_close(struct table *table, const struct segment *segment)
 {
     size_t bytes = block_bytes(segment);
@@ -166,13 +165,13 @@ void table_slots_moved(struct table *table, void *block)
 /* Slots of one tag lie side by side, in the order of their points and names. As a rule there is only one. But a client
  * can choose names whose hashes are equal, and each of them must be found without looking at the others. */
 
-/* The place `n` slots behind this one; n is below the capacity. */
+/* The index `n` slots after `place`, wrapping around; n is below the capacity. */
 static unsigned place_behind(const struct segment *segment, unsigned place, unsigned n)
 {
     return place + n < segment->capacity ? place + n : place + n - segment->capacity;
 }
 
-/* How many slots have the tag of the one at `place`, from there on? */
+/* The number of consecutive slots from `place` on that have the same tag. */
 static unsigned segment_alike(const struct segment *segment, unsigned place)
 {
     const unsigned tag = slot_tag(segment->slots[place]);
@@ -204,7 +203,7 @@ static bool slot_is_before(const struct table *table, uint64_t slot, const struc
     return name.iov_len > 0 && memcmp(name.iov_base, key->name.iov_base, name.iov_len) < 0;
 }
 
-/* How many of the `n` slots from `place` on, which have one tag, come before the key? */
+/* How many of the `n` slots from `place` on, which have one tag, sort before the key. */
 static unsigned segment_before(const struct table *table, const struct segment *segment, unsigned place, unsigned n,
                                const struct named *key)
 {
@@ -218,7 +217,7 @@ static unsigned segment_before(const struct table *table, const struct segment *
     return low;
 }
 
-/* Where a slot belongs: behind all whose tags are not greater, and among those of its own tag. */
+/* The index at which to insert a slot: after all smaller tags, and in order among the slots of its own tag. */
 static unsigned segment_place_for(const struct table *table, const struct segment *segment, uint64_t slot)
 {
     const unsigned tag = slot_tag(slot);
@@ -243,7 +242,7 @@ static unsigned segment_place_for(const struct table *table, const struct segmen
     return place;
 }
 
-/* There must be room. */
+/* Insert a slot. The segment must not be full. */
 static void segment_put(const struct table *table, struct segment *segment, uint64_t slot)
 {
     unsigned capacity = segment->capacity;
@@ -300,7 +299,7 @@ static unsigned segment_wrapped(const struct segment *segment)
 struct filler {
     const struct table *table;
     struct segment *segment;
-    unsigned next; /* the first place after what was filled */
+    unsigned next; /* the first index after the filled slots */
     unsigned last; /* the greatest tag so far */
 };
 
@@ -312,7 +311,7 @@ static void filler_put(struct filler *filler, uint64_t slot)
     unsigned place = home > filler->next ? home : filler->next;
     if (tag < filler->last || place >= segment->capacity) {
         segment_put(filler->table, segment, slot);
-        /* It may have moved others up. */
+        /* The insertion may have shifted other slots up. */
         while (filler->next < segment->capacity && segment->slots[filler->next] != 0) {
             filler->next++;
         }
@@ -352,7 +351,7 @@ static void segment_add(struct table *table, uint32_t index, uint64_t slot)
     segment_put(table, segment, slot);
 }
 
-/* The place of a key that is there. */
+/* The slot index of a key that is in the segment. */
 static unsigned segment_place(const struct segment *segment, unsigned tag, const struct key *key)
 {
     unsigned place = home_of(tag, segment->capacity);
@@ -476,7 +475,7 @@ void table_reserve(struct table *table, uint64_t n_keys)
         table_push_segment(table);
     }
     for (uint32_t i = 0; i < table->n_segments; i++) {
-        /* Those that get more than their share will grow, the others must not be too empty. */
+        /* Segments that get more keys than expected will grow; the others must not be too empty. */
         uint64_t expected = (n_keys >> segment_depth(table, i)) + 1;
         segment_open(table, i, capacity_for(expected, FILL_MAX));
     }
@@ -498,10 +497,10 @@ void table_fini(struct table *table)
     table->chunks = NULL;
 }
 
-/* Slots of one tag that are looked at one after the other. */
+/* Up to this many slots with the same tag are searched linearly. */
 #define ALIKE_MAX 8u
 
-/* Among those of its tag from `place` on. */
+/* Binary search for a key among the slots with its tag, from `place` on. */
 __attribute__((noinline)) static struct key *find_alike(const struct table *table, const struct segment *segment,
                                                         unsigned place, const struct named *key)
 {
@@ -558,7 +557,7 @@ struct key *table_find(const struct table *table, uint64_t hash, const void *nam
     }
 }
 
-/* Where a hash leads. */
+/* The segment, tag and home index of a hash. */
 struct spot {
     const struct segment *segment;
     unsigned tag, home;
@@ -652,7 +651,7 @@ void table_remove(struct table *table, uint64_t hash, const struct key *key)
             segment_resize(table, i, capacity);
         }
     }
-    /* Half of what splits, so that a table at its edge doesn't split and merge in turn. */
+    /* Merge at half the load that splits, so that a table near the threshold doesn't alternate between the two. */
     if (table->n_segments > 1 && table->n_keys < (uint64_t)table->n_segments * SEGMENT_KEYS / 2) {
         table_merge(table);
     }

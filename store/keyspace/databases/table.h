@@ -18,7 +18,7 @@
 #include "store/keyspace/memory.h"
 
 struct segment {
-    uint64_t *slots; /* behind one word for table_slots_moved: the segment's index, and above it the table's id */
+    uint64_t *slots; /* preceded by 8 bytes for table_slots_moved: the table's id and the segment's index */
     uint32_t n, capacity;
 };
 
@@ -37,9 +37,9 @@ struct table {
 void table_init(struct table *table, struct memory *memory, uint64_t seed, uint32_t id);
 /* Make an empty table as large as `n_keys` will need, so that it need not grow under them. */
 void table_reserve(struct table *table, uint64_t n_keys);
-/* One step towards that size, for any table: it moves `*moved` keys. False: the table is large enough. */
+/* Grow any table by one step towards `n_keys`, moving `*moved` keys. False: the table is large enough. */
 bool table_enlarge(struct table *table, uint64_t n_keys, uint32_t *moved);
-/* The slots are given up with the memory they came from (memory_discard). */
+/* The slots are not freed one by one, but with their allocator (memory_discard). */
 void table_fini(struct table *table);
 
 uint64_t table_hash(const struct table *table, const void *name, size_t len);
@@ -47,14 +47,14 @@ struct key *table_find(const struct table *table, uint64_t hash, const void *nam
 /* Fetch into the cache what table_find will read for up to TABLE_PREFETCH_MAX hashes: their slots and their keys. */
 #define TABLE_PREFETCH_MAX 32u
 void table_prefetch(const struct table *table, const uint64_t *hashes, unsigned n);
-/* Only their slots, for table_insert or table_remove. */
+/* Prefetch only the slots of these hashes, for table_insert or table_remove. */
 void table_prefetch_slots(const struct table *table, const uint64_t *hashes, unsigned n);
 /* Add a key that is not there. */
 void table_insert(struct table *table, uint64_t hash, struct key *key);
-/* `old` is there: its slot now means `key`, of the same name. */
+/* Replace `old`, which is in the table, by `key`, which has the same name. */
 void table_replace(struct table *table, uint64_t hash, const struct key *old, struct key *key);
 void table_remove(struct table *table, uint64_t hash, const struct key *key);
-/* Is this block in the table? Looks at no key. */
+/* True if this block is in the table. Dereferences no key. */
 bool table_holds(const struct table *table, uint64_t hash, const struct key *key);
 
 /* The table that the block of slots belongs to. */

@@ -56,7 +56,7 @@ uint64_t digest_key(const struct key *key)
     return digest_parts(key, &view, XXH3_64bits(view.name, view.name_len + view.value_len));
 }
 
-/* The owner of the store is to be asked, perhaps several times. */
+/* Digest a long string incrementally, so that the owner can pause the store, perhaps several times. */
 __attribute__((noinline)) static uint64_t digest_with_pauses(struct store *store, const struct key *key)
 {
     struct key_view view;

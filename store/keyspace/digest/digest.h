@@ -1,6 +1,6 @@
-/* Inside store/: digests of content. A key's digest depends only on its name, type, value, deadline and revision, not
- * on its place in memory. The digest of the content is made of the sum over all keys, settings, prefixes and
- * scripts, so it depends on no order. */
+/* Inside store/: digests of the dataset. A key's digest depends only on its name, type, value, deadline and revision,
+ * not on its address. The digest of the dataset is made of the sum over all keys, settings, prefixes and scripts, so it
+ * depends on no order. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_DIGEST_DIGEST_H
 #define LOCKSTEP_STORE_KEYSPACE_DIGEST_DIGEST_H
 
@@ -9,19 +9,19 @@
 #include "store/script/texts.h"
 #include "store/settings.h"
 
-/* Costs time in proportion to the value, if that is a string. */
+/* A key's digest. For a string, this takes time in proportion to the value. */
 uint64_t digest_key(const struct key *key);
-/* The same for a key that a command changes: counts as work, with pauses (store/keyspace/pause.h). */
+/* As digest_key, for a key that a command changes: counts as work, and may pause (store/keyspace/pause.h). */
 uint64_t digest_key_changing(struct store *store, const struct key *key);
-/* The same for a string where XXH3 of name and value, side by side, is known. */
+/* As digest_key, for a string whose XXH3 of name and value, concatenated, is already known. */
 uint64_t digest_key_hashed(const struct key *key, uint64_t payload_hash);
-/* The same for a collection where the sum of its elements is known (store/value/tree/sum.h), or a string in pieces and
- * their sum (pieces.h). */
+/* As digest_key, if the sum over a collection's elements (store/value/tree/sum.h) or a long string's chunks (pieces.h)
+ * is already known. */
 uint64_t digest_key_summed(const struct key *key, uint64_t sum);
 /* The checksum of a key for its slot (store/slots.h): a digest without the revision, which is the same however a long
  * string was written. `digest` is what one of the functions above gives now. Pauses if `store` is not NULL. */
 uint64_t digest_checksum(struct store *store, const struct key *key, uint64_t digest);
-/* What the elements add to that. */
+/* What a collection's elements, whose sum is `sum`, add to digest_checksum. */
 uint64_t digest_sum(struct iovec name, uint64_t sum);
 uint64_t digest_setting(const struct store_setting *setting);
 uint64_t digest_prefix(const struct store_prefix *row);

@@ -8,7 +8,7 @@
 #include <xxh_x86dispatch.h> /* the same hashes, with the processor's widest vectors */
 #endif
 
-/* Pieces between two looks at the work. */
+/* How many chunks are hashed between two checks for a pause. */
 #define PIECES_AT_ONCE 64u
 
 unsigned pieces_type(const struct store *store, size_t value_len)
@@ -39,7 +39,7 @@ uint64_t pieces_sum(const uint8_t *value, size_t len, size_t from, size_t to)
     return begin < end ? pieces_sum_from(begin / PIECE_BYTES, value + begin, end - begin) : 0;
 }
 
-/* Of the first `n` bytes of name and value: those of the value in pieces that have ended. */
+/* Within the first `n` bytes of name and value: the number of value bytes that are in complete chunks. */
 static size_t bytes_ended(const struct key_view *view, size_t n)
 {
     const size_t read = n > view->name_len ? n - view->name_len : 0;

@@ -1,5 +1,5 @@
-/* Inside store/: long strings have a digest that is a sum over numbered pieces (docs/internals/FORMATS.md, section
- * Digest of the content). So a change costs as much as the pieces in which it lies, and not as the whole string.
+/* Inside store/: long strings have a digest that is a sum over numbered chunks (docs/internals/FORMATS.md, section
+ * Digest of the content). So a change costs as much as the chunks in which it lies, and not as the whole string.
  * Strings that were written last below feature level STORE_LEVEL_PIECES have the digest of short ones. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_DIGEST_PIECES_H
 #define LOCKSTEP_STORE_KEYSPACE_DIGEST_PIECES_H
@@ -7,7 +7,7 @@
 #include "store/keyspace/key.h"
 
 #define PIECE_BYTES ((size_t)4096)
-/* Longer strings are in pieces. */
+/* Strings longer than this are digested in chunks. */
 #define PIECES_ABOVE (2 * PIECE_BYTES)
 
 static inline bool key_in_pieces(const struct key *key)
@@ -19,14 +19,14 @@ static inline bool key_in_pieces(const struct key *key)
 unsigned pieces_type(const struct store *store, size_t value_len);
 /* XXH3 with the widest vectors of the processor: for long input, it beats the inlined one. */
 uint64_t pieces_hash(const void *bytes, size_t len);
-/* The sum of the pieces in `bytes`, the first of which has the number `piece`. */
+/* The sum of the chunks in `bytes`, the first of which has the number `piece`. */
 uint64_t pieces_sum_from(size_t piece, const uint8_t *bytes, size_t len);
-/* The sum of those pieces of a value of `len` bytes that have bytes from `from` up to, but not including, `to`. */
+/* The sum of those chunks of a value of `len` bytes that have bytes from `from` up to, but not including, `to`. */
 uint64_t pieces_sum(const uint8_t *value, size_t len, size_t from, size_t to);
-/* While name and value are read, which lie side by side: the sum of the pieces that end between these two bytes of both
- * together. */
+/* For reading name and value incrementally: the sum of the chunks that end between `from` and `to`, which are offsets
+ * into name and value concatenated. */
 uint64_t pieces_sum_between(const struct key_view *view, size_t from, size_t to);
-/* As pieces_sum, as work of the store, with pauses. */
+/* As pieces_sum, but counts as work of the store, and may pause. */
 uint64_t pieces_sum_changing(struct store *store, const uint8_t *value, size_t len, size_t from, size_t to);
 
 #endif

@@ -1,13 +1,13 @@
-/* Inside store/: tokens, and which keys are being filled.
+/* Inside store/: fencing tokens, and which keys are being filled.
  *
  * A token is a number that LOCK or GETFILL gives to one client. Each is higher than all tokens that the cluster has
  * given before. Tokens follow the cluster time: 1,048,576 of them belong to each second. So they also rise when a
  * backup is restored, although the backup does not know of the tokens that were given after it.
  *
- * A fill says who loads the value of a key from its source. The key may exist or not. Any change of the key ends the
- * fill, unless the key expires or is evicted.
+ * A fill records which client loads the value of a key from its source. The key may exist or not. Any change of the key
+ * ends the fill, unless the key expires or is evicted.
  *
- * Part of the content: equal on all replicas, in digests and in snapshots (docs/internals/FORMATS.md, section Tokens).
+ * Part of the dataset: equal on all replicas, in digests and in snapshots (docs/internals/FORMATS.md, section Tokens).
  * Takes 1 MiB while there are fills. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_LOCKS_TOKENS_H
 #define LOCKSTEP_STORE_KEYSPACE_LOCKS_TOKENS_H
@@ -25,7 +25,7 @@
 
 struct fill {
     uint64_t hash[2]; /* of the key's name */
-    uint64_t token;   /* 0: this place is free */
+    uint64_t token;   /* 0: this entry is free */
     uint64_t until_ms;
 };
 
@@ -50,19 +50,19 @@ void tokens_raise(struct tokens *tokens, uint64_t token);
 
 /* The fill of a key; NULL: there is none. Its lease may be over. */
 const struct fill *fill_find(const struct tokens *tokens, unsigned database, struct iovec name);
-/* A client fills the key now, instead of another one. If too many other keys of the same bucket are being filled, the
- * fill whose lease ends first is forgotten. Aborts when memory is exhausted: a replica that skips an operation has
+/* Record a new fill of the key, replacing any earlier one. If too many other keys of the same bucket are being filled,
+ * the fill whose lease ends first is forgotten. Aborts when memory is exhausted: a replica that skips an operation has
  * diverged. */
 void fill_begin(struct tokens *tokens, unsigned database, struct iovec name, uint64_t token, uint64_t until_ms);
-/* False: there was none. */
+/* End the key's fill. False: there was none. */
 bool fill_end(struct tokens *tokens, unsigned database, struct iovec name);
 void fills_end_all(struct tokens *tokens);
 
 /* --- For snapshots and overlays ----------------------------------------------------------------------------------- */
 
-/* The fill at a place below FILL_BUCKETS * FILLS_PER_BUCKET; NULL: the place is free. */
+/* The fill at an index below FILL_BUCKETS * FILLS_PER_BUCKET; NULL: that entry is free. */
 const struct fill *fill_at(const struct tokens *tokens, unsigned place);
-/* Add a fill that came from there. False: it can't be. */
+/* Add a fill that fill_at returned in another store. False: the fill is not valid here. */
 bool fill_add(struct tokens *tokens, const struct fill *fill);
 /* Set `last` and `forget_ms`, before any fill is added. */
 void tokens_set(struct tokens *tokens, uint64_t last, uint64_t forget_ms);

@@ -8,7 +8,7 @@
 
 /* Keys and leaves in one step. */
 #define STEP_BLOCKS 256u
-/* A pass must be able to free so much, and this part of the used bytes; a smaller one if memory is short. */
+/* A pass starts only if it can free GAIN_BYTES_MIN and 1/GAIN_PART of the used bytes (short of memory: _SHORT). */
 #define GAIN_BYTES_MIN ((size_t)2 * 1024 * 1024)
 #define GAIN_PART 4u
 #define GAIN_PART_SHORT 16u
@@ -23,7 +23,7 @@
 #define SNAPSHOT_PART 16u
 #define UNPAID_BYTES_MAX ((int64_t)1024 * 1024)
 
-/* Of keys and indexes. */
+/* The sum of `measure` over the allocators of keys and of search indexes. */
 static size_t total(const struct store *store, size_t (*measure)(const struct memory *))
 {
     return measure(store->memory) + search_sum_memory(store, measure);
@@ -41,7 +41,7 @@ void store_plan_compaction(struct store *store, bool is_short)
     const bool shrinks = used + used / SHRINKING_PART < c->used_bytes;
 
     c->used_bytes = used;
-    /* A snapshot shares trees, which a pass must leave alone. What it held is worth another try. */
+    /* A pass skips trees that a snapshot shares, so during a snapshot, don't write off what the last pass left. */
     c->left_bytes = store->cut != NULL ? 0 : scattered < c->left_bytes ? scattered : c->left_bytes;
     const size_t gain = scattered - c->left_bytes, limit = memory_limit(store->memory);
     is_short = is_short || (limit != 0 && gain > limit / LIMIT_PART);
@@ -60,7 +60,7 @@ static void move_large(void *ctx, enum memory_kind kind, void *to, void *from, s
     memcpy(view.value, &to, sizeof to);
 }
 
-/* False: the budget has ended before the collection. */
+/* Compact a large collection. False: the budget ran out before its end. */
 static bool gather_collection(struct store *store, struct key *key, unsigned *budget)
 {
     struct compaction *c = &store->compaction;

@@ -1,6 +1,6 @@
 /* Inside store/: compaction, which Redis calls active defragmentation. After many deletes, pages are left that hold few
  * blocks. A pass walks all keys, the trees of their collections and the indexes, and moves the blocks out of such
- * pages, which then go back to the system. Never changes content. */
+ * pages, which then go back to the system. Never changes the dataset. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_SHORTAGE_COMPACTION_H
 #define LOCKSTEP_STORE_KEYSPACE_SHORTAGE_COMPACTION_H
 
@@ -14,19 +14,19 @@ struct compaction {
     bool is_running;
     unsigned database, index;
     uint64_t cursor;
-    uint64_t key;  /* of those at the cursor or in the index, so many are done */
-    unsigned tree; /* of that key's trees, so many are done */
+    uint64_t key;  /* keys already done at the cursor, or in the index */
+    unsigned tree; /* trees of the current key that are already done */
     struct node_walk walk;
     size_t used_bytes; /* at the last store_plan_compaction */
     size_t left_bytes; /* that the last pass could not free */
     /* Under a limit on address space: */
     int64_t slack_bytes; /* mapped beyond the size of the data, as far as entries have paid for it */
-    size_t added_bytes;  /* to that, during this pass */
+    size_t added_bytes;  /* added to slack_bytes during this pass */
 };
 
-/* Some 0.1 ms of the pass. False: none is running. */
+/* Run the pass for about 0.1 ms. False: no pass is running. */
 bool compaction_step(struct store *store);
-/* Gives back a piece of freed memory. Under a limit on address space, the entry also compacts in proportion to the
+/* Returns back some freed memory. Under a limit on address space, the entry also compacts in proportion to the
  * holes that it has left: a busy follower, or a node that replays its log, has no idle time for that. May pause. */
 void compaction_end_entry(struct store *store);
 

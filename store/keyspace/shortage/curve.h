@@ -30,9 +30,9 @@ struct curve_key {
 struct curve {
     /* private */
     uint64_t threshold;
-    uint64_t scale; /* a sampled key stands for so many */
+    uint64_t scale; /* how many keys one sampled key represents */
     unsigned n_keys;
-    unsigned touches; /* since the last ranking, which has set the next two */
+    unsigned touches; /* since the last curve_rank, which set `weights` and `distances` */
     struct score_weights weights;
     uint64_t distances[CURVE_SCORE_BINS];
     struct curve_reads {
@@ -58,7 +58,7 @@ static inline bool curve_samples(const struct curve *curve, uint64_t hash)
 {
     return hash < curve->threshold;
 }
-/* The key is in the store. Call curve_touch next. */
+/* Record that the key is in the store. Call curve_touch next. */
 void curve_put(struct curve *curve, uint64_t hash, uint64_t bytes, uint64_t deadline_ms);
 void curve_touch(struct curve *curve, uint64_t hash, uint32_t tick, unsigned reuses);
 void curve_evict(struct curve *curve, uint64_t hash);

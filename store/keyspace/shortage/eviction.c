@@ -1,4 +1,4 @@
-/* Choosing keys to be evicted, as Redis does: by looking at some at random. Locks stay. */
+/* Chooses keys to evict by random sampling, as Redis does. Locks are never evicted. */
 #include "store/eviction.h"
 
 #include <stdlib.h>
@@ -12,7 +12,7 @@
 #include "store/search/hooks.h"
 #include "store/slots/table.h"
 
-/* Keys that volatile-ttl compares; and the most places that any policy looks at to find keys. */
+/* Keys that volatile-ttl compares; and the most slots that any policy probes to find keys. */
 #define SAMPLES 16u
 #define TRIES 256u
 /* LRU and LFU sample batches of keys until a score reaches store->victim_bar. The bar falls by 1/BAR_PART with each
@@ -22,10 +22,10 @@
 #define BATCHES_MEAN 3u
 #define BATCHES_MAX 16u
 #define BAR_PART 64u
-/* Keys that are looked at one after the other if none of those may go. */
+/* Keys that are scanned sequentially if sampling finds none that may be evicted. */
 #define SCANNED 4096u
-/* Places for marks of victims: more than the evictions that wait in a full queue. One whose mark is overwritten may be
- * chosen again, in vain. */
+/* The size of the table that marks chosen victims: more than the evictions in a full queue. A victim whose mark is
+ * overwritten may be chosen again, in vain. */
 #define CHOSEN ((size_t)256 * 1024)
 
 void store_set_policy(struct store *store, enum store_policy policy)
@@ -69,7 +69,7 @@ static unsigned n_databases(const struct store *store)
     return store->n_databases < STORE_DATABASES ? store->n_databases : STORE_DATABASES;
 }
 
-/* Hashes without a deadline are among the deadlines, too, if some of their fields have one. They are there to stay. */
+/* A hash without a deadline is in the expiry queue if a field has one. Volatile policies must not evict it. */
 static const struct key *if_volatile(const struct key *key)
 {
     return key_deadline_get(key) != KEYSPACE_NO_DEADLINE ? key : NULL;
@@ -225,7 +225,7 @@ static void sample_to_bar(struct choice *choice)
     choice->store->victim_bar = bar < SCORE_MAX ? bar : SCORE_MAX;
 }
 
-/* Most keys are ledgers or locks: look at many side by side, from a random place on. */
+/* The fallback if most keys are ledgers or locks: scan many adjacent keys, from a random cursor on. */
 static void scan(struct choice *choice)
 {
     struct store *store = choice->store;

@@ -29,7 +29,7 @@ struct recency {
 /* False: there is no memory. */
 bool recency_init(struct recency *recency);
 void recency_fini(struct recency *recency);
-/* Advance the clock, and grow the table for `n_keys` if there is memory. Pointers to records end here. */
+/* Advance the clock, and grow the table for `n_keys` if there is memory. Invalidates pointers to records. */
 void recency_tick(struct recency *recency, uint64_t n_keys);
 /* A record of age 0, for a hash that has none. */
 struct recency_record *recency_add(struct recency *recency, uint64_t hash);

@@ -1,5 +1,5 @@
 /* Inside store/: follows the uses of keys for LRU and LFU, on this replica and as others report them. It feeds the
- * table of recency.h, the tuner of score.h and the sample of curve.h. None of it is content.
+ * table of recency.h, the tuner of score.h and the sample of curve.h. None of it is replicated.
  *
  * Functions that take a store require store->uses. `hash` is that of the key's name. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_SHORTAGE_USES_H
@@ -9,7 +9,7 @@
 
 struct uses;
 
-/* Gives what uses_free frees; NULL without memory. `counts_reuses`: for LFU. */
+/* Returns what uses_free frees; NULL without memory. `counts_reuses`: for LFU. */
 struct uses *uses_new(const struct store *store, bool counts_reuses);
 void uses_free(struct uses *uses);
 bool uses_counts_reuses(const struct uses *uses);
@@ -17,12 +17,12 @@ bool uses_counts_reuses(const struct uses *uses);
 /* A read that counts as a hit or, if `key` is NULL, as a miss. Other uses go to keyspace_note_use. */
 void uses_note_read(struct store *store, uint64_t hash, const struct key *key);
 void uses_note_eviction(struct store *store, uint64_t hash);
-/* Also call it if the key is absent: a larger cache might have had it. */
+/* Record a deletion, even of an absent key: a larger cache might have had it. */
 void uses_note_deletion(struct store *store, uint64_t hash);
 void uses_note_flush(struct store *store);
 /* The store's hits and misses were set to 0. */
 void uses_note_stats_reset(struct store *store);
-/* Add a word of another store's report, and pass it on in this store's next report. */
+/* Add one use from another store's report, and pass it on in this store's next report. */
 void uses_relay(struct store *store, uint64_t use);
 
 /* See score.h. A key of which nothing is known has SCORE_MAX. */

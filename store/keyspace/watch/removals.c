@@ -63,7 +63,7 @@ void removals_prefetch(const struct removals *r, unsigned database, struct iovec
     }
 }
 
-/* The newest removal has the first place. The one that leaves is the older one of the same key, or else the oldest. */
+/* Insert the removal at the front of its bucket. It displaces an older one of the same key, or else the oldest. */
 void removals_add(struct removals *r, unsigned database, struct iovec name, uint64_t revision)
 {
     if (r->buckets == NULL) {

@@ -38,11 +38,11 @@ bool removals_copy(const struct removals *removals, struct removals *to);
 /* A key of a database counts as removed at `revision`, which need not be the newest. Does nothing before
  * removals_begin. */
 void removals_add(struct removals *removals, unsigned database, struct iovec name, uint64_t revision);
-/* Fetch ahead what removals_add will touch. */
+/* Prefetch what removals_add will touch. */
 void removals_prefetch(const struct removals *r, unsigned database, struct iovec name);
 /* All keys of a database are removed, or have been exchanged. */
 void removals_add_all(struct removals *removals, uint64_t revision);
-/* Was the key removed after `revision`? May be true without need, but is never wrongly false. After removals_begin. */
+/* True if the key was removed after `revision`. False positives are possible. Requires removals_begin. */
 bool removals_after(const struct removals *removals, unsigned database, struct iovec name, uint64_t revision);
 
 #endif
