@@ -1,4 +1,4 @@
-/* Writes the content of a store as a file that redis-server loads: for those who go back to Redis. Call it when no
+/* Writes the dataset of a store as an RDB file that redis-server loads, for migrating back to Redis. Call it when no
  * entry is being applied. Any thread that owns the store. */
 #ifndef LOCKSTEP_STORE_EXPORT_H
 #define LOCKSTEP_STORE_EXPORT_H
@@ -18,11 +18,10 @@ struct store_export {
     void *ctx;
     unsigned version; /* of the format (store/rdb.h): RDB_VERSION, RDB_VERSION_FIELD_TTLS or RDB_VERSION_VALKEY; 0: the
                          first */
-    /* Nothing but ledgers is left out: the format of Valkey 9, with the streams of Redis 8.8. Only Lockstep reads that.
-     */
+    /* Omit only ledgers: use the format of Valkey 9 with the streams of Redis 8.8, which only Lockstep reads. */
     bool for_import;
-    /* For one file of several stores, with one struct: the file was begun by an earlier call, which has written the
-     * libraries; it is ended by a later one. */
+    /* To write several stores into one file, reuse this struct. `is_begun`: an earlier call has written the file's
+     * header and the libraries. `has_more`: a later call will end the file. */
     bool is_begun, has_more;
     /* What was written */
     uint64_t keys, libraries, bytes;

@@ -5,7 +5,7 @@
 
 #include "store/store.h"
 
-/* The clearing account of LEDGER.SEND is named by this, the key of the other ledger, and ":UNIT" if it has a unit. */
+/* LEDGER.SEND's clearing account is named: this prefix, the other ledger's key, and ":UNIT" if it has a unit. */
 #define STORE_LEDGER_CLEARING "clearing:"
 
 struct store_ledger_stats {

@@ -1,4 +1,4 @@
-/* Finds the ledgers of a store without a walk over all keys. Changes no content. Loop thread. */
+/* Finds the ledgers of a store without a walk over all keys. Changes no data. Loop thread. */
 #ifndef LOCKSTEP_STORE_LEDGER_SEARCH_H
 #define LOCKSTEP_STORE_LEDGER_SEARCH_H
 
@@ -11,11 +11,11 @@ struct store_ledger_search {
     uint32_t cursor; /* begins as 0 */
 };
 
-/* One step of a pass, which looks at about `keys_max` keys. A ledger that exists throughout a pass is visited once;
+/* One step of a pass, which examines about `keys_max` keys. A ledger that exists throughout a pass is visited once;
  * those of other shards are not. True: the pass is complete, and the next step begins another. Does nothing while an
  * entry is being applied. */
 bool store_ledger_search(struct store *store, struct store_ledger_search *search, uint64_t keys_max);
-/* Also allowed while an entry is being applied. */
+/* True if the key holds a ledger. May also be called while an entry is being applied. */
 bool store_has_ledger(const struct store *store, unsigned database, struct iovec name);
 
 #endif

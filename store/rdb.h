@@ -16,14 +16,14 @@
 #define RDB_VERSION_MAX 82u        /* of Valkey 10, the newest that is read */
 /* From here on versions are Valkey's. Its type for hashes with deadlines is the one that DUMP writes. */
 #define RDB_VERSION_VALKEY 80u
-/* Behind the payload of a DUMP: the version and the checksum of all before it. */
+/* The footer after a DUMP payload: the version, and the checksum of all that precedes it. */
 #define RDB_FOOTER_BYTES 10u
 
 /* --- Checksum ----------------------------------------------------------------------------------------------------- */
 
 /* CRC-64 with the polynomial of Jones, as Redis computes it. Begins with 0. */
 uint64_t rdb_crc64(uint64_t crc, const void *data, size_t len);
-/* The 10 bytes behind a payload, of which `crc` is the checksum. */
+/* Writes the footer for a payload whose checksum is `crc`. */
 void rdb_footer(uint8_t to[RDB_FOOTER_BYTES], unsigned version, uint64_t crc);
 
 /* --- Reading ------------------------------------------------------------------------------------------------------ */
@@ -33,13 +33,13 @@ struct rdb_reader {
     const uint8_t *at;
     size_t left;
     unsigned version;
-    /* More elements than that, or names and values of streams, are malformed. 0: any number. A short compressed text
-     * may hold very many, each of which takes time to add. */
+    /* A value with more elements (in streams: names and values) counts as malformed; 0: no limit. A short compressed
+     * text may hold very many, each of which takes time to add. */
     uint64_t elements_max;
     uint64_t elements; /* so far */
-    /* Names that the entries of a node of a stream share count for each of them. They take no bytes there. */
+    /* Count the field names that a stream node's entries share once per entry, though they are stored only once. */
     bool counts_shared_names;
-    /* Hears now and then how many bytes were looked at, and may pause there. NULL: nobody. */
+    /* Called periodically with the number of bytes processed, and may pause. May be NULL. */
     void (*worked)(void *ctx, uint64_t bytes);
     void *ctx;
 };
@@ -48,10 +48,10 @@ struct rdb_reader {
  * checksum is wrong. */
 bool rdb_payload_open(struct rdb_reader *reader, struct iovec payload);
 
-/* What a payload says of its version. Nothing is checked. */
+/* Returns the version in a payload's footer, without validating anything. */
 unsigned rdb_payload_version(struct iovec payload);
 
-/* `n` bytes as a number, the lowest first; n is at most 8. False: there are fewer. */
+/* Reads an `n`-byte little-endian number; n is at most 8. False: fewer bytes are left. */
 bool rdb_take_number(struct rdb_reader *reader, unsigned n, uint64_t *value);
 bool rdb_take_length(struct rdb_reader *reader, uint64_t *length);
 /* Go past `n` bytes, or `n` lengths. False: there are fewer. */
@@ -73,20 +73,20 @@ void rdb_text_free(struct rdb_text *text);
 
 /* With the numbers of enum keyspace_type. */
 enum rdb_kind { RDB_STRING = 0, RDB_LIST, RDB_SET, RDB_ZSET, RDB_HASH, RDB_STREAM, RDB_JSON = 32, RDB_BLOOM };
-/* The byte in front of the values of all modules. */
+/* The type byte of all module values. */
 #define RDB_TYPE_MODULE 7u
 
-/* What the byte in front of a value says. */
+/* Describes the encoding that a value's type byte stands for. */
 struct rdb_type;
 /* NULL: there is no such type, it is none that Lockstep has, or it is RDB_TYPE_MODULE. */
 const struct rdb_type *rdb_type_find(unsigned type, unsigned version);
-/* The same with the types of modules, whose values begin with their name. */
+/* As rdb_type_find, but also finds module types, by the name with which `value` begins. */
 const struct rdb_type *rdb_type_of(unsigned type, const struct rdb_reader *value);
 enum rdb_kind rdb_type_kind(const struct rdb_type *type);
-/* Of a type of streams: 1, 2 from Redis 7.0 on, 3 from 7.2, 4 from 8.6, and 5 from 8.8 on. 0: it is another type. */
+/* The stream format's version: 1; 2 from Redis 7.0; 3 from 7.2; 4 from 8.6; 5 from 8.8. 0 if not a stream. */
 unsigned rdb_stream_form(const struct rdb_type *type);
 
-/* Go past a value, behind the byte of its type, without reading the texts. `*bytes` is a bound of what the value will
+/* Skips the value that follows a type byte, without decoding its strings. `*bytes` is a bound of what the value will
  * add to store_memory, and of the memory that is needed to read it. False: the bytes are malformed. */
 bool rdb_value_skip(struct rdb_reader *reader, const struct rdb_type *type, uint64_t *bytes);
 
@@ -117,20 +117,20 @@ struct rdb_elements {
     struct rdb_packed packed;
     struct rdb_text texts[2], node;
 };
-/* `reader` is behind the byte of the type, a list, set, sorted set or hash. False: malformed. Either way
+/* `reader` is just past the type byte of a list, set, sorted set or hash. False: malformed. Either way
  * rdb_elements_close must follow. */
 bool rdb_elements_open(struct rdb_elements *elements, struct rdb_reader *reader, const struct rdb_type *type);
 /* The element is borrowed until the next call. Equal names may come twice. */
 enum rdb_next rdb_elements_next(struct rdb_elements *elements, struct rdb_element *element);
 void rdb_elements_close(struct rdb_elements *elements);
 
-/* An entry of a stream: names and values in turn. */
+/* An entry of a stream, whose `fields` alternate between names and values. */
 struct rdb_entry {
     uint64_t ms, seq; /* its id */
     const struct iovec *fields;
     unsigned n; /* names and values together */
 };
-/* More names are malformed: no command could have added them. */
+/* A stream entry with more fields counts as malformed: no command could have added it. */
 #define RDB_FIELDS_MAX (1u << 19)
 
 /* A walk over the entries of a stream. What follows them are its consumer groups. */
@@ -145,7 +145,7 @@ struct rdb_entries {
     struct iovec *fields;
     unsigned n_names, capacity;
 };
-/* As for elements. */
+/* These work like rdb_elements_open, rdb_elements_next and rdb_elements_close. */
 bool rdb_entries_open(struct rdb_entries *entries, struct rdb_reader *reader);
 enum rdb_next rdb_entries_next(struct rdb_entries *entries, struct rdb_entry *entry);
 void rdb_entries_close(struct rdb_entries *entries);
@@ -154,7 +154,7 @@ void rdb_entries_close(struct rdb_entries *entries);
 
 /* Go past a value or the auxiliary data of any module. False: the bytes are malformed. */
 bool rdb_module_skip(struct rdb_reader *reader);
-/* The name of the module's type, of which `reader` is at a value or at auxiliary data. Empty if the bytes end. */
+/* Reads the name of the module type whose value or auxiliary data `reader` is at. Empty if the input ends. */
 #define RDB_MODULE_NAME_BYTES 10u
 void rdb_module_name(const struct rdb_reader *reader, char name[RDB_MODULE_NAME_BYTES]);
 
@@ -167,7 +167,7 @@ bool rdb_take_bloom(struct rdb_reader *reader, bool (*each)(void *ctx, uint64_t 
                     void *ctx);
 
 /* Turns a document or a filter into commands that create `key`, which must not exist. Executing them again from any
- * command on does no harm, unless that one `is_joined` to the one before, or to the removal of the key. */
+ * command on does no harm, unless that command `is_joined` to the one before, or to the removal of the key. */
 struct rdb_pieces {
     struct iovec key;
     size_t bytes; /* of the data in a command. Only a longer string in a document exceeds it */
@@ -178,7 +178,7 @@ bool rdb_take_pieces(struct rdb_reader *reader, const struct rdb_type *type, con
 
 /* --- Writing ------------------------------------------------------------------------------------------------------ */
 
-/* The first byte of a text that is an integer of 1 byte; of 2 and 4 bytes, the two numbers behind this one. */
+/* The first byte of a string encoded as a 1-byte integer. The next two codes mean 2 and 4 bytes. */
 #define RDB_TEXT_INTEGER 0xC0u
 #define RDB_LENGTH_BYTES_MAX 9u
 /* Write a length; returns its bytes. */

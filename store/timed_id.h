@@ -7,13 +7,13 @@
 #include <sys/uio.h>
 
 /* A setting (store/settings.h): the leader's wall clock, logged while cluster time lags behind it by up to a day. Ids
- * are judged by the later of the two. It does not fall between a trial and its apply. */
+ * are checked against the later of the two, which never falls between a speculation and its apply. */
 #define TIMED_ID_CLOCK_SETTING "wall-clock-ms"
 #define TIMED_ID_LAG_MS_MAX UINT64_C(86400000)
 
 #define TIMED_ID_TEXT_MAX 36u
 
-/* Part of the format. Each is in lower case, unless SPELLING_UPPER is added. */
+/* The text forms of an id; part of the format. Each is in lower case, unless SPELLING_UPPER is added. */
 enum { SPELLING_UUID = 0, SPELLING_BARE = 2, SPELLING_ULID = 4, SPELLING_UPPER = 1, SPELLINGS = 6 };
 
 struct timed_id {
@@ -28,7 +28,7 @@ static inline uint64_t timed_id_ms(const struct timed_id *id)
 }
 
 bool timed_id_parse(struct iovec text, struct timed_id *id);
-/* Gives a part of `text`. */
+/* Formats the id in this spelling. The result points into `text`. */
 struct iovec timed_id_format(const struct timed_id *id, unsigned spelling, char text[TIMED_ID_TEXT_MAX]);
 
 #endif

@@ -15,8 +15,8 @@ struct store_call {
     const struct iovec *argv; /* argv[0] is the name; the arity is checked already */
     unsigned argc;
     unsigned level;            /* feature level: options of a higher one are unknown, on every replica */
-    struct store_reply *reply; /* NULL: nobody listens */
-    bool has_failed;           /* set by reply_error, whoever listens */
+    struct store_reply *reply; /* NULL if no client waits for the reply */
+    bool has_failed;           /* set by reply_error, even if `reply` is NULL */
 };
 
 /* Replies. Each call gives one element. After the head of an array, map or set, its elements follow in further calls.
@@ -27,7 +27,7 @@ void reply_error(struct store_call *call, const char *format, ...) __attribute__
 void reply_integer(struct store_call *call, int64_t value);
 void reply_boolean(struct store_call *call, bool value); /* in RESP2 an integer */
 void reply_bulk(struct store_call *call, struct iovec bytes);
-void reply_bulk_in_pieces(struct store_call *call, struct iovec bytes); /* only if somebody listens */
+void reply_bulk_in_pieces(struct store_call *call, struct iovec bytes); /* call->reply must not be NULL */
 void reply_text(struct store_call *call, const char *text);             /* a bulk string */
 void reply_null(struct store_call *call);
 void reply_null_array(struct store_call *call);
@@ -38,28 +38,28 @@ void reply_set(struct store_call *call, size_t n);
 void reply_pairs(struct store_call *call, size_t n);
 void reply_pair(struct store_call *call);
 void reply_real(struct store_call *call, double value);
-/* An array whose length is known at its end. */
+/* Open and close an array whose length is known only after its elements have been replied. */
 void reply_array_open(struct store_call *call);
 void reply_array_close(struct store_call *call, size_t n);
-void reply_set_close(struct store_call *call, size_t n); /* the same, as a set */
-/* The same, as a table whose rows begin with reply_row: see STORE_TABLE in store/reply.h. */
+void reply_set_close(struct store_call *call, size_t n); /* as reply_array_close, for a set */
+/* As reply_array_close, for a table whose rows begin with reply_row: see STORE_TABLE in store/reply.h. */
 void reply_table_close(struct store_call *call, size_t n);
 void reply_row(struct store_call *call);
-/* What HELP replies. */
+/* Replies the lines of a HELP subcommand. */
 void reply_help(struct store_call *call, const char *const *lines, size_t n);
-/* Is the time of a command valid, if it is a blocking one? False: the error has been replied. */
+/* Validates the timeout argument, if the command is a blocking one. False: the error has been replied. */
 bool call_time_ok(struct store_call *call);
 void reply_wrong_type(struct store_call *call);
 void reply_syntax_error(struct store_call *call);
 void reply_not_integer(struct store_call *call);
 
-/* Executes the command, unless it names a ledger that holds money and is none of those that may write there: then it
- * replies the error. */
+/* Executes the command. Replies an error instead if the command would write to a ledger that holds money, and is not
+ * one of the commands that are allowed to. */
 void call_execute(struct store_call *call);
 /* The error for a command that may not change a ledger, since that holds money. */
 void reply_protected(struct store_call *call);
 
-/* What a container does, such as OBJECT: executes the subcommand argv[1], or replies the error. */
+/* Implements a container command such as OBJECT: executes the subcommand argv[1], or replies the error. */
 void cmd_container(struct store_call *call);
 
 #endif

@@ -23,7 +23,7 @@ uint64_t growth_element(struct store_growth *growth, const struct iovec *argv, u
 uint64_t growth_entry(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 /* XCFGSET and XIDMPRECORD. */
 uint64_t growth_producers(struct store_growth *growth, const struct iovec *argv, unsigned argc);
-/* IDMP and CHECK: the command behind, and the receipt. */
+/* IDMP and CHECK: the wrapped command, and the idempotency record. */
 uint64_t growth_guarded(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_receipts(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_receipt(struct store_growth *growth, const struct iovec *argv, unsigned argc);
@@ -34,26 +34,26 @@ uint64_t growth_ledger_import(struct store_growth *growth, const struct iovec *a
 uint64_t growth_ledger_replay(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_ledger_send(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_ledger(struct store_growth *growth, const struct iovec *argv, unsigned argc);
-/* A new element with a number for a collection. */
+/* Commands that may add one element with a number to a collection. */
 uint64_t growth_field_real(struct store_growth *growth, const struct iovec *argv, unsigned argc);
-/* Fields with deadlines. */
+/* Commands that set hash fields with expiry times. */
 uint64_t growth_fields(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_hyperloglog(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 /* PFDEBUG, which may write argv[2] at full length. */
 uint64_t growth_hyperloglog_debug(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_group(struct store_growth *growth, const struct iovec *argv, unsigned argc);
-/* A number in argv[1], perhaps with a deadline. */
+/* INCREX: stores a number in the key argv[1], perhaps with an expiry time. */
 uint64_t growth_increx(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_longest(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_pairs(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_real(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_result(struct store_growth *growth, const struct iovec *argv, unsigned argc);
-/* lockstep.slots expect: what the move will bring. */
+/* lockstep.slots expect: the bytes that the slot migration will bring. */
 uint64_t growth_slots(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 /* SORT with STORE. */
 uint64_t growth_sort(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_union(struct store_growth *growth, const struct iovec *argv, unsigned argc);
-/* A value in the RDB format in argv[3]. */
+/* RESTORE: a value in the RDB format in argv[3]. */
 uint64_t growth_restore(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_rename(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 /* As growth_union. Scores may take more bytes than before. */
@@ -69,16 +69,16 @@ uint64_t growth_swapdb(struct store_growth *growth, const struct iovec *argv, un
 /* --- For such functions in other files ---------------------------------------------------------------------------- */
 
 struct key;
-/* The key as it is before the pending writes. NULL: there is none. `*is_unknown`: it can't be read now, or a pending
- * write may put another key's value in its place. */
+/* Returns the key as it is before the pending writes, or NULL. Sets `*is_unknown` if the key can't be read now, or if a
+ * pending write may replace its value by that of another key. */
 const struct key *growth_key(const struct store_growth *growth, struct iovec name, bool *is_unknown);
 /* The most bytes that the value has after the pending writes. */
 uint64_t growth_most(const struct store_growth *growth, struct iovec name);
-/* The value grows by at most `more` bytes. Returns the bound of the call, which may create the key. */
+/* Notes that the value grows by at most `more` bytes. Returns the bound of the call, which may create the key. */
 uint64_t growth_add(struct store_growth *growth, struct iovec name, uint64_t more);
-/* The same for a rough bound (store/growth.h). */
+/* As growth_add, for a rough bound (store/growth.h). */
 uint64_t growth_add_rough(struct store_growth *growth, struct iovec name, uint64_t more);
-/* Two numbers that a type keeps for a key while writes are pending; else zeros. Keeping never lowers them. */
+/* Two numbers that a type can store for a key while writes to it are pending; otherwise 0. They only ever rise. */
 struct growth_note {
     uint64_t first, second;
 };

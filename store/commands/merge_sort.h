@@ -1,5 +1,5 @@
-/* Inside store/: sorts what a command has found. Unlike qsort it keeps the order of equal items, so that all replicas
- * get the same one, and it pauses. */
+/* Inside store/: sorts the results of a command. Unlike qsort it is stable, so all replicas get the same order, and it
+ * can pause. */
 #ifndef LOCKSTEP_STORE_COMMANDS_MERGE_SORT_H
 #define LOCKSTEP_STORE_COMMANDS_MERGE_SORT_H
 
@@ -12,8 +12,8 @@ struct merge_sort {
     void *ctx;
 };
 
-/* Sorts the `n` items of arrays[0]. arrays[1] has room for as many. The two may change places. False: the read is given
- * up. */
+/* Sorts the `n` items of arrays[0]; arrays[1] is scratch space of the same size. The two pointers may be swapped.
+ * False: the read was cancelled. */
 bool merge_sort(struct store *store, void *arrays[2], size_t n, const struct merge_sort *by);
 
 #endif

@@ -17,13 +17,13 @@
  * and hexadecimal numbers are allowed. `level` is as in real.h. */
 bool number_parse_real(struct iovec text, unsigned level, long double *value);
 
-/* All of `text` as a double, by Redis's rules for scores: as above. */
+/* Parses all of `text` as a double, by Redis's rules for scores, which are those of number_parse_real. */
 bool number_parse_double(struct iovec text, double *value);
-/* The same for the borders of ranges: also leading spaces, an empty text (0) and numbers out of range (infinite, or 0).
- * Like Redis, ignores what follows a zero byte. */
+/* As number_parse_double, for range bounds. Also accepts leading spaces, an empty text (0) and numbers out of range
+ * (infinite, or 0). Like Redis, ignores what follows a zero byte. */
 bool number_parse_border(struct iovec text, double *value);
 
-/* As INCRBYFLOAT shows it: up to 17 digits behind the point, no exponent, no trailing zeros. The value must be finite.
+/* As INCRBYFLOAT shows it: up to 17 digits after the point, no exponent, no trailing zeros. The value must be finite.
  * Returns the length; `text` holds NUMBER_TEXT_BYTES_MAX bytes. */
 size_t number_format_real(long double value, char *text);
 

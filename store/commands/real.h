@@ -36,7 +36,7 @@ static inline long double real_max(unsigned level)
     return real_is_emulated(level) ? REAL_MAX : own;
 }
 
-/* For constants. */
+/* Rounds a constant to the precision that is used at this feature level. */
 static inline long double real_round(unsigned level, long double value)
 {
     return real_is_emulated(level) ? real_emulate_round(value) : value;

@@ -17,14 +17,14 @@ bool store_command_contains(const struct store_command *command, const struct st
     return strncmp(row->name, command->name, len) == 0 && row->name[len] == '|';
 }
 
-/* The row behind `row`, if that is one more subcommand of `command`. */
+/* Returns the row after `row` if it is another subcommand of `command`. */
 static const struct store_command *next_subcommand(const struct store_command *command, const struct store_command *row)
 {
     const struct store_command *next = row + 1;
     return next->name != NULL && store_command_contains(command, next) ? next : NULL;
 }
 
-/* A command with keys is no container: this spares most calls a look at names. */
+/* A command with keys is never a container, so most calls need no comparison of names. */
 static bool is_container(const struct store_command *command)
 {
     return command->keys[0].use == 0 && next_subcommand(command, command) != NULL;
@@ -62,8 +62,8 @@ static void reply_unknown_subcommand(struct store_call *call)
     reply_error(call, "ERR unknown subcommand '%.*s'. Try %s HELP.", shown, (const char *)word.iov_base, upper);
 }
 
-/* Where the arity was once exact, a further word is still an arity error unless it is a declared option. So it aborts
- * a transaction before any of that runs. */
+/* For commands whose arity used to be exact: an extra argument is still an arity error, unless it is a declared option.
+ * So it aborts a transaction before any of its commands runs. */
 static bool has_only_options(const struct store_command *command, const struct iovec *argv, unsigned argc)
 {
     char option[32];
@@ -75,7 +75,7 @@ static bool has_only_options(const struct store_command *command, const struct i
         if (strcasestr(command->arguments, option) != NULL) {
             continue;
         }
-        option[strlen(option) - 1] = ' '; /* one with a value */
+        option[strlen(option) - 1] = ' '; /* try it as an option that takes a value */
         if (strcasestr(command->arguments, option) == NULL || ++i == argc) {
             return false;
         }
@@ -152,7 +152,7 @@ unsigned store_command_stored_key(const struct iovec *argv, unsigned argc, unsig
         if (arg_is(argv[i], "store") || arg_is(argv[i], "storedist")) {
             key = ++i;
         } else if (arg_is(argv[i], "by") || arg_is(argv[i], "get")) {
-            i++; /* the pattern of a SORT may be any word */
+            i++; /* skip a SORT pattern, which may look like a keyword */
         }
     }
     return key;
@@ -185,7 +185,7 @@ const struct store_command *store_command_as_read(const struct store_command *co
     return writes ? command : store_command_find(command->read_only, strlen(command->read_only));
 }
 
-/* The argument behind the last key. */
+/* Returns the index of the argument after the last key. */
 static int keys_end(const struct store_key_range *range, const struct iovec *argv, unsigned argc)
 {
     int64_t n;
@@ -198,7 +198,7 @@ static int keys_end(const struct store_key_range *range, const struct iovec *arg
     return range->first + (int)n * range->step;
 }
 
-/* The first key, and the argument behind the last one. */
+/* Returns the index of the first key, and sets *end to the index after the last one. */
 static int keys_begin(const struct store_key_range *range, const struct iovec *argv, unsigned argc, int *end)
 {
     unsigned n;

@@ -15,14 +15,14 @@ struct rdb_saving {
 };
 /* Writes the byte of the type, and the name. `version` is the first one that has this type. */
 void rdb_save_begin(const struct rdb_saving *saving, unsigned type, unsigned version);
-/* A text of any length, perhaps as a number. False: the read is given up. */
+/* Writes a string of any length, as an integer if possible. False: the read was cancelled. */
 bool rdb_save_text(const struct rdb_saving *saving, struct iovec text);
 
-/* All zero: Redis has no such type. */
+/* A codec is all zero if Redis has no such type. */
 struct rdb_codec {
-    /* Begins with rdb_save_begin. False: the read is given up. */
+    /* Writes the value, starting with rdb_save_begin. False: the read was cancelled. */
     bool (*save)(const struct rdb_saving *saving);
-    /* From behind the byte of the type, into a new value. False: the bytes are malformed. */
+    /* Reads what follows the type byte into a new value. False: the bytes are malformed. */
     bool (*load)(struct rdb_reader *reader, const struct rdb_type *type, unsigned level, struct value_change *change);
 };
 const struct rdb_codec *rdb_codec_of(enum keyspace_type type);

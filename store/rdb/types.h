@@ -4,9 +4,9 @@
 
 #include "store/rdb.h"
 
-/* How the elements lie side by side. */
+/* How the elements of a value are packed. */
 enum rdb_packing {
-    RDB_PLAIN,  /* each one a text; their number stands in front */
+    RDB_PLAIN,  /* a count, and then each element as its own string */
     RDB_ZIPMAP, /* this one and the following: all of them in one text (packed.c) */
     RDB_ZIPLIST,
     RDB_LISTPACK,
@@ -16,9 +16,9 @@ enum rdb_packing {
 /* Where the scores of plain sorted sets are. */
 enum rdb_scores { RDB_NO_SCORES, RDB_SCORES_AS_TEXT, RDB_SCORES_AS_DOUBLE };
 
-/* Deadlines of fields: absolute ones behind each value in Valkey 9. In Redis 7.4 the earliest one is in front of all
- * fields. Then plain hashes have, in front of each field, how much later its deadline is, plus 1; packed ones have the
- * deadline itself behind each value. 0: none. */
+/* How hash fields store their deadlines. Valkey 9 has an absolute one after each value. Redis 7.4 has the earliest one
+ * before all fields. Then plain hashes have, before each field, its offset from the earliest plus 1; packed hashes have
+ * the absolute deadline after each value. 0 means no deadline. */
 enum rdb_deadlines { RDB_NO_DEADLINES, RDB_DEADLINES_OF_VALKEY, RDB_DEADLINES_OF_REDIS };
 
 struct rdb_type {
@@ -26,16 +26,16 @@ struct rdb_type {
     uint8_t kind;      /* rdb_kind */
     uint8_t packing;   /* rdb_packing */
     uint8_t scores;    /* rdb_scores */
-    bool nodes;        /* a list of such texts; their number stands in front */
-    bool tells_node;   /* in front of each node stands whether it is packed, or one large element */
+    bool nodes;        /* a quicklist: a count, and then that many packed strings */
+    bool tells_node;   /* each node is preceded by its kind: packed, or one large element */
     uint8_t deadlines; /* rdb_deadlines */
     uint8_t stream;    /* which form of streams: 1 to 5. 3 has times of activity, 4 producers, and 5 released entries */
 };
 
-/* What `tells_node` says. */
+/* The node kinds of a type with `tells_node`. */
 enum { RDB_NODE_PLAIN = 1, RDB_NODE_PACKED = 2 };
 
-/* An integer of `n` bytes with a sign. */
+/* Sign-extends an integer of `n` bytes. */
 static inline int64_t rdb_signed(uint64_t value, unsigned n)
 {
     const unsigned unused = 64 - 8 * n;
@@ -47,21 +47,21 @@ static inline bool rdb_count_elements(struct rdb_reader *reader, uint64_t n)
     reader->elements += n;
     return reader->elements_max == 0 || reader->elements <= reader->elements_max;
 }
-/* So much was done, in bytes that are looked at. */
+/* Reports `bytes` of work to the reader's `worked` callback. */
 static inline void rdb_worked(const struct rdb_reader *reader, uint64_t bytes)
 {
     if (reader->worked != NULL) {
         reader->worked(reader->ctx, bytes);
     }
 }
-/* A text of packed elements, and an entry of a stream, take as long as so many bytes. */
+/* The work, in bytes, that is counted for each packed string and each stream entry. */
 #define RDB_WORK_PACKED 512u
 /* `text` becomes the digits of a number. */
 void rdb_text_integer(struct rdb_text *text, int64_t value);
-/* Lengths and texts without their bytes. `*compressed`: the text is, and `length` is that of the whole. */
+/* Skips a string without decoding it. Sets `*compressed`, and `*length` to its uncompressed length. */
 bool rdb_skip_text(struct rdb_reader *reader, uint64_t *length, bool *compressed);
 
-/* Of a text without its end: copies the first bytes, up to `max`, and gives how many there are. Does not move on. */
+/* Copies up to `max` leading bytes of the next string, and returns how many. Does not advance the reader. */
 size_t rdb_peek_text(const struct rdb_reader *reader, uint8_t *to, size_t max);
 /* An id of a stream, as 16 bytes with the highest one first: ms and seq. */
 void rdb_load_id(const uint8_t *from, uint64_t id[2]);
@@ -73,9 +73,9 @@ struct rdb_node_head {
 /* Reads the head of a node of which the first `len` bytes are known. False: the names are longer, or malformed. */
 bool rdb_node_head(const uint8_t *begin, size_t len, struct rdb_node_head *head);
 
-/* In front of the elements of a listpack. */
+/* Size of a listpack's header. */
 #define RDB_LISTPACK_HEAD 6u
-/* Bytes of the length behind an element. */
+/* Size of the back-length that follows a listpack element of `element` bytes. */
 unsigned rdb_listpack_length_bytes(size_t element);
 /* Begin to read a text that holds packed elements. False: malformed. */
 bool rdb_packed_open(struct rdb_packed *packed, enum rdb_packing packing, struct iovec bytes);

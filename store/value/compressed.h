@@ -14,7 +14,7 @@
 #define COMPRESSED_PLAIN_MIN 256u
 #define COMPRESSED_PLAIN_MAX (1024u * 1024)
 
-/* `to` has room for `plain`. Returns the bytes written, or 0 if the string is to stay plain. */
+/* `to` must be as large as `plain`. Returns the bytes written, or 0 if the string is to stay plain. */
 size_t compressed_write(uint8_t *to, struct iovec plain);
 /* True if the block format obliges every decoder to accept the bytes. The functions below demand that. */
 bool compressed_is_valid(struct iovec bytes);

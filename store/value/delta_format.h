@@ -1,12 +1,12 @@
-/* Inside store/value/: the bytes of a piece of delta.h (docs/internals/FORMATS.md). Numbers are written as the lengths
+/* Inside store/value/: the bytes of a chunk of delta.h (docs/internals/FORMATS.md). Numbers are written as the lengths
  * of tree/packed.h.
  *
  *   flags     1 byte
  *   type      1 byte: enum keyspace_type
  *   staging   DELTA_STAGING_BYTES, with DELTA_STAGES or DELTA_UNSTAGES only: the name of a list
- *   count     a number: elements before this piece. 0: whatever the key holds is removed first
+ *   count     a number: elements before this chunk. 0: whatever the key holds is removed first
  *   splices   until the end, each of them three numbers and some elements: how many elements are kept from the end of
- *             the last splice on, how many are then removed, and how many inserted, each behind its length */
+ *             the last splice on, how many are then removed, and how many inserted, each after its length */
 #ifndef LOCKSTEP_STORE_VALUE_DELTA_FORMAT_H
 #define LOCKSTEP_STORE_VALUE_DELTA_FORMAT_H
 

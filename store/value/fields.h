@@ -9,7 +9,7 @@
 
 #define NUMBER_BYTES_MAX 10u
 
-/* 7 bits a byte, the lowest first, as the lengths of elements. */
+/* Writes a varint: 7 bits a byte, the lowest first, like the lengths of elements. */
 static inline uint8_t *put_number(uint8_t *to, uint64_t number)
 {
     for (; number > 127; number >>= 7) {
@@ -19,7 +19,7 @@ static inline uint8_t *put_number(uint8_t *to, uint64_t number)
     return to;
 }
 
-/* Small numbers of either sign are short: 0, -1, 1, -2 and so on are written as 0, 1, 2, 3. */
+/* Writes a zigzag varint, so small numbers of either sign are short: 0, -1, 1, -2 become 0, 1, 2, 3. */
 static inline uint8_t *put_signed(uint8_t *to, int64_t number)
 {
     return put_number(to, (uint64_t)number << 1 ^ (number < 0 ? UINT64_MAX : 0));
@@ -40,7 +40,7 @@ struct reader {
     bool ok;
 };
 
-/* From behind the first byte of the element on. */
+/* Returns a reader that starts after the element's first byte. */
 static inline struct reader read_from(struct iovec element)
 {
     const uint8_t *at = element.iov_base;

@@ -2,8 +2,8 @@
  * deadline, 8 bytes; the name; and the value. The length is written as in front of elements (tree/packed.h). Knows
  * nothing of commands.
  *
- * Fields whose deadlines have passed may still be there: whoever reads leaves them out by hash_is_live, whoever writes
- * removes them first (value_expire). */
+ * Fields whose deadlines have passed may still be there: readers skip them with hash_is_live, and writers remove
+ * them first (value_expire). */
 #ifndef LOCKSTEP_STORE_VALUE_HASH_H
 #define LOCKSTEP_STORE_VALUE_HASH_H
 
@@ -15,16 +15,16 @@ struct hash_field {
 };
 void hash_field_read(struct hash_field *field, struct iovec element);
 
-/* As tree_order's, of a field of this name. */
+/* The mark (sort prefix: see tree_order) of a field with this name. */
 uint64_t hash_mark(struct iovec name);
 /* Looks for a field. `wanted` stays in use until the next change. */
 bool hash_find(const struct value *hash, struct iovec name, struct wanted *wanted, struct place *place);
-/* Fields whose deadlines lie behind `time_ms`. */
+/* Counts the fields that have not expired at `time_ms`. */
 uint64_t hash_count(const struct value *hash, uint64_t time_ms);
 
 /* Puts a field, in place of the one with its name. True: the field is new. */
 bool hash_set(struct value_change *hash, const struct hash_field *field);
-/* The same, with the results of hash_find. */
+/* As hash_set, reusing the results of hash_find. */
 void hash_set_at(struct value_change *hash, const struct place *place, bool found, const struct hash_field *field);
 /* The field at `place` gets another deadline. */
 void hash_set_deadline(struct value_change *hash, const struct place *place, uint64_t deadline_ms);

@@ -22,7 +22,7 @@ enum hll_status {
 };
 
 enum hll_status hll_check(struct iovec string);
-/* These read a checked string where it lies. */
+/* These read, in place, a string that hll_check has accepted. */
 bool hll_is_dense(struct iovec string);
 /* True if adding the element would change nothing. */
 bool hll_covers(struct iovec string, struct iovec element);
@@ -31,13 +31,13 @@ struct hll_patch {
     size_t at, len;
     uint8_t bytes[2];
 };
-/* For adding an element that is not covered. False: more must change, since the string is sparse or has a count. */
+/* Computes the patch that adds an element. False: no patch suffices, since the string is sparse or caches a count. */
 bool hll_patch(struct iovec string, struct iovec element, struct hll_patch *patch);
 /* Raises `registers` to those of the string. */
 void hll_unite(struct iovec string, uint8_t registers[HLL_REGISTERS]);
-/* How many different elements there were, from the head if the count is there. */
+/* Returns the estimated cardinality, from the header if it is cached there. */
 uint64_t hll_count(struct iovec string);
-/* The same from registers alone. */
+/* Estimates the cardinality from the registers alone. */
 uint64_t hll_estimate(const uint8_t registers[HLL_REGISTERS]);
 
 /* A string that is being changed. */
@@ -50,14 +50,14 @@ struct hll {
 void hll_init(struct hll *hll, struct iovec string);
 /* Borrows `hll`. */
 struct iovec hll_string(struct hll *hll);
-/* Writes every register from now on. */
+/* Converts to the dense encoding. */
 void hll_make_dense(struct hll *hll);
-/* The same, with these registers in place of its own. */
+/* Converts to the dense encoding, and replaces all registers by these. */
 void hll_set_dense(struct hll *hll, const uint8_t registers[HLL_REGISTERS]);
-/* Raises a register, unless it is as high. */
+/* Raises a register to `value`, unless it is already as high. */
 void hll_raise(struct hll *hll, unsigned at, unsigned value);
 void hll_add(struct hll *hll, struct iovec element);
-/* The count in the head is out of date. */
+/* Invalidates the cardinality that is cached in the header. */
 void hll_forget_count(struct hll *hll);
 
 /* One run of equal registers of a string that is not dense. */

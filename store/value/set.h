@@ -4,10 +4,10 @@
 
 #include "store/value/value.h"
 
-/* As tree_order's. */
+/* The mark (sort prefix: see tree_order) of a member. */
 uint64_t set_mark(struct iovec member);
 bool set_has(const struct value *set, struct iovec member);
-/* True: the member is new. It must not point into the content of the store. */
+/* True: the member is new. It must not point into the dataset. */
 bool set_add(struct value_change *set, struct iovec member);
 /* False: there is no such member. */
 bool set_remove(struct value_change *set, struct iovec member);

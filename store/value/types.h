@@ -21,7 +21,7 @@
 VALUE_TYPES(VALUE_TYPE)
 #undef VALUE_TYPE
 
-/* May an entry of this feature level bring such a collection from elsewhere? Replicas of an older version refuse it. */
+/* True if a log entry of this feature level may import a value of this type. Older replicas refuse newer types. */
 bool value_type_allowed(unsigned type, unsigned level);
 
 #endif

@@ -15,7 +15,7 @@
 #include "store/value/tree/memo.h"
 #include "store/value/tree/tree.h"
 
-/* Bounds of a small value. Its elements together, with their lengths: */
+/* Limits of a small value: the bytes of its elements with their lengths, and their number. */
 #define VALUE_SMALL_BYTES 4000u
 #define VALUE_SMALL_ELEMENTS 127u
 /* The bytes of a small value begin with the number of its elements, and this bit if some of them have deadlines. */
@@ -25,7 +25,7 @@
 #define VALUE_ELEMENT_BYTES_MAX (2 * (size_t)STORE_VALUE_BYTES_MAX + 64)
 /* Longest element of a second index. */
 #define VALUE_INDEX_BYTES_MAX 40u
-/* Elements of one mark in an index whose type has `index_distinct`. */
+/* Most index elements with the same mark, beyond which a type's `index_distinct` is used. */
 #define VALUE_INDEX_ALIKE_MAX 16u
 
 /* What the map of a large value has for an element: see `map_items`. */
@@ -37,20 +37,20 @@ struct value_map_item {
 struct value;
 struct value_change;
 
-/* What a type must tell. The elements of a large value are always in the order of `order`. */
+/* The functions that define a type of collection. The elements of a large value are always sorted by `order`. */
 struct value_type {
     enum keyspace_type type;
     struct tree_order order;
-    /* Could these bytes from a snapshot be an element? Functions of the type must be able to read them. */
+    /* Validates an element from a snapshot. If it returns true, the type's functions can safely read the element. */
     bool (*valid)(struct iovec element);
-    /* What looks for an element where it is, or where it belongs. NULL for lists. */
+    /* Builds the search key that finds `element`, or its insertion point. NULL for lists. */
     void (*want)(struct wanted *wanted, struct iovec element);
     /* Small values keep the order in which elements came, as Redis shows it: for hashes and sets. `same` compares an
      * element with what is wanted. NULL: small values are ordered, too. */
     bool (*same)(const struct wanted *wanted, struct iovec element);
-    /* What OBJECT ENCODING says: Redis's word for the same content. */
+    /* The reply of OBJECT ENCODING: the encoding that Redis would use for the same value. */
     const char *(*encoding)(const struct value *value);
-    /* Elements on which that word depends: value_special counts them. NULL: there are none. */
+    /* True for elements that affect the encoding name; value_special counts them. NULL: there are none. */
     bool (*special)(struct iovec element);
     /* Large values may have a second tree, with an element for each one of the first, to find elements in another
      * order. It is kept up to date automatically, and is part of neither digests nor snapshots. `index_element` writes
@@ -59,23 +59,23 @@ struct value_type {
     struct tree_order index_order;
     void (*index_want)(struct wanted *wanted, struct iovec index_element);
     size_t (*index_element)(uint8_t to[VALUE_INDEX_BYTES_MAX], struct iovec element, uint32_t seed);
-    /* The same for an element that finds VALUE_INDEX_ALIKE_MAX others of its mark there. It must tell them apart, even
-     * if a client has chosen them, and come behind all that `index_element` writes for this mark. NULL: none. */
+    /* Replaces `index_element` when the index has VALUE_INDEX_ALIKE_MAX elements of this mark. Its output must be
+     * unique even for names that a client chose, and sort after that of `index_element` for this mark. NULL: none. */
     size_t (*index_distinct)(uint8_t to[VALUE_INDEX_BYTES_MAX], struct iovec element, uint32_t seed);
-    /* Large values may have a map of some elements, too, which is kept in the same way: to tell quickly that there is
-     * no such element. Each item is a hash made with `seed`, and a number above 0 that leads to the element. Gives how
-     * many it has. NULL: there is no map. */
+    /* Large values may have a map of some elements, too, maintained like the index, to detect quickly that an element
+     * is absent. Each item is a hash made with `seed`, and a number above 0 that leads to the element. Gives how many
+     * it has. NULL: there is no map. */
     unsigned (*map_items)(struct iovec element, uint32_t seed, struct value_map_item items[VALUE_MAP_ITEMS_MAX]);
     /* Elements may have deadlines of their own. Then the next three are there, and the index begins with an element
      * for each deadline, the soonest first. NULL: no element has one. */
     bool (*timed)(struct iovec element);
     uint64_t (*next_deadline)(const struct value *value); /* the soonest, or KEYSPACE_NO_DEADLINE */
-    /* Removes up to `budget`, a ledger fewer. Returns for how many keys this counts in keyspace_advance. */
+    /* Removes up to `budget` expired elements (a ledger: fewer). Returns the cost in keys for keyspace_advance. */
     unsigned (*expire)(struct value_change *change, uint64_t time_ms, unsigned budget);
-    enum store_event expired; /* what observers are told then */
+    enum store_event expired; /* the event that observers get after `expire` */
 };
 const struct value_type *value_type_of(enum keyspace_type type);
-/* Does this program know such collections? */
+/* True if this version of Lockstep knows the type. */
 bool value_type_known(unsigned type);
 
 /* A large value. */
@@ -84,18 +84,18 @@ struct large {
     uint32_t seed; /* of `index` and `map` */
     uint64_t n_special;
     uint64_t deadline_ms; /* what `next_deadline` gives */
-    /* Rises by about the bytes of each change, and begins far from that of other values: see delta_left. Not content.
-     */
+    /* Rises by about the bytes of each change, and starts far from that of other values (delta_left). Not
+     * replicated. */
     uint64_t churn;
     struct tree tree;
     struct tree index; /* see value_type */
-    struct map map;    /* as well */
+    struct map map;    /* see value_type */
     struct memo *memo; /* see value_recall; NULL: nothing is remembered */
 };
 
 /* --- Reading ------------------------------------------------------------------------------------------------------ */
 
-/* A value, until the next change of its key. */
+/* A read-only view of a value, valid until its key changes. */
 struct value {
     /* public */
     uint64_t count; /* elements */
@@ -109,11 +109,11 @@ struct value {
 
 /* `key` holds a value of a type above; NULL: an empty one of `type`. */
 void value_open(struct value *value, const struct key *key, enum keyspace_type type);
-/* Put `place` on an element, by its rank from 0. False: there is none, and the place is the end. Then place_next and
- * place_previous walk on. */
+/* Put `place` on an element, by its rank from 0. False: there is none, and the cursor is at the end. Then place_next
+ * and place_previous walk on. */
 bool value_at(const struct value *value, uint64_t rank, struct place *place);
 /* Put `place` on the first element that does not come before what is wanted. True: it is the wanted one. In small
- * hashes and sets, which have no order, the place is the end if nothing was found. */
+ * hashes and sets, which have no order, the cursor is at the end if nothing was found. */
 bool value_find(const struct value *value, const struct wanted *wanted, struct place *place);
 /* The soonest deadline of an element, KEYSPACE_NO_DEADLINE if there is none. */
 static inline uint64_t value_deadline(const struct value *value)
@@ -122,7 +122,7 @@ static inline uint64_t value_deadline(const struct value *value)
            : value->large != NULL ? value->large->deadline_ms
                                   : value->type->next_deadline(value);
 }
-/* The first element of a value that is not empty. Cheaper than a place. */
+/* The first element of a value that is not empty. Cheaper than a cursor. */
 static inline struct iovec value_first(const struct value *value)
 {
     struct iovec element;
@@ -138,7 +138,7 @@ uint64_t value_special(const struct value *value);
 
 /* --- Changing ----------------------------------------------------------------------------------------------------- */
 
-/* One mutation of one value: begin, look and change in turn, end. It is a mutation only if something was changed. Only
+/* One mutation of one value: begin, any reads and changes, end. It is a mutation only if something was changed. Only
  * one at a time, and no other change of the store in between. On the stack. */
 struct value_change {
     /* public */
@@ -161,40 +161,39 @@ struct value_change {
 /* `key` is what keyspace_find gives for `name`, and of that type if there is one. Both are borrowed until the end. */
 void value_change_begin(struct value_change *change, struct store *store, struct iovec name, struct key *key,
                         enum keyspace_type type);
-/* The same to make a new value for `name`, which may hold anything now, and keeps it until the end: the new value can
- * be made of the old one. At the end the key has the new value alone. If that is empty, the key is removed. */
+/* As value_change_begin, but builds a new value for `name`. The key's old value, of any type, stays readable until the
+ * end, which replaces it by the new one. If the new value is empty, the key is removed. */
 void value_change_begin_new(struct value_change *change, struct store *store, struct iovec name,
                             enum keyspace_type type);
-/* The same to try changes on a copy of the value of `key`, which may be NULL. value_change_forget must follow. */
+/* As value_change_begin, but on a scratch copy of the value of `key` (may be NULL). End with value_change_forget. */
 void value_change_begin_copy(struct value_change *change, struct store *store, struct key *key,
                              enum keyspace_type type);
-/* Put an element before the place, or instead of the element there, or remove that one. The element is given in pieces
- * that must not point into the value, and at most STORE_VALUE_BYTES_MAX + 64 long. Places, and everything
- * borrowed from the value, end here. */
+/* Insert an element before the cursor, or replace or remove the element at it. The element's chunks must not point into
+ * the value, and have at most STORE_VALUE_BYTES_MAX + 64 bytes. Invalidates all cursors, and everything borrowed from
+ * the value. */
 void value_insert(struct value_change *change, const struct place *place, struct pieces element);
 void value_replace(struct value_change *change, const struct place *place, struct pieces element);
 void value_remove(struct value_change *change, const struct place *place);
-/* Removes the element at the place, and puts another one where `wanted` leads. Not for lists. `index`: the first
+/* Removes the element at the cursor, and puts another one where `wanted` leads. Not for lists. `index`: the first
  * element of the index with the mark of the removed one; the end, if that is not its own; NULL: unknown. */
 void value_move(struct value_change *change, const struct place *place, const struct place *index,
                 const struct wanted *wanted, struct pieces element);
-/* Writes other bytes over the last ones of an element, which keeps its place in the order, if nothing has to move for
- * that: then all places stay valid. False: nothing was changed. Not for lists, nor for elements of the index. */
+/* Overwrites the last bytes of an element in place, if nothing has to move. Its sort position must not change, and all
+ * cursors stay valid. False: nothing was changed. Not for lists, nor for elements of the index. */
 bool value_overwrite(struct value_change *change, const struct place *place, struct iovec end);
-/* Large values remember places that were overwritten, if their users note them then. `hash` is any one of the element,
- * and the element alone begins with `begin`. A place from here is only good for value_overwrite. */
+/* A large value caches the positions that value_note reports after an overwrite. `hash` is any hash of the element, and
+ * `begin` a prefix that only this element has. A cursor from the cache is valid only for value_overwrite. */
 bool value_recall(const struct value_change *change, uint64_t hash, struct iovec begin, struct place *place);
 void value_note(struct value_change *change, uint64_t hash, const struct place *place);
 /* Adds an element at the end that is neither special nor in the index, with its number in the map; 0: none. The hash is
- * made with value_seed. `last`: the place of the last element, NULL: unknown. */
+ * made with value_seed. `last`: a cursor on the last element, NULL: unknown. */
 uint32_t value_seed(const struct value_change *change);
 void value_append(struct value_change *change, const struct place *last, struct pieces element, uint32_t hash,
                   uint32_t number);
 /* Remove `n` elements from the one at `rank` on. Takes as long as there are elements that go, or that stay if those are
  * fewer. Lists lose whole leaves, whose elements are not read. */
 void value_remove_range(struct value_change *change, uint64_t rank, uint64_t n);
-/* Ends the mutation, and removes the key if the value is empty. `event` is what observers are told. True: there was a
- * change. */
+/* Ends the mutation, and removes the key if the value is empty. Observers get `event`. True: there was a change. */
 bool value_change_end(struct value_change *change, enum store_event event);
 
 /* After value_change_begin_new, instead of value_change_end: the value goes, and nothing was changed. For commands that
@@ -205,20 +204,19 @@ void value_change_forget(struct value_change *change);
 
 /* The soonest deadline of an element, KEYSPACE_NO_DEADLINE if there is none. Any key. */
 uint64_t value_next_deadline(const struct key *key);
-/* Remove up to `budget` elements whose deadlines have passed, as one mutation. Returns for how many keys this counts.
- */
+/* Removes up to `budget` expired elements, as one mutation. Returns the cost in keys for keyspace_advance. */
 unsigned value_expire(struct store *store, struct key *key, unsigned budget);
-/* Does the key hold a ledger with money, KEEP or a consumer? */
+/* True if the key holds a ledger with money, KEEP or a consumer. */
 bool value_is_protected(const struct key *key);
 /* The sum of all elements for the key's digest. */
 uint64_t value_sum(const struct key *key);
-/* An empty one, with one owner. */
+/* Creates an empty large value with one owner. */
 struct large *large_new(struct nodes *nodes, const struct value_type *type);
-/* Gives up one ownership. */
+/* Drops one reference to the value. */
 void large_drop(struct nodes *nodes, struct large *large);
-/* False: the element does not belong behind the last one. A list has no sum then (tree_settle). */
+/* Appends an element. False: it is out of order. After appending to a list, call tree_settle for its sum. */
 bool large_append(struct nodes *nodes, const struct value_type *type, struct large *large, struct iovec element);
-/* The sum of a value of which the first `n` elements have the sum `sum`, with those of one more run. */
+/* Extends `sum`, the sum of a value's first `n` elements, by the elements of one more run. */
 uint64_t value_sum_add(const struct value_type *type, uint64_t sum, uint64_t n, const struct place *run);
 
 #endif

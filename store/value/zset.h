@@ -26,13 +26,13 @@ bool zset_ahead_mark(const struct tree_ahead *search, uint64_t *mark);
 /* Put `place` on a member. False: there is none of this name. */
 bool zset_find(const struct value *zset, struct iovec name, struct place *place);
 
-/* The same. If the set is large, `index` is for zset_move, until the next change. */
+/* As zset_find. For a large set it also sets `index` for zset_move, valid until the next change. */
 bool zset_find_to_move(const struct value *zset, struct iovec name, struct place *place, struct place *index);
 
-/* Redis forgets the sign of -0 in sorted sets that it calls a listpack. What will be kept of a score that is about to
- * be added or changed? */
+/* Returns the score to store for a member that is added or changed. It differs from `score` only for -0, whose sign
+ * Redis drops in sorted sets that it encodes as a listpack. */
 double zset_kept(const struct value *zset, struct iovec name, double score);
-/* The same for all members of a new sorted set, once they are in it. */
+/* Applies zset_kept to all members of a new sorted set, once it is complete. */
 void zset_forget_signs(struct value_change *zset);
 
 /* Add a member that is not in the set. */
@@ -41,12 +41,12 @@ void zset_insert(struct value_change *zset, struct iovec name, double score);
 void zset_move(struct value_change *zset, const struct place *place, const struct place *index, struct iovec name,
                double score);
 
-/* A border between elements: before those of a score, or behind them. */
+/* A range bound: before the elements with this score, or `after` them. */
 struct zset_border {
     double score;
     bool after;
 };
-/* How many elements come before the border. `place` is put on the first one behind it. */
+/* How many elements come before the border. `place` is put on the first one after it. */
 uint64_t zset_seek(const struct value *zset, const struct zset_border *border, struct place *place);
 
 /* Large sets can be walked in the order of the names' hashes, which a member keeps when its score changes. `place` is

@@ -7,10 +7,10 @@
 struct bloom_insertion {
     struct bloom_options options; /* for a filter that doesn't exist */
     bool must_exist;
-    unsigned first_item; /* an argument; all after it are items, too */
+    unsigned first_item; /* index in argv of the first item; all later arguments are items, too */
 };
 
-/* Of BF.RESERVE, BF.ADD, BF.MADD or BF.INSERT, whose arity is checked. Returns NULL, or the error. */
+/* Parses BF.RESERVE, BF.ADD, BF.MADD or BF.INSERT, whose arity is already checked. Returns NULL, or the error. */
 const char *bloom_insertion_parse(struct bloom_insertion *insertion, const struct iovec *argv, unsigned argc);
 
 #endif

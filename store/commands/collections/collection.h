@@ -1,4 +1,4 @@
-/* Inside store/: what all commands on collections begin with. */
+/* Inside store/: the key lookups and argument parsing that all commands on collections share. */
 #ifndef LOCKSTEP_STORE_COMMANDS_COLLECTIONS_COLLECTION_H
 #define LOCKSTEP_STORE_COMMANDS_COLLECTIONS_COLLECTION_H
 
@@ -8,14 +8,14 @@
 /* The value of the key `name`, to be read; an empty one if there is no such key. False: the key holds another type,
  * which has been replied. Counts a hit or a miss. */
 bool collection_read(struct store_call *call, struct iovec name, enum keyspace_type type, struct value *value);
-/* The same to change it. Elements whose deadlines have passed are removed first. After true, value_change_end must
- * follow, unless nothing was changed. */
+/* As collection_read, for a write. Expired elements are removed first. After true, the caller must call
+ * value_change_end, unless it has changed nothing. */
 bool collection_change(struct store_call *call, struct iovec name, enum keyspace_type type,
                        struct value_change *change);
 
-/* The count of HRANDFIELD and its like. It may be negative: then elements are repeated, at most COLLECTION_REPEATS_MAX
- * times. Without that bound, one short transaction would keep all replicas busy for years. False: the error has been
- * replied. */
+/* Parses the count of HRANDFIELD and similar commands. If it is negative, elements are repeated, at most
+ * COLLECTION_REPEATS_MAX times. Without that bound, one short transaction would keep all replicas busy for years.
+ * False: the error has been replied. */
 #define COLLECTION_REPEATS_MAX (1 << 24)
 bool collection_count(struct store_call *call, struct iovec arg, int64_t *count);
 
@@ -23,7 +23,7 @@ bool collection_count(struct store_call *call, struct iovec arg, int64_t *count)
 #define COLLECTION_RESULT_BYTES_MAX (256u * 1024 * 1024)
 void collection_reply_too_large(struct store_call *call);
 
-/* HSCAN and SSCAN: for types whose large values are in the order of hashes. Cursors are the upper 48 bits of
+/* Implements HSCAN and SSCAN, for types whose large values are ordered by hash. A SCAN cursor is the upper 48 bits of
  * order.mark. */
 struct collection_scan {
     enum keyspace_type type;
@@ -32,13 +32,13 @@ struct collection_scan {
 };
 void collection_scan(struct store_call *call, const struct collection_scan *scan);
 
-/* For LMPOP, ZMPOP and their like. The first collection of argv[`from`] to before argv[`end`] that has elements. False:
- * there is none, or an error: replied. */
+/* For LMPOP, ZMPOP and similar commands: opens the first non-empty collection among argv[`from`] to argv[`end` - 1].
+ * False: all are empty, or there is an error; in both cases the reply has been made. */
 bool collection_first(struct store_call *call, enum keyspace_type type, unsigned from, unsigned end,
                       struct value_change *change, struct iovec *name);
 /* For SPOP, LPOP, ZPOPMIN and their like: the count at argv[2], 1 without it. False: the error has been replied. */
 bool collection_take_count(struct store_call *call, int64_t *count);
-/* "COUNT count" at the end of the arguments, from argv[`at`] on; 1 without it. False: the error is replied. */
+/* Parses a final "COUNT count" at argv[`at`]; the default is 1. False: the error has been replied. */
 bool collection_pop_count(struct store_call *call, unsigned at, int64_t *count);
 
 #endif

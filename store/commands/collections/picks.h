@@ -10,17 +10,17 @@ struct picks {
     /* private */
     uint64_t random;
     uint64_t n, left;
-    uint64_t next;  /* in order: the next rank that is looked at */
-    uint64_t *seen; /* in disorder: a bit for each rank */
+    uint64_t next;  /* when picking in order: the next rank to consider */
+    uint64_t *seen; /* when picking in random order: one bit for each rank */
 };
 
-/* A number below `n`, which is not 0. Moves `random` on. */
+/* Returns a pseudo-random number below `n`, which must not be 0, and advances the state `random`. */
 uint64_t picks_draw(uint64_t *random, uint64_t n);
 
 /* Pick `count` different ranks of `n`, at most all. `random` is any number. False: out of memory. */
 bool picks_init(struct picks *picks, uint64_t n, uint64_t count, uint64_t random);
 void picks_fini(struct picks *picks);
-/* The next one; at most `count` calls. */
+/* Returns the next picked rank. Call it at most `count` times. */
 uint64_t picks_next(struct picks *picks);
 
 #endif

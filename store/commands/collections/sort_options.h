@@ -1,4 +1,4 @@
-/* Inside store/: the options of SORT, and the patterns behind BY and GET, which lead from an element to a value. */
+/* Inside store/: the options of SORT, and its BY and GET patterns, which map an element to another key's value. */
 #ifndef LOCKSTEP_STORE_COMMANDS_COLLECTIONS_SORT_OPTIONS_H
 #define LOCKSTEP_STORE_COMMANDS_COLLECTIONS_SORT_OPTIONS_H
 
@@ -18,39 +18,39 @@ struct sort_options {
     bool in_order;   /* BY a constant: the elements stay in their order */
     struct iovec by; /* a pattern with a star; iov_base NULL: the elements are compared themselves */
     int64_t offset, count;
-    unsigned gets; /* patterns behind GET */
+    unsigned gets; /* number of GET patterns */
     bool stores;
     struct iovec to;
 };
 
-/* From argv[2] on. False: the error has been replied. */
+/* Parses the options from argv[2] on. False: the error has been replied. */
 bool sort_options_parse(struct store_call *call, struct sort_options *options);
 
 enum sort_pattern { SORT_NO_PATTERN = 0, SORT_BY, SORT_GET };
-/* The first pattern from argv[*at] on, and which option it belongs to. *at begins with 2, and moves behind it. */
+/* Finds the next pattern from argv[*at] on, and returns its option. *at starts at 2, and is moved past the pattern. */
 enum sort_pattern sort_options_pattern(const struct iovec *argv, unsigned argc, unsigned *at, struct iovec *pattern);
 
-/* What the rows of SORT name as `reaches` (store/command.h). */
+/* SORT's `reaches` function (store/command.h): calls `each` for the keys that its patterns refer to. */
 bool sort_reaches(struct store *store, const struct iovec *argv, unsigned argc,
                   void (*each)(void *ctx, struct iovec key), void *ctx);
 
-/* Finds values for elements. */
+/* Looks up the values that a BY or GET pattern refers to. */
 struct sort_finder {
     /* public */
-    const struct key *expanded; /* not NULL: the last value is from this compressed string, and lasts until the next */
+    const struct key *expanded; /* the compressed string that the last value is from, or NULL; valid until the next */
     /* private */
     struct plain plain;
     struct store *store;
-    char *name; /* room for the names of keys */
+    char *name; /* buffer for key names */
     size_t capacity;
 };
 void sort_finder_init(struct sort_finder *finder, struct store *store);
 void sort_finder_fini(struct sort_finder *finder);
-/* Does the pattern lead to keys? */
+/* True if the pattern refers to other keys. */
 bool sort_pattern_leads(struct iovec pattern);
-/* The name of the key to which such a pattern leads, valid until the next call. */
+/* The key name that the pattern gives for this element, valid until the next call. */
 struct iovec sort_finder_key(struct sort_finder *finder, struct iovec pattern, struct iovec element);
-/* The value, borrowed from the content or from the element. False: there is none. */
+/* Looks up the pattern's value for this element, borrowed from the dataset or the element. False: there is none. */
 bool sort_finder_value(struct sort_finder *finder, struct iovec pattern, struct iovec element, struct iovec *value);
 
 #endif

@@ -9,10 +9,10 @@ uint64_t growth_json_mset(struct store_growth *growth, const struct iovec *argv,
 uint64_t growth_json_merge(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 /* JSON.ARRAPPEND and JSON.ARRINSERT. */
 uint64_t growth_json_items(struct store_growth *growth, const struct iovec *argv, unsigned argc);
-/* A number or a boolean changes. */
+/* Commands that change a number or a boolean. */
 uint64_t growth_json_scalar(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_json_string(struct store_growth *growth, const struct iovec *argv, unsigned argc);
-/* Nothing is added, but the plan for many matches takes memory. */
+/* Commands that only remove. They add no data, but their edit plan takes memory if there are many matches. */
 uint64_t growth_json_removal(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 
 #endif

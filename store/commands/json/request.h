@@ -21,12 +21,12 @@ enum json_format {
     JSON_AS_RESP /* JSON.RESP */
 };
 
-/* Must not be moved. */
+/* The state of one JSON command while it runs. Must not be moved in memory. */
 struct json_request {
     struct store_call *call;
     struct iovec name;
     struct key *key;               /* NULL: there is none */
-    struct json_document document; /* empty then */
+    struct json_document document; /* empty if there is no key */
     struct json_path path;
     struct json_matches matches;
     struct json_plan plan;
@@ -40,7 +40,7 @@ struct json_request {
 
 void json_request_init(struct json_request *r, struct store_call *call);
 void json_request_fini(struct json_request *r);
-/* Runs a command between the two. */
+/* Runs `command` between json_request_init and json_request_fini. */
 void json_request_run(struct store_call *call, void (*command)(struct json_request *r));
 
 /* Replies the error, and returns false. */
@@ -48,7 +48,7 @@ bool json_request_fail(struct json_request *r, const char *error);
 /* True unless the document or the results have failed. */
 bool json_request_ok(struct json_request *r);
 
-/* The index of an array with `n` items that is nearest to a client's, which counts from the end if it is negative. */
+/* Clamps a client's index to an array of `n` items. A negative index counts from the end. */
 static inline int64_t json_nearest_index(int64_t index, int64_t n)
 {
     index = index < 0 ? index + n : index < n ? index : n - 1;
@@ -58,20 +58,20 @@ static inline int64_t json_nearest_index(int64_t index, int64_t n)
 struct iovec json_path_argument(const struct store_call *call, unsigned at);
 bool json_request_key(struct json_request *r, struct iovec name);
 bool json_request_path(struct json_request *r, struct iovec text);
-/* Adds to `values`. */
+/* Parses a JSON argument, and appends it to `values`. */
 bool json_request_value(struct json_request *r, struct iovec text);
 /* Reads up to `n` `indexes` from argv[`at`] on. */
 bool json_request_indexes(struct json_request *r, unsigned at, unsigned n);
-/* `as_text` is this command's word for JSON_AS_TEXT. */
+/* Parses the FORMAT argument. `as_text` is this command's keyword for JSON_AS_TEXT. */
 bool json_request_format(struct json_request *r, struct iovec word, const char *as_text);
 /* Finds the key argv[1], and the matches of the path argv[`at`]. Without a key there are none. */
 bool json_request_select(struct json_request *r, unsigned at);
 
 /* Fails the document unless `values` may be written inside `depth` containers. */
 void json_request_check_depth(struct json_request *r, unsigned depth);
-/* Checks the plan. */
+/* Checks the edit plan before it is applied. */
 bool json_request_ready(struct json_request *r);
-/* Applies it, as one mutation. Returns how many edits had an effect. */
+/* Applies the edit plan as one mutation. Returns how many edits had an effect. */
 uint64_t json_request_apply(struct json_request *r, enum store_event event);
 
 /* --- Results ------------------------------------------------------------------------------------------------------ */

@@ -6,8 +6,8 @@
 
 #define COMMAND_DATABASES 2u
 
-/* Of MOVE, COPY and SWAPDB; other commands name none. Gives how many there are. What is no number of a database is left
- * out: such a call changes nothing. */
+/* Lists the databases that MOVE, COPY or SWAPDB names, and returns their number; 0 for other commands. An argument that
+ * is not a valid database number is left out, since such a call changes nothing. */
 unsigned command_databases(const struct store_command *command, const struct iovec *argv, unsigned argc,
                            unsigned databases[COMMAND_DATABASES]);
 

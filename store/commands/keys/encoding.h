@@ -1,10 +1,10 @@
-/* Inside store/: the word with which OBJECT ENCODING describes a collection. */
+/* Inside store/: the encoding name that OBJECT ENCODING reports for a collection. */
 #ifndef LOCKSTEP_STORE_COMMANDS_KEYS_ENCODING_H
 #define LOCKSTEP_STORE_COMMANDS_KEYS_ENCODING_H
 
 #include "store/value/value.h"
 
-/* Redis's word for such a value, with the options of this cluster. */
+/* The encoding that Redis would report for this value, given this cluster's settings. */
 const char *encoding_word(struct store *store, const struct value *value);
 
 #endif

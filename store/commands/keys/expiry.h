@@ -8,7 +8,7 @@
 /* How a time argument is meant. */
 enum expiry_unit { EXPIRY_NONE = 0, EXPIRY_EX, EXPIRY_PX, EXPIRY_EXAT, EXPIRY_PXAT };
 
-/* Has a deadline passed at the store's time? */
+/* True if the deadline has passed at the store's time. */
 bool expiry_passed(const struct store *store, int64_t deadline_ms);
 /* Gives a key a deadline, or deletes the key if that has passed. */
 void expiry_set(struct store *store, struct key *key, int64_t deadline_ms);
@@ -24,10 +24,10 @@ bool expiry_parse_signed(struct store_call *call, struct iovec arg, enum expiry_
 struct expiry_conditions {
     bool nx, xx, gt, lt;
 };
-/* From argv[`from`] to before argv[`to`]. False: the error has been replied. */
+/* Parses argv[`from`] to argv[`to` - 1]. False: the error has been replied. */
 bool expiry_conditions_parse(struct store_call *call, unsigned from, unsigned to, struct expiry_conditions *conditions);
-/* May what has the deadline `current` get the deadline `wanted` (which may lie before the epoch)? No deadline counts as
- * the latest of all. */
+/* True if the conditions allow changing the deadline `current` to `wanted`, which may lie before the epoch. Having no
+ * deadline counts as having the latest one. */
 bool expiry_conditions_hold(const struct expiry_conditions *conditions, uint64_t current, int64_t wanted);
 
 #endif

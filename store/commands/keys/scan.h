@@ -4,7 +4,7 @@
 
 #include "store/commands/call.h"
 
-/* Which names are asked for. */
+/* The MATCH, TYPE and similar options of a scan. */
 struct scan_filter {
     struct iovec pattern;
     bool all;          /* no pattern */
@@ -19,7 +19,7 @@ bool scan_cursor_parse(struct store_call *call, unsigned at, uint64_t *cursor);
 /* The options from argv[`from`] on. False: the error has been replied. */
 bool scan_options_parse(struct store_call *call, unsigned from, enum scan_subject subject, struct scan_filter *filter,
                         int64_t *count);
-/* Does the pattern match the name? */
+/* True if the filter's pattern matches the name. */
 bool scan_wants(struct store *store, const struct scan_filter *filter, struct iovec name);
 
 #endif

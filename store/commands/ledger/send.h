@@ -13,7 +13,7 @@ struct send_command {
     struct iovec argv[9];
 };
 
-/* Borrows from the call, and from itself. */
+/* A parsed LEDGER.SEND. It points into the call's arguments and into itself, so it must not be moved. */
 struct send {
     struct send_command halves[SEND_SIDES], openings[SEND_SIDES];
     struct iovec unit;
@@ -22,7 +22,7 @@ struct send {
 /* False: the error has been replied. */
 bool send_parse(struct store_call *call, struct send *send);
 
-/* What a half would do. Part of the format of operations. */
+/* The result of a dry run of one half. Part of the format of operations. */
 enum send_verdict {
     SEND_PAYS,
     SEND_PAID,
@@ -32,11 +32,11 @@ enum send_verdict {
     SEND_LACKS_PAYEE,
     SEND_LACKS_BOTH
 };
-/* Above its enum send_verdict, a verdict has what both ledgers must agree on: TIMEDIDS, and a hash of the unit. */
+/* A result's low bits are its enum send_verdict. The rest must match in both ledgers: TIMEDIDS, and the unit's hash. */
 #define SEND_VERDICT_MASK 15
 #define SEND_TIMED_IDS 16
 #define SEND_UNIT_SHIFT 8
-/* In the place of a half's command: replies its verdict, or an error that the ledger would not remember. */
+/* Dry run of a half's command: replies its enum send_verdict, or an error that the ledger would not remember. */
 void send_try_half(struct store_call *call);
 
 struct send_host {
@@ -48,7 +48,7 @@ struct send_host {
     void (*answer)(void *ctx, const struct send_command *command, bool must_succeed);
     void *ctx;
 };
-/* `call` gets the errors. */
+/* Executes a LEDGER.SEND through `host`. Errors are replied to `call`. */
 void send_run(struct store_call *call, const struct send *send, const struct send_host *host);
 
 #endif

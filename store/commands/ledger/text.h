@@ -7,7 +7,7 @@
 #include "store/commands/streams/text.h"
 #include "store/value/ledger/ledger_transfer.h"
 
-/* As clients see them. A kind that does not exist is empty. */
+/* The names that clients see. The name of an unused kind is empty. */
 extern const char *const ledger_kind_names[LEDGER_ENTRY_KINDS];
 extern const char *const ledger_account_states[ACCOUNT_CLOSED + 1];
 extern const char *const ledger_record_states[RECORD_STATES];
@@ -23,12 +23,12 @@ bool ledger_open_change(struct store_call *call, struct iovec name, struct value
 void ledger_release_overdue(struct store_call *call, struct value_change *ledger);
 bool ledger_is_usable(struct store_call *call, unsigned flags);
 bool ledger_exists(struct store_call *call, const struct value *ledger);
-/* The account argv[2]. */
+/* Reads the account that argv[2] names. */
 bool ledger_has_account(struct store_call *call, const struct value *ledger, struct ledger_account *account);
 
 /* --- Arguments ---------------------------------------------------------------------------------------------------- */
 
-/* Is argv[`at`] this word, with a value after it? */
+/* True if argv[`at`] is this keyword, and a value follows it. */
 static inline bool ledger_option_is(const struct store_call *call, unsigned at, const char *word)
 {
     return at + 1 < call->argc && arg_is(call->argv[at], word);
@@ -43,9 +43,9 @@ static inline bool ledger_name_ok(struct store_call *call, struct iovec name, co
     return ok;
 }
 
-/* Is argv[1] a WIDE ledger? A call without a store may name one. Replies nothing. */
+/* True if argv[1] is a WIDE ledger, or may be one because the call has no store. Replies nothing. */
 bool ledger_is_wide(const struct store_call *call);
-/* An amount of at least `least` in the range of the ledger argv[1]. */
+/* Parses an amount that is at least `least`, and within the range of the ledger argv[1]. */
 bool ledger_wide_amount_parse(struct store_call *call, struct iovec arg, int least, int128 *amount);
 static inline bool ledger_amount_parse(struct store_call *call, struct iovec arg, int least, int128 *amount)
 {
@@ -64,27 +64,27 @@ struct ledger_range {
 #define LEDGER_COUNT_RANGE ((struct ledger_range){"COUNT", 1, INT64_MAX})
 #define LEDGER_COUNT_DEFAULT 100u
 bool ledger_number_parse(struct store_call *call, struct iovec arg, struct ledger_range range, uint64_t *number);
-/* The arguments from `at` on, which are "COUNT count" or none. */
+/* Parses the arguments from argv[`at`] on, which must be "COUNT count" or nothing. */
 bool ledger_count_parse(struct store_call *call, unsigned at, uint64_t *count);
 #define LEDGER_BYTES_OF(hash) ((struct iovec){(hash).bytes, sizeof(hash).bytes})
 /* Fills all of `bytes` from hexadecimal digits in lower case. Replies nothing. */
 bool ledger_hex_parse(struct iovec arg, struct iovec bytes);
-/* A numbered field of an exported record, such as "amount3". Gives `name`. */
+/* Formats the name of a numbered field of an exported record, such as "amount3". Returns `name`. */
 #define LEDGER_FIELD_BYTES 24u
 const char *ledger_field_name(char name[LEDGER_FIELD_BYTES], const char *stem, unsigned i);
-/* Gives the index of the word, `n` if it is none of them. */
+/* Returns the index of `arg` in `words`, or `n` if it is not there. */
 unsigned ledger_word_find(struct iovec arg, const char *const *words, unsigned n);
 
 /* --- Replies ------------------------------------------------------------------------------------------------------ */
 
-/* An integer, or a string if the ledger's `flags` say WIDE. */
+/* Replies an amount as an integer, or as a string if the ledger's `flags` say WIDE. */
 void ledger_reply_amount(struct store_call *call, unsigned flags, int128 amount);
-/* Always a string. */
+/* Replies the number as a string of decimal digits. */
 void ledger_reply_digits(struct store_call *call, int128 number);
 /* At most DUE_BYTES_MAX bytes, in hexadecimal. */
 void ledger_reply_hex(struct store_call *call, struct iovec bytes);
 
-/* The name of a field. If it does not apply, also null as its value; otherwise the caller replies the value. */
+/* Replies the name of a field, and null as its value unless it `applies`. Otherwise the caller replies the value. */
 static inline bool ledger_reply_field(struct store_call *call, const char *name, bool applies)
 {
     reply_text(call, name);
@@ -94,12 +94,12 @@ static inline bool ledger_reply_field(struct store_call *call, const char *name,
     return applies;
 }
 void ledger_reply_integer_field(struct store_call *call, const char *name, uint64_t number);
-/* Null if it does not apply. */
+/* Replies a field with `bytes` in hexadecimal, or with null unless it `applies`. */
 void ledger_reply_hex_field(struct store_call *call, const char *name, struct iovec bytes, bool applies);
-/* Null for the id 0-0. */
+/* Replies a field with an entry id, or with null if the id is 0-0. */
 void ledger_reply_id_field(struct store_call *call, const char *name, struct stream_id id);
 
-/* The id and the fields, as of an entry of a stream; or only the fields and their values, whose number it gives. */
+/* The first replies id and fields, like a stream entry. The second replies only the fields, and returns the length. */
 void ledger_reply_entry(struct store_call *call, const struct ledger_entry *entry);
 unsigned ledger_reply_entry_fields(struct store_call *call, const struct ledger_entry *entry);
 

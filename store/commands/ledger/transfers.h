@@ -1,4 +1,4 @@
-/* Inside store/: the arguments and results of transfers, for those who answer in place of LEDGER.TRANSFER. */
+/* Inside store/: the arguments and results of transfers, for code that replies on behalf of LEDGER.TRANSFER. */
 #ifndef LOCKSTEP_STORE_COMMANDS_LEDGER_TRANSFERS_H
 #define LOCKSTEP_STORE_COMMANDS_LEDGER_TRANSFERS_H
 
@@ -14,7 +14,7 @@ void ledger_reply_result(struct store_call *call, const struct key *key, const s
                          enum ledger_detail detail);
 
 #define LEDGER_ERROR_BYTES 160u
-/* Gives `text`, or a constant. */
+/* Returns the error message for an outcome: `text`, or a string constant. */
 const char *ledger_error_format(enum ledger_outcome outcome, unsigned leg, char text[LEDGER_ERROR_BYTES]);
 
 #endif

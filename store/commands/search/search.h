@@ -1,13 +1,13 @@
-/* Inside store/: what the commands for clients share with those for other nodes. */
+/* Inside store/: code shared by the search commands of clients and those that other nodes send. */
 #ifndef LOCKSTEP_STORE_COMMANDS_SEARCH_SEARCH_H
 #define LOCKSTEP_STORE_COMMANDS_SEARCH_SEARCH_H
 
 #include "store/commands/call.h"
 #include "store/search/definition.h"
 
-/* An overlay has no indexes. False: the error has been replied. */
+/* Refuses to search on a script's overlay, which has no indexes. False: the error has been replied. */
 bool search_is_allowed(struct store_call *call);
-/* OK, or the error. */
+/* Replies OK, or the error. */
 void search_reply_outcome(struct store_call *call, const struct search_error *error);
 /* Deletes the visible keys of the definition's type and prefixes. The index need not exist. May pause. */
 void search_delete_documents(struct store *store, const struct search_definition *definition);

@@ -6,11 +6,11 @@
 #include "store/commands/call.h"
 #include "store/value/value.h"
 
-/* They take 32 bytes each, and twice that while they are sorted. */
+/* Most members of a result. Each takes 32 bytes, and twice that during sorting. */
 #define FOUND_MEMBERS_MAX (4u * 1024 * 1024)
 
 struct found_member {
-    struct iovec name; /* borrowed from the content */
+    struct iovec name; /* borrowed from the dataset */
     double score;
     double order; /* lower ones come first */
 };
@@ -26,12 +26,12 @@ struct found {
 
 void found_init(struct found *found, struct store_call *call);
 void found_fini(struct found *found);
-/* False: end the command at once. It is a read that is given up, or an error has been replied: there are too many
- * members, or there is too little memory. */
+/* False: the command must end at once. Either the read was cancelled, or an error has been replied because there are
+ * too many members or too little memory. */
 bool found_add(struct found *found, const struct found_member *member);
-/* Sort by `order`. Equal ones stay as they are, or are sorted `by_name`. False: as above. */
+/* Sorts by `order`. Ties keep their order, or are sorted `by_name`. False: as for found_add. */
 bool found_sort(struct found *found, bool by_name);
-/* `name` becomes a sorted set of these members. Replies their number. */
+/* Stores the members as a sorted set in the key `name`, and replies their number. */
 void found_store(struct found *found, struct iovec name, enum store_event event);
 
 #endif

@@ -10,7 +10,7 @@ bool geo_point_parse(struct store_call *call, const struct iovec args[2], struct
 bool geo_unit_parse(struct store_call *call, struct iovec arg, double *metres);
 /* An array of longitude and latitude. */
 void geo_reply_point(struct store_call *call, struct geo_point point);
-/* With four digits behind the point. */
+/* Replies a distance with four decimal places. */
 void geo_reply_distance(struct store_call *call, double distance);
 
 #endif

@@ -13,18 +13,18 @@ struct geo_point {
 
 double earth_radians(double degrees);
 double earth_degrees(double radians);
-/* Of an angle in radians. */
+/* `angle` is in radians. */
 double earth_cosine(unsigned level, double angle);
 /* In metres, by the haversine formula. */
 double earth_distance(unsigned level, struct geo_point a, struct geo_point b);
-/* A sum of directions from the middle of the earth. All zero: of none. */
+/* A sum of unit vectors from the center of the earth. A zeroed struct is the empty sum. */
 struct earth_sum {
     double x, y, z;
 };
 void earth_sum_add(unsigned level, struct earth_sum *sum, struct geo_point point);
-/* The place to which the sum points: the centroid of the places that were added. */
+/* The centroid of the points that were added to the sum. */
 struct geo_point earth_sum_point(unsigned level, const struct earth_sum *sum);
-/* Along a meridian. */
+/* The distance between two latitudes along a meridian, in metres. */
 double earth_distance_north(double latitude_a, double latitude_b);
 
 #endif

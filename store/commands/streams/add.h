@@ -4,10 +4,10 @@
 
 #include "store/commands/call.h"
 
-/* Where the options are. Nothing is checked. */
+/* The positions of XADD's options in argv. The arguments are not validated. */
 struct stream_addition_layout {
     unsigned id;   /* the fields follow it */
-    unsigned idmp; /* the word IDMP or IDMPAUTO, which two more arguments follow; 0: there is none */
+    unsigned idmp; /* index of IDMP or IDMPAUTO, which two more arguments follow; 0: there is none */
     bool trims;
 };
 struct stream_addition_layout stream_addition_layout(const struct iovec *argv, unsigned argc);

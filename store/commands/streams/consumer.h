@@ -15,30 +15,30 @@ struct visit {
     struct value_change stream;
     struct stream_group group;
     struct stream_consumer consumer; /* after visit_see */
-    uint64_t delivered_ms;           /* what visit_deliver writes. Now, unless it is set before the first one */
-    bool is_active;                  /* the consumer has got an entry that was not its own history */
+    uint64_t delivered_ms;           /* the time that visit_deliver records: now, unless the caller sets it first */
+    bool is_active;                  /* the consumer got an entry, other than by rereading its pending ones */
     /* private */
     unsigned level;
-    uint64_t turn;         /* of the latest delivery ... */
-    struct stream_id last; /* ... and its id */
+    uint64_t turn;         /* sequence number of the latest delivery */
+    struct stream_id last; /* id of the latest delivery */
     bool has_turn;
 };
 
 /* False: the error has been replied. The names are borrowed until visit_end, which must follow any change. */
 bool visit_begin(struct store_call *call, struct iovec stream, struct iovec group, struct iovec consumer,
                  struct visit *visit);
-/* Finds or creates the consumer, which is seen now. Does nothing the second time. */
+/* Finds or creates the consumer, and sets its seen-time to now. A second call does nothing. */
 void visit_see(struct visit *visit);
 /* The entry becomes pending for the consumer, last in the group's queue. Sets all of `pending` but id and deliveries.
  */
 void visit_deliver(struct visit *visit, struct stream_pending *pending);
-/* One more delivery than `deliveries`. */
+/* Returns the delivery count that follows `deliveries`. */
 uint64_t visit_count(const struct visit *visit, uint64_t deliveries);
-/* Before any delivery: where in the queue those of this visit will begin. */
+/* The position in the group's queue at which this call's deliveries will begin. Call it before the first one. */
 struct stream_pending visit_queue_end(struct visit *visit);
-/* From STORE_LEVEL_STREAMS on the consumer is created even if it has got nothing. Observers are told `event`, unless
- * that is the only change. An existing consumer that has got nothing is seen at most twice a second, from
- * STORE_LEVEL_POLLS on. The key keeps its revision then, so that polls abort no transaction that watches it. */
+/* Ends the change. From STORE_LEVEL_STREAMS on, the consumer is created even if it got no entry. Observers get `event`,
+ * unless that is the only change. From STORE_LEVEL_POLLS on, an empty poll updates an existing consumer's seen-time at
+ * most twice a second. The key keeps its revision then, so that polls don't abort a WATCH. */
 void visit_end(struct visit *visit, enum store_event event);
 
 #endif

@@ -4,20 +4,20 @@
 
 #include "store/commands/call.h"
 
-/* Entries that one call gives of all streams together: a short command could name a long stream a million times.
- * Streams behind are left out, as if they had nothing new. */
+/* Most entries that one call returns from all streams together, since a short command could name a long stream a
+ * million times. Once it is reached, the remaining streams are left out, as if they had nothing new. */
 #define STREAM_READ_ENTRIES_MAX (UINT64_C(1) << 22)
 /* Entries that XAUTOCLAIM takes without COUNT. */
 #define STREAM_AUTOCLAIM_COUNT 100
 
 struct stream_reading {
-    uint64_t count;         /* at most so many entries of each stream ... */
-    uint64_t left;          /* ... and so many more of all */
-    unsigned keys, n;       /* so many keys from argv[keys] on, and their ids behind them */
+    uint64_t count;         /* most entries to return from each stream */
+    uint64_t left;          /* entries that may still be returned from all streams together */
+    unsigned keys, n;       /* `n` keys start at argv[keys], and their ids follow them */
     struct iovec group, by; /* of XREADGROUP: the group and the consumer */
     bool no_ack;            /* what is delivered does not become pending */
-    bool claims;            /* CLAIM: pending entries come first ... */
-    uint64_t idle_min_ms;   /* ... if they have been idle for so long */
+    bool claims;            /* CLAIM: idle pending entries are returned first */
+    uint64_t idle_min_ms;   /* CLAIM: the minimum idle time */
 };
 /* False: the error has been replied. */
 bool stream_reading_parse(struct store_call *call, bool by_group, struct stream_reading *reading);

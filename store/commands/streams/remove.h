@@ -11,9 +11,9 @@
 /* What becomes of an entry that consumer groups refer to. */
 enum stream_references {
     REFERENCES_DEFAULT, /* no option was given: as KEEPREF */
-    REFERENCES_KEEP,    /* it goes, and stays pending */
-    REFERENCES_DELETE,  /* it goes, and is no longer pending */
-    REFERENCES_ACKED    /* it stays */
+    REFERENCES_KEEP,    /* the entry is deleted, and stays pending */
+    REFERENCES_DELETE,  /* the entry is deleted, and is no longer pending */
+    REFERENCES_ACKED    /* the entry is not deleted */
 };
 
 enum trim_by { TRIM_NONE, TRIM_LENGTH, TRIM_ID };
@@ -29,10 +29,10 @@ struct trim {
     uint64_t limit;
 };
 
-/* An option at argv[*at]; moves *at to its last word. *known is false if there is none. False: the error has been
- * replied. */
+/* Parses a trim option at argv[*at], and moves *at to its last argument. *known is false if it is not a trim option.
+ * False: the error has been replied. */
 bool trim_parse_option(struct store_call *call, unsigned *at, struct trim *trim, bool *known);
-/* Do the options fit together? False: the error has been replied. */
+/* Checks that the options can be combined. False: the error has been replied. */
 bool trim_check(struct store_call *call, const struct trim *trim);
 /* Gives the number of entries that are removed. */
 uint64_t trim_stream(struct value_change *stream, const struct trim *trim);

@@ -5,9 +5,9 @@
 #include "store/commands/call.h"
 #include "store/value/stream/stream.h"
 
-/* "ms-seq", or "ms", which stands for `seq`. With `any_seq`, "ms-*" sets it. */
+/* Parses "ms-seq", or "ms" with the default `seq`. If `any_seq` is not NULL, also "ms-*", which sets *any_seq. */
 bool stream_id_parse(struct iovec arg, uint64_t seq, struct stream_id *id, bool *any_seq);
-/* A border of XRANGE: "-", "+", an id, or "(" and an id, which is then excluded. False: the error has been replied. */
+/* Parses an XRANGE bound: "-", "+", an id, or "(" and an id, which is then excluded. False: the error is replied. */
 bool stream_border_parse(struct store_call *call, struct iovec arg, bool begins, struct stream_id *id);
 
 /* Arguments that are ids. */
@@ -17,23 +17,23 @@ struct stream_ids {
 };
 /* False: one is invalid, and the error has been replied. */
 bool stream_ids_check(struct store_call *call, struct stream_ids ids);
-/* After that check. */
+/* Returns the i-th id. Call stream_ids_check first. */
 struct stream_id stream_ids_at(struct stream_ids ids, unsigned i);
 
 #define STREAM_ID_TEXT_BYTES 42u
-/* Gives a part of `text`. */
+/* Formats the id. The result points into `text`. */
 struct iovec stream_id_format(struct stream_id id, char text[STREAM_ID_TEXT_BYTES]);
 
 void stream_reply_invalid_id(struct store_call *call);
-/* Wrong arguments of a subcommand of this container. */
+/* Replies the syntax error for a subcommand of `container`. */
 void stream_reply_syntax(struct store_call *call, const char *container);
 void stream_reply_no_group(struct store_call *call, struct iovec stream, struct iovec group);
 void stream_reply_id(struct store_call *call, struct stream_id id);
 /* An entry: its id and its fields. */
 void stream_reply_entry(struct store_call *call, struct iovec element);
-/* The same as the first two elements of a longer array. */
+/* Replies the id and the fields as the first two elements of an array of `array_length`. */
 void stream_reply_entry_in(struct store_call *call, struct iovec element, size_t array_length);
-/* Up to `count` entries from border[0] to border[1]; backward: from border[1] on. Gives their number. */
+/* Replies up to `count` entries from border[0] to border[1], or in reverse if `backward`. Returns their number. */
 uint64_t stream_reply_range(struct store_call *call, const struct value *stream, const struct stream_id border[2],
                             bool backward, uint64_t count);
 

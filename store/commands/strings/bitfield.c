@@ -52,7 +52,7 @@ static bool parse_overflow(struct store_call *call, struct iovec arg, enum field
     return true;
 }
 
-/* One operation at argv[*at]; moves *at behind it. False: the error has been replied. */
+/* Parses one operation at argv[*at], and moves *at past it. False: the error has been replied. */
 static bool parse_field(struct store_call *call, unsigned *at, struct field *field)
 {
     const struct iovec *arg = call->argv + *at;
@@ -157,7 +157,7 @@ static void field_write(const struct field *field, struct field_bytes *place, ui
     }
 }
 
-/* What is to be written for `value`. False: it does not fit, and that is an error. */
+/* Applies the overflow policy to `value`. False: the value does not fit, and the policy is FAIL. */
 static bool field_fit(const struct field *field, wide *value)
 {
     const wide most = ((wide)1 << (field->width - field->has_sign)) - 1;
@@ -171,7 +171,7 @@ static bool field_fit(const struct field *field, wide *value)
     return field->overflow != OVERFLOW_FAIL;
 }
 
-/* The string while the operations of a call go on. */
+/* The string that the operations of one call work on. */
 struct target {
     struct store_call *call;
     struct key *key; /* NULL: there was none */
@@ -185,7 +185,7 @@ static struct iovec target_value(const struct target *target)
     return target->changes ? edit_value(&target->edit) : target->before.bytes;
 }
 
-/* Each change takes a revision, as it did when it was a mutation of its own: so old and new nodes agree. */
+/* Each write takes its own revision, as in older versions, so that old and new nodes agree. */
 static void target_write(struct target *target, size_t at, struct iovec piece)
 {
     if (target->changes) {
@@ -201,7 +201,7 @@ static void field_change(struct target *target, const struct field *field)
 {
     struct field_bytes place = field_load(field, target_value(target));
     const wide old = field_read(field, &place);
-    /* Redis takes a negative number for a field without a sign as a large one. */
+    /* Redis treats a negative value for an unsigned field as a large positive one. */
     wide new = field->has_sign ? (wide)field->value : (wide)(uint64_t)field->value;
     if (field->operation == FIELD_INCRBY) {
         new = old + field->value;
@@ -224,7 +224,7 @@ static void field_get(const struct target *target, const struct field *field)
     reply_integer(target->call, (int64_t)field_read(field, &place));
 }
 
-/* Redis makes the string as long as its highest field before it looks at any of them. */
+/* Like Redis, extends the string to cover the highest field before any operation runs. */
 static void make_room(struct target *target, uint64_t bits)
 {
     const size_t len = (size_t)((bits + 7) / 8);

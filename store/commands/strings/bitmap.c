@@ -7,9 +7,9 @@
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/value/vector.h"
 
-/* Bytes between two looks at the clock. */
+/* Bytes to process between two checks of whether to pause. */
 #define PIECE_BYTES ((uint64_t)64 * 1024)
-/* Equal bytes that BITPOS passes at once; it divides PIECE_BYTES. */
+/* BITPOS skips blocks of this many equal bytes. It must divide PIECE_BYTES. */
 #define SKIP_BYTES 256u
 
 bool bits_offset_parse(struct iovec arg, unsigned width, bool multiples, uint64_t *offset)
@@ -175,7 +175,7 @@ void cmd_bitcount(struct store_call *call)
         reply_not_integer(call);
         return;
     }
-    /* Only here does Redis look at the order of negative numbers first. */
+    /* BITCOUNT is the only command for which Redis compares negative bounds before it converts them. */
     if (start < 0 && end < 0 && start > end) {
         reply_integer(call, 0);
     } else if (parse_unit(call, 4, &bits)) {
@@ -247,7 +247,7 @@ void cmd_bitpos(struct store_call *call)
     const struct bit_range range = range_of(start, end, bits, value.iov_len);
     const uint64_t at = range.end > 0 ? find_bit(call, value.iov_base, range, bit == 1) : 0;
     plain_close(&plain);
-    /* Without an end, the string goes on with zeros. */
+    /* If the client gave no end, the string counts as padded with zeros. */
     const bool found = range.end > 0 && (at < range.end || (bit == 0 && call->argc < 5));
     reply_integer(call, found ? (int64_t)at : -1);
 }
@@ -276,7 +276,7 @@ struct combination {
 /* As wide as the vectors that every 64-bit processor has. */
 #define LANE_BYTES 16u
 
-/* Up to LANE_BYTES at this offset. Inlined, so that `len` and `operation` are constants. */
+/* Combines up to LANE_BYTES at this offset. Inlined, so that `len` and `operation` are constants. */
 __attribute__((always_inline)) static inline void combine_lane(struct combination result, const uint8_t *bytes,
                                                                size_t at, size_t len, enum bit_operation operation)
 {
@@ -351,12 +351,12 @@ static bool find_longest(struct store_call *call, size_t *longest)
     return true;
 }
 
-/* Behind the end of each string there are zeros. `len`: of the longest. */
+/* Stores BITOP's result. Shorter strings are padded with zeros to `len`, the length of the longest. */
 static void store_combined(struct store_call *call, enum bit_operation operation, size_t len)
 {
     const size_t bytes = operation == BIT_ONE ? 2 * len : len;
     struct combination result = {.bytes = calloc(bytes, 1)};
-    size_t kept = len; /* zeros from here on stay zeros: so nothing takes longer than the strings are */
+    size_t kept = len; /* bytes from here on stay zero, so the work is bounded by the strings' lengths */
     if (result.bytes == NULL) {
         memory_exhausted(bytes);
     }

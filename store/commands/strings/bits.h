@@ -4,8 +4,8 @@
 
 #include "store/commands/strings/string.h"
 
-/* The offset of a bit, of which `width` follow. With `multiples`, "#3" stands for 3 * width. False: it is no number, or
- * a string can't be so long. */
+/* Parses the bit offset of a field of `width` bits. With `multiples`, "#3" stands for 3 * width. False: the argument is
+ * not a number, or exceeds the longest string. */
 bool bits_offset_parse(struct iovec arg, unsigned width, bool multiples, uint64_t *offset);
 
 /* The type of a field: "i" or "u" and its width, i1 to i64 and u1 to u63. False: it is something else. */

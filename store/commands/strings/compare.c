@@ -7,10 +7,10 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-/* So much is hashed between two looks at the work. */
+/* Bytes to hash between two checks of whether to pause. */
 #define PIECE ((size_t)256 * 1024)
 
-/* Of a string, with pauses. `text` gets the digits without an end. */
+/* Writes the digest of a string to `text` in hexadecimal. May pause. */
 static void digest_of(struct store *store, const struct key *key, char text[STRING_DIGEST_BYTES + 1])
 {
     const struct plain plain = plain_open(store, key);

@@ -17,10 +17,10 @@ struct comparison {
     struct iovec with;
 };
 
-/* Is the word one of IFEQ, IFNE, IFDEQ and IFDNE? Then the next argument belongs into `with`. */
+/* True if `word` is IFEQ, IFNE, IFDEQ or IFDNE. The caller then stores the next argument in `with`. */
 bool comparison_parse(struct iovec word, struct comparison *comparison);
-/* Does the condition hold for this string, or for none (NULL)? `*holds` is set if there is no error. False: the error
- * has been replied. */
+/* Evaluates the condition for a string key, or for a missing one (NULL), and sets `*holds`. False: the error has been
+ * replied. */
 bool comparison_holds(struct store_call *call, const struct comparison *comparison, const struct key *key, bool *holds);
 
 #endif

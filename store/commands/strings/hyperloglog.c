@@ -91,8 +91,8 @@ void cmd_pfadd(struct store_call *call)
     free(hll);
 }
 
-/* Redis keeps the count in the string, which a read can't change here. So the last counts are kept beside the dataset,
- * by a hash of the string. Unlike a revision, that also holds on a script's overlay. */
+/* Redis caches the count in the string, but here a read can't change the dataset. So recent counts are cached outside
+ * it, by a hash of the string. Unlike a revision, a hash is also valid on a script's overlay. */
 static void count_one(struct store_call *call)
 {
     bool failed;
@@ -120,8 +120,8 @@ static void count_one(struct store_call *call)
 /* --- Several at once ---------------------------------------------------------------------------------------------- */
 
 struct hll_union {
-    uint8_t registers[HLL_REGISTERS]; /* the highest of each */
-    bool dense;                       /* one of them was */
+    uint8_t registers[HLL_REGISTERS]; /* the maximum of each register over all keys */
+    bool dense;                       /* at least one of the keys was dense */
 };
 
 /* Unites the keys from argv[1] on. False: the error has been replied. */
@@ -157,7 +157,7 @@ void cmd_pfcount(struct store_call *call)
     }
 }
 
-/* One by one and in order, since the runs are to be those that Redis makes. */
+/* Raises the registers one by one and in order, so that the sparse encoding equals that of Redis. */
 static void raise_sparse(struct store_call *call, struct hll *hll, const struct hll_union *all)
 {
     uint8_t own[HLL_REGISTERS] = {0};
@@ -191,7 +191,7 @@ void cmd_pfmerge(struct store_call *call)
 
 /* --- PFDEBUG ------------------------------------------------------------------------------------------------------ */
 
-/* Gives whether the value was changed. */
+/* Returns true if the value was changed. */
 static bool debug_make_dense(struct store_call *call, struct hll *hll)
 {
     if (hll_is_dense(hll_string(hll))) {

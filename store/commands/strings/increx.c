@@ -65,7 +65,7 @@ static bool parse_flag(const struct store_call *call, struct iovec word, struct 
     return false;
 }
 
-/* A word with a value behind it, other than an increment. */
+/* Parses an option that takes a value, other than the increment. */
 static bool parse_value(struct iovec word, struct iovec value, struct increx *options)
 {
     static const char *const units[] = {
@@ -154,7 +154,7 @@ static void write_counter(struct store_call *call, const struct increx *options,
 {
     uint64_t deadline_ms = key != NULL && !options->persist ? key_deadline_ms(key) : KEYSPACE_NO_DEADLINE;
     if (options->unit != EXPIRY_NONE && !(options->enx && deadline_ms != KEYSPACE_NO_DEADLINE)) {
-        if (expiry_passed(call->store, options->deadline_ms)) { /* the key lives and dies within this command */
+        if (expiry_passed(call->store, options->deadline_ms)) { /* the new deadline is in the past */
             keyspace_remove(call->store, call->argv[1], key);
             return;
         }
@@ -197,7 +197,7 @@ static void increment_integer(struct store_call *call, const struct increx *opti
     reply_integer(call, applied);
 }
 
-/* As text, like the stored value: no other form tells the same number for sure. */
+/* Replies the number as text, like the stored value: no other reply type is sure to preserve it exactly. */
 static void reply_number(struct store_call *call, long double value)
 {
     char text[NUMBER_TEXT_BYTES_MAX];
@@ -223,7 +223,7 @@ static void increment_real(struct store_call *call, const struct increx *options
     if (skips || above || below) {
         value = skips ? old : fminl(fmaxl(options->numbers[above ? 1 : 0], -max), max);
     }
-    applied = real_subtract(call->level, value, old); /* a large number may take only a part of a small one */
+    applied = real_subtract(call->level, value, old); /* rounding may lose part of a small increment */
     if (!isfinite(applied)) {
         reply_overflow(call);
         return;

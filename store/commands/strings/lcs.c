@@ -1,16 +1,16 @@
 /* LCS: the longest common subsequence of two strings.
  *
  * Let L(r, c) be its length for the first r bytes of one string and the first c bytes of the other. Within a row L
- * grows by 0 or 1 from one column to the next, so a row is kept as one bit for each column, and 64 columns are computed
- * at once (H. Hyyro, "Bit-parallel LCS-length computation revisited"). The way back through the rows gives the
- * subsequence. Where several are as long, it takes the turns that Redis takes. */
+ * grows by 0 or 1 from one column to the next, so a row is kept as one bit for each column, and 64 columns are
+ * computed at once (H. Hyyro, "Bit-parallel LCS-length computation revisited"). Backtracking through the rows gives
+ * the subsequence. Of several equally long ones, it picks the same as Redis. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "store/commands/strings/string.h"
 #include "store/keyspace/plain.h"
 
-/* Bounds of memory and time. Redis takes 4 bytes for each pair of places, and refuses to take more than a string may
+/* Bounds of memory and time. Redis takes 4 bytes for each pair of positions, and refuses to take more than a string may
  * have. Here the rows together have a bound, too, which only concerns strings above 8 MB (docs/COMPATIBILITY.md). */
 #define PAIRS_MAX (STORE_VALUE_BYTES_MAX / 4)
 #define TABLE_BYTES_MAX ((uint64_t)64 * 1024 * 1024)
@@ -18,14 +18,14 @@
 
 struct lcs_options {
     bool length, ranges, match_lengths;
-    int64_t shortest; /* range that is replied */
+    int64_t shortest; /* MINMATCHLEN: shorter ranges are not replied */
 };
 
 struct lcs {
     struct store_call *call;
     struct lcs_options options;
     const uint8_t *row_text, *column_text; /* the longer string, and the shorter one */
-    size_t rows, columns, words;           /* a row has so many words */
+    size_t rows, columns, words;           /* `words`: 64-bit words per row */
     bool swapped;                          /* argv[1] is the shorter one */
     uint64_t *table;                       /* rows from 0; a bit is 0 where L grows */
     uint64_t *matches;                     /* by byte: the columns that have it */
@@ -50,7 +50,7 @@ static uint64_t length_at(const struct lcs *lcs, size_t row, size_t columns)
     return length;
 }
 
-/* False: the read is given up. */
+/* False: the read was cancelled. */
 static bool fill_table(struct lcs *lcs)
 {
     memset(lcs->table, 0xff, lcs->words * sizeof *lcs->table);
@@ -77,7 +77,7 @@ static bool fill_table(struct lcs *lcs)
 
 /* --- The way back ------------------------------------------------------------------------------------------------- */
 
-/* A piece that both strings have: so many bytes behind these places. */
+/* A substring that both strings have: its length, and its offset in each. */
 struct range {
     size_t row, column, len;
 };
@@ -89,7 +89,7 @@ static void reply_ends(struct store_call *call, size_t first, size_t len)
     reply_integer(call, (int64_t)(first + len - 1));
 }
 
-/* Gives how many ranges were replied, and begins the next one. */
+/* Ends the current range and begins the next. Returns how many ranges it has replied. */
 static size_t end_range(const struct lcs *lcs, struct range *range)
 {
     const size_t len = range->len;

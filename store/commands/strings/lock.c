@@ -9,8 +9,8 @@
 
 /* --- LOCK --------------------------------------------------------------------------------------------------------- */
 
-/* Words with a number behind each. `words` ends with NULL; `given` gets the arguments. False: a word is unknown or
- * comes twice, which has been replied. */
+/* Parses options that each take a number. `words` has their names, and ends with NULL; `given` gets their values.
+ * False: an option is unknown or repeated, and the error has been replied. */
 static bool parse_words(struct store_call *call, const char *const *words, struct iovec *given)
 {
     for (unsigned i = 2; i < call->argc; i += 2) {
@@ -75,7 +75,7 @@ struct found {
     int64_t lease_ms;
 };
 
-/* At this time. False: the error has been replied. */
+/* Fills `found` with the state of the key and its fill lease at `now_ms`. False: the error has been replied. */
 static bool look(struct store_call *call, uint64_t now_ms, struct found *found)
 {
     static const char *const words[] = {"PX", "EARLY", "BLOCK", NULL};

@@ -36,7 +36,7 @@ static bool parse_time_option(const struct store_call *call, unsigned *at, struc
     return false;
 }
 
-/* IFEQ is older than its relatives. */
+/* IFEQ is allowed at every feature level; IFNE, IFDEQ and IFDNE need COMPARE_LEVEL. */
 static bool may_compare(const struct store_call *call, struct iovec word)
 {
     return call->level >= (arg_is(word, "IFEQ") ? 2u : COMPARE_LEVEL);
@@ -74,7 +74,7 @@ static bool parse_getex_option(const struct store_call *call, unsigned *at, stru
     return parse_time_option(call, at, options);
 }
 
-/* Write a value with a deadline that may already have passed: then the key lives and dies within this command. */
+/* Writes a value with a deadline. If the deadline has already passed, the key is written and then removed. */
 static void write_value(struct store *store, struct iovec name, struct iovec value, int64_t deadline_ms)
 {
     if (!expiry_passed(store, deadline_ms)) {
@@ -153,7 +153,7 @@ void cmd_set(struct store_call *call)
 
 /* --- Many keys ---------------------------------------------------------------------------------------------------- */
 
-/* The options behind `n` pairs, and the deadline. False: the error has been replied. */
+/* Parses the options after the `n` pairs, and the deadline. False: the error has been replied. */
 static bool parse_msetex(struct store_call *call, unsigned n, struct options *options, int64_t *deadline_ms)
 {
     for (unsigned i = 2 + 2 * n; i < call->argc; i++) {

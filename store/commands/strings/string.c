@@ -1,4 +1,4 @@
-/* Strings: whole values, pieces of values, and many keys at once. */
+/* Commands on strings: whole values, substrings, and many keys at once. */
 #include "store/commands/strings/string.h"
 
 #include <stdlib.h>
@@ -27,7 +27,7 @@ struct key *string_find_read(struct store_call *call, struct iovec name, bool *f
     return check_type(call, keyspace_find_read(call->store, name), found_other);
 }
 
-/* In pieces, since nobody may borrow the bytes (COMMAND_LENDS). */
+/* Replies a compressed string. The expanded bytes are temporary, so they are copied, never lent (COMMAND_LENDS). */
 __attribute__((noinline)) static void reply_expanded(struct store_call *call, const struct key *key)
 {
     const struct plain plain = plain_open(call->store, key);

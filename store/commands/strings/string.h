@@ -5,15 +5,15 @@
 #include "store/commands/call.h"
 #include "store/keyspace/plain.h"
 
-/* A key of type string, or NULL: then *found_other tells whether it holds another type (and that has been replied). */
+/* Finds a string key. If the key has another type, replies WRONGTYPE, sets *found_other, and returns NULL. */
 struct key *string_find(struct store_call *call, struct iovec name, bool *found_other);
-/* The same for reads, which count hits and misses. */
+/* As string_find, for reads: also counts a hit or a miss. */
 struct key *string_find_read(struct store_call *call, struct iovec name, bool *found_other);
-/* The value of a string, or null without one. */
+/* Replies the value of a string, or null if `key` is NULL. */
 void string_reply(struct store_call *call, const struct key *key);
 /* False: the string is no number. */
 bool string_parse_real(struct store_call *call, const struct key *key, long double *value);
-/* May a string of `len` bytes be extended by `more`? Replies the error if not. */
+/* True if a string of `len` bytes may grow by `more`. Otherwise replies the error. */
 bool string_length_ok(struct store_call *call, uint64_t len, uint64_t more);
 
 #endif

@@ -18,7 +18,7 @@ enum rdb_field {
 const struct rdb_type *rdb_module_type(const struct rdb_reader *value);
 bool rdb_module_bound(struct rdb_reader *reader, uint64_t *bytes);
 
-/* These return false if something else comes. */
+/* These return false if the input has something else next. */
 bool rdb_module_take_version(struct rdb_reader *reader, unsigned *version);
 bool rdb_module_take_tag(struct rdb_reader *reader, enum rdb_field tag);
 bool rdb_module_take_unsigned(struct rdb_reader *reader, uint64_t max, uint64_t *value);

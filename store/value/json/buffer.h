@@ -41,7 +41,7 @@ struct json_error {
 
 #define JSON_BUFFER_BYTES_MAX ((size_t)256 * 1024 * 1024)
 
-/* All zero: empty. After a failure the content is incomplete, and the status stays. */
+/* All zero: empty. After a failure the data is incomplete, and the status stays. */
 struct json_buffer {
     char *data;
     size_t len, capacity;
@@ -51,7 +51,7 @@ struct json_buffer {
 void json_buffer_fini(struct json_buffer *buffer);
 bool json_buffer_grow(struct json_buffer *buffer, size_t more);
 
-/* Room for `more` bytes at the end; the caller raises `len`. NULL: see `status`. */
+/* Reserves `more` bytes at the end and returns them; the caller raises `len`. NULL: see `status`. */
 static inline void *json_buffer_room(struct json_buffer *buffer, size_t more)
 {
     return buffer->capacity - buffer->len > more || json_buffer_grow(buffer, more) ? buffer->data + buffer->len : NULL;

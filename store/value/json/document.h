@@ -46,7 +46,7 @@ void json_open_value(struct json_document *document, const struct value *value, 
 bool json_goes_on(struct store *store, uint64_t work);
 /* Counts work. False: the document has failed, now or before. */
 bool json_work(struct json_document *document, uint64_t work);
-/* Announces that the command will take about so much memory, which a trial may refuse. Returns as json_work. */
+/* Declares that the command needs about `bytes` of memory; a speculation may refuse. Returns as json_work does. */
 bool json_needs(struct json_document *document, uint64_t bytes);
 /* Keeps `status` if it is the first failure. True: there has been none. */
 bool json_check(struct json_document *document, enum json_status status);
@@ -62,12 +62,12 @@ static inline bool json_is_true(const struct json_node *node)
 {
     return node->text[0] == 't';
 }
-/* Of a number. */
+/* `node` must be a number. */
 double json_as_real(const struct json_node *node);
 /* The bytes of a string, without quotes and escapes: borrowed from the node, or else from `scratch`, whose content is
  * replaced. Check the status of `scratch`. */
 struct iovec json_as_bytes(const struct json_node *node, struct json_buffer *scratch);
-/* The number of those bytes. */
+/* Returns the length of a string after unescaping. */
 size_t json_count_bytes(struct json_document *document, const struct json_node *node);
 /* The name of a member, as a string. */
 struct json_node json_name(const struct json_node *member);
@@ -82,7 +82,7 @@ struct json_children {
     bool is_object, is_split;
 };
 
-/* Begins before child `index`. A scalar has no children. */
+/* Starts an iteration over the children at `index`. A scalar has no children. */
 void json_children(struct json_document *document, const struct json_node *parent, uint64_t index,
                    struct json_children *children);
 bool json_next(struct json_document *document, struct json_children *children);
@@ -99,9 +99,9 @@ bool json_floats(struct json_document *document, const struct json_node *array, 
 
 /* Appends the canonical text. False: see the document's status. */
 bool json_write(struct json_document *document, const struct json_node *node, struct json_buffer *to);
-/* The same text, borrowed as by json_as_bytes. Check the document's status. */
+/* Returns the canonical text, borrowed as in json_as_bytes. Check the document's status. */
 struct iovec json_as_text(struct json_document *document, const struct json_node *node, struct json_buffer *scratch);
-/* The order of members doesn't matter. `is_strict`: 1 differs from 1.0. Only `a` may be a long text from outside. */
+/* Compares values, ignoring member order. If `is_strict`, 1 differs from 1.0. Only `a` may be a long external text. */
 bool json_is_equal(struct json_document *document, const struct json_node *a, const struct json_node *b,
                    bool is_strict);
 

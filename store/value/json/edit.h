@@ -17,13 +17,13 @@
 
 /* Makes an empty value of type KEYSPACE_JSON the document `text`, which is at most JSON_BYTES_MAX long. */
 void json_build(struct value_change *change, struct iovec text);
-/* At least what any JSON text adds to store_memory as a document, or as a part of one. */
+/* An upper bound of what a JSON text adds to store_memory as a document, or as a part of one. */
 uint64_t json_bytes_bound(struct iovec text);
 
-/* As json_needs, before canonical texts are written. */
+/* Calls json_needs for the memory that storing these canonical texts takes. */
 bool json_needs_room_for(struct json_document *document, struct iovec texts);
 
-/* Begins as zeros, with the document set, which has a store. Failures go to the document's status. */
+/* The planned edits. Initialize with zeros and a document that has a store. Failures go to the document's status. */
 struct json_plan {
     struct json_document *document;
     struct json_buffer texts; /* read only: all that the edits write */
@@ -33,7 +33,7 @@ struct json_plan {
 void json_plan_fini(struct json_plan *plan);
 
 void json_plan_replace(struct json_plan *plan, const struct json_node *node, struct iovec text);
-/* Appends the content of another string. */
+/* Appends the characters of the JSON string `suffix` to `string`. */
 void json_plan_extend(struct json_plan *plan, const struct json_node *string, struct iovec suffix);
 /* Removes the children of one container from `first` to `last`, which may be the same. */
 void json_plan_remove(struct json_plan *plan, const struct json_node *first, const struct json_node *last);
@@ -46,7 +46,7 @@ void json_plan_merge(struct json_plan *plan, const struct json_node *node, struc
 
 /* Call after the last edit. False: see the document's status. */
 bool json_plan_check(struct json_plan *plan);
-/* `change` is of the plan's document, whose nodes end here. Returns how many edits had an effect. */
+/* Applies the edits to `change`, the plan's document, invalidating its nodes. Returns how many had an effect. */
 uint64_t json_plan_apply(struct json_plan *plan, struct value_change *change);
 
 #endif

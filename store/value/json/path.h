@@ -38,10 +38,10 @@ struct json_path {
 /* Keeps nothing of `text`. False: see `error`. json_path_fini is allowed in both cases, and needed after true. */
 bool json_path_init(struct json_path *path, struct iovec text, unsigned level, struct json_error *error);
 void json_path_fini(struct json_path *path);
-/* Much faster than compiling. False: the path is singular, or malformed. */
+/* A check that is much faster than compiling the path. False: the path is singular, or malformed. */
 bool json_path_may_branch(struct iovec text);
 
-/* All zero: none. Can be used for one path after another, and must not be moved. */
+/* The nodes that a path selects; empty if zeroed. Can be reused for several paths, and must not be moved. */
 struct json_matches {
     /* public */
     const struct json_node *at;

@@ -9,7 +9,7 @@
 
 /* Open brackets, parentheses and operators at any point of a path. Bounds the machine's stacks. */
 #define PATH_NESTING_MAX 64u
-/* A bound that a slice leaves out. */
+/* Marks a slice bound that the path omits. */
 #define PATH_OMITTED INT64_MIN
 
 enum path_op {

@@ -33,9 +33,9 @@ static inline struct iovec json_span(const char *from, size_t len)
 
 /* The end of the value that begins at `at`, and ends at or before `end`. A string need not be valid. */
 const char *json_skip(const char *at, const char *end);
-/* The same for a container, in steps of about `bytes`. `*depth` is 0 at first, and again when it has ended. */
+/* As json_skip for a container, but stops after about `bytes`. `*depth` is 0 at first, and again at the end. */
 const char *json_skip_part(const char *at, const char *end, size_t bytes, int *depth);
-/* At least the number of values in any JSON text, at all depths. */
+/* An upper bound of the number of values in a JSON text, at all depths. */
 uint64_t json_values_bound(struct iovec text);
 /* Reads one byte of a string's content, which may be escaped. */
 uint8_t json_string_next(const char **at);
@@ -61,7 +61,7 @@ struct json_number {
 #define JSON_NUMBER_GROWTH_MAX 14u
 
 struct json_number json_number_read(struct iovec text);
-/* The number is finite. Returns the length. */
+/* Formats a number, which must be finite. Returns the length. */
 size_t json_number_write(char to[JSON_NUMBER_BYTES], struct json_number number);
 /* True if it has neither a fraction nor an exponent. */
 bool json_number_is_whole(struct iovec text);

@@ -54,15 +54,15 @@ struct ledger_head {
     /* See ledger_retention.c. */
     uint64_t due_ms;       /* when retention has work next */
     uint64_t step_ms;      /* when the cutoff may advance next */
-    uint64_t cutoff_ms;    /* ids up to this time may be forgotten ... */
-    uint64_t forgotten_ms; /* ... and up to this time they are. Never falls; 0: none */
+    uint64_t cutoff_ms;    /* ids up to this time may be forgotten */
+    uint64_t forgotten_ms; /* ids up to this time have been forgotten. Never decreases; 0: none */
     uint64_t blocks;       /* blocks of tombstones that were ever made */
     uint64_t tombstones;   /* in the blocks that are left */
     /* Of an import: the batches so far, and the type of the last record. */
     uint64_t batches, stage;
-    uint64_t token; /* that the steps of the import must name */
+    uint64_t token; /* every command of the running import must present it */
     /* Times in ids (ledger_refusal.h, ledger_id.h). */
-    uint64_t refused_ms; /* up to which refusals are forgotten. Never falls */
+    uint64_t refused_ms; /* refusals up to this time are forgotten. Never decreases */
     uint64_t newest_refusal_ms;
     uint64_t spelled_ms[SPELLINGS]; /* no later id is stored in this spelling */
     uint64_t chain_start;           /* the number of entries before the chain */
@@ -73,9 +73,10 @@ void ledger_head_read(const struct value *ledger, struct ledger_head *head);
 /* Creates the ledger if there is none. */
 void ledger_head_write(struct value_change *ledger, const struct ledger_head *head);
 
-/* Only that field, of a ledger that exists. */
+/* Reads only the head's `forgotten_ms`. The ledger must exist. */
 uint64_t ledger_forgotten_ms(const struct value *ledger);
-/* Only the flags. A configured head counts as an element with a deadline, so most other ledgers need no search. */
+/* Reads only the head's flags. A configured head counts as an element with a deadline, so ledger_flags can skip the
+ * search for most unconfigured ledgers. */
 unsigned ledger_head_flags(const struct value *ledger);
 static inline unsigned ledger_flags(const struct value *ledger)
 {
@@ -89,7 +90,7 @@ static inline bool ledger_in_range(unsigned flags, int128 amount)
 
 /* True if an account has a balance or a reserve. Costs the same for any number of accounts. */
 bool ledger_holds_money(const struct value *ledger);
-/* True if the key is a ledger that nothing protects but holds which are overdue at the store's time. Pauses. */
+/* True if the key is a ledger that is protected only by holds that have timed out at the store's time. May pause. */
 bool ledger_protection_is_over(struct store *store, const struct key *key);
 /* The work that is due in the ledger of this key. */
 struct store_backlog ledger_backlog(const struct key *key, uint64_t time_ms);

@@ -12,21 +12,21 @@ enum account_state { ACCOUNT_ACTIVE, ACCOUNT_NO_DEBIT, ACCOUNT_FROZEN, ACCOUNT_C
 struct ledger_account {
     int128 balance;
     int128 reserved; /* by open holds; part of the balance. Never negative */
-    int128 floor;    /* balance - reserved is never below. LEDGER_NO_FLOOR: there is none */
+    int128 floor;    /* lower bound of balance - reserved, or LEDGER_NO_FLOOR */
     struct iovec name;
     uint64_t last; /* number of the newest entry about this account, 0: none */
     uint8_t state; /* enum account_state */
     bool has_limits;
-    bool is_extended; /* as it was read. If not, the account is active, has no limits, and its balance is narrow */
+    bool is_extended; /* when it was read. If false, the account is active, has no limits, and a 64-bit balance */
     uint8_t unit_len;
     char unit[LEDGER_UNIT_BYTES_MAX];
 };
 
 /* `account->name` is `name`, borrowed. False: there is no such account. */
 bool ledger_account_read(const struct value *ledger, struct iovec name, struct ledger_account *account);
-/* Puts the account there, or changes it. Creates the ledger if there is none. */
+/* Inserts or updates the account. Creates the ledger if there is none. */
 void ledger_account_write(struct value_change *ledger, const struct ledger_account *account);
-/* Borrowed from the ledger. The length is 0 if there is none; writing that removes it. */
+/* An account's metadata, borrowed from the ledger. The length is 0 if there is none; writing length 0 removes it. */
 struct iovec ledger_metadata_read(const struct value *ledger, struct iovec name);
 void ledger_metadata_write(struct value_change *ledger, struct iovec name, struct iovec text);
 
@@ -48,7 +48,7 @@ static inline bool account_same_unit(const struct ledger_account *a, const struc
     return a->unit_len == b->unit_len && (a->unit_len == 0 || memcmp(a->unit, b->unit, a->unit_len) == 0);
 }
 
-/* Can the account spend `amount` more? `flags` are the ledger's. */
+/* True if the account can spend `amount`. `flags` are the ledger's. */
 static inline bool account_has_funds(const struct ledger_account *account, unsigned flags, int128 amount)
 {
     int128 rest;
@@ -68,7 +68,7 @@ static inline bool account_has_funds(const struct ledger_account *account, unsig
 bool account_valid(struct iovec element);
 bool metadata_valid(struct iovec element);
 struct iovec account_element(uint8_t bytes[ACCOUNT_BYTES_MAX], const struct ledger_account *account);
-/* What stands between the unit and the tail. */
+/* Decodes the part of an account's element between the unit and the tail. */
 void account_take_middle(const uint8_t *at, const uint8_t *tail, struct ledger_account *account);
 
 /* `element` is in a ledger, so it is valid. Most accounts reserve nothing, and have a floor of 0 or none. */

@@ -18,7 +18,7 @@ static inline bool amount_is_narrow(int128 amount)
     return amount == (int64_t)amount;
 }
 
-/* Of two amounts that are not negative. Saturates at AMOUNT_MAX. */
+/* Adds two non-negative amounts. Saturates at AMOUNT_MAX. */
 static inline int128 amount_sum(int128 a, int128 b)
 {
     return a > AMOUNT_MAX - b ? AMOUNT_MAX : a + b;
@@ -49,7 +49,7 @@ static inline int128 take_amount(struct reader *r)
 
 /* With the syntax of arg_integer. */
 bool amount_parse(struct iovec text, int128 *amount);
-/* Gives a part of `text`. */
+/* Formats the amount. The result points into `text`. */
 struct iovec amount_format(int128 amount, char text[AMOUNT_TEXT_BYTES]);
 
 /* A sum of amounts that can't overflow: 192 bits in two's complement. */

@@ -11,7 +11,7 @@ struct ledger_consumer {
     struct iovec name;
     uint64_t n; /* the newest entry that it has acknowledged */
     struct stream_id entry;
-    struct iovec seal; /* by which it recognizes what it has stored; may be empty */
+    struct iovec seal; /* a token by which the consumer recognizes what it has stored; may be empty */
 };
 
 /* Name and seal are borrowed from the element. */

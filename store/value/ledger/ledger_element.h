@@ -11,18 +11,18 @@ enum ledger_element {
     ELEMENT_HEAD = STREAM_HEAD,
     ELEMENT_ACCOUNT = 1,     /* by the hash of its name */
     ELEMENT_RECORD = 2,      /* of a hold or a refusal: by the hash of its id */
-    ELEMENT_DUE = 3,         /* when such a record ends by itself: by time and id */
+    ELEMENT_DUE = 3,         /* the expiry of a hold's or refusal's record: by time and id */
     ELEMENT_HELD = 4,        /* the legs of an open hold whose entries are trimmed: by the hash of its id */
     ELEMENT_CONSUMER = 5,    /* by the hash of its name */
     ELEMENT_LIMITS = 7,      /* of an account, by the hash of its name */
-    ELEMENT_METADATA = 8,    /* likewise */
+    ELEMENT_METADATA = 8,    /* of an account, by the hash of its name */
     ELEMENT_TALLY = 9,       /* a sum that an import has yet to bring to 0 */
-    ELEMENT_TOMBSTONES = 10, /* a block of them, by its number */
-    ELEMENT_REFUSAL = 11,    /* of a timed id, by the bits of that */
+    ELEMENT_TOMBSTONES = 10, /* a block of tombstones, by its number */
+    ELEMENT_REFUSAL = 11,    /* of a timed id, by the id's bits */
     ELEMENT_ENTRY = STREAM_ENTRY
 };
 
-/* Of a name with its length. That of a tally has one byte more than an account's. */
+/* Longest encoded name, with its length prefix. A tally's name has one byte more than an account's. */
 #define TEXT_BYTES_MAX (3 + LEDGER_NAME_BYTES_MAX)
 
 /* The head is that of a stream. In a configured ledger, the flags and numbers of 6 bytes follow; in an extended one,
@@ -58,7 +58,7 @@ static inline unsigned element_flags(struct iovec element)
     return at[0] == ELEMENT_HEAD && element.iov_len > HEAD_BYTES ? at[HEAD_BYTES] : 0;
 }
 
-/* Of a configured head. */
+/* Reads the i-th number of a configured ledger's head. */
 static inline uint64_t head_number(struct iovec head, unsigned i)
 {
     return stream_number_read((const uint8_t *)head.iov_base + HEAD_BYTES + 1 + i * STREAM_NUMBER_BYTES,

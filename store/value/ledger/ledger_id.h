@@ -1,5 +1,5 @@
-/* Inside store/: the one rule by which transfers, captures and lookups find an id. It is remembered, new, or under
- * TIMEDIDS too old to tell.
+/* Inside store/: the one rule by which transfers, captures and lookups find an id. An id is known, new, or (with
+ * TIMEDIDS) too old to decide.
  *
  * A timed id is stored as its client spelled it, and looked up in each spelling that ids of its time have had. So
  * clients that agree on a spelling pay for one lookup. */
@@ -27,8 +27,8 @@ static inline unsigned ledger_flags_at(const struct value *ledger, unsigned leve
  */
 enum ledger_outcome ledger_id_find(const struct value *ledger, unsigned flags, struct iovec text, struct ledger_id *id,
                                    struct record *record);
-/* The time for the entries of a new id, which it is at most LEDGER_ID_AHEAD_MS ahead of. That is cluster time, or later
- * while cluster time lags. False: the id is from the future. */
+/* Chooses the time for the entries of a new id, whose own time may be at most LEDGER_ID_AHEAD_MS later. It is cluster
+ * time, or later while cluster time lags. False: the id is too far in the future. */
 bool ledger_id_time(const struct store *store, unsigned flags, const struct ledger_id *id, uint64_t *time_ms);
 /* To be called for each id that is stored. */
 void ledger_id_note(struct value_change *ledger, unsigned flags, const struct ledger_id *id);

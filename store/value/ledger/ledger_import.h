@@ -24,17 +24,17 @@ struct ledger_import {
 void import_begin(struct ledger_import *import, struct value_change *ledger);
 void import_end(struct ledger_import *import);
 
-/* The caller has filled in the head's settings, `added` and `deleted`. So many of those entries will follow. */
+/* The caller has filled in the head's settings, `added` and `deleted`. `entries` entry records will follow. */
 const char *import_head(struct ledger_import *import, uint64_t entries, uint64_t watermark_ms);
 /* `account->last` is its newest trimmed entry. */
 const char *import_account(struct ledger_import *import, const struct ledger_account *account, struct iovec metadata);
 const char *import_limit(struct ledger_import *import, struct iovec name, const struct ledger_limit *limit);
-/* Fills in the chains. */
+/* Imports an entry, and fills in its links to the previous entries of its accounts. */
 const char *import_entry(struct ledger_import *import, struct ledger_entry *entry);
 /* A hold or a refusal. `detached`: the legs of an open hold whose entries are trimmed, else NULL. */
 const char *import_record(struct ledger_import *import, const struct record *record,
                           const struct ledger_legs *detached);
-/* One of ledger_refusal.h. */
+/* Imports a long-term refusal of a timed id (ledger_refusal.h). */
 const char *import_refusal(struct ledger_import *import, const struct record *refusal);
 const char *import_tombstone(struct ledger_import *import, const uint8_t fingerprint[FINGERPRINT_BYTES],
                              const struct record *record);

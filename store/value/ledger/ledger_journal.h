@@ -37,7 +37,7 @@ struct ledger_legs {
 
 struct ledger_entry {
     struct ledger_leg leg;
-    int128 from_balance, to_balance; /* afterwards */
+    int128 from_balance, to_balance; /* after this entry */
     struct stream_id at;
     uint64_t n;                      /* 1 for the first entry of the ledger, and one more for each */
     uint64_t from_before, to_before; /* numbers of the previous entries about these accounts, 0: none */
@@ -70,8 +70,8 @@ bool ledger_entry_hash(struct iovec element, struct ledger_hash *hash);
 void ledger_entry_append(struct value_change *ledger, const struct place *last, const struct ledger_entry *entry,
                          struct ledger_hash *chain);
 
-/* Sets `last` and `added` of `head` from the newest entry, so that a transfer need not write the head. `last` is then
- * the place of the last element. */
+/* Sets `last` and `added` of `head` from the newest entry, so that a transfer need not write the head. Puts the cursor
+ * `last` on the last element. */
 void ledger_journal_end(const struct value *ledger, struct stream_head *head, struct place *last);
 /* Put `place` on the entry of this number. False: it was trimmed, or is still to come. */
 bool ledger_entry_at(const struct value *ledger, const struct stream_head *head, uint64_t n, struct place *place);
@@ -87,7 +87,7 @@ struct ledger_walk {
     uint64_t n;                /* of the entry that the next step reads, which may be trimmed. 0: there is none */
     int128 balance;            /* after that entry */
     uint64_t bound;            /* the walk began before the entry of this number */
-    struct ledger_entry entry; /* what the last step has read */
+    struct ledger_entry entry; /* the entry that ledger_walk_step read last */
     /* private */
     const struct value *ledger;
     struct iovec account;
@@ -95,7 +95,7 @@ struct ledger_walk {
 /* Begins with the account's newest entry whose id is at most `id`, or with its newest trimmed one. */
 void ledger_walk_begin(struct ledger_walk *walk, const struct value *ledger, const struct ledger_account *account,
                        struct stream_id id);
-/* False: the journal has no more, and nothing has changed. */
+/* Moves to the account's previous entry. False: the journal has no more, and the walk is unchanged. */
 bool ledger_walk_step(struct ledger_walk *walk);
 
 /* For the ledger's row of `struct value_type`. Elements of the index have 16 bytes, and are ordered by them. Those of

@@ -6,7 +6,7 @@
 
 #define LEDGER_LIMITS_MAX 4u
 #define LIMIT_SECONDS_MAX (366 * 24 * 60 * 60)
-/* Twelve make up the window; one more is being filled. */
+/* Twelve buckets make up the sliding window, and one more is being filled. */
 #define LIMIT_BUCKETS 13u
 #define LIMIT_NONE (-1)
 
@@ -27,7 +27,7 @@ struct ledger_limits {
 };
 
 bool limits_valid(struct iovec element);
-/* With the windows moved forward to `time_ms`. */
+/* Reads an account's limits, with their windows advanced to `time_ms`. */
 void ledger_limits_read(const struct value *ledger, struct iovec account, uint64_t time_ms,
                         struct ledger_limits *limits);
 struct limit_usage ledger_limit_used(const struct ledger_limit *limit);
@@ -37,7 +37,7 @@ enum limit_change { LIMIT_UNCHANGED, LIMIT_CHANGED, LIMIT_TOO_MANY };
 enum limit_change ledger_limit_set(struct value_change *ledger, struct ledger_account *account,
                                    const struct ledger_limit *limit);
 
-/* May a transfer debit `amount`, after its earlier legs have debited `planned`? */
+/* True if the limits let a transfer debit `amount`, after its earlier legs have debited `planned`. */
 bool ledger_limits_allow(const struct value_change *ledger, struct iovec account, int128 planned, int128 amount);
 /* Counts one transfer. */
 void ledger_limits_charge(struct value_change *ledger, struct iovec account, int128 amount, uint64_t time_ms);

@@ -4,7 +4,7 @@
 
 #include "store/value/ledger/ledger_element.h"
 
-/* By what an element is ordered among those of its kind: a name, an id, or a time. */
+/* The label of an element: the name, id or time that orders it among those of its kind. */
 struct iovec ledger_label(struct iovec element);
 /* For the ledger's row of `struct value_type`. */
 uint64_t ledger_mark(struct iovec element);
@@ -13,12 +13,12 @@ uint64_t ledger_account_mark(struct iovec name);
 
 /* Put `place` on the element of this kind and label. False: `place` is where it belongs. */
 bool ledger_find(const struct value *ledger, uint64_t kind, struct iovec label, struct place *place);
-/* Finds an account to change it, and remembers where it is found often (value_recall). `mark`: of the account. */
+/* Finds an account for a change. Positions of hot accounts are cached (value_recall). Sets `mark` to the account's. */
 bool ledger_find_account(const struct value_change *ledger, struct iovec name, uint64_t *mark, struct place *place);
 void ledger_note_account(struct value_change *ledger, uint64_t mark, const struct place *place);
-/* Puts an element at its place, or instead of the one there. */
+/* Inserts an element in order, or replaces the one with the same kind and label. */
 void ledger_put(struct value_change *ledger, struct iovec element);
-/* The same for an element that consists of its kind, a name and `rest`. */
+/* As ledger_put, for an element that consists of its kind, a name and `rest`. */
 void ledger_put_named(struct value_change *ledger, uint64_t kind, struct iovec name, struct iovec rest);
 /* False: there is no such element. */
 bool ledger_remove(struct value_change *ledger, uint64_t kind, struct iovec label);
@@ -38,7 +38,7 @@ uint64_t ledger_count(const struct value *ledger, enum ledger_element kind);
 #define MAP_RECORD 1u
 #define MAP_BLOCK (UINT32_C(1) << 30)
 #define MAP_ENTRY (UINT32_C(1) << 31)
-/* By which the map finds a record or an entry. */
+/* The hash of an id, by which the map finds its record or entry. */
 uint32_t ledger_id_hash(struct iovec id, uint32_t seed);
 
 #endif

@@ -26,7 +26,7 @@ enum ledger_outcome {
     LEDGER_ID_AHEAD,
     LEDGER_ID_EXPIRED,
     LEDGER_NOT_PENDING,
-    LEDGER_NOT_RESERVED, /* as much as is to be posted */
+    LEDGER_NOT_RESERVED, /* the post exceeds the reserved amount */
     LEDGER_NOT_IN_PART,  /* one amount for several legs */
     LEDGER_OTHER_LEGS,   /* AMOUNTS has another number of legs than the hold */
     LEDGER_MISSING       /* there is no such ledger */
@@ -47,9 +47,9 @@ enum record_state {
 struct record {
     struct iovec id;
     enum record_state state;
-    uint64_t arguments;          /* their hash */
+    uint64_t arguments;          /* hash of the transfer's arguments */
     struct stream_id first, end; /* entries that began and ended it; zeros: there are none */
-    uint64_t due_ms;             /* refused or pending: when that is over */
+    uint64_t due_ms;             /* when a refusal is forgotten, or a hold times out */
     uint64_t capture;            /* of a post: its one amount, or a hash of its amounts */
     uint64_t legs;               /* of a hold */
     uint64_t outcome, leg;       /* of a refusal */
@@ -60,7 +60,7 @@ static inline bool record_is_posted(const struct record *record)
     return record->state == STATE_POSTED || record->state == STATE_POSTED_PART;
 }
 
-/* Of all arguments of a transfer but its id. Part of the format. */
+/* Hashes all arguments of a transfer except its id. Part of the format. */
 uint64_t ledger_arguments_hash(const struct ledger_legs *legs, uint64_t pending_ms);
 
 bool record_parse(struct iovec element, struct record *record);
@@ -68,12 +68,12 @@ bool record_parse(struct iovec element, struct record *record);
 bool record_find(const struct value *ledger, unsigned flags, struct iovec id, struct record *record);
 /* The record that an ELEMENT_DUE is about. Its id is borrowed from `due`. */
 void record_of_due(const struct value *ledger, struct iovec due, struct record *record);
-/* Its state, with a timeout told from a void. */
+/* Returns the record's state, and distinguishes a timed-out hold from a voided one. */
 enum record_state record_exact_state(const struct value *ledger, const struct record *record);
 /* The legs that were asked for, borrowed from the ledger. False: they are trimmed, or it is a refusal. */
 bool record_legs(const struct value *ledger, const struct record *record, struct ledger_legs *legs);
 
-/* Puts the record there with its deadline, or changes it. `held`: the legs of an open hold, else NULL. */
+/* Inserts or updates the record and its deadline. `held`: the legs of an open hold, else NULL. */
 void record_write(struct value_change *ledger, const struct record *record, const struct ledger_legs *held);
 /* Removes the deadline of a record, and the detached legs of a hold. */
 void record_close(struct value_change *ledger, struct record *record);

@@ -1,6 +1,6 @@
-/* Inside store/: refusals under TIMEDIDS, after the ten minutes of their records. They are ordered by their ids, and so
- * by time. The oldest are forgotten after DEDUP, or when there are too many, and the watermark then passes their ids.
- * So a refused id never pays.
+/* Inside store/: with TIMEDIDS, refusals are kept here once their records expire after ten minutes. They are ordered by
+ * their ids, and so by time. The oldest are forgotten after DEDUP, or when there are too many, and the watermark then
+ * passes their ids. So a retry of a refused id never succeeds.
  *
  * Where a function changes `head`, the caller writes it. */
 #ifndef LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_REFUSAL_H
@@ -18,8 +18,8 @@ void refusal_add(struct value_change *ledger, struct ledger_head *head, const st
                  const struct record *record);
 void refusal_remove(struct value_change *ledger, const struct timed_id *id);
 
-/* The next three write the head themselves. This one keeps a refusal whose ten minutes are over, if the ledger has
- * TIMEDIDS. */
+/* The next three functions write the head themselves. refusal_keep keeps a refusal whose ten-minute record has expired,
+ * if the ledger has TIMEDIDS. */
 void refusal_keep(struct value_change *ledger, const struct record *record);
 /* Remembers a refusal that a restore has lost. False, and nothing has changed: its id is remembered or expired, or the
  * ledger would have forgotten it by now. */
@@ -29,7 +29,7 @@ void refusals_raise_watermark(struct value_change *ledger, uint64_t ms);
 
 /* When refusals_purge has work next. */
 uint64_t refusals_due_ms(const struct value *ledger, const struct ledger_head *head);
-/* Forgets all that are due, and removes some. Gives the number of those. */
+/* Marks all expired refusals as forgotten, and removes a bounded number of them. Returns how many it removed. */
 unsigned refusals_purge(struct value_change *ledger, struct ledger_head *head);
 
 #endif

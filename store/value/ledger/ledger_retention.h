@@ -22,7 +22,7 @@ void ledger_configure(struct value_change *ledger, struct ledger_head *head);
 /* To be called when trimming may have become possible: after a change of consumers, or the first entry of an empty
  * journal. */
 void ledger_schedule(struct value_change *ledger);
-/* Does a bounded part of the work that is due. Gives for how many keys that counts in keyspace_advance; 0: none was. */
+/* Does a bounded part of the due retention work. Returns its cost in keys for keyspace_advance; 0: none was due. */
 unsigned ledger_retain(struct value_change *ledger);
 /* XTRIM: removes the entries before `id` that retention allows, at most `limit`, but at least those of one transfer.
  * Gives their number. */

@@ -1,5 +1,5 @@
-/* Inside store/: takes back timeouts. A restored ledger releases its holds as soon as it runs, although the lost
- * history may have captured them in time. */
+/* Inside store/: undoes the timeouts of holds. A restored ledger releases its overdue holds as soon as it runs,
+ * although the lost part of its journal may have captured them in time. */
 #ifndef LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_REWIND_H
 #define LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_REWIND_H
 

@@ -8,10 +8,10 @@
 #define FINGERPRINT_BYTES 12u
 #define BLOCK_TOMBSTONES_MAX VALUE_MAP_ITEMS_MAX
 
-/* Of an id. Part of the format. */
+/* Computes the fingerprint of an id. Part of the format. */
 void tombstone_fingerprint(struct iovec id, uint8_t fingerprint[FINGERPRINT_BYTES]);
 
-/* By which a tombstone is ordered and forgotten: the entry that made the transfer, or ended the hold. */
+/* The entry by which a tombstone is ordered and expired: the one that made the transfer, or ended the hold. */
 static inline struct stream_id tombstone_entry(const struct record *record)
 {
     return record->state == STATE_DONE ? record->first : record->end;
@@ -30,12 +30,12 @@ struct tombstone_block {
 };
 bool tombstones_valid(struct iovec element);
 void tombstones_open(struct tombstone_block *block, struct iovec element);
-/* To be called `n` times. Gives the fingerprint, borrowed from the element. */
+/* Reads the next of the block's `n` tombstones. Returns its fingerprint, borrowed from the element. */
 const uint8_t *tombstones_next(struct tombstone_block *block, struct record *record);
 /* For the ledger's row of `struct value_type`. */
 unsigned tombstones_map(struct iovec element, uint32_t seed, struct value_map_item items[VALUE_MAP_ITEMS_MAX]);
 
-/* Collects tombstones for the end of the order. Only tombstones_end changes the ledger. */
+/* Collects tombstones to append after the existing ones. Only tombstones_end changes the ledger. */
 struct tombstone_writer {
     /* public */
     struct tombstone_block block; /* the caller ends it when it has BLOCK_TOMBSTONES_MAX */

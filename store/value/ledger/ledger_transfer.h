@@ -14,13 +14,13 @@ struct ledger_result {
     struct stream_id id; /* LEDGER_DONE: of the first entry in the journal */
 };
 
-/* Of a change that a restore has lost, and that is made again from the archive. The age of its id and velocity limits
- * don't refuse it, and no refusal is remembered. */
+/* Options for replaying, from the archive, a change that a restore has lost. Neither the age of its id nor velocity
+ * limits refuse it, and no refusal is remembered. */
 struct ledger_replay {
     uint64_t ms;     /* of its entries, unless the journal has later ones */
     bool is_exact;   /* the journal ends where it did then, so the change is known to be missing */
     bool follows_id; /* a timed id raises `ms`, so that the watermark passes the id before it is forgotten */
-    bool is_trial;   /* of a transfer: it gives its outcome, but makes no entries */
+    bool is_trial;   /* a dry run of a transfer: computes the outcome, but makes no entries */
 };
 
 struct ledger_transfer {
@@ -30,13 +30,13 @@ struct ledger_transfer {
     bool recorded;           /* below STORE_LEVEL_JOURNAL: it gets a record also if it is done at once */
     struct ledger_legs legs; /* amounts above 0; each leg works on the balances that the one before left */
 };
-/* All legs or none. If a transfer of this id is remembered, the result is that one's. `flags` are the ledger's. */
+/* Executes all legs or none. A retry of a remembered id gets the original result. `flags` are the ledger's. */
 void ledger_transfer(struct value_change *ledger, unsigned flags, const struct ledger_transfer *transfer,
                      struct ledger_result *result);
-/* The outcome that ledger_transfer would give in a settled ledger. Changes nothing. True: the id is remembered. */
+/* Dry run of ledger_transfer, once overdue holds are released. Changes nothing. True: the id is already known. */
 bool ledger_transfer_try(struct value_change *ledger, unsigned flags, const struct ledger_transfer *transfer,
                          struct ledger_result *result);
-/* What ledger_transfer would give for arguments with this hash, if the id is remembered or expired. Else false. */
+/* Idempotency lookup: if the id is known or expired, gives the result of a retry with this hash. Else false. */
 bool ledger_recall(const struct value *ledger, unsigned flags, struct iovec id, uint64_t hash,
                    struct ledger_result *result);
 

@@ -27,21 +27,21 @@ enum stream_kind {
     STREAM_CONSUMER, /* in a section for each group, by name */
     STREAM_NAME,     /* of a consumer: the only element in its section */
     STREAM_PENDING,  /* delivered, and not acknowledged: in a section for each group, by id */
-    STREAM_TAKEN,    /* the same, in a section for each consumer */
+    STREAM_TAKEN,    /* pending entries again, in a section for each consumer */
     STREAM_ENTRY,    /* by id */
     /* From STORE_LEVEL_STREAMS on: */
     STREAM_ACTIVE, /* when a consumer last got an entry, if that is not when it was last seen: alone in its section */
     STREAM_PRODUCERS, /* settings and counters of all producers: at most one */
     STREAM_PRODUCER,  /* by name */
     STREAM_SENT,      /* idempotency records: in a section for each producer, by idempotent id */
-    STREAM_SENT_AT    /* the same, the oldest first */
+    STREAM_SENT_AT    /* idempotency records again, the oldest first */
 };
 
-/* Elements of this kind and section; 0 for kinds without sections. */
+/* Counts the elements of this kind and section. `section` is 0 for kinds without sections. */
 uint64_t stream_count(const struct value *stream, enum stream_kind kind, uint64_t section);
 /* Elements of the stream before this section. */
 uint64_t stream_rank(const struct value *stream, enum stream_kind kind, uint64_t section);
-/* Put `place` on the first of them. False: there is none. Then stream_next walks through them. */
+/* Put `place` on the section's first element. False: there is none. Then stream_next walks through them. */
 bool stream_first(const struct value *stream, enum stream_kind kind, uint64_t section, struct place *place);
 bool stream_next(struct place *place);
 
@@ -70,10 +70,10 @@ uint64_t stream_length(const struct value *stream);
 bool stream_seek(const struct value *stream, struct stream_id id, struct place *place);
 /* The id of the newest entry. False: there is none, and the id is 0-0. */
 bool stream_last_id(const struct value *stream, struct stream_id *id);
-/* Are there entries with higher ids? */
+/* True if the stream has entries with higher ids. */
 bool stream_has_behind(const struct value *stream, struct stream_id id);
-/* The id of the entry at `place`, and its fields: names and values in turn, as a run (store/value/tree/packed.h) up to
- * `end`. */
+/* The id of the entry at `place`, and its fields: alternating names and values, as a run (store/value/tree/packed.h) up
+ * to `end`. */
 const uint8_t *stream_entry_read(struct iovec element, struct stream_id *id, const uint8_t **end);
 /* Add an entry at the end; `id` is above all others. The fields must not point into the stream. */
 void stream_append(struct value_change *stream, struct stream_id id, const struct iovec *fields, unsigned n);

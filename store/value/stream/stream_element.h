@@ -13,8 +13,8 @@
 #define STREAM_ID_BYTES 16u
 #define STREAM_SECTION_BYTES (1 + STREAM_NUMBER_BYTES)
 
-/* A number of `n` bytes, at most 8. The second one gives the place behind it. Inline, since `n` is mostly a constant:
- * then a copy is one or two instructions. */
+/* Read and write a big-endian number of `n` bytes, at most 8. The writer returns the end. Inline, since `n` is mostly a
+ * constant: then a copy is one or two instructions. */
 static inline uint64_t stream_number_read(const uint8_t *from, unsigned n)
 {
     uint64_t bytes = 0;
@@ -39,7 +39,7 @@ static inline uint8_t *stream_id_write(uint8_t *to, struct stream_id id)
     return stream_number_write(stream_number_write(to, id.ms, 8), id.seq, 8);
 }
 
-/* The place of a kind in the order of elements, below 16. */
+/* The rank of a kind in the order of elements, below 16. */
 static inline uint64_t stream_kind_rank(unsigned kind)
 {
     return kind == STREAM_ENTRY ? 15 : kind;
@@ -55,9 +55,9 @@ static inline uint8_t *stream_section_write(uint8_t *to, enum stream_kind kind, 
  * it is this one. */
 bool stream_find(const struct value *stream, enum stream_kind kind, uint64_t section, struct iovec label,
                  struct place *place);
-/* Is there an element of this kind and section at `place`? */
+/* True if `place` is on an element of this kind and section. */
 bool stream_is_in(const struct place *place, enum stream_kind kind, uint64_t section);
-/* Puts an element at its place, or instead of the one there. The name may be empty. */
+/* Inserts an element in order, or replaces the equal one. The name may be empty. */
 void stream_put(struct value_change *stream, const uint8_t *head, size_t head_bytes, struct iovec name);
 /* False: there is no such element. */
 bool stream_remove(struct value_change *stream, enum stream_kind kind, uint64_t section, struct iovec label);

@@ -12,21 +12,21 @@
 
 /* --- Groups ------------------------------------------------------------------------------------------------------- */
 
-/* stream_group.entries_read, if that can't be told. */
+/* The value of stream_group.entries_read when it is unknown. */
 #define STREAM_READ_UNKNOWN UINT64_MAX
 
 struct stream_group {
     struct iovec name;
     uint64_t number;
     struct stream_id last; /* the highest id that was delivered, or set */
-    uint64_t entries_read; /* how many were ever added up to there */
+    uint64_t entries_read; /* how many entries were ever added up to `last` */
 };
 void stream_group_read(struct iovec element, struct stream_group *group);
 bool stream_group_find(const struct value *stream, struct iovec name, struct stream_group *group);
 /* Adds a group, which gets a number, or changes the one with this number. The name must not point into the stream. */
 void stream_group_add(struct value_change *stream, struct stream_group *group);
 void stream_group_write(struct value_change *stream, const struct stream_group *group);
-/* With its consumers and all that is pending. */
+/* Removes a group with its consumers and pending entries. */
 void stream_group_remove(struct value_change *stream, struct iovec name);
 
 /* --- Consumers ---------------------------------------------------------------------------------------------------- */
@@ -50,14 +50,14 @@ void stream_consumer_set_active(struct value_change *stream, const struct stream
 /* Finds or adds the consumer, which is seen at `time_ms`. The name must not point into the stream. True: it is new. */
 bool stream_consumer_see(struct value_change *stream, uint64_t group, struct iovec name, uint64_t time_ms,
                          struct stream_consumer *consumer);
-/* With all that is pending for it. */
+/* Removes a consumer with its pending entries. */
 void stream_consumer_remove(struct value_change *stream, const struct stream_consumer *consumer);
 
 /* --- Pending entries ---------------------------------------------------------------------------------------------- */
 
 /* What a pending entry adds to the stream at most: two elements with their lengths. */
 #define STREAM_PENDING_BYTES_MAX 76u
-/* What it may add when it is delivered again. */
+/* Most bytes that a pending entry grows by when it is delivered again. */
 #define STREAM_TURN_BYTES 6u
 
 struct stream_pending {
@@ -92,17 +92,17 @@ void stream_pending_write(struct value_change *stream, const struct stream_pendi
 void stream_pending_remove(struct value_change *stream, const struct stream_pending *pending);
 /* The highest id that every group has delivered. May pause. */
 struct stream_id stream_delivered_to_all(const struct value_change *stream);
-/* Is the entry pending in some group, or still to be delivered to one? Searches every group, and may pause. */
+/* True if the entry is pending in a group, or not yet delivered to one. Searches every group, and may pause. */
 bool stream_is_referenced(const struct value_change *stream, struct stream_id id);
-/* How many entries in a row, from the one at `entry` on, are pending in one group, or fewer. With `may_search` that
+/* A lower bound of how many consecutive entries, from `entry` on, are pending in one group. With `may_search` that
  * takes logarithmic time among entries that are newer than all deleted ones. Searches every group, and may pause. */
 uint64_t stream_pending_run(const struct value_change *stream, const struct place *entry, bool may_search);
-/* The entry is pending in no group any more. Searches every group, and may pause. */
+/* Removes the entry from the pending entries of all groups. May pause. */
 void stream_unreference(struct value_change *stream, struct stream_id id);
 
 /* --- Progress ----------------------------------------------------------------------------------------------------- */
 
-/* What tells how far a group has come. */
+/* The facts about a stream from which a group's lag is computed. */
 struct stream_extent {
     struct stream_head head;
     struct stream_id first; /* of the entries that are there */
@@ -116,9 +116,9 @@ uint64_t stream_entries_for(const struct key *key, const struct iovec *group);
 uint64_t stream_pending_for(const struct key *key, struct iovec group);
 /* How many entries were ever added up to `id`, or STREAM_READ_UNKNOWN if that does not follow from the stream alone. */
 uint64_t stream_added_up_to(const struct stream_extent *extent, struct stream_id id);
-/* The entry `id`, which comes next, is delivered. Changes `group` alone. */
+/* Advances `group` past `id`, the next entry to deliver. Changes only the struct, not the stream. */
 void stream_group_pass(struct stream_group *group, const struct stream_extent *extent, struct stream_id id);
-/* How many entries are still to be delivered. False: that can't be told. */
+/* Computes how many entries the group has not delivered yet. False: that is unknown. */
 bool stream_group_lag(const struct stream_group *group, const struct stream_extent *extent, uint64_t *lag);
 
 #endif

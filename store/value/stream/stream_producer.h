@@ -14,7 +14,7 @@
 /* What a record adds to a stream at most, beside the name of its producer, and twice its iid. */
 #define STREAM_RECORD_BYTES_MAX 112u
 
-/* Of all producers of a stream. */
+/* The settings and counters that all producers of a stream share. */
 struct stream_producers {
     uint32_t duration_s;
     uint32_t records_max; /* of each producer */
@@ -34,7 +34,7 @@ struct stream_producer {
     struct iovec name;
     uint64_t number;
 };
-/* An element of STREAM_PRODUCER. */
+/* Decodes an element of kind STREAM_PRODUCER. */
 void stream_producer_read(struct iovec element, struct stream_producer *producer);
 /* Gives how many of its records have not expired, and puts `place` on the oldest one, for stream_record_at. */
 uint64_t stream_producer_records(const struct value *stream, uint64_t number, uint64_t from_ms, struct place *place);

@@ -18,7 +18,7 @@ void map_add(struct nodes *nodes, struct map *map, uint32_t hash, uint32_t numbe
 /* False: it is not there. */
 bool map_remove(struct nodes *nodes, struct map *map, uint32_t hash, uint32_t number);
 
-/* The numbers of one hash, in any order. Ends at the next change. */
+/* Iterates over the numbers of one hash, in any order. Valid until the map changes. */
 struct map_search {
     /* private */
     const uint64_t *slots;
@@ -27,7 +27,7 @@ struct map_search {
 void map_search_begin(struct map_search *search, const struct map *map, uint32_t hash);
 /* 0: there are no more. */
 uint32_t map_search_next(struct map_search *search);
-/* Fetch into the cache what the search will read: first the way there, and after a while the rest. */
+/* Prefetch for a search in two stages: first the path to the hash's page, and a little later the page. */
 void map_prefetch_way(const struct map *map, uint32_t hash);
 void map_prefetch(const struct map *map, uint32_t hash);
 

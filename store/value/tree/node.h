@@ -16,9 +16,9 @@ struct node {
     uint32_t bytes; /* of a leaf: of its elements */
     uint16_t n;     /* elements, or children */
     uint8_t level;  /* 0: a leaf, whose elements follow (packed.h). Above: children follow */
-    uint8_t units;  /* of a leaf with room to grow: its size. 0: the size follows from `bytes`. And NODE_MARKED */
+    uint8_t units;  /* size of a leaf with spare capacity; 0: it follows from `bytes`. Also has NODE_MARKED */
 };
-#define NODE_MARKED 128u /* somebody remembers places in the leaf (memo.h) */
+#define NODE_MARKED 128u /* a memo caches positions in this leaf (memo.h) */
 #define NODE_LEAF_HEAD sizeof(struct node)
 #define NODE_INNER_HEAD 16u
 
@@ -32,10 +32,10 @@ struct child {
 struct nodes {
     struct memory *memory; /* borrowed */
     uint32_t seed;        /* of hashes in indexes. ZSCAN gives them away, so it is the same on all nodes of a cluster */
-    uint32_t secret_seed; /* of hashes that nobody is shown: this process alone knows it */
+    uint32_t secret_seed; /* for hashes that clients never see; only this process knows it */
     struct node *dead;    /* inner nodes without owners, whose children are still to be given up */
     uint64_t moves;       /* how often a marked leaf was changed or released */
-    uint64_t n_values;    /* large values that were made; not content */
+    uint64_t n_values;    /* large values ever created; not replicated state */
 };
 
 static inline uint8_t *node_elements(const struct node *node)
@@ -48,33 +48,33 @@ static inline struct child *node_children(const struct node *node)
     return (struct child *)(void *)((uint8_t *)(uintptr_t)node + NODE_INNER_HEAD);
 }
 
-/* With one owner, the caller. What follows the head is the caller's to fill in. */
+/* Allocate a node whose only owner is the caller, who fills in what follows the header. */
 struct node *node_leaf_new(struct nodes *nodes, size_t bytes, unsigned n);
 struct node *node_inner_new(struct nodes *nodes, unsigned n, unsigned level);
-/* As node_leaf_new, with room for up to `most` bytes. */
+/* As node_leaf_new, with capacity for up to `most` bytes. */
 struct node *node_leaf_roomy(struct nodes *nodes, size_t bytes, unsigned n, size_t most);
-/* Could a leaf take so many bytes where it lies? */
+/* True if the leaf can hold `bytes` without being reallocated. */
 bool node_leaf_fits(const struct node *leaf, size_t bytes);
 /* `run` is a leaf's elements. Gives the leaf, which is marked from now on. */
 const struct node *node_leaf_mark(const uint8_t *run);
-/* The elements of a leaf are about to move, in place. */
+/* Call this before moving elements within a leaf: it invalidates cached positions (memo.h). */
 void node_leaf_changes(struct nodes *nodes, struct node *leaf);
-/* Gives back room that will not be used, perhaps by a copy. Takes `leaf`. */
+/* Frees a leaf's spare capacity, perhaps by copying the leaf. Takes `leaf`. */
 struct node *node_leaf_trim(struct nodes *nodes, struct node *leaf);
 /* Releases an inner node, whose children have gone to others. */
 void node_inner_release(struct nodes *nodes, struct node *node);
-/* The caller's own inner node in place of one that it owns, perhaps with others. */
+/* Copy-on-write: takes the caller's reference to an inner node, and returns a node that only the caller owns. */
 struct node *node_inner_own(struct nodes *nodes, struct node *node);
-/* Gives up one ownership; the last one frees a leaf, and leaves an inner node to nodes_step. */
+/* Drops one reference. The last one frees a leaf at once, and queues an inner node for nodes_step. */
 void node_drop(struct nodes *nodes, struct node *node);
-/* Where nodes_gather goes on: the child to take at each depth. Starts as zeros. The tree may change between two calls:
+/* Where nodes_gather resumes: the child to take at each depth. Starts as zeros. The tree may change between two calls:
  * then some nodes are left out, or visited twice. */
 #define NODE_DEPTH_MAX 16u
 struct node_walk {
     uint16_t child[NODE_DEPTH_MAX];
 };
-/* Move the nodes from `*root` down out of sparse pages (memory_gather), but for those that are shared. Each leaf takes
- * its cost from `*budget`. True: the tree is done, and `walk` is zeros again. */
+/* Compaction: moves the unshared nodes at and below `*root` out of sparse pages (memory_gather). Each leaf takes its
+ * cost from `*budget`. True: the tree is done, and `walk` is zeros again. */
 bool nodes_gather(struct nodes *nodes, struct node **root, struct node_walk *walk, unsigned *budget);
 /* Frees up to `budget` dead nodes and their leaves; false when none is left. */
 bool nodes_step(struct nodes *nodes, unsigned budget);

@@ -25,7 +25,7 @@ static inline size_t packed_length_bytes(size_t length)
     return n;
 }
 
-/* Gives the end. */
+/* Writes a length as a varint, and returns the end. */
 static inline uint8_t *packed_length_write(uint8_t *to, size_t length)
 {
     for (; length > 127; length >>= 7) {
@@ -45,7 +45,7 @@ static inline const uint8_t *packed_length_read(const uint8_t *from, size_t *len
     return from;
 }
 
-/* The element that begins here with its length; gives the next one's place. */
+/* Reads the length-prefixed element at `from`. Returns the start of the next one. */
 static inline const uint8_t *packed_read(const uint8_t *from, struct iovec *element)
 {
     from = packed_length_read(from, &element->iov_len);

@@ -1,4 +1,4 @@
-/* Inside store/value/: the sums of a list while one leaf changes. */
+/* Inside store/value/: updates the digest sums (sum.h) of a list's nodes while one leaf changes. */
 #ifndef LOCKSTEP_STORE_VALUE_TREE_SETTLE_H
 #define LOCKSTEP_STORE_VALUE_TREE_SETTLE_H
 
@@ -6,14 +6,14 @@
 #include "store/value/tree/tree.h"
 
 struct list_sums {
-    bool known; /* the change is at an end, where the new sums follow from the old ones */
+    bool known; /* the change is at the list's head or tail, so the new sums follow from the old ones */
     enum sum_change change;
     uint64_t element;
 };
 
-/* As tree_change, before the change. */
+/* Call this before tree_change, with the same arguments. */
 struct list_sums list_sums_at(const struct place *place, bool erase, const struct pieces *add);
-/* The next sum of a node that had the sum `sum` and `n` elements below. */
+/* The new sum of a node that had the sum `sum` and `n` elements before the change. */
 uint64_t list_sum_next(const struct list_sums *sums, uint64_t sum, uint64_t n);
 
 #endif

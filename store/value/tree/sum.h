@@ -8,20 +8,20 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-/* Of one element. */
+/* The sum (hash) of one element. */
 uint64_t sum_element(const void *data, size_t len);
-/* The same for an element in pieces. */
+/* As sum_element, for an element that is given in `n` chunks. */
 uint64_t sum_pieces(const struct iovec *pieces, unsigned n);
 
-/* Of a list: a polynomial of its elements' sums, modulo 2^61 - 1. */
+/* The sum of a run of a list: a polynomial of its elements' sums, modulo 2^61 - 1. */
 uint64_t sum_list_run(const uint8_t *run, unsigned n);
-/* Of a list that begins with `n` elements of the sum `a`, and goes on with those of the sum `b`. */
+/* The sum of a concatenation: `n` elements with the sum `a`, followed by elements with the sum `b`. */
 uint64_t sum_list_join(uint64_t a, uint64_t n, uint64_t b);
-/* The same, where sum_list_power(n) is known. */
+/* sum_list_join in two parts, so that sum_list_power(n) can be reused. */
 uint64_t sum_list_power(uint64_t n);
 uint64_t sum_list_join_power(uint64_t a, uint64_t power, uint64_t b);
 
-/* What a list may get or lose at an end. */
+/* The changes at the head or tail of a list. */
 enum sum_change { SUM_PUSH_HEAD, SUM_PUSH_TAIL, SUM_POP_HEAD, SUM_POP_TAIL };
 /* The sum of a list of `n` elements after such a change; `element` is what sum_element gives. */
 uint64_t sum_list_change(uint64_t sum, uint64_t n, uint64_t element, enum sum_change change);

@@ -17,21 +17,20 @@
 #define TREE_DEPTH_MAX 16u
 
 struct tree_order {
-    /* A number that never falls from one element to the next: nodes compare it first. NULL: a list. */
+    /* An element's *mark*: a sort prefix that never decreases along the order, and is compared first. NULL: a list. */
     uint64_t (*mark)(struct iovec element);
 };
 
-/* What is looked for in an ordered tree. */
+/* A search key for an ordered tree. */
 struct wanted {
-    uint64_t mark; /* as tree_order's of such an element */
-    /* Below 0 if what is looked for comes before `element`, 0 if it is `element`, above 0 if it comes after. To find
-     * the border of a range, never give 0. */
+    uint64_t mark; /* the mark (see tree_order) of the wanted element */
+    /* Below 0 if the search key comes before `element`, 0 if it matches, above 0 if it comes after. To find the bound
+     * of a range, never return 0. */
     int (*compare)(const struct wanted *wanted, struct iovec element);
-    /* Nobody asks what comes after it. So if it is not there, its place in a tree may be the end of any leaf, where no
-     * element is. */
+    /* The caller needs only an exact match, not its successor. So if there is no match, the cursor may be left at the
+     * end of a leaf, on no element. */
     bool alone;
-    /* What is looked for begins with these bytes, and no other element does: so it is found without comparing its
-     * order. Length 0: unknown. */
+    /* A prefix that only the wanted element has, by which it is found without calling `compare`. Length 0: unknown. */
     struct iovec begin;
     /* For `compare` alone. */
     struct iovec bytes;
@@ -45,16 +44,16 @@ struct tree {
     uint64_t bytes;  /* of all elements with their lengths */
     uint64_t digest; /* see sum.h. Of a list perhaps TREE_SUM_UNKNOWN */
 };
-/* A list is often changed many times in a row. So a change only notes which nodes have lost their sums. Then
- * tree_settle must be called before the digest is needed or the tree gets another owner. */
+/* A list is often changed many times in a row, so a change only marks the sums of the affected nodes as unknown.
+ * tree_settle must recompute them before the digest is needed or the tree gets another owner. */
 #define TREE_SUM_UNKNOWN UINT64_MAX
 
-/* A place in a run or a tree: an element, or the end. Valid until the next change. */
+/* A cursor in a run or a tree: on an element, or at the end. Valid until the next change. */
 struct place {
     /* public */
     struct iovec element; /* iov_base NULL: the end */
     /* private */
-    const struct wanted *wanted; /* that led here, NULL: none */
+    const struct wanted *wanted; /* the search key that positioned the cursor, or NULL */
     const uint8_t *run;
     uint32_t run_bytes, run_n; /* of the run that holds the element */
     uint32_t offset;           /* of the element's length in the run */
@@ -66,7 +65,7 @@ struct place {
     } path[TREE_DEPTH_MAX];
 };
 
-/* An element in pieces that are written side by side. */
+/* An element given as chunks, which are concatenated when it is written. */
 struct pieces {
     const struct iovec *at;
     unsigned n;
@@ -85,23 +84,23 @@ bool run_seek(struct place *place, const uint8_t *run, size_t bytes, unsigned n,
 /* As run_at and run_seek. */
 bool tree_at(const struct tree *tree, uint64_t rank, struct place *place);
 bool tree_seek(const struct tree *tree, const struct wanted *wanted, struct place *place);
-/* Of a tree that is not empty. */
+/* The first element of a tree, which must not be empty. */
 struct iovec tree_first(const struct tree *tree);
-/* Fetch into the cache what these searches will read, in any trees. One after the other they would wait for memory at
- * each node. */
+/* tree_prefetch loads the nodes for several searches, in any trees, into the CPU cache together. One search at a time
+ * would stall on memory at each node. */
 struct tree_ahead {
     const struct node *node; /* the root, perhaps NULL; afterwards the leaf */
     uint64_t mark;           /* as in `struct wanted` */
 };
 void tree_prefetch(struct tree_ahead searches[], unsigned n);
-/* How many elements come before the place. */
+/* How many elements come before the cursor. */
 uint64_t place_rank(const struct place *place);
-/* To the next or the previous element. False: there is none. Then the place is the end, or where it was. */
+/* Move to the next or previous element. False: there is none; the cursor is then at the end, or unchanged. */
 bool place_next(struct place *place);
 bool place_previous(struct place *place);
-/* Behind the last element of the run. */
+/* Moves the cursor past the last element of its run. */
 void place_run_end(struct place *place);
-/* To the first element of the next run. */
+/* Moves the cursor to the first element of the next run. */
 bool place_next_run(struct place *place);
 
 /* --- Changing ----------------------------------------------------------------------------------------------------- */
@@ -110,23 +109,23 @@ struct tree_edit {
     struct nodes *nodes;
     struct tree *tree;
     const struct tree_order *order;
-    /* Of a list: no other change follows soon. If this one is at an end, the sums that are known stay so, which takes
-     * longer than to lose them. */
+    /* For lists: no other change follows soon. So a change at the head or tail updates the known sums at once, which is
+     * slower than marking them unknown. */
     bool keeps_sums;
 };
 
-/* At a place: remove its element (`erase`), and put another one there (`add`, NULL: none), which must fit the order.
- * `add` must not point into the tree. */
+/* Removes the element at the cursor (if `erase`), and inserts another one there (`add`, NULL: none), which must fit the
+ * order. `add` must not point into the tree. */
 void tree_change(const struct tree_edit *edit, const struct place *place, bool erase, const struct pieces *add);
-/* Write other bytes over the last ones of an element, which keeps its mark, if nothing has to move for that: then all
- * places stay valid. False: nothing was changed. Not for lists. */
+/* Overwrites the last bytes of an element in place, if nothing has to move. The element must keep its mark, and all
+ * cursors stay valid. False: nothing was changed. Not for lists. */
 bool tree_overwrite(struct tree *tree, const struct place *place, struct iovec end);
 
-/* Remove as many elements from `rank` on as `gone` tells, which has no root. Its bytes are those of the elements with
- * their lengths. Its digest is the sum of theirs; lists don't need it. */
+/* Removes gone->count elements from `rank` on. `gone` has no root, and only describes them: their bytes with their
+ * lengths, and the sum of their digests, which lists don't need. */
 void tree_cut(const struct tree_edit *edit, uint64_t rank, const struct tree *gone);
 
-/* Computes the next sum that a list has lost. Gives how many bytes were read; 0: none was missing. */
+/* Recomputes one unknown sum of a list. Returns how many bytes were read; 0: all sums are known. */
 uint64_t tree_settle(struct tree *list);
 
 #endif
