@@ -54,7 +54,7 @@ static bool type_find(struct store_word word, enum store_argument_type *type)
     return false;
 }
 
-/* What stands behind an argument or a group: its version, and whether it may be repeated. */
+/* Parses the suffix of an argument or a group: its version, and whether it may be repeated. */
 static void take_suffix(struct syntax *s, struct store_argument *argument)
 {
     if (*s->at == '@') {

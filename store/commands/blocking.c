@@ -10,7 +10,7 @@
 #include "store/keyspace/keyspace.h"
 #include "store/value/stream/stream_queue.h"
 
-/* So many pending entries that were deleted are passed over. Behind them only the command itself can tell. */
+/* Most deleted pending entries to skip. Beyond that, only running the command shows whether it gets an entry. */
 #define DELETED_LOOKS_MAX 256u
 
 static const char *read_seconds(struct iovec arg, uint64_t *ms)
@@ -40,7 +40,7 @@ static const char *read_milliseconds(struct iovec arg, uint64_t *ms)
     return NULL;
 }
 
-/* The time comes before the number of keys, behind BLOCK, or last. */
+/* The timeout argument comes before the number of keys, after BLOCK, or last. */
 const char *store_block_time(const struct store_command *command, const struct iovec *argv, unsigned argc, bool *waits,
                              uint64_t *ms)
 {

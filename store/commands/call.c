@@ -27,7 +27,7 @@ void reply_error(struct store_call *call, const char *format, ...)
     if (call->reply == NULL) {
         return;
     }
-    /* Longer texts are cut: an error line quotes at most a word of the client's. */
+    /* Longer messages are truncated. An error quotes at most one of the client's arguments. */
     char text[1024];
     va_list args;
     va_start(args, format);

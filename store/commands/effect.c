@@ -1,5 +1,5 @@
-/* What changes have made of their keys: store/effect.h. Most commands can be repeated as they are. The others are put
- * into the words of one that does the same to this key alone. */
+/* Implements store/effect.h: describes a change of a key as a command. Most commands can be replayed as they are. The
+ * others are rewritten to a command that does the same to this key alone. */
 #include "store/effect.h"
 
 #include <inttypes.h>
@@ -27,7 +27,7 @@ enum form {
     FORM_NONE,
     FORM_DEADLINE, /* PEXPIREAT or PERSIST */
     FORM_PUSH,     /* the element that has come to the end of the list */
-    FORM_POP,      /* so many elements from one end */
+    FORM_POP,      /* pops a number of elements from one end */
     FORM_MEMBER,   /* of SMOVE */
     FORM_ENTRY,    /* of a stream, with its id */
     FORM_TRIM,
@@ -124,7 +124,7 @@ static void add_number(struct store_effect *effect, unsigned i, uint64_t number)
     add_text(effect, effect->numbers[i]);
 }
 
-/* Is the command one of these? Of a subcommand, its container counts. */
+/* True if the command is among `names`. For a subcommand, its container's name counts. */
 static bool is_among(const char *names, const struct store_command *command)
 {
     char name[32];
@@ -237,7 +237,7 @@ static void write_push(const struct store_change *change, const struct store_cal
     add(effect, place.element);
 }
 
-/* LMPOP, ZMPOP and their like may have a count behind the keys and the end: [timeout] n key... LEFT [COUNT count]. */
+/* LMPOP, ZMPOP and their like may have a count after the keys and the end: [timeout] n key... LEFT [COUNT count]. */
 static bool has_count(const struct store_call *call)
 {
     const unsigned at = call->command->name[0] == 'b' ? 2 : 1;
@@ -352,7 +352,7 @@ static const struct rule *rule_of(const struct store_change *change)
     return found ? &rules[change->event] : &other;
 }
 
-/* Has a part of the string stayed as it was? */
+/* True if the change leaves a part of the string as it was. */
 static bool changes_part(const struct store_change *change)
 {
     const struct store *store = change->store;
@@ -378,7 +378,7 @@ static void write_command(const struct store_change *change, size_t value_bytes_
     case FORM_ANEW:
         write_whole(change, value_bytes_max, effect);
         break;
-    case FORM_FIELDS: /* behind HGETDEL key FIELDS n */
+    case FORM_FIELDS: /* after HGETDEL key FIELDS n */
         add_text(effect, "HDEL");
         add(effect, change->name);
         effect->tail = call->argv + 4;

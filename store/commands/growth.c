@@ -182,7 +182,7 @@ uint64_t growth_longest(struct store_growth *g, const struct iovec *argv, unsign
     return KEYSPACE_KEY_BYTES + argv[2].iov_len + bytes;
 }
 
-/* An element goes from argv[1] to argv[2]: its bytes are counted already, but not there. */
+/* An element moves from argv[1] to argv[2]: the total already counts its bytes, but argv[2]'s size does not. */
 uint64_t growth_element(struct store_growth *g, const struct iovec *argv, unsigned argc)
 {
     (void)argc;
@@ -203,8 +203,8 @@ uint64_t growth_union(struct store_growth *g, const struct iovec *argv, unsigned
     return KEYSPACE_KEY_BYTES + argv[1].iov_len + bytes;
 }
 
-/* At most so many elements has the collection once all earlier writes are applied: what they may add is taken for
- * elements of one byte. */
+/* An upper bound of the collection's elements once all earlier writes are applied. The bytes that those may add are
+ * counted as elements of one byte. */
 static uint64_t elements_of(const struct store_growth *g, struct iovec name)
 {
     const struct key *key = keyspace_find_in(g->store, g->database, name);
@@ -316,13 +316,13 @@ static uint64_t noted_of(const struct store_growth *g, unsigned what, struct iov
     return notes_get(g, what, stream).most;
 }
 
-/* What may have happened to the groups of a stream. What was forgotten may be anything. */
+/* What pending writes may have done to a stream's consumer groups. If the note was dropped, assumes the worst. */
 static uint64_t groups_of(const struct store_growth *g, struct iovec stream)
 {
     return notes_may_be_lost(g, OF_GROUPS, stream) ? STREAM_REPLACED : noted_of(g, OF_GROUPS, stream);
 }
 
-/* A new group or consumer, whose name may be kept twice, and so many pending entries. */
+/* A new group or consumer, whose name may be kept twice, and a number of pending entries. */
 static uint64_t grow_group(struct store_growth *g, struct iovec stream, struct iovec name, uint64_t n_pending)
 {
     const uint64_t bytes = STREAM_GROUP_BYTES_MAX + 2 * name.iov_len + n_pending * STREAM_PENDING_BYTES_MAX;
@@ -350,7 +350,7 @@ uint64_t growth_claim(struct store_growth *g, const struct iovec *argv, unsigned
 }
 
 /* Up to `n` entries that are pending in the group are delivered again. Those that are not pending yet are counted with
- * their turn already. Gives the bytes as a number of new pending entries. */
+ * their sequence number already. Gives the bytes as a number of new pending entries. */
 static uint64_t turns_of(const struct store_growth *g, struct iovec name, struct iovec group, uint64_t n)
 {
     const struct key *key = g->swapping <= g->settled ? keyspace_find_in(g->store, g->database, name) : NULL;
@@ -496,7 +496,7 @@ static void note_access(void *ctx, struct iovec key, unsigned use)
 /* INCREX BYFLOAT replies two long numbers. */
 #define NUMBERS_BYTES_MAX (2u * NUMBER_TEXT_BYTES_MAX + RECEIPT_BYTES_MAX)
 
-/* The memory of the element goes to the receipt: no later write may count on it. */
+/* The popped element's memory passes to the idempotency record, so no later write may count on it being freed. */
 static void note_taken(void *ctx, struct iovec key, unsigned use)
 {
     struct store_growth *g = ctx;
@@ -507,7 +507,7 @@ static void note_taken(void *ctx, struct iovec key, unsigned use)
     }
 }
 
-/* The reply has the element, and perhaps the key. What the receipt gets of the element, the value has lost. */
+/* The reply has the element, and perhaps the key. What the idempotency record gains, the value has lost. */
 static uint64_t taken_bytes(struct store_growth *g, const struct store_command *command, const struct iovec *argv,
                             unsigned argc)
 {
@@ -526,7 +526,7 @@ static bool accesses_key(const struct store_command *command, const struct iovec
     return accesses;
 }
 
-/* The reply of a command behind IDMP, recorded. */
+/* A bound of the stored reply of a command that is wrapped in IDMP. */
 static uint64_t reply_bytes(struct store_growth *g, const struct store_command *command, const struct iovec *argv,
                             unsigned argc)
 {
@@ -592,7 +592,7 @@ uint64_t store_growth_bound(struct store_growth *g, const struct store_request *
 
 bool store_growth_is_rough(const struct store_growth *g)
 {
-    return g->is_rough && !g->uses_indexes; /* a trial has no indexes */
+    return g->is_rough && !g->uses_indexes; /* a speculation has no indexes */
 }
 
 uint64_t store_growth_worst(struct store_growth *g, const struct store_request *request, uint64_t entry)

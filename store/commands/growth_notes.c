@@ -16,7 +16,7 @@ static uint64_t hash_of(const struct store_growth *g, unsigned database, struct 
     return store_key_hash(g->store, name) + database * UINT64_C(0x9e3779b97f4a7c15);
 }
 
-/* The most bytes of the values that have lost this place, and may not be applied yet. */
+/* The largest size among the notes that were dropped from this bucket, if their writes may still be pending. */
 static uint64_t forgotten_at(const struct store_growth *g, const struct noted *place)
 {
     return place->forgotten_entry > g->settled ? place->forgotten : 0;

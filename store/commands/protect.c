@@ -51,7 +51,7 @@ void reply_protected(struct store_call *call)
 
 void call_execute(struct store_call *call)
 {
-    /* The command behind IDMP or CHECK comes here by itself. */
+    /* A command that is wrapped in IDMP or CHECK is checked in a call of its own. */
     const unsigned flags = call->command->flags & (COMMAND_WRITE | COMMAND_LEDGER | COMMAND_GUARD);
     if (flags == COMMAND_WRITE && keyspace_protected(call->store, STORE_DATABASES) > 0 && refuses(call)) {
         return;

@@ -36,7 +36,7 @@ static void put_script(struct store_call *call, enum script_origin origin)
     put(call, &text, false);
 }
 
-/* One mutation, also if the text is not there: a trial logs what changes its overlay, which has no old texts. */
+/* One mutation, also if the text is not there: a speculation logs what changes its overlay, which has no old texts. */
 static void renew(struct store_call *call)
 {
     struct script_text text;

@@ -18,7 +18,7 @@ static const struct store_command rows[] = {
     {.name = (command_name), .name_len = sizeof(command_name) - 1, .exec = (function), __VA_ARGS__},
 #include "store/commands/commands.def"
 #undef COMMAND
-    {.name = NULL} /* so that the row behind any other may be looked at */
+    {.name = NULL} /* a sentinel, so that every row has a next one */
 };
 #define ROWS (sizeof rows / sizeof rows[0] - 1)
 

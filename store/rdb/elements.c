@@ -74,7 +74,7 @@ unsigned rdb_stream_form(const struct rdb_type *type)
 
 /* --- Scores and deadlines ----------------------------------------------------------------------------------------- */
 
-/* In place of a length: */
+/* Length bytes that stand for special scores. */
 enum { SCORE_NAN = 253, SCORE_PLUS_INFINITY, SCORE_MINUS_INFINITY };
 
 static bool take_score_text(struct rdb_reader *r, double *score)

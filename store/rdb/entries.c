@@ -1,4 +1,4 @@
-/* The entries of streams. Several entries lie in a node: a listpack behind the id from which theirs are counted.
+/* The entries of streams. Several entries lie in a node: a listpack after the id from which theirs are counted.
  *
  *   entries that are there, entries that are deleted, number of names, names, 0
  *   for each entry: flags, id - id of the node (ms, then seq), [number of fields, if the names are not those of the

@@ -79,7 +79,7 @@ static bool take_integer(struct rdb_packed *packed, unsigned width, struct rdb_t
 }
 
 /* Before a text stands its length, 254 and 4 bytes if it is long. Between the length of a value and the value is the
- * number of unused bytes behind it. */
+ * number of unused bytes after it. */
 static bool take_zipmap(struct rdb_packed *packed, struct rdb_text *text)
 {
     const bool is_value = packed->width;

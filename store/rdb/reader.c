@@ -7,7 +7,7 @@
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/rdb/types.h"
 
-/* Long work is reported after so many bytes. */
+/* Long work is reported after this many bytes. */
 #define PIECE_BYTES ((size_t)64 * 1024)
 
 /* --- Checksum ----------------------------------------------------------------------------------------------------- */
@@ -185,7 +185,7 @@ bool rdb_skip_lengths(struct rdb_reader *r, unsigned n)
 /* --- Texts -------------------------------------------------------------------------------------------------------- */
 
 /* LZF: runs of bytes as they are, and references to what came before. Gives their length, which is above `to_len` if
- * there is no room for all; MALFORMED if the bytes are. This is not liblzf's function, since a long text must be read
+ * the output does not fit; MALFORMED if the bytes are. This is not liblzf's function, since a long text must be read
  * with pauses. */
 #define MALFORMED SIZE_MAX
 static size_t decompress(const struct rdb_reader *r, const uint8_t *end, uint8_t *to, size_t to_len)
@@ -227,7 +227,7 @@ static size_t decompress(const struct rdb_reader *r, const uint8_t *end, uint8_t
     return done;
 }
 
-/* Three bytes stand for 264 at most. Whoever claims more gets no memory. */
+/* Three LZF bytes expand to at most 264. A string that claims a higher ratio is refused before allocating. */
 #define EXPANSION_MAX 88u
 
 /* The two lengths in front of a compressed text. */

@@ -71,7 +71,7 @@ void rdb_write_text(struct rdb_writer *w, struct iovec text)
     rdb_write(w, text.iov_base, text.iov_len);
 }
 
-/* So much is written between two looks at the work. */
+/* Bytes to write between two checks of whether to pause. */
 #define PIECE_BYTES ((size_t)256 * 1024)
 
 bool rdb_write_string(struct store *store, struct rdb_writer *w, struct iovec text)

@@ -6,8 +6,8 @@
 #include "store/value/stream/stream_group.h"
 #include "store/value/stream/stream_producer.h"
 
-/* An element takes at most so many times the bytes that it has in a text with packed elements: the integer -32768 takes
- * 2 bytes in an intset, and 7 in a set. */
+/* An element takes at most this many times the bytes that it has in a text with packed elements: the integer -32768
+ * takes 2 bytes in an intset, and 7 in a set. */
 #define UNPACKED 4u
 /* A score or a deadline, and the length in front of a field's name. */
 #define FIELD_BYTES_MAX 16u
@@ -72,9 +72,9 @@ static bool skip_nodes(struct rdb_reader *r, const struct rdb_type *type, struct
 /* The names that the entries of a node share are usually within its first bytes. */
 #define NODE_PEEK_BYTES_MIN 128u
 #define NODE_PEEK_BYTES_MAX 1024u
-/* Of all nodes together: some 50 ms, in which the leader does nothing else. */
+/* Most bytes to peek at in all nodes together: about 50 ms, in which the leader does nothing else. */
 #define PEEKED_BYTES_MAX ((uint64_t)8 * 1024 * 1024)
-/* Of an entry without fields, in a node and in a stream. */
+/* The size of an entry without fields: in an RDB node, and in a stream. */
 #define ENTRY_BYTES_MIN 8u
 #define ENTRY_HEAD_BYTES 32u
 

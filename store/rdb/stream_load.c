@@ -84,7 +84,7 @@ static bool load_head(struct loading *l, struct stream_id newest)
 
 /* --- Groups ------------------------------------------------------------------------------------------------------- */
 
-/* What was delivered and not acknowledged. Consumers say afterwards which of it is theirs. */
+/* A group's pending entries. The consumers that follow in the input name those that they own. */
 struct pending {
     struct stream_pending *at;
     size_t n, taken;

@@ -13,7 +13,7 @@
 
 enum { ENTRY_HAS_NAMES_OF_NODE = 2 };
 
-/* As redis-server's own, so that it can go on with the last node. */
+/* The same limit as redis-server's, so that it can keep appending to the last node. */
 #define NODE_ENTRIES_MAX 100u
 #define NODE_BYTES_MAX 4096u
 
@@ -119,7 +119,7 @@ static bool pack_write(struct store *store, struct listpack *pack, struct rdb_wr
 
 /* --- Nodes -------------------------------------------------------------------------------------------------------- */
 
-/* The entries of one node, from `place` on. Gives how many there are; the place is behind them. */
+/* Counts the entries for one node, from `place` on, and moves the cursor past them. */
 static unsigned node_measure(struct place *place, bool *more)
 {
     size_t bytes = 0;
@@ -132,7 +132,7 @@ static unsigned node_measure(struct place *place, bool *more)
     return n;
 }
 
-/* An entry's fields: names and values in turn. */
+/* An entry's fields: alternating names and values. */
 struct fields {
     struct stream_id id;
     const uint8_t *at, *end;
@@ -162,7 +162,7 @@ static bool same_names(const struct fields *a, const struct fields *b)
     return same;
 }
 
-/* False: the read is given up. */
+/* False: the read was cancelled. */
 static bool add_entry(struct store *store, struct listpack *pack, const struct fields *node, const struct fields *entry)
 {
     const bool same = same_names(node, entry);
@@ -192,7 +192,7 @@ static void write_raw_id(struct rdb_writer *w, struct stream_id id)
     rdb_write(w, bytes, sizeof bytes);
 }
 
-/* `place` is on the first of `n` entries. False: the read is given up. */
+/* `place` is on the first of `n` entries. False: the read was cancelled. */
 static bool write_node(struct store *store, struct rdb_writer *w, struct listpack *pack, struct place *place,
                        unsigned n)
 {
@@ -294,7 +294,7 @@ static bool write_consumers(struct store *store, const struct value *stream, uin
     return goes_on;
 }
 
-/* In the order in which they will be claimed. */
+/* Writes the released entries in the order in which they will be claimed. */
 static bool write_released(struct store *store, const struct value *stream, uint64_t group, struct rdb_writer *w)
 {
     struct stream_pending pending;

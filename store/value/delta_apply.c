@@ -35,7 +35,7 @@ static struct iovec read_bytes(struct reader *r, uint64_t len)
     return bytes;
 }
 
-/* Ordered values put the element where its content belongs, so that no piece can break their order. */
+/* Ordered values insert by the element's sort key, not by `rank`, so that no chunk can break their order. */
 const char *delta_insert(struct value_change *change, uint64_t rank, struct iovec element)
 {
     struct value *value = &change->value;
@@ -51,7 +51,7 @@ const char *delta_insert(struct value_change *change, uint64_t rank, struct iove
             return BAD_ELEMENT;
         }
     }
-    /* Small hashes and sets have no order of their own, but the ranks of later pieces are those of a tree. */
+    /* Small hashes and sets have no order of their own, but the ranks of later chunks are those of a tree. */
     const bool stays_small =
         value->large == NULL && value->count < VALUE_SMALL_ELEMENTS &&
         value_bytes(value) + packed_length_bytes(element.iov_len) + element.iov_len <= VALUE_SMALL_BYTES;
@@ -156,7 +156,7 @@ static bool head_read(const struct store *store, struct reader *r, struct iovec 
            (head->flags == DELTA_STAGES ? head->type == KEYSPACE_LIST : r->at == r->end && head->rank <= head->count);
 }
 
-/* Is the key what the piece was made for? */
+/* True if the key is in the state that the chunk was made for. */
 static bool is_in_step(const struct key *key, const struct head *head)
 {
     struct value value;

@@ -21,7 +21,7 @@
 
 #define HEAD_BYTES_MAX (2 + DELTA_STAGING_BYTES + PACKED_LENGTH_BYTES_MAX)
 #define SPLICE_BYTES_MAX ((size_t)3 * PACKED_LENGTH_BYTES_MAX)
-/* What a piece needs beside the bytes of its first element. */
+/* Bytes that a chunk needs beside those of its first element. */
 #define FRAME_BYTES_MAX (HEAD_BYTES_MAX + SPLICE_BYTES_MAX + PACKED_LENGTH_BYTES_MAX)
 static_assert(DELTA_CAPACITY_MIN >= 2 * FRAME_BYTES_MAX, "each piece makes progress");
 
@@ -66,7 +66,7 @@ struct delta_sender *delta_sender_new(struct store *store, unsigned database, st
 /* --- Rounds ---------------------------------------------------------------------------------------------------------
  */
 
-/* Have the sender's nodes gone with the store's memory? */
+/* True if the sender's nodes were freed together with the store's memory. */
 static bool is_discarded(const struct delta_sender *sender)
 {
     return sender->tree.root != NULL && sender->discards != sender->store->discards;
@@ -104,7 +104,7 @@ void delta_sender_free(struct delta_sender *sender)
     }
 }
 
-/* Can the key be sent as a difference from `tree`? */
+/* True if the key can be sent as a difference from `tree`. */
 static bool is_related(const struct delta_sender *sender, const struct key *key)
 {
     return sender->tree.root != NULL && !is_discarded(sender) && delta_is_for(key) && key_type(key) == sender->type;
@@ -116,7 +116,7 @@ static bool is_unchanged(const struct delta_sender *sender, const struct key *ke
     return is_related(sender, key) && key_large(key)->tree.root == sender->tree.root;
 }
 
-/* Of the next round. */
+/* Estimates the bytes that the next round will send. */
 static uint64_t changed_bytes(const struct delta_sender *sender, const struct key *key)
 {
     if (!is_related(sender, key)) {
@@ -191,7 +191,7 @@ static uint8_t *element_write(uint8_t *to, struct iovec element)
     return to + element.iov_len;
 }
 
-/* The next piece of an element that is too long for one. Gives the end. */
+/* Writes the next part of an element that is too long for one chunk. Returns the end. */
 static uint8_t *stage(struct delta_sender *sender, const struct diff_edit *edit, const struct delta_piece *piece)
 {
     struct round *round = sender->round;
@@ -213,8 +213,8 @@ static uint8_t *stage(struct delta_sender *sender, const struct diff_edit *edit,
     return element_write(to, part);
 }
 
-/* Splices on their way into a piece. The numbers of the open one are not known yet, so its elements are written behind
- * room for the longest ones. */
+/* Splices being written into a chunk. The header numbers of the open splice are not known yet, so space for the longest
+ * ones is left before its elements. */
 struct splices {
     uint8_t *open;
     uint64_t kept, removed, inserted;
@@ -250,7 +250,7 @@ static void splices_add(struct splices *s, const struct diff_edit *edit)
     }
 }
 
-/* Gives the end of the piece, which is its beginning if no edit was found. */
+/* Returns the end of the chunk, which is its beginning if no edit was found. */
 static uint8_t *splice_some(struct delta_sender *sender, const struct delta_piece *piece)
 {
     struct diff *diff = &sender->round->diff;

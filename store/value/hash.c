@@ -233,7 +233,7 @@ static bool find_due(const struct value_change *change, uint64_t time_ms, struct
     return false;
 }
 
-/* Removes the field at `place`. If names behind it have the same hash, those that are due go as well: looking for them
+/* Removes the field at `place`. If names after it have the same hash, those that are due go as well: looking for them
  * one by one would take long if there are many. Gives their number, at most `budget`. */
 static unsigned remove_due(struct value_change *hash, struct place *place, uint64_t time_ms, unsigned budget)
 {

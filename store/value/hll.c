@@ -132,8 +132,8 @@ static struct found_run sparse_find(const uint8_t *bytes, unsigned register_at)
     return f;
 }
 
-/* Joins neighbours of the same value among the first runs from `at` on. Redis looks at five, and the strings are to be
- * the same. */
+/* Joins neighbours of the same value among the first runs from `at` on. Like Redis, it examines five, so that the
+ * strings are equal. */
 static void join_runs(struct hll *hll, size_t at)
 {
     for (unsigned i = 0; i < 5 && at < hll->len; i++) {

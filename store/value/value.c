@@ -202,7 +202,7 @@ static bool indexed_seek(const struct value_type *type, const struct large *larg
     return found;
 }
 
-/* Puts the place on the first element of the same mark, or where that belongs. Gives how many there are, up to
+/* Puts the cursor on the first element of the same mark, or where that belongs. Gives how many there are, up to
  * VALUE_INDEX_ALIKE_MAX. */
 static unsigned indexed_alike(const struct value_type *type, const struct large *large, struct indexed *x)
 {
@@ -271,7 +271,7 @@ static void index_change(struct nodes *nodes, const struct value_type *type, str
     }
 }
 
-/* Is `place` on this element of the index, and no other has the same mark? False: perhaps. */
+/* True if `place` is on this index element, and no other has the same mark. May give a false negative. */
 static bool index_is_alone(const struct tree_order *order, const struct place *place, struct iovec second)
 {
     struct iovec next;
@@ -283,8 +283,8 @@ static bool index_is_alone(const struct tree_order *order, const struct place *p
     return order->mark(next) != order->mark(second);
 }
 
-/* `to` comes into the tree for `from`. In the index its element mostly has the same place. `at` is the first element of
- * the index with the mark of `from`, or NULL. */
+/* `to` replaces `from` in the tree. Its index element usually keeps its position. `at` is the first element of the
+ * index with the mark of `from`, or NULL. */
 static void index_move(struct nodes *nodes, const struct value_type *type, struct large *large, struct iovec from,
                        struct iovec to, const struct place *at)
 {
@@ -328,7 +328,7 @@ static bool has_derived(const struct value_type *type)
     return type->special != NULL || type->index_element != NULL || type->map_items != NULL;
 }
 
-/* What depends on an element that is in the tree. */
+/* Updates the data that is derived from an element of the tree. */
 static void large_count(struct nodes *nodes, const struct value_type *type, struct large *large, struct iovec element,
                         bool erase)
 {
@@ -618,7 +618,7 @@ bool value_overwrite(struct value_change *change, const struct place *place, str
     }
     change_touch(change);
     if (change->large != before && place->run == NULL) {
-        return false; /* the place is remembered, and somebody shares its leaf now */
+        return false; /* the cursor is from the memo, and its leaf is now shared */
     }
     const bool was_special = type->special != NULL && type->special(place->element);
     if (!tree_overwrite(&change->large->tree, place, end)) {
@@ -723,7 +723,7 @@ static void append_range(struct value_change *change, struct large *to, const st
     }
 }
 
-/* `n` elements of a leaf, from the place on, are about to go: adds them to `gone`. */
+/* `n` elements of a leaf, from the cursor on, are about to be removed: adds them to `gone`. */
 static void leave_leaf(struct value_change *change, const struct place *place, unsigned n, struct tree *gone)
 {
     const struct value_type *type = change->value.type;

@@ -17,7 +17,7 @@
 /* --- Scores ------------------------------------------------------------------------------------------------------- */
 
 /* The first byte of a score: the score itself if it is below SCORE_SHORT. Otherwise SCORE_DOUBLE, and the 8 bytes of a
- * double; or SCORE_PLUS or SCORE_MINUS and a number from 1 to 7, and so many bytes of an integer. */
+ * double; or SCORE_PLUS or SCORE_MINUS and a number from 1 to 7, and that many bytes of an integer. */
 #define SCORE_SHORT 240u
 #define SCORE_DOUBLE 240u
 #define SCORE_PLUS 240u
@@ -159,8 +159,9 @@ static bool valid(struct iovec element)
 /* An element of the index: the upper 48 bits of the name's hash, the highest byte first, and the score.
  *
  * Clients can make names with equal hashes: ZSCAN shows hashes as cursors, and XXH3 is not made to keep its seed
- * secret. To find one of many such names, all of them would have to be looked at. So later ones are *told apart*:
- * between hash and score they have a byte with which no score begins, and the first 8 bytes of the name's SHA-1. */
+ * secret. To find one of many such names, all of them would have to be compared. So later ones get a *distinct*
+ * form: between hash and score they have a byte with which no score begins, and the first 8 bytes of the name's
+ * SHA-1. */
 #define HASH_BYTES 6u
 #define TOLD_APART SCORE_MINUS
 #define TOLD_APART_BYTES (HASH_BYTES + 1u + 8u)
@@ -201,7 +202,7 @@ static size_t index_element(uint8_t to[VALUE_INDEX_BYTES_MAX], struct iovec elem
     return HASH_BYTES + score;
 }
 
-/* What stands before the score of a name that is told apart from others with this hash. */
+/* Writes what precedes the score in the distinct form of an index element. */
 static void told_apart_write(uint8_t to[TOLD_APART_BYTES], uint64_t hash, struct iovec name)
 {
     uint8_t digest[SHA1_DIGEST_LENGTH];
@@ -255,7 +256,7 @@ static void index_want(struct wanted *wanted, struct iovec index_element)
     *wanted = (struct wanted){.mark = index_mark(index_element), .compare = index_compare, .bytes = index_element};
 }
 
-/* To the first one of a hash. */
+/* A comparison that finds the first index element with a hash. */
 static int compare_hash(const struct wanted *wanted, struct iovec index_element)
 {
     return wanted->mark <= index_mark(index_element) ? -1 : 1;
@@ -319,7 +320,7 @@ bool zset_ahead_mark(const struct tree_ahead *search, uint64_t *mark)
     return hash == search->mark;
 }
 
-/* Among the names of this hash that are told apart. `index` is for this function alone. */
+/* Searches the index elements of this hash that have the distinct form. `index` is scratch space. */
 static bool find_told_apart(const struct value *zset, uint64_t hash, struct iovec name, struct place *place,
                             struct place *index)
 {

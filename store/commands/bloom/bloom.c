@@ -10,7 +10,7 @@
 
 #define NOT_FOUND "ERR not found"
 #define BAD_DATA "ERR received bad data"
-/* Of BF.SCANDUMP. Redis's 16 MiB would not fit a log entry. */
+/* Largest chunk that BF.SCANDUMP returns. Redis's 16 MiB would not fit a log entry. */
 #define CHUNK_BYTES_MAX ((uint64_t)1 << 20)
 
 /* False: the error has been replied. */
@@ -66,7 +66,7 @@ static void end_writing(struct writing *w, enum store_event event)
     }
 }
 
-/* Replies for each item, up to the first that finds no room. Returns the number of replies. */
+/* Replies for each item, up to the first that finds the filter full. Returns the number of replies. */
 static size_t add_items(struct store_call *call, struct writing *w)
 {
     enum bloom_result result = BLOOM_PRESENT;
@@ -191,7 +191,7 @@ static void write_field_cb(void *ctx, struct store_reply *to, int proto)
     reply_value(&call, field);
 }
 
-/* What Redis reports, with its own structures. MEMORY USAGE has what the filter takes here. */
+/* The size that Redis would report for its own structures. MEMORY USAGE has the real size. */
 static int64_t nominal_bytes(const struct bloom_header *header)
 {
     return 32 + 64 * (int64_t)header->n_layers + (int64_t)bloom_header_offset(header, header->n_layers);

@@ -93,8 +93,8 @@ static bool at_once(const struct value *value)
     return value->large == NULL || encoding[0] == 'l' || encoding[0] == 'i';
 }
 
-/* Put `place` on the first element for `cursor`, and give the cursor behind about `count` elements; 0: the end. A step
- * never ends between equal cursors. */
+/* Puts `place` on the first element for this SCAN cursor, and returns the SCAN cursor after about `count` elements; 0:
+ * the end. Elements with the same SCAN cursor are never split between two calls. */
 static uint64_t scan_bounds(struct store *store, const struct value *value, uint64_t cursor, uint64_t count,
                             struct place *first)
 {
@@ -131,7 +131,7 @@ void collection_scan(struct store_call *call, const struct collection_scan *scan
     if (!scan_cursor_parse(call, 2, &cursor) || !collection_read(call, call->argv[1], scan->type, &value)) {
         return;
     }
-    /* Redis doesn't look at the options if there is no such key. */
+    /* Redis doesn't parse the options if there is no such key. */
     const enum scan_subject subject = scan->type == KEYSPACE_HASH ? SCAN_HASH : SCAN_SET;
     if (value.count > 0 && !scan_options_parse(call, 3, subject, &filter, &count)) {
         return;

@@ -230,7 +230,7 @@ static uint64_t *live_ranks(const struct store_call *call, const struct value *h
     return ranks;
 }
 
-/* The same field may come several times. At least one is live. */
+/* Replies random fields, with repetition. The hash must have at least one unexpired field. */
 static void reply_repeated(struct store_call *call, const struct value *hash, uint64_t count, bool values)
 {
     const uint64_t live = count_live(call, hash);
@@ -256,7 +256,7 @@ static void reply_picked(struct store_call *call, const struct value *hash, uint
     const uint64_t live = count_live(call, hash);
     struct picks picks;
     count = count < live ? count : live;
-    /* If some have expired, any may have to take the place of one of them. */
+    /* If some fields have expired, any other field may be needed as a substitute. */
     if (!picks_init(&picks, hash->count, live < hash->count ? hash->count : count, keyspace_read_random(call->store))) {
         reply_error(call, "OOM not enough memory to pick that many fields");
         return;

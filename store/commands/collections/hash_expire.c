@@ -5,7 +5,7 @@
 
 /* --- Arguments ---------------------------------------------------------------------------------------------------- */
 
-/* The arguments behind "FIELDS numfields". */
+/* The arguments after "FIELDS numfields". */
 struct fields {
     const struct iovec *at;
     unsigned n;
@@ -17,7 +17,7 @@ static bool refuse_number(struct store_call *call)
     return false;
 }
 
-/* Where "FIELDS" stands, from argv[`from`] on; argc if it is missing. */
+/* The index of "FIELDS", searched from argv[`from`] on; argc if it is missing. */
 static unsigned fields_word(const struct store_call *call, unsigned from)
 {
     while (from < call->argc && !arg_is(call->argv[from], "FIELDS")) {
@@ -26,7 +26,7 @@ static unsigned fields_word(const struct store_call *call, unsigned from)
     return from;
 }
 
-/* Reads what follows the word at argv[`word`]: the number of fields, and so many times `width` arguments. */
+/* Parses what follows argv[`word`]: the number of fields, and `width` arguments for each field. */
 static bool fields_parse(struct store_call *call, unsigned word, unsigned width, struct fields *fields)
 {
     int64_t n = 0;
@@ -42,7 +42,7 @@ static bool fields_parse(struct store_call *call, unsigned word, unsigned width,
     return (n > 0 && (uint64_t)n == fields->n && fields->n * width == call->argc - word - 2) || refuse_number(call);
 }
 
-/* Begins a change of the fields that are named behind argv[1]: FIELDS n field... False: the error has been replied. */
+/* Begins a change of the fields that are named after argv[1]: FIELDS n field... False: the error has been replied. */
 static bool fields_change(struct store_call *call, struct fields *fields, struct value_change *hash)
 {
     if (!arg_is(call->argv[2], "FIELDS")) {
@@ -228,7 +228,7 @@ void cmd_hpersist(struct store_call *call)
 
 /* --- HGETDEL, HGETEX, HSETEX -------------------------------------------------------------------------------------- */
 
-/* What stands before "FIELDS" in HGETEX and HSETEX. */
+/* The options before "FIELDS" in HGETEX and HSETEX. */
 struct options {
     enum expiry_unit unit; /* EXPIRY_NONE: no new deadline */
     struct iovec time;
@@ -341,7 +341,7 @@ void cmd_hgetex(struct store_call *call)
     value_change_end(&hash, options.persist ? STORE_EVENT_HPERSIST : STORE_EVENT_HEXPIRE);
 }
 
-/* Do the conditions on the fields hold? */
+/* True if the fields meet the conditions in the options. */
 static bool fields_allow(const struct options *options, const struct value_change *hash, const struct fields *fields)
 {
     struct wanted wanted;

@@ -85,8 +85,8 @@ void cmd_linsert(struct store_call *call)
 
 /* --- By index ----------------------------------------------------------------------------------------------------- */
 
-/* Put `place` on the element argv[2]; negative numbers count from the end. False: there is none, or an error, which has
- * been replied, is *failed. */
+/* Puts `place` on the element with the index argv[2]; a negative one counts from the end. False: there is none, or an
+ * error has been replied and *failed is set. */
 static bool find_index(struct store_call *call, const struct value *list, struct place *place, bool *failed)
 {
     int64_t index;
@@ -157,7 +157,7 @@ void cmd_lrange(struct store_call *call)
     struct value list = {0};
     struct place place;
     uint64_t first, end;
-    /* Redis looks at the numbers first. */
+    /* Like Redis, validate the numbers before the key. */
     if (!parse_range(call, &first, &end, 0) || !list_read(call, &list) ||
         !parse_range(call, &first, &end, list.count)) {
         return;
@@ -202,7 +202,7 @@ void cmd_lrem(struct store_call *call)
     }
     const bool backward = count < 0;
     const uint64_t most = count == 0 ? UINT64_MAX : backward ? 0 - (uint64_t)count : (uint64_t)count;
-    uint64_t rank = backward ? list.value.count : 0; /* backward: of the element behind the next one */
+    uint64_t rank = backward ? list.value.count : 0; /* backward: one above the next element's rank */
     bool more = list.value.count > 0;
     while (more && (uint64_t)removed < most && (backward ? rank > 0 : rank < list.value.count)) {
         (void)value_at(&list.value, backward ? rank - 1 : rank, &place);

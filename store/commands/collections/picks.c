@@ -3,8 +3,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* If more than this part of all is picked, every rank is looked at in order. Otherwise ranks are drawn until a new one
- * comes, which takes at most 1.5 draws on average. */
+/* If more than 1/DRAWN_PART of the ranks is picked, all ranks are visited in order. Otherwise ranks are drawn until a
+ * new one comes, which takes at most 1.5 draws on average. */
 #define DRAWN_PART 3u
 
 __extension__ typedef unsigned __int128 uint128;

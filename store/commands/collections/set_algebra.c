@@ -9,7 +9,7 @@
 
 enum algebra { INTERSECTION, UNION, DIFFERENCE };
 
-/* The union or difference of up to so many sets is sent while it is found. */
+/* The union or difference of up to this many sets is replied while it is computed. */
 #define SENT_SETS 16u
 
 struct algebra_walk {
@@ -59,7 +59,7 @@ static unsigned base_of(const struct algebra_walk *walk)
     return base;
 }
 
-/* Does the member of set `at` belong to the result? In a union the first set that has it sends it. */
+/* True if this member of set `at` belongs to the result. In a union, the first set that has it replies it. */
 static bool walk_wants(const struct algebra_walk *walk, unsigned at, struct iovec member)
 {
     const unsigned to = walk->algebra == UNION ? at : walk->n;
@@ -125,7 +125,7 @@ static bool for_members(const struct algebra_walk *walk, unsigned from, unsigned
     return true;
 }
 
-/* Is there less work in removing the members of the other sets than in looking for each member in them? */
+/* True if removing the other sets' members is cheaper than looking up each member in those sets. */
 static bool removes_others(const struct algebra_walk *walk)
 {
     uint64_t others = 0;

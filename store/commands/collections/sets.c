@@ -167,7 +167,7 @@ void cmd_smove(struct store_call *call)
     struct value_change target;
     struct value old;
     if (keyspace_find(call->store, from) == NULL) {
-        reply_integer(call, 0); /* Redis looks no further: `to` may hold anything */
+        reply_integer(call, 0); /* as in Redis, `to` may be of any type */
         return;
     }
     if (!collection_read(call, to, KEYSPACE_SET, &old) || !collection_change(call, from, KEYSPACE_SET, &source)) {
@@ -186,9 +186,8 @@ void cmd_smove(struct store_call *call)
     reply_integer(call, moved);
 }
 
-/* The same number on every replica, and where a script runs before its effects are logged: revisions differ there. So
- * it depends on the time of the entry, and on the key and its members. A transaction may deal from several sets that
- * are equal. */
+/* SPOP's random seed must be equal on every replica, and in a script's speculation, where revisions differ. So it
+ * depends on the entry's time, the key and its members. A transaction may pop from several equal sets. */
 static uint64_t pop_random(const struct store_call *call)
 {
     const struct key *key = keyspace_find(call->store, call->argv[1]);

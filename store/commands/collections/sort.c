@@ -20,7 +20,7 @@
 /* Such a weight is expanded for each comparison: all of them together might not fit into memory. */
 #define WEIGHT_COMPRESSED UINT32_MAX
 
-/* Element and weight are borrowed from the content. There may be millions of items, so their lengths, which are below
+/* Element and weight are borrowed from the dataset. There may be millions of items, so their lengths, which are below
  * 512 MiB, take 4 bytes. */
 struct sort_item {
     const char *element;
@@ -104,7 +104,7 @@ static void choose_range(struct sort *sort, uint64_t count)
     sort->to = from + (limited ? (uint64_t)sort->options.count : left);
 }
 
-/* Only those of the range, if nothing is compared. */
+/* Loads the items; only those of the requested range if no sorting is needed. */
 static bool load_items(struct sort *sort, const struct value *value)
 {
     const bool in_order = sort->options.in_order, backwards = in_order && sort->options.descending;
@@ -147,7 +147,7 @@ static bool parse_score(struct iovec text, double *score)
     return number_parse_double((struct iovec){.iov_base = (char *)at, .iov_len = len}, score);
 }
 
-/* What each item is compared by. False: the error has been replied. */
+/* Loads the weight that each item is sorted by. False: the error has been replied. */
 static bool load_weights(struct sort *sort)
 {
     const bool by = sort->options.by.iov_base != NULL;
@@ -359,7 +359,7 @@ void cmd_sort(struct store_call *call)
         return;
     }
     if (call->reply == NULL && !sort.options.stores) {
-        return; /* nobody listens */
+        return; /* no client waits for the reply */
     }
     if (sort.options.in_order && value.type->type == KEYSPACE_SET) {
         /* A set has no order that anybody may rely on. */

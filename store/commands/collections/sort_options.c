@@ -19,7 +19,7 @@ bool sort_pattern_leads(struct iovec pattern)
 /* IDMP stores errors, so their texts depend on the feature level. */
 #define LEVEL_REMEDY 9u
 
-/* From this feature level on, a group takes patterns that lead only to its own keys. */
+/* From this feature level on, a Raft group accepts patterns that refer only to its own keys. */
 #define LEVEL_LOCAL_PATTERNS 9u
 
 static bool has_hash_tag(struct iovec name)
@@ -29,7 +29,7 @@ static bool has_hash_tag(struct iovec name)
     return close != NULL && close > open + 1;
 }
 
-/* Does the part before the star put every key into this group, and into the slot of the sorted key? */
+/* True if the part before the star keeps every key in this group, and in the slot of the sorted key. */
 static bool stays_local(const struct store_call *call, struct iovec pattern)
 {
     const struct store *store = call->store->beneath != NULL ? call->store->beneath->store : call->store;

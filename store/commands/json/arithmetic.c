@@ -13,7 +13,7 @@ static bool power_overflows(int64_t base, int64_t exponent, int64_t *result)
     return false;
 }
 
-/* Of positive factors. Saturates beyond the range of doubles, and well within that of real.h. */
+/* Multiplies positive factors. Saturates beyond the range of doubles, and well within that of real.h. */
 static long double times(long double a, long double b)
 {
     const long double product = real_multiply(STORE_LEVEL_REALS, a, b);

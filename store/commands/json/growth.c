@@ -7,7 +7,7 @@
 /* Heads and references, if an edit splits all containers around it. */
 #define SPLIT_BYTES (JSON_DEPTH_MAX * 2 * JSON_ELEMENT_BYTES_MAX)
 
-/* What one match gets. */
+/* What the command adds to each match. */
 struct addition {
     uint64_t bytes, values; /* of the client's texts */
     bool replaces;
@@ -26,7 +26,7 @@ static uint64_t planning_bytes(uint64_t document_bytes, uint64_t bytes)
     return all - least(all, STORE_GROWTH_WORKING_BYTES);
 }
 
-/* Each of so many edited texts may become too long, and be split. A value takes at least two bytes. */
+/* Each of the `texts` edited texts may become too long, and be split. A value takes at least two bytes. */
 static uint64_t split_bytes(uint64_t document_bytes, uint64_t texts)
 {
     return SPLIT_BYTES + least(texts * JSON_INLINE_VALUES_MAX, document_bytes / 2) * JSON_ELEMENT_BYTES_MAX;

@@ -13,7 +13,7 @@ void json_result_end(struct json_request *r)
     json_buffer_add_char(&r->results, 0);
 }
 
-/* Resolves escapes in pieces, which needs no memory that might be lacking. */
+/* Replies a string, unescaping it chunk by chunk, so that no allocation can fail. */
 static void reply_string(struct store_call *call, const struct json_node *string)
 {
     const char *at = string->text + 1;

@@ -226,7 +226,7 @@ void cmd_json_mset(struct store_call *call)
         memcpy(argv + 1, call->argv + i, 3 * sizeof *argv);
         ok = set(call, call->argv + i, SET_ALWAYS, STORE_EVENT_JSON_MSET) != FAILED;
     }
-    assert(ok || call->store->beneath != NULL); /* only a trial can refuse a write now */
+    assert(ok || call->store->beneath != NULL); /* only a speculation may refuse a write here */
     call->store->running = running;
     if (ok) {
         reply_ok(call);

@@ -38,8 +38,8 @@ void cmd_dump(struct store_call *call)
     }
 }
 
-/* So many elements may be in a payload of any length, and one more for every two bytes. Otherwise a command of a few
- * kilobytes could keep all nodes busy for minutes, with a list of equal elements. */
+/* Any payload may have this many elements, and one more for every two bytes. Otherwise a command of a few kilobytes
+ * could keep all nodes busy for minutes, with a list of equal elements. */
 #define ELEMENTS_FREE (1u << 18)
 
 /* --- Values that come back ---------------------------------------------------------------------------------------- */

@@ -1,6 +1,6 @@
-/* OBJECT ENCODING of collections, by the options of the cluster that decide about it in Redis. They change what clients
- * are told, never how a value is stored. The options are settings (store/settings.h). Where there are none, as in a
- * store without a server, the word comes from the type of the value. */
+/* OBJECT ENCODING of collections, by the cluster's settings (store/settings.h) that decide the encoding in Redis. They
+ * change the reply, never how a value is stored. Without settings, as in a store without a server, the name comes from
+ * the value's type. */
 #include "store/commands/keys/encoding.h"
 
 #include "store/arg.h"

@@ -1,4 +1,4 @@
-/* Commands on keys of any type: existence, names, and the whole content. */
+/* Commands on keys of any type: existence, names, and the whole dataset. */
 #include "store/commands/call.h"
 #include "store/keyspace/keyspace.h"
 #include "store/plant.h"
@@ -223,7 +223,7 @@ static bool may_flush(struct store_call *call, unsigned database)
     return true;
 }
 
-/* ASYNC and SYNC are the same: memory always goes step by step. */
+/* ASYNC and SYNC are the same: memory is always freed incrementally. */
 static bool parse_flush(struct store_call *call, unsigned database)
 {
     if (call->argc > 2 || (call->argc == 2 && !arg_is(call->argv[1], "SYNC") && !arg_is(call->argv[1], "ASYNC"))) {
@@ -259,7 +259,7 @@ void cmd_flushall(struct store_call *call)
     }
 }
 
-/* Goes through the log, to be behind all transfers that were made before. */
+/* This check goes through the log, so that it is ordered after all earlier transfers. */
 void cmd_flushable(struct store_call *call)
 {
     const bool all = arg_is(call->argv[1], "flushall");

@@ -1,5 +1,5 @@
-/* MEMORY: what keys take. The figures are those of the content, as store_memory counts it: the same on all replicas.
- * INFO memory has those of a node. */
+/* MEMORY: the sizes of keys. The numbers are logical sizes, as store_memory counts them, and so equal on all replicas.
+ * INFO memory reports a node's real usage. */
 #include "store/commands/call.h"
 #include "store/keyspace/keyspace.h"
 #include "store/keyspace/mutation.h"

@@ -1,5 +1,5 @@
-/* OBJECT: what a value looks like inside. Clients read Redis's words here, so the answers follow Redis's rules for the
- * same content; they depend on the content alone, not on how it came about. */
+/* OBJECT: the internals of a value. Clients expect Redis's encoding names, so the replies follow Redis's rules. They
+ * depend only on the current value, not on the writes that led to it. */
 #include "store/commands/call.h"
 #include "store/commands/keys/encoding.h"
 #include "store/value/value.h"
@@ -80,7 +80,7 @@ void object_freq(struct store_call *call)
     }
 }
 
-/* A trial can't know which revision the log will give to a change. */
+/* A speculation can't know which revision the log will give to a change. */
 void object_revision(struct store_call *call)
 {
     const struct key *key = find_or_null(call);

@@ -12,7 +12,7 @@
 #define SCAN_BUCKETS_PER_KEY 10
 #define SCAN_COUNT_DEFAULT 10
 
-/* Steps of a match between two looks at the clock. */
+/* Steps of pattern matching between two checks of whether to pause. */
 #define MATCH_STEPS 4096u
 
 /* The reply begins with the next cursor, or with the number of names. So the names found wait until the walk has ended.
@@ -21,7 +21,7 @@ struct walk {
     struct store_call *call;
     struct scan_filter filter;
     size_t visited;
-    const struct key **found; /* borrowed from the content */
+    const struct key **found; /* borrowed from the dataset */
     size_t n_found, capacity;
     bool failed; /* out of memory: some are missing */
 };

@@ -147,7 +147,7 @@ static void export_entry(struct exporter *x, struct iovec element)
     record_end(x);
 }
 
-/* What holds and tombstones have in common. */
+/* Writes the fields that holds and tombstones have in common. */
 static void put_result(struct exporter *x, const struct record *record)
 {
     put_bytes(x, "state", arg_of(ledger_record_states[record_exact_state(&x->ledger, record)]));

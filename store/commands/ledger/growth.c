@@ -5,7 +5,7 @@
 #include "store/value/fields.h"
 #include "store/value/ledger/ledger.h"
 
-/* Each argument may be stored twice: in an entry, and in a record or in the room that a hold keeps for its end. */
+/* Each argument may be stored twice: in an entry, and in a record or in the space that a hold keeps for its end. */
 static uint64_t add_to_ledger(struct store_growth *g, const struct iovec *argv, unsigned argc, uint64_t more)
 {
     more += LEDGER_CALL_BYTES_MAX;
@@ -27,8 +27,8 @@ uint64_t growth_ledger_consumer(struct store_growth *g, const struct iovec *argv
     return arg_is(argv[1], "CREATE") ? add_to_ledger(g, argv + 1, argc - 1, 0) : 0;
 }
 
-/* A name may stand in an element, in its metadata and in a tally. Each leg of a hold takes room, and perhaps a tally.
- */
+/* A name may stand in an element, in its metadata and in a tally. Each leg of a hold takes space, and perhaps a
+ * tally. */
 uint64_t growth_ledger_import(struct store_growth *g, const struct iovec *argv, unsigned argc)
 {
     uint64_t more = 0;

@@ -3,7 +3,7 @@
 
 #include "store/commands/ledger/text.h"
 
-/* What ledger_walk_begin takes on average. */
+/* The average work of ledger_walk_begin. */
 #define WORK_SEARCH ((uint64_t)64 * KEYSPACE_WORK_KEY)
 
 /* Replies the next `count` entries of the walk as an array, or as many as there are. */
@@ -48,7 +48,7 @@ static bool parse_history(struct store_call *call, struct history *history)
     return true;
 }
 
-/* Below STORE_LEVEL_RETENTION, the search for BEFORE gave up after so many entries of the account and as many of the
+/* Below STORE_LEVEL_RETENTION, the search for BEFORE gave up after this many entries of the account and as many of the
  * journal. IDMP stores the reply, so replicas of all versions must agree on it. */
 #define OLD_STEPS_MAX 10000u
 

@@ -10,7 +10,7 @@ struct step {
     struct store_call *call;
     struct value_change ledger;
     struct ledger_head head;
-    unsigned at;    /* of the word that names the step */
+    unsigned at;    /* index of the argument that names the step */
     uint64_t token; /* 0: none was given */
 };
 

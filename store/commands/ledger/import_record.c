@@ -222,7 +222,7 @@ static const char *add_entry(struct fields *f)
     return is_complete(f) ? import_entry(f->import, &entry) : f->error;
 }
 
-/* What holds and tombstones have in common. The state is that of an ended hold, or `other`. */
+/* Reads the fields that holds and tombstones have in common. The state is that of an ended hold, or `other`. */
 static void read_result(struct fields *f, enum record_state other, struct record *record)
 {
     record->state = word_of(f, "state", ledger_record_states, RECORD_STATES);

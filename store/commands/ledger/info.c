@@ -6,7 +6,7 @@
 #include "store/value/ledger/ledger_order.h"
 #include "store/value/ledger/ledger_retention.h"
 
-/* Of the entry after number `n`; 0-0 if there is none. */
+/* The id of the entry after number `n`; 0-0 if there is none. */
 static struct stream_id id_after(const struct value *ledger, const struct ledger_head *head, uint64_t n)
 {
     struct stream_id id;

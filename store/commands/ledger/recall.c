@@ -47,7 +47,7 @@ static bool parse(const struct iovec *argv, unsigned argc, struct iovec names[2]
     return valid;
 }
 
-/* False: there is no room for this transfer, or its arguments are wrong. */
+/* False: this transfer does not fit, or its arguments are wrong. */
 static bool add(struct store_recall *recall, unsigned database, const struct iovec *argv, unsigned argc)
 {
     const unsigned at = recall->request.argc, n = recall->n_transfers;

@@ -1,5 +1,5 @@
 /* LEDGER.REFUSALS and LEDGER.REFUSE. Refusals are not in the journal, so an archiver reads them with the first command,
- * and a replay brings them back with the second. Both write a refusal as the same five words. */
+ * and a replay brings them back with the second. Both write a refusal as the same five values. */
 #include "store/commands/ledger/text.h"
 #include "store/value/ledger/ledger_order.h"
 #include "store/value/ledger/ledger_refusal.h"
@@ -52,7 +52,7 @@ static bool parse_scan(struct store_call *call, struct scan *s)
     return parse_cursor(call, s);
 }
 
-/* Moves a place that is past the recent refusals to the older ones, if the scan needs those. False: the scan ends. */
+/* Moves a cursor that is past the recent refusals to the older ones, if the scan needs those. False: the scan ends. */
 static bool settle_place(const struct scan *s, struct place *place, bool is_recent)
 {
     if (!is_recent) {

@@ -4,7 +4,7 @@
 #include "store/levels.h"
 #include "store/value/ledger/ledger_rewind.h"
 
-/* The words before those of the change. */
+/* The number of arguments before the replayed command. */
 #define PREFIX_WORDS 4u
 
 /* Two halves of a payment are tried before either is made, as in LEDGER.SEND. */

@@ -123,7 +123,7 @@ static bool take_detail(const struct store_call *call, unsigned at, enum ledger_
     return true;
 }
 
-/* Of POST and VOID. Gives the number of arguments before these options. */
+/* Parses the trailing options of POST and VOID. Returns the number of arguments before them. */
 static unsigned take_last_details(const struct store_call *call, enum ledger_detail *detail)
 {
     unsigned argc = call->argc;

@@ -6,7 +6,7 @@
 
 #define ALIASES_MAX 64u
 
-/* By name or alias. NULL: there is none. */
+/* Finds an index by name or alias. NULL: there is none. */
 static const struct search_definition *find(const struct store_call *call, struct iovec name)
 {
     const struct search_index *index =
@@ -14,7 +14,7 @@ static const struct search_definition *find(const struct store_call *call, struc
     return index != NULL ? &index->definition : NULL;
 }
 
-/* The first new word must begin a field: it could also be read as an option of the last one. */
+/* The first new argument must begin a field: it could also be read as an option of the last one. */
 static void check_fields(const struct search_definition *old, const struct store_index *wanted,
                          struct search_error *error)
 {

@@ -41,7 +41,7 @@ static struct search_index *find_index(struct store_call *call, bool is_alone)
     struct search_index *index =
         keyspace_selected(call->store) == 0 ? search_catalog_find(call->store, call->argv[1]) : NULL;
     if (index == NULL && (call->command->flags & COMMAND_READ) != 0 && call->argc > 2) {
-        /* Clients look for RediSearch's words, which differ between queries and other commands. */
+        /* Clients match RediSearch's error texts, which differ between queries and other commands. */
         reply_error(call, STORE_INDEX_UNKNOWN ": %.*s: no such index", SEARCH_QUOTED(call->argv[1]));
     } else if (index == NULL) {
         reply_error(call, STORE_INDEX_UNKNOWN);

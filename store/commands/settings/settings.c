@@ -9,7 +9,7 @@
 
 #define FIRST 2u /* argument: the first name */
 #define WORDS 3u /* name, type, value */
-/* Below this feature level there must be room for the old values beside the new ones. */
+/* Below this feature level, the new values must fit beside the old ones. */
 #define REPLACES_FROM 3u
 
 enum when { WHEN_ALWAYS, WHEN_ABSENT, WHEN_REMOVE, WHEN_BOUND };
@@ -37,7 +37,7 @@ static bool is_wanted(const struct store_call *call, const struct store_setting 
     return when == WHEN_REMOVE ? exists && arg_equal(known.value, setting->value) : when == WHEN_ALWAYS || !exists;
 }
 
-/* Replies the error if not all of the settings can be stored. `*wanted`: so many are to be changed. */
+/* Replies the error if not all of the settings can be stored. Sets `*wanted` to how many are to be changed. */
 static bool check(struct store_call *call, enum when when, unsigned *wanted)
 {
     struct store_setting setting, known;

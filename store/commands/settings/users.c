@@ -10,7 +10,7 @@
 #define FIRST 1u /* argument: the first name */
 #define WORDS 3u /* name, revision, rules */
 #define PREFIX_BYTES (sizeof STORE_USER_PREFIX - 1)
-/* So much of STORE_SETTINGS_BYTES_MAX is left for options, however many users there are. */
+/* Bytes of STORE_SETTINGS_BYTES_MAX that are reserved for options, however many users there are. */
 #define OTHERS_BYTES (64u * 1024)
 
 /* Gives the setting of a user. `name` is the memory for its name. */

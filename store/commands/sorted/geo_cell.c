@@ -41,7 +41,7 @@ uint64_t geo_cell_score(struct geo_cell cell, bool behind)
 
 /* --- Places ------------------------------------------------------------------------------------------------------- */
 
-/* Which of 2^steps parts of [-max, max] holds the value? */
+/* The index of the part that holds the value, when [-max, max] is divided into 2^steps parts. */
 static uint32_t part_of(double value, double max, unsigned steps)
 {
     return (uint32_t)((value - -max) / (max - -max) * (double)(UINT64_C(1) << steps));
@@ -70,7 +70,7 @@ struct geo_box geo_cell_box(struct geo_cell cell)
 struct geo_cell geo_cell_move(struct geo_cell cell, int east, int north)
 {
     const uint32_t mask = (UINT32_C(1) << cell.steps) - 1;
-    /* The very corner of the map is a cell of its own, behind the last one. */
+    /* The very corner of the map is a cell of its own, after the last one. */
     cell.column = east == 0 ? cell.column : (cell.column + (uint32_t)east) & mask;
     cell.row = north == 0 ? cell.row : (cell.row + (uint32_t)north) & mask;
     return cell;
@@ -135,7 +135,7 @@ static struct geo_box shape_box(const struct geo_shape *shape)
                             .high = {.longitude = center.longitude + east, .latitude = center.latitude + north}};
 }
 
-/* Do the cells around this one reach as far as the box? */
+/* True if this cell and its neighbours cover the box. */
 static bool neighbours_hold(struct geo_cell cell, const struct geo_box *box)
 {
     return geo_cell_box(geo_cell_move(cell, 0, 1)).high.latitude >= box->high.latitude &&
@@ -195,7 +195,7 @@ void geo_shape_cells(const struct geo_shape *shape, struct geo_cell cells[GEO_CE
     (shape->vertices != NULL ? polygon_cells : cells_around_center)(shape, cells);
 }
 
-/* The even-odd rule: does the way east from the point cross an odd number of edges? */
+/* The even-odd rule: the point is inside if a ray from it to the east crosses an odd number of edges. */
 static bool polygon_has(const struct geo_shape *shape, struct geo_point point)
 {
     struct geo_point from = shape->vertices[shape->n_vertices - 1];

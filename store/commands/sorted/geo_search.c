@@ -12,7 +12,7 @@
 #include "store/value/zset.h"
 
 enum geo_command {
-    GEO_RADIUS,    /* GEORADIUS: a place, a radius and a unit, then options */
+    GEO_RADIUS,    /* GEORADIUS: a point, a radius and a unit, then options */
     GEO_BY_MEMBER, /* GEORADIUSBYMEMBER: a member instead of the place */
     GEO_SEARCH     /* GEOSEARCH: options alone */
 };
@@ -105,8 +105,8 @@ static bool parse_box(struct search *search, const struct iovec args[3])
     return true;
 }
 
-/* The number of vertices, then their places; there are `n_args` arguments in all. Distances are in metres, from the
- * centroid of the vertices. False: the error has been replied, or the read is given up. */
+/* The number of vertices, then their points; there are `n_args` arguments in all. Distances are in metres, from the
+ * centroid of the vertices. False: the error has been replied, or the read was cancelled. */
 static bool parse_polygon(struct search *search, const struct iovec *args, unsigned n_args)
 {
     struct geo_shape *shape = &search->shape;
@@ -163,7 +163,7 @@ static bool parse_word(struct search *search, struct iovec word)
            arg_is(word, "ASC") || arg_is(word, "DESC");
 }
 
-/* What GEOSEARCH alone has. Gives the number of words, 0: it is something else, or an error has been replied (`ok`). */
+/* Parses an option that only GEOSEARCH has. Returns its number of arguments; 0: another option, or an error (`ok`). */
 static unsigned parse_search_option(struct search *search, unsigned at, bool *ok)
 {
     const struct iovec *argv = &search->call->argv[at];
@@ -238,7 +238,7 @@ static bool parse_options(struct search *search, unsigned at)
     return true;
 }
 
-/* Do the options fit together? */
+/* Checks that the options can be combined. */
 static bool check_options(const struct search *search)
 {
     struct store_call *call = search->call;
@@ -261,7 +261,7 @@ static bool check_options(const struct search *search)
     return false;
 }
 
-/* What stands before the options. Gives the place of the first option, 0: the error has been replied. */
+/* Parses the arguments before the options. Returns the index of the first option; 0: the error has been replied. */
 static unsigned parse_begin(struct search *search, unsigned key)
 {
     const struct iovec *argv = search->call->argv;
@@ -269,7 +269,7 @@ static unsigned parse_begin(struct search *search, unsigned key)
     case GEO_RADIUS:
         return geo_point_parse(search->call, &argv[2], &search->shape.center) && parse_circle(search, &argv[4]) ? 6 : 0;
     case GEO_BY_MEMBER:
-        /* Redis doesn't look at them if there is no such key. */
+        /* Redis doesn't validate these arguments if there is no such key. */
         return search->zset.count == 0 || (parse_member(search, argv[2]) && parse_circle(search, &argv[3])) ? 5 : 0;
     case GEO_SEARCH:
         break;

@@ -10,7 +10,7 @@
 
 enum { ADD_NX = 1, ADD_XX = 2, ADD_GT = 4, ADD_LT = 8, ADD_CH = 16, ADD_INCR = 32 };
 
-/* What became of members. */
+/* Counts what ZADD did to the members. */
 struct added {
     unsigned flags;
     int64_t n_new, n_changed;
@@ -18,7 +18,7 @@ struct added {
     double score; /* which it has now */
 };
 
-/* Reads the options from argv[2] on. Gives the first argument behind them. */
+/* Reads the options from argv[2] on. Returns the index of the argument after them. */
 static unsigned parse_add_options(const struct store_call *call, unsigned *flags)
 {
     static const struct {

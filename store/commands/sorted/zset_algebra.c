@@ -29,8 +29,8 @@ struct algebra {
     enum aggregate aggregate;
     bool with_scores;
     bool stores;    /* the result; else it is replied */
-    bool counts;    /* only its members are counted ... */
-    uint64_t limit; /* ... up to here */
+    bool counts;    /* only the result's members are counted */
+    uint64_t limit; /* stop counting at this number */
     struct source *sources;
     unsigned n;
     struct value_change result;
@@ -303,7 +303,7 @@ static bool step_remove(struct algebra *algebra, const struct source *source, co
     return true;
 }
 
-/* Is there less work in removing the members of the other sources than in looking for each member in them? */
+/* True if removing the other sources' members is cheaper than looking up each member in those sources. */
 static bool removes_others(const struct algebra *algebra)
 {
     const uint64_t first = algebra->sources[0].value.count;
@@ -341,7 +341,7 @@ static int compare_sources(void *ctx, const void *a, const void *b)
     return left->number < right->number ? -1 : 1;
 }
 
-/* The smallest come first. False: the read is given up. */
+/* Sorts the sources, the smallest first. False: the read was cancelled. */
 static bool sort_sources(struct algebra *algebra)
 {
     const struct merge_sort by = {.item_bytes = sizeof *algebra->sources, .compare = compare_sources};

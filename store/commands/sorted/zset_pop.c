@@ -50,7 +50,7 @@ static void pop_members(struct store_call *call, struct value_change *zset, uint
     value_change_end(zset, highest ? STORE_EVENT_ZPOPMAX : STORE_EVENT_ZPOPMIN);
 }
 
-/* The same for up to `count`, as a whole reply. */
+/* Pops up to `count` members, and makes the whole reply. */
 static void pop(struct store_call *call, struct value_change *zset, uint64_t count, bool highest, enum pop_form form)
 {
     const uint64_t n = count < zset->value.count ? count : zset->value.count;
@@ -160,7 +160,7 @@ static void reply_ranked(struct store_call *call, const struct value *zset, uint
     }
 }
 
-/* `count` different members, or all; below 0: so many, perhaps several times the same. */
+/* Replies up to `count` different random members; if `count` is negative, -`count` members with repetition. */
 static void reply_random(struct store_call *call, const struct value *zset, int64_t count, bool with_scores)
 {
     const bool different = count > 0;

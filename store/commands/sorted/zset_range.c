@@ -8,14 +8,14 @@
 enum range_by { BY_ANY, BY_RANK, BY_SCORE, BY_NAME };
 enum range_direction { ANY_DIRECTION, UPWARDS, DOWNWARDS };
 
-/* Of a range of scores or names. */
+/* One bound of a range of scores or names. */
 struct border {
     struct zset_border at;
-    bool by_name; /* before this name, or behind it, as `at.after` says */
+    bool by_name; /* before this name, or after it, as `at.after` says */
     struct iovec name;
 };
 
-/* What a call asks for. */
+/* The range and the options that a call asks for. */
 struct range {
     enum range_by by; /* ANY: the options may say */
     enum range_direction direction;
@@ -102,8 +102,8 @@ static bool parse_option(struct store_call *call, unsigned *at, bool stores, str
     return true;
 }
 
-/* Reads the two borders at argv[`at`], and the options behind them. `range` has what the command's name says. False:
- * the error has been replied. */
+/* Reads the two borders at argv[`at`], and the options after them. `range` has what the command's name says. False: the
+ * error has been replied. */
 static bool parse_range(struct store_call *call, unsigned at, bool stores, struct range *range)
 {
     range->limit = -1;

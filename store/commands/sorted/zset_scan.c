@@ -6,9 +6,9 @@
 #include "store/commands/keys/scan.h"
 #include "store/value/zset.h"
 
-/* The hash leads to a score, and the member is among those of this score. If there are more of them than this, the step
- * looks at all members of the set instead. Then it is as long as this part of them at least, so that the whole scan
- * does not take too long. */
+/* The index maps a name's hash to a score, and the member is then searched among those of this score. If more members
+ * than this share it, the call scans the whole set instead. Such a call covers at least 1/LONG_STEP_PART of the set, so
+ * that a full scan does not take too long. */
 #define SCORE_MEMBERS_MAX 512u
 #define LONG_STEP_PART 256u
 /* Finding a member by its hash costs about as much as looking at this many. The choice decides the order of a reply,
@@ -65,7 +65,7 @@ static uint64_t members_of_score(const struct value *zset, double score)
     return zset_seek(zset, &(struct zset_border){.score = score, .after = true}, &place) - before;
 }
 
-/* Sets `to` behind about `count` members, never between equal hashes. False: two have one hash, or too many have one
+/* Sets `to` after about `count` members, never between equal hashes. False: two have one hash, or too many have one
  * score. */
 static bool find_end(struct scan *scan, uint64_t count)
 {
@@ -156,7 +156,7 @@ void cmd_zscan(struct store_call *call)
     if (!scan_cursor_parse(call, 2, &scan.from) || !collection_read(call, call->argv[1], KEYSPACE_ZSET, &scan.zset)) {
         return;
     }
-    /* Redis doesn't look at the options if there is no such key. */
+    /* Redis doesn't parse the options if there is no such key. */
     if (scan.zset.count > 0 && !scan_options_parse(call, 3, SCAN_ZSET, &scan.filter, &count)) {
         return;
     }

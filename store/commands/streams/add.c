@@ -197,7 +197,8 @@ static void add_record(struct value_change *stream, const struct stream_record *
     stream_producers_write(stream, &producers);
 }
 
-/* ACKED may remove entries from the middle, which the effect of an addition can't tell: so that is a second change. */
+/* ACKED may remove entries from the middle, which the effect of an addition can't express: so that is a second
+ * change. */
 static void trim_and_end(struct store_call *call, struct value_change *stream, const struct trim *trim)
 {
     const bool is_apart = trim->by != TRIM_NONE && trim->references == REFERENCES_ACKED;
@@ -374,7 +375,7 @@ static bool parse_setting(struct store_call *call, struct setting *new)
     return ok;
 }
 
-/* Does it fit the entries that are there? False: the error has been replied. */
+/* Checks XSETID's values against the stream's entries. False: the error has been replied. */
 static bool setting_fits(struct store_call *call, const struct value *stream, const struct setting *new)
 {
     const uint64_t length = stream_length(stream);

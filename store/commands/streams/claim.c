@@ -10,7 +10,7 @@ struct claim {
     uint64_t idle_min_ms;
     int64_t deliveries; /* the new count; -1: one more, unless only ids are replied */
     bool only_ids;
-    bool force;            /* entries that are pending for nobody become so */
+    bool force;            /* FORCE: also take entries that are not pending */
     struct stream_id last; /* LASTID */
     size_t n;              /* claimed */
 };
@@ -47,7 +47,7 @@ static bool is_idle(const struct store_call *call, const struct claim *claim, co
            stream_pending_idle_ms(pending, store_time_ms(call->store)) >= claim->idle_min_ms;
 }
 
-/* `entry` is the place of the entry. */
+/* `entry` is a cursor on the stream entry. */
 static void take(struct store_call *call, struct claim *claim, struct stream_pending *pending,
                  const struct place *entry)
 {
@@ -174,7 +174,7 @@ void cmd_xclaim(struct store_call *call)
 
 /* --- XAUTOCLAIM --------------------------------------------------------------------------------------------------- */
 
-/* For each one that is wanted, so many pending entries are looked at. */
+/* XAUTOCLAIM examines at most this many pending entries for each one that COUNT asks for. */
 #define AUTOCLAIM_LOOKS 10u
 
 /* Pending entries from one id up to another one. */
@@ -281,7 +281,7 @@ void cmd_xautoclaim(struct store_call *call)
 
 /* --- XNACK -------------------------------------------------------------------------------------------------------- */
 
-/* What becomes of the number of deliveries. */
+/* What XNACK does to an entry's delivery count. */
 enum release_mode {
     RELEASE_SILENT, /* the last one does not count */
     RELEASE_FAIL,   /* it stays */
@@ -292,7 +292,7 @@ struct release {
     enum release_mode mode;
     struct stream_ids ids;
     int64_t deliveries; /* RETRYCOUNT; -1: as the mode says */
-    bool force;         /* entries that are pending for nobody become so */
+    bool force;         /* FORCE: also take entries that are not pending */
 };
 
 /* Gives the number of arguments that an option takes; 0: the error has been replied. */

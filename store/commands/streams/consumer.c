@@ -57,7 +57,7 @@ void visit_deliver(struct visit *visit, struct stream_pending *pending)
     pending->consumer = visit->consumer.number;
     pending->delivered_ms = visit->delivered_ms;
     (void)visit_queue_end(visit);
-    /* Among rising ids the turn need not change. */
+    /* While the ids rise they order the deliveries, so the sequence number need not change. */
     visit->turn += visit->has_turn && stream_id_compare(pending->id, visit->last) < 0;
     visit->last = pending->id;
     pending->turn = visit->turn;

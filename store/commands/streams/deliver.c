@@ -1,5 +1,5 @@
-/* XREADGROUP: delivers entries of streams to a consumer. It changes the group, and who asks twice gets other entries:
- * so it is a write, and all replicas deliver the same. */
+/* XREADGROUP: delivers entries of streams to a consumer. It changes the group, and a second call gets other entries: so
+ * it is a write, and all replicas deliver the same. */
 #include "store/commands/collections/collection.h"
 #include "store/commands/streams/consumer.h"
 #include "store/commands/streams/read.h"
@@ -13,7 +13,7 @@ struct delivery {
     uint64_t n, most; /* entries that are replied */
 };
 
-/* ">" asks for entries that the group has not delivered yet. An id asks again for those behind it that are pending for
+/* ">" asks for entries that the group has not delivered yet. An id asks again for those after it that are pending for
  * this consumer. False: the error has been replied. */
 static bool parse_wanted(struct store_call *call, struct iovec arg, bool *wants_new, struct stream_id *id)
 {
@@ -104,7 +104,7 @@ static void deliver_idle(struct store_call *call, struct delivery *d, const stru
     d->visit.is_active = true;
 }
 
-/* Entries behind those that the group has delivered. */
+/* Delivers entries after the group's last delivered id. */
 static void deliver_new(struct store_call *call, struct delivery *d)
 {
     struct visit *visit = &d->visit;
@@ -133,7 +133,7 @@ static void deliver_new(struct store_call *call, struct delivery *d)
     }
 }
 
-/* What is pending for the consumer behind `id`. */
+/* Delivers again the consumer's pending entries after `id`. */
 static void deliver_again(struct store_call *call, struct delivery *d, struct stream_id id)
 {
     const struct value *stream = &d->visit.stream.value;

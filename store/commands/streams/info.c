@@ -53,7 +53,7 @@ static void reply_edge(struct store_call *call, const char *name, const struct v
     }
 }
 
-/* Does the reply have the fields that came after Redis 7.0? */
+/* True if the reply includes the fields that were added after Redis 7.0. */
 static bool has_new_fields(const struct store_call *call)
 {
     return call->level >= STORE_LEVEL_STREAMS;

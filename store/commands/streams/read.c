@@ -69,7 +69,7 @@ static bool parse_number_option(struct store_call *call, unsigned at, struct str
         reading->count = ok && number > 0 ? (uint64_t)number : UINT64_MAX;
         return ok;
     }
-    /* Nobody waits yet: if there is nothing to read, the reply is null at once, as in a transaction. */
+    /* The store never blocks: if there is nothing to read, the reply is null at once, as in a transaction. */
     if (!ok || number < 0) {
         reply_error(call, ok ? "ERR timeout is negative" : "ERR timeout is not an integer or out of range");
         return false;
@@ -156,7 +156,7 @@ uint64_t stream_reading_most(const struct stream_reading *reading)
     return reading->count < reading->left ? reading->count : reading->left;
 }
 
-/* The id behind which to read. False: the error has been replied. */
+/* Parses the id after which to read. False: the error has been replied. */
 static bool parse_position(struct store_call *call, const struct value *stream, struct iovec arg, struct stream_id *id)
 {
     struct stream_head head;
@@ -198,7 +198,7 @@ static bool check_streams(struct store_call *call, const struct stream_reading *
     return true;
 }
 
-/* The entries behind `id`. False: there are none, and nothing is replied. */
+/* Replies the entries after `id`. False: there are none, and nothing is replied. */
 static bool reply_behind(struct store_call *call, struct iovec name, const struct value *stream, struct stream_id id,
                          struct stream_reading *reading)
 {

@@ -60,7 +60,7 @@ static bool remove_entry(struct value_change *stream, struct stream_id id)
 
 /* --- Trimming ----------------------------------------------------------------------------------------------------- */
 
-/* MAXLEN or MINID and what follows at argv[*at]; moves *at to the last word. False: the error has been replied. */
+/* MAXLEN or MINID and what follows at argv[*at]; moves *at to the last argument. False: the error has been replied. */
 static bool parse_trim(struct store_call *call, unsigned *at, struct trim *trim)
 {
     const enum trim_by by = arg_is(call->argv[*at], "MAXLEN") ? TRIM_LENGTH : TRIM_ID;
@@ -179,7 +179,7 @@ static uint64_t trim_singly(struct value_change *stream, enum stream_references 
         (void)keyspace_goes_on(stream->store, KEYSPACE_WORK_KEY);
     }
     if (!has_gap) {
-        popped_begin(stream->store); /* the new length tells what has gone */
+        popped_begin(stream->store); /* the new length implies which entries went */
     }
     return removed;
 }

@@ -36,7 +36,7 @@ static bool parse_time_option(const struct store_call *call, unsigned *at, struc
     return false;
 }
 
-/* IFEQ is allowed at every feature level; IFNE, IFDEQ and IFDNE need COMPARE_LEVEL. */
+/* IFEQ needs feature level 2; the newer IFNE, IFDEQ and IFDNE need COMPARE_LEVEL. */
 static bool may_compare(const struct store_call *call, struct iovec word)
 {
     return call->level >= (arg_is(word, "IFEQ") ? 2u : COMPARE_LEVEL);
@@ -74,7 +74,7 @@ static bool parse_getex_option(const struct store_call *call, unsigned *at, stru
     return parse_time_option(call, at, options);
 }
 
-/* Writes a value with a deadline. If the deadline has already passed, the key is written and then removed. */
+/* Writes a value with a deadline. If the deadline has already passed, the key is removed instead. */
 static void write_value(struct store *store, struct iovec name, struct iovec value, int64_t deadline_ms)
 {
     if (!expiry_passed(store, deadline_ms)) {

@@ -180,7 +180,8 @@ struct float_format {
     int digits; /* with fewer, rounding gives the same number or no candidate */
 };
 
-/* Of bits without the sign. Those of infinity give the number that would follow the largest one. */
+/* The value of a float's bits without the sign. The bits of infinity give the number that would follow the largest
+ * one. */
 static double magnitude(struct float_format format, uint64_t bits)
 {
     const uint64_t one = UINT64_C(1) << format.fraction_bits;

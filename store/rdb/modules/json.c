@@ -7,7 +7,7 @@
 #include "store/value/json/text.h"
 
 enum { VERSION_TEXT = 3, VERSION_CBOR = 4 };
-/* A document counts as one element for so many bytes, which limits what a short, compressed payload may hold. */
+/* A document counts as one element per this many bytes, which limits what a short, compressed payload may hold. */
 #define ELEMENT_BYTES 16u
 
 /* Replicas must not differ in what they accept, so a lack of memory ends the process. */

@@ -16,7 +16,7 @@ static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvw
 static const struct module {
     struct rdb_type type; /* its name is that of TYPE */
     unsigned first_version, last_version;
-    unsigned times; /* the value, and the memory to read it, take at most so many times the bytes of its texts */
+    unsigned times; /* the value, and the memory to read it, take at most this many times the bytes of its texts */
 } modules[] = {
     {{.number = RDB_TYPE_MODULE, .kind = RDB_JSON}, 3, 3, 10},
     {{.number = RDB_TYPE_MODULE, .kind = RDB_JSON}, 4, 4, 32},

@@ -4,7 +4,7 @@
 #include "store/value/json/element.h"
 #include "store/value/json/text.h"
 
-/* For stepping to a child, beside the bytes that are scanned. */
+/* The work counted for moving to a child, beside the bytes that are scanned. */
 #define WORK_CHILD 32u
 #define SLOWER_THAN_COPYING 4u
 

@@ -246,7 +246,7 @@ static bool has_room(const struct json_plan *plan)
     return added <= removed || value_bytes(&plan->document->value) + added - removed <= JSON_BYTES_MAX;
 }
 
-/* As a rule, a path gives its matches in this order. */
+/* True if the edits are already sorted, as a path's matches usually are. */
 static bool is_ascending(const struct json_plan *plan)
 {
     size_t i = 1;

@@ -122,7 +122,7 @@ static void set_label(struct json_layout *layout, uint64_t rank, uint64_t label,
     count_work(layout, copy->len);
 }
 
-/* Makes room for `n` children before the element at `rank`, whose predecessor has the label `near`. Spreads the
+/* Frees labels for `n` children before the element at `rank`, whose predecessor has the label `near`. Spreads the
  * children in the smallest aligned range of labels that is sparse enough. Wider ranges must be sparser, which keeps the
  * amortized number of relabelled children per insertion logarithmic. */
 static struct labels spread(struct json_layout *layout, uint64_t id, uint64_t rank, uint64_t near, uint64_t n)

@@ -8,9 +8,9 @@
 #include "store/keyspace/state.h"
 #include "store/value/json/document.h"
 
-/* Comparing all pairs of so many names is faster than hashing them. */
+/* Comparing all pairs of up to this many names is faster than hashing them. */
 #define FEW_NAMES 12u
-/* In a slot: the member is in the new text already. */
+/* A flag in a hash slot: the member is already in the new text. */
 #define WRITTEN (UINT32_C(1) << 31)
 
 /* A hash table whose slots hold the number of the last member of each name, from 1. */

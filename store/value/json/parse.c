@@ -1,4 +1,4 @@
-/* Makes any JSON text canonical: yyjson reads it piece by piece (cutter.h), and this file writes it again. yyjson gives
+/* Makes any JSON text canonical: yyjson reads it chunk by chunk (cutter.h), and this file writes it again. yyjson gives
  * all names and values in one array, in the order of the text. */
 #include <assert.h>
 #include <yyjson.h>
@@ -11,7 +11,7 @@ static_assert(JSON_PIECE_PADDING >= YYJSON_PADDING_SIZE, "yyjson reads a piece i
 
 /* An open container. */
 struct frame {
-    uint32_t left;     /* children in this piece that have not begun */
+    uint32_t left;     /* children in this chunk that have not begun */
     uint32_t names_at; /* where its own begin in `names` */
     bool is_object, drops_nulls;
 };
@@ -73,7 +73,7 @@ void json_quote(struct iovec bytes, struct json_buffer *to)
     }
 }
 
-/* Copies from the piece. A constant length needs no call, and both buffers have that much to spare. */
+/* Copies from the chunk. A constant length needs no call, and both buffers have that much to spare. */
 static inline char *copy(char *to, const char *from, size_t len)
 {
     if (len <= JSON_PIECE_PADDING) {
@@ -220,7 +220,7 @@ static inline char *write_child(struct writer *w, char *to, yyjson_val *name, yy
 
 /* --- Pieces ------------------------------------------------------------------------------------------------------- */
 
-/* Moves `*at` past the containers that the piece reopens, and past their placeholder or the rest of a string. */
+/* Moves `*at` past the containers that the chunk reopens, and past their placeholder or the rest of a string. */
 static char *resume(struct writer *w, char *to, yyjson_val **at)
 {
     for (struct frame *frame = w->open + 1; frame <= w->inner; frame++) {
@@ -260,7 +260,7 @@ static void write_piece(struct writer *w, yyjson_doc *parsed)
     }
 }
 
-/* After each pass over a piece, which a name or a number can make long. */
+/* Reports work after each pass over a chunk, which a long name or number can make large. */
 static bool goes_on(struct writer *w)
 {
     enum { SLOWER_THAN_COPYING = 16 };

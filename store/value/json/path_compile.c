@@ -63,7 +63,7 @@ static bool sees_digit(const struct compiler *c)
     return c->at < c->end && *c->at >= '0' && *c->at <= '9';
 }
 
-/* With the blanks around it. PATH_OMITTED: there is none. */
+/* Reads an integer and the blanks around it. PATH_OMITTED: there is none. */
 static int64_t take_integer(struct compiler *c)
 {
     int64_t value = 0;
@@ -118,7 +118,7 @@ static void emit_json(struct compiler *c, enum path_op op, struct iovec text)
     }
 }
 
-/* `content` stood between two such quotes. */
+/* `content` is the text between two quotes of this kind. */
 static void emit_string(struct compiler *c, enum path_op op, struct iovec content, char quote)
 {
     struct json_buffer text = {0};

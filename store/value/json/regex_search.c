@@ -51,7 +51,7 @@ static bool is_in_set(const struct matcher *m, const struct regex_step *set)
     return ((set->b & REGEX_OF_WORDS) == 0 || require_ascii(m, code)) && is_in != ((set->b & REGEX_NEGATED) != 0);
 }
 
-/* For a step that takes no character: does the next one follow? */
+/* For a step that consumes no character: true if the automaton may continue with the next step. */
 static bool passes(const struct matcher *m, const struct regex_step *step)
 {
     if (step->op == REGEX_BOUNDARY) {

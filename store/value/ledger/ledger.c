@@ -140,7 +140,7 @@ struct store_backlog ledger_backlog(const struct key *key, uint64_t time_ms)
                                   .trims = head.flags != 0 && head.due_ms <= time_ms};
 }
 
-/* What is left waits for the next mutation. */
+/* Work beyond the budget is left for the next mutation. */
 static unsigned expire(struct value_change *ledger, uint64_t time_ms, unsigned budget)
 {
     (void)time_ms; /* the store's */

@@ -45,7 +45,7 @@ static inline struct reader take_heading(struct iovec element, struct ledger_ent
     return r;
 }
 
-/* Of a valid element. */
+/* Skips `n` numbers. The element must be valid. */
 static inline const uint8_t *skip_numbers(const uint8_t *at, unsigned n)
 {
 #pragma GCC unroll 5

@@ -132,7 +132,7 @@ void ledger_note_account(struct value_change *ledger, uint64_t mark, const struc
     value_note(ledger, mark, place);
 }
 
-/* The first piece has the kind and the label. */
+/* The first chunk has the kind and the label. */
 static void put_pieces(struct value_change *ledger, struct pieces pieces)
 {
     const struct iovec element = pieces.at[0];

@@ -40,7 +40,7 @@ bool record_parse(struct iovec element, struct record *record)
     for (unsigned i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
         *numbers[i] = r.at < r.end ? take_number(&r) : 0;
     }
-    /* What follows in a pending one is room for the entries that end it. */
+    /* The rest of a pending record is space reserved for the entries that will end it. */
     return r.ok && record->id.iov_len > 0 && record->state <= STATE_POSTED_PART && record->legs <= LEDGER_LEGS_MAX &&
            record->outcome <= LEDGER_FINAL_MAX && (r.at == r.end || record->state == STATE_PENDING);
 }
@@ -212,7 +212,7 @@ void record_write(struct value_change *ledger, const struct record *record, cons
     for (unsigned i = 0; i < n; i++) {
         to = put_number(to, numbers[i]);
     }
-    /* An open hold takes the room for the entries that end it, so that it can end when memory is full. */
+    /* An open hold reserves the space for the entries that end it, so that it can end when memory is full. */
     for (unsigned i = 0; held != NULL && i < held->n; i++) {
         const size_t room =
             LEDGER_LEG_BYTES_MAX + record->id.iov_len + held->at[i].from.iov_len + held->at[i].to.iov_len;

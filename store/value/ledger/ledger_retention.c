@@ -2,9 +2,10 @@
  *
  *   in the journal --KEEP, acknowledged--> tombstone --forgotten_ms passes it--> forgotten --with its block--> gone
  *
- * The first and the last step are budgeted work, and don't change the reply to a retry. The middle one does, so it is
- * one assignment, made before any budgeted work of the same instant. A script's trial (store/script/overlay.c) and the
- * log entry with its effects thus agree on which ids are remembered, although their budgets differ. */
+ * The first and the last step are budgeted work, and don't change the reply to a retry. The middle one does, so it
+ * is one assignment, made before any budgeted work of the same instant. A script's speculation
+ * (store/script/overlay.c) and the log entry with its effects thus agree on which ids are remembered, although their
+ * budgets differ. */
 #include "store/value/ledger/ledger_retention.h"
 
 #include "store/plant.h"
@@ -20,7 +21,7 @@
 #define TRIM_INTERVAL_MS UINT64_C(100)
 /* The cutoff advances so often, by at most twice as much: after an outage, clients have half of DEDUP to retry. */
 #define STEP_MS UINT64_C(60000)
-/* So many entries or tombstones take as long to remove as one key. */
+/* This many entries or tombstones take as long to remove as one key. */
 #define REMOVALS_PER_KEY 4u
 
 static uint64_t min_of(uint64_t a, uint64_t b)

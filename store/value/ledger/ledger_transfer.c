@@ -18,7 +18,7 @@
 
 /* --- Planning ----------------------------------------------------------------------------------------------------- */
 
-/* What is about to happen. Nothing is written before it is known that all legs are possible. */
+/* A planned transfer. Nothing is written until all legs are known to be possible. */
 struct plan {
     struct value_change *ledger;
     unsigned flags;
@@ -32,8 +32,8 @@ struct plan {
     bool charges_limits;
     unsigned n, n_accounts;
     struct ledger_entry entries[LEDGER_LEGS_MAX];
-    struct ledger_account accounts[2 * LEDGER_LEGS_MAX]; /* as they are after the legs so far ... */
-    struct place places[2 * LEDGER_LEGS_MAX];            /* ... and where they were found */
+    struct ledger_account accounts[2 * LEDGER_LEGS_MAX]; /* their state after the legs planned so far */
+    struct place places[2 * LEDGER_LEGS_MAX];            /* where each account was found */
     uint64_t marks[2 * LEDGER_LEGS_MAX];
 };
 
@@ -172,7 +172,7 @@ static bool account_change(const struct plan *plan, unsigned i)
            value_overwrite(plan->ledger, &plan->places[i], element);
 }
 
-/* This is written first, while the accounts are where they were found. True: all other places are still valid. */
+/* Call this before other writes, while the accounts' cursors are valid. True: all other cursors are still valid. */
 static bool plan_write_accounts(const struct plan *plan)
 {
     bool stay = true;
@@ -307,8 +307,8 @@ static inline bool admit(const struct value_change *ledger, unsigned flags, cons
     return result->outcome == LEDGER_ID_NEW;
 }
 
-/* The same for a replay. The archive overrules a refusal, and in an exact replay also a tombstone, which the lost
- * ledger had forgotten. */
+/* Checks the id of a replayed transfer. The archive overrules a refusal, and in an exact replay also a tombstone, which
+ * the lost ledger had forgotten. */
 static bool admit_again(struct value_change *ledger, unsigned flags, const struct ledger_transfer *transfer,
                         struct admission *a, struct ledger_result *result)
 {
@@ -427,7 +427,7 @@ void ledger_transfer(struct value_change *ledger, unsigned flags, const struct l
 
 static const struct ledger_ending timeout = {.kind = LEDGER_TIMEOUT};
 
-/* By which the retry of a post is recognised. Never 0. Part of the format. */
+/* The hash by which the retry of a post is recognised. Never 0. Part of the format. */
 static uint64_t capture_hash(const int128 *amounts, unsigned n)
 {
     if (n == 1 && amounts[0] > 0 && amount_is_narrow(amounts[0])) {

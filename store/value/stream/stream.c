@@ -235,7 +235,7 @@ static bool valid(struct iovec element)
         (layouts[at[0]].bytes_max > 0 && element.iov_len > layouts[at[0]].bytes_max)) {
         return false;
     }
-    if (at[0] == STREAM_PENDING) { /* with a turn, or without */
+    if (at[0] == STREAM_PENDING) { /* with or without a sequence number */
         return element.iov_len == layouts[at[0]].bytes_min || element.iov_len == layouts[at[0]].bytes_max;
     }
     return at[0] != STREAM_ENTRY || fields_valid(at + ENTRY_HEAD_BYTES, at + element.iov_len);
@@ -258,7 +258,7 @@ const struct value_type value_stream = {.type = KEYSPACE_STREAM,
 
 /* --- The head ----------------------------------------------------------------------------------------------------- */
 
-/* It is the first element, so it needs no search. */
+/* The head is the first element, so it needs no search. */
 static bool head_find(const struct value *stream, struct place *place)
 {
     return stream->count > 0 && value_at(stream, 0, place) && stream_is_in(place, STREAM_HEAD, 0);

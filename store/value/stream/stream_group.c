@@ -329,7 +329,7 @@ void stream_unreference(struct value_change *stream, struct stream_id id)
     struct stream_group group;
     struct stream_pending pending;
     struct place place;
-    /* By rank, because a removal ends all places. Groups come before all that is removed. */
+    /* Iterate by rank, because a removal invalidates all cursors. Groups sort before everything that is removed. */
     for (uint64_t i = first; value_at(&stream->value, i, &place) && stream_is_in(&place, STREAM_GROUP, 0); i++) {
         stream_group_read(place.element, &group);
         if (stream_pending_find(&stream->value, group.number, id, &pending)) {
@@ -380,7 +380,7 @@ static bool is_zero(struct stream_id id)
     return id.ms == 0 && id.seq == 0;
 }
 
-/* Has XDEL perhaps removed an entry from `id` on? Redis 7.0 counts only those between the entries that are there. */
+/* True if XDEL may have removed an entry from `id` on. Redis 7.0 counts only gaps between existing entries. */
 static bool has_gap_behind(const struct stream_extent *extent, struct stream_id id)
 {
     const struct stream_id deleted = extent->head.deleted;

@@ -4,7 +4,7 @@
 
 #include "store/value/stream/stream_element.h"
 
-/* An element of the index is a key that memcmp orders: group, time, turn and id. */
+/* An element of the index is a key that memcmp orders: group, time, sequence number and id. */
 #define TURN_AT (STREAM_NUMBER_BYTES + 8u)
 #define ID_AT (TURN_AT + STREAM_TURN_BYTES)
 #define KEY_BYTES (ID_AT + STREAM_ID_BYTES)

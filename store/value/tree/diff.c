@@ -26,8 +26,8 @@ static bool side_has_ended(const struct diff_side *side)
     return side->at.rank == side->tree->count;
 }
 
-/* Both places begin one leaf. Gives the elements of the largest shared subtree that begins there, and of the shared
- * siblings that follow it. */
+/* Both cursors are at the start of the same leaf. Counts the elements of the largest shared subtree that begins there,
+ * and of the shared siblings that follow it. */
 static uint64_t shared_count(const struct diff *diff)
 {
     const struct place *a = &diff->old.at.place, *b = &diff->new.at.place;

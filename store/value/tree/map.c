@@ -9,7 +9,7 @@
  * two levels, and 3 below them, where inner nodes would else take as much memory as pages. */
 #define PAGE_BYTES_MIN 64u
 #define PAGE_BYTES_MAX MEMORY_SMALL_MAX
-/* Below so many inner nodes the hash has few bits left: pages grow on. Only billions of numbers get there. */
+/* Below this many inner nodes the hash has few bits left: pages grow on. Only billions of numbers get there. */
 #define DEPTH_MAX 6u
 
 static unsigned bits_at(unsigned depth)
@@ -29,7 +29,7 @@ struct page {
     uint64_t slots[]; /* 0: free. Else the hash, and below it the number */
 };
 
-/* A link to a page tells what a change must know, so that it need not read the head of the page: in `count` how many
+/* A link to a page caches what a change must know, so that it need not read the head of the page: in `count` how many
  * slots the page has, and in the upper half how many are used. `mark` is LINK_OWN if the page is known to have this
  * owner alone. Links to inner nodes have `count` 0. */
 #define LINK_OWN 1u
@@ -105,7 +105,7 @@ static uint32_t slots_in(size_t bytes)
     return (uint32_t)((bytes - offsetof(struct page, slots)) / sizeof(uint64_t));
 }
 
-/* The same numbers in a page of another size takes the place of the caller's. */
+/* Replaces the caller's page by one of another size with the same numbers. */
 static void page_resize(struct nodes *nodes, struct child *link, unsigned depth, size_t bytes)
 {
     struct page *page = page_of(link->node), *to = page_new(nodes, bytes);
@@ -146,7 +146,7 @@ static struct child page_split(struct nodes *nodes, struct page *page, unsigned 
     return (struct child){.node = inner};
 }
 
-/* An inner node of the caller's own takes the place of a shared one. The pages below have two owners then. */
+/* Copy-on-write: replaces a shared inner node by a private copy. The pages below then have two owners. */
 static struct node *inner_own(struct nodes *nodes, struct node *shared)
 {
     struct node *own = node_inner_own(nodes, shared);
@@ -169,7 +169,7 @@ static void page_own(struct nodes *nodes, struct child *link)
     link->mark = LINK_OWN;
 }
 
-/* Makes the way to a page the caller's own. Gives the link to the page. */
+/* Copies the shared nodes on the path to a page, so that only the caller owns them. Returns the link to the page. */
 static struct child *own_way(struct nodes *nodes, struct map *map, uint32_t hash, unsigned *depth)
 {
     struct child *link = &map->root;
@@ -181,7 +181,7 @@ static struct child *own_way(struct nodes *nodes, struct map *map, uint32_t hash
         }
         link = &node_children(link->node)[child_at(hash, (*depth)++)];
     }
-    if (link->mark != LINK_OWN || link == &map->root) { /* whoever shares the root does not tell */
+    if (link->mark != LINK_OWN || link == &map->root) { /* sharing the root does not clear its mark */
         page_own(nodes, link);
     }
     return link;
@@ -209,7 +209,7 @@ void map_add(struct nodes *nodes, struct map *map, uint32_t hash, uint32_t numbe
     map->count++;
 }
 
-/* The slots behind a free one move up, unless that would bring them before their homes. */
+/* The slots after a free one move up, unless that would bring them before their homes. */
 static void page_close(struct page *page, unsigned depth, uint32_t free)
 {
     const uint32_t n = page_slots(page);

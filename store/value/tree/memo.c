@@ -3,8 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
-/* A hash table of sets that fill a cache line. What does not fit into its set takes the place of something else there.
- */
+/* A set-associative cache; each set fills a cache line. A new item in a full set evicts another one. */
 #define SET 4u
 #define SETS_MIN 16u
 #define SETS_MAX 16384u
@@ -97,7 +96,7 @@ bool memo_find(struct memo *memo, const struct nodes *nodes, uint64_t hash, stru
     }
     place->element = element;
     place->wanted = NULL;
-    place->run = NULL; /* marks places from here */
+    place->run = NULL; /* marks a cursor that comes from the memo */
     return true;
 }
 

@@ -4,10 +4,10 @@
 #include <assert.h>
 #include <string.h>
 
-/* With every new node so many nodes below dead ones are given up. So memory is given back faster than it is taken. */
+/* Each allocation of a node also frees this many children of dead nodes, so freeing outpaces allocation. */
 #define DEAD_PER_NEW 4u
 
-/* A leaf fills whole cache lines: memory_alloc aligns such blocks. And most changes find room where the leaf lies. */
+/* A leaf fills whole cache lines: memory_alloc aligns such blocks. And most changes then fit in place. */
 #define LEAF_UNIT 64u
 
 static size_t leaf_size(size_t bytes)
@@ -87,7 +87,7 @@ struct node *node_leaf_roomy(struct nodes *nodes, size_t bytes, unsigned n, size
 bool node_leaf_fits(const struct node *leaf, size_t bytes)
 {
     const bool own = leaf->owners == 1 || STORE_PLANT(STORE_PLANT_SHARED_CHANGES);
-    if (units_of(leaf) > 0) { /* a leaf that shrinks needs no room to grow */
+    if (units_of(leaf) > 0) { /* a leaf that shrinks needs no spare capacity */
         return own && bytes >= leaf->bytes && leaf_size(bytes) <= units_of(leaf) * (size_t)LEAF_UNIT;
     }
     return own && memory_usable(leaf_size(leaf->bytes)) == memory_usable(leaf_size(bytes));
@@ -152,7 +152,7 @@ bool nodes_step(struct nodes *nodes, unsigned budget)
                 node_drop(nodes, child);
                 continue;
             }
-            /* The first child's place holds the list: unlink before the child may join it. */
+            /* The first child's slot holds the list's link: unlink before the child may join the list. */
             nodes->dead = (struct node *)(uintptr_t)node_children(node)[0].mark;
             node->n = (uint16_t)node->bytes;
             node_inner_release(nodes, node);

@@ -10,7 +10,7 @@
 /* Nodes below a quarter are joined with a neighbour if both together fill at most three quarters. */
 #define LEAF_SPARSE (TREE_LEAF_BYTES / 4)
 #define LEAF_JOINED (TREE_LEAF_BYTES / 4 * 3)
-/* Of a leaf that grows at its end. With its head it has the size that most full leaves have. */
+/* Capacity of a leaf that grows at its end. With its header it has the size that most full leaves have. */
 #define LEAF_ROOM (TREE_LEAF_BYTES - NODE_LEAF_HEAD)
 #define INNER_SPARSE (NODE_CHILDREN_MAX / 4)
 #define INNER_JOINED (NODE_CHILDREN_MAX / 4 * 3)
@@ -58,7 +58,7 @@ bool run_at(struct place *place, const uint8_t *run, size_t bytes, unsigned n, u
     return run_go(place, index);
 }
 
-/* Elements that are read between two comparisons, until one comes behind what is wanted. */
+/* Elements that are read between two comparisons, until one comes after the search key. */
 #define FIND_STRIDE 8u
 
 static bool run_find(struct place *place, const struct wanted *wanted)
@@ -162,7 +162,7 @@ bool tree_at(const struct tree *tree, uint64_t rank, struct place *place)
     while (node->level > 0) {
         const struct child *children = node_children(node);
         unsigned i = node->n - 1u;
-        if (rank >= count - children[i].count) { /* many look at the end */
+        if (rank >= count - children[i].count) { /* the last child is the most common target */
             rank -= count - children[i].count;
         } else {
             for (i = 0; rank >= children[i].count; i++) {
@@ -209,7 +209,7 @@ static unsigned marks_up_to(const struct child *children, unsigned n, uint64_t m
     return mark == UINT64_MAX ? n : marks_below(children, n, mark + 1);
 }
 
-/* The last child that does not begin behind what is wanted. */
+/* The last child that does not begin after the search key. */
 static unsigned child_for(const struct node *node, const struct wanted *wanted)
 {
     const struct child *children = node_children(node);
@@ -258,7 +258,7 @@ bool tree_seek(const struct tree *tree, const struct wanted *wanted, struct plac
     return false;
 }
 
-/* To the child where the search goes on. */
+/* Moves a prefetching search down to its next node. */
 static void ahead_enter(struct tree_ahead *search)
 {
     const struct node *node = search->node;
@@ -296,7 +296,7 @@ uint64_t place_rank(const struct place *place)
     return rank;
 }
 
-/* To the leaf before or after; false: there is none, and the place stays. */
+/* Moves the cursor to the next or previous leaf. False: there is none, and the cursor is unchanged. */
 static bool place_turn(struct place *place, bool forward)
 {
     unsigned up = place->depth;
@@ -349,7 +349,7 @@ bool place_previous(struct place *place)
 
 /* --- Changing leaves ---------------------------------------------------------------------------------------------- */
 
-/* What takes the place of a child: none, one or several nodes, all of them the caller's. */
+/* The nodes that replace a child: none, one or several, all owned by the caller. */
 struct fresh {
     struct child at[3];
     unsigned n;
@@ -447,7 +447,7 @@ static struct node *leaf_alone(const struct splice *splice)
     return leaf;
 }
 
-/* The new element gets a leaf of its own between what was before and behind it. */
+/* The new element gets a leaf of its own between what was before and after it. */
 static void leaf_part(const struct splice *splice, struct node *leaf, struct fresh *fresh)
 {
     const struct tree_edit *edit = splice->edit;
@@ -470,7 +470,7 @@ static void leaf_part(const struct splice *splice, struct node *leaf, struct fre
     }
 }
 
-/* In two halves, of which one takes the splice. */
+/* Splits the leaf into two halves, and applies the splice to one of them. */
 static void leaf_halve(struct splice *splice, struct node *leaf, struct fresh *fresh)
 {
     const struct tree_edit *edit = splice->edit;
@@ -573,7 +573,7 @@ static unsigned join_left(const struct child *children, unsigned n, unsigned at)
     return at > 0 && may_join(children[at - 1].node, children[at].node) ? at - 1 : n;
 }
 
-/* The most common case: one child takes the place of another one. Gives the node that takes the place of `node`. */
+/* The most common case: one child replaces another. Returns the node that replaces `node`. */
 static struct node *inner_replace(const struct splice *splice, struct node *node, unsigned at,
                                   const struct child *child)
 {
@@ -593,7 +593,7 @@ static struct node *inner_replace(const struct splice *splice, struct node *node
     return joined;
 }
 
-/* Puts `fresh` into the place of a child of `node`, and then into `fresh` what takes the place of `node`. */
+/* Replaces a child of `node` by `fresh`, and then sets `fresh` to the nodes that replace `node`. */
 static void inner_change(const struct splice *splice, struct node *node, unsigned at, struct fresh *fresh)
 {
     const struct tree_edit *edit = splice->edit;
@@ -687,7 +687,7 @@ static struct node *leaf_at(const struct place *place)
     return (struct node *)(void *)(uintptr_t)(place->run - NODE_LEAF_HEAD);
 }
 
-/* Has everything on the way to the place one owner? */
+/* True if every node on the cursor's path has only one owner. */
 static bool place_is_own(const struct place *place)
 {
     bool own = leaf_at(place)->owners == 1;
@@ -733,7 +733,7 @@ static bool change_one_leaf(const struct splice *splice, const struct place *pla
     return true;
 }
 
-/* The inner nodes on the way to a place, from the root on: the caller's own ones. */
+/* The inner nodes on a cursor's path, from the root on, all owned by the caller alone. */
 struct way {
     struct node *own[TREE_DEPTH_MAX];
     uint64_t counts[TREE_DEPTH_MAX + 1]; /* of elements below each of them, before the change */
@@ -793,7 +793,7 @@ void tree_change(const struct tree_edit *edit, const struct place *place, bool e
 
 /* --- Removing ranges ---------------------------------------------------------------------------------------------- */
 
-/* Removes up to `n` elements of a leaf, from the place on. Gives how many. */
+/* Removes up to `n` elements of a leaf, from the cursor on. Gives how many. */
 static unsigned cut_leaf(const struct tree_edit *edit, const struct place *place, uint64_t n)
 {
     const unsigned behind = place->run_n - place->index;
@@ -822,7 +822,7 @@ static unsigned children_within(const struct node *node, unsigned at, uint64_t *
     return end - at;
 }
 
-/* Removes `n` children of the last of the first `depth` inner nodes, but not all, from the place on. */
+/* Removes `n` children of the last of the first `depth` inner nodes, but not all, from the cursor on. */
 static void cut_children(struct splice *splice, const struct place *place, unsigned depth, unsigned n)
 {
     const struct tree_edit *edit = splice->edit;
@@ -845,7 +845,7 @@ static void cut_children(struct splice *splice, const struct place *place, unsig
     way_change(splice, place, depth - 1, &way, &fresh);
 }
 
-/* Removes up to `n` elements from the place on: some of a leaf, or whole nodes with one parent. Gives how many. */
+/* Removes up to `n` elements from the cursor on: some of a leaf, or whole nodes with one parent. Gives how many. */
 static uint64_t cut_some(const struct tree_edit *edit, const struct place *place, uint64_t n)
 {
     if (place->index > 0 || place->run_n > n) {
