@@ -75,7 +75,7 @@ static void check_producer(const struct store_command *row, const struct iovec *
     }
 }
 
-/* Gives the place of the first channel that is refused; 0: none is. */
+/* Returns the position of the first channel that is refused; 0: none is. */
 static unsigned check_channels(const struct acl_selector *part, const char *name, const struct iovec *argv,
                                unsigned argc)
 {
@@ -93,8 +93,8 @@ static unsigned check_channels(const struct acl_selector *part, const char *name
     return 0;
 }
 
-/* Where a command stands. Only an XREAD that a client sends by itself can read a change feed: elsewhere the name of a
- * feed is that of a key. */
+/* Whether a command is sent alone or inside another. Only an XREAD that is sent alone can read a change feed: elsewhere
+ * the name of a feed is that of a key. */
 enum context { ALONE, INSIDE };
 
 /* `*place`: which key or channel was refused. */
@@ -148,7 +148,7 @@ static struct acl_decision check_parts(const struct acl_user *user, const struct
     return worst;
 }
 
-/* The command behind IDMP or CHECK, to which `argv` and `argc` move. NULL: there is none. */
+/* Returns the command that IDMP or CHECK wraps, and moves `argv` and `argc` to it. NULL: there is none. */
 static const struct command_entry *behind_guard(const struct command_table *table, const struct command_entry *entry,
                                                 const struct iovec **argv, unsigned *argc)
 {

@@ -4,7 +4,7 @@
 
 #include "cmd/lockstepd/acl/user.h"
 
-/* In the order in which Redis prefers one to the other, if a user has several selectors. */
+/* The result of a check. If a user has several selectors, Redis reports the refusal that is latest in this order. */
 enum acl_verdict { ACL_ALLOWED, ACL_NO_COMMAND, ACL_NO_KEY, ACL_NO_CHANNEL, ACL_WRONG_PASSWORD };
 
 struct acl_decision {
@@ -12,20 +12,20 @@ struct acl_decision {
     struct iovec object; /* the command, key or channel that is not allowed; borrowed from the arguments */
 };
 
-/* The arity of the command is checked already. */
+/* Check a client's command. The caller has checked its arity already. */
 struct acl_decision acl_check(const struct acl_user *user, const struct command_table *table,
                               const struct command_entry *entry, const struct iovec *argv, unsigned argc);
-/* The same for a command that a script calls. */
+/* Like acl_check, for a command that a script calls. */
 struct acl_decision acl_check_called(const struct acl_user *user, const struct command_table *table,
                                      const struct command_entry *entry, const struct iovec *argv, unsigned argc);
 /* NULL, or the text of the error for a command that uses keys which it does not name: SORT with BY or GET, and FT.*.
  * They need all keys. */
 const char *acl_check_patterns(const struct acl_user *user, const struct command_table *table,
                                const struct command_entry *entry, const struct iovec *argv, unsigned argc);
-/* May this command of search use an index with this prefix? */
+/* True if the user may run this FT.* command on an index with this key prefix. */
 bool acl_check_prefix(const struct acl_user *user, const struct command_table *table, const struct iovec *argv,
                       unsigned argc, struct iovec prefix);
-/* Of one channel, or of a pattern of PSUBSCRIBE. */
+/* True if the user may use this channel, or this pattern of PSUBSCRIBE. */
 bool acl_check_channel(const struct acl_user *user, struct iovec channel, bool is_pattern);
 
 #endif

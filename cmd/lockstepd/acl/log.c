@@ -4,7 +4,7 @@
 #include <string.h>
 
 #define SAME_MS 60000u
-#define LOOK_BACK 10u /* entries that may be the same */
+#define LOOK_BACK 10u /* how many recent entries are searched for an equal refusal */
 
 static bool is_same(const struct acl_refusal *a, const struct acl_refusal *b)
 {
@@ -12,7 +12,7 @@ static bool is_same(const struct acl_refusal *a, const struct acl_refusal *b)
            strcmp(a->object, b->object) == 0 && strcmp(a->user, b->user) == 0;
 }
 
-/* Gives the entry that takes the refusal, and takes it out of the log. NULL: out of memory. */
+/* Find or make the entry for a refusal, and unlink it from the log. NULL: out of memory. */
 static struct acl_refusal *take_entry(struct acl_log *log, const struct acl_refusal *like)
 {
     struct acl_refusal *entry;

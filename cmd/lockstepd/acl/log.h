@@ -28,7 +28,7 @@ struct acl_log {
     uint64_t next_id;
 };
 
-/* Add an entry for `like`, without its id, count and `created_ms`. Without memory it is only counted. */
+/* Add an entry like `like`, whose id, count and `created_ms` are ignored. Without memory it is only counted. */
 void acl_log_add(struct acl_log *log, const struct acl_refusal *like);
 void acl_log_clear(struct acl_log *log); /* the totals stay */
 

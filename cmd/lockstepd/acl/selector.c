@@ -44,7 +44,7 @@ static void set_bit(struct acl_selector *s, unsigned i, bool allowed)
     }
 }
 
-/* Is `word` this command, or one of its subcommands or first arguments? */
+/* True if `word` names this command, or one of its subcommands or first arguments. */
 static bool belongs_to(const char *word, const char *command)
 {
     const size_t len = strlen(command);
@@ -61,7 +61,7 @@ static void forget_first_arguments(struct acl_selector *s, const char *command)
     }
 }
 
-/* Also what is inside a container. */
+/* Allow or forbid a command and, if it is a container, all its subcommands. */
 static void set_command(struct acl_selector *s, const struct command_table *table, const struct command_entry *entry,
                         bool allowed)
 {
@@ -244,7 +244,7 @@ static const char *apply_key(struct acl_selector *s, const char *rule)
     if (!acl_words_add(&s->keys, canonical, strlen(canonical))) {
         return acl_no_memory;
     }
-    if (i < s->keys.n - 1) { /* the new word takes the place of the old one */
+    if (i < s->keys.n - 1) { /* the new pattern replaces the old one */
         char *old = s->keys.at[i];
         s->keys.at[i] = s->keys.at[s->keys.n - 1];
         s->keys.at[s->keys.n - 1] = old;
@@ -253,8 +253,8 @@ static const char *apply_key(struct acl_selector *s, const char *rule)
     return NULL;
 }
 
-/* Comparing a text with a pattern takes about as many steps as both have bytes. A client could send a text that is made
- * to take many more, so a text that takes far more does not fit. */
+/* Matching a text against a pattern takes about as many steps as both have bytes. A client could craft a text that
+ * takes many more, so a text that exceeds this budget counts as not matching. */
 #define STEPS_PER_BYTE 4u
 #define MORE_STEPS ((size_t)64 * 1024)
 
@@ -276,7 +276,7 @@ bool acl_selector_has_key(const struct acl_selector *s, struct iovec key, unsign
     return found;
 }
 
-/* Does the pattern end with a star that stands for any text? */
+/* True if the pattern ends with an unescaped star. */
 static bool is_open_ended(const char *pattern)
 {
     const struct iovec text = arg_of(pattern);
@@ -289,7 +289,7 @@ static bool is_open_ended(const char *pattern)
     return is_open;
 }
 
-/* Such a pattern that fits the prefix also fits whatever follows the prefix. */
+/* An open-ended pattern that matches the prefix also matches every key with that prefix. */
 bool acl_selector_has_prefix(const struct acl_selector *s, struct iovec prefix, unsigned access)
 {
     bool found = s->all_keys;
@@ -349,7 +349,7 @@ static bool is_either(const char *rule, const char *a, const char *b)
     return strcasecmp(rule, a) == 0 || strcasecmp(rule, b) == 0;
 }
 
-/* The rules that are words of their own. False: it is none of them. */
+/* Apply a rule that is a single keyword. False: the rule is no such keyword. */
 static bool apply_word(struct acl_selector *s, const char *rule)
 {
     if (is_either(rule, "allkeys", "~*") || is_either(rule, "resetkeys", "resetkeys")) {

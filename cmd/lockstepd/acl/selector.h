@@ -29,7 +29,7 @@ struct acl_selector {
 
 void acl_selector_fini(struct acl_selector *selector);
 
-/* The texts of errors, in Redis's words. acl_selector_apply and acl_user_apply return one of these. */
+/* Error texts, worded as in Redis. acl_selector_apply and acl_user_apply return one of these. */
 extern const char acl_no_memory[], acl_syntax_error[], acl_unknown_command[];
 
 /* Change the selector by one rule, such as "+get" or "~cache:*". NULL, or the text of an error. */
@@ -38,15 +38,15 @@ const char *acl_selector_apply(struct acl_selector *selector, const struct comma
 /* Keep a rule about a command that this version does not have: it is written again, and does nothing. */
 const char *acl_selector_keep(struct acl_selector *selector, const char *rule);
 
-/* May this command run, whatever its keys are? `row` is the subcommand, if there is one. */
+/* True if the selector allows this command, regardless of its keys. `row` is the subcommand, if there is one. */
 bool acl_selector_has_command(const struct acl_selector *selector, const struct command_table *table,
                               const struct command_entry *row, const struct iovec *argv, unsigned argc);
 bool acl_selector_has_key(const struct acl_selector *selector, struct iovec key, unsigned access);
 /* A pattern of PSUBSCRIBE must be among the selector's patterns, byte for byte. */
 bool acl_selector_has_channel(const struct acl_selector *selector, struct iovec channel, bool is_pattern);
-/* May it read every key that begins with this? */
+/* True if the selector grants `access` to every key with this prefix. */
 bool acl_selector_has_prefix(const struct acl_selector *selector, struct iovec prefix, unsigned access);
-/* May it read every key? SORT needs that for BY and GET. */
+/* True if the selector may read every key. SORT needs that for BY and GET. */
 bool acl_selector_reads_all(const struct acl_selector *selector);
 bool acl_selector_allows_all(const struct acl_selector *selector);
 
@@ -54,7 +54,7 @@ bool acl_selector_allows_all(const struct acl_selector *selector);
 void acl_selector_write_commands(const struct acl_selector *selector, struct resp_buffer *to);
 void acl_selector_write_keys(const struct acl_selector *selector, struct resp_buffer *to, char separator);
 void acl_selector_write_channels(const struct acl_selector *selector, struct resp_buffer *to, char separator);
-/* All rules that make an equal selector of an empty one. */
+/* Write the rules that turn an empty selector into this one. */
 void acl_selector_write(const struct acl_selector *selector, struct resp_buffer *to, char separator);
 
 #endif

@@ -196,7 +196,7 @@ static bool is_blank(char c)
     return c == ' ' || (c >= '\t' && c <= '\r');
 }
 
-/* The next word of a text, which begins behind it then. Empty: there is none. */
+/* Returns the next token, and moves `*text` past it. Empty: there is none. */
 static struct iovec next_word(struct iovec *text, bool (*separates)(char c))
 {
     const char *at = text->iov_base, *end = at + text->iov_len;
@@ -243,7 +243,7 @@ static void reset(struct acl_user *user)
     memset(user->parts[0], 0, sizeof *user->parts[0]);
 }
 
-/* The rules about the user itself. False: it is none of them. */
+/* Apply a keyword about the user itself, not about its permissions. False: the rule is no such keyword. */
 static bool apply_word(struct acl_user *user, struct iovec rule)
 {
     if (arg_is(rule, "on") || arg_is(rule, "off")) {

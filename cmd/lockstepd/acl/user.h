@@ -1,8 +1,8 @@
 /* One user: passwords, and what commands it may run on which keys and channels. Any thread.
  *
- * The text of a user has all rules that make an equal one of an empty one, as ACL LIST shows them. Where it is stored,
- * tabs stand between the rules, because a rule in parentheses has spaces inside. There the text begins with the serial
- * number, which is no rule. */
+ * The text of a user is the list of rules that turn an empty user into this one, as ACL LIST shows them. Where it is
+ * stored, tabs stand between the rules, because a rule in parentheses has spaces inside. There the text begins with the
+ * serial number, which is no rule. */
 #ifndef LOCKSTEP_LOCKSTEPD_ACL_USER_H
 #define LOCKSTEP_LOCKSTEPD_ACL_USER_H
 
@@ -14,11 +14,11 @@ struct acl_user {
     /* public, read only */
     char *name;
     uint64_t id;       /* derived from the name, so all nodes know the user by it; never 0 */
-    uint64_t revision; /* of the setting that it was read from; 0: there is none */
-    uint64_t version;  /* the same, also while the user is that of the file; or ACL_VERSION_UNKNOWN */
+    uint64_t revision; /* of the setting that the user was read from; 0: there is none */
+    uint64_t version;  /* like `revision`, but also kept in the file of users; or ACL_VERSION_UNKNOWN */
     uint64_t serial;   /* a random number: a user who was removed and created again has another one. 0: none */
     bool enabled;
-    bool no_password;            /* any will do */
+    bool no_password;            /* any password is accepted */
     bool skips_sanitizing;       /* only shown: payloads of RESTORE are always checked */
     struct acl_words passwords;  /* SHA-256 in hexadecimal */
     struct acl_selector **parts; /* the first one has the rules outside of parentheses */
@@ -42,11 +42,11 @@ const char *acl_user_read(struct acl_user *user, const struct command_table *tab
 /* With tabs as separators, this is the text that is stored. */
 void acl_user_write(const struct acl_user *user, struct resp_buffer *to, char separator);
 
-/* Is the user enabled, and is this its password? */
+/* True if the user is enabled, and has this password. */
 bool acl_user_fits(const struct acl_user *user, struct iovec password);
-/* A number by which a password is known again. 0: it is too long for any user. */
+/* A fingerprint by which a password can be checked again later. 0: the password is too long for any user. */
 uint64_t acl_password_mark(struct iovec password);
-/* The same as acl_user_fits, for a password that was given before. */
+/* Like acl_user_fits, with the result of acl_password_mark. */
 bool acl_user_fits_mark(const struct acl_user *user, uint64_t mark);
 
 #endif

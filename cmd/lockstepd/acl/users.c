@@ -18,7 +18,7 @@
 #define PREFIX_BYTES (sizeof STORE_USER_PREFIX - 1)
 #define REVISION_OF_FILE ((uint64_t)INT64_MAX) /* of users that were read from the file: no setting has it */
 
-/* A node that misses a change would let in whom the cluster has shut out. */
+/* Out of memory ends the process: a node that missed a change would admit users whom the cluster has locked out. */
 static _Noreturn void end_without_memory(void)
 {
     (void)fputs("lockstepd: out of memory for the users of the cluster\n", stderr);
@@ -35,7 +35,7 @@ static int compare(const struct acl_user *user, struct iovec name)
     return order != 0 ? order : (len > name.iov_len) - (len < name.iov_len);
 }
 
-/* Where the user is, or would be. */
+/* Returns the index at which the user is, or would be inserted. */
 static unsigned place_of(const struct acl_users *users, struct iovec name)
 {
     unsigned low = 0, high = users->n;
@@ -104,7 +104,7 @@ struct acl_user *acl_users_copy(const struct acl_users *users, struct iovec name
     return copy;
 }
 
-/* Takes the user. */
+/* Insert a user into the table, which takes ownership of it. */
 static void insert(struct acl_users *users, struct acl_user *user)
 {
     const unsigned place = place_of(users, arg_of(user->name));
@@ -129,7 +129,7 @@ static void replace(struct acl_user *user, struct acl_user *new)
     acl_user_free(new);
 }
 
-/* The option `own-default-user`. */
+/* True for the user `default` if the option `own-default-user` is set. */
 static bool is_ignored(const struct acl_users *users, struct iovec name)
 {
     return users->own_default && arg_equal(name, arg_of(ACL_DEFAULT_USER));

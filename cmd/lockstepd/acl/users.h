@@ -1,6 +1,6 @@
 /* All users, as this node knows them. They are settings of the cluster (store/settings.h): each node reads them from
  * its copy of the first group. A file in the data directory keeps them while the node starts, because the node must not
- * serve strangers until it has loaded its data. Loop thread only.
+ * serve unauthenticated clients before it has loaded its data. Loop thread only.
  *
  * Nobody has to create the user `default`. As long as the cluster has no setting for it, the user may do everything and
  * has the password of this node's option `requirepass`. */
@@ -22,19 +22,19 @@ struct acl_users {
     unsigned n;
     struct acl_user *standard; /* the user `default` */
     /* private */
-    unsigned found;                     /* by id, lately: scripts ask for the same user again and again */
+    unsigned found;                     /* index of the last user found by id: scripts repeat lookups */
     uint64_t settings;                  /* digest of the settings that they were read from; 0: none were */
     char password[PASSWORD_HASH_BYTES]; /* the option `requirepass` */
 };
 
-/* What happens to clients when users change. A user that is removed is valid until `removed` returns. */
+/* Callbacks for users that change or are removed. A removed user is valid until `removed` returns. */
 struct acl_listener {
     void (*changed)(void *ctx, struct acl_user *user);
     void (*removed)(void *ctx, struct acl_user *user);
     void *ctx;
 };
 
-/* Only the user `default`. False: out of memory. */
+/* Initialise the table with only the user `default`. False: out of memory. */
 bool acl_users_init(struct acl_users *users, const struct command_table *table);
 void acl_users_fini(struct acl_users *users);
 
@@ -47,7 +47,7 @@ struct acl_user *acl_users_copy(const struct acl_users *users, struct iovec name
 
 /* The option `requirepass` of this node has this value (config/password.h). */
 void acl_users_set_password(struct acl_users *users, const char *hash);
-/* Read all users that have changed since. False: none has. */
+/* Read all users whose settings have changed since the last call. False: none has. */
 bool acl_users_follow(struct acl_users *users, const struct store *store, const struct acl_listener *listener);
 
 /* The file of users in this directory. `load` returns false if there is none. `save` says in errno why it failed. */

@@ -1,4 +1,4 @@
-/* A list of words in the order in which they were added. Owns them. Any thread. */
+/* A list of strings in the order in which they were added. Owns them. Any thread. */
 #ifndef LOCKSTEP_LOCKSTEPD_ACL_WORDS_H
 #define LOCKSTEP_LOCKSTEPD_ACL_WORDS_H
 
@@ -13,10 +13,10 @@ struct acl_words {
 
 /* False: out of memory, and the list is as before. */
 bool acl_words_add(struct acl_words *words, const char *text, size_t len);
-/* The place of an equal word; `words->n`: there is none. */
+/* Returns the index of an equal string, or `words->n` if there is none. */
 unsigned acl_words_find(const struct acl_words *words, const char *text);
 void acl_words_remove(struct acl_words *words, unsigned i);
-/* Frees all words. */
+/* Frees all strings. */
 void acl_words_clear(struct acl_words *words);
 
 #endif

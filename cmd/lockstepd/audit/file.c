@@ -12,7 +12,7 @@
 struct audit_file {
     char *path;
     int fd;
-    int next_fd; /* takes the place of `fd` after the write that is on its way; -1: none */
+    int next_fd; /* replaces `fd` after the write that is in progress; -1: none */
     uv_loop_t *loop;
     uv_work_t work;
     bool is_writing;            /* the other thread uses `fd` and the next three */
@@ -80,7 +80,7 @@ static void change_file(struct audit_file *file)
     }
 }
 
-/* Is everything written that `writing` had? Then it takes the lines that have come meanwhile. */
+/* If all of `writing` has been written, refill it with the lines that have come meanwhile. */
 static bool take_waiting(struct audit_file *file)
 {
     const struct resp_buffer empty = file->writing;

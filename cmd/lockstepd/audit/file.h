@@ -28,7 +28,7 @@ void audit_file_attach(struct audit_file *file, uv_loop_t *loop);
 /* Writes what is left, and closes the file. No loop is attached. NULL is fine. False: some lines are lost. */
 bool audit_file_free(struct audit_file *file);
 
-/* Copies a line, which ends in a newline. False: there is no room. */
+/* Queues a copy of a line, which ends in a newline. False: the queue is full. */
 bool audit_file_add(struct audit_file *file, const void *line, size_t len);
 /* Bytes of lines that wait for a write, at most AUDIT_WAITING_MAX. */
 size_t audit_file_waiting(const struct audit_file *file);

@@ -27,7 +27,7 @@ void audit_line_begin(struct resp_buffer *line, const struct audit_head *head);
 /* Appends a member of the details. Longer texts are cut, and end in "...". */
 void audit_line_text(struct resp_buffer *line, const char *name, struct iovec text);
 void audit_line_number(struct resp_buffer *line, const char *name, uint64_t number);
-/* The same for a list of texts, one after the other. */
+/* These three append a member whose value is a list of texts. */
 void audit_line_list_begin(struct resp_buffer *line, const char *name);
 void audit_line_list_add(struct resp_buffer *line, struct iovec text);
 void audit_line_list_end(struct resp_buffer *line);

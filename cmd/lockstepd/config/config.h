@@ -23,12 +23,12 @@ struct certificates;
 
 /* Names of regions, and of the groups that are named after them: 1 to 16 bytes of a-z, 0-9 and '-', a letter first. */
 #define CONFIG_REGION_MAX 16u
-/* A longer host has no room for a region behind it in the replicated configuration: node/address.h */
+/* With a longer host, the region would not fit after it in the replicated configuration (node/address.h). */
 #define CONFIG_REGION_HOST_MAX 110u
 
 struct config_member {
     uint64_t id;
-    char host[120];                     /* so that the replicated configuration has room for it twice: node/address.h */
+    char host[120];                     /* short enough to fit twice into a member's address: node/address.h */
     unsigned port;                      /* clients */
     unsigned peer_port;                 /* other nodes */
     char region[CONFIG_REGION_MAX + 1]; /* "": there are no regions */
@@ -83,9 +83,9 @@ struct config {
     char *join;                                         /* HOST:PORT of a member of the cluster to join; NULL: none */
     struct config_group joined[CONFIG_GROUPS_MAX];      /* set by node/join.c: the groups of that cluster */
     unsigned n_joined;                                  /* 0: the node did not join */
-    unsigned char shard_cluster[CONFIG_GROUPS_MAX][16]; /* set by node/join.c: the uuid of each group at shard_of ... */
-    bool founds_shard;                                  /* ... if the folder is new */
-    char *spare;                        /* this node's address, at which it takes a member's place; NULL: it does not */
+    unsigned char shard_cluster[CONFIG_GROUPS_MAX][16]; /* set by node/join.c: the uuid of each group at shard_of */
+    bool founds_shard;                                  /* the folder is new, and begins a shard of that cluster */
+    char *spare;                        /* the address at which this node can replace a member; NULL: it is no spare */
     struct config_member spare_address; /* the same, parsed by config_finish */
     uint32_t spare_after_s, spare_after_min_s;
     char join_token[PASSWORD_HASH_BYTES]; /* as CONFIG_PASSWORD says; "": none */
@@ -115,7 +115,7 @@ struct config {
     uint64_t maxmemory_clients_safe;                /* set by node_start, 0 before */
     uint64_t wal_segment_bytes, space_reserve_bytes, inflight_bytes, log_tail_bytes;
     uint64_t snapshot_log_bytes, snapshot_rate, snapshot_transfer_rate, log_keep_bytes; /* rates: bytes per second */
-    bool feed;          /* note changes for XREAD of __feed__ */
+    bool feed;          /* record changes for XREAD of __feed__ */
     bool repeat_writes; /* requests wait longer for a leader */
     bool compress_strings;
     uint32_t cross_script_ms_max;
@@ -124,7 +124,7 @@ struct config {
     uint32_t snapshot_age_s;
     uint32_t batch_bytes_max; /* target size of one log entry */
     uint32_t entry_bytes_max; /* largest command or transaction */
-    bool own_default_user;    /* whatever the cluster has stored for it */
+    bool own_default_user;    /* keep the user `default` local, whatever the cluster has stored for it */
     bool protected_mode;      /* without a password, only clients of this machine are served */
     bool redirect;            /* answer -MOVED instead of forwarding */
     bool standalone;          /* look like one Redis primary */
@@ -133,7 +133,7 @@ struct config {
     uint64_t tracking_keys_max; /* 0: no limit but that of the clients' memory */
     int64_t slowlog_us;         /* SLOWLOG keeps commands that take so long; negative: none */
     uint64_t slowlog_entries_max;
-    int64_t large_request_bytes, large_reply_bytes; /* the same for COMMANDLOG */
+    int64_t large_request_bytes, large_reply_bytes; /* COMMANDLOG keeps those of this size; negative: none */
     uint64_t large_requests_max, large_replies_max;
     uint64_t latency_threshold_ms; /* LATENCY keeps events that take so long; 0: none */
     uint32_t timeout_s;            /* for idle clients, 0: none */
@@ -143,26 +143,26 @@ struct config {
     uint64_t search_budget_us; /* the store reads the setting itself */
     /* Redis's limits of small collections, which only OBJECT ENCODING knows here (store/commands/keys/encoding.c). */
     uint64_t hash_entries, hash_value, zset_entries, zset_value, intset_entries, set_entries, set_value;
-    /* They tune how Redis stores values, and change nothing here. */
+    /* These options tune how Redis stores values. They are accepted, and have no effect here. */
     int64_t list_node_size;
     uint64_t list_compress_depth, stream_node_bytes, stream_node_entries, hll_sparse_bytes, busy_reply_ms;
     bool enable_debug_command;
-    int loglevel;                      /* enum log_level */
-    char *logfile;                     /* NULL: standard error */
-    char *pidfile;                     /* NULL: none */
-    char *audit_log;                   /* NULL: none */
-    char *audit_users;                 /* separated by blanks; NULL: none */
-    struct log *log;                   /* borrowed, set by main; NULL: standard error */
-    struct audit_file *audit;          /* the same; NULL: there is no audit log */
-    struct certificates *certificates; /* the same; NULL: this node has none */
-    struct account *account;           /* borrowed, set by node_start; NULL before */
-    char *file;                        /* that was read, as an absolute path; NULL: none */
-    char *more_errors;                 /* a line for each error after the first; NULL: none */
-    bool unshared[CONFIG_OPTIONS_MAX]; /* by place in the table: CONFIG SET has changed this option of the whole cluster
-                                          on this node only, since the feature level was too low */
-    bool included[CONFIG_OPTIONS_MAX]; /* private: by place in the table: an included file has the option */
-    bool given[CONFIG_OPTIONS_MAX];    /* private: did file or flags give the option at this place of the table? */
-    const char *flaws[CONFIG_OPTIONS_MAX]; /* by place in the table: saved_text_secret_flaw of a password */
+    int loglevel;                          /* enum log_level */
+    char *logfile;                         /* NULL: standard error */
+    char *pidfile;                         /* NULL: none */
+    char *audit_log;                       /* NULL: none */
+    char *audit_users;                     /* separated by blanks; NULL: none */
+    struct log *log;                       /* borrowed, set by main; NULL: standard error */
+    struct audit_file *audit;              /* borrowed, set by main; NULL: there is no audit log */
+    struct certificates *certificates;     /* borrowed, set by main; NULL: this node has none */
+    struct account *account;               /* borrowed, set by node_start; NULL before */
+    char *file;                            /* that was read, as an absolute path; NULL: none */
+    char *more_errors;                     /* a line for each error after the first; NULL: none */
+    bool unshared[CONFIG_OPTIONS_MAX];     /* by option number: CONFIG SET has changed this option of the whole cluster
+                                              on this node only, since the feature level was too low */
+    bool included[CONFIG_OPTIONS_MAX];     /* private: by option number: an included file has the option */
+    bool given[CONFIG_OPTIONS_MAX];        /* private: by option number: the file or a flag gave the option */
+    const char *flaws[CONFIG_OPTIONS_MAX]; /* by option number: saved_text_secret_flaw of a password */
 };
 
 /* Who answers linearizable reads from memory. */
@@ -182,7 +182,7 @@ static inline uint64_t config_maxmemory_clients(const struct config *config)
     return config->maxmemory_clients != 0 ? config->maxmemory_clients : config->maxmemory_clients_safe;
 }
 
-/* The port for clients that this node tells others. */
+/* The client port that this node advertises. */
 static inline unsigned config_client_port(const struct config *config)
 {
     return config->port != 0 ? config->port : config->tls_port;
@@ -222,7 +222,7 @@ enum config_type {
 enum config_change {
     CONFIG_FIXED,  /* only a restart does */
     CONFIG_NODE,   /* on this node */
-    CONFIG_CLUSTER /* on all nodes at once: the value is part of the replicated content (node/cluster_options.h). What
+    CONFIG_CLUSTER /* on all nodes at once: the value is part of the replicated dataset (node/cluster_options.h). What
                     * file and flags say is the first value of a new cluster */
 };
 
@@ -238,11 +238,11 @@ struct config_option {
 
 /* Option `i` of the table, NULL after the last. */
 const struct config_option *config_option_at(unsigned i);
-/* The option's place in the table. */
+/* The option's index in the table. */
 unsigned config_option_number(const struct config_option *option);
 /* By its exact name, in lower case. NULL: there is none. */
 const struct config_option *config_option_find(const char *name);
-/* The same for an argument of a command, in any case. */
+/* Like config_option_find for an argument of a command, in any letter case. */
 const struct config_option *config_option_named(struct iovec name);
 
 /* Sets all defaults. False: out of memory. Free with config_fini. */
@@ -255,19 +255,19 @@ char **config_text(struct config *config, const struct config_option *option);
 bool config_set(struct config *config, const struct config_option *option, const char *value, char *error);
 /* Writes the value as it would stand in a file. Returns its length, at most capacity - 1. */
 size_t config_get(const struct config *config, const struct config_option *option, char *text, size_t capacity);
-/* The same as a person would write it: sizes have a unit. */
+/* Like config_get, in the form that a person would write: sizes have a unit. */
 void config_show(const struct config *config, const struct config_option *option, char *text, size_t capacity);
 /* Writes a size in the largest unit that divides it: "64mb". */
 void config_show_size(uint64_t bytes, char *text, size_t capacity);
-/* The words that an option of this type allows: "all, leader". "": its values are not words. */
+/* The choices that an option of this type allows, such as "all, leader". "": the type is no enumeration. */
 const char *config_words(enum config_type type);
-/* Did the file or a flag give this option? */
+/* True if the file or a flag gave this option. */
 bool config_is_given(const struct config *config, const struct config_option *option);
 
 /* Reads a file of lines `name value`, and the files that it includes. An error names the file and the line. `error`
  * gets the first one, and config->more_errors the others. */
 bool config_read_file(struct config *config, const char *path, char *error);
-/* The same from memory, without includes; errors call the text `name`. */
+/* Like config_read_file from memory, without includes. Errors use `name` as the file's name. */
 bool config_read_text(struct config *config, const char *name, const char *text, size_t len, char *error);
 /* Reads flags `--name value` or `--name=value`, beginning with argv[first]. */
 bool config_read_flags(struct config *config, int argc, char **argv, int first, char *error);
@@ -295,7 +295,7 @@ bool config_find_via(const struct config *config, uint64_t id, struct config_via
 /* True if the two use the same port on the same host, for clients or for nodes. */
 bool config_members_clash(const struct config_member *a, const struct config_member *b);
 #define CONFIG_WORD_BYTES 256u
-/* Copies the next word of a list that blanks separate, and moves `*text` past it. False: there is none. */
+/* Copies the next token of a blank-separated list, and moves `*text` past it. False: there is none. */
 bool config_next_word(const char **text, char word[CONFIG_WORD_BYTES]);
 /* Parses digits with an optional unit, as Redis does. */
 bool config_parse_size(const char *text, uint64_t *size);

@@ -9,7 +9,7 @@
 /* Where Redis's default differs, and clients depend on it. */
 static const char redis_defaults[] = "port 6379\nprotected-mode yes\n";
 
-/* Redis's own files stay Redis's. */
+/* Options that name Redis's own files, which the node must not use. */
 static const struct {
     const char *name, *value; /* NULL: the option is left out */
     const char *reason;

@@ -13,7 +13,7 @@ void config_errors_add(struct config_errors *errors, const char *format, ...)
     va_start(args, format);
     (void)vsnprintf(errors->n == 0 ? errors->first : another, CONFIG_ERROR_MAX, format, args);
     va_end(args);
-    /* Without memory it is left out: the first one has been noted. */
+    /* Without memory this error is left out; the first error has been recorded. */
     if (errors->n++ > 0 && asprintf(&all, "%s%s\n", *more != NULL ? *more : "", another) >= 0) {
         free(*more);
         *more = all;

@@ -9,11 +9,11 @@
 #include "cmd/lockstepd/config/internal.h"
 #include "cmd/lockstepd/config/rewrite.h"
 
-#define ERRORS_MAX 500u /* of an input: it may be no configuration at all */
+#define ERRORS_MAX 500u /* per input, which may not be a configuration at all */
 #define FILES_MAX 256u  /* of an input */
 #define DEPTH_MAX 8u    /* of files that include each other */
 
-/* A file that is being read, or waits for its turn. */
+/* A file that is being read, or is queued to be read. */
 struct source {
     struct source *below; /* is read after this one */
     const char *at, *end; /* the rest of the text */

@@ -35,7 +35,7 @@ static inline bool config_is_include(const struct config_option *option)
     return option->offset == offsetof(struct config, include);
 }
 
-/* Gets the lines that can't be used, with the option's name and the error. */
+/* A callback for each line that can't be used. It gets the option's name and the error. */
 struct config_tolerance {
     void (*skipped)(void *ctx, const char *name, const char *why);
     void *ctx;
@@ -46,13 +46,13 @@ bool config_read_tolerantly(struct config *config, const char *path, const struc
                             char *error);
 
 struct config_errors {
-    struct config *config; /* its more_errors gets all but ... */
-    char *first;           /* ... this one: CONFIG_ERROR_MAX bytes */
+    struct config *config; /* its more_errors gets all errors after the first */
+    char *first;           /* gets the first error: CONFIG_ERROR_MAX bytes */
     unsigned n;
 };
 void config_errors_add(struct config_errors *errors, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* About an option of Redis that lockstepd does not have. */
+/* Advice on an option of Redis that lockstepd does not have. */
 struct config_advice {
     const char *reason;
     const char *instead; /* what to do; NULL: nothing */
@@ -60,7 +60,7 @@ struct config_advice {
 };
 /* NULL: Redis has no option of this name. */
 const struct config_advice *config_advice_of_redis(const char *name);
-/* Does the option peer-via have the right form? */
+/* True if the option peer-via is well-formed. */
 bool config_via_is_good(const struct config *config);
 /* Reads the digits at `*text` and moves behind them. False: there are none, or the number is above 2^64 - 1. */
 bool config_parse_digits(const char **text, uint64_t *number);

@@ -132,8 +132,8 @@ static const char *read_value(const char *at, const char *end, char *value, cons
     return first ? "value is missing" : NULL;
 }
 
-/* How many letters have to be added, removed, replaced, or swapped with the next one, to make one name of the other?
- * Both are shorter than CONFIG_NAME_BYTES. */
+/* The edit distance of two names: how many letters must be added, removed, replaced, or swapped with the next one. Both
+ * are shorter than CONFIG_NAME_BYTES. */
 static unsigned name_distance(const char *a, const char *b)
 {
     unsigned char steps[CONFIG_NAME_BYTES]

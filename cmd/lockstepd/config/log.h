@@ -23,11 +23,11 @@ void log_set_node(struct log *log, uint64_t node_id);
 /* Writes one line. Control characters in `text` become spaces. `log` NULL: standard error, level info, node 0. If many
  * lines of one kind come, some are left out: log_limit.h. */
 void log_write(struct log *log, int level, uint64_t term, const char *text);
-/* The same, without a term. The text is cut off at LOG_LINE_MAX. */
+/* Like log_write, with a format and without a term. The text is truncated at LOG_LINE_MAX. */
 void log_printf(struct log *log, int level, const char *format, ...) __attribute__((format(printf, 3, 4)));
-/* Call it now and then: tells how many lines were left out. */
+/* Call it periodically: logs how many lines the rate limit has dropped. */
 void log_tick(struct log *log);
-/* Replaces control characters by spaces: what others say must not control a terminal. */
+/* Replaces control characters by spaces, so that text from other parties can't control a terminal. */
 void log_clean(char *text);
 const char *log_level_name(int level);
 

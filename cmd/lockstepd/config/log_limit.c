@@ -19,7 +19,7 @@ static uint64_t hash_of(const char *text)
     return hash;
 }
 
-/* Its place among the kinds. A new kind takes a free place, or one whose time is over and that has nothing to tell. */
+/* Returns the index of a kind. A new kind takes a free entry, or one that has expired and has nothing to report. */
 static unsigned place_of(struct log_limit *limit, uint64_t hash, uint64_t now_ms)
 {
     unsigned place = limit->n;

@@ -1,7 +1,6 @@
-/* Keeps a flood out of the log. Strangers can cause lines: with HTTP on the port for clients, or wrong greetings on the
- * port for nodes. Lines that begin alike are of one kind. Of each kind, LOG_LIMIT_LINES pass in LOG_LIMIT_MS; the
- * others are counted, and the log tells their number. Pure; times are milliseconds of any clock that only goes forward.
- */
+/* Rate limit of the log. Anybody can cause log lines: with HTTP on the client port, or bad handshakes on the peer port.
+ * Lines that begin alike are of one kind. Of each kind, LOG_LIMIT_LINES pass in LOG_LIMIT_MS; the others are counted,
+ * and their number is logged. Pure; times are milliseconds of any monotonic clock. */
 #ifndef LOCKSTEP_LOCKSTEPD_CONFIG_LOG_LIMIT_H
 #define LOCKSTEP_LOCKSTEPD_CONFIG_LOG_LIMIT_H
 
@@ -25,9 +24,9 @@ struct log_limit {
     unsigned n;
 };
 
-/* May this line be written? */
+/* True if this line may be written. */
 bool log_limit_allows(struct log_limit *limit, const char *text, uint64_t now_ms);
-/* Gives a line on what was left out and has not been told yet, once its time is over. False: there is none. */
+/* Get a line that reports the dropped lines of a kind whose period has ended. False: there is nothing to report. */
 bool log_limit_tells(struct log_limit *limit, uint64_t now_ms, char text[LOG_LIMIT_TEXT_MAX]);
 
 #endif

@@ -192,8 +192,8 @@ bool config_is_of_other_host(const struct config *config, char address[CONFIG_ER
 
 /* --- Paths -------------------------------------------------------------------------------------------------------- */
 
-/* Can a file of this type be opened for writing, or created? Only a directory is created with its parents. Returns why
- * not, or NULL. */
+/* Check that a file of this type can be opened for writing, or created. Only a directory is created with its parents.
+ * Returns why not, or NULL. */
 static const char *path_problem(const char *path, mode_t type)
 {
     char copy[PATH_MAX], *parent = copy;

@@ -1,5 +1,5 @@
-/* The options that only this machine can judge: addresses to listen on, and paths. Asks the name service and the file
- * system, so it may block: call it before the loop runs, after config_finish. */
+/* The options that can be checked only on this machine: addresses to listen on, and paths. Asks the name service and
+ * the file system, so it may block: call it before the loop runs, after config_finish. */
 #ifndef LOCKSTEP_LOCKSTEPD_CONFIG_MACHINE_H
 #define LOCKSTEP_LOCKSTEPD_CONFIG_MACHINE_H
 
@@ -7,10 +7,10 @@
 
 /* Fills in config->addresses and config->host from the option bind. False: `error` says why not. */
 bool config_resolve(struct config *config, char *error);
-/* Is this the configuration of another host? Then `address` is the node's address, which this machine lacks. */
+/* True if this is the configuration of another host. `address` then gets the node's address, which this host lacks. */
 bool config_is_of_other_host(const struct config *config, char address[CONFIG_ERROR_MAX]);
-/* Could this user start a node here? Changes nothing, and ignores ports in use: the node may be running. Call it after
- * config_resolve. False: `error` and config->more_errors say why not. */
+/* Check that this user could start a node here. Changes nothing, and ignores ports in use, since the node may be
+ * running. Call it after config_resolve. False: `error` and config->more_errors say why not. */
 bool config_check_machine(struct config *config, char *error);
 
 #endif

@@ -60,7 +60,7 @@ bool config_is_region(const char *name)
            strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-") == len;
 }
 
-/* The word behind the address. */
+/* Parse the region, which follows the address. */
 static bool parse_region(const char *text, struct config_member *m, char *error)
 {
     if (!config_is_region(text)) {

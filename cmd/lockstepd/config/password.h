@@ -6,13 +6,13 @@
 #include <sys/uio.h>
 
 #define PASSWORD_HASH_BYTES 66u /* with a NUL */
-#define PASSWORD_BYTES_MAX 511u /* a longer one fits nothing: strangers must not keep a node busy with hashing */
+#define PASSWORD_BYTES_MAX 511u /* a longer one never matches, so that clients can't keep a node busy hashing */
 
 /* The hash of a password. What is a hash already stays as it is, and "" stays "": no password. */
 void password_hash(const char *password, char hash[PASSWORD_HASH_BYTES]);
 /* The hash of any password, also of an empty one or of one that looks like a hash. */
 void password_hash_bytes(struct iovec password, char hash[PASSWORD_HASH_BYTES]);
-/* Takes equally long wherever they differ. */
+/* Compares in constant time. */
 bool password_hashes_equal(const char a[PASSWORD_HASH_BYTES], const char b[PASSWORD_HASH_BYTES]);
 
 #endif

@@ -85,7 +85,7 @@ static void rewrite_line(FILE *out, const char *line, const char *end, const str
     (void)fprintf(out, "%.*s", (int)(end - line), line);
 }
 
-/* `text` if there is none. */
+/* Find the last `include` line. Returns `text` if there is none. */
 static const char *find_last_include(const char *text)
 {
     const char *found = text;

@@ -15,14 +15,14 @@ struct config_changes {
     struct {
         const struct config_option *option;
         char value[CONFIG_CHANGED_BYTES_MAX];
-        bool add;      /* also if the file does not have the option */
+        bool add;      /* write the option even if the file does not have it */
         bool included; /* an included file has it, and is not changed: the value must come after the include */
     } at[CONFIG_CHANGES_MAX];
     unsigned n;
 };
 
 void config_changes_get(const struct config *config, struct config_changes *changes);
-/* The file keeps what it has of this option, or that it lacks it. */
+/* Leave this option as it is in the file, whether the file has it or not. */
 void config_changes_omit(struct config_changes *changes, const struct config_option *option);
 /* Gives malloc'd text, free(); NULL: out of memory. Values that are not in `text` yet go to the end, unless they are
  * the defaults or the cluster keeps them. */

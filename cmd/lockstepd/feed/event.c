@@ -13,12 +13,12 @@
 #define FIELDS_BYTES_MAX (80u + SLOT_SET_TEXT_MAX + TOGETHER_TEXT_BYTES)
 
 enum event_flag {
-    EVENT_ENDS = 1,       /* its transaction */
+    EVENT_ENDS = 1,       /* the last event of its transaction */
     EVENT_REMOVED = 2,    /* the key is gone */
     EVENT_EXPIRES = 4,    /* there is a deadline */
     EVENT_VALUE = 8,      /* the payload is the value of a string */
-    EVENT_COMMAND = 16,   /* ... a command, as clients send it */
-    EVENT_TOO_LARGE = 32, /* there is no payload for that reason */
+    EVENT_COMMAND = 16,   /* the payload is a command, as clients send it */
+    EVENT_TOO_LARGE = 32, /* the payload was left out because of its size */
     EVENT_INNER = 64,     /* changes no key: only for those who follow all keys, or with the next flag */
     EVENT_ALL_KEYS = 128  /* concerns every prefix */
 };
@@ -45,7 +45,7 @@ static void write_words(struct resp_buffer *to, const struct iovec *words, unsig
     }
 }
 
-/* Everything before the payload, of which `room` bytes will come. NULL: out of memory. */
+/* Append an event up to its payload, and reserve `room` bytes for the payload. NULL: out of memory. */
 static char *begin(struct resp_buffer *to, const struct event *event, const char *word, struct iovec name, size_t room)
 {
     char *at = resp_buffer_reserve(to, sizeof *event + event->word_len + name.iov_len + room);
@@ -63,7 +63,7 @@ static char *begin(struct resp_buffer *to, const struct event *event, const char
     return at;
 }
 
-/* The command is as long as it is: the header is corrected behind it. */
+/* The command's length is only known after it is written, so the event's header is corrected then. */
 static void write_command(struct resp_buffer *to, size_t begun, const struct store_effect *effect)
 {
     resp_write_array(to, (size_t)effect->n_head + effect->n_tail);

@@ -9,12 +9,12 @@
 #include "store/slots_effect.h"
 
 #define BLOCK_ROOM ((size_t)64 * 1024)
-#define BLOCK_BYTES ((size_t)60 * 1024) /* then a block is full */
-/* A longer transaction comes as several ones. */
+#define BLOCK_BYTES ((size_t)60 * 1024) /* a block of this size counts as full */
+/* A larger transaction is delivered as several. */
 #define TRANSACTION_BYTES_MAX ((size_t)1024 * 1024)
 /* The position before the event `join` (docs/internals/FORMATS.md, section Change feed). */
 #define FEED_SHARD_BEGIN 1u
-/* Events that are searched in one turn of the loop. */
+/* How many bytes of events are searched in one loop iteration. */
 #define TURN_BYTES ((size_t)1024 * 1024)
 
 struct feed {
@@ -23,16 +23,16 @@ struct feed {
     struct feed_ring *ring; /* of all events but those of the open block */
     bool is_on;
     uint64_t bytes_max;
-    uint64_t settings; /* digest of those that were looked at last */
+    uint64_t settings; /* digest of the settings when they were last checked */
     uint64_t found;    /* the last revision in the ring when the node started */
-    /* The open block: all events behind the ring */
+    /* The open block: all events that are newer than those in the ring. */
     struct resp_buffer events;
     size_t settled;     /* so many bytes belong to transactions that have ended */
     size_t newest;      /* where the newest event begins */
-    uint64_t last;      /* its revision */
-    unsigned part;      /* ... and which event of that it is */
+    uint64_t last;      /* the newest event's revision */
+    unsigned part;      /* the newest event's part within that revision */
     uint64_t shown;     /* the last revision that clients may see: not of a transaction that is being applied */
-    size_t shown_bytes; /* of the open block, up to there */
+    size_t shown_bytes; /* the bytes of the open block up to `shown` */
     struct list listeners;
 };
 
@@ -184,7 +184,7 @@ static void turn_on(struct feed *feed)
     feed->is_on = true;
 }
 
-/* What the ring has of later changes stays: the node has started, and will come there. */
+/* The ring keeps its events of later changes: the node is replaying its log after a start, and will reach them. */
 static void turn_off(struct feed *feed)
 {
     store_unobserve(feed->store, &feed->observer);
@@ -272,7 +272,7 @@ void feed_figures(const struct feed *feed, struct feed_figures *figures)
                                      .bytes = feed_ring_bytes(feed->ring)};
 }
 
-/* Blocks with events behind this position that clients may see. */
+/* Find the blocks with events after this position that clients may see. */
 static unsigned find(const struct feed *feed, const struct feed_position *position, struct feed_place *places)
 {
     const bool in_part = position->part != FEED_ALL_PARTS && position->revision > 0;

@@ -1,4 +1,4 @@
-/* The change feed of one group on this node: every change of its content as an event, the last ones in a ring of files
+/* The change feed of one group on this node: every change of its dataset as an event, the last ones in a ring of files
  * (ring.h). Each node makes the events of what it applies, so all nodes have the same ones, and nothing of them is in
  * the log. Sessions search them for clients (session/waiting/follow.h). Loop thread only.
  *
@@ -35,43 +35,43 @@ struct feed *feed_new(const struct feed_config *config);
 void feed_close(struct feed *feed, void (*closed)(void *ctx), void *ctx);
 void feed_resize(struct feed *feed, uint64_t bytes_max);
 
-/* Begin or end to note changes, if the cluster's setting has changed. Called before each entry is applied, so that all
- * nodes begin with the same change. */
+/* Start or stop recording changes if the cluster's setting has changed. Called before each entry is applied, so that
+ * all nodes begin with the same change. */
 void feed_follow(struct feed *feed);
 
 struct feed_figures {
     bool is_on;
     uint64_t begin, end; /* it has all changes above `begin`, up to `end` */
     uint64_t bytes;      /* of its files */
-    bool is_behind;      /* the node has started, and has not yet applied all changes that were noted before */
+    bool is_behind;      /* after a start, the node has not yet applied all changes that the feed had recorded */
 };
-/* NULL: a group without a feed, in tests. */
+/* `feed` may be NULL, for a group without a feed in tests. */
 void feed_figures(const struct feed *feed, struct feed_figures *figures);
 
-/* A snapshot of the present content is being taken. Before the log is compacted, feed_is_durable(feed, revision) must
- * be true for its revision. */
+/* Start a sync, for a snapshot of the current dataset. Before the log is compacted, feed_is_durable must be true for
+ * the snapshot's revision. */
 void feed_sync(struct feed *feed);
 bool feed_is_durable(const struct feed *feed, uint64_t revision);
 
 /* Embedded by whoever waits for further events. `ready` is called once, while an entry is applied. */
 struct feed_listener {
     void (*ready)(struct feed_listener *listener);
-    struct list link; /* list_remove: it waits no longer */
+    struct list link; /* list_remove cancels the wait */
 };
 void feed_listen(struct feed *feed, struct feed_listener *listener);
 
 enum feed_outcome {
-    FEED_ENOUGH,   /* found */
+    FEED_ENOUGH,   /* the search has found as much as it wanted */
     FEED_AT_END,   /* there are no further events yet */
     FEED_MORE,     /* not done: call it again later, so that others need not wait */
     FEED_IN_FILES, /* read these blocks on another thread (feed_ring_read), search them, and go on */
-    FEED_GONE      /* the ring does not go back so far: feed_figures */
+    FEED_GONE      /* the ring no longer has this position: see feed_figures */
 };
 #define FEED_PLACES 16u
 /* Search in memory from search->position on. */
 enum feed_outcome feed_search(struct feed *feed, struct feed_search *search, struct feed_place places[FEED_PLACES],
                               unsigned *n);
-/* This block could not be read. Nothing happens if the ring has moved on meanwhile. */
+/* Report that this block could not be read. Does nothing if the ring has dropped the block meanwhile. */
 void feed_damaged(struct feed *feed, const struct feed_place *place);
 
 #endif

@@ -1,5 +1,5 @@
-/* Searches the feed of one group, step by step. Events that are only in files are searched on another thread. Loop
- * thread only, but for the functions of `search`. */
+/* Searches the feed of one group incrementally. Events that are only in files are searched on another thread. Loop
+ * thread only, except for the callbacks of `search`. */
 #ifndef LOCKSTEP_LOCKSTEPD_FEED_READER_H
 #define LOCKSTEP_LOCKSTEPD_FEED_READER_H
 

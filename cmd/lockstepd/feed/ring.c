@@ -7,10 +7,10 @@
 
 #include "cmd/lockstepd/feed/ring_file.h"
 
-#define FILES 16u                            /* that the ring consists of, about */
+#define FILES 16u                            /* the approximate number of files in the ring */
 #define FILE_BYTES_MIN ((uint64_t)64 * 1024) /* so that a small ring works, too */
 #define FILE_BYTES_MAX ((uint64_t)1024 * 1024 * 1024)
-#define KEPT_BYTES_MAX ((size_t)1024 * 1024) /* of blocks that are written, in memory for those who are up to date */
+#define KEPT_BYTES_MAX ((size_t)1024 * 1024) /* the most written blocks kept in memory for current readers */
 #define JOB_BYTES_MIN ((size_t)256 * 1024)   /* so that the other thread is seldom woken */
 #define WAITING_BYTES_MAX ((size_t)64 * 1024 * 1024)
 #define JOB_BLOCKS_MAX 64u
@@ -21,16 +21,16 @@ struct block {
     struct feed_place place;
     char *events; /* NULL: only in the file */
     enum block_state state;
-    bool dropped; /* while it was being written */
+    bool dropped; /* the block was dropped while it was being written */
 };
 
-/* What the other thread does. It owns `file` while it runs. */
+/* The work of the writer thread, which owns `file` while it runs. */
 struct job {
     uv_work_t work;
     struct feed_ring *ring;
     struct block *blocks[JOB_BLOCKS_MAX];
     unsigned n;
-    uint64_t remove_below; /* files; 0: none */
+    uint64_t remove_below; /* remove files with lower numbers; 0: none */
     bool syncs;
     int error; /* of errno; 0: none */
     struct ring_file file;
@@ -43,17 +43,17 @@ struct feed_ring {
     uint64_t bytes_max;
     struct block **blocks; /* from `first` on, the oldest first */
     size_t first, n, capacity;
-    size_t n_cold;            /* of them are only in files */
-    size_t kept, waiting;     /* bytes in memory: written, and not yet */
+    size_t n_cold;            /* how many of the blocks are only in files */
+    size_t kept, waiting;     /* bytes in memory: written already, and not written yet */
     uint64_t begin, end;      /* revisions */
     uint64_t bytes;           /* in files */
-    uint64_t oldest, newest;  /* files */
+    uint64_t oldest, newest;  /* file numbers */
     uint64_t removed;         /* files below this one are gone */
     uint32_t newest_len;      /* 0: the next block begins another file */
     uint64_t written, synced; /* revisions */
     uint64_t sync_to;         /* a revision that somebody waits for */
     bool is_busy;             /* the job runs */
-    bool has_failed;          /* the last time */
+    bool has_failed;          /* the last job has failed */
     struct job job;
     void (*closed)(void *ctx);
     void *closed_ctx;
@@ -125,7 +125,7 @@ static void drop_oldest(struct feed_ring *ring)
     }
 }
 
-/* Whole files go. */
+/* Bring the ring below its size limit by dropping its oldest files. */
 static void shrink(struct feed_ring *ring)
 {
     while (ring->bytes > ring->bytes_max && ring->oldest < ring->newest) {
@@ -136,7 +136,7 @@ static void shrink(struct feed_ring *ring)
     }
 }
 
-/* Blocks that are in files leave the memory. */
+/* Free the memory of old blocks that have been written to files. */
 static void cool(struct feed_ring *ring)
 {
     while (ring->kept > KEPT_BYTES_MAX && ring->n_cold < ring->n) {
@@ -376,7 +376,7 @@ uint64_t feed_ring_synced(const struct feed_ring *ring)
 
 /* --- Begin and end ------------------------------------------------------------------------------------------------ */
 
-/* A block that is in a file. What is between it and the one before is lost, and so is all before it. */
+/* Add a block found in a file. If there is a gap before it, all earlier blocks are dropped. */
 static bool found_cb(void *ctx, const struct feed_place *found)
 {
     struct feed_ring *ring = ctx;

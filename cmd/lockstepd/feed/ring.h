@@ -3,7 +3,7 @@
  * among the newest ones. Loop thread, except for feed_ring_read.
  *
  * A crash may lose the newest blocks, and tear the last one of a file. That does no harm: the log has what belongs to
- * them, and applying it makes them again. So nothing is synced, but before the log is compacted. */
+ * them, and applying it makes them again. So files are synced only before the log is compacted. */
 #ifndef LOCKSTEP_LOCKSTEPD_FEED_RING_H
 #define LOCKSTEP_LOCKSTEPD_FEED_RING_H
 
@@ -31,25 +31,25 @@ uint64_t feed_ring_bytes(const struct feed_ring *ring);
 
 /* Add a block with all events from feed_ring_end to `end`. Takes the memory of `events`, and leaves it empty. */
 void feed_ring_add(struct feed_ring *ring, uint64_t end, struct resp_buffer *events);
-/* Forget everything. The next block begins behind `revision`. */
+/* Drop all events. The next block begins after `revision`. */
 void feed_ring_reset(struct feed_ring *ring, uint64_t revision);
-/* Make durable what has been added. feed_ring_synced tells how far that is; with a disk that fails, it says that all is
- * well, since then the ring is reset. */
+/* Start to make all added blocks durable. feed_ring_synced returns the revision up to which they are. If the disk
+ * fails, it reports success all the same, since the ring is then reset. */
 void feed_ring_sync(struct feed_ring *ring);
 uint64_t feed_ring_synced(const struct feed_ring *ring);
 
-/* Where a block is. */
+/* The location of a block, in memory or in a file. */
 struct feed_place {
     uint64_t begin, end; /* revisions, as above */
     uint64_t file;
     uint32_t at, len;
-    const char *events; /* in memory: borrowed until the loop turns. NULL: feed_ring_read */
+    const char *events; /* if in memory; valid for this loop iteration. NULL: use feed_ring_read */
 };
 /* The first blocks with events above `revision`, at most `max`. Returns their number. */
 unsigned feed_ring_find(const struct feed_ring *ring, uint64_t revision, struct feed_place *places, unsigned max);
 /* Read the block into `events`. Any thread: needs no ring. False: it is gone or damaged. */
 bool feed_ring_read(const char *dir, const struct feed_place *place, struct resp_buffer *events);
-/* The block was damaged, not just replaced: forget it and all before it. */
+/* Drop a block that was damaged (and not just overwritten), and all blocks before it. */
 void feed_ring_drop(struct feed_ring *ring, const struct feed_place *place);
 
 #endif

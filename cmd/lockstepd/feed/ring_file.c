@@ -224,7 +224,7 @@ static bool look_into(struct ring_files *files, int fd, uint64_t number, uint64_
     return ok;
 }
 
-/* The file is written no more. What is torn must go: later starts take it for whole. */
+/* Seal a file that is no longer written. A torn tail must be truncated, since later starts assume the file is whole. */
 static void settle_file(const char *dir, uint64_t number, uint64_t bytes, uint64_t whole_bytes)
 {
     char path[PATH_MAX_BYTES];
@@ -262,7 +262,7 @@ static bool look_at(struct ring_files *files, const char *dir, uint64_t number,
     return ok;
 }
 
-/* The number in the name of a file; 0: it is another file. */
+/* Returns the number in the name of a feed file; 0: it is not a feed file. */
 static uint64_t number_of(const struct dirent *entry)
 {
     uint64_t number = 0;

@@ -27,7 +27,7 @@ void ring_files_remove(const char *dir, uint64_t below);
 
 bool ring_file_read(const char *dir, const struct feed_place *place, struct resp_buffer *events);
 
-/* What an earlier process has left. */
+/* A scan of the files that an earlier process has left. */
 struct ring_files {
     /* public: called for each whole block, the oldest first. False: out of memory */
     bool (*found)(void *ctx, const struct feed_place *place);
@@ -35,7 +35,7 @@ struct ring_files {
     /* public, read only */
     uint64_t last; /* number of a file; 0: there is none */
 };
-/* False: out of memory. */
+/* Scan the files in `dir`, and call `found` for each block. False: out of memory. */
 bool ring_files_look(struct ring_files *files, const char *dir, const uint8_t group[FEED_RING_UUID_BYTES]);
 
 #endif

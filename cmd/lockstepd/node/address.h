@@ -9,10 +9,10 @@
 void address_format(const struct config_member *member, char text[REPLICA_ADDRESS_MAX + 1]);
 /* Fills in host, ports and region. False: the text is malformed, and `member` is as it was. */
 bool address_parse(const char *text, struct config_member *member);
-/* Can machines outside private networks connect to this address? No for a private one, and for a name. */
+/* True if machines outside private networks can connect to `host`. False for a private address and for a name. */
 bool address_is_public(const char *host);
 bool address_is_loopback(const char *host);
-/* Does it stand for all addresses of a machine? */
+/* True for an address that stands for all addresses of a machine, such as 0.0.0.0. */
 bool address_is_wildcard(const char *host);
 
 #endif

@@ -8,8 +8,8 @@
 #include "net/resp.h"
 
 #define VERSION 1u
-#define FRAME_BYTES (64u * 1024) /* a report takes no further count above this size */
-#define STEP_COUNTS 2000u        /* that are reported again, and that are dropped, in one loop iteration */
+#define FRAME_BYTES (64u * 1024) /* no further count is added to a frame above this size */
+#define STEP_COUNTS 2000u        /* the most counts that are re-sent, and that are dropped, in one loop iteration */
 #define LATE_TICKS 2u            /* nobody waits for a peer that has left a question open for so long */
 
 enum type { CHANGES = 1, FULL, REPEAT, QUESTION, ANSWER };
@@ -20,13 +20,13 @@ struct head {
 };
 static_assert(sizeof(struct head) == 16, "wire format");
 
-/* The name follows. */
+/* One count in a frame. The topic's name follows it. */
 struct item {
     uint32_t kind, count, len;
 };
 static_assert(sizeof(struct item) == 12, "wire format");
 
-/* What a peer has reported. To drop it, the peer leaves it to census.dropped, where it goes bit by bit. */
+/* The counts that a peer has reported. A dropped report moves to census.dropped, and is freed incrementally. */
 struct report {
     struct list link;
     struct list counts; /* interests */
@@ -34,7 +34,7 @@ struct report {
 };
 
 struct peer {
-    uint64_t id; /* 0: this place is free */
+    uint64_t id; /* 0: this entry is free */
     bool is_linked;
     bool is_complete;      /* no frame is missing since the beginning of a full report */
     struct report *report; /* NULL: nothing */
@@ -47,10 +47,10 @@ struct census {
     census_send_cb *send;
     void *ctx;
     struct interests all; /* the value of an interest is a count */
-    struct list own;      /* interests of this node ... */
+    struct list own;      /* the interests of this node */
     size_t n_own;
-    size_t n_unreported;      /* ... so many of which, from the first on, a full report still lacks */
-    size_t n_too_long;        /* ... and so many are never reported */
+    size_t n_unreported;      /* how many of `own`, from the first on, a full report still lacks */
+    size_t n_too_long;        /* how many of `own` have names too long to report */
     struct resp_buffer frame; /* the next report; empty: none */
     uint64_t n_frames, n_questions, n_losses;
     struct list dropped; /* reports */
@@ -169,7 +169,7 @@ static void drop_report(struct census *c, struct peer *peer)
     peer->is_complete = false;
 }
 
-/* NULL: there is no place. */
+/* Returns NULL if the table of peers is full. */
 static struct peer *peer_of(struct census *c, uint64_t id)
 {
     struct peer *unused = NULL;

@@ -20,7 +20,7 @@
 
 struct census;
 
-/* False: the peer is not connected, or its version takes no such frames. A frame may be lost nonetheless. */
+/* Send a frame to a peer. False: it is not connected, or its version lacks this channel. A sent frame may be lost. */
 typedef bool census_send_cb(void *ctx, uint64_t peer, struct iovec frame);
 
 /* NULL: out of memory. */
@@ -35,30 +35,30 @@ bool census_receive(struct census *census, uint64_t peer, const void *frame, siz
 void census_linked(struct census *census, uint64_t peer, bool connected);
 /* Every second. */
 void census_tick(struct census *census);
-/* Call it after any of the above: sends what is due. True: call it again in the next loop iteration. */
+/* Send the frames that are due. Call it after any function above. True: call it again in the next loop iteration. */
 bool census_work(struct census *census);
 
-/* All that somebody subscribes to. Borrowed. */
+/* All channels and patterns that have a subscriber in the cluster. Borrowed. */
 const struct interests *census_topics(const struct census *census);
-/* The subscribers of one of these topics; 0 for NULL. */
+/* The number of subscribers of a topic from census_topics; 0 for NULL. */
 uint64_t census_count(const struct topic *topic);
 
 /* --- For choosing the peers that get a message -------------------------------------------------------------------- */
 
-/* Whose is this interest of census_topics? 0: this node's, or its counts were dropped. */
+/* The peer to which an interest of census_topics belongs. 0: this node, or a peer whose counts were dropped. */
 uint64_t census_peer_of(const struct census *census, const struct interest *interest);
 /* After census_work: the number of the frame with which this node has reported all of its topics. 0: it has not. */
 uint64_t census_reported(const struct census *census);
-/* Does this node have all that the peer has reported up to that frame? */
+/* True if this node has received everything that the peer has reported up to the frame with this number. */
 bool census_has_report(struct census *census, uint64_t peer, uint64_t frame);
-/* Grows whenever that may have ended for some peer. */
+/* A counter that grows whenever census_has_report may have become false for some peer. */
 uint64_t census_losses(const struct census *census);
 
 /* --- Questions ---------------------------------------------------------------------------------------------------- */
 
 /* Ask all peers to confirm their counts. Returns the number of the question. */
 uint64_t census_ask(struct census *census);
-/* Has all that peers had reported before the question arrived? Peers that have stopped answering are left out. */
+/* True if all that the peers had reported before census_ask has arrived. Peers that no longer answer are ignored. */
 bool census_is_answered(const struct census *census, uint64_t question);
 
 #endif

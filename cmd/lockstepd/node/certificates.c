@@ -14,12 +14,12 @@
 struct certificates {
     const struct config *config;
     struct tls_keys *clients;
-    struct tls_keys *nodes; /* NULL: they don't speak TLS */
+    struct tls_keys *nodes; /* NULL: nodes don't use TLS */
     unsigned version;
-    uint64_t look_ms, warn_ms; /* when to do it next */
+    uint64_t look_ms, warn_ms; /* when to poll the files next, and when to warn next */
 };
 
-/* Of the port for clients, or of that for nodes. */
+/* The TLS settings of the client port or of the peer port. */
 static struct tls_settings settings_of(const struct config *c, bool clients)
 {
     const enum tls_auth auth = c->tls_port != 0 ? (enum tls_auth)c->tls_auth_clients : TLS_AUTH_NO;
@@ -123,7 +123,7 @@ void certificates_reload(struct certificates *s)
     if (s == NULL) {
         return;
     }
-    /* The keys for nodes need all the files, so the others can't fail after them. */
+    /* The peer port's TLS keys need all the files, so the client port's can't fail to load after them. */
     if ((s->nodes != NULL && !tls_keys_load(s->nodes, error)) || !tls_keys_load(s->clients, error)) {
         say(s, LOG_LEVEL_ERROR, "the new certificate can't be used, and the old one stays in use: %s", error);
         return;

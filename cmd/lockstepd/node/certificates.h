@@ -13,26 +13,26 @@ struct certificates;
 struct certificates *certificates_new(const struct config *config, char *error);
 void certificates_free(struct certificates *certificates);
 
-/* Must every client have a certificate? */
+/* True if every client must present a certificate. */
 static inline bool certificates_are_compulsory(const struct config *config)
 {
     return config->port == 0 && config->tls_auth_clients == TLS_AUTH_YES;
 }
 
-/* For tls-port, and for the port for nodes. NULL: nodes don't speak TLS, or `certificates` is NULL. */
+/* The TLS keys for tls-port and for the peer port. NULL: nodes don't use TLS, or `certificates` is NULL. */
 struct tls_keys *certificates_for_clients(const struct certificates *certificates);
 struct tls_keys *certificates_for_nodes(const struct certificates *certificates);
-/* Gives (tls_keys_free) keys for the port for nodes that another thread may use. NULL: `error` says why. */
+/* Copy the peer port's TLS keys for another thread. Free them with tls_keys_free. NULL: `error` says why. */
 struct tls_keys *certificates_copy_for_nodes(const struct certificates *certificates, char error[TLS_ERROR_MAX]);
-/* When this node's certificate ends, in seconds since 1970; 0: it has none. */
+/* When this node's certificate expires, in seconds since 1970; 0: it has none. */
 uint64_t certificates_end_s(const struct certificates *certificates);
 /* A higher number each time a new certificate was read. */
 unsigned certificates_version(const struct certificates *certificates);
 
-/* Would certificates work with the files and other options of this configuration? False: `error` (CONFIG_ERROR_MAX
- * bytes) says why not. */
+/* Check the TLS files and options of this configuration without applying them. False: `error` (CONFIG_ERROR_MAX bytes)
+ * says what is wrong. */
 bool certificates_try(const struct config *config, char *error);
-/* The configuration names other files, or has other options for TLS. */
+/* Call it after the configuration's TLS files or TLS options have changed. */
 void certificates_change(struct certificates *certificates);
 /* Read the files again. Does nothing if `certificates` is NULL. */
 void certificates_reload(struct certificates *certificates);

@@ -9,7 +9,7 @@
 #include "store/settings.h"
 #include "store/timed_id.h"
 
-/* The clock is logged when it is so far from what the ledgers know. */
+/* The leader writes its wall clock to the log when it differs by this much from the ledgers' time. */
 #define STEP_MS UINT64_C(10000)
 
 void clock_lag_tick(struct group *group)

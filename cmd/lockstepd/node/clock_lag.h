@@ -1,5 +1,5 @@
-/* After wall clocks were set forward, cluster time catches up slowly, so that TTLs keep their lengths. Timed ids follow
- * the wall clocks, so a group's leader logs its own for the ledgers (store/timed_id.h). Loop thread. */
+/* When wall clocks are set forward, cluster time catches up slowly, so that TTLs keep their lengths. A ledger's timed
+ * ids follow the wall clock, so each leader writes its wall clock to the log (store/timed_id.h). Loop thread. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_CLOCK_LAG_H
 #define LOCKSTEP_LOCKSTEPD_NODE_CLOCK_LAG_H
 

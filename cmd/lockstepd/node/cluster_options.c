@@ -99,7 +99,7 @@ void cluster_option_words(const struct config_option *option, const char *value,
     words[2] = arg_of(value);
 }
 
-/* Some options are stored only when they matter, so that other clusters keep the content that they had. */
+/* Some options are stored only when they matter, so that the dataset of other clusters stays unchanged. */
 static bool is_dormant(const struct cluster_options *o, struct group *group, const struct config_option *option)
 {
     const bool is_for_shards = option->type == CONFIG_ORDER || strncmp(option->name, "shard-", strlen("shard-")) == 0;
@@ -148,14 +148,14 @@ static void give_unshared_values(const struct cluster_options *o, struct group *
         const size_t len = config_get(o->config, option, value, sizeof value);
         *unshared = !store_setting_find(group_store(group), option->name, &known) || known.value.iov_len != len ||
                     memcmp(known.value.iov_base, value, len) != 0;
-        if (*unshared) { /* until the cluster shows it */
+        if (*unshared) { /* proposed again until the cluster's settings have the value */
             cluster_option_words(option, value, argv + 2);
             (void)executor_command(group_executor(group), argv, 5, EXECUTOR_FOLLOW);
         }
     }
 }
 
-/* The option as the first group has it, unless `group` has the same value. */
+/* True if the first group has a value for the option that `group` lacks. `wanted` gets that value. */
 static bool differs(struct group *first, struct group *group, const struct config_option *option,
                     struct store_setting *wanted)
 {
@@ -206,7 +206,7 @@ void cluster_options_copy(struct group *first, struct group *group)
     }
 }
 
-/* Say once which values of this node's configuration are not used. */
+/* Log once which values of this node's configuration the cluster's values override. */
 static void compare(struct cluster_options *o, struct group *group)
 {
     char now[CLUSTER_OPTION_VALUE_MAX], text[512];
@@ -222,7 +222,7 @@ static void compare(struct cluster_options *o, struct group *group)
         }
     }
     o->compared = true;
-    cluster_options_follow(o, group); /* else that happens only at the end of this loop iteration */
+    cluster_options_follow(o, group); /* otherwise the configuration would follow only at the end of this iteration */
     for (unsigned i = 0; i < o->n_own; i++) {
         const struct config_option *option = o->own[i].option;
         config_show(o->config, option, now, sizeof now);

@@ -1,5 +1,5 @@
 /* Options that concern the whole cluster (CONFIG_CLUSTER in config/options.c). Their values are settings in the
- * replicated content (store/settings.h), so all nodes use the same ones, and keep them over restarts and changes of the
+ * replicated dataset (store/settings.h), so all nodes use the same ones, and keep them over restarts and changes of the
  * leader. `struct config` shows the values in force.
  *
  * The configuration of a node only gives first values: a leader stores its own for every option that the cluster has no
@@ -7,8 +7,8 @@
  * value in a node's configuration is not used, and the node says so in its log once.
  *
  * The first group's settings count. Commands may depend on settings, and all replicas of a group must execute a command
- * alike. So each group has a copy of the settings in its own log and content, which its leader keeps up to date.
- * Likewise a further shard stores no first values: it copies those of the first shard (control/copies/copies.h).
+ * alike. So each group has a copy of the settings in its own log and dataset, which its leader keeps up to date.
+ * Likewise a secondary shard stores no first values: it copies those of the first shard (control/copies/copies.h).
  *
  * While the cluster's feature level is 1, each node uses its own values. What CONFIG SET changes on a node
  * meanwhile becomes the cluster's value when the level is raised. Loop thread only. */
@@ -27,9 +27,9 @@ struct cluster_options {
     struct {
         const struct config_option *option;
         char value[CLUSTER_OPTION_VALUE_MAX];
-    } own[CLUSTER_OPTIONS_MAX]; /* what file and flags said */
+    } own[CLUSTER_OPTIONS_MAX]; /* the values from this node's file and flags */
     unsigned n_own;
-    bool compared; /* with the cluster's values: the log has the differences */
+    bool compared; /* `own` was compared with the cluster's values, and the differences were logged */
 };
 
 /* `config` is borrowed, and has the values of file and flags. */
@@ -40,10 +40,10 @@ void cluster_options_follow(struct cluster_options *options, struct group *group
 void cluster_options_tick(struct cluster_options *options, struct group *group);
 /* If this node leads `group`, give it the values of the first group that it lacks. Call it every 100 ms or so. */
 void cluster_options_copy(struct group *first, struct group *group);
-/* Does this node's copy of `group` have the values of the first group? */
+/* True if this node's replica of `group` has the same values as the first group. */
 bool cluster_options_are_in(struct group *first, struct group *group);
 
-/* Are the values replicated, or does this cluster still have nodes of feature level 1? */
+/* True if the values are replicated. False while the cluster still has nodes of feature level 1. */
 bool cluster_options_are_shared(struct group *group);
 /* Name, type and value of an option, as the arguments of STORE_SETTINGS_COMMAND. `value` is borrowed. */
 void cluster_option_words(const struct config_option *option, const char *value, struct iovec words[3]);

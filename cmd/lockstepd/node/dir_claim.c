@@ -21,8 +21,8 @@
 
 struct claim {
     const char *path;
-    char group[PATH_MAX + DATA_DIR_NAME_BYTES + 1];      /* the folder for the files of an older version ... */
-    char unfinished[PATH_MAX + DATA_DIR_NAME_BYTES + 8]; /* ... and its name while they are moved there */
+    char group[PATH_MAX + DATA_DIR_NAME_BYTES + 1];      /* the folder for the files of an older version */
+    char unfinished[PATH_MAX + DATA_DIR_NAME_BYTES + 8]; /* that folder's name while the files are moved into it */
     int lock_fd;
     bool was_tagged; /* the last process here kept the mirrors up to date */
     struct log *log;
@@ -35,7 +35,7 @@ static enum start_error fail(const struct claim *d, int error)
 
 /* --- The layout of older versions --------------------------------------------------------------------------------- */
 
-/* All but `state`, which may be the mark. */
+/* True for the files of a group, except `state`, which may be the marker file of the new layout. */
 static bool is_group_file(const char *name)
 {
     static const char *const names[] = {"state.new",        "nodes",         "nodes.new",
@@ -122,8 +122,8 @@ static int convert_files(const struct claim *d)
     return error != 0 ? error : finish(d);
 }
 
-/* Does the directory itself hold only a file `state` of an older version? Beside a group, or where this version ran
- * last, it is a damaged mark. */
+/* True if the directory itself holds only a file `state` of an older version. Next to a group's folder, or where this
+ * version ran last, such a file is a damaged marker instead. */
 static bool has_only_state(const struct claim *d)
 {
     unsigned numbers[DATA_DIR_GROUPS_MAX];

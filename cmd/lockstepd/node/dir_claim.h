@@ -16,7 +16,7 @@
 enum start_error dir_claim(const char *path, struct log *log, int *lock_fd);
 void dir_release(int lock_fd);
 
-/* Logs that the directory can't be used because of this errno, and returns what that means for the start. */
+/* Log that the directory can't be used because of this errno, and return the matching start_error. */
 static inline enum start_error dir_refuse(const char *path, struct log *log, int error)
 {
     log_printf(log, LOG_LEVEL_ERROR, "can't use the data directory %.1500s: %s", path, strerror(error));

@@ -17,7 +17,7 @@ bool folder_remove(const char *path);
 unsigned folder_groups(const char *path, unsigned numbers[DATA_DIR_GROUPS_MAX]);
 /* Reads the first `bytes` of a file. What is missing or unreadable becomes zeros. */
 void folder_read_record(const char *path, const char *name, void *record, size_t bytes);
-/* Writes them in place, without a sync, and creates a missing file. A signal handler may call it. */
+/* Write the first `bytes` of a file in place, without a sync. Creates a missing file. Async-signal-safe. */
 bool folder_write_record(const char *path, const char *name, const void *record, size_t bytes);
 
 #endif

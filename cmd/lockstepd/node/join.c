@@ -188,7 +188,7 @@ static bool store(const struct config *config, struct node_dir *dir, const char 
     return true;
 }
 
-/* Takes the answer over into `config`. */
+/* Ask a member, retrying until the timeout, and copy its answer into `config`. */
 static bool ask_patiently(struct config *config, struct question q, unsigned patience_s, char text[JOIN_TEXT_MAX],
                           char *error)
 {
@@ -217,7 +217,7 @@ static bool ask_patiently(struct config *config, struct question q, unsigned pat
     return true;
 }
 
-/* Is it the cluster's first region that the member lines begin with, or has neither any? */
+/* True if the member lines begin with the cluster's first region, or neither has regions. */
 static bool has_first_region(const struct config *config, const char *first, char *error)
 {
     const char *regions[REPLICA_SERVERS_MAX] = {""};

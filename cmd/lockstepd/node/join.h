@@ -15,16 +15,16 @@
 
 #define JOIN_TEXT_MAX 2048u
 
-/* What a member answers, the first group first; returns its length. */
+/* Format a member's answer to a joining node, with the first group first. Returns its length. */
 size_t join_format(const struct config *config, const struct config_group *groups, unsigned n,
                    char text[JOIN_TEXT_MAX]);
-/* Take over an answer. False: it is malformed. */
+/* Copy the values of a member's answer into `config`. False: the answer is malformed. */
 bool join_parse(const char *text, struct config *config);
 /* Fill in the cluster's groups and settings, if this node has joined before or is told to join now; or
- * the id of the cluster, if it begins a further shard. Asks for up to
+ * the id of the cluster, if it begins a secondary shard. Asks for up to
  * `patience_s` seconds. False: `error` (CONFIG_ERROR_MAX bytes) says what to do. */
 bool join_prepare(struct config *config, struct node_dir *dir, unsigned patience_s, char *error);
-/* For spares; each asks once, and fails as join_prepare does. Join at the member with this HOST:PORT. */
+/* For spares: join through the member at this HOST:PORT. This and the next ask once, and fail like join_prepare. */
 bool join_at(struct config *config, struct node_dir *dir, const char *address, char *error);
 /* The peer port of the node that the option join names. */
 bool join_ask_peer_port(const struct config *config, unsigned *port, char *error);

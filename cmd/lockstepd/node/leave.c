@@ -8,7 +8,7 @@
  * retry elsewhere, instead of a broken connection. */
 #define LEAVE_QUIET_MS_MAX 100u
 
-/* The longest of all groups. */
+/* The longest election timeout of all groups. */
 static uint64_t timeout_ms(const struct leave *l)
 {
     uint64_t longest_ms = 0;
@@ -64,7 +64,7 @@ static void transfer_all(struct leave *l)
     }
 }
 
-/* If no further command comes. */
+/* When the node will count as quiet if no further command arrives. */
 static uint64_t quiet_at_ms(const struct leave *l)
 {
     const uint64_t heartbeat_ms = node_config(l->node)->heartbeat_ms;

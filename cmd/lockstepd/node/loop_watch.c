@@ -5,7 +5,7 @@
 #include <time.h>
 #include <unistd.h>
 
-/* The kernel is asked only after so much work: that takes a system call, and there are thousands of turns a second. */
+/* The kernel's statistics take a system call, so they are read only after this much work, not in each iteration. */
 #define LOOK_US 1000u
 
 uint64_t loop_watch_cpu_us(void)
@@ -75,8 +75,8 @@ void loop_figures_add(struct loop_figures *f, uint64_t busy, uint64_t cpu, uint6
     f->own_over_10ms += own > LOOP_STALL_US;
 }
 
-/* The CPU time of the turn that has just ended. Short turns count as if they had run all the time, so a long one that
- * follows may be too short by up to LOOK_US. */
+/* The CPU time of the iteration that has just ended. Short iterations count as if they had run all the time, so the
+ * result for a long one that follows may be too low by up to LOOK_US. */
 static uint64_t turn_cpu_us(struct loop_watch *watch, uint64_t busy)
 {
     const uint64_t before = watch->cpu_us + watch->unread_us;

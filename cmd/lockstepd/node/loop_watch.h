@@ -1,5 +1,5 @@
-/* Measures how long the iterations ("turns") of the event loop take. Owns the figures, and a descriptor of the kernel's
- * scheduling statistics of this thread. Knows nothing of what a turn does. Loop thread only. */
+/* Measures how long the iterations of the event loop take. Owns the metrics, and a descriptor of the kernel's
+ * scheduling statistics of this thread. Knows nothing of what an iteration does. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_LOOP_WATCH_H
 #define LOCKSTEP_LOCKSTEPD_NODE_LOOP_WATCH_H
 
@@ -9,16 +9,16 @@
 
 #define LOOP_STALL_US 10000u
 
-/* In microseconds, since the last reset. Three maxima are kept over all turns:
+/* In microseconds, since the last reset. Three maxima are kept over all iterations:
  *
- *   max       from the first event of a turn to its end
+ *   max       from the first event of an iteration to its end
  *   max_cpu   the part of that time in which the thread ran, to within a millisecond
  *   max_own   the part of that time in which the thread ran or was blocked, but did not wait for a processor core
  *
- * On a crowded machine `max` says more about the machine than about this program. */
+ * On an overloaded machine `max` says more about the machine than about this program. */
 struct loop_figures {
     uint64_t last, last_cpu, max, max_cpu, max_own;
-    uint64_t over_10ms, own_over_10ms; /* turns above LOOP_STALL_US, by `max` and by `max_own` */
+    uint64_t over_10ms, own_over_10ms; /* iterations above LOOP_STALL_US, by `max` and by `max_own` */
     uint64_t core_wait;                /* sum of the times in which the thread was ready to run and had no core */
 };
 
@@ -26,20 +26,20 @@ struct loop_watch {
     uv_loop_t *loop;
     int schedstat; /* < 0: the kernel has no statistics, so waiting for a core counts in max_own */
     uint64_t at_us, idle_us;
-    uint64_t cpu_us, unread_us;           /* CPU time as last read, and how long the turns since then took */
-    uint64_t waited_us;                   /* for a core, as last read ... */
-    uint64_t slices;                      /* ... and how often the thread got one */
-    uint64_t mean_waited_us, mean_slices; /* the same, at the last loop_watch_mean_wait_us */
+    uint64_t cpu_us, unread_us;           /* CPU time as last read, and how long the iterations since then took */
+    uint64_t waited_us;                   /* time spent waiting for a core, as last read */
+    uint64_t slices;                      /* how often the thread got a core, as last read */
+    uint64_t mean_waited_us, mean_slices; /* both values at the last loop_watch_mean_wait_us */
     struct loop_figures figures;
 };
 
-/* Before the loop runs its first turn, in its thread. */
+/* Call it in the loop's thread, before the first iteration. */
 void loop_watch_init(struct loop_watch *watch, uv_loop_t *loop);
 void loop_watch_fini(struct loop_watch *watch);
-/* Call it at the end of each turn, before the loop may sleep. `also`: further figures in which the turn counts, or
- * NULL. Makes no system call in most short turns. */
+/* Call it at the end of each iteration, before the loop may sleep. The iteration also counts in `also`, unless that is
+ * NULL. Makes no system call in most short iterations. */
 void loop_watch_turn(struct loop_watch *watch, struct loop_figures *also);
-/* Call it every 100 ms or so: reads the kernel's statistics, so that old waits are not counted in a later long turn. */
+/* Call it every 100 ms or so: reads the kernel's statistics, so that old waits don't count in a later iteration. */
 void loop_watch_tick(struct loop_watch *watch);
 void loop_watch_reset(struct loop_watch *watch);
 /* How long the thread has waited for a core each time, on average since the last call. 0: not known. */
@@ -48,8 +48,8 @@ uint64_t loop_watch_mean_wait_us(struct loop_watch *watch);
 /* Processor time that the calling thread has used. */
 uint64_t loop_watch_cpu_us(void);
 
-/* Count one turn. `busy`: from the first event to the end. `cpu`: the part in which the thread ran. `waited`: for a
- * core, in the turn or shortly before it. */
+/* Count one iteration. `busy` is the time from its first event to its end, `cpu` the part in which the thread ran, and
+ * `waited` the time without a core, in the iteration or shortly before it. */
 void loop_figures_add(struct loop_figures *figures, uint64_t busy, uint64_t cpu, uint64_t waited);
 
 #endif

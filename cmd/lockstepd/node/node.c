@@ -3,9 +3,9 @@
  *
  *   node_stop: stop listening, end outstanding requests -> close clients -> close links -> close the groups
  *
- * One prepare handle marks the end of a loop turn, in which the groups propose and write their logs. libuv runs the
- * prepare handle that was started last first. This one is started after those of net/, so it runs before them, and what
- * it queues on sockets is sent in the same turn. */
+ * One prepare handle marks the end of a loop iteration, in which the groups propose and write their logs. libuv runs
+ * the prepare handle that was started last first. This one is started after those of net/, so it runs before them, and
+ * what it queues on sockets is sent in the same iteration. */
 #include "cmd/lockstepd/node/node.h"
 
 #include <assert.h>
@@ -48,12 +48,12 @@ struct node {
     bool groups_are_closed;
     struct server *server;
     uv_prepare_t turn_end;
-    uv_timer_t cron;  /* keeps the loop turning every 100 ms: clocks, disk space */
-    unsigned handles; /* of turn_end and cron: open */
+    uv_timer_t cron;  /* wakes the loop every 100 ms: clocks, disk space */
+    unsigned handles; /* how many of turn_end and cron are open */
     bool stopping;
     uint64_t last_leaders[CONFIG_GROUPS_MAX];
     uint64_t leaderless_ms; /* since when no leader is known; 0: one is, or there was none yet */
-    bool members_changed;   /* a member, its address or its role may be another */
+    bool members_changed;   /* a member, its address or its role may have changed */
     bool told_loopback;     /* the log has the warning about --bind */
     struct member told;     /* the address that the log has last warned about */
     char region[CONFIG_REGION_MAX + 1];
@@ -61,7 +61,7 @@ struct node {
     uint64_t start_ms;
     struct cluster_options cluster_options;
     struct loop_watch watch;
-    uint64_t core_wait_ms; /* when the groups were last told how long the thread waits for a processor */
+    uint64_t core_wait_ms; /* when the thread's wait for a core was last reported to the groups */
     struct loop_figures snapshot_turns;
 };
 
@@ -91,7 +91,7 @@ static void changed_cb(void *ctx)
 }
 
 /* After a start, the node applies the first group's log only when it hears from that group's leader. A region that is
- * cut off serves its merge keys meanwhile, by the merge group's copy of the settings. */
+ * partitioned serves its merge keys meanwhile, by the merge group's copy of the settings. */
 static void settings_changed_cb(void *ctx)
 {
     struct node *node = ctx;
@@ -255,7 +255,7 @@ static void turn_end_cb(uv_prepare_t *handle)
         }
         note_region(node);
         check_address(node);
-        follow_memory(node); /* the members may be others */
+        follow_memory(node); /* the members may have changed */
         node->sessions.leaders_changed(node->sessions.ctx);
     }
 }
@@ -403,9 +403,10 @@ static enum start_error listen_on_unixsocket(struct node *node)
     return START_OK;
 }
 
-/* Ids of clients are unique in the cluster, so that commands that name a client of another node don't hit a stranger.
- * They begin with the time in milliseconds. So they are also unique after a restart, unless there were more than 1000
- * clients in each second, or the clock was set back. Many programs keep numbers as doubles, so ids stay below 2^53. */
+/* Ids of clients are unique in the cluster, so that commands that name a client of another node don't hit the wrong
+ * client. They begin with the time in milliseconds. So they are also unique after a restart, unless there were more
+ * than 1000 clients in each second, or the clock was set back. Many programs keep numbers as doubles, so ids stay below
+ * 2^53. */
 #define ID_BITS_NODE 11u
 #define ID_BITS_TIME 42u
 
@@ -486,7 +487,7 @@ static void open_handles(struct node *node)
     node->handles = 2;
 }
 
-/* Are clients of other machines refused unless they have a certificate or a password? */
+/* True if clients of other machines are refused unless they have a certificate or a password. */
 static bool checks_clients(const struct config *c)
 {
     return c->password[0] != '\0' || c->protected_mode || certificates_are_compulsory(c);
@@ -526,7 +527,7 @@ static void warn_if_public(struct node *node)
     }
 }
 
-/* The secret stays as it is: clients and the other nodes may have it with the same flaw. */
+/* Only warn, and don't correct the secret: clients and the other nodes may have it with the same flaw. */
 static void warn_of_flawed_secrets(struct node *node)
 {
     const struct config_option *option;

@@ -29,30 +29,30 @@ struct node_sessions {
     bool (*request)(void *session, struct conn *conn, const struct iovec *argv, unsigned argc);
     void (*closed)(void *session, struct conn *conn, const char *why);
     bool (*eof)(void *session, struct conn *conn);                         /* as in server_config */
-    void (*malformed)(void *session, struct conn *conn, const char *text); /* the same */
-    void (*preview)(void *ctx, const struct server_preview *, unsigned n); /* the same */
-    void (*paused)(void *ctx, const char *why);                            /* the same */
-    void (*tls_failed)(void *ctx, const char *peer_name, const char *why); /* the same */
-    size_t (*memory)(const void *session);                                 /* the same */
-    void (*crowded)(void *ctx);                                            /* the same */
-    /* An executor has room again: resume paused connections. */
+    void (*malformed)(void *session, struct conn *conn, const char *text); /* as in server_config */
+    void (*preview)(void *ctx, const struct server_preview *, unsigned n); /* as in server_config */
+    void (*paused)(void *ctx, const char *why);                            /* as in server_config */
+    void (*tls_failed)(void *ctx, const char *peer_name, const char *why); /* as in server_config */
+    size_t (*memory)(const void *session);                                 /* as in server_config */
+    void (*crowded)(void *ctx);                                            /* as in server_config */
+    /* An executor is no longer congested: resume paused connections. */
     void (*relieved)(void *ctx);
     const struct store_script_node *script_node; /* as in executor_config */
     struct observer *observer;                   /* borrowed until node_free */
-    /* May this user (acl/user.h) call the command from a script? NULL, or the text of the error. */
+    /* Check whether this user (acl/user.h) may call the command from a script. Returns NULL, or the error text. */
     const char *(*check_user)(void *ctx, uint64_t user, const struct iovec *argv, unsigned argc);
     /* executor_config.compare_user */
     enum executor_rules (*compare_user)(void *ctx, uint64_t user, uint16_t mark, uint64_t since_us);
-    /* A member tells its figures (observe/figures.h) or repositories (backups/notices.h). False: malformed. */
+    /* Receives a member's metrics (observe/figures.h) or repositories (backups/notices.h). False: malformed. */
     bool (*figures)(void *ctx, uint64_t peer, const void *frame, size_t len);
-    /* A member tells of clients that wait for keys (links/waiter_message.h) or messages (census.h). False: malformed.
-     */
+    /* Receives a member's frame about blocked clients (links/waiter_message.h) or subscribers (census.h). Returns false
+     * if the frame is malformed. */
     bool (*waiter)(void *ctx, struct group *group, uint64_t peer, const void *frame, size_t len);
     /* The group's link to a node came up or went down. */
     void (*linked)(void *ctx, struct group *group, uint64_t peer, bool connected);
     /* Answers a query on the peer port, as peers_config.query does. Optional. */
     size_t (*query)(void *ctx, const void *frame, size_t len, const struct tls *tls, void *answer);
-    /* The leader or the term of some group may be another. */
+    /* The leader or the term of some group may have changed. */
     void (*leaders_changed)(void *ctx);
     /* A loop iteration ends. The groups merge and propose afterwards. */
     void (*turn_end)(void *ctx);
@@ -81,7 +81,7 @@ static inline unsigned node_number_of(struct node *node, const struct group *gro
     }
     return i;
 }
-/* By an argument of a command, in any case. NULL: this node has no such group. */
+/* Find a group by a command's argument, ignoring letter case. NULL: this node has no such group. */
 static inline struct group *node_group_named(struct node *node, struct iovec name)
 {
     for (unsigned i = 0; i < node_groups(node); i++) {
@@ -91,7 +91,7 @@ static inline struct group *node_group_named(struct node *node, struct iovec nam
     }
     return NULL;
 }
-/* Of how many groups is this true? */
+/* Count the groups for which the predicate is true. */
 static inline unsigned node_count_groups(struct node *node, bool (*holds)(struct group *group))
 {
     unsigned n = 0;
@@ -108,10 +108,10 @@ struct group *node_first_group(struct node *node);
 
 /* The group's newest leader that this node has known, also while none is known; 0: there was none since the start. */
 uint64_t node_last_leader(struct node *node, const struct group *group);
-/* Of this node or another one. 0: it has none, or this node does not know it. */
+/* The Sentinel port of this node or another one. 0: it has none, or this node does not know it. */
 unsigned node_sentinel_port(struct node *node, uint64_t id);
 
-/* Send figures or the known repositories to all members that take them. */
+/* Send node metrics or the known repositories to all members whose version understands them. */
 void node_tell(struct node *node, const void *frame, size_t len);
 /* As node_links_send_waiter, on the links of this group. */
 bool node_send_waiter(struct node *node, const struct group *group, uint64_t peer, struct iovec frame);
@@ -121,7 +121,7 @@ struct server *node_server(struct node *node);
 struct config *node_config(struct node *node); /* CONFIG SET changes it in place; node_config_changed applies it */
 void node_config_changed(struct node *node);
 
-/* Which end of this node's link to `member` has lost its data? */
+/* Returns which end of this node's link to `member`, if any, has lost its data. */
 enum lost_data node_lost_data(struct node *node, uint64_t member);
 
 struct founding *node_founding(struct node *node);
@@ -132,8 +132,8 @@ bool node_is_twin(const struct node *node);
 struct node_stats {
     uint64_t start_ms; /* uv_now scale */
     struct loop_figures loop;
-    struct loop_figures snapshot_turns; /* turns of the loop in which a snapshot was being taken */
-    /* Processor time of the loop for groups in which this node has no vote: in all, and the most in one turn. */
+    struct loop_figures snapshot_turns; /* loop iterations in which a snapshot was being taken */
+    /* The loop's CPU time for groups in which this node has no vote: the total, and the most in one iteration. */
     uint64_t followed_us, followed_us_max;
     uint64_t refused_by; /* members that refuse this node's connections, and what one of them says */
     char refused_why[HELLO_REASON_BYTES];
@@ -141,7 +141,7 @@ struct node_stats {
     struct restarts restarts;
 };
 void node_stats(struct node *node, struct node_stats *stats);
-/* Tells this run of the node from others, which may have the same pid. Never 0. */
+/* Distinguishes this run of the node from others, which may have the same pid. Never 0. */
 static inline uint64_t node_process(const struct node_stats *stats)
 {
     return stats->start_ms + 1;

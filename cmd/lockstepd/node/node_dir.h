@@ -30,7 +30,7 @@ enum start_error node_dir_make_folder(struct node_dir *dir, char *path, size_t s
  * node_dir_groups(), the node has one more group, of this name. */
 enum start_error node_dir_set(struct node_dir *dir, unsigned i, const char *name, unsigned number);
 const char *node_dir_path(const struct node_dir *dir);
-/* Ends the lock. NULL is allowed. */
+/* Release the lock and free `dir`, which may be NULL. */
 void node_dir_close(struct node_dir *dir);
 
 #endif

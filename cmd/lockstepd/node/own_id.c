@@ -9,7 +9,7 @@ void own_id_take(struct config *config, const struct node_dir *dir)
     char error[DATADIR_ERROR_MAX];
     struct datadir d;
 
-    /* Only a founder lacks `joined`, and its uuid depends on its configured id. */
+    /* Only an initial member lacks the file `joined`, and its uuid depends on its configured id. */
     if ((config->spare == NULL && config_is_given(config, config_option_find("id"))) ||
         !small_file_exists(folder, "joined") || !datadir_open_locked(&d, folder, error)) {
         return;

@@ -1,5 +1,5 @@
-/* The node that Redis clients are told is the primary, by Sentinel, CLUSTER, ROLE, INFO and HELLO. Every node takes
- * every command, so this is advice: it saves the client a hop. Loop thread only. */
+/* Chooses the node that Sentinel, CLUSTER, ROLE, INFO and HELLO report to Redis clients as the primary. Every node
+ * accepts every command, so this is only advice: it saves the client a hop. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_PRIMARY_H
 #define LOCKSTEP_LOCKSTEPD_NODE_PRIMARY_H
 
@@ -11,20 +11,20 @@
 
 enum primary_state {
     PRIMARY_UP,       /* the group's leader is known, and linked to this node */
-    PRIMARY_ELECTING, /* it is not, and requests wait for a new one */
-    PRIMARY_LOST      /* this node is cut off, or the group has no majority */
+    PRIMARY_ELECTING, /* there is no such leader, and requests wait for a new one */
+    PRIMARY_LOST      /* this node is partitioned, or the group has no majority */
 };
 enum primary_state primary_state_of(struct group *group);
 
 /* The group whose leader CLUSTER, ROLE and INFO name: the merge group of this node's region, which serves its clients
  * without any other region. If there is none, the first group. */
 struct group *primary_group(struct node *node);
-/* As members_get_in, for that group. Of a merge group only those in this node's region: a client that asked the others
- * would be sent to their primary. */
+/* Like members_get_in, for primary_group. For a merge group it lists only the members in this node's region, since the
+ * others would send a client to their own primary. */
 unsigned primary_members(struct node *node, struct replica_info *info, struct member members[REPLICA_SERVERS_MAX]);
-/* The primary among those. All zero: this node knows no members. */
+/* The primary among primary_members. All zero: this node knows no members. */
 struct member primary_member(struct node *node);
-/* Does this node know that group's leader? */
+/* True if this node knows the leader of primary_group. */
 bool primary_is_known(struct node *node);
 
 /* This node's region, or the whole cluster if it has no regions. */
@@ -41,8 +41,8 @@ void primary_view_take(struct node *node, struct primary_view *view);
 /* NULL: this node knows no members. */
 const struct member *primary_of(const struct primary_view *view);
 
-/* Does this node call itself `master`? Every node with `standalone yes` does, and the node that CLUSTER or its own
- * Sentinel port names, since clients check that. */
+/* True if this node calls itself `master`. Every node with `standalone yes` does, and so does the node that CLUSTER or
+ * its own Sentinel port names, since clients check that. */
 bool primary_is_self(struct node *node);
 
 #endif

@@ -24,7 +24,7 @@ static uint64_t now_ms(void)
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
-/* Gives the addresses of the name (freeaddrinfo), or NULL. */
+/* Returns the addresses of the name, to be freed with freeaddrinfo, or NULL. */
 static struct addrinfo *resolve(const struct question *q, char *error)
 {
     struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
@@ -62,7 +62,7 @@ static int dial(const struct question *q, const struct addrinfo *a, char *error)
     return -1;
 }
 
-/* Reads until the reply is complete, for at most ANSWER_MS, in however many pieces it comes. `tls` is NULL without TLS.
+/* Reads until the reply is complete, for at most ANSWER_MS, in however many chunks it comes. `tls` is NULL without TLS.
  */
 static size_t read_reply(const struct question *q, int fd, struct tls_client *tls, char *reply, size_t capacity)
 {

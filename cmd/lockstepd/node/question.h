@@ -9,7 +9,7 @@
 #include "net/tls/keys.h"
 
 struct question {
-    const char *option;    /* with which errors begin */
+    const char *option;    /* the prefix of error messages */
     const char *address;   /* HOST:PORT */
     struct tls_keys *keys; /* NULL: without TLS */
     bool plain_too;        /* ask again without TLS if the node does not speak it */

@@ -86,7 +86,7 @@ enum start_error restored_drop_stale_members(struct config *config, const struct
 {
     char text[RESTORED_FILE_BYTES];
 
-    /* A founder needs all its lines. */
+    /* An initial member needs all its member lines. */
     if (!small_file_exists(node_dir_group(dir, 0), "joined")) {
         return START_OK;
     }

@@ -8,7 +8,7 @@
 #define CROSSING_WINDOW_S 60u
 #define CROSSING_GROUPS_MAX 16u
 
-/* Requests of plain clients. */
+/* Counts of the requests of non-cluster clients: all, and those that crossed shards. */
 struct crossing_counts {
     uint64_t all, crossing;
 };
@@ -36,7 +36,7 @@ static inline struct crossing_counts crossing_recent(const struct crossing_windo
     return (struct crossing_counts){all > crossing ? all : crossing, crossing};
 }
 
-/* Of one store. Starts as zeros. */
+/* The cross-shard batch that has slots of one store locked, and since when. Starts as zeros. */
 struct crossing_lock {
     struct store_batch_id id;
     uint64_t since_ms;

@@ -1,4 +1,4 @@
-/* The last 15 minutes of a node: a ring of 90 points, one for each 10 seconds. Pure functions. */
+/* A time series of a node's metrics over the last 15 minutes: a ring of 90 points, one for each 10 seconds. Pure. */
 #ifndef LOCKSTEP_LOCKSTEPD_OBSERVE_HISTORY_H
 #define LOCKSTEP_LOCKSTEPD_OBSERVE_HISTORY_H
 
@@ -7,7 +7,7 @@
 #define HISTORY_POINTS 90u
 #define HISTORY_POINT_S 10u
 
-/* X(figure, how the values of the seconds make a point). The order is that in JSON. */
+/* X(metric, how the values of ten seconds are combined into a point). The order is that in JSON. */
 #define HISTORY_FIGURES(X)                                                                                             \
     X(FIGURE_REQUESTS, MEAN)                                                                                           \
     X(FIGURE_FAILED, SUM)                                                                                              \
@@ -31,18 +31,18 @@ struct history {
     /* private */
     uint64_t points[HISTORY_POINTS][HISTORY_FIGURES_N];
     unsigned next;
-    uint64_t sums[HISTORY_FIGURES_N]; /* of the point that has begun ... */
-    unsigned seconds;                 /* ... and how many seconds it has */
+    uint64_t sums[HISTORY_FIGURES_N]; /* of the unfinished point */
+    unsigned seconds;                 /* how many seconds the unfinished point covers */
 };
 
 enum figure history_figure(unsigned i);
-/* The figures of one second. */
+/* Add the metrics of one second. */
 void history_add(struct history *history, const uint64_t figures[FIGURES_N]);
-/* Ten seconds are over. Without a history_add since then there is a gap. */
+/* Finish a point; call it every ten seconds. If history_add was not called since the last point, this one is a gap. */
 void history_end_point(struct history *history);
 /* Point `i` of HISTORY_POINTS, from the oldest on. FIGURE_UNKNOWN: a gap. */
 uint64_t history_at(const struct history *history, unsigned figure, unsigned i);
-/* The newest point. FIGURE_UNKNOWN: a gap, or the history does not have this figure. */
+/* The newest point. FIGURE_UNKNOWN: a gap, or the series does not include this metric. */
 uint64_t history_last(const struct history *history, enum figure figure);
 
 #endif

@@ -1,5 +1,5 @@
-/* What the ledgers of one group need of an operator: how fast they fill the memory, and who keeps them from being
- * trimmed. Surveys the store in bounded steps. Owns no memory. Loop thread only. */
+/* Reports on the ledgers of one group for operators: how fast they fill the memory, and which consumer keeps them from
+ * being trimmed. Scans the store in bounded batches. Owns no memory. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_OBSERVE_LEDGERS_H
 #define LOCKSTEP_LOCKSTEPD_OBSERVE_LEDGERS_H
 
@@ -28,8 +28,8 @@ struct ledgers_report {
     char consumer[LEDGERS_WORD_BYTES];
     uint64_t growth;     /* bytes per second, over the last 5 to 10 minutes */
     uint64_t room_bytes; /* free, or of keys that can be evicted */
-    uint64_t full_s;     /* until that room is used up, or LEDGERS_NEVER */
-    bool is_full;        /* there is no room, and ledgers are a major cause */
+    uint64_t full_s;     /* seconds until room_bytes is used up, or LEDGERS_NEVER */
+    bool is_full;        /* memory is full, and ledgers are a major cause */
 };
 
 /* Begins as zeros. */
@@ -50,7 +50,7 @@ struct ledgers_moment {
     enum store_policy policy;
 };
 
-/* Call it every second. A pass takes one step for about a thousand ledgers. */
+/* Call it every second. Each call scans about a thousand ledgers. */
 void ledgers_survey_step(struct ledgers_survey *survey, struct store *store, const struct ledgers_moment *now);
 
 #endif

@@ -10,7 +10,7 @@
 /* Values below 2^SUB_BITS have a bucket each. Above that, each power of two has 2^SUB_BITS buckets. */
 #define SUB_BITS 4u
 #define SUB_COUNT (1u << SUB_BITS)
-/* The clock has started in the middle of a call that ended soon after: the time says nothing. */
+/* If the clock started in the middle of a call that ended within this time, the measurement is discarded. */
 #define TOO_SHORT_NS 50000u
 /* Calls that take so long are always timed, so they stand for no other. */
 #define LONG_NS 200000u
@@ -43,7 +43,7 @@ void meter_start(struct meter *m)
     m->since_ns = uv_hrtime();
 }
 
-/* At random, so that the calls are not always the first ones of a pipeline. */
+/* Choose the next timed call at random, so that it is not always the first one of a pipeline. */
 static uint64_t choose_next(struct meter *m, uint64_t calls)
 {
     if (calls < METER_FIRST_CALLS || m->times_all) {
@@ -152,7 +152,7 @@ void meter_go_on(struct meter *m, const struct meter_pause *pause)
     m->since_ns = pause->runs ? uv_hrtime() : 0;
 }
 
-/* --- Figures ------------------------------------------------------------------------------------------------------ */
+/* --- Metrics ------------------------------------------------------------------------------------------------------ */
 
 uint64_t meter_percentile_ns(const struct meter_row *row, double percent)
 {

@@ -29,7 +29,7 @@ struct meter_row {
     uint64_t ns;
     uint64_t next;       /* private: so many calls are made before the next one is timed */
     uint64_t *histogram; /* private; NULL: nothing was timed */
-    bool stands_in;      /* for subcommands, or for a command that it is executed as: their calls are counted there */
+    bool stands_in;      /* calls are counted in another row: a subcommand's, or that of the command executed instead */
 };
 
 /* A call that took long, or was large. Borrowed until return. */
@@ -73,9 +73,9 @@ void meter_reset(struct meter *meter);
 /* The index in `rows` of a command of the store. A macro, so that only its users need store/command.h. */
 #define meter_row_of(meter, stored) ((unsigned)((stored) - (meter)->first))
 
-/* The row under which a call counts if that of its command stands in: the one that the client has named. */
+/* For a command whose row has `stands_in`: the command, as named by the client, under which the call is counted. */
 const struct store_command *meter_find(const struct store_command *command, const struct iovec *argv, unsigned argc);
-/* The same for any call: also the command behind IDMP or CHECK. */
+/* Like meter_find for any call. Also finds the command that IDMP or CHECK wraps. */
 const struct store_command *meter_counted_as(const struct store_command *command, const struct iovec *argv,
                                              unsigned argc);
 /* The row of calls that another node counts. They are timed here, and may be slow, but the row is shown nowhere. */
@@ -109,13 +109,13 @@ static inline bool meter_end(struct meter *meter, bool failed)
     meter->row->failed += failed;
     return meter_is_timing(meter);
 }
-/* Of the call that is being executed, if its reply ends there. */
+/* The size of the running call's reply, if the reply ends at offset `reply_end`. */
 static inline size_t meter_reply_bytes(const struct meter *meter, size_t reply_end)
 {
     return reply_end > meter->reply_begin ? reply_end - meter->reply_begin : 0; /* the client may be gone */
 }
 
-/* Sets the sizes of the call. */
+/* Sets the sizes in `call`. True if the request or the reply reaches its threshold. */
 static inline bool meter_is_large(const struct meter *meter, struct meter_call *call, size_t reply_bytes)
 {
     call->reply_bytes = reply_bytes;
@@ -126,14 +126,14 @@ static inline bool meter_is_large(const struct meter *meter, struct meter_call *
     return call->request_bytes >= meter->large_request_bytes || call->reply_bytes >= meter->large_reply_bytes;
 }
 
-/* After a call: sets its sizes, and tells `large` of it if it is. */
+/* After a call: sets its sizes, and passes it to the callback `large` if it is large. */
 static inline void meter_weigh(struct meter *meter, struct meter_call *call, size_t reply_bytes)
 {
     if (meter_is_large(meter, call, reply_bytes)) {
         meter->large(meter->ctx, call);
     }
 }
-/* `call` without its time. */
+/* Stop the clock and record the call. The caller fills in `call`, except for its time. */
 void meter_stop(struct meter *meter, struct meter_call *call);
 
 /* Calls that are not timed, and their errors. */
@@ -143,9 +143,9 @@ static inline void meter_count(struct meter *meter, unsigned row, unsigned calls
     meter->rows[row].failed += failed;
 }
 
-/* A call that another node has executed, with its time or 0. */
+/* Count a call that another node has executed. Its time may be 0. */
 void meter_add(struct meter *meter, const struct meter_call *call, bool failed);
-/* Only the time of such a call, which is counted later. */
+/* Record only the time of a call that another node has executed; the call is counted later. */
 void meter_add_time(struct meter *meter, const struct meter_call *call);
 
 /* Instead of meter_end: the call was given up, and will be made again. */
@@ -154,7 +154,7 @@ static inline void meter_undo(struct meter *meter)
     meter->since_ns = 0;
 }
 
-/* The command has taken about 0.1 ms since it began, or since it was last asked. */
+/* Call it when the command has run for about 0.1 ms since it began or last yielded. Starts the clock if needed. */
 static inline void meter_asked(struct meter *meter)
 {
     if (meter->since_ns == 0) {
@@ -163,7 +163,7 @@ static inline void meter_asked(struct meter *meter)
     }
 }
 
-/* The call pauses: others are made before it goes on. */
+/* The saved state of a call that yields, so that other calls can run before it continues. */
 struct meter_pause {
     struct meter_row *row;
     uint64_t spent_ns;
@@ -173,7 +173,7 @@ struct meter_pause {
 struct meter_pause meter_pause(struct meter *meter);
 void meter_go_on(struct meter *meter, const struct meter_pause *pause);
 
-/* --- Figures ------------------------------------------------------------------------------------------------------ */
+/* --- Metrics ------------------------------------------------------------------------------------------------------ */
 
 /* The time that `percent` of the calls don't exceed, to 6 %. 0: nothing was timed. */
 uint64_t meter_percentile_ns(const struct meter_row *row, double percent);

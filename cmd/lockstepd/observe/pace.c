@@ -25,7 +25,7 @@ static void histogram_add(struct pace_histogram *histogram, uint64_t ns, uint32_
     histogram->sum_ns += (double)ns * weight;
 }
 
-/* Takes the sample. Gives the one that there is no room for, or NULL. */
+/* Keep the sample if it is among the minute's slowest. Returns the sample that does not fit, or NULL. */
 static struct pace_sample *keep_if_slow(struct pace_minute *minute, struct pace_sample *sample)
 {
     const bool is_full = minute->n == PACE_SLOWEST;

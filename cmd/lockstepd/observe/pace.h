@@ -1,9 +1,9 @@
 /* Samples the requests of this node's clients: how long they wait from the moment when a request has been read to its
  * reply, in which phases (trace.h), and which keys they use most. Loop thread only.
  *
- * Requests are cut into blocks of equal length, and one of each block is drawn at random, before its latency is known.
- * It counts for its whole block. So the statistics are unbiased, also if the load changes or repeats a pattern, and
- * the other requests cost only a counter. The generator has a fixed seed, which keeps simulations deterministic. */
+ * Requests are split into blocks of equal length, and one of each block is drawn at random, before its latency is
+ * known. It counts for its whole block. So the statistics are unbiased, also if the load changes or repeats a pattern,
+ * and the other requests cost only a counter. The generator has a fixed seed, which keeps simulations deterministic. */
 #ifndef LOCKSTEP_LOCKSTEPD_OBSERVE_PACE_H
 #define LOCKSTEP_LOCKSTEPD_OBSERVE_PACE_H
 
@@ -15,12 +15,12 @@
 #include "cmd/lockstepd/observe/meter.h"
 #include "cmd/lockstepd/observe/trace.h"
 
-#define PACE_REQUESTS 256u    /* are sampled per second at most, if the load is steady */
-#define PACE_PERIOD_S 10u     /* of the percentiles */
-#define PACE_KEYS_S 60u       /* of the keys */
-#define PACE_COMMAND_KEYS 16u /* of one command are counted: the loop must not wait for thousands */
-#define PACE_SLOWEST 16u      /* samples are kept of each minute ... */
-#define PACE_MINUTES 15u      /* ... for so long */
+#define PACE_REQUESTS 256u    /* the most samples per second, if the load is steady */
+#define PACE_PERIOD_S 10u     /* the period over which percentiles are computed */
+#define PACE_KEYS_S 60u       /* the period over which hot keys are counted */
+#define PACE_COMMAND_KEYS 16u /* the most keys counted per command, so that the loop does not stall */
+#define PACE_SLOWEST 16u      /* how many of each minute's slowest samples are kept */
+#define PACE_MINUTES 15u      /* for how many minutes they are kept */
 #define PACE_KEY_BYTES 128u
 #define PACE_BUCKETS 17u
 
@@ -46,7 +46,7 @@ struct pace_histogram {
     double sum_ns;
 };
 
-/* Of reads, or of writes, since the start. A phase counts only the requests that have spent time in it. */
+/* Histograms of reads, or of writes, since the start. A phase counts only the requests that spent time in it. */
 struct pace_kind {
     struct pace_histogram latency, phases[PHASES];
 };
@@ -80,14 +80,14 @@ struct pace {
     struct pace_sample *spare;
     struct pace_second this_second;
     struct meter_row reads, writes; /* of the period that has begun */
-    struct hotkeys newer;           /* the same of the keys */
+    struct hotkeys newer;           /* the hot keys of the minute that has begun */
 };
 
 void pace_init(struct pace *pace);
-/* All traces have ended. */
+/* All traces must have ended. */
 void pace_fini(struct pace *pace);
 
-/* Is the next request sampled? Then call pace_begin. */
+/* True if the next request is to be sampled: then call pace_begin. */
 static inline bool pace_is_due(struct pace *pace)
 {
     if (pace->left > 0) {
@@ -96,10 +96,10 @@ static inline bool pace_is_due(struct pace *pace)
     }
     return true;
 }
-/* Sets `current`, if that is free and there is memory. `client` is an address. NULL: the client is another node's,
- * which samples its latency, so only the keys count here. */
+/* Start a sample in `current`, if that is free and there is memory. `client` is an address, or NULL for a client of
+ * another node: that node samples the latency, so only the keys count here. */
 void pace_begin(struct pace *pace, const struct store_request *request, bool is_write, const char *client);
-/* Gives `current`, for trace_end. */
+/* Take over the trace in `current`. The caller must end it with trace_end. */
 static inline struct trace *pace_take(struct pace *pace)
 {
     struct trace *trace = pace->current;
@@ -107,7 +107,7 @@ static inline struct trace *pace_take(struct pace *pace)
     pace->current = NULL;
     return trace;
 }
-/* The request has been routed. Unless somebody has taken its trace, it has its reply. */
+/* Call it after a request was routed. If nobody has taken its trace, the request is answered, and the trace ends. */
 static inline void pace_routed(struct pace *pace)
 {
     if (pace->current != NULL) {
@@ -115,7 +115,7 @@ static inline void pace_routed(struct pace *pace)
     }
 }
 
-/* A second has passed, with so many requests. */
+/* Call it every second, with the number of requests in that second. */
 void pace_tick(struct pace *pace, uint64_t requests);
 
 #endif

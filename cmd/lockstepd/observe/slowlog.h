@@ -31,7 +31,7 @@ struct slowlog {
 
 /* What `argv` and the texts point to is copied. Without memory for it nothing is kept. */
 void slowlog_add(struct slowlog *log, const struct slowlog_entry *call, const struct iovec *argv, uint64_t max);
-/* Forget the oldest entries, but for `max`. */
+/* Drop the oldest entries until at most `max` are left. */
 void slowlog_trim(struct slowlog *log, uint64_t max);
 
 #endif

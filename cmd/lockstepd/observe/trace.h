@@ -18,7 +18,7 @@
 enum phase { PHASE_QUEUE, PHASE_FORWARDING, PHASE_DISK, PHASE_QUORUM, PHASE_LOCKS, PHASE_EXECUTION, PHASES };
 extern const char *const phase_names[PHASES];
 
-/* As it is sent between nodes. */
+/* The durations of a request's phases, as they are sent between nodes. */
 struct trace_report {
     uint32_t us[PHASES];
 };
@@ -30,8 +30,8 @@ struct trace {
     enum phase phase;
     uint64_t since_ns; /* when that phase began, by uv_hrtime */
     bool awaits_report;
-    struct list link; /* in the list of trace_enlist or trace_await ... */
-    uint64_t number;  /* ... under this number */
+    struct list link; /* in the list of trace_enlist or trace_await */
+    uint64_t number;  /* identifies the request in that list */
     struct list *lingering;
     /* private */
     void (*done)(struct trace *trace);
@@ -45,11 +45,11 @@ struct trace {
 void trace_start(struct trace *trace, struct list *lingering, void (*done)(struct trace *trace));
 /* The request has its reply. Calls `done`, now or later. */
 void trace_end(struct trace *trace);
-/* The same for a request that has waited for nothing. */
+/* Like trace_end, for a request that did not wait for anything. */
 void trace_end_at_once(struct trace *trace);
 
 void trace_switch(struct trace *trace, enum phase phase);
-/* The phase has changed at an instant in the past. One before `since_ns` counts as that. */
+/* Like trace_switch, at an instant in the past. An instant before `since_ns` counts as `since_ns`. */
 void trace_switch_at(struct trace *trace, enum phase phase, uint64_t at_ns);
 /* As trace_switch. `trace` NULL: the request is not sampled. */
 static inline void trace_enter(struct trace *trace, enum phase phase)
@@ -64,7 +64,7 @@ void trace_enlist(struct trace *trace, struct list *list, uint64_t number);
 /* The request was forwarded, and a report with this number is expected. */
 void trace_await(struct trace *trace, struct list *awaiting, uint64_t number);
 
-/* Of a trace that is done. */
+/* The report of a trace that is done. */
 struct trace_report trace_report_of(const struct trace *trace);
 /* Give a report to the first trace that awaits this number, if there is one. Any durations are safe. */
 void traces_take_report(struct list *awaiting, uint64_t number, const struct trace_report *report);

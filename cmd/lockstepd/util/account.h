@@ -3,7 +3,7 @@
  * The balance is measured: it is what the operating system charges to the process. So nothing needs to be released,
  * and a buffer that can't be refused, such as a committed entry, still leaves less for all others.
  *
- * There is one rule. A holder may grow while at least as much stays free as it then holds. That leaves room for one
+ * There is one rule. A holder may grow while at least as much stays free as it then holds. That leaves memory for one
  * copy of its result, and for smaller holders. Holders below ACCOUNT_LARGE_BYTES are never refused.
  *
  * Knows nothing of the holders. A NULL account grants everything. Loop thread only. */
@@ -35,12 +35,12 @@ struct account {
 
 /* Call it at the start, and every 100 ms or so. `data_bytes` is the part of the process that is not buffers. */
 void account_tick(struct account *account, uint64_t limit_bytes, uint64_t data_bytes);
-/* As of the last measurement, less what was granted since. */
+/* The free bytes at the last measurement, less what was granted since. */
 uint64_t account_free(const struct account *account);
 
-/* True if a holder of `held` bytes may allocate `more` now. For work that waits otherwise. */
+/* True if a holder of `held` bytes may allocate `more` now. Use it for work that waits if the answer is no. */
 bool account_grants(struct account *account, uint64_t held, uint64_t more);
-/* The same for work that fails otherwise, which counts as a refusal. */
+/* Like account_grants, for work that fails if the answer is no. That counts as a refusal. */
 bool account_reserve(struct account *account, uint64_t held, uint64_t more);
 
 /* The memory of a running command or script. It allocates in too many places to reserve in each, so it is charged
@@ -57,7 +57,7 @@ struct account_claim {
 bool account_claim_check(struct account *account, struct account_claim *claim, uint64_t now_us);
 /* Call it after other work has run, whose memory is not this claim's. */
 void account_claim_resume(struct account *account, struct account_claim *claim);
-/* For account_claim_end. */
+/* The slow path of account_claim_end. */
 void account_claim_release(struct account *account, struct account_claim *claim);
 static inline void account_claim_end(struct account *account, struct account_claim *claim)
 {

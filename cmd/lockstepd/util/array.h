@@ -6,8 +6,8 @@
 
 #define ARRAY_FIRST 8u
 
-/* The array of `n` elements with room for another one: it may have moved. Memory doubles when it is full. NULL: memory
- * is exhausted, and the array is as before. */
+/* Returns the array of `n` elements with capacity for one more; it may have moved. The capacity doubles when the array
+ * is full. NULL: memory is exhausted, and the array is as before. */
 static inline void *array_with_room(void *array, unsigned n, unsigned *capacity, size_t element_bytes)
 {
     if (n < *capacity) {

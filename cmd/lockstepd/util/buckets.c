@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define MOVES 2u /* old buckets that are moved for each new element: all are, long before the table must grow again */
+#define MOVES 2u /* old buckets moved per new element, so a rehash ends long before the next one is due */
 
 static void release(const struct buckets *b, struct list *lists)
 {
@@ -26,7 +26,7 @@ static struct list *bucket_of(const struct buckets *b, uint64_t hash)
     return b->old != NULL && old >= b->moved ? &b->old[old] : &b->at[hash & (b->size - 1)];
 }
 
-/* Split an old bucket into the two that take its place. */
+/* Split an old bucket into the two that replace it. */
 static void move_bucket(struct buckets *b)
 {
     struct list *from = &b->old[b->moved];

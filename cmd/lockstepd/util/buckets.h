@@ -18,7 +18,7 @@ struct hashed {
 struct buckets {
     struct list *at;
     size_t size;      /* a power of two */
-    struct list *old; /* those from `moved` on still have their elements; NULL: all were moved */
+    struct list *old; /* during a rehash: the old buckets, of which `moved` are done; else NULL */
     size_t moved;
     size_t n;         /* elements */
     struct list only; /* the first bucket, so that adding never fails */
@@ -28,7 +28,7 @@ struct buckets {
 void buckets_fini(struct buckets *buckets);
 
 void buckets_add(struct buckets *buckets, struct hashed *element, uint64_t hash);
-/* Both elements are in one table, and have the same hash. */
+/* Move `element` in front of `other`. Both must be in one table, and have the same hash. */
 void buckets_move_before(struct hashed *element, struct hashed *other);
 /* Does nothing if the element is in no table. */
 void buckets_remove(struct buckets *buckets, struct hashed *element);

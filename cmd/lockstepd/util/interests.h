@@ -30,8 +30,8 @@ struct interest {
 
 struct interests {
     /* public, read only; the owner may reorder the lists */
-    struct list of_kind[TOPIC_KINDS]; /* topics, oldest first ... */
-    size_t n_topics[TOPIC_KINDS];     /* ... and their number */
+    struct list of_kind[TOPIC_KINDS]; /* topics, oldest first */
+    size_t n_topics[TOPIC_KINDS];     /* the lengths of those lists */
     struct buckets topics, pairs;     /* by kind and name; interests by party and topic */
 };
 

@@ -1,4 +1,4 @@
-/* Pieces of JSON in a buffer. */
+/* Appends JSON values to a buffer. */
 #ifndef LOCKSTEP_LOCKSTEPD_UTIL_JSON_H
 #define LOCKSTEP_LOCKSTEPD_UTIL_JSON_H
 

@@ -6,7 +6,8 @@
 
 #include "cmd/files/mirror_file.h"
 
-/* Replaces the file and its mirror durably. If there is room only for the file, that succeeds without a mirror. */
+/* Replaces the file and its mirror durably. If there is disk space only for the file, that succeeds without a
+ * mirror. */
 bool mirror_write(const char *dir, const struct mirrored_file *file, const char *text);
 /* Removes the file and its mirror. The removal is not durable yet. */
 bool mirror_remove(const char *dir, const struct mirrored_file *file);
@@ -16,15 +17,15 @@ bool mirror_drop_all(const char *dir);
 enum mirror_finding {
     MIRROR_NO_FINDING,
     MIRROR_FILE_DAMAGED, /* or missing. It is restored */
-    MIRROR_FILE_EDITED,  /* the file counts, as in the next three cases */
+    MIRROR_FILE_EDITED,  /* the file is authoritative, as in the next three cases */
     MIRROR_DAMAGED,
     MIRROR_MISSING,
-    MIRROR_NEWER,    /* its format */
+    MIRROR_NEWER,    /* the mirror has a newer format */
     MIRROR_BOTH_LOST /* the file is missing, and the mirror is damaged */
 };
 
 struct mirror_rules {
-    bool creates; /* a file that counts gets a new mirror; otherwise it is left without one */
+    bool creates; /* an authoritative file gets a new mirror; otherwise it is left without one */
     /* May be NULL. Says whether a file that was modified after its mirror is an operator's work. */
     bool (*is_edit)(const char *dir, const char *before, const char *after);
 };

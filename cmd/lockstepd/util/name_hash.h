@@ -1,5 +1,5 @@
 /* Hashes names that clients choose, for tables of this process. Each process has a seed of its own, and shows no hash.
- * So clients can't choose many names that all go into one place of a table. Loop thread only. */
+ * So clients can't choose many names that all go into one bucket of a table. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_UTIL_NAME_HASH_H
 #define LOCKSTEP_LOCKSTEPD_UTIL_NAME_HASH_H
 

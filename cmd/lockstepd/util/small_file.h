@@ -15,13 +15,13 @@ bool small_file_read(const char *dir, const char *name, char *text, size_t size)
 FILE *small_file_open(const char *dir, const char *name);
 /* True also if there is no such file. The removal is not durable yet. False: errno says why. */
 bool small_file_remove(const char *dir, const char *name);
-/* Is there such a file? For marks: the disk may not be able to read their text. False: errno says why. */
+/* True if the file exists. For marker files, whose text may be unreadable. False: errno says why. */
 bool small_file_exists(const char *dir, const char *name);
 /* The text is durable when this returns true. Creates `dir` and the directories above it if they are missing. A new
  * file is for this user only; otherwise it keeps its permissions. False: errno says why, and the old text is still
  * there. */
 bool small_file_write(const char *dir, const char *name, const char *text);
-/* The same for a file outside the data directory: `dir` exists, and there is no mirror, whatever the name. */
+/* Like small_file_write outside the data directory: `dir` must exist, and there is no mirror, whatever the name. */
 bool small_file_replace(const char *dir, const char *name, const char *text);
 /* For a file in a directory in which this user can't create another one: writes into the file itself. If the process is
  * killed meanwhile, the file has either text, maybe with empty lines behind it. If the power fails, it may have parts

@@ -1,12 +1,12 @@
-/* Blocks of one size that are kept for reuse. Thousands of requests begin and end in each loop iteration, which is more
- * than the allocator's own caches hold. Starts as zeros. For one thread. */
+/* A pool of memory blocks of one size. Thousands of requests begin and end in each loop iteration, which is more than
+ * the allocator's own caches hold. Starts as zeros. For one thread. */
 #ifndef LOCKSTEP_LOCKSTEPD_UTIL_SPARES_H
 #define LOCKSTEP_LOCKSTEPD_UTIL_SPARES_H
 
 #include <stdlib.h>
 
 #ifdef __SANITIZE_ADDRESS__
-#define SPARES_MAX 0u /* or a use after spares_put would go unnoticed */
+#define SPARES_MAX 0u /* otherwise ASan would miss a use after spares_put */
 #else
 #define SPARES_MAX 16384u
 #endif
@@ -29,7 +29,7 @@ static inline void *spares_get(struct spares *spares, size_t bytes)
     }
     spares->first = block->next;
     spares->n--;
-    for (size_t at = 0; block->next != NULL && at < bytes; at += 64) { /* the next one has left the cache */
+    for (size_t at = 0; block->next != NULL && at < bytes; at += 64) { /* prefetch the next block, which is cold */
         __builtin_prefetch((const char *)block->next + at, 1);
     }
     return block;

@@ -28,7 +28,7 @@ struct timeouts {
 };
 
 void timeouts_init(struct timeouts *timeouts, uv_loop_t *loop);
-/* Nothing fires any more. The loop must turn once before the memory is released. */
+/* No timeout fires after this. The loop must run one more iteration before the memory is released. */
 void timeouts_close(struct timeouts *timeouts);
 
 /* Fire at `at_ms` (scale of uv_now), in a later callback even if that time has passed. Moves a timeout that is set. */

@@ -14,7 +14,7 @@ static_assert(sizeof(struct challenge) == 224, "wire format");
 static_assert(sizeof(struct profile) == 256, "wire format");
 static_assert(sizeof(struct profile_claim) == 320, "wire format");
 
-/* Later versions may append bytes to both. */
+/* Later versions may append bytes to a challenge and to a profile. */
 bool challenge_decode(const void *bytes, size_t len, struct challenge *challenge)
 {
     if (len < sizeof *challenge || memcmp(bytes, CHALLENGE_MAGIC, sizeof challenge->magic) != 0) {
@@ -65,7 +65,7 @@ uint32_t profile_safeguards(const struct config *c)
            (c->password[0] != '\0' ? SAFEGUARD_PASSWORD : 0u);
 }
 
-/* The default is the name of a cluster that is founded with it, but nodes that join have never needed the option. */
+/* The default name counts only when a node bootstraps a cluster: joining nodes have never needed the option. */
 const char *profile_cluster_name(const struct config *c)
 {
     const bool is_founder = c->n_members > 0 && c->shard_of == NULL;
@@ -105,7 +105,7 @@ struct profile_claim profile_claim(const struct profile *profile, const uint8_t 
     return claim;
 }
 
-/* Whoever has a proof can try passwords against it. So clients, whose certificates have no names, get none. */
+/* A proof allows offline guessing of the password. So clients, whose certificates have no names, get no proof. */
 bool profile_may_prove(const struct tls *tls)
 {
     char names[8] = "";
@@ -116,7 +116,7 @@ bool profile_may_prove(const struct tls *tls)
     return tls == NULL || names[0] != '\0';
 }
 
-/* If OpenSSL fails, the proof does not fit, and the next challenge tries again. */
+/* If OpenSSL fails, the proof is invalid, and the next challenge tries again. */
 void profile_prove(struct profile *profile, const struct config *c, const uint8_t nonce[PROOF_BYTES])
 {
     const bool has_token = c->join_token[0] != '\0' && proof_public_key(c->join_token + 1, profile->token_key);

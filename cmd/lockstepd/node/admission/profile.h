@@ -1,7 +1,7 @@
 /* How a node describes itself to a cluster that is to admit it. A member dials the node's peer port and sends a
- * challenge in place of a hello, and the node answers with its profile. That also proves that it has the password or
- * a join token, for this challenge only, and a spare's only for its own address. Any thread. Format:
- * docs/internals/FORMATS.md, section Admission. */
+ * challenge in place of a hello, and the node answers with its profile. The answer also proves that the node has the
+ * password or a join token. A proof is valid only for this challenge and, for a spare, only for the spare's address.
+ * Any thread. Format: docs/internals/FORMATS.md, section Admission. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_ADMISSION_PROFILE_H
 #define LOCKSTEP_LOCKSTEPD_NODE_ADMISSION_PROFILE_H
 
@@ -12,13 +12,13 @@
 
 #define CHALLENGE_MAGIC "LSADMIT1"
 #define PROFILE_MAGIC "LSPROFL1"
-#define PROFILE_REFUSAL_BYTES 168u /* of the reason and the remedy, with the NUL */
+#define PROFILE_REFUSAL_BYTES 168u /* size of a refusal's reason and remedy, with the NUL */
 /* The feature level of version 0.4.0, which neither sends nor answers a challenge. */
 #define PROFILE_LEVEL_WITHOUT 9u
-/* Begins the error of a command that the admission refuses. */
+/* The prefix of a command's error reply if the cluster refuses to admit the node. */
 #define PROFILE_NOT_ADMITTED "ERR not admitted: "
 
-/* On the profile in an earlier answer. Zero: there is none. */
+/* The cluster's decision on the profile that the node sent earlier. All zero: there is no decision yet. */
 struct verdict {
     uint64_t admitted;                   /* this process may link to the members (newcomer.h) */
     char refusal[PROFILE_REFUSAL_BYTES]; /* for the node's log */
@@ -27,14 +27,14 @@ struct verdict {
 struct challenge {
     char magic[8];
     uint8_t nonce[PROOF_BYTES];
-    uint64_t n_groups; /* that the node would have */
+    uint64_t n_groups; /* the number of groups that the node would have */
     struct verdict verdict;
 };
 
 enum profile_safeguard {
     SAFEGUARD_PEER_TLS = 1,      /* other nodes need certificates */
-    SAFEGUARD_CLIENT_TLS = 2,    /* clients need TLS ... */
-    SAFEGUARD_CLIENT_CERTS = 4,  /* ... and all need certificates */
+    SAFEGUARD_CLIENT_TLS = 2,    /* clients need TLS */
+    SAFEGUARD_CLIENT_CERTS = 4,  /* clients need TLS, and all of them need certificates */
     SAFEGUARD_REVOCATIONS = 8,   /* tls-crl-file */
     SAFEGUARD_LOCAL_ONLY = 16,   /* protected-mode */
     SAFEGUARD_SHARED_USERS = 32, /* not own-default-user */
@@ -46,31 +46,31 @@ struct profile {
     char magic[8];
     uint64_t id;            /* 0: it is a spare */
     uint64_t process;       /* as profile_process gives it */
-    uint64_t waits;         /* 1: for a verdict (newcomer.h); else 0 */
-    uint64_t data_bytes;    /* that it can hold, in all groups together */
+    uint64_t waits;         /* 1: the node waits to be admitted (newcomer.h); else 0 */
+    uint64_t data_bytes;    /* how much data the node can hold, in all groups together */
     uint64_t disk_bytes;    /* free, above its disk-reserve */
     uint32_t feature_level; /* the highest that it understands */
     uint32_t safeguards;
     char cluster_name[72];          /* "": its configuration leaves that to the cluster */
-    uint8_t token_key[PROOF_BYTES]; /* this and the proofs are zero if it has none */
+    uint8_t token_key[PROOF_BYTES]; /* this key and the proofs are zero if the node lacks the secret */
     uint8_t password_proof[PROOF_BYTES];
     uint8_t token_proof[PROOF_SIGNATURE_BYTES];
 };
 
-/* False: the bytes are something else. */
+/* Both return false if the bytes are not a message of that kind. */
 bool challenge_decode(const void *bytes, size_t len, struct challenge *challenge);
 bool profile_decode(const void *bytes, size_t len, struct profile *profile);
 
-/* A random number that tells this process from others at its address. Its lowest byte is not 0. */
+/* A random number that distinguishes this process from others at its address. Its lowest byte is not 0. */
 uint64_t profile_process(void);
 /* Bits of enum profile_safeguard. */
 uint32_t profile_safeguards(const struct config *config);
-/* "": the configuration leaves it to the cluster. */
+/* Returns "" if the configuration names no cluster, so that the node adopts the cluster's name. */
 const char *profile_cluster_name(const struct config *config);
-/* Without proofs. `budget` is as capacity_measure gives it. */
+/* Returns this node's profile, without proofs. `budget` was filled in by capacity_measure. */
 struct profile profile_describe(const struct config *config, const struct memory_budget *budget);
 
-/* What the proofs are made over. Only a spare knows its address, so that of other nodes is left out. */
+/* The message that the proofs sign. Only a spare knows its own address, so it is left out for other nodes. */
 struct profile_claim {
     uint8_t nonce[PROOF_BYTES];
     char host[120];
@@ -79,7 +79,7 @@ struct profile_claim {
 };
 struct profile_claim profile_claim(const struct profile *profile, const uint8_t nonce[PROOF_BYTES],
                                    const struct config_member *address);
-/* May a caller get proofs? `tls` is NULL if it speaks no TLS. */
+/* True if the sender of a challenge may be given proofs. `tls` is NULL if its connection has no TLS. */
 bool profile_may_prove(const struct tls *tls);
 /* Adds the proofs, as far as the configuration has secrets. */
 void profile_prove(struct profile *profile, const struct config *config, const uint8_t nonce[PROOF_BYTES]);

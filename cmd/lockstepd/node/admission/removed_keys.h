@@ -1,5 +1,6 @@
-/* The keys of the certificates of nodes that an operator has removed. Each member records its own key, so that it is
- * known when the member is dead. A key that a member has never counts as removed: nodes may share one certificate.
+/* Tracks the certificates of nodes that an operator has removed, by their public keys. Each member records its own key,
+ * so that the key is known after the member has died. Nodes may share a certificate, so a key that a member uses never
+ * counts as removed.
  *
  * A shard must be able to remove a node while the first shard is down. So it records the change for itself, as pending,
  * and its leader passes that on to all shards (admission/publish.h). Loop thread only. */
@@ -10,26 +11,26 @@
 #include "cmd/lockstepd/node/admission/records.h"
 #include "net/tls/tls.h"
 
-/* The key follows. The text is the name of the removed node, or REMOVED_KEYS_ALLOWED. */
+/* Prefixes of record names; the TLS key's id follows. The value is the removed node's name, or REMOVED_KEYS_ALLOWED. */
 #define REMOVED_KEYS_PENDING "pending-key-"
 #define REMOVED_KEYS_SHARED RECORD_SHARED "key-"
 #define REMOVED_KEYS_ALLOWED "allowed"
 
 #define REMOVED_KEYS_REFUSAL "its certificate is that of a removed node: run `lockstep member allow`, or make a new key"
 
-/* The key that a member, or a former one, has recorded. False: none. */
+/* Get the TLS key id that a current or former member has recorded. False: it has recorded none. */
 bool removed_keys_of_node(struct group *first, uint64_t id, char key[TLS_KEY_ID_BYTES]);
-/* Records this node's key, and allows it: an operator has admitted the node with it. Call it now and then. */
+/* Record this node's TLS key and allow it, since an operator has admitted the node with it. Call it periodically. */
 void removed_keys_tick(struct group *first, const struct config *config);
 
-/* Is this the key of this node, or of a member? Node `except` does not count. */
+/* True if this node, or a member other than `except`, uses this TLS key. */
 bool removed_keys_is_in_use(struct group *first, const struct config *config, const char *key, uint64_t except);
-/* False: the key was not removed, or is allowed again. Else `node` is the name of the removed node. */
+/* True if the TLS key belongs to a removed node, whose name goes to `node`, and has not been allowed again. */
 bool removed_keys_find(struct group *first, const char *key, char node[RECORD_BYTES]);
-/* Submits the change. `id` had the key, and `text` is as above. */
+/* Submit a record for the TLS key of node `id`. `text` is the node's name, or REMOVED_KEYS_ALLOWED. */
 void removed_keys_set(struct group *first, const char *key, uint64_t id, const char *text);
-/* Must a caller that is no member be refused? A copy that is not current goes by the removals that it has
- * applied. It can't refuse all strangers: one of them may be its leader, which was added while it was down. */
+/* True if a connecting non-member must be refused for its certificate. A stale replica uses the removals that it has
+ * applied. It can't refuse all unknown nodes: one of them may be its leader, added while this node was down. */
 bool removed_keys_refuse(struct group *first, const struct config *config, const struct tls *tls);
 
 #endif

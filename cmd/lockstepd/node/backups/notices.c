@@ -90,8 +90,8 @@ static void broadcast(struct notices *n)
     }
 }
 
-/* The list outlives an upgrade that draws the id, and the recovery of a region, in which the service may have died. A
- * restored cluster begins in empty directories. */
+/* Keep the list when an upgrade first draws the history id, and when a region is recovered, in which the backup service
+ * may have died. A restored cluster begins in empty directories, and so without a list. */
 static void follow_history(struct notices *n)
 {
     const struct group_history *own = group_history(node_first_group(n->node));
@@ -142,7 +142,7 @@ bool notices_receive(struct notices *n, const void *frame, size_t len)
     return true;
 }
 
-/* A point without an id is from before the upgrade. Then only the time of a restore tells histories apart. */
+/* A restore point without a history id predates the upgrade. Only the time of a restore then shows where it belongs. */
 bool notices_is_own(const struct notices *n, uint64_t history, uint64_t point_ms)
 {
     struct group *first = node_first_group(n->node);

@@ -1,6 +1,7 @@
-/* What backup services have reported to the cluster (repositories.h). It is not in the log: else each restore point
- * would give the service a new entry to store. The nodes of the first shard send each other their lists every second,
- * and keep them in a file. Other shards only learn the times of the newest point and rehearsal. Loop thread only. */
+/* What backup services have reported to the cluster (repositories.h). The reports are not in the Raft log: otherwise
+ * each restore point would give the service a new entry to store. The nodes of the first shard send each other their
+ * lists every second, and keep them in a file. Other shards only learn the times of the newest point and rehearsal.
+ * Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_BACKUPS_NOTICES_H
 #define LOCKSTEP_LOCKSTEPD_NODE_BACKUPS_NOTICES_H
 
@@ -11,27 +12,27 @@
 struct node;
 struct notices;
 
-/* Reads the file. Gives (free, after the loop has ended). NULL: out of memory. */
+/* Load the list from its file. The caller calls free() on the result after the loop has ended. NULL: out of memory. */
 struct notices *notices_new(struct node *node, uv_loop_t *loop);
 /* Call it every second. */
 void notices_tick(struct notices *notices);
 /* A frame of REPOSITORIES_CHANNEL or REHEARSALS_CHANNEL from a member. False: it is malformed. */
 bool notices_receive(struct notices *notices, const void *frame, size_t len);
 
-/* Borrowed until the loop goes on. */
+/* The known repositories. Borrowed until the caller returns to the event loop. */
 const struct repositories *notices_list(struct notices *notices);
-/* Is a restore point with this history id (0: none) one of this cluster? Needs a current copy of the first group. */
+/* True if a restore point with this history id (0: none) belongs to this cluster. The first group must be current. */
 bool notices_is_own(const struct notices *notices, uint64_t history, uint64_t point_ms);
-/* Returns the number of the change. */
+/* Apply a change to the list. Returns the change's number, for notices_is_settled. */
 uint64_t notices_change(struct notices *notices, const struct known_repository *change);
-/* Has the attempt to store this change ended? After a failure, the node logs a warning and retries. */
+/* True if the attempt to write this change to disk has ended. After a failure, the node logs a warning and retries. */
 bool notices_is_settled(const struct notices *notices, uint64_t change);
 
-/* In a further shard: what the first one has reported. */
+/* In a secondary shard: record the times that the first shard has reported. */
 void notices_set_reported(struct notices *notices, uint64_t point_s, uint64_t rehearsal_s);
 /* The newest restore point, in seconds since 1970; 0: none is known. */
 uint64_t notices_point_s(struct notices *notices);
-/* The same for the last good rehearsal of a restore. */
+/* The restore point of the last successful restore rehearsal, in seconds since 1970; 0: none is known. */
 uint64_t notices_rehearsal_s(struct notices *notices);
 
 #endif

@@ -36,7 +36,7 @@ static unsigned index_of(const struct repositories *list, const char *place)
     return i;
 }
 
-/* It replaces the entry of its place, or the last one of a full list. False: that one is later. */
+/* Replace the entry with the same location, or the last one of a full list. False: that entry is newer. */
 static bool insert(struct repositories *list, const struct known_repository *entry)
 {
     unsigned i = index_of(list, entry->place);

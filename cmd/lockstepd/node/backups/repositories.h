@@ -1,6 +1,6 @@
 /* The backup repositories of a cluster, each with its newest restore point. Nodes exchange whole lists, and converge:
- * the last change of a place wins, and the places that changed last stay. Pure. Format: docs/internals/FORMATS.md,
- * section Known repositories. */
+ * for each location (path or URL) the last change wins, and a full list keeps the locations that changed last. Pure.
+ * Format: docs/internals/FORMATS.md, section Known repositories. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_BACKUPS_REPOSITORIES_H
 #define LOCKSTEP_LOCKSTEPD_NODE_BACKUPS_REPOSITORIES_H
 
@@ -9,8 +9,8 @@
 #include <stdint.h>
 
 #define REPOSITORIES_CHANNEL 10u
-#define REHEARSALS_CHANNEL 12u           /* the same list, in version 2 */
-#define REPOSITORIES_REHEARSAL_FAILED 1u /* as a deadline */
+#define REHEARSALS_CHANNEL 12u           /* carries the same list, in version 2 of its format */
+#define REPOSITORIES_REHEARSAL_FAILED 1u /* a value of rehearsal_deadline_ms */
 #define REPOSITORIES_MAX 8u
 #define REPOSITORIES_PLACE_BYTES 4096u /* with the NUL */
 #define REPOSITORIES_TEXT_BYTES (64u + REPOSITORIES_MAX * (120u + 2u * REPOSITORIES_PLACE_BYTES))
@@ -33,13 +33,13 @@ struct repositories {
 
 /* Records a change, under a new version. */
 void repositories_set(struct repositories *list, const struct known_repository *change, uint64_t now_ms);
-/* True: `list` has changed. A list of another history changes nothing. */
+/* Merge `other` into `list`. Returns true if `list` has changed. A list with another history id is ignored. */
 bool repositories_merge(struct repositories *list, const struct repositories *other);
-/* NULL: it is unknown or forgotten. */
+/* Returns NULL if the repository at this location is unknown or was forgotten. */
 const struct known_repository *repositories_find(const struct repositories *list, const char *place);
 /* The one with the newest restore point. NULL: no repository is known. */
 const struct known_repository *repositories_newest(const struct repositories *list);
-/* The lowest limit of all, so that a rare backup to another place does not hide a dead service. 0: none has one. */
+/* The lowest age limit of all repositories, so that a rare backup elsewhere can't hide a dead service. 0: no limit. */
 uint64_t repositories_age_ms_max(const struct repositories *list);
 
 /* The newest good rehearsal of all; 0: none. */

@@ -7,7 +7,7 @@
 
 static const char file_name[] = "twin";
 
-/* Clocks can only spare a twin here. They can't stop the older cluster, since the twin has no claim to its nodes. */
+/* A wrong clock can only hide a twin. It can't stop the older cluster, on whose nodes a twin has no claim. */
 bool twin_is_shown(const struct group_history *own, const struct twin_witness *w)
 {
     return own->is_implicit && history_ids_differ(own->id, w->history) && w->has_same_founders && w->claims_this_node &&
@@ -28,7 +28,7 @@ void twin_mark(const char *dir, const struct twin_witness *w, char *text)
     char line[64];
 
     (void)snprintf(line, sizeof line, "node %" PRIu64 " has the history %016" PRIx64 "\n", w->id, w->history);
-    (void)small_file_write(dir, file_name, line); /* without it, the node stops when it meets the witness again */
+    (void)small_file_write(dir, file_name, line); /* without the file, the node stops when it meets the witness again */
     advise(dir, text);
 }
 

@@ -1,4 +1,4 @@
-/* A twin is a cluster that empty nodes have founded by themselves, from the configuration of a cluster that still
+/* A twin is a cluster that empty nodes have bootstrapped by themselves, from the configuration of a cluster that still
  * exists. When a node of the twin meets the older cluster, it stops and keeps its files. The file `twin` in the folder
  * of its first group keeps it from serving again. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_FOUNDING_TWIN_H
@@ -15,7 +15,7 @@ struct twin_witness {
     bool was_met;           /* this node knows a disk under the witness's id, so that the claims may be mutual */
 };
 
-/* Pure. True: this node's group, whose history is `own`, is a twin of the witness's. */
+/* True if the witness shows that this node's group, whose history is `own`, is a twin of the witness's group. Pure. */
 bool twin_is_shown(const struct group_history *own, const struct twin_witness *witness);
 
 /* These block. `dir` is the folder of the first group; `text` gets CONFIG_ERROR_MAX bytes that say what to do. */

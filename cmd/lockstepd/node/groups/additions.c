@@ -57,7 +57,7 @@ struct additions {
     struct addition at[CONFIG_GROUPS_MAX];
     uint64_t revisions[CONFIG_GROUPS_MAX];
     unsigned n;
-    unsigned room; /* for so many the cluster has room */
+    unsigned room; /* how many added groups the cluster can have */
 };
 
 static void insert(struct additions *all, const struct addition *a, uint64_t revision)
@@ -101,8 +101,8 @@ static bool is_abandoned(struct group *first, const struct addition *a)
     return is;
 }
 
-/* Two operators may add groups at the same moment, and each of them may see room for one more. So the order of the log
- * decides: groups that were recorded when the cluster was full don't exist, and all nodes know that. */
+/* Two operators may add groups at the same moment, and each may see capacity for one more. So the log order decides:
+ * groups that were recorded when the cluster was full don't exist, and all nodes agree on that. */
 static void read_all(struct node *node, struct additions *all)
 {
     struct group *first = node_first_group(node);
@@ -155,7 +155,7 @@ static void note_missing_cb(void *ctx, const struct routing_row *row)
     *(bool *)ctx |= row->state == ROUTING_MISSING;
 }
 
-/* After a restore, a prefix may name a group that the whole cluster lacks. Only a current copy can tell that. */
+/* After a restore, a prefix may name a group that the whole cluster lacks. Only a current replica can know that. */
 bool additions_hide_keys(struct node *node)
 {
     struct group *first = node_first_group(node);
@@ -214,7 +214,7 @@ static bool find_known(struct node *node, const char *name, struct addition *a)
     return found != NULL;
 }
 
-/* The same, also if it does not exist: it has ended, or the cluster was full. */
+/* Like find_known, but also finds a group that has ended, or was recorded when the cluster was full. */
 static bool find_setting(struct node *node, const char *name, struct addition *a)
 {
     struct group *first = node_first_group(node);
@@ -241,7 +241,7 @@ static bool replace(struct node *node, const struct addition *known, const struc
     return successor_record(node, first, SUCCESSOR_SOURCE, new, value);
 }
 
-/* Has the group a leader, or enough voters to elect one? */
+/* True if the group has a leader, or enough voters to elect one. */
 static bool is_served(struct node *node, const char *name)
 {
     struct group *group = find_group(node, name);
@@ -260,7 +260,7 @@ static bool is_served(struct node *node, const char *name)
     return info.leader != 0 || 2 * (voters - silent) > voters;
 }
 
-/* Has any group given a prefix to the group of this name? Then it may have keys. */
+/* True if any group has assigned a prefix to the group of this name, which may then have keys. */
 static bool has_prefixes(struct node *node, const char *name)
 {
     struct store_prefix row;
@@ -294,8 +294,8 @@ static uint64_t silence_us(struct group *first, uint64_t id)
     return timeout_us;
 }
 
-/* A group may have given a prefix to the recorded one just before the node was lost on which that one runs. Does this
- * node's copy lack something that the group had acknowledged by then? */
+/* `group` may have assigned a prefix to the recorded group just before the recorded group's node was lost. True if this
+ * node's replica lacks something that `group` had acknowledged by then. */
 static bool is_behind(struct node *node, struct group *group, const struct addition *known)
 {
     const uint64_t fresh_us = replica_fresh_us(group_replica(group)), now_us = group_now_us(group);
@@ -304,7 +304,7 @@ static bool is_behind(struct node *node, struct group *group, const struct addit
            (fresh_us == 0 || now_us > fresh_us + silence_us(node_first_group(node), known->source));
 }
 
-/* Has the recorded group been given a prefix? */
+/* Whether a prefix has been assigned to the recorded group. */
 enum prefixes_given { GIVEN_NONE, GIVEN_UNCLEAR, GIVEN_PERHAPS };
 
 static enum prefixes_given prefixes_given(struct node *node, const struct addition *known)
@@ -323,10 +323,10 @@ static enum prefixes_given prefixes_given(struct node *node, const struct additi
     return given;
 }
 
-/* Another node than the source that the first group's leader, this node, has not heard of late; 0: none. */
+/* Find a node, other than the source, that has not responded lately to this node, the first group's leader; 0: none. */
 static uint64_t find_suspect(struct group *first, const struct addition *known)
 {
-    /* Less than in is_silent: nodes that are cut off together must not look as if only one of them was lost. */
+    /* Shorter than in is_silent: nodes that are partitioned together must not look like a single lost node. */
     const uint64_t patience_us = 1000 * (uint64_t)replica_election_timeout_ms(group_replica(first));
     struct replica_info info;
 
@@ -340,7 +340,7 @@ static uint64_t find_suspect(struct group *first, const struct addition *known)
     return 0;
 }
 
-/* The answers depend on the clock, so each question is asked once: a node may count as silent a moment later. */
+/* The checks depend on the clock, so each is made only once: a node may count as silent a moment later. */
 static enum addition_status replace_if_lost(struct node *node, const struct addition *known, const struct addition *a,
                                             uint64_t *obstacle)
 {
@@ -367,7 +367,7 @@ bool addition_is_first(struct node *node, const char *name)
     struct group *group = find_group(node, name);
     struct addition known;
 
-    /* A further shard may have begun with a merge group that has ended since. */
+    /* A secondary shard may have begun with a merge group that has ended since. */
     return group != NULL && !find_setting(node, name, &known) &&
            !successor_is_tombstone(node_first_group(node), group_uuid(group));
 }
@@ -380,7 +380,7 @@ bool addition_fits(struct node *node, const char *name)
     return find_named(&all, name) != NULL || all.n < all.room;
 }
 
-/* It has no members, since it has got nothing from the group's leader yet. */
+/* True if the replica knows no members, since it has received nothing from the group's leader yet. */
 static bool is_empty(struct group *group)
 {
     struct replica_info info;
@@ -398,7 +398,7 @@ bool addition_is_awaited(struct node *node, unsigned i)
     return is_empty(group) && find_known(node, group_name(group), &known);
 }
 
-/* After a restart this node may not know what the first group has recorded, since nobody tells what is committed. */
+/* After a restart this node may not know the first group's records, since no leader reports the commit index. */
 bool addition_is_orphaned(struct node *node, unsigned i)
 {
     struct group *group = node_group(node, i);
@@ -447,7 +447,7 @@ enum addition_status addition_record(struct node *node, const struct addition *a
     struct addition known;
 
     if (find_known(node, a->name, &known)) {
-        /* A group must not take its own place: the command line may ask again for one that is recorded. */
+        /* A group must not replace itself: the command line may ask again for a group that is recorded. */
         const bool is_recorded = memcmp(known.uuid, a->uuid, sizeof known.uuid) == 0;
         return is_recorded ? ADDITION_OK : replace_if_lost(node, &known, a, obstacle);
     }

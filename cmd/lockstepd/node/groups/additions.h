@@ -1,10 +1,10 @@
-/* Groups that were added while the cluster ran (`lockstep group add`). The first group's content has two settings for
+/* Groups that were added while the cluster ran (`lockstep group add`). The first group's dataset has two settings for
  * each (store/settings.h), by which every node learns of the group:
  *
  *   group-NAME            "UUID HOME NODE": the group begins on this node
  *   followers-of-UUID     "yes": it runs there, and all other nodes follow it
  *
- * If the node is lost before others have votes, another group of the same name takes the place of the first
+ * If the node is lost before others have votes, a new group of the same name replaces the group
  * (successors.h), and begins on another node. It has no keys. So this happens only while no key can be lost: before the
  * group is given a prefix, or if the operator has given up the node. A group that has no leader may have given away a
  * prefix that nobody here knows of. Even then all other nodes must answer, since those that are cut off may have a
@@ -29,21 +29,21 @@ struct addition {
     uint64_t given_up; /* for addition_record: this node is lost for good, with the keys that only it has; 0: none is */
 };
 
-/* A group that this node does not have yet, preferably one that it can begin or follow now. False: there is none. */
+/* Find a recorded group that this node lacks, preferably one that it can start or follow now. False: there is none. */
 bool addition_find(struct node *node, struct addition *addition);
-/* All groups that it does not have, in the order of the log. Returns their number. */
+/* List all recorded groups that this node lacks, in log order. Returns their number. */
 unsigned additions_missing(struct node *node, struct addition missing[CONFIG_GROUPS_MAX]);
 /* True if a prefix belongs to a group that this node has missed. Then it can't answer for all keys. */
 bool additions_hide_keys(struct node *node);
-/* Does the first group's content say that groups were added to this cluster? */
+/* True if the first group's settings record a group that was added to this cluster. */
 bool additions_exist(struct group *first);
 enum addition_status {
     ADDITION_OK,
     ADDITION_FAILED, /* this node is stopping, or out of memory */
-    /* The recorded group is not replaced, since it may have keys: */
-    ADDITION_UNCLEAR, /* this node will soon know. Its copy of a group that has a leader is still too old */
-    ADDITION_KEPT,    /* only the node `obstacle` has them, and was not given up */
-    ADDITION_MAY_RUN  /* the node `obstacle` is silent, too. With others that are cut off, it may have a majority */
+    /* In the next three cases the recorded group is not replaced, since it may have keys. */
+    ADDITION_UNCLEAR, /* not known yet: this node's replica of a group that has a leader is still stale */
+    ADDITION_KEPT,    /* only the node `*obstacle` has the keys, and the operator has not given it up */
+    ADDITION_MAY_RUN  /* the node `*obstacle` is silent, too, and may form a majority with partitioned nodes */
 };
 /* Record a new group in the first group, which this node leads. One of the same name that is recorded already stays as
  * it is, unless the node on which it began does not answer, and there is no leader. */
@@ -51,16 +51,16 @@ enum addition_status addition_record(struct node *node, const struct addition *a
 /* Give the uuid of a new merge group the first 12 bytes that all merge groups of this shard have. The first 8 are
  * equal in all shards. */
 void addition_share_seed(struct node *node, bool has_shards, uint8_t uuid[16]);
-/* A new merge group is offered the origin that it has in another shard. Replaces one that was used in this shard. */
+/* A new merge group is offered the origin id that it has in another shard. Replace the id if this shard has used it. */
 void addition_avoid_used_origin(struct node *node, struct addition *addition);
-/* Is this one of the groups with which the cluster began? */
+/* True if the group is one of those with which the cluster was bootstrapped. */
 bool addition_is_first(struct node *node, const char *name);
-/* Is a group of this name recorded already, or is there room for one more? */
+/* True if a group of this name is recorded already, or the cluster is below its limit of groups. */
 bool addition_fits(struct node *node, const char *name);
-/* Has this node an empty copy of a group that was added? It waits for the node on which the group began. */
+/* True if this node's replica of an added group is empty, and waits for the node on which the group began. */
 bool addition_is_awaited(struct node *node, unsigned group);
-/* Is it an empty copy of a group without a leader, and is the first group lost, too? Then the group can only begin
- * again when the first one has been replaced, so nothing may wait for it. */
+/* True if this is an empty replica of a leaderless group, and the first group is lost, too. The group can then only
+ * begin again after the first group has been replaced, so nothing may wait for it. */
 bool addition_is_orphaned(struct node *node, unsigned group);
 
 #endif

@@ -22,11 +22,11 @@ struct fsm_cut {
     struct fsm_snapshot *fsm;
     struct store_snapshot *snapshot;
     uint64_t revision;
-    uint64_t overhead_bytes; /* of the store at the cut */
+    uint64_t overhead_bytes; /* of the store when the snapshot began */
 };
 
-/* While memory is short, a snapshot may keep this part of it, or so many bytes, that writes have replaced. Each
- * retry may keep twice as much, in the end all: without a snapshot the log fills the disk. */
+/* While memory is short, a snapshot may pin only a limited amount of values that writes have replaced. Each retry may
+ * pin twice as much, and finally everything: without a snapshot the log would fill the disk. */
 #define KEPT_DOUBLINGS 5u
 #define KEPT_PART (1u << KEPT_DOUBLINGS)
 #define KEPT_BYTES ((uint64_t)16 * 1024 * 1024)
@@ -72,7 +72,7 @@ static uint64_t kept_bytes(const struct fsm_cut *taken)
     return now > taken->overhead_bytes ? now - taken->overhead_bytes : 0;
 }
 
-/* Of a first attempt. */
+/* How many bytes of replaced values the first attempt at a snapshot may pin. */
 static uint64_t allowed_bytes(const struct fsm_snapshot *fsm)
 {
     const uint64_t part = fsm->memory_bytes / KEPT_PART;
@@ -101,8 +101,8 @@ static enum replica_cut_state cut_step(void *cut, size_t bytes_max,
     return REPLICA_CUT_DONE;
 }
 
-/* Emitting does not free copies of trees at once, and data that grows looks the same. So they hurry a snapshot only
- * beyond half of what is allowed. */
+/* Writing a snapshot does not free copied trees at once, and a growing dataset looks the same. So pinned bytes speed
+ * the snapshot up only when they exceed half of what is allowed. */
 static size_t cut_pending(const void *cut)
 {
     const struct fsm_cut *taken = cut;

@@ -48,14 +48,14 @@ struct group {
     struct failures failures;
     bool is_untidy;      /* the store has more memory to give back */
     uint64_t opened_ms;  /* uv_now scale */
-    uint64_t settings;   /* digest of the cluster's settings that the node was last told of */
+    uint64_t settings;   /* digest of the cluster's settings when the node was last notified */
     bool retired, lost;  /* lost: retired for good */
-    uint64_t retired_us; /* when; the env's now_us scale */
+    uint64_t retired_us; /* when the group was retired, on the env's now_us clock */
     void (*closed)(void *ctx);
     void *closed_ctx;
 };
 
-/* In the folder of a copy that was retired for good. */
+/* The name of the marker file in the folder of a replica that was retired for good. */
 static const char lost_name[] = "lost";
 
 static void group_log(const struct group *group, int level, const char *format, ...)
@@ -90,15 +90,15 @@ static uint64_t now_us(const struct group *group)
     return group->env->ops->now_us(group->env);
 }
 
-/* Does this group have to leave time for others? */
+/* True if this group's CPU time is limited, so that it leaves time for the other groups (share.h). */
 static bool is_limited(const struct group *group)
 {
     return group->config.share != NULL && group->replica != NULL && !replica_is_voter(group->replica);
 }
 
-/* What a group does between begin_work() and end_work(), if it has to leave time for others. */
+/* Measures a group's work between begin_work() and end_work(), if its CPU time is limited. */
 struct work_piece {
-    struct share *share; /* NULL: it does not have to. Its role may change meanwhile */
+    struct share *share; /* NULL: not limited. The group's role may change meanwhile */
     uint64_t began_us, applied_us;
 };
 
@@ -264,8 +264,8 @@ static void take_timeouts(struct group *group)
     executor_set_timeouts(group->executor, timeout_ms, forward_timeout_ms(timeout_ms));
 }
 
-/* What the group acknowledges is on another node only if another node votes. A new voter has it all when the change is
- * committed. */
+/* Record whether another node has all acknowledged entries. That needs another voter; a new voter has them all once the
+ * configuration change is committed. */
 static void note_copies(struct group *group)
 {
     struct replica_info info;
@@ -306,8 +306,8 @@ static bool has_met_others(const struct group *group)
     return has;
 }
 
-/* Do other nodes have all that this group has acknowledged? If a former version ran here until now, nobody has noted
- * it. Then it is enough that this node has met another one. */
+/* True if other nodes have all that this group has acknowledged. Earlier versions did not record that; after an upgrade
+ * it is enough that this node has met another one. */
 static bool others_have_all(const struct group *group)
 {
     const enum failures_copies copies = failures_copies(&group->failures);
@@ -386,7 +386,7 @@ static enum start_error open_identity(struct group *group)
     return START_OK;
 }
 
-/* A group that has ended the process again and again is left alone. */
+/* A group that has crashed the process repeatedly is not opened. */
 static enum start_error open_failures(struct group *group)
 {
     if (!failures_open(&group->failures, group->config.dir)) {
@@ -560,7 +560,7 @@ static enum start_error open_known(struct group *group)
     return START_OK;
 }
 
-/* The records by which this copy was retired are in the other groups, whose logs are not applied yet. */
+/* Retire the replica again if its folder is marked: the records that retired it are in logs not applied yet. */
 static enum start_error open_retired(struct group *group)
 {
     const bool is_marked = small_file_exists(group->config.dir, lost_name);
@@ -710,7 +710,7 @@ void group_turn_end(struct group *group)
     end_work(&piece);
 }
 
-/* After a mass delete, the rest follows in each loop iteration. */
+/* Compact the store incrementally. After a mass delete, the work continues in each loop iteration. */
 static void tidy_store(struct group *group)
 {
     group->is_untidy = executor_uses_store(group->executor) ? group->is_untidy : store_tidy(group->store);

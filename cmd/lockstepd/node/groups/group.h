@@ -25,8 +25,8 @@ struct group_settings {
     uint32_t election_timeout_ms, heartbeat_ms; /* for a new group: the log says what other groups have */
     uint32_t clock_rate_error_ppm;
     bool leases;      /* answer linearizable reads from memory */
-    bool read_grants; /* followers do so too */
-    bool rebuild;     /* a quarantined replica rebuilds its content automatically */
+    bool read_grants; /* followers answer them from memory, too */
+    bool rebuild;     /* a quarantined replica rebuilds its dataset automatically */
     bool hand_over_when_slow;
     bool waits_long; /* executor_config.waits_long */
     bool compresses;
@@ -55,13 +55,13 @@ struct group_hooks {
     void (*servers_changed)(void *ctx);
     /* Settings of the whole cluster have changed: store/settings.h. */
     void (*settings_changed)(void *ctx);
-    /* The executor has room again after executor_congested. */
+    /* The executor accepts requests again after executor_congested. */
     void (*relieved)(void *ctx);
     /* Where a key belongs, seen from this group. NULL: it is the only group. */
     enum executor_place (*find_key)(void *ctx, struct iovec key);
     const struct store_script_node *script_node; /* as in executor_config */
     struct meter *meter; /* counts and times the commands of all groups; borrowed. NULL: nobody does */
-    /* May this user (acl/user.h) call the command from a script? NULL, or the text of the error. */
+    /* Check whether this user (acl/user.h) may call the command from a script. Returns NULL, or the error text. */
     const char *(*check_user)(void *ctx, uint64_t user, const struct iovec *argv, unsigned argc);
     /* executor_config.compare_user */
     enum executor_rules (*compare_user)(void *ctx, uint64_t user, uint16_t mark, uint64_t since_us);
@@ -69,12 +69,12 @@ struct group_hooks {
 
 struct group_config {
     uv_loop_t *loop;
-    struct share *share; /* what learners may take of a loop turn, borrowed; NULL: no limit */
+    struct share *share; /* limits a learner's CPU time in each loop iteration; borrowed. NULL: no limit */
     struct log *log;     /* borrowed until the group is closed */
     const char *name;    /* of the region that it was made for; "": the cluster has no regions. Copied */
     const char *dir;     /* the group's folder; created if it is missing. Borrowed until the group is closed */
-    /* The group has ended this process too often (failures.h): group_open returns START_CORRUPT, as it does for damaged
-     * files. */
+    /* True if the group has crashed the process too often (failures.h). group_open then returns START_CORRUPT, as it
+     * does for damaged files. */
     bool gives_up;
     struct identity_config identity;
     enum replica_founding founding; /* until replica_set_founding */
@@ -95,40 +95,40 @@ void group_close(struct group *group, void (*closed)(void *ctx), void *ctx);
 
 /* A frame from another node. False: it is malformed. */
 bool group_receive(struct group *group, uint64_t from, uint64_t connection, const void *frame, size_t len);
-/* This group has had its share of the loop turn: its frames should wait. */
+/* True if the group has used up its CPU share of this loop iteration, so that its frames should wait. */
 bool group_is_busy(const struct group *group);
-/* The group's part of the end of a loop turn: propose what clients asked for, confirm reads, write the log. */
+/* Call it at the end of each loop iteration: proposes the clients' writes, confirms reads, and writes the log. */
 void group_turn_end(struct group *group);
-/* Go on with commands that take long. Call it when the frames of this turn have been sent. */
+/* Continue long-running commands. Call it after the frames of this loop iteration have been sent. */
 void group_work(struct group *group);
-/* Work that can be done at any time. Call it every 100 ms or so. */
+/* Do background maintenance. Call it every 100 ms or so. */
 void group_tidy(struct group *group);
-/* The node's memory is nearly used up, or not any more. While it is, the store is compacted sooner, and a snapshot is
- * given up if it keeps much that writes have replaced. */
+/* Report whether the node's memory is nearly used up. While it is, the store is compacted sooner, and a snapshot is
+ * abandoned if it pins many values that writes have replaced. */
 void group_set_memory_short(struct group *group, bool is_short);
 /* Apply those settings that can change while the group runs: all that CONFIG SET changes. */
 void group_configure(struct group *group, const struct group_settings *settings);
 /* Reset the statistics of executor and store. */
 void group_stats_reset(struct group *group);
 
-/* The group was lost, and a new one of the same name takes its place. From now on this copy stays as it is: it neither
- * sends nor takes frames, and its clients' commands are refused. */
+/* Call it when the group was lost and a new group of the same name replaces it. This replica is frozen from now on: it
+ * neither sends nor accepts frames, and its clients' commands are refused. */
 void group_retire(struct group *group);
-/* The same, also after restarts, and for a copy that is retired already: until its folder is replaced, this copy
- * neither votes nor serves. */
+/* Like group_retire, but lasts across restarts: the replica neither votes nor serves until its folder is replaced. The
+ * replica may be retired already. */
 void group_retire_for_good(struct group *group);
 bool group_is_retired(const struct group *group);
-/* The group has been retired for so long that no leader takes this copy for one that answers: none gives it a vote. */
+/* True if this replica has been retired for so long that no leader considers it responsive, or makes it a voter. */
 bool group_is_silent(const struct group *group);
-/* The copy of a follower that hears from its leader is some heartbeats old at most. */
+/* A follower that is in contact with its leader is stale by a few heartbeats at most. */
 #define GROUP_COPY_AGE_US_MAX 1000000u
-/* Is this node's copy not older than that? If not, newer settings, members or prefixes may be missing in it. */
+/* True if this replica is at most GROUP_COPY_AGE_US_MAX stale. Otherwise it may lack settings, members or prefixes. */
 bool group_is_current(struct group *group);
-/* When it was retired, on the scale of replica_fresh_us. */
+/* When the group was retired, on the clock of group_now_us. */
 uint64_t group_retired_us(const struct group *group);
 
 struct env *group_env(struct group *group);
-/* The clock of that environment: the scale of replica_fresh_us. */
+/* The time of the group's env, which replica_fresh_us uses, too. */
 static inline uint64_t group_now_us(struct group *group)
 {
     struct env *env = group_env(group);
@@ -143,13 +143,13 @@ struct feed *group_feed(struct group *group);
 const char *group_dir(const struct group *group);     /* its folder */
 const char *group_name(const struct group *group);    /* "": the cluster has no regions */
 const uint8_t *group_uuid(const struct group *group); /* 16 bytes */
-/* Its id is 0 until this node knows it to be committed, and below HISTORY_FEATURE_LEVEL. */
+/* The history id is 0 until this node knows it to be committed, and while below HISTORY_FEATURE_LEVEL. */
 const struct group_history *group_history(const struct group *group);
-/* This node did not begin the group, but learns from a leader who the members are. */
+/* True if this node did not bootstrap the group, but learns from a leader who the members are. */
 bool group_is_joined(const struct group *group);
 /* 0 until the replica is open, and for NULL. */
 uint64_t group_term(const struct group *group);
-/* The cluster gets its first region (control/regions/naming.h). */
+/* Name the group when a cluster without regions gets its first region (control/regions/naming.h). */
 void group_take_name(struct group *group, const char *name);
 
 /* True if the log has unapplied entries that are committed, or that this node may have applied before it restarted. */

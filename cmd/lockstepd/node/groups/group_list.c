@@ -14,7 +14,7 @@ static const char file_name[] = "groups";
 static const char first_line[] = "lockstep-groups 1\n";
 static const char last_line[] = "end\n";
 
-/* Names and numbers may stand there only once. */
+/* Each name and each number may appear only once in the list. */
 static bool is_new(const struct group_list *list, unsigned number, const char *name)
 {
     for (unsigned i = 0; i < list->n; i++) {

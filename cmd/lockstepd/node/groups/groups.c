@@ -23,10 +23,10 @@ struct place {
     struct groups *owner;
     struct group *group;
     struct node_links *links;
-    bool servers_changed; /* links follow at the end of the turn */
+    bool servers_changed; /* the links are updated at the end of the loop iteration */
     uint8_t renewed[16];  /* the uuid of a group that began while the cluster ran (renewal.h) */
-    uint8_t uuid[16];     /* of a damaged group, which `group` stands for ... */
-    char *stand_in_dir;   /* ... and its folder; NULL: the group is sound */
+    uint8_t uuid[16];     /* of the damaged group for which `group` is a placeholder */
+    char *stand_in_dir;   /* the placeholder's folder; NULL: the group is not damaged */
 };
 
 struct groups {
@@ -37,10 +37,10 @@ struct groups {
     bool is_founded; /* no group is empty */
     bool is_twin;
     char founding_logged[FOUNDING_TEXT_BYTES];
-    struct share share;       /* of groups in which this node has no vote ... */
-    struct share merge_share; /* ... and of merge groups among them */
+    struct share share;       /* for groups in which this node has no vote */
+    struct share merge_share; /* for the merge groups among those */
     unsigned n;               /* of `places` */
-    unsigned witness;         /* who was asked first whether a group was lost */
+    unsigned witness;         /* the group that find_witness_cb asked first last time */
     unsigned n_open;          /* groups that are not closed yet */
     bool ran;                 /* all groups were opened, and none ended the process at once */
     bool stopping;
@@ -159,9 +159,9 @@ static enum executor_place find_key_cb(void *ctx, struct iovec key)
     return c->find_key(c->ctx, place->group, key);
 }
 
-/* --- Founding ----------------------------------------------------------------------------------------------------- */
+/* --- Bootstrap ---------------------------------------------------------------------------------------------------- */
 
-/* A damaged or retired copy had data. */
+/* A damaged or retired replica had data, so it does not count as empty. */
 static bool is_empty(const struct place *place)
 {
     return place->stand_in_dir == NULL && !group_is_retired(place->group) &&
@@ -211,7 +211,7 @@ enum founding_stage groups_founding_stage(struct groups *groups, char text[FOUND
     return earliest;
 }
 
-/* Only the stages that need an operator. */
+/* Log the bootstrap stage, if it is one that needs an operator. */
 static void log_founding(struct groups *groups)
 {
     char text[FOUNDING_TEXT_BYTES];
@@ -310,7 +310,7 @@ static enum start_error open_group(struct groups *groups, unsigned i)
     return error == START_CORRUPT && gc.gives_up ? replace_damaged(place, &gc) : error;
 }
 
-/* Whose links get a connection that has just been made? */
+/* Find the links of the group for which a new connection is meant. */
 static struct node_links *links_of_cb(void *ctx, const uint8_t uuid[16])
 {
     struct groups *groups = ctx;
@@ -323,8 +323,8 @@ static struct node_links *links_of_cb(void *ctx, const uint8_t uuid[16])
     return NULL;
 }
 
-/* The other node asks again and again. It may have met this node in one of the groups only. So each time another one
- * comes first. */
+/* The other node connects repeatedly, and may have met this node in only one of the groups. So each call starts the
+ * search at another group. */
 static struct group *find_witness_cb(void *ctx, const uint8_t uuid[16])
 {
     struct groups *groups = ctx;
@@ -350,8 +350,8 @@ static bool has_met_cb(void *ctx, const struct known_node *node)
     return met;
 }
 
-/* All groups but the lost one record it. So it is enough to hear from one of them. If this node has one group, the
- * first group's content says whether there are others. */
+/* All groups but the lost one record a loss, so contact with one of them is enough. If this node has only one group,
+ * the first group's settings show whether others exist. */
 static bool would_know_cb(void *ctx, struct group *group)
 {
     struct groups *groups = ctx;
@@ -463,8 +463,8 @@ enum start_error groups_open(const struct groups_config *config, struct groups *
 
 /* --- Closing ------------------------------------------------------------------------------------------------------ */
 
-/* Somebody stops the node, maybe after work on its disk: the next start tries unreadable files again. A start after a
- * failure does not. Otherwise two groups with such files would end the process in turn, for ever. */
+/* After an orderly stop, which may follow work on the disk, the next start tries unreadable files again. A start after
+ * a failure does not: otherwise two groups with such files would end the process alternately, for ever. */
 static void try_unreadable_again(const struct groups *groups, unsigned i)
 {
     struct failures failures;
@@ -541,7 +541,7 @@ void groups_free(struct groups *groups)
 
 /* --- Running ------------------------------------------------------------------------------------------------------ */
 
-/* The groups in which this node votes, then the others. */
+/* Call the function for the groups in which this node votes, then for the others. */
 static void in_turn(struct groups *groups, void (*function)(struct group *group))
 {
     for (unsigned i = 0; i < groups->n; i++) {

@@ -21,17 +21,17 @@ struct groups_config {
     void (*changed)(void *ctx);
     /* Settings of the whole cluster have changed; they are those of the first group. */
     void (*settings_changed)(void *ctx);
-    /* The executor of a group has room again. */
+    /* The executor of a group is no longer congested. */
     void (*relieved)(void *ctx);
     /* Where a key belongs, seen from this group. Only asked if there are several. */
     enum executor_place (*find_key)(void *ctx, const struct group *group, struct iovec key);
     const struct store_script_node *script_node; /* as in executor_config */
     struct meter *meter;                         /* as in group_hooks */
-    /* May this user (acl/user.h) call the command from a script? NULL, or the text of the error. */
+    /* Check whether this user (acl/user.h) may call the command from a script. Returns NULL, or the error text. */
     const char *(*check_user)(void *ctx, uint64_t user, const struct iovec *argv, unsigned argc);
     /* executor_config.compare_user */
     enum executor_rules (*compare_user)(void *ctx, uint64_t user, uint16_t mark, uint64_t since_us);
-    /* These four as in node_sessions. The links of the first group carry figures. */
+    /* The next four are as in struct node_sessions. Node metrics travel on the links of the first group. */
     bool (*figures)(void *ctx, uint64_t peer, const void *frame, size_t len);
     bool (*waiter)(void *ctx, struct group *group, uint64_t peer, const void *frame, size_t len);
     void (*linked)(void *ctx, struct group *group, uint64_t peer, bool connected);
@@ -48,14 +48,14 @@ void groups_stop(struct groups *groups);
 void groups_close(struct groups *groups, void (*closed)(void *ctx), void *ctx);
 void groups_free(struct groups *groups);
 
-/* The end of a loop turn, which took `busy_us` of processor time: propose, confirm, write logs, send frames, and go on
- * with long work. Groups in which this node votes go first. */
+/* Call it at the end of a loop iteration, which took `busy_us` of CPU time. Proposes, confirms reads, writes logs,
+ * sends frames and continues long-running commands. Groups in which this node votes go first. */
 void groups_turn_end(struct groups *groups, uint64_t busy_us);
 /* Call it every 100 ms or so. */
 void groups_tidy(struct groups *groups);
 void groups_configure(struct groups *groups, const struct group_settings *settings);
 void groups_stats_reset(struct groups *groups);
-/* Processor time for groups in which this node has no vote: in all, and the most in one loop turn. */
+/* Get the CPU time spent on groups in which this node has no vote: the total, and the most in one loop iteration. */
 void groups_share(const struct groups *groups, uint64_t *us, uint64_t *turn_us_max);
 
 unsigned groups_n(const struct groups *groups);
@@ -64,11 +64,11 @@ struct group *groups_at(struct groups *groups, unsigned i);
 struct node_links *groups_links(struct groups *groups, unsigned i);
 const struct restarts *groups_restarts(const struct groups *groups);
 struct founding *groups_founding(struct groups *groups);
-/* That of the empty group which is furthest from an election. `text` is "" for FOUNDING_OVER. */
+/* The bootstrap stage of the empty group that is furthest from an election. `text` is "" for FOUNDING_OVER. */
 enum founding_stage groups_founding_stage(struct groups *groups, char text[FOUNDING_TEXT_BYTES]);
-/* This node has met the cluster of which its own is a twin. Its groups are retired, and the process must end. */
+/* True if this node has found its cluster to be a twin (twin.h). Its groups are retired, and the process must end. */
 bool groups_are_twin(const struct groups *groups);
-/* A snapshot of some group is being taken. */
+/* True while a snapshot of some group is being taken. */
 bool groups_take_snapshot(struct groups *groups);
 /* Bytes that wait in the links to the members of all groups. */
 uint64_t groups_link_bytes(struct groups *groups);

@@ -6,7 +6,7 @@
 
 #include "consensus/members/history.h"
 
-/* Its id is 0 if the file is missing or damaged. */
+/* The result's id is 0 if the file is missing or damaged. */
 struct group_history history_file_read(const char *dir);
 /* False: errno says why. */
 bool history_file_write(const char *dir, const struct group_history *history);

@@ -65,18 +65,18 @@ static uint64_t distinction(struct env *env, const struct config_member *members
     return XXH3_64bits(text, len);
 }
 
-/* Only a further shard begins with such groups. */
+/* Only a secondary shard is bootstrapped with merge groups. */
 static bool is_merge_group(const struct identity_config *c)
 {
     return c->group != NULL && store_is_merge_group(c->group);
 }
 
-/* The folder has been used. */
+/* Take the identity from a folder that has been used before. */
 static bool adopt(const struct identity_config *c, const struct slots_state *state, uint64_t named,
                   struct identity *identity, char *error)
 {
     const bool is_shard = shard_uuid_is_further(state->cluster) || is_merge_group(c);
-    /* The uuid of a further shard says nothing of its members. */
+    /* The uuid of a secondary shard says nothing of its members. */
     const bool alike =
         is_shard ? c->n_members > 0 || c->shard_of != NULL : memcmp(state->cluster, &named, IDENTITY_NAMED_BYTES) == 0;
 

@@ -1,7 +1,7 @@
 /* Decides to which cluster a group belongs. The file `state` of a used folder names the cluster. For a new folder, the
  * uuid of the cluster is made from the configuration. Its first half stands for the cluster's name and the ids of its
- * first members, so that a folder is not used for another cluster by mistake. The second half tells clusters of the
- * same name apart. A further shard has a uuid of another kind (shards/shard_uuid.h). Used before the replica opens.
+ * first members, so that a folder is not used for another cluster by mistake. The second half distinguishes clusters of
+ * the same name. A secondary shard has a uuid of another kind (shards/shard_uuid.h). Used before the replica opens.
  * Reads `state` through consensus/wal/slots.h. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_GROUPS_IDENTITY_H
 #define LOCKSTEP_LOCKSTEPD_NODE_GROUPS_IDENTITY_H
@@ -22,7 +22,7 @@ struct identity_config {
     const struct config_member *members; /* of the first start, in any order */
     unsigned n_members;                  /* 0: the cluster begins with this node alone, or the node joins one */
     const char *group;                   /* NULL for the first group: its uuid is that of a cluster without regions */
-    const uint8_t *joined;               /* 16 bytes: the uuid that a member told this node; NULL: it did not join */
+    const uint8_t *joined;               /* 16 bytes: the uuid received from a member; NULL: this node did not join */
     const uint8_t *shard_of;             /* a uuid of the cluster of which a new folder begins a shard; NULL: none */
 };
 

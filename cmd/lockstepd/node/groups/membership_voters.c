@@ -1,4 +1,4 @@
-/* Whose removal from the first group would leave another group without a voter. */
+/* Checks whether a server's removal from the first group would leave another group without a voter. */
 #include "cmd/lockstepd/node/groups/membership.h"
 
 static bool is_member(const struct replica_info *info, uint64_t id)

@@ -1,6 +1,6 @@
-/* Finds out when this node's copy of a group has all that any node had acknowledged or shown at some instant. A reply
- * from the copy is then linearizable. Under a lease or read grant that takes no message, and otherwise up to two
- * heartbeats. Owns nothing. Loop thread only. */
+/* Detects when this node's replica of a group has applied every write that any node had acknowledged or shown at a
+ * given instant. A read from the replica is then linearizable. Under a lease or read grant this needs no message;
+ * otherwise it takes up to two heartbeats. Owns nothing. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_GROUPS_READ_BARRIER_H
 #define LOCKSTEP_LOCKSTEPD_NODE_GROUPS_READ_BARRIER_H
 
@@ -14,7 +14,7 @@ struct read_barrier {
 
 /* A barrier for the present instant. */
 struct read_barrier read_barrier_begin(struct group *group);
-/* Poll it after events. Without a quorum it stays false. */
+/* Poll this after each event. Without a quorum the result stays false. */
 bool read_barrier_is_passed(struct read_barrier *barrier, struct group *group);
 
 #endif

@@ -7,7 +7,7 @@
 
 #define NAMING_LEVEL 9u
 
-/* This node leads the group. An earlier name stays. False: this node is stopping, or out of memory. */
+/* Record the region's name, unless one exists. This node must lead. False: it is stopping, or out of memory. */
 bool naming_record(struct group *first, const char *region);
 /* False: the cluster has no regions, or began with them. */
 bool naming_find(struct group *first, char region[REGION_NAME_MAX + 1]);

@@ -36,7 +36,7 @@ static unsigned find(struct node *node, struct iovec key, bool *missing, struct 
 {
     const unsigned n = node_groups(node);
     unsigned owner = 0;
-    size_t longest = 0; /* length of the prefix and 1; 0: there was none */
+    size_t longest = 0; /* length of the longest prefix plus 1; 0: there was none */
 
     *missing = false;
     *found = (struct store_prefix){.state = STORE_PREFIX_OPEN};
@@ -116,7 +116,7 @@ struct group *routing_find_unopened(struct node *node, struct iovec prefix)
     return NULL;
 }
 
-/* Several groups have a row of a merge prefix. Is that of group `i` the first? */
+/* Several groups have a row for a merge prefix. True if group `i` is the first of them. */
 static bool is_first_row(struct node *node, unsigned i, struct iovec prefix)
 {
     struct store_prefix row;

@@ -7,24 +7,24 @@
 #include "cmd/lockstepd/node/node.h"
 #include "store/prefixes.h"
 
-/* The number of the group (node_group). Keys without any row belong to the first one. */
+/* Returns the index (for node_group) of the key's group. Keys under no recorded prefix belong to the first group. */
 unsigned routing_find(struct node *node, struct iovec key);
-/* The same, with the rules of its merge prefix (store/merge.h), or 0. */
+/* Like routing_find. `*rules` gets the rules of the key's merge prefix (store/merge.h), or 0. */
 unsigned routing_find_with_rules(struct node *node, struct iovec key, unsigned *rules);
-/* The same, seen from a group. */
+/* Whether the key belongs to `group`, to another group, or to a group that this node does not have. */
 enum executor_place routing_place(struct node *node, const struct group *group, struct iovec key);
 /* The rules (store/merge.h) and the length of the merge prefix that the key belongs to; 0: it belongs to none. */
 unsigned routing_merge_rules(struct node *node, struct iovec key, size_t *prefix_len);
-/* A region's merge group that has not opened this merge prefix, by this node's copy. NULL: all have. */
+/* Find a region's merge group that has not opened this merge prefix, by this node's replica. NULL: all have. */
 struct group *routing_find_unopened(struct node *node, struct iovec prefix);
 
 enum routing_state {
     ROUTING_OPEN,
-    ROUTING_WAITS,  /* the prefix is being given away, or the owner has not opened it yet */
+    ROUTING_WAITS,  /* the prefix is being migrated, or its owner has not opened it yet */
     ROUTING_MISSING /* there is no such group: the cluster was made from a backup of one with other regions */
 };
 
-/* One prefix of the cluster, for people. */
+/* One prefix of the cluster, as it is shown to operators. */
 struct routing_row {
     struct iovec prefix; /* borrowed until the next entry is applied */
     const char *group;   /* the owner's name, or the word for the rules; borrowed until `each` returns */

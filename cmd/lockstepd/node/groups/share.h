@@ -1,35 +1,35 @@
-/* How much of a loop turn a node spends on groups in which it has no vote. Their clients are in other regions, and must
- * not slow down the clients of this one. There is one share for applying entries, and one for all other work, above all
- * for taking frames from the network: so neither keeps the other from going on. Pure: the caller passes in the
- * processor time. Loop thread only. */
+/* Limits the CPU time that a node spends in each loop iteration on groups in which it has no vote. Their clients are in
+ * other regions, and must not slow down local clients. Applying entries has one share, and all other work (mainly
+ * receiving frames) has another, so that neither starves the other. Pure: the caller passes in the CPU time. Loop
+ * thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_GROUPS_SHARE_H
 #define LOCKSTEP_LOCKSTEPD_NODE_GROUPS_SHARE_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* If the node has nothing else to do, the loop turns again after this time. */
+/* The smallest share. If the node has nothing else to do, the next loop iteration begins after this time. */
 #define SHARE_US_MIN 500
-/* What is owed from earlier turns, at most. */
+/* The most overrun that is carried over from earlier loop iterations. */
 #define SHARE_OWED_US_MAX 20000
 
 enum share_kind { SHARE_APPLYING, SHARE_OTHER, SHARE_KINDS };
 
 struct share {
     /* public */
-    /* For copies of merge groups. They hold the writes of all regions, which this region's clients wait to see, so
-     * applying gets two thirds of a turn. Otherwise they would fall behind for as long as all regions are busy. */
+    /* Set for replicas of merge groups. They hold the writes of all regions, which local clients wait to see, so
+     * applying gets two thirds of an iteration. Otherwise they would lag for as long as all regions are busy. */
     bool keeps_up;
     /* public, read only */
     uint64_t taken_us[SHARE_KINDS]; /* since the start */
-    uint64_t turn_us_max;           /* the most that was taken in one turn, of both kinds; since share_reset */
+    uint64_t turn_us_max;           /* the most taken in one iteration, of both kinds together, since share_reset */
     /* private */
     uint64_t reset_us;            /* taken before share_reset */
-    int64_t left_us[SHARE_KINDS]; /* of this turn; below 0: the last piece of work took longer */
-    uint64_t turn_us;             /* taken in this turn */
+    int64_t left_us[SHARE_KINDS]; /* in this iteration; below 0: the last unit of work overran the share */
+    uint64_t turn_us;             /* taken in this iteration */
 };
 
-/* A turn begins. The one before took `busy_us`: a quarter of that is for each kind, unless it `keeps_up`. */
+/* Begin a loop iteration. Each kind gets a quarter of the previous one's `busy_us`, unless `keeps_up` is set. */
 void share_renew(struct share *share, uint64_t busy_us);
 bool share_is_left(const struct share *share, enum share_kind kind);
 void share_take(struct share *share, enum share_kind kind, uint64_t us);

@@ -8,9 +8,9 @@
 
 /* Fills in the whole budget, and tunes the allocator to it. Call it before the process holds data. */
 void capacity_measure(struct memory_budget *budget, const struct config *config, unsigned n_groups);
-/* Bytes of all groups together, as store_memory counts them. */
+/* How many bytes of data fit, in all groups together, as store_memory counts them. */
 uint64_t capacity_data(const struct memory_budget *budget, const struct config *config);
-/* The same below feature level 8, where a node holds two copies while it installs a snapshot. */
+/* Like capacity_data below feature level 8, where a node holds two datasets while it installs a snapshot. */
 uint64_t capacity_twice(const struct memory_budget *budget, const struct config *config);
 
 #endif

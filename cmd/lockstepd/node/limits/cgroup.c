@@ -14,7 +14,7 @@ static uint64_t unopened(void)
     return errno == EMFILE || errno == ENFILE || errno == ENOMEM ? 0 : UINT64_MAX;
 }
 
-/* The number that is word 0 or 1 of a file. UINT64_MAX if there is none, since "max" and -1 stand for no limit. */
+/* Read the first or second token of a file as a number. UINT64_MAX if it is none: "max" and -1 mean no limit. */
 static uint64_t read_number(const char *directory, const char *name, unsigned word)
 {
     char path[PATH_BYTES + 64], words[2][24] = {"", ""};
@@ -52,7 +52,7 @@ static uint64_t cores_of(const char *directory)
     return quota > period ? quota / period : 1;
 }
 
-/* Is the name in a list such as "cpu,cpuacct"? */
+/* True if the name is in a list such as "cpu,cpuacct". */
 static bool is_listed(const char *list, const char *name)
 {
     for (size_t len; *list != '\0'; list += len + (list[len] == ',')) {

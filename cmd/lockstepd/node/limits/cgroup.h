@@ -4,7 +4,7 @@
 
 #include <stdint.h>
 
-/* `root` stands before all paths. UINT64_MAX: there is no limit. 0: it can't be read now. */
+/* The memory limit. `root` is prepended to all paths. UINT64_MAX: there is no limit. 0: it can't be read now. */
 uint64_t cgroup_memory_bytes(const char *root);
 /* The CPU quota, rounded down, but at least 1. */
 uint64_t cgroup_cores(const char *root);

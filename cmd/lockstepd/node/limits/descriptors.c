@@ -25,7 +25,7 @@ uint32_t descriptors_clients(uint64_t limit, uint32_t own, uint32_t wanted)
     return room < wanted ? (uint32_t)room : wanted;
 }
 
-/* Gives the limit that is in force. */
+/* Raise the limit of open files as far as possible, and return the resulting limit. */
 static uint64_t raise_limit(void)
 {
     struct rlimit limit;
@@ -60,7 +60,7 @@ bool descriptors_prepare(struct config *config, unsigned n_groups)
 {
     const uint64_t limit = raise_limit();
     const uint32_t files = own_files(config, n_groups);
-    /* The Sentinel port takes as many clients as the other ports together, but at most a quarter of the room. */
+    /* The Sentinel port takes as many clients as the other ports together, but at most a quarter of all. */
     config->sentinel_clients_max =
         config->sentinel_port != 0 ? descriptors_clients(limit, files, 4 * config->maxclients) / 4 : 0;
     const uint32_t own = files + config->sentinel_clients_max;

@@ -9,11 +9,11 @@
  * (net/http/http_server.h), and files: 16 old segments of the log, snapshots that are written, read and sent, and
  * those of the event loop and of DESCRIPTORS_INCLUDED_THREADS threads for clients. */
 #define DESCRIPTORS_OWN 320u
-/* The same for each group but the first: a connection to and one from at most 30 nodes (node/linked.h), and files.
- * Strangers on the port for nodes count for the first group only. */
+/* What each further group adds: a connection to and one from at most 30 nodes (node/linked.h), and files. Unknown nodes
+ * on the peer port count for the first group only. */
 #define DESCRIPTORS_GROUP 96u
 #define DESCRIPTORS_INCLUDED_THREADS 8u
-#define DESCRIPTORS_PER_THREAD 5u /* for each further one */
+#define DESCRIPTORS_PER_THREAD 5u /* for each thread beyond DESCRIPTORS_INCLUDED_THREADS */
 #define DESCRIPTORS_CLIENTS_MIN 32u
 
 /* What a node with this number of groups needs for itself. */
@@ -23,7 +23,7 @@ uint32_t descriptors_clients(uint64_t limit, uint32_t own, uint32_t wanted);
 /* Raises the limit of this process as far as the system allows, and lowers config->maxclients to what fits. Says in the
  * log what it has lowered. False: the limit is too low for a node, which the log says. */
 bool descriptors_prepare(struct config *config, unsigned n_groups);
-/* After that: how many files the process lacks if it has all its clients, and `further` connections to other shards. */
+/* After descriptors_prepare: the descriptors missing for maxclients plus `further` connections to other shards. */
 uint64_t descriptors_lacking(const struct config *config, uint32_t further);
 
 #endif

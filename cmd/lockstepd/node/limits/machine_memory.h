@@ -8,7 +8,7 @@
  * and the process's resource limits. Call it at the start: what the process uses already is left out of resource
  * limits. */
 void machine_memory_find(struct memory_budget *budget);
-/* Follows a container or machine that was resized. `root` is as in cgroup.h. True: `bytes` has changed. */
+/* Read the limits again, in case the container or machine was resized. `root`: see cgroup.h. True: `bytes` changed. */
 bool machine_memory_refresh(struct memory_budget *budget, const char *root);
 /* Bytes of the process that count against the budget now. Without /proc, or a free file descriptor: `data_bytes` and
  * the C library's heap. */

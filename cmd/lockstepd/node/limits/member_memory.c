@@ -8,9 +8,9 @@
 #include "store/settings.h"
 
 #define NAME_MAX_BYTES 48u
-/* The setting needs a leader and a round through the log. */
+/* The retry interval for storing the bound, which needs a leader and a committed entry. */
 #define RETRY_MS 5000u
-/* Memory differs a little from start to start. This part of it is no reason for another entry. */
+/* Available memory varies from start to start. A change below 1/TOLERANCE is not worth a log entry. */
 #define TOLERANCE 16u
 
 void member_memory_init(struct member_memory *m, uint64_t id, uint64_t bytes)
@@ -18,7 +18,7 @@ void member_memory_init(struct member_memory *m, uint64_t id, uint64_t bytes)
     *m = (struct member_memory){.id = id, .bytes = bytes};
 }
 
-/* 0: not known. */
+/* The memory bound that member `id` has stored in the settings; 0: not known. */
 static uint64_t stored(struct group *group, uint64_t id)
 {
     char name[NAME_MAX_BYTES], value[24];

@@ -12,7 +12,7 @@
 struct member_memory {
     /* private */
     uint64_t id, bytes; /* of this node, for each group */
-    uint64_t next_ms;   /* don't store the bound again before */
+    uint64_t next_ms;   /* the bound is not stored again before this time */
 };
 
 /* This node can hold `bytes` of data in each group (memory_budget_data). */

@@ -99,7 +99,7 @@ void node_memory_init(struct node_memory *m, struct node *node, unsigned n_group
 
 /* --- Limits in force ---------------------------------------------------------------------------------------------- */
 
-/* A group that has dropped its content will soon have as much again, so its last figures stay. */
+/* A group that has dropped its dataset will soon have as much again, so its last measurements stay. */
 static bool is_measurable(struct group *group)
 {
     return !replica_lacks_content(group_replica(group));
@@ -120,9 +120,9 @@ static uint64_t larger(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-/* A group of which this node hears nothing may still be written elsewhere. Its leader then does not hear of the other
- * groups either. So on both sides the silent groups count with their last limits, and the sum stays within the budget.
- */
+/* A group that is partitioned from this node may still be written elsewhere, and its leader then has no contact with
+ * the other groups either. Both sides count unreachable groups at their last limits, so the sum stays within the
+ * budget. */
 static uint64_t counted_bytes(const struct group_memory *g)
 {
     return g->is_known ? g->logical_bytes : larger(g->logical_bytes, g->claim_bytes);
@@ -138,7 +138,7 @@ struct usage {
     uint64_t home_bytes, home_counted; /* of all other groups together */
     uint64_t merge_bytes;
     uint64_t merge_claims; /* what silent regions may add, to all merge groups together */
-    uint64_t other_claims; /* ... without the region of this node, whose clients may use its claim */
+    uint64_t other_claims; /* merge_claims without this node's region, whose clients may use its claim */
     unsigned n_merging;
 };
 
@@ -179,7 +179,7 @@ static uint64_t share_of(const struct node_memory *m, const struct usage *u, uns
     return memory_budget_group(node_config(m->node)->maxmemory_default, node_groups(m->node), own, all);
 }
 
-/* Of each merge group, if `taken` of the budget is not for them. */
+/* The limit of each merge group, if `taken` bytes of the budget are not available to them. */
 static uint64_t merge_limit(const struct node_memory *m, const struct usage *u, uint64_t taken)
 {
     return memory_budget_alike(node_config(m->node)->maxmemory_default, node_groups(m->node), u->n_merging, taken);
@@ -237,7 +237,7 @@ static void limit_groups(struct node_memory *m)
         c->maxmemory_of_group[i] = less_holes(m, i, shares ? share : each);
         executor_set_maxmemory(group_executor(node_group(m->node, i)), c->maxmemory_of_group[i], grace,
                                (enum store_policy)c->maxmemory_policy);
-        /* Eviction makes room for an index. Without it, an index above maxmemory would stop all writes. */
+        /* Eviction can free memory for an index. Without eviction, an index above maxmemory would stop all writes. */
         const bool evicts = c->maxmemory_policy != STORE_NOEVICTION;
         store_search_set_limit(group_store(node_group(m->node, i)),
                                evicts ? larger(c->maxmemory_of_group[i], share) + grace : c->maxmemory_of_group[i]);

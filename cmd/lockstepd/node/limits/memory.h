@@ -1,5 +1,5 @@
 /* What a node does with the memory that it may use: it finds out how much that is, derives the limits for data and
- * clients in `struct config`, and tells the log which limit is in force and why. Only a leader acts on a limit for
+ * clients in `struct config`, and logs which limit is in force and why. Only a leader acts on a limit for
  * data, by refusing writes or by logging evictions. So nodes need not agree on it. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_LIMITS_MEMORY_H
 #define LOCKSTEP_LOCKSTEPD_NODE_LIMITS_MEMORY_H
@@ -19,14 +19,14 @@ struct node_memory {
     struct member_memory members;
     /* private */
     struct node *node;
-    /* Feature level 8: no member keeps a second copy of the data, and all groups draw on one budget. */
+    /* True from feature level 8 on: no member keeps a second copy of the data, and all groups share one budget. */
     bool is_shared;
-    /* As parts of this node's bound: its bound below that level, and memory_budget_most. */
+    /* Fractions of this node's bound: its bound below feature level 8, and memory_budget_most. */
     double old_part, most_part;
     struct group_memory {
-        bool is_known;        /* this node hears what the group writes */
-        uint64_t claim_bytes; /* its limit when that was last so; 0: never */
-        /* When it last had content: */
+        bool is_known;        /* this node receives the group's writes */
+        uint64_t claim_bytes; /* the group's limit when is_known was last true; 0: it never was */
+        /* The next four were measured when the group last had a dataset. */
         uint64_t logical_bytes;  /* store_memory */
         uint64_t held_bytes;     /* store_footprint */
         uint64_t overhead_bytes; /* store_footprint, without garbage */
@@ -36,15 +36,15 @@ struct node_memory {
     uint64_t idle_bytes;             /* the rest of the process, when it last had no large work */
     uint64_t refresh_ms;             /* when the budget is read again */
     uint64_t least_id;               /* the member that can hold the least data */
-    uint64_t told_limit, told_least; /* what the log has last said */
+    uint64_t told_limit, told_least; /* the values that were logged last */
 };
 
 void node_memory_init(struct node_memory *memory, struct node *node, unsigned n_groups);
-/* The members can hold more or less data than before. The limit fits the voters of all groups. */
+/* Call it when the members' memory bounds have changed. The limit for data must fit the voters of all groups. */
 void node_memory_follow(struct node_memory *memory);
 /* Call it every 100 ms or so: measures the real memory of the groups. `now_ms` is any clock that only goes forward. */
 void node_memory_tick(struct node_memory *memory, uint64_t now_ms);
-/* Call it as often: follows a change of the memory that the process may use, within a second. */
+/* Call it every 100 ms or so: notices within a second if the memory that the process may use has changed. */
 void node_memory_resize(struct node_memory *memory, uint64_t now_ms);
 /* Give executors and clients the limits that follow from the configuration and from what the groups hold. */
 void node_memory_enforce(struct node_memory *memory);
@@ -54,7 +54,7 @@ void node_memory_turn_end(struct node_memory *memory);
  * what fits into memory at all, and the cluster keeps that value when its feature level is raised. Call it before
  * writes are admitted. True: the configuration has changed. */
 bool node_memory_inherit(struct node_memory *memory);
-/* Tell the log about the limit for data, unless it was told before. */
+/* Log the limit for data, unless the same limit was logged before. */
 void node_memory_tell(struct node_memory *memory);
 
 #endif

@@ -43,7 +43,7 @@ static uint64_t usable(const struct memory_budget *b)
     return bytes - smaller(BASE_BYTES + b->n_groups * b->buffer_bytes, bytes / 4);
 }
 
-/* For clients and their largest writes. */
+/* The memory that is reserved for clients and their largest writes. */
 static uint64_t client_reserve(const struct memory_budget *b)
 {
     return larger(b->bytes / 8, smaller(ENTRY_COPIES * b->entry_bytes, b->bytes / 4));
@@ -75,7 +75,7 @@ uint64_t memory_budget_data_twice(uint64_t bytes, uint64_t buffers)
     return larger((bytes - smaller(buffers, bytes / 4)) / 5 * 2, 1);
 }
 
-/* Data that fits may take the room that is left. Data that does not loses overhead as it shrinks, in proportion. */
+/* Data that fits may use the remaining memory. Data that does not fit loses overhead in proportion as it shrinks. */
 uint64_t memory_budget_fitting(uint64_t room, uint64_t logical, uint64_t overhead)
 {
     const uint64_t real = logical + overhead;

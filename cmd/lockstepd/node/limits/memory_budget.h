@@ -13,9 +13,9 @@ struct memory_budget {
     const char *rlimit_name;
     bool rlimit_is_data;  /* it is ulimit -d */
     uint64_t rlimit_used; /* what counted against it at the start */
-    /* Set by the owner: */
+    /* The owner sets the remaining fields. */
     unsigned n_groups;
-    unsigned n_io_threads; /* without the executing one */
+    unsigned n_io_threads; /* not counting the thread that executes commands */
     uint64_t buffer_bytes; /* that the log of one group takes at most */
     uint64_t entry_bytes;  /* of the largest entry */
 };
@@ -29,16 +29,16 @@ struct memory_budget {
  *   up to 80 %   ... with writes that may pass the limit    memory_budget_grace
  *   the rest     buffers, and a margin for applying         memory_budget_account */
 uint64_t memory_budget_data(const struct memory_budget *budget);
-/* The same for versions before 0.3.0, which hold two copies while they install a snapshot. `buffers`: of all logs and
- * clients. */
+/* Like memory_budget_data for versions before 0.3.0, which hold two datasets while they install a snapshot. `buffers`
+ * is the memory of all logs and clients. */
 uint64_t memory_budget_data_twice(uint64_t bytes, uint64_t buffers);
 /* The limit that is left of `data` if the real memory of the data is `overhead` larger than `logical`. */
 uint64_t memory_budget_less_overhead(uint64_t data, uint64_t logical, uint64_t overhead);
-/* The same for any `room` of real memory. May be 0. */
+/* Like memory_budget_less_overhead, for any amount `room` of real memory. The result may be 0. */
 uint64_t memory_budget_fitting(uint64_t room, uint64_t logical, uint64_t overhead);
-/* The real memory that data can take at all, beside buffers and room for clients and their largest writes. */
+/* The most real memory that data can take, beside buffers and a reserve for clients and their largest writes. */
 uint64_t memory_budget_most(const struct memory_budget *budget);
-/* The same if clients take the least that they are sure of. */
+/* Like memory_budget_most, if clients get only their guaranteed minimum. */
 uint64_t memory_budget_fatal(const struct memory_budget *budget);
 /* By how much the data may pass `limit` (executor/admission/admission.h), if a limit of `safe` is what fits. */
 uint64_t memory_budget_grace(uint64_t limit, uint64_t safe);
@@ -46,17 +46,16 @@ uint64_t memory_budget_grace(uint64_t limit, uint64_t safe);
  * budget is a margin for what can't be refused: committed entries, and messages of other nodes. The margin shrinks if
  * `held` and `idle`, which the process keeps even without work, would leave less than a sixteenth to work with. */
 uint64_t memory_budget_account(const struct memory_budget *budget, uint64_t held, uint64_t idle);
-/* How much the requests and replies of all clients together may take, if those of one client may take `client_bytes`.
- */
+/* The limit for the requests and replies of all clients together, if one client may take `client_bytes`. */
 uint64_t memory_budget_clients(uint64_t bytes, uint64_t client_bytes);
-/* ... and how much is left for them while the stores hold `held` bytes of real memory. */
+/* How much memory is left for clients while the stores hold `held` bytes of real memory. */
 uint64_t memory_budget_clients_left(const struct memory_budget *budget, uint64_t held);
-/* What is left then, in each group, for entries that wait for a slow disk. */
+/* How much is left in each group for entries that wait for a slow disk, while the stores hold `held` bytes. */
 uint64_t memory_budget_backlog(const struct memory_budget *budget, uint64_t held);
 bool memory_budget_is_short(const struct memory_budget *budget, uint64_t held);
 /* The limit of a group that holds `own`, if all groups share the limit `data`, and hold `all` together. */
 uint64_t memory_budget_group(uint64_t data, unsigned n_groups, uint64_t own, uint64_t all);
-/* Where that limit ends for each of `n_alike` groups that grow together, if the other groups hold `others`. */
+/* The limit that each of `n_alike` groups reaches if they grow together, and the other groups hold `others`. */
 uint64_t memory_budget_alike(uint64_t data, unsigned n_groups, unsigned n_alike, uint64_t others);
 
 #endif

@@ -5,10 +5,10 @@
 
 #include "cmd/lockstepd/node/links/links.h"
 
-/* The commands of jobs (control/jobs/calls.h). They are about the node, so a retired group carries them, too. */
+/* The channel for job commands (control/jobs/calls.h). They concern the node, so a retired group carries them, too. */
 #define JOBS_CHANNEL 11u
 
-/* The frame is not empty, and its first byte is its channel. False: it is malformed. */
+/* Dispatch a frame, which must not be empty, by the channel in its first byte. False: the frame is malformed. */
 bool deliver_frame(const struct node_links_config *to, uint64_t peer, uint64_t connection, struct iovec frame);
 /* A part of a large frame has arrived. */
 void deliver_arriving(const struct node_links_config *to, uint64_t peer);

@@ -93,7 +93,7 @@ static bool may_be_member(const struct greeting *g, uint64_t id)
 
 /* --- Removed nodes ------------------------------------------------------------------------------------------------ */
 
-/* Write a refusal that tells who says so. */
+/* Write a refusal that identifies the refusing node. */
 static const char *refuse_as(struct greeting *g, const char *kind, struct group *group, const char *words)
 {
     const struct replica *replica = group_replica(group);
@@ -103,7 +103,7 @@ static const char *refuse_as(struct greeting *g, const char *kind, struct group 
     return g->why;
 }
 
-/* Read it, without `kind`. False: it does not tell who says so. */
+/* Parse the identity in a refusal whose `kind` prefix has been removed. False: the text has no identity. */
 static bool read_sayer(const char *text, struct known_node *by, const char **words)
 {
     int used = 0;
@@ -168,7 +168,7 @@ static bool is_needed_cb(void *ctx, uint64_t id)
     return greeting_is_member(ctx, id);
 }
 
-/* Stores which disk a member has. A new copy in the place of an older one has none of its data. */
+/* Record which disk a member has. A new replica that replaces an older one has none of the older one's data. */
 static enum known_nodes_status meet(struct greeting *g, const struct known_node *node)
 {
     struct known_nodes *known = group_known_nodes(g->group);
@@ -233,15 +233,15 @@ static bool has_same_uuid(const struct greeting *g, const struct hello *hello)
     return memcmp(hello->group, group_uuid(g->group), sizeof hello->group) == 0;
 }
 
-/* The first half of a uuid is a hash of the cluster's name and its founders' ids. Further shards share it. */
+/* A uuid's first half is a hash of the cluster's name and its initial members' ids. Secondary shards share it. */
 static bool has_same_name(const struct greeting *g, const struct hello *hello)
 {
     return memcmp(hello->group, group_uuid(g->group), IDENTITY_NAMED_BYTES) == 0 &&
            shard_uuid_is_further(hello->group) == shard_uuid_is_further(group_uuid(g->group));
 }
 
-/* The second half of a single founder's uuid is random, so the sender's history has to tell who has founded it. One
- * that began below HISTORY_FEATURE_LEVEL doesn't: then the sender must look for the founder's id here. */
+/* If one node bootstrapped the cluster, the uuid's second half is random, so the sender's history must name that node.
+ * A history that began below HISTORY_FEATURE_LEVEL doesn't: then the sender must expect that node's id here. */
 static bool has_same_founders(const struct greeting *g, const struct hello *hello)
 {
     const uint32_t own = group_history(g->group)->founders;
@@ -333,7 +333,7 @@ static bool find_host(const struct greeting *g, const struct replica_info *info,
     return known;
 }
 
-/* Is the certificate for NAME.SHARD? Nodes must link before their shard has a name, so any name counts. */
+/* True if the certificate is for NAME.SHARD. Nodes must link before their shard has a name, so any SHARD counts. */
 static bool is_for_node_of_shard(const struct tls *tls, const char *name)
 {
     const size_t len = strlen(name);

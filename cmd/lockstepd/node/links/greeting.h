@@ -1,9 +1,10 @@
-/* Decides which nodes may connect to this node's copy of a group. Says hello for the group, and checks the hellos of
- * other nodes against the group's members, its feature level, and the disks that those nodes had. Loop thread only.
+/* The handshake between nodes: decides which nodes may connect to this node's replica of a group. Builds the group's
+ * hello, and checks the hellos of other nodes against the group's members, its feature level, and the disks that those
+ * nodes had. Loop thread only.
  *
  * This node stores which disk a member has (known_nodes.h), and never accepts another one. So both ends must agree
  * first: this node has dialled the member's address, and the process there has accepted this node. Then neither a
- * stranger that connects under a member's id, nor a process of an earlier cluster, can take the member's place. */
+ * stranger that connects under a member's id, nor a process of an earlier cluster, can pose as the member. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_LINKS_GREETING_H
 #define LOCKSTEP_LOCKSTEPD_NODE_LINKS_GREETING_H
 
@@ -14,65 +15,64 @@
 #include "cmd/lockstepd/node/links/hello.h"
 #include "net/tls/tls.h"
 
-/* Begins the refusal of a node that was removed for good. The refusing node's id, copy and incarnation follow, so that
- * the other node knows who says so: docs/internals/FORMATS.md, section Hello. */
+/* The prefix of the refusal sent to a node that was removed for good. The refusing node's id, copy and incarnation
+ * follow, so that the other node knows who refuses it: docs/internals/FORMATS.md, section Hello. */
 #define GREETING_REMOVED "removed: "
 
-/* Begins the refusal of a node whose group was lost, and has been replaced by a new one. The same follows, but it tells
- * of another group: the refusing node's copy of a group that has recorded the loss. Versions before that leave it out.
- */
+/* The prefix of the refusal sent to a node whose group was lost and replaced. Id, copy and incarnation follow as above,
+ * but of the refusing node's replica of a group that has recorded the loss. Older versions omit them. */
 #define GREETING_LOST "lost: "
 
 /* Begins the refusal of a node whose group has the same uuid and another history. The refusing node's history id
  * follows, and 1 if it claims the other node (twin_witness), else 0. */
 #define GREETING_HISTORY "history: "
-/* Begins the words of that refusal. */
+/* The beginning of the human-readable part of a GREETING_HISTORY refusal. */
 #define GREETING_OTHER_HISTORY "it has another history"
 
 struct greeting {
     const struct config *config; /* borrowed, as are the groups */
     struct group *group, *first;
     bool is_in_further_shard;
-    /* This node waits for `lockstep init`. Until then an operator may empty the directory of any founder. So an answer
-     * alone does not settle which disk a member has; its frames do. */
+    /* True while this node waits for `lockstep init`. Until then an operator may empty the directory of any initial
+     * member, so a member's disk is not recorded from its hello alone, but only when its frames arrive. */
     bool waits_for_init;
     /* private */
     char why[HELLO_REASON_BYTES];
 };
 
-/* Begins the refusal of a node that comes back without its data. */
+/* The prefix of the refusal sent to a node that comes back without its data. */
 #define GREETING_LOST_DATA "its data directory is not the one it had"
 
-/* What this node says to node `peer`; 0: to any node. */
+/* The hello that this node sends to node `peer`; 0: to any node. */
 struct hello greeting_own(const struct greeting *greeting, uint64_t peer);
-/* Judge the bytes of a hello. `expected_id` is the node that was dialled, 0 if the other node dialled. Returns NULL and
+/* Check the bytes of a hello. `expected_id` is the node that was dialled, 0 if the other node dialled. Returns NULL and
  * fills in `hello`, or returns why it is refused: a sentence for the other node's operator, valid until the next call.
  */
 const char *greeting_judge(struct greeting *greeting, uint64_t expected_id, const void *bytes, size_t len,
                            struct hello *hello);
-/* With TLS: does the certificate of the other node belong to the node that says this hello? It must be for "node-ID",
+/* Check that the TLS certificate belongs to the node that this hello names. It must be for "node-ID",
  * or for the host that the members' list has for the node. A node that is not in the list needs "node-ID" or the name
- * of a member. In a further shard, "node-ID.SHARD" counts as "node-ID". Only an empty node without member lines takes
+ * of a member. In a secondary shard, "node-ID.SHARD" counts as "node-ID". Only an empty node without member lines takes
  * the host from the hello. The key of a removed node is good for no further id. Returns NULL, or why it is refused, as
  * greeting_judge does. */
 const char *greeting_certified(struct greeting *greeting, const void *bytes, size_t len, const struct tls *tls);
 bool greeting_is_member(const struct greeting *greeting, uint64_t id);
-/* Do frames of `caller`, which has connected, count? Those of a member do if its disk is known, or can be noted now:
- * `answer` is who answered at the member's address (copy 0: nobody yet). */
+/* True if frames from the connected node `caller` are accepted. A member's are if its disk is known or can be recorded
+ * now. `answer` is the node that answered at the member's address (copy 0: none yet). */
 bool greeting_settle(struct greeting *greeting, const struct known_node *caller, const struct known_node *answer);
-/* Node `id` has refused this node, for the reason `why`. True: it has proved who it is, and says that this node was
- * removed. `*words` is what an operator should read. */
+/* Node `id` has refused this node with the text `why`. Returns true if it has proved its identity and says that this
+ * node was removed. `*words` gets the part of the text that is meant for operators. */
 bool greeting_removes(const struct greeting *greeting, uint64_t id, const char *why, const char **words);
 /* Refuse a node because its group was lost. `witness` has recorded that. The text is valid until the next call. */
 const char *greeting_refuse_lost(struct greeting *greeting, struct group *witness);
-/* Is this such a refusal? `*by` is who says so, and has id 0 if the text does not tell. */
+/* True if `why` is a GREETING_LOST refusal. `*by` gets the refusing node, with id 0 if the text does not name it. */
 bool greeting_says_lost(const char *why, struct known_node *by, const char **words);
-/* Does the sender of this hello, which has dialled, know an earlier disk at this address? CLAIM_NONE also if only its
- * refusal of this node can tell. */
+/* Whether the node that dialled with this hello knows an earlier disk at this address. Also CLAIM_NONE if that will
+ * only show when it refuses this node. */
 enum founding_claim greeting_claim(const struct greeting *greeting, const struct hello *hello);
-/* What the hello of a node that has dialled says of its history. */
+/* What the hello of a node that has dialled reveals about its group's history (twin.h). */
 struct twin_witness greeting_witness(const struct greeting *greeting, const struct hello *hello);
-/* The same for the refusal by node `id`. Its history is 0, and `*words` unchanged, if it is about something else. */
+/* Like greeting_witness for a refusal by node `id`. For other kinds of refusal, history is 0 and `*words` unchanged. */
 struct twin_witness greeting_witness_of_refusal(const struct greeting *greeting, uint64_t id, const char *why,
                                                 const char **words);
 /* The address at which a server accepts connections of other nodes. If the configuration file names the server, the

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #define HELLO_VERSION 2u
-/* The last bytes of the host, unless that needs them. */
+/* The redirect port is stored in the last bytes of the host field, unless the host needs them. */
 #define REDIRECT_PORT_AT (HELLO_HOST_BYTES - sizeof(uint16_t))
 #define FOUNDERS_AT (REDIRECT_PORT_AT - sizeof(uint32_t))
 #define HISTORY_AT (FOUNDERS_AT - sizeof(uint64_t))

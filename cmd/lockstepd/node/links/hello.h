@@ -12,7 +12,7 @@
 #define HELLO_HOST_BYTES 124u
 #define HELLO_REASON_BYTES 192u /* of a refusal, with its NUL */
 
-/* How two refusals of hello_fits begin. */
+/* The prefixes of two refusals that hello_fits writes. */
 #define HELLO_OTHER_CLUSTER "it belongs to another cluster"
 #define HELLO_OTHER_NODE "it looks for another node at this address"
 
@@ -31,8 +31,8 @@ struct hello {
     uint8_t group[16];        /* uuid */
     uint64_t id, incarnation; /* of the sender */
     uint32_t copy;            /* the sender's copy of the group: 1, 2, ... */
-    uint64_t peer;            /* the node that is meant; 0: any */
-    uint32_t peer_copy;       /* the copy that is meant; 0: any */
+    uint64_t peer;            /* the node that the hello is addressed to; 0: any */
+    uint32_t peer_copy;       /* the copy that the hello is addressed to; 0: any */
     uint32_t election_timeout_ms, heartbeat_ms, rho_ppm;
     uint32_t feature_level;      /* the highest that the sender understands */
     char host[HELLO_HOST_BYTES]; /* where the sender can be dialled */

@@ -14,7 +14,7 @@ static const char file_name[] = "nodes";
 
 /* The first two lines, "node ID.COPY INCARNATION\n" for each, and the last line. */
 #define LINE_MAX 56u
-#define LAST_LINE (sizeof "end 0123456789abcdef" - 1 + 1) /* of it and the line feed before it */
+#define LAST_LINE (sizeof "end 0123456789abcdef" - 1 + 1) /* its length, with the line feed before it */
 #define TEXT_MAX (128u + KNOWN_NODES_MAX * LINE_MAX)
 
 struct known_nodes {
@@ -128,7 +128,7 @@ void known_nodes_free(struct known_nodes *known)
     free(known);
 }
 
-/* known->n: not met yet. */
+/* Returns the index of node `id`, or known->n if it was not met yet. */
 static unsigned find(const struct known_nodes *known, uint64_t id)
 {
     unsigned i = 0;
@@ -146,7 +146,7 @@ uint32_t known_nodes_copy(const struct known_nodes *known, uint64_t id)
     return i < known->n ? known->nodes[i].copy : 0;
 }
 
-/* A copy that takes the place of an older one. */
+/* Record a node's new copy, which replaces an older one. */
 static enum known_nodes_status replace(struct known_nodes *known, struct known_node *old, const struct known_node *node)
 {
     const struct known_node kept = *old;

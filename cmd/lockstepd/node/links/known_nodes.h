@@ -41,13 +41,13 @@ struct known_node {
     uint32_t copy; /* of the group on that node: 1, 2, ... */
     uint64_t incarnation;
 };
-/* A node says who it is. Gives OK, NEW, OTHER or REPLACED, and changes nothing. */
+/* Compare a node's claimed identity with the record. Returns OK, NEW, OTHER or REPLACED, and changes nothing. */
 enum known_nodes_status known_nodes_check(const struct known_nodes *known, const struct known_node *node);
-/* The same, but records a NEW node. OK: its disk is the recorded one, also on stable storage. If the table is full, it
- * drops ids for which `is_needed` is false. NO_MEMORY: there are more than KNOWN_NODES_MAX others. */
+/* Like known_nodes_check, but records a NEW node. OK: its disk is the recorded one, also on stable storage. If the
+ * table is full, it drops ids for which `is_needed` is false. NO_MEMORY: there are more than KNOWN_NODES_MAX others. */
 enum known_nodes_status known_nodes_meet(struct known_nodes *known, const struct known_node *node,
                                          bool (*is_needed)(void *ctx, uint64_t id), void *ctx);
-/* Was no other node ever met? Then this node may have the only copy. */
+/* True if no other node was ever met. This node may then have the only replica. */
 bool known_nodes_is_empty(const struct known_nodes *known);
 /* The newest copy of a node that was met; 0: none. */
 uint32_t known_nodes_copy(const struct known_nodes *known, uint64_t id);

@@ -1,7 +1,6 @@
-/* The nodes that this node has links with, and what is known of each. Members have a place here always. So have, for a
- * while, nodes that were removed, and strangers: nodes that connected, and may have been added by entries that this
- * node's log does not have yet. Anybody can pretend to be a stranger, so they make room for members, and for each
- * other. Knows nothing of sockets. */
+/* The table of nodes that this node has links with. Members always have an entry. Removed nodes have one for a while,
+ * and so have strangers: nodes that connected, and may have been added by log entries that this node lacks. Anybody can
+ * pose as a stranger, so strangers are evicted for members and for newer strangers. Knows nothing of sockets. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_LINKS_LINKED_H
 #define LOCKSTEP_LOCKSTEPD_NODE_LINKS_LINKED_H
 
@@ -31,8 +30,8 @@ struct linked {
     uint32_t feature_level;       /* the highest that `answer` understands */
     uint32_t takes;               /* enum hello_takes, of `answer` */
     unsigned sentinel_port;       /* of `answer`; 0: none */
-    unsigned redirect_port;       /* the same */
-    bool counts;                  /* frames of `caller` are handled */
+    unsigned redirect_port;       /* of `answer`; 0: none */
+    bool counts;                  /* frames from `caller` are accepted */
     bool says_lost;               /* it refuses this node, since the group was lost */
     bool was_heard;               /* it has accepted or refused this node */
     bool objects;                 /* it refuses this node, and may have data that this node has lost */
@@ -47,7 +46,7 @@ struct linked_nodes {
 
 /* NULL: there is no such node. */
 struct linked *linked_find(struct linked_nodes *nodes, uint64_t id);
-/* NULL: there is no place. */
+/* Returns NULL if the table is full. */
 struct linked *linked_add(struct linked_nodes *nodes, uint64_t id);
 void linked_remove(struct linked_nodes *nodes, struct linked *linked);
 struct known_node linked_identity(const struct hello *hello);

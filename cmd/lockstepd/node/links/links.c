@@ -22,27 +22,27 @@
  * all of them are answered. */
 #define DEPART_MS (2u * REPLICA_REMOVED_GRACE_MS)
 /* A frame holds one APPEND with one largest entry, or one forwarded command of that size. */
-/* The largest entry of any node, whatever max-entry-size is here, and room for what a frame holds beside it. */
+/* The largest entry of any node, whatever max-entry-size is here, plus space for the rest of a frame. */
 #define FRAME_BYTES_MAX (REPLICA_ENTRY_BYTES_MAX + 16u * 1024 * 1024)
 
-/* A stranger whose link does not come up within this time, or that is gone for so long, loses its place. */
+/* A stranger is dropped if its link does not come up within this time, or stays down for so long. */
 #define STRANGER_MS 10000u
 #define SWEEP_MS 1000u
-/* How long a node that does not prove who it is has to say that the group was lost. */
+/* How long a node that has not proved its identity must keep saying that the group was lost, to be believed. */
 #define LOST_MS 3000u
 
 struct node_links {
     struct node_links_config config;
     struct greeting greeting;
     struct peers *peers; /* NULL: closing */
-    /* The only member of a cluster keeps its peer port closed. But after an empty start it takes calls for a while, and
-     * refuses them all, to hear of a cluster that has grown from an earlier disk. NULL: it does not. */
+    /* The only member of a cluster keeps its peer port closed. But after an empty start it listens for a while and
+     * refuses all connections, to detect a cluster that has grown from an earlier disk. NULL: it is not listening. */
     struct peers *lookout;
     uint64_t lookout_until_ms;
     struct linked_nodes nodes;
-    bool has_new;      /* strangers that are not dialled yet: they are at the end of the turn */
+    bool has_new;      /* some strangers are still to be dialled at the end of the loop iteration */
     uint64_t history;  /* of the group, when `counts` of the nodes was set */
-    uint64_t sweep_ms; /* when strangers are looked at next */
+    uint64_t sweep_ms; /* when strangers are next checked for expiry */
     bool listening;
     bool announces_restart;
     bool departing;      /* this node or one of `nodes` was removed */
@@ -86,7 +86,7 @@ static void drop_link(struct node_links *l, struct linked *linked)
 
 /* --- Strangers ---------------------------------------------------------------------------------------------------- */
 
-/* Let a stranger give up its place: one whose link is not up, or, for a member, any. */
+/* Free an entry by dropping a stranger whose link is not up. For a member, any stranger may be dropped. */
 static void make_place(struct node_links *l, bool for_member)
 {
     struct linked *goes = NULL;
@@ -107,7 +107,7 @@ static void make_place(struct node_links *l, bool for_member)
     }
 }
 
-/* A node that this node's log does not know. It is dialled with the next update. NULL: there is no place. */
+/* Add a node that this node's log does not know. It is dialled with the next update. NULL: the table is full. */
 static struct linked *place_stranger(struct node_links *l, const struct config_member *address)
 {
     make_place(l, false);
@@ -122,7 +122,7 @@ static struct linked *place_stranger(struct node_links *l, const struct config_m
     return linked;
 }
 
-/* Such a node has connected. To answer it, this node has to dial it. */
+/* A node that this node's log does not know has connected. To answer it, this node has to dial it. */
 static struct linked *add_stranger(struct node_links *l, const struct hello *hello, const char **why)
 {
     const size_t len = strlen(hello->host);
@@ -178,15 +178,14 @@ static void sweep_strangers(struct node_links *l)
         if (peers_connected(l->peers, linked->id)) {
             linked->until_ms = now_ms(l) + STRANGER_MS;
         } else if (now_ms(l) >= linked->until_ms) {
-            drop_link(l, linked); /* the last one takes its place, and was looked at */
+            drop_link(l, linked); /* the last entry, which was checked already, moves here */
         }
     }
 }
 
 /* --- Members ------------------------------------------------------------------------------------------------------ */
 
-/* Somebody has answered at a node's address. If it is a member, that settles which disk it has, and what it
- * understands. */
+/* A process has answered at a node's address. If the node is a member, record its disk and its capabilities. */
 static void note_answer(struct node_links *l, const struct linked *linked)
 {
     const bool may_be_member = replica_is_repairing(group_replica(l->config.group));
@@ -258,8 +257,8 @@ static bool begins(const char *text, const char *prefix)
     return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
-/* Does this refusal show that the cluster exists, and had a node here? An empty node starts with the member lines of
- * the first day, whose ids may have been replaced since. For one that rejoins by itself (spare/spare.h), so may the
+/* True if this refusal shows that the cluster exists, and had a node here. An empty node starts with the member lines
+ * of the first day, whose ids may have been replaced since. For one that rejoins by itself (spare/spare.h), so may the
  * group. */
 static bool shows_cluster(const struct node_links *l, const char *why)
 {
@@ -391,7 +390,7 @@ static size_t query_cb(void *ctx, const void *frame, size_t len, const struct tl
     return l->config.query(l->config.ctx, frame, len, tls, answer);
 }
 
-/* Frames that don't count are dropped, as the network may. */
+/* True if frames from this node are accepted. Others are dropped, as the network may drop any frame. */
 static bool counts(struct node_links *l, uint64_t id)
 {
     struct linked *linked = linked_find(&l->nodes, id);
@@ -411,7 +410,7 @@ static bool frame_cb(void *ctx, uint64_t peer_id, uint64_t connection, const voi
         return false;
     }
     if (l->greeting.waits_for_init && *(const uint8_t *)frame != MESSAGE_CHANNEL) {
-        return true; /* it is not worth settling the sender's disk */
+        return true; /* not worth recording the sender's disk for */
     }
     if (*(const uint8_t *)frame == RESTART_CHANNEL) { /* it is about the node, so a retired group carries it, too */
         return !counts(l, peer_id) || restarts_receive(l->config.restarts, peer_id, frame, len);
@@ -462,7 +461,7 @@ static void state_cb(void *ctx, uint64_t peer_id, bool connected)
     deliver_state(&l->config, peer_id, connected);
 }
 
-/* Do most members say that the group was lost? */
+/* True if a majority of the members say that the group was lost. */
 static bool is_lost_to_most(const struct node_links *l)
 {
     struct replica_info info;
@@ -475,9 +474,9 @@ static bool is_lost_to_most(const struct node_links *l)
     return info.n_servers > 0 && 2 * n > info.n_servers;
 }
 
-/* Somebody at a member's address says that the group was lost, and can't prove who it is. That may be a member that
- * this node has not met. So it is believed if this node does not learn better. Without a leader the copy serves nobody,
- * and there is time. */
+/* A process at a member's address says that the group was lost, and can't prove its identity. It may be a member that
+ * this node has not met, so it is believed unless this node learns otherwise. Waiting costs nothing: without a leader
+ * the replica serves nobody. */
 static bool is_believed(struct node_links *l)
 {
     const bool has_time = replica_leader(group_replica(l->config.group)) == 0 ||
@@ -645,8 +644,8 @@ struct node_links *node_links_new(const struct node_links_config *config, const 
     return l;
 }
 
-/* The members are others. Removed nodes lose their links, but not at once: the commands of their clients are still
- * answered. */
+/* Call it when the members have changed. Removed nodes lose their links only after a delay, so that the commands of
+ * their clients are still answered. */
 static void note_roles(struct node_links *l, const struct replica_info *info)
 {
     for (unsigned i = 0; i < l->nodes.n; i++) {

@@ -20,29 +20,29 @@ struct node_links_config {
     const struct config *config;
     struct group *group; /* whose frames the links carry */
     struct group *first; /* of the node: it has the cluster's settings */
-    bool is_stand_in;    /* `group` is only a stand-in (groups/lost/stand_in.h): no node may link to it */
+    bool is_stand_in;    /* `group` is only a placeholder (groups/lost/stand_in.h): no node may link to it */
     bool is_in_further_shard;
-    struct restarts *restarts; /* borrowed until node_links_free ... */
-    struct founding *founding; /* ... as is this; the links report claims to it */
+    struct restarts *restarts; /* borrowed until node_links_free */
+    struct founding *founding; /* borrowed until node_links_free; the links report claims to it */
     /* Links of several groups share the peer port. One of them listens, and passes a new connection on to the links of
      * the group that the connection is for; `links_of` returns NULL if this node has no such group. */
-    bool shares_port;                                                  /* another one listens */
+    bool shares_port;                                                  /* the links of another group listen */
     struct node_links *(*links_of)(void *ctx, const uint8_t uuid[16]); /* NULL: there is one group */
-    /* Was the group with this uuid lost, and replaced by a new one? Gives a group that has recorded it, or NULL. Set if
-     * links_of is. */
+    /* If the group with this uuid was lost and replaced, returns a group that has recorded the loss; otherwise NULL.
+     * Must be set if links_of is. */
     struct group *(*find_witness)(void *ctx, const uint8_t uuid[16]);
-    /* Has one of this node's groups met this node? */
+    /* True if one of this node's groups has met `node`. */
     bool (*has_met)(void *ctx, const struct known_node *node);
-    /* If `group` had been lost, would this node's other groups say so by now, or soon? */
+    /* True if this node's other groups would know by now, or soon, that `group` was lost. */
     bool (*would_know)(void *ctx, struct group *group);
-    /* `group` is a twin of the witness's group. */
+    /* Called when `group` turns out to be a twin of the witness's group. */
     void (*twin)(void *ctx, const struct twin_witness *witness);
-    void *groups_ctx; /* for these five */
+    void *groups_ctx; /* passed to the five callbacks above */
     void *ctx;
     void (*log)(void *ctx, int level, const char *text);
-    /* A member tells its figures (observe/figures.h). False: the frame is malformed. */
+    /* Called with a member's node metrics (observe/figures.h). Returns false if the frame is malformed. */
     bool (*figures)(void *ctx, uint64_t peer, const void *frame, size_t len);
-    /* A member tells of clients that wait for keys (waiter_message.h) or messages (node/census.h). False: malformed. */
+    /* Called with a frame about blocked clients (waiter_message.h) or subscribers (node/census.h). False: malformed. */
     bool (*waiter)(void *ctx, uint64_t peer, const void *frame, size_t len);
     /* As peers_config.query. Optional. */
     size_t (*query)(void *ctx, const void *frame, size_t len, const struct tls *tls, void *answer);
@@ -55,22 +55,22 @@ struct node_links_config {
 struct node_links *node_links_new(const struct node_links_config *config, const char **error);
 /* A node that is alone does not listen on its peer port, until it gets members or this is called. */
 void node_links_listen(struct node_links *links);
-/* Connections whose hello is not that of a group go to whom `owner` returns, as in peers_config. */
+/* Pass connections whose hello is not that of a group to the peers that `owner` returns, as in peers_config. */
 void node_links_share_port(struct node_links *links, struct peers *(*owner)(void *ctx, const void *hello, size_t len),
                            void *ctx);
-/* Call it at the end of a loop turn. Dials nodes that have connected and are new here. If the replicated configuration
- * `changed`, adds and drops links, and dials members at their new addresses. */
+/* Call it at the end of a loop iteration. Dials nodes that have connected and are new here. If the replicated
+ * configuration `changed`, adds and drops links, and dials members at their new addresses. */
 void node_links_update(struct node_links *links, bool changed);
 /* False: the frame was dropped. */
 bool node_links_send(struct node_links *links, uint64_t peer, const struct iovec *pieces, unsigned n);
-/* Send figures to all members whose version takes them. */
+/* Send a frame of node metrics to all members whose version understands it. */
 void node_links_tell(struct node_links *links, const void *frame, size_t len);
 /* Send a frame about waiting clients, subscribers, a job or a handover. False: the member is not connected, or its
  * version takes no such frames. */
 bool node_links_send_waiter(struct node_links *links, uint64_t peer, struct iovec frame);
 /* Notify the members at once that this node restarts, and also those that are linked later. */
 void node_links_announce_restart(struct node_links *links);
-/* As the member said when it was last linked. 0: it has none, or was not linked since the start. */
+/* The port in the member's last hello. 0: it has no such port, or was not linked since this node started. */
 unsigned node_links_sentinel_port(struct node_links *links, uint64_t peer);
 unsigned node_links_redirect_port(struct node_links *links, uint64_t peer);
 /* Bytes sent to `peer` that the network has not taken yet. */
@@ -79,9 +79,9 @@ uint64_t node_links_bytes(const struct node_links *links, uint64_t peer);
  * event of the loop. */
 unsigned node_links_refusals(const struct node_links *links, const char **why);
 struct founding_links node_links_founding(const struct node_links *links);
-/* Which end of the link to this member has lost its data? */
+/* Returns which end of the link to this member, if any, has lost its data. */
 enum lost_data node_links_lost_data(const struct node_links *links, uint64_t member);
-/* Send queued frames now, instead of later in this turn. */
+/* Send queued frames now, instead of later in this loop iteration. */
 void node_links_flush(struct node_links *links);
 /* `closed` is called when nothing of the links is left on the loop; then call node_links_free. */
 void node_links_close(struct node_links *links, void (*closed)(void *ctx), void *ctx);

@@ -9,17 +9,17 @@
 
 #define RESTART_CHANNEL 7u
 
-/* Zeros: nobody restarts. */
+/* All zero: no member is restarting. */
 struct restarts {
-    uint64_t ids[LINKED_MAX]; /* the oldest announcement first; it makes room if the list is full */
+    uint64_t ids[LINKED_MAX]; /* the oldest announcement first; it is dropped if the list is full */
     unsigned n;
 };
 
-/* The frame; static. */
+/* The frame that announces a restart. Its memory is static. */
 struct iovec restarts_announcement(void);
 /* False: the frame is malformed. */
 bool restarts_receive(struct restarts *restarts, uint64_t member, const void *frame, size_t len);
-/* The member has connected. */
+/* Call it when the member has connected again. */
 void restarts_end(struct restarts *restarts, uint64_t member);
 bool restarts_has(const struct restarts *restarts, uint64_t member);
 

@@ -11,7 +11,7 @@ struct shard_hello {
     char shard_name[SHARD_NAME_MAX + 1]; /* of the sender; "": it does not know it */
 };
 
-/* Is it a hello of this kind, and not that of a group (hello.h)? */
+/* True if the bytes are a hello between shards, and not that of a group (hello.h). */
 bool shard_hello_is(const void *bytes, size_t len);
 void shard_hello_encode(const struct shard_hello *hello, uint8_t bytes[SHARD_HELLO_BYTES]);
 /* NULL, or why the bytes are refused. Later versions may append bytes. */

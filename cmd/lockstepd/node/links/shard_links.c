@@ -17,9 +17,9 @@
 /* Nodes that have connected, and are not wanted. */
 #define STRANGERS_MAX 128u
 
-/* Its id in net/peer.h is its place in the table, plus 1. */
+/* A node of another shard or of this one. Its id in net/peer.h is its index in the table, plus 1. */
 struct remote {
-    struct shard_node node; /* id 0: the place is free */
+    struct shard_node node; /* id 0: the entry is free */
     bool is_wanted;
     bool was_wanted; /* within shard_transport_want */
     uint64_t met_ms; /* when it last connected */
@@ -36,7 +36,7 @@ struct shard_links {
     struct remote *remotes;
     unsigned n, capacity;
     char own_name[SHARD_NAME_MAX + 1];
-    bool lacks_descriptors; /* the log says so */
+    bool lacks_descriptors; /* a warning about that has been logged */
     char why[HELLO_REASON_BYTES];
 };
 
@@ -125,8 +125,8 @@ static size_t hello_cb(void *ctx, uint64_t peer_id, void *buf, size_t capacity)
 }
 
 /* A shard that knows its name is listed, and so is the node that it looks for. If this node is empty, it has lost its
- * data. Without `wait-for-init` it may have founded its shard before the first call, and finds out later (rollback.h).
- */
+ * data. Without `wait-for-init` it may have bootstrapped its shard before the first call, and finds out later
+ * (rollback.h).  */
 static void heed_caller(const struct shard_links *l, const struct shard_hello *hello)
 {
     if (hello->shard_name[0] != '\0' && hello->to.id != 0 && node_config(l->node)->wait_for_init) {

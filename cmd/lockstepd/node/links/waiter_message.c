@@ -45,7 +45,7 @@ void waiter_message_encode(const struct waiter_message *m, struct resp_buffer *f
     }
 }
 
-/* What is left of a frame. */
+/* The unread part of a frame. */
 struct rest {
     const uint8_t *at;
     size_t len;

@@ -1,4 +1,4 @@
-/* What nodes tell each other about clients that wait (session/waiting/remote_waiters.h): frames of WAITERS_CHANNEL.
+/* Messages between nodes about blocked clients (session/waiting/remote_waiters.h): frames of WAITERS_CHANNEL.
  * Pure functions. Format: docs/internals/FORMATS.md, section Waiting clients. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_LINKS_WAITER_MESSAGE_H
 #define LOCKSTEP_LOCKSTEPD_NODE_LINKS_WAITER_MESSAGE_H
@@ -11,24 +11,24 @@
 #include "net/resp.h"
 
 #define WAITERS_CHANNEL 4u
-/* The leader hears of no clients that wait for more. They compete for elements. */
+/* A client that blocks on more keys or bytes is not registered with the leader, and competes for elements unqueued. */
 #define WAITER_KEYS_MAX 64u
 #define WAITER_BYTES_MAX 65536u /* of all names */
 
 enum waiter_message_type {
-    WAITER_STANDS = 1, /* to the leader: a client waits, and has just found nothing */
-    WAITER_LEAVES,     /* to the leader: it waits no longer */
-    WAITER_CALL,       /* from the leader: it is this client's turn */
-    WAITER_REPEAT,     /* from the leader: it knows no client of your node. Who waits? */
-    WAITER_REFUSED     /* from the leader: it has no room for this client */
+    WAITER_STANDS = 1, /* to the leader: a client has found nothing, and is blocked */
+    WAITER_LEAVES,     /* to the leader: the client is no longer blocked */
+    WAITER_CALL,       /* from the leader: this client is first in the queue, and should retry */
+    WAITER_REPEAT,     /* from the leader: it knows no client of this node; register them all again */
+    WAITER_REFUSED     /* from the leader: it has no capacity for this client */
 };
 
 struct waiter_message {
     enum waiter_message_type type;
     uint64_t term;   /* of the group */
     uint64_t ticket; /* names the client among all that ever waited at its node; 0 in WAITER_REPEAT */
-    bool took;       /* WAITER_LEAVES: it has got something */
-    /* WAITER_STANDS */
+    bool took;       /* WAITER_LEAVES: the client has received an element */
+    /* The remaining fields are for WAITER_STANDS. */
     uint8_t kind; /* enum waits_for */
     uint32_t database;
     struct iovec consumers; /* XREADGROUP: the name of the consumer group; else NULL */

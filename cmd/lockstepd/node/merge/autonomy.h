@@ -9,10 +9,10 @@
 struct group *autonomy_group(struct node *node);
 /* For how much longer an ordinary election could explain that the group has no leader. */
 uint64_t autonomy_grace_ms(struct group *group);
-/* True if it is another group than that merge group, and has been without a leader beyond that time. */
+/* True if `group` is not this region's merge group, and has been leaderless for longer than an election explains. */
 bool autonomy_skips(struct node *node, struct group *group);
-/* True if that merge group has all keys that begin with `prefix`. Merge prefixes are permanent, so a stale replica
- * can't make this true wrongly. */
+/* True if this region's merge group has all keys that begin with `prefix`. Merge prefixes are permanent, so a stale
+ * replica can't make this true wrongly. */
 bool autonomy_covers(struct node *node, struct iovec prefix);
 
 #endif

@@ -26,7 +26,7 @@ struct list_snapshot {
     uint64_t retry_us;
 };
 
-/* It also runs when a snapshot has just been loaded, so a restart does not cause another. */
+/* This callback also runs when a snapshot has just been loaded, so that a restart does not cause another snapshot. */
 static void changed_cb(void *ctx)
 {
     struct list_snapshot *l = ctx;

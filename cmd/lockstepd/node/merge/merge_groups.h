@@ -15,7 +15,7 @@ static inline bool group_merges(struct group *group)
     return store_is_merge_group(group_name(group));
 }
 
-/* The uuid of a merge group does not tell. */
+/* Checks the first group, since a merge group's uuid does not show whether its shard is a secondary one. */
 static inline bool node_is_in_further_shard(struct node *node)
 {
     return shard_uuid_is_further(group_uuid(node_first_group(node)));
@@ -29,9 +29,9 @@ static inline bool merge_group_lacks_origin(struct group *group)
 
 /* The merge group of this node's region. NULL: it has none. */
 struct group *merge_group_own(struct node *node);
-/* Is it the merge group of another region? Clients never read or write this copy, and nothing waits for it. */
+/* True for the merge group of another region. Clients never read or write this replica, and nothing waits for it. */
 bool merge_group_is_foreign(const struct node *node, struct group *group);
-/* Is any member in the region of this merge group? */
+/* True if any member is in the region of this merge group. */
 bool merge_group_has_region(struct node *node, struct group *group);
 
 #endif

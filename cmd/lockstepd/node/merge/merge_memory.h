@@ -9,14 +9,14 @@
 struct merge_memory {
     /* As for executor_set_maxmemory, but for the clients of all regions together. */
     uint64_t limit_bytes, grace_bytes;
-    uint64_t claimed_bytes; /* less than the limit: what the node's budget keeps of it for silent groups */
+    uint64_t claimed_bytes; /* the part of the limit that the node's budget reserves for silent groups */
     enum store_policy policy;
     uint64_t merged_bytes_max; /* up to which the leader merges */
-    /* The node is safe if no group is above the first, and runs out of memory if all pass the second. 0: unknown. */
+    /* The node is safe if no group exceeds safe_bytes, and out of memory if all exceed fatal_bytes. 0: unknown. */
     uint64_t safe_bytes, fatal_bytes;
 };
 
-/* Is room kept for the writes of other regions? If any key may be evicted, that is early enough when they arrive. */
+/* True if memory is reserved for other regions' writes. If any key may be evicted, it is freed when they arrive. */
 static inline bool merge_memory_reserves(enum store_policy policy)
 {
     return policy < STORE_ALLKEYS_LRU;

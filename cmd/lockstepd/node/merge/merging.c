@@ -13,17 +13,17 @@
 
 static_assert(CONFIG_GROUPS_MAX <= STORE_MERGER_COPIES_MAX + 1, "the merger takes all other groups");
 
-/* A command of this size is applied in about a millisecond, for which the clients behind it wait. */
+/* A command of this size is applied in about a millisecond, for which later commands of clients wait. */
 #define COMMAND_BYTES_MAX ((size_t)64 * 1024)
 /* Far below the 4 GiB that a payload allows. */
 #define STEP_BYTES_MAX ((uint64_t)1 << 30)
-/* The log has a line about refused commands at most this often. */
+/* The shortest interval between two log lines about refused commands. */
 #define TELL_US 10000000u
-/* ... and repeats so often that a merge waits for memory. */
+/* The interval at which the log repeats that a merge waits for memory. */
 #define WARN_US 60000000u
 /* A region is missed after so long without contact, which is longer than an election there. */
 #define MISSED_US 3000000u
-/* The own group has a leader so long after a start, as a rule. */
+/* After a start, this region's merge group usually has a leader within this time. */
 #define START_US 10000000u
 
 /* A merge group on this node. */
@@ -32,7 +32,7 @@ struct place {
     struct group *group;
     uint32_t origin;            /* of its uuid */
     bool is_becoming;           /* `become` is on its way, or was refused since the last tick */
-    bool was_refused;           /* ... which is this case */
+    bool was_refused;           /* `become` was refused since the last tick */
     unsigned copy;              /* its number for the merger, unless it is the own group */
     enum store_copy_state fate; /* once it is retired */
     uint64_t reached_us;        /* when this node last had contact with the group, or began to seek it */
@@ -48,8 +48,8 @@ struct merging {
     struct place *own;           /* NULL: the region is not known yet, or has no merge group */
     struct store_merger *merger; /* of `own` */
     uint64_t progress;           /* progress_of, when the merger was last asked */
-    uint64_t ended;              /* commands */
-    uint64_t tell_us;            /* no refusal is logged before */
+    uint64_t ended;              /* the number of commands that have ended */
+    uint64_t tell_us;            /* no refusal is logged before this time */
     uint64_t opened_us;
     bool misses_region;                         /* as of the last tick */
     bool overflows;                             /* merge_memory_overflows */
@@ -69,7 +69,7 @@ static enum store_copy_state fate_of(struct node *node, struct group *group)
     return successor.has_ended ? STORE_COPY_REMOVED : STORE_COPY_LOST;
 }
 
-/* A copy that replays its log is old, but whole. */
+/* A replica that replays its log is stale, but has a complete dataset. */
 static bool lacks_content(struct group *group)
 {
     struct replica *replica = group_replica(group);
@@ -108,7 +108,7 @@ static bool waits_for_own(const struct place *copy)
            (replica_leader(own) != 0 || group_now_us(m->own->group) < m->opened_us + START_US);
 }
 
-/* A copy that is absent gets its content back only by going on. */
+/* A replica that has no dataset must not be paused, since it only gets one back by continuing. */
 static bool is_held_cb(void *ctx)
 {
     const struct place *place = ctx;
@@ -127,7 +127,7 @@ static bool has_backlog(const struct place *place)
     return !lacks_content(place->group) && replica_applied(replica) < replica_committed(replica);
 }
 
-/* Without staged pieces. They go only when their merge is complete, which an overflow would prevent. */
+/* The group's memory without staged chunks. Those are freed only when their merge ends, which an overflow prevents. */
 static uint64_t lasting_bytes(struct place *place)
 {
     const struct store *store = group_store(place->group);
@@ -152,7 +152,7 @@ static void check_overflow(struct merging *m)
     m->overflows = merge_memory_overflows(&m->limits.memory, m->overflows, m->loads, m->n_places);
 }
 
-/* The merger and the node's budget keep room for the same regions, so the larger amount is enough. */
+/* The merger and the node's budget reserve memory for the same regions, so the larger reserve is enough. */
 static struct store_merger_reserve reserve_of(const struct merging *m)
 {
     const struct merge_memory *memory = &m->limits.memory;
@@ -165,7 +165,7 @@ static struct store_merger_reserve reserve_of(const struct merging *m)
     return reserve;
 }
 
-/* During an overflow the copies need most of the room. */
+/* During an overflow, the replicas of other regions' groups need most of the memory. */
 static uint64_t write_limit_of(const struct merging *m, struct store_merger_reserve reserve)
 {
     const uint64_t limit = m->limits.memory.limit_bytes;
@@ -281,7 +281,7 @@ static uint64_t progress_of(const struct merging *m)
     return sum;
 }
 
-/* Without disk space the leader merges nothing, and holds no copy: the logs of the copies could not be compacted. */
+/* Without disk space the leader merges nothing and pauses no replica, since their logs could not be compacted. */
 static struct store_merger_view view_of(const struct merging *m)
 {
     struct group *own = m->own->group;
@@ -493,7 +493,7 @@ void merging_free(struct merging *m)
 
 /* --- Status ------------------------------------------------------------------------------------------------------- */
 
-/* NULL: the group has merged no step of that origin, or has sealed it. */
+/* Returns NULL if the group has merged no delta of that origin, or has sealed the origin. */
 static const struct store_merge_origin *find_heard(const struct store_merge_info *info, uint32_t origin)
 {
     for (unsigned i = 0; i < info->n_origins; i++) {
@@ -505,7 +505,7 @@ static const struct store_merge_origin *find_heard(const struct store_merge_info
     return NULL;
 }
 
-/* A step is merged after it was made. So its maker's clock is at least as far ahead as its stamp is. */
+/* A delta is merged after it was made, so its origin's clock is at least as far ahead as its timestamp. */
 static int64_t ahead_ms(const struct store_merge_origin *o)
 {
     const uint64_t made_ms = o != NULL ? o->stamp >> STORE_MERGE_STAMP_SHIFT : 0;

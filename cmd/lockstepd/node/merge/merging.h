@@ -10,7 +10,7 @@
 
 struct merging;
 
-/* NULL: the node has no merge groups. All functions below take that. */
+/* Returns NULL if the node has no merge groups. All functions below accept NULL. */
 struct merging *node_merging(struct node *node);
 
 /* As in store_merger_config. */
@@ -21,14 +21,14 @@ struct merging_limits {
 };
 struct merging_limits merging_limits_of(const struct config *config);
 
-/* The node's groups are open. Gives NULL if none is a merge group. False: out of memory. */
+/* Call it after the node's groups are open. `*merging` is NULL if none is a merge group. False: out of memory. */
 bool merging_new(struct node *node, const struct merging_limits *limits, struct merging **merging);
 /* After the executors were stopped, and before the groups are closed. */
 void merging_stop(struct merging *merging);
 /* After the groups were closed: until then commands may end. */
 void merging_free(struct merging *merging);
 
-/* From now on these limits decide that of the own merge group's executor. */
+/* From now on, the memory limit of the executor of this region's merge group follows from these limits. */
 void merging_set_memory(struct merging *merging, const struct merge_memory *memory);
 
 /* Call these two in each loop iteration, before and after the groups end it. The first submits commands. The second
@@ -41,9 +41,9 @@ void merging_tick(struct merging *merging);
 /* Another merge group, as the merge group of this node's region sees it. */
 struct merging_peer {
     struct group *group;
-    bool is_heard;   /* false: no step of it was ever merged, and the next two are 0 */
-    uint64_t lag_ms; /* since the last one was merged, by the own clock. Each group makes a step every second */
-    int64_t skew_ms; /* by so much its clock is at least ahead, or behind if negative; 0: that can't be told */
+    bool is_heard;   /* false: none of its deltas was ever merged, and the next two fields are 0 */
+    uint64_t lag_ms; /* local time since its last delta was merged. Each group makes a delta every second */
+    int64_t skew_ms; /* its clock is at least this far ahead, or behind if negative; 0: not known */
     uint64_t queue_bytes;
     uint64_t missing_bytes; /* not 0: its changes wait at this node, because so much memory is missing */
     bool is_compared;

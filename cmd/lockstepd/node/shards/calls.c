@@ -10,12 +10,12 @@
 #include "cmd/lockstepd/node/shards/shards_private.h"
 
 #define SILENT_TIMEOUTS 10u
-#define WORKING_TIMEOUTS 2u /* how often a caller hears that its call is still being served */
+#define WORKING_TIMEOUTS 2u /* sets how often a caller is notified that its call is still being served */
 #define ANSWERS_MAX 65536u
 #define REPLY_BYTES_MAX REPLICA_ENTRY_BYTES_MAX
 
 enum call_kind {
-    CALL_REQUEST = 1, /* the lengths of the words follow, as 32 bits each, and then the words */
+    CALL_REQUEST = 1, /* the arguments' lengths follow, 32 bits each, and then the arguments */
     CALL_REPLY,       /* a recorded reply follows, or nothing */
     CALL_WORKING
 };
@@ -27,7 +27,7 @@ struct wire_call {
 };
 static_assert(sizeof(struct wire_call) == 16, "wire format");
 
-/* Of this node, until it has ended. */
+/* A call that this node has made, and that has not ended yet. */
 struct outgoing {
     struct list link;
     struct shard_peer to; /* id 0: the call is lost */
@@ -80,7 +80,7 @@ static bool is_same_peer(struct shard_peer a, struct shard_peer b)
 
 /* --- Calling ------------------------------------------------------------------------------------------------------ */
 
-/* 0: it is not known. While shards are off, this node reaches only itself. */
+/* The id of the shard's leader; 0: it is not known. While shards are off, this node reaches only itself. */
 static uint64_t leader_of(const struct shards *shards, unsigned number)
 {
     const struct shard *shard = shards_get(shards, number);

@@ -11,8 +11,8 @@
  * executed. The leader is not known, has changed or was silent for 10 election timeouts, or this node stops. */
 typedef void shard_call_cb(void *ctx, struct reply_reader *reply);
 
-/* argv[0] names a service, or else a command of the store, also an internal one; reads are linearizable. The words are
- * copied. `done` may be NULL. Otherwise it is called exactly once, never inside this call, and before the modules'
+/* argv[0] names a service, or else a command of the store, also an internal one; reads are linearizable. The arguments
+ * are copied. `done` may be NULL. Otherwise it is called exactly once, never inside this call, and before the modules'
  * `free`. False: out of memory, or the node stops; `done` is not called. */
 bool shard_call(struct shards *shards, unsigned shard, const struct iovec *argv, unsigned argc, shard_call_cb *done,
                 void *ctx);
@@ -26,8 +26,8 @@ struct shard_service {
     const char *name; /* such as "shard.move" */
     void *ctx;
     bool is_linearizable; /* its calls wait for a read barrier, so calls of other services may overtake them */
-    /* Only called while this node leads. The words come from another node, and are borrowed until return. The service
-     * ends the answer, now or later, and at the latest in its module's `stop`. */
+    /* Only called while this node leads. The arguments come from another node, and are borrowed until return. The
+     * service ends the answer, now or later, and at the latest in its module's `stop`. */
     void (*serve)(void *ctx, struct shard_answer *answer, const struct iovec *argv, unsigned argc);
     /* private */
     struct shard_service *next;

@@ -1,4 +1,4 @@
-/* While its nodes were down, a further shard may have been recovered elsewhere, under another uuid. So after a start
+/* While its nodes were down, a secondary shard may have been recovered elsewhere, under another uuid. So after a start
  * its node serves nobody until a confirmed node, of any shard, shows that its list still has this shard. The chain
  * begins at the first shard, whose log holds the list, or at an operator's command. The functions take the object of
  * any group. Loop thread only. */
@@ -21,11 +21,11 @@ struct shard_confirmation {
 };
 
 void confirmation_give(struct shards *shards);
-/* Does this node confirm the shards in its list? */
+/* True if this node is confirmed, and so confirms the other shards in its list. */
 bool confirmation_is_passed_on(const struct shards *shards);
-/* Is this node in a listed further shard, and not confirmed yet? */
+/* True if this node is in a listed secondary shard, and is not confirmed yet. */
 bool confirmation_is_awaited(const struct shards *shards);
-/* ... and for longer than a start usually takes? */
+/* True if the confirmation has been awaited for longer than a start usually takes. */
 bool confirmation_is_overdue(const struct shards *shards);
 /* Call it at the end of each loop iteration, and `confirmation_tick` every 100 ms or so. */
 void confirmation_follow(struct shards *shards);

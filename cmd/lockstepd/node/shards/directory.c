@@ -64,8 +64,8 @@ void directory_take_level(struct shards *shards, unsigned number, unsigned level
     }
 }
 
-/* A shard that has not been heard does not count: it must not stop transactions between the others. A node that has
- * just started may not know its own level, and leaves the refusal to the coordinator. */
+/* A shard that has not reported its level does not count: it must not stop transactions between the others. A node that
+ * has just started may not know its own level, and leaves the refusal to the coordinator. */
 bool shards_have_transactions(const struct shards *shards)
 {
     return (shards->directory == NULL || shards->directory->old_shards == 0) &&
@@ -147,7 +147,7 @@ void shards_learn(struct shards *shards, unsigned slot, unsigned owner, uint64_t
 
 /* --- Members and leaders ------------------------------------------------------------------------------------------ */
 
-/* n_members: there is none. */
+/* Returns the index of member `id`, or n_members if there is none. */
 static unsigned place_of(const struct shard *shard, uint64_t id)
 {
     unsigned i = 0;
@@ -181,7 +181,7 @@ static bool is_self(const struct shards *shards, unsigned number, uint64_t id)
     return number == shards->own && id == node_config(shards->node)->id;
 }
 
-/* Of the linked members that say that they lead, the one with the highest term does. */
+/* The leader is the linked member with the highest term among those that claim to lead. */
 static void review_leader(struct shards *shards, struct shard *shard, const struct contact *contacts)
 {
     uint64_t term = 0, leader = 0;

@@ -39,7 +39,7 @@ static bool propose(struct shards *shards, const struct iovec *argv, unsigned ar
     return executor_command(group_executor(shards_group(shards)), argv, argc, EXECUTOR_DROP);
 }
 
-/* Does this node lead, with all entries of earlier terms applied? */
+/* True if this node leads, and has applied all entries of earlier terms. */
 static bool is_ready(struct shards *shards)
 {
     struct replica *replica = group_replica(shards_group(shards));
@@ -169,8 +169,8 @@ static bool has_copied_state(struct group *group)
     return store_setting_find(group_store(group), STORE_SHARED_VERSION_SETTING, &(struct store_setting){0});
 }
 
-/* Has a group of a new shard all that it needs to serve, such as the users? The first group joins last: from then on
- * the shard takes clients, and a group without a table would accept keys of any slot. The options come through the
+/* True if a new shard's group has all that it needs to serve, such as the users. The first group joins last: from then
+ * on the shard takes clients, and a group without a table would accept keys of any slot. The options come through the
  * first group, and consumers need the change feed from the join on. */
 static bool may_join(const struct shards *shards)
 {
@@ -232,7 +232,7 @@ struct learn_command {
     } runs[RUNS_MAX];
 };
 
-/* Does the directory know more of this slot of another shard than the store? */
+/* True if the directory has newer information than the store about this slot of another shard. */
 static bool is_news(const struct shards *shards, unsigned slot)
 {
     const struct directory *d = shards->directory;

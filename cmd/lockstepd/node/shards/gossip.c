@@ -1,4 +1,4 @@
-/* Every node tells every other node of its own shard. Links keep their order and report their losses, so nothing is
+/* Every node reports its own shard to all other nodes. Links keep their order and report their losses, so nothing is
  * sent periodically: only when something changes, and when a link comes up.
  *
  * A node whose link has come up *asks*, and the other node *answers*. A node counts as linked when it has done one or
@@ -120,7 +120,7 @@ static bool send_state(struct shards *shards, const struct shard_node *to, unsig
     return shards_transmit(shards, to, pieces, 2);
 }
 
-/* What a full link does not take stays due, and is tried again by the next tick. */
+/* Gossip that a full link does not accept stays due, and is tried again at the next tick. */
 static void send_due(struct shards *shards, struct outbox *box, struct shard_peer peer, struct contact *c)
 {
     const uint64_t version = shards->directory->list.version;
@@ -146,7 +146,7 @@ static void outbox_fini(struct outbox *box)
     free(box->owners.iov_base);
 }
 
-/* Before a module hears that the node is linked, and sends it something. */
+/* Send due gossip at once, before a module is notified that the node is linked and sends it a frame. */
 static void send_due_now(struct shards *shards, struct shard_peer peer, struct contact *c)
 {
     struct outbox box = {0};
@@ -226,7 +226,7 @@ static struct guest *find_guest(struct directory *d, const struct shard_node *no
     return NULL;
 }
 
-/* When its time is up, its links end. If it has not got the list by then, it connects and asks again. */
+/* Link to a guest for a limited time. If it has not got the list by then, it connects and asks again. */
 static void invite(struct directory *d, const struct shard_node *node, const struct shard *shard)
 {
     struct guest *g = find_guest(d, node) == NULL ? find_guest(d, &(struct shard_node){.id = 0}) : NULL;
@@ -392,6 +392,6 @@ bool gossip_receive(struct shards *shards, const struct shard_node *from, const 
     case GOSSIP_OWNERS:
         return receive_owners(shards, from, frame, len);
     default:
-        return true; /* of a newer version */
+        return true; /* a kind of frame from a newer version */
     }
 }

@@ -6,8 +6,8 @@
 
 /* The list as this node knows it, borrowed until the loop iteration ends. NULL: its shard is not listed. */
 const struct shard_list *shards_list(const struct shards *shards);
-/* For the leader of the first shard: the uuid and the members of `shard` take the place of those of a lost further
- * shard. Otherwise as shards_put. */
+/* For the leader of the first shard: replace the uuid and the members of a lost secondary shard by those of `shard`.
+ * Otherwise like shards_put. */
 const char *shards_replace(struct shards *shards, const uint8_t lost[16], const struct shard *shard);
 
 #define SHARD_TOGETHER_IS_FIXED                                                                                        \

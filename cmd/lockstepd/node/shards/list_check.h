@@ -5,7 +5,7 @@
 
 #include "cmd/lockstepd/node/shards/calls.h"
 
-/* A shard that was not being removed at some instant is not retired without its knowledge for so long afterwards. */
+/* The lease: a node that saw its shard not being removed can rely on the shard not being retired for this long. */
 #define LIST_LEASE_MS 4000u
 
 struct list_check {

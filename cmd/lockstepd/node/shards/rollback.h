@@ -1,9 +1,9 @@
-/* Inside the shards: notices that this node's shard was started from an old copy of its data, or from none. It would
- * serve slots that it has given away, so it stays outside.
+/* Detects that this node's shard was started from an old copy of its data, or from none. The shard would serve slots
+ * that it has migrated away, so it stays outside the cluster.
  *
- * Other shards only tell of what was acknowledged. If this node's copy lacks such a fact, it may merely lag. So all
- * facts are kept, and compared only when the copy has everything that was acknowledged before the last one was told.
- * What it lacks then is lost. */
+ * Other shards report only acknowledged changes. If this node's replica lacks a reported change, it may merely lag. So
+ * all reports are kept, and compared only when the copy has everything that was acknowledged before the last report
+ * arrived. What it lacks then is lost. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_SHARDS_ROLLBACK_H
 #define LOCKSTEP_LOCKSTEPD_NODE_SHARDS_ROLLBACK_H
 
@@ -20,20 +20,20 @@ struct rollback {
     /* public, read only */
     bool is_proven;
     /* private */
-    uint64_t told_us;        /* of the newest fact; 0: all have been compared */
-    bool has_list;           /* a further shard has a list of shards */
+    uint64_t told_us;        /* when the newest report arrived; 0: all reports have been compared */
+    bool has_list;           /* a secondary shard has reported a list of shards */
     struct slot_set claimed; /* of other shards, at the directory's epochs */
 };
 
-/* A further shard has a list of shards. */
+/* Record that a secondary shard has reported a list of shards. */
 void rollback_hear_list(struct shards *shards);
-/* A node of the first shard was sent a list, which may name a recovered shard in its place. */
+/* In the first shard: check a received list, which may name a recovered shard as the replacement of this one. */
 void rollback_hear_successor(struct shards *shards, const struct shard_list *list);
-/* Gossip says that another shard has this run of slots at this epoch. The directory has learned it. */
+/* Record gossip that another shard owns this range of slots at this epoch. The directory has learned it already. */
 void rollback_hear_owner(struct shards *shards, unsigned first, unsigned end, uint64_t epoch);
-/* The directory has another epoch for the slots. That may come from a refusal, which proves nothing. */
+/* Call it when the directory has another epoch for the slots. That may come from a refusal, which proves nothing. */
 void rollback_forget_owner(struct shards *shards, unsigned first, unsigned end);
-/* In any group of the node. */
+/* True if a rollback was detected in any group of the node. */
 bool rollback_is_proven(const struct shards *shards);
 void rollback_tick(struct shards *shards);
 

@@ -21,7 +21,7 @@ static unsigned parse(const char *text, char host[SHARD_HOST_MAX + 1])
     return is_split && arg_digits(arg_of(digits), &port) ? (unsigned)port : 0;
 }
 
-/* NULL: the place is empty. */
+/* Returns NULL if there is no member at this index. */
 static const struct shard_member *member_at(const struct shards *shards, unsigned place)
 {
     const struct shard *shard = shards_get(shards, place / REPLICA_SERVERS_MAX);

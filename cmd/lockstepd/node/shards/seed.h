@@ -14,14 +14,14 @@ struct seed {
     char host[SHARD_HOST_MAX + 1];
     unsigned peer_port;
     unsigned ticks; /* of this attempt */
-    unsigned next;  /* the position of the next candidate among all places for members */
+    unsigned next;  /* the index of the next candidate among the member entries of all shards */
 };
 
 /* For the shards of the first group, once they have a directory. */
 void seed_tick(struct shards *shards);
 /* Replaces the address if this node is dialled at the seed's. The host is borrowed from `seed`. */
 void seed_divert(const struct seed *seed, struct shard_peer peer, struct shard_address *address);
-/* The operator names the members of a listed shard. Ignored while its leader is linked, which knows them better. */
+/* Adopt the members that an operator names for a listed shard. Ignored while the shard's leader is linked. */
 void seed_introduce(struct shards *shards, unsigned number, const struct shard *members);
 
 #endif

@@ -163,7 +163,7 @@ static bool parse_head(struct iovec text, uint64_t *version, uint8_t first[16])
            parse_uuid(take(&text, ' '), first);
 }
 
-/* The rows before it have been read. */
+/* Parse one row. The rows before it must have been read. */
 static bool parse_row_of(struct shard_list *list, unsigned number, struct iovec text)
 {
     struct shard_row *row = &list->rows[number];

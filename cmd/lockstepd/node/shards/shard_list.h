@@ -5,13 +5,13 @@
 
 #include "cmd/lockstepd/node/shards/shards.h"
 
-/* Of texts, with their NUL. */
+/* The sizes of the texts, with their NUL. */
 #define SHARD_ROW_BYTES (96u + REPLICA_SERVERS_MAX * 185u)
 #define SHARD_LIST_BYTES (SHARD_HEAD_BYTES + STORE_SHARDS_MAX * SHARD_ROW_BYTES)
 #define SHARD_SETTING_NAME_BYTES 16u
 
 struct shard_row {
-    uint64_t since; /* tells this shard from earlier ones with its number or uuid. 0: the row is empty */
+    uint64_t since; /* distinguishes this shard from earlier ones with its number or uuid. 0: the row is empty */
     struct shard shard;
 };
 
@@ -22,9 +22,9 @@ struct shard_list {
     struct shard_row rows[STORE_SHARDS_MAX];
 };
 
-/* Could the text of a row hold this shard? */
+/* True if the shard can be represented in the text of a row. */
 bool shard_is_valid(const struct shard *shard);
-/* STORE_SHARDS_MAX: no row has this uuid. */
+/* Returns the number of the shard with this uuid, or STORE_SHARDS_MAX if there is none. */
 unsigned shard_list_find(const struct shard_list *list, const uint8_t uuid[16]);
 
 /* All of these return the length. An empty row is "". */
@@ -36,7 +36,7 @@ bool shard_row_parse(struct shard_row *row, struct iovec text);
 bool shard_list_parse(struct shard_list *list, struct iovec text);
 
 void shard_setting_name(unsigned number, char name[SHARD_SETTING_NAME_BYTES]);
-/* Of the list in the store's settings; 0: there is none. */
+/* The version of the list in the store's settings; 0: there is no list. */
 uint64_t shard_list_stored_version(const struct store *store);
 /* False: there is none, or it is malformed. */
 bool shard_list_load(struct shard_list *list, const struct store *store);

@@ -10,7 +10,7 @@
 
 #define PIECES_MAX 8u /* of a frame that needs no allocation */
 
-/* Stands before each frame of another group than the first. */
+/* The header of each frame of a group other than the first. */
 struct wire_group {
     uint8_t channel, unused[7];
     char name[CONFIG_REGION_MAX]; /* padded with NULs */
@@ -332,7 +332,7 @@ static bool deliver(struct shards *shards, struct shard_peer from, const uint8_t
     return true;
 }
 
-/* Those that are sent meanwhile wait for the next iteration. */
+/* Frames that are sent during this delivery wait for the next loop iteration. */
 static void deliver_loopback(struct shards *shards)
 {
     const struct shard_peer self = {shards_own(shards), node_config(shards->node)->id};
@@ -452,7 +452,7 @@ void shards_tick(struct shards *shards)
     confirmation_tick(shards);
     for (struct shards *at = shards; at != NULL && !at->is_stopped; at = at->next) {
         if (at->directory != NULL) {
-            directory_follow(at); /* the members may be others */
+            directory_follow(at); /* the members may have changed */
             gossip_tick(at);
             directory_log_tick(at);
         }
@@ -503,7 +503,7 @@ static void free_one(struct shards *shards)
     free(shards);
 }
 
-/* The first one goes last: its modules own some of the others'. */
+/* The first group's object is freed last: its modules own some modules of the others. */
 void shards_free(struct shards *shards)
 {
     for (struct shards *at = shards != NULL ? shards->next : NULL, *next; at != NULL; at = next) {

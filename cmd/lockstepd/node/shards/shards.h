@@ -2,7 +2,7 @@
  * node has this object. In a cluster with one shard it is off, and has no links.
  *
  * The first shard's log holds the list of shards. Each shard's own log decides which slots it owns (store/slots.h).
- * Nodes tell each other of both, and of their leaders and addresses. Leaders store what they have learned, so that a
+ * Nodes gossip about both, and about their leaders and addresses. Leaders store what they have learned, so that a
  * shard restarts without the others. Knows nothing of sessions and sockets. Loop thread only.
  *
  * A node has one such object for each of its groups. It is about the groups of that name in all shards: their leaders,
@@ -16,15 +16,15 @@
 
 struct shards;
 
-/* That of the first group. */
+/* The object of the node's first group. */
 struct shards *node_shards(struct node *node);
-/* That of the node's next group, in the order of node_group. NULL: there is none. */
+/* The object of the node's next group, in the order of node_group. NULL: there is none. */
 struct shards *shards_next(const struct shards *shards);
-/* That of another group of the same node. */
+/* The object of another group of the same node. */
 struct shards *shards_of(const struct shards *shards, const struct group *group);
 struct group *shards_group(const struct shards *shards);
 struct node *shards_node(const struct shards *shards);
-/* False in the first shard, and without shards. */
+/* True in a secondary shard. False in the first shard, and without shards. */
 bool shards_is_further(const struct shards *shards);
 /* Names this node's shard: the uuid of its first group, or of the lost one that this has replaced. 16 bytes. */
 const uint8_t *shards_uuid(const struct shards *shards);
@@ -53,35 +53,35 @@ struct shard {
     unsigned n_members;
 };
 
-/* Is the cluster sharded, by this node's copy? */
+/* True if the cluster is sharded, according to this node's replica. */
 bool shards_are_on(const struct shards *shards);
-/* May requests use several slots? False while a shard is known to be below the feature level of transactions. */
+/* True if requests may use several slots: no shard is known to be below the feature level of transactions. */
 bool shards_have_transactions(const struct shards *shards);
-/* Is this node's shard not part of the cluster, yet or any more, or has it lost data? Then it serves no client. */
+/* True if this node's shard is not, or no longer, part of the cluster, or has lost data. It then serves no client. */
 bool shards_is_outside(const struct shards *shards);
-/* That is also true until a restarted node has replayed its shard's admission, and is confirmed (confirmation.h). So
- * only this one may be reported. */
+/* shards_is_outside is also true until a restarted node has replayed its shard's joining, and is confirmed
+ * (confirmation.h). This function excludes that case, so only its result may be reported. */
 bool shards_is_surely_outside(const struct shards *shards);
-/* Does the store have changes that the directory or the modules learn of only when this loop iteration ends? */
+/* True if the store has changes that the directory and the modules only see at the end of this loop iteration. */
 bool shards_are_behind(const struct shards *shards);
 /* The number of this node's shard; 0 while shards are off. */
 unsigned shards_own(const struct shards *shards);
 /* NULL: there is no such shard. Borrowed until the loop iteration ends. */
 const struct shard *shards_get(const struct shards *shards, unsigned number);
-/* Tells the shard from earlier and later ones with its number. 0: there is no such shard. */
+/* A number that distinguishes the shard from earlier and later ones with its number. 0: there is no such shard. */
 uint64_t shards_since(const struct shards *shards, unsigned number);
-/* The same, except at the first shard's own nodes: for them it stays one shard when shards are turned off or on. */
+/* Like shards_since, except that on the first shard's nodes it does not change when sharding is turned off or on. */
 uint64_t shards_identity(const struct shards *shards, unsigned number);
 /* The owner of a slot with the highest epoch that this node has heard of; a hint. `epoch` may be NULL. */
 unsigned shards_owner(const struct shards *shards, unsigned slot, uint64_t *epoch);
 /* All slots from this one to below the result have the same owner, epoch and state in the store. */
 unsigned shards_run_end(const struct shards *shards, unsigned slot);
-/* Another node has refused a request, and named the owner. Ignored unless the epoch is higher. */
+/* Record the slot's owner that another node named when it refused a request. Ignored unless the epoch is higher. */
 void shards_learn(struct shards *shards, unsigned slot, unsigned owner, uint64_t epoch);
 
 /* For the leader of the first shard: add a shard to the list, change its row, or take it out. The first row turns
- * shards on, and taking out the last further one turns them off. Ends later; shards_get shows when. May be repeated.
- * Returns NULL, or a static text for an error. */
+ * shards on, and taking out the last secondary shard turns them off. Ends later; shards_get shows when. May be
+ * repeated. Returns NULL, or a static text for an error. */
 const char *shards_put(struct shards *shards, const struct shard *shard);
 const char *shards_retire(struct shards *shards, unsigned number);
 /* For the leader of the first group, before it proposes to record a further group. Refused while the list is changing.
@@ -92,7 +92,7 @@ const char *shards_allow_group(struct shards *shards, const char *name);
  * sessions add to them. NULL while shards are off. */
 uint32_t *shards_load(struct shards *shards);
 
-/* This node could not open its redirect-port: cluster clients are to be sent to this port instead. */
+/* If this node could not open its redirect-port: set the port to which cluster clients are sent instead. */
 void shards_set_redirect_port(struct shards *shards, unsigned port);
 
 /* --- Modules and their frames ------------------------------------------------------------------------------------- */
@@ -142,11 +142,12 @@ struct shards_module {
 void shards_attach(struct shards *shards, struct shards_module *module);
 /* The context of the module with this callback, which must be attached. */
 void *shards_find(const struct shards *shards, void (*tick)(void *ctx));
-/* Attach modules[0] for the first group. The others are filled in, so that it is told of changes in all groups. */
+/* Attach modules[0] to the first group. Fills in the others, so that the module sees the changes of all groups. */
 void shards_attach_all(struct shards *shards, struct shards_module modules[CONFIG_GROUPS_MAX]);
 
-/* Send one frame, made of pieces (copied), to a node of any shard, also of this one, or to this node itself. Frames to
- * one node keep their order, and never arrive inside this call. False: there is no link, and the frame was dropped. */
+/* Send one frame, concatenated from `pieces` (copied), to a node of any shard, also of this one, or to this node
+ * itself. Frames to one node keep their order, and never arrive inside this call. False: there is no link, and the
+ * frame was dropped. */
 bool shards_send(struct shards *shards, struct shard_peer to, const struct iovec *pieces, unsigned n);
 /* True if another node, which is linked, runs version 0.3.0. */
 bool shards_is_legacy(const struct shards *shards, struct shard_peer peer);
@@ -155,17 +156,17 @@ uint64_t shards_link_bytes(const struct shards *shards, struct shard_peer to);
 
 /* --- For the node ------------------------------------------------------------------------------------------------- */
 
-/* That of the first group. The functions below take this one, and are about all. NULL: out of memory. */
+/* Create the first group's object. The functions below take it, and act on all groups. NULL: out of memory. */
 struct shards *shards_new(struct node *node);
 /* For each further group, before a module is attached. False: out of memory. */
 bool shards_add_group(struct shards *shards, struct group *group);
-/* Call it before the groups' turn ends. */
+/* Call it before groups_turn_end. */
 void shards_turn_end(struct shards *shards);
-/* Call it after the groups' turn has ended: if that has changed something, the loop turns again. */
+/* Call it after groups_turn_end. If that has changed something, this schedules another loop iteration. */
 void shards_check(struct shards *shards);
 /* Call it every 100 ms or so. */
 void shards_tick(struct shards *shards);
-/* Does a module ask a draining node to wait? */
+/* True if a module needs a draining node to wait before it stops. */
 bool shards_are_busy(const struct shards *shards);
 /* Before the groups stop. */
 void shards_stop(struct shards *shards);

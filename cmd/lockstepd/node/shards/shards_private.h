@@ -2,7 +2,7 @@
  *
  *   shards.c          the object, its modules, and their frames
  *   directory.c       what this node knows: the list, leaders, links and owners
- *   gossip.c          how nodes tell each other
+ *   gossip.c          how nodes exchange that knowledge
  *   directory_log.c   what leaders write to their logs
  *   list_check.c      whether the list is current
  *   seed.c            how shards find each other at new addresses
@@ -21,17 +21,17 @@
 #define SHARD_UNLISTED STORE_SHARDS_MAX
 #define SHARD_GUESTS_MAX 16u
 
-/* What a node is still to be sent. */
+/* The kinds of gossip that are still to be sent to a node. */
 enum gossip_due { DUE_ASK = 1u << 0, DUE_ANSWER = 1u << 1, DUE_STATE = 1u << 2, DUE_OWNERS = 1u << 3 };
 
-/* A member of a listed shard, as this node sees it. It is linked if it is up and heard. */
+/* A member of a listed shard, as this node sees it. It counts as linked if both is_up and is_heard are set. */
 struct contact {
-    bool is_up;     /* the link to it */
+    bool is_up;     /* this node's link to the member is up */
     bool is_heard;  /* it has asked or answered since that link was last down: its link to this node is up, too */
     bool has_level; /* its state names a feature level, as from version 0.4.0 on */
-    bool leads;     /* the next three are what it has said last */
+    bool leads;     /* this and the next two fields are what the member reported last */
     uint64_t term;
-    uint64_t list_version;  /* or what it was sent since */
+    uint64_t list_version;  /* or the version that was sent to the member since then */
     unsigned redirect_port; /* 0: it has not said */
     unsigned due;           /* bits of gossip_due */
     unsigned lag_ticks;     /* for how long its list has been older */
@@ -39,7 +39,7 @@ struct contact {
 
 /* A node of a retired shard that does not know it yet. It is linked for a while, and only gets the list. */
 struct guest {
-    struct shard_node node; /* id 0: the place is free */
+    struct shard_node node; /* id 0: the entry is free */
     char shard_name[SHARD_NAME_MAX + 1];
     struct shard_member member;
     unsigned ticks_left;
@@ -56,11 +56,11 @@ struct directory {
     struct slot_set run_starts; /* only these may differ from the slot before */
     uint32_t load[KEY_SLOTS];
     uint64_t old_shards;    /* a bit for each shard that is known to be below the feature level of transactions */
-    bool addresses_changed; /* the transport has not been told yet */
+    bool addresses_changed; /* the transport has not been updated yet */
     bool has_due;           /* some contact is to be sent something */
 };
 
-/* What the directory follows of this node's group. */
+/* The state of this node's group as the directory last saw it. */
 struct own_state {
     uint64_t settings, slots, prefixes; /* digests */
     uint64_t term, leader;
@@ -68,7 +68,7 @@ struct own_state {
     bool leads;
 };
 
-/* Of the leader, in one term. */
+/* The leader's progress in writing the directory to its log, within one term. */
 struct directory_log {
     uint64_t term;           /* in which it has applied all earlier entries; 0: it has not, or does not lead */
     struct shard_list *plan; /* the list that the first shard is to have; NULL: the one that it has */
@@ -87,14 +87,14 @@ struct shards {
     struct node *node;
     struct group *group; /* NULL: the first one */
     struct shards *first, *next;
-    uint8_t lost_uuid[16]; /* by which the list knows this shard ... */
-    bool has_lost_uuid;    /* ... since its first group was replaced. Only in `first` */
+    uint8_t lost_uuid[16]; /* the uuid by which the list knows this shard, if has_lost_uuid */
+    bool has_lost_uuid;    /* the shard's first group was replaced. Set only in `first` */
     struct shards_module *modules;
     struct directory *directory; /* NULL: this node has never heard of shards */
     unsigned own;                /* SHARD_UNLISTED: this node's shard is not in the list */
     struct own_state seen;
     unsigned redirect_port;       /* 0: that of the configuration */
-    bool has_changed;             /* the modules have not been told yet */
+    bool has_changed;             /* the modules have not been notified yet */
     enum shard_standing standing; /* as the log has said last */
     struct directory_log log;
     struct rollback rollback;
@@ -139,26 +139,26 @@ void directory_learn(struct shards *shards, unsigned first, unsigned end, unsign
  * this cluster. */
 void directory_take_list(struct shards *shards, const struct shard_list *list);
 void directory_take_members(struct shards *shards, unsigned number, const struct shard *from);
-/* What a follower says of its shard. It may lag, so this counts only for the addresses of members that are out of
- * reach, and only until the leader is heard. */
+/* Adopt the addresses that a follower reports for its shard. A follower may lag, so this applies only to unreachable
+ * members, and only until the shard's leader is in contact. */
 void directory_take_addresses(struct shards *shards, unsigned number, const struct shard *from);
 /* The members of this node's shard, by its replica. */
 void directory_own_members(struct shards *shards, struct shard *shard);
-/* NULL: no member of a listed shard, or this node's shard is not listed. */
+/* Returns NULL if the peer is no member of a listed shard, or this node's shard is not listed. */
 struct contact *directory_contact(const struct shards *shards, struct shard_peer peer);
 struct shard_node directory_node(const struct shards *shards, struct shard_peer peer);
 void directory_take_level(struct shards *shards, unsigned number, unsigned level);
 /* Contacts of this shard have changed: work out who is linked and who leads. */
 void directory_review(struct shards *shards, unsigned number);
-/* Has this node's group changed since directory_follow? */
+/* True if this node's group has changed since the last directory_follow. */
 bool directory_is_stale(const struct shards *shards);
-/* Take over what this node's group knows. */
+/* Update the directory from the state of this node's group. */
 void directory_follow(struct shards *shards);
 void directory_tell_transport(struct shards *shards);
 
 /* --- gossip.c ----------------------------------------------------------------------------------------------------- */
 
-/* All nodes are to be sent these: bits of gossip_due. */
+/* Schedule gossip to all nodes. `due` has bits of enum gossip_due. */
 void gossip_announce(struct shards *shards, unsigned due);
 bool gossip_receive(struct shards *shards, const struct shard_node *from, const uint8_t *frame, size_t len);
 void gossip_link_state(struct shards *shards, const struct shard_node *to, bool connected);

@@ -28,7 +28,7 @@ struct shard_address {
 /* Keep links to exactly these nodes, of which this node is none. Other links end, and no state is reported for them.
  * `own_name` is that of this node's shard, or "". False: out of memory; call it again. */
 bool shard_transport_want(struct node *node, const char *own_name, const struct shard_address *peers, unsigned n);
-/* One frame, made of pieces (copied). False: the link is down or full, and the frame was dropped. */
+/* One frame, concatenated from `pieces` (copied). False: the link is down or full, and the frame was dropped. */
 bool shard_transport_send(struct node *node, const struct shard_node *to, const struct iovec *pieces, unsigned n);
 /* Bytes that the network has not taken yet. */
 uint64_t shard_transport_bytes(struct node *node, const struct shard_node *to);

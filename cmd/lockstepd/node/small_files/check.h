@@ -8,7 +8,7 @@
 #include "consensus/env/data_dir.h"
 
 enum small_files_round {
-    /* Makes no mirrors. If the node refuses a file, a mirror of it would undo the operator's correction. */
+    /* Creates no mirrors: if the node refuses a file, a mirror of it would undo the operator's correction. */
     SMALL_FILES_AT_START,
     SMALL_FILES_FIRST, /* the node has accepted its files; those without a mirror get one */
     SMALL_FILES_LATER  /* now a missing mirror is damage */

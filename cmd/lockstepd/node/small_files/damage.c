@@ -10,7 +10,7 @@
 static struct {
     uint64_t count;
     char last[NAME_BYTES];
-    bool is_unrepaired; /* some file; while that lasts, further failures don't count */
+    bool is_unrepaired; /* the repair of some file has failed; meanwhile further failures don't count */
 } damage;
 
 static void count(const char *dir, const char *name)

@@ -8,7 +8,7 @@
 
 /* Counts the file, and logs the warning "`dir`/`name` `what`". */
 void small_files_report(struct log *log, const char *dir, const char *name, const char *what);
-/* The same for a file whose repair has failed with this errno. It counts once while the attempts are repeated. */
+/* Like small_files_report for a repair that failed with this errno. Repeated attempts count the file once. */
 void small_files_report_failure(struct log *log, const char *dir, const char *name, int error);
 /* The number of damaged files since the start of the process. `*last` is the path of the last one inside the data
  * directory, such as "group-1/nodes", or "". It is valid until the next report. */

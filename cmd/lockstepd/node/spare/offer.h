@@ -7,7 +7,7 @@
 
 #define OFFER_MAGIC "LSSPARE1"
 #define OFFER_MEMBERS_BYTES 824u
-/* The problem of a spare whose first check has not ended. */
+/* The text of offer_answer.problem until the cluster's first check of the spare has ended. */
 #define OFFER_IS_CHECKED "the cluster is checking it"
 
 struct offer {
@@ -25,14 +25,14 @@ struct offer_answer {
     char members[OFFER_MEMBERS_BYTES]; /* lines HOST:PORT:PEERPORT, the leader first; "": no leader is known */
 };
 
-/* `process` is as in a profile (node/admission/profile.h). Version 0.4.0 takes no longer offer, and ignores what
- * follows the address. So as many of its bytes as fit go there. */
+/* Store the sender's process number (node/admission/profile.h). Version 0.4.0 accepts no larger offer, but ignores the
+ * bytes after the address, so as many bytes of the number as fit go there. */
 void offer_set_process(struct offer *offer, uint64_t process);
 /* 0: the sender runs version 0.4.0. */
 uint64_t offer_process(const struct offer *offer);
 bool offer_is_of(const struct offer *offer, uint64_t process);
 
-/* False: the bytes are something else. */
+/* Both return false if the bytes are not a message of that kind. */
 bool offer_decode(const void *bytes, size_t len, struct offer *offer);
 bool offer_answer_decode(const void *bytes, size_t len, struct offer_answer *answer);
 

@@ -33,9 +33,9 @@ struct waiting {
     struct offer offer;
     char members[OFFER_MEMBERS_BYTES]; /* as in the newest answer */
     bool has_group;                    /* offer.group is known */
-    bool has_leader;                   /* says an answer of this round */
+    bool has_leader;                   /* according to an answer in this round */
     uint64_t id;
-    char leader[ADDRESS_BYTES]; /* who gave `id` */
+    char leader[ADDRESS_BYTES]; /* the member that assigned `id` */
     char problem[CONFIG_ERROR_MAX], logged[CONFIG_ERROR_MAX + 64];
 };
 
@@ -345,7 +345,7 @@ bool spare_prepare(struct config *config, struct node_dir *dir, char *error)
     return (!waits || wait_as_spare(config, dir, error)) && take_id(config, error);
 }
 
-/* --- Founders that come too late ---------------------------------------------------------------------------------- */
+/* --- Initial members that come too late --------------------------------------------------------------------------- */
 
 static bool has_data(struct group *group)
 {

@@ -3,26 +3,26 @@
  * `spare-id`, and starts as a node that has joined. Meanwhile the file `spare` has the members, so that a restart does
  * not depend on the node that `join` names.
  *
- * A node with member lines and an empty directory can't know whether the cluster is new. So it starts as a founder,
- * and becomes a spare if a node of that cluster claims its address (founding/founding.h). */
+ * A node with member lines and an empty directory can't know whether the cluster is new. So it starts as an initial
+ * member, and becomes a spare if a node of that cluster claims its address (founding/founding.h). */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_SPARE_SPARE_H
 #define LOCKSTEP_LOCKSTEPD_NODE_SPARE_SPARE_H
 
 #include "cmd/lockstepd/node/node.h"
 
 /* A spare finds its cluster through `join`, member lines, or a data directory that belongs to one. Without any of them
- * it would found a cluster of its own. Changes nothing. False: `error` (CONFIG_ERROR_MAX bytes) says what to do. */
+ * it would bootstrap a cluster of its own. Changes nothing. False: `error` (CONFIG_ERROR_MAX bytes) says what to do. */
 bool spare_knows_cluster(const struct config *config, char *error);
 /* Before the loop runs. Blocks while this node is a spare; SIGTERM and SIGINT end the process meanwhile. If the cluster
  * has given this node an id, now or earlier, `config` gets it, and loses its member lines. False: `error`
  * (CONFIG_ERROR_MAX bytes) says what to do. */
 bool spare_prepare(struct config *config, struct node_dir *dir, char *error);
-/* Has this running node no data, and does the cluster refuse its id? `now_ms` is the loop's time. */
+/* True if this running node has no data, and the cluster refuses its id. `now_ms` is the loop's time. */
 bool spare_is_due(struct node *node, uint64_t now_ms);
-/* After such a node has stopped: set its folders aside, so that it starts as a spare. It will also offer itself to
- * `claimant`, unless that has no host. False: errno says why. */
+/* After spare_is_due, when the node has stopped: set its folders aside, so that it starts as a spare. It will also
+ * offer itself to `claimant`, unless that has no host. False: errno says why. */
 bool spare_become(const struct node_dir *dir, const struct config_member *claimant);
-/* As soon as the data directory `dir` has no first group, spare_prepare waits as a spare. False: errno says why. */
+/* Make spare_prepare wait as a spare as soon as the data directory `dir` has no first group. False: errno says why. */
 bool spare_begin_waiting(const char *dir);
 
 #endif

@@ -6,7 +6,7 @@
 
 #include "cmd/lockstepd/node/folder.h"
 
-#define STACK_BYTES (64u * 1024) /* for the handler: the crash may be that a stack was too small */
+#define STACK_BYTES (64u * 1024) /* the signal handler's own stack, since the crash may be a stack overflow */
 
 static const char file_name[] = "failures";
 static_assert(sizeof(struct failures_record) == 32, "this is on disk");
@@ -114,7 +114,7 @@ void failures_blame(struct failures *f)
     blamed = f;
 }
 
-/* The signal has its default action again. It comes back when this returns, and ends the process. */
+/* The signal's default action has been restored. The signal recurs when this handler returns, and ends the process. */
 static void crashed(int signal)
 {
     (void)signal;

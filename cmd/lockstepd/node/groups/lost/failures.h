@@ -15,16 +15,16 @@
 
 /* The node starts without a group that has ended the process so often. */
 #define FAILURES_MAX 2u
-/* A group that has run for so long is sound. */
+/* A group's failures are forgotten after it has run for this long. */
 #define FAILURES_FORGET_MS 60000u
 /* The node starts without a group whose files could not be read for so long. */
 #define FAILURES_UNREADABLE_S 300u
-/* The time between two tries counts up to this: the node may have been off, or its wall clock may have jumped. */
+/* At most this much of the time between two starts counts: the node may have been off, or its clock may have jumped. */
 #define FAILURES_PAUSE_S 100u
 
-/* Who has all that the group has acknowledged? The numbers are on disk. */
+/* Which nodes have every entry that the group has acknowledged. The values are stored on disk. */
 enum failures_copies {
-    FAILURES_COPIES_UNKNOWN, /* nobody has noted it: former versions did not */
+    FAILURES_COPIES_UNKNOWN, /* not recorded: earlier versions did not record it */
     FAILURES_COPIES_ELSEWHERE,
     FAILURES_COPIES_HERE, /* only this node */
 };
@@ -49,21 +49,21 @@ struct failures {
 bool failures_open(struct failures *failures, const char *dir);
 void failures_close(struct failures *failures);
 uint32_t failures_count(const struct failures *failures);
-/* The group ends the process on purpose. */
+/* Count a failure when the group is about to stop the process on purpose. */
 void failures_add(struct failures *failures);
-/* A start failed at `now_s` of the wall clock, since the disk reported errors. Gives for how many seconds it has been
- * so. */
+/* Record that a start failed at wall-clock time `now_s` because of disk errors. Returns for how many seconds the files
+ * have been unreadable. */
 uint32_t failures_add_unreadable(struct failures *failures, uint64_t now_s);
 uint32_t failures_unreadable_s(const struct failures *failures);
-/* The next start tries the files once more, although they could not be read for FAILURES_UNREADABLE_S. */
+/* Make the next start try the files once more, although they have been unreadable for FAILURES_UNREADABLE_S. */
 void failures_try_once_more(struct failures *failures);
 void failures_forget(struct failures *failures);
 void failures_note_copies(struct failures *failures, enum failures_copies copies);
 enum failures_copies failures_copies(const struct failures *failures);
 
-/* A crash from now on is this group's fault; NULL: it is nobody's. Loop thread only. */
+/* Attribute any crash from now on to this group; NULL: to no group. Loop thread only. */
 void failures_blame(struct failures *failures);
-/* Count crashes: handles those fatal signals that nobody handles yet. They end the process as before. */
+/* Install handlers that count crashes, for fatal signals that have none yet. The signals still end the process. */
 void failures_watch(void);
 
 #endif

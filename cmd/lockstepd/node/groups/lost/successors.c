@@ -9,7 +9,7 @@
 #include "cmd/lockstepd/util/uuid.h"
 #include "store/settings.h"
 
-/* A new group may get lost, too, and so on. */
+/* A successor can be lost and replaced, too. This bounds the length of such a chain. */
 #define GENERATIONS_MAX 64u
 #define NAME_BYTES 64u
 #define VALUE_BYTES 64u
@@ -93,7 +93,7 @@ static struct decision find_decision(struct node *node, unsigned i, enum success
     return d;
 }
 
-/* The group that takes the place of the one with `uuid`. */
+/* Find the group that replaces the one with `uuid`. */
 static bool next(struct node *node, unsigned i, const uint8_t uuid[16], struct successor *s)
 {
     const struct decision d = find_decision(node, i, SUCCESSOR_CLOSE, uuid);

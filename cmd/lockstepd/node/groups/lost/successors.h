@@ -1,6 +1,6 @@
-/* Groups that were lost, and the new groups that take their places (docs/internals/PROOFS.md, Regions). An operator
- * decides that a group is lost. The decision stands in the content of all other groups, as settings (store/settings.h),
- * so every node learns of it. Each step is recorded in all other groups before the next one begins:
+/* Groups that were lost, and the new groups that replace them (docs/internals/PROOFS.md, Regions). An operator decides
+ * that a group is lost. The decision is stored in the dataset of all other groups, as settings (store/settings.h), so
+ * every node learns of it. Each step is recorded in all other groups before the next one begins:
  *
  *   successor-of-OLDUUID  "NEWUUID HOME"  the old group is closed: nodes retire their copies, and no group opens any
  *                                         more what the old one has given to it
@@ -26,22 +26,22 @@ struct successor {
     unsigned generations; /* how many new groups there were since this node's copy; from 1 */
 };
 
-/* What takes the place of group `i` of this node, as far as this node knows. False: the group was not lost. */
+/* Find the group that replaces this node's group `i`, as far as this node knows. False: the group was not lost. */
 bool successor_find(struct node *node, unsigned i, struct successor *successor);
-/* Does the content of `group` say that the group with this uuid was lost? */
+/* True if the settings of `group` record that the group with this uuid was lost. */
 bool successor_is_recorded(struct group *group, const uint8_t uuid[16]);
-/* The origin that it names as the heir of this merge group, which has ended; 0: none. */
+/* The origin that receives the shares of the ended merge group `uuid`, by the settings of `group`; 0: none. */
 uint32_t successor_heir(struct group *group, const uint8_t uuid[16]);
-/* Does it say that this group has ended, or one that took its place? */
+/* True if the settings of `group` record that the group `uuid`, or one of its successors, has ended. */
 bool successor_is_tombstone(struct group *group, const uint8_t uuid[16]);
-/* By the content of `group` alone: replace `uuid` by that of the newest group in its place, and `home` and `source`,
- * too. They stay as they are if there is none. */
+/* Replace `uuid`, `home` and `source` by those of the newest successor that the settings of `group` record. They stay
+ * as they are if there is no successor. */
 void successor_follow(struct group *group, uint8_t uuid[16], char home[CONFIG_REGION_MAX + 1], uint64_t *source);
-/* Does it say that nodes may follow the group with this uuid? */
+/* True if the settings of `group` record that nodes may follow the group with this uuid. */
 bool successor_is_followed(struct group *group, const uint8_t uuid[16]);
-/* Are both the same group, or has the group `late` taken the place of the group `early`, directly or after others? */
+/* True if both uuids are equal, or the group `late` is a direct or indirect successor of the group `early`. */
 bool successor_comes_after(struct node *node, const uint8_t early[16], const uint8_t late[16]);
-/* Now and then, and before a group opens a prefix: retire the copies of groups that were lost. */
+/* Retire this node's replicas of lost groups. Call it periodically, and before a group opens a prefix. */
 void successors_tick(struct node *node);
 
 enum successor_step { SUCCESSOR_CLOSE, SUCCESSOR_SOURCE, SUCCESSOR_FOLLOW };
