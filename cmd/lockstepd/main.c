@@ -16,6 +16,7 @@
 #include "cmd/lockstepd/config/log.h"
 #include "cmd/lockstepd/config/machine.h"
 #include "cmd/lockstepd/config/usage.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/health/health.h"
 #include "cmd/lockstepd/health/startup.h"
 #include "cmd/lockstepd/node/limits/cores.h"
@@ -155,7 +156,7 @@ static void left_cb(void *ctx)
     struct program *program = ctx;
     health_close(program->health);
     sentinel_close(program->sentinel);
-    gate_close(program->sessions->gate);
+    gate_close(program->sessions->services->gate);
     sessions_stop(program->sessions);
     node_stop(program->node);
 }
@@ -314,6 +315,11 @@ static int exit_code(enum start_error error)
     return EXIT_FAIL_STOP;
 }
 
+static size_t query_cb(void *sessions, const void *frame, size_t len, const struct tls *tls, void *answer)
+{
+    return gate_query(((struct sessions *)sessions)->services->gate, frame, len, tls, answer);
+}
+
 /* Returns the exit code. */
 static int run(struct program *program)
 {
@@ -329,12 +335,16 @@ static int run(struct program *program)
         return EXIT_SYSTEM;
     }
     sessions_callbacks(program->sessions, &callbacks);
-    callbacks.query = gate_query;
+    callbacks.query = query_cb;
     enum start_error status = node_start(&program->loop, &program->config, program->dir, &callbacks, &program->node);
     health_startup_close(&program->startup);
     if (status == START_OK) {
-        status = sessions_attach(program->sessions, program->node, &program->loop) &&
-                         redirect_port_attach(program->sessions) && gate_open(program->sessions)
+        struct services *services = program->sessions->services;
+        if (sessions_attach(program->sessions, program->node, &program->loop) &&
+            redirect_port_attach(program->sessions)) {
+            services->gate = gate_open(program->sessions);
+        }
+        status = services->gate != NULL
                      ? health_open(program->node, program->sessions, &program->loop, &program->health)
                      : START_IO;
         status = status == START_OK ? sentinel_open(program->sessions, &program->sentinel) : status;

@@ -9,8 +9,8 @@
 #include "cmd/lockstepd/console/document.h"
 #include "cmd/lockstepd/console/health_poll.h"
 #include "cmd/lockstepd/console/overview.h"
-#include "cmd/lockstepd/control/control.h"
 #include "cmd/lockstepd/control/jobs/runner.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/node/backups/notices.h"
 #include "cmd/lockstepd/node/merge/list_snapshot.h"
 #include "cmd/lockstepd/node/shards/transaction_links.h"
@@ -20,39 +20,55 @@
 
 static bool attach_cb(struct sessions *sessions)
 {
-    bool is_attached = control_attach(sessions);
+    struct services *s = sessions->services;
 
+    s->ops_sampled_ms = uv_now(sessions->loop);
+    s->control = control_attach(sessions);
+    bool is_attached = s->control != NULL;
     for (struct shards *at = sessions->shards; at != NULL && is_attached; at = shards_next(at)) {
         is_attached = transaction_links_attach(at);
     }
-    sessions->overview->poll = health_poll_attach(sessions->shards, sessions->loop, document_write_report, sessions);
-    sessions->notices = notices_new(sessions->node, sessions->loop);
-    return is_attached && sessions->notices != NULL && sessions->overview->poll != NULL && redirects_attach(sessions) &&
+    s->overview->poll = health_poll_attach(sessions->shards, sessions->loop, document_write_report, sessions);
+    s->notices = notices_new(sessions->node, sessions->loop);
+    return is_attached && s->notices != NULL && s->overview->poll != NULL && redirects_attach(sessions) &&
            relay_attach(sessions) && forward_attach(sessions) && list_snapshot_attach(sessions->node);
 }
 
 static void turn_end_cb(void *sessions)
 {
-    control_turn_end(((struct sessions *)sessions)->control);
+    struct control *control = ((struct sessions *)sessions)->services->control;
+
+    if (control != NULL) {
+        control_turn_end(control);
+    }
 }
 
 static void tick_cb(struct sessions *sessions)
 {
+    struct services *s = sessions->services;
+    const uint64_t now_ms = uv_now(sessions->loop);
+
+    if (now_ms > s->ops_sampled_ms) {
+        s->ops_per_second = (sessions->commands_processed - s->ops_sampled) * 1000 / (now_ms - s->ops_sampled_ms);
+    }
+    s->ops_sampled = sessions->commands_processed;
+    s->ops_sampled_ms = now_ms;
     control_follow_new_groups(sessions);
-    notices_tick(sessions->notices);
+    notices_tick(s->notices);
     overview_tick(sessions);
 }
 
 static bool figures_cb(struct sessions *sessions, uint64_t id, const void *frame, size_t len)
 {
     return *(const uint8_t *)frame == FIGURES_CHANNEL ? overview_hear(sessions, id, frame, len)
-                                                      : notices_receive(sessions->notices, frame, len);
+                                                      : notices_receive(sessions->services->notices, frame, len);
 }
 
 static bool job_frame_cb(struct sessions *sessions, struct group *group, uint64_t peer, struct iovec frame)
 {
-    return sessions->jobs == NULL ||
-           job_calls_receive(&sessions->jobs->calls, group, (struct shard_peer){.id = peer}, frame);
+    struct control *control = sessions->services->control;
+
+    return control == NULL || job_calls_receive(&control->jobs->calls, group, (struct shard_peer){.id = peer}, frame);
 }
 
 struct sessions *wiring_new(void (*stop)(void *ctx), void *ctx)
@@ -70,9 +86,9 @@ struct sessions *wiring_new(void (*stop)(void *ctx), void *ctx)
     if (sessions == NULL) {
         return NULL;
     }
-    sessions->snapshot_holds = snapshot_holds_new(&sessions->timeouts);
-    sessions->overview = calloc(1, sizeof *sessions->overview);
-    if (sessions->snapshot_holds == NULL || sessions->overview == NULL) {
+    struct services *s = sessions->services = calloc(1, sizeof *s);
+    if (s == NULL || (s->snapshot_holds = snapshot_holds_new(&sessions->timeouts)) == NULL ||
+        (s->overview = calloc(1, sizeof *s->overview)) == NULL) {
         wiring_free(sessions);
         return NULL;
     }
@@ -81,10 +97,15 @@ struct sessions *wiring_new(void (*stop)(void *ctx), void *ctx)
 
 void wiring_free(struct sessions *sessions)
 {
-    hotkeys_free(sessions);
-    free(sessions->gate);
-    free(sessions->notices);
-    free(sessions->overview);
-    snapshot_holds_free(sessions->snapshot_holds);
+    struct services *s = sessions->services;
+
+    if (s != NULL) {
+        hotkeys_free(sessions);
+        free(s->gate);
+        free(s->notices);
+        free(s->overview);
+        snapshot_holds_free(s->snapshot_holds);
+        free(s);
+    }
     sessions_free(sessions);
 }

@@ -5,6 +5,7 @@
 #include "cmd/lockstepd/console/attempts.h"
 #include "cmd/lockstepd/console/console.h"
 #include "cmd/lockstepd/console/overview.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "net/http/http_basic.h"
 #include "tests/unit/fake_node.h"
@@ -244,10 +245,10 @@ START_TEST(a_backup_in_the_future_is_not_believed)
     figures[FIGURE_BACKUP] = now_s + 86400;
     figures_encode(figures, frame);
     ck_assert(overview_hear(fake_sessions, 2, frame, sizeof frame));
-    ck_assert_uint_eq(fake_sessions->overview->backup_s, now_s - 5);
-    fake_sessions->overview->backup_s = now_s + 86400; /* this node's own clock was wrong */
+    ck_assert_uint_eq(fake_sessions->services->overview->backup_s, now_s - 5);
+    fake_sessions->services->overview->backup_s = now_s + 86400; /* this node's own clock was wrong */
     overview_tick(fake_sessions);
-    ck_assert_uint_eq(fake_sessions->overview->backup_s, 0);
+    ck_assert_uint_eq(fake_sessions->services->overview->backup_s, 0);
 }
 END_TEST
 

@@ -34,16 +34,16 @@ static void measure_data(struct node *node, struct entry_terms *terms)
 }
 
 /* `name` and `password` get the texts that the terms point to. */
-static struct entry_terms find_terms(const struct sessions *owner, char name[RECORD_BYTES], char password[RECORD_BYTES])
+static struct entry_terms find_terms(const struct gate *gate, char name[RECORD_BYTES], char password[RECORD_BYTES])
 {
-    struct entry_terms terms = {.name = profile_cluster_name(owner->config),
-                                .feature_level = replica_feature_level_newest(group_replica(owner->first_group))};
+    struct entry_terms terms = {.name = profile_cluster_name(gate->config),
+                                .feature_level = replica_feature_level_newest(group_replica(gate->first_group))};
 
     if (terms.name[0] == '\0') {
-        terms.name = records_read(owner->first_group, RECORD_CLUSTER_NAME, name) ? name : owner->config->cluster_name;
+        terms.name = records_read(gate->first_group, RECORD_CLUSTER_NAME, name) ? name : gate->config->cluster_name;
     }
-    protection_find(owner, &terms, password);
-    measure_data(owner->node, &terms);
+    protection_find(gate, &terms, password);
+    measure_data(gate->node, &terms);
     return terms;
 }
 
@@ -65,24 +65,23 @@ static bool has_password_of(const struct acl_user *user, struct iovec claim, con
     return has;
 }
 
-static enum credential proved_credential(const struct sessions *owner, struct iovec claim,
-                                         const struct profile *profile)
+static enum credential proved_credential(const struct gate *gate, struct iovec claim, const struct profile *profile)
 {
-    const struct acl_users *users = &owner->rights->users;
+    const struct acl_users *users = &gate->rights->users;
     char key[PROOF_TEXT_BYTES];
 
     for (unsigned i = 0; i < users->n && (profile->safeguards & SAFEGUARD_PASSWORD) != 0; i++) {
-        if (may_add_members(owner->rights, users->at[i]) && has_password_of(users->at[i], claim, profile)) {
+        if (may_add_members(gate->rights, users->at[i]) && has_password_of(users->at[i], claim, profile)) {
             return CREDENTIAL_PASSWORD;
         }
     }
     proof_format(profile->token_key, key);
-    return tokens_has(owner->first_group, key) && proof_signature_fits(profile->token_key, claim, profile->token_proof)
+    return tokens_has(gate->first_group, key) && proof_signature_fits(profile->token_key, claim, profile->token_proof)
                ? CREDENTIAL_TOKEN
                : CREDENTIAL_NONE;
 }
 
-static void verify_proofs(const struct sessions *owner, const struct entry_terms *terms, const struct gate_case *c,
+static void verify_proofs(const struct gate *gate, const struct entry_terms *terms, const struct gate_case *c,
                           struct applicant *applicant)
 {
     const struct profile *profile = &c->result->profile;
@@ -94,7 +93,7 @@ static void verify_proofs(const struct sessions *owner, const struct entry_terms
                       proof_mac_fits(terms->password + 1, message, profile->password_proof);
 
     if (applicant->credential == CREDENTIAL_NONE) {
-        applicant->credential = fits ? CREDENTIAL_PASSWORD : proved_credential(owner, message, profile);
+        applicant->credential = fits ? CREDENTIAL_PASSWORD : proved_credential(gate, message, profile);
     }
     applicant->has_other_password = is_compared && !fits;
 }
@@ -103,11 +102,10 @@ static void verify_proofs(const struct sessions *owner, const struct entry_terms
 
 bool gate_judge(struct gate *gate, struct gate_case *c)
 {
-    const struct sessions *owner = gate->sessions;
     char name[RECORD_BYTES], password[RECORD_BYTES], removed_node[RECORD_BYTES];
-    const struct entry_terms terms = find_terms(owner, name, password);
-    const bool is_removed = removed_keys_find(owner->first_group, c->key, removed_node) &&
-                            !removed_keys_is_in_use(owner->first_group, owner->config, c->key, 0);
+    const struct entry_terms terms = find_terms(gate, name, password);
+    const bool is_removed = removed_keys_find(gate->first_group, c->key, removed_node) &&
+                            !removed_keys_is_in_use(gate->first_group, gate->config, c->key, 0);
     struct applicant applicant = {.kind = c->kind,
                                   .credential = c->credential,
                                   .is_expected = c->is_expected || c->credential == CREDENTIAL_COMMAND,
@@ -117,7 +115,7 @@ bool gate_judge(struct gate *gate, struct gate_case *c)
                                   .removed_node = is_removed ? removed_node : NULL};
 
     if (applicant.profile != NULL) {
-        verify_proofs(owner, &terms, c, &applicant);
+        verify_proofs(gate, &terms, c, &applicant);
     }
     c->credential = applicant.credential;
     const bool admits = rules_admit(&terms, &applicant, c->refusal);
@@ -136,10 +134,10 @@ void gate_report(struct gate *gate, struct session *session, const struct gate_c
     (void)snprintf(address, sizeof address, strchr(c->node.host, ':') != NULL ? "[%s]:%u" : "%s:%u", c->node.host,
                    c->node.port);
     if (line.refusal != NULL) {
-        node_log(gate->sessions->node, LOG_LEVEL_WARNING, "the %s at %s is not admitted: %s",
+        node_log(gate->node, LOG_LEVEL_WARNING, "the %s at %s is not admitted: %s",
                  c->kind == APPLICANT_SPARE ? "spare" : "node", address, c->refusal);
     } else {
-        node_log(gate->sessions->node, LOG_LEVEL_INFO, "the node at %s is admitted (credential: %s)%s", address,
+        node_log(gate->node, LOG_LEVEL_INFO, "the node at %s is admitted (credential: %s)%s", address,
                  line.credential != NULL ? line.credential : "none",
                  line.is_checked ? "" : ", unchecked: it does not answer, or runs a version before 0.5.0");
     }
@@ -162,7 +160,7 @@ void gate_notify(struct gate *gate, const struct gate_case *c)
 void gate_begin(struct gate *gate, struct gate_request *request)
 {
     for (unsigned i = 0; i < request->n; i++) {
-        request->since_ms = uv_now(gate->sessions->loop);
+        request->since_ms = uv_now(gate->loop);
         interviews_begin(&gate->interviews, &request->nodes[i], NULL);
     }
 }
@@ -212,10 +210,10 @@ static struct gate_case judge_all(struct gate *gate, const struct gate_request *
 }
 
 /* Then each node of a new shard must be checked now: later its own shard gives it data. */
-static bool is_protected(const struct sessions *owner)
+static bool is_protected(const struct gate *gate)
 {
     char name[RECORD_BYTES], password[RECORD_BYTES];
-    const struct entry_terms terms = find_terms(owner, name, password);
+    const struct entry_terms terms = find_terms(gate, name, password);
 
     return terms.needs_credential || (terms.safeguards & ~(uint32_t)SAFEGUARD_LOCAL_ONLY) != 0;
 }
@@ -231,14 +229,14 @@ bool gate_admit(struct gate *gate, struct call *call, const struct gate_request 
     }
     const struct gate_case c = judge_all(gate, request);
     const struct config_member *absent = find_outcome(gate, request, INTERVIEW_ABSENT);
-    if (request->kind == APPLICANT_SHARD && c.refusal[0] == '\0' && absent != NULL && is_protected(gate->sessions)) {
+    if (request->kind == APPLICANT_SHARD && c.refusal[0] == '\0' && absent != NULL && is_protected(gate)) {
         char why[sizeof absent->host + 80];
         (void)snprintf(why, sizeof why, "%s:%u does not answer: start it, or remove it from the new shard",
                        absent->host, absent->port);
         call_error(call, ERROR_CHANGE_LATER, why);
         return false;
     }
-    if (c.refusal[0] != '\0' && protection_is_unpublished(gate->sessions)) {
+    if (c.refusal[0] != '\0' && protection_is_unpublished(gate)) {
         call_error(call, ERROR_CHANGE_LATER, "the cluster has not logged its password yet");
         return false;
     }
@@ -252,47 +250,46 @@ bool gate_admit(struct gate *gate, struct call *call, const struct gate_request 
 
 /* --- This node as an applicant ------------------------------------------------------------------------------------ */
 
-static void heed_verdict(const struct sessions *owner, const struct verdict *verdict)
+static void heed_verdict(struct gate *gate, const struct verdict *verdict)
 {
-    char *logged = owner->gate->logged_refusal;
+    char *logged = gate->logged_refusal;
 
     if (verdict->admitted == profile_process()) {
         newcomer_admit();
     }
-    if (verdict->refusal[0] != '\0' && (newcomer_waits(owner->first_group) || owner->is_outside) &&
+    if (verdict->refusal[0] != '\0' && (newcomer_waits(gate->first_group) || gate->sessions->is_outside) &&
         !rules_is_same_reason(verdict->refusal, logged)) {
-        node_log(owner->node, LOG_LEVEL_WARNING, "the cluster does not admit this node: %s", verdict->refusal);
+        node_log(gate->node, LOG_LEVEL_WARNING, "the cluster does not admit this node: %s", verdict->refusal);
         memcpy(logged, verdict->refusal, sizeof verdict->refusal);
     }
 }
 
-static size_t answer_challenge(const struct sessions *owner, const struct challenge *challenge, const struct tls *tls,
+static size_t answer_challenge(struct gate *gate, const struct challenge *challenge, const struct tls *tls,
                                void *answer)
 {
-    struct memory_budget budget = *node_budget(owner->node);
+    struct memory_budget budget = *node_budget(gate->node);
 
-    heed_verdict(owner, &challenge->verdict);
+    heed_verdict(gate, &challenge->verdict);
     budget.n_groups = (unsigned)challenge->n_groups;
-    struct profile profile = profile_describe(owner->config, &budget);
-    profile.waits = newcomer_waits(owner->first_group);
-    profile.safeguards &= ~(owner->rights->inherits ? SAFEGUARD_PASSWORD : 0u);
+    struct profile profile = profile_describe(gate->config, &budget);
+    profile.waits = newcomer_waits(gate->first_group);
+    profile.safeguards &= ~(gate->rights->inherits ? SAFEGUARD_PASSWORD : 0u);
     if (profile_may_prove(tls)) {
-        profile_prove(&profile, owner->config, challenge->nonce);
+        profile_prove(&profile, gate->config, challenge->nonce);
     }
     memcpy(answer, &profile, sizeof profile);
     return sizeof profile;
 }
 
-size_t gate_query(void *sessions, const void *frame, size_t len, const struct tls *tls, void *answer)
+size_t gate_query(struct gate *gate, const void *frame, size_t len, const struct tls *tls, void *answer)
 {
-    const struct sessions *owner = sessions;
     struct challenge challenge;
 
-    if (owner->gate == NULL || uv_is_closing((uv_handle_t *)&owner->gate->timer)) {
+    if (gate == NULL || uv_is_closing((uv_handle_t *)&gate->timer)) {
         return 0;
     }
-    return challenge_decode(frame, len, &challenge) ? answer_challenge(owner, &challenge, tls, answer)
-                                                    : offers_answer(owner->gate, frame, len, tls, answer);
+    return challenge_decode(frame, len, &challenge) ? answer_challenge(gate, &challenge, tls, answer)
+                                                    : offers_answer(gate, frame, len, tls, answer);
 }
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
@@ -303,26 +300,30 @@ static void tick_cb(uv_timer_t *timer)
 
     interviews_tick(&gate->interviews);
     learners_tick(gate);
-    if (uv_now(timer->loop) >= gate->publish_ms && group_is_current(gate->sessions->first_group)) {
+    if (uv_now(timer->loop) >= gate->publish_ms && group_is_current(gate->first_group)) {
         gate->publish_ms = uv_now(timer->loop) + PUBLISH_MS;
-        publish_tick(gate->sessions);
+        publish_tick(gate);
     }
 }
 
-bool gate_open(struct sessions *sessions)
+struct gate *gate_open(struct sessions *sessions)
 {
     struct gate *gate = calloc(1, sizeof *gate);
 
     if (gate == NULL) {
-        return false;
+        return NULL;
     }
+    gate->node = sessions->node;
+    gate->first_group = sessions->first_group;
+    gate->config = sessions->config;
+    gate->loop = sessions->loop;
+    gate->rights = sessions->rights;
     gate->sessions = sessions;
-    interviews_init(&gate->interviews, sessions->loop, sessions->config, node_groups(sessions->node));
-    (void)uv_timer_init(sessions->loop, &gate->timer);
+    interviews_init(&gate->interviews, gate->loop, gate->config, node_groups(gate->node));
+    (void)uv_timer_init(gate->loop, &gate->timer);
     gate->timer.data = gate;
     (void)uv_timer_start(&gate->timer, tick_cb, TICK_MS, TICK_MS);
-    sessions->gate = gate;
-    return true;
+    return gate;
 }
 
 void gate_close(struct gate *gate)

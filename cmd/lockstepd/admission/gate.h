@@ -22,22 +22,27 @@ struct sessions;
 
 struct gate {
     /* public */
-    struct sessions *sessions;
+    struct node *node;
+    struct group *first_group;
+    struct config *config;
+    uv_loop_t *loop;
+    struct rights *rights;
     struct interviews interviews;
     struct offers offers;
     struct learners learners;
     /* private */
+    struct sessions *sessions; /* for the audit log and `is_outside` */
     uv_timer_t timer;
     uint64_t publish_ms;                        /* when to do that next */
     char logged_refusal[PROFILE_REFUSAL_BYTES]; /* the last one of this node */
 };
 
-/* Sets sessions->gate, which the owner of the sessions frees. False: out of memory. */
-bool gate_open(struct sessions *sessions);
+/* The caller releases the gate with gate_close and then free. NULL: out of memory. */
+struct gate *gate_open(struct sessions *sessions);
 /* Does nothing if `gate` is NULL. The loop must turn once before the memory is released. */
 void gate_close(struct gate *gate);
-/* node_sessions.query, whose `sessions` is a struct sessions: answers offers of spares, and challenges. */
-size_t gate_query(void *sessions, const void *frame, size_t len, const struct tls *tls, void *answer);
+/* Implements node_sessions.query: answers offers of spares, and challenges. Returns 0 if `gate` is NULL or closed. */
+size_t gate_query(struct gate *gate, const void *frame, size_t len, const struct tls *tls, void *answer);
 
 /* A node at the gate. */
 struct gate_case {

@@ -4,7 +4,6 @@
 #include "cmd/lockstepd/admission/named.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/session/rights.h"
-#include "cmd/lockstepd/session/sessions.h"
 
 /* A node that answers is interviewed at most once in this time. */
 #define INTERVAL_MS 300u
@@ -12,9 +11,9 @@
 static void judge(struct gate *gate, struct learner *learner, const char *address, struct gate_case *c)
 {
     c->key = c->result->key;
-    c->credential = named_is(gate->sessions->first_group, address) ? CREDENTIAL_COMMAND
-                    : c->key[0] != '\0'                            ? CREDENTIAL_CERTIFICATE
-                                                                   : CREDENTIAL_NONE;
+    c->credential = named_is(gate->first_group, address) ? CREDENTIAL_COMMAND
+                    : c->key[0] != '\0'                  ? CREDENTIAL_CERTIFICATE
+                                                         : CREDENTIAL_NONE;
     const bool is_refused = !gate_judge(gate, c);
     if (learner->process != c->result->profile.process || learner->is_refused != is_refused) {
         learner->process = c->result->profile.process;
@@ -26,7 +25,7 @@ static void judge(struct gate *gate, struct learner *learner, const char *addres
 
 static void check(struct gate *gate, struct learner *learner, const struct replica_server *server)
 {
-    const uint64_t now_ms = uv_now(gate->sessions->loop);
+    const uint64_t now_ms = uv_now(gate->loop);
     struct gate_case c = {.kind = APPLICANT_MEMBER, .node.id = server->id, .is_expected = true};
 
     if (learner->id != server->id) {
@@ -49,10 +48,10 @@ static void check(struct gate *gate, struct learner *learner, const struct repli
 
 void learners_tick(struct gate *gate)
 {
-    struct group *first = gate->sessions->first_group;
+    struct group *first = gate->first_group;
     struct replica_info info;
 
-    if (!replica_is_leader(group_replica(first)) || !group_is_current(first) || gate->sessions->rights->is_ignorant) {
+    if (!replica_is_leader(group_replica(first)) || !group_is_current(first) || gate->rights->is_ignorant) {
         return;
     }
     replica_info(group_replica(first), &info);

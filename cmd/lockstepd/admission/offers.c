@@ -10,7 +10,6 @@
 #include "cmd/lockstepd/node/groups/region_name.h"
 #include "cmd/lockstepd/node/spare/offer.h"
 #include "cmd/lockstepd/session/rights.h"
-#include "cmd/lockstepd/session/sessions.h"
 
 /* A chosen spare learns its id with its next offer, and each member that hangs delays that by a timeout. */
 #define START_S 10u
@@ -119,10 +118,10 @@ static bool was_met(struct group *first, const struct replica_info *info, const 
 }
 
 /* However short its spare-after, a spare must not take over from another one that is still starting. */
-static uint64_t after_us(const struct sessions *owner, const struct offer *offer)
+static uint64_t after_us(const struct gate *gate, const struct offer *offer)
 {
-    const bool replaces = replacement_newest(group_replica(owner->first_group))->stage == REPLACEMENT_RUNNING;
-    const uint64_t set_s = owner->config->spare_after_min_s, least_s = replaces && set_s < START_S ? START_S : set_s;
+    const bool replaces = replacement_newest(group_replica(gate->first_group))->stage == REPLACEMENT_RUNNING;
+    const uint64_t set_s = gate->config->spare_after_min_s, least_s = replaces && set_s < START_S ? START_S : set_s;
 
     return (offer->after_s > least_s ? offer->after_s : least_s) * 1000000;
 }
@@ -131,7 +130,7 @@ static uint64_t after_us(const struct sessions *owner, const struct offer *offer
 
 static bool is_offering(const struct gate *gate, const struct offering_spare *spare)
 {
-    return spare->offered_ms != 0 && uv_now(gate->sessions->loop) < spare->offered_ms + FORGET_MS;
+    return spare->offered_ms != 0 && uv_now(gate->loop) < spare->offered_ms + FORGET_MS;
 }
 
 /* Its place, or else that of the oldest offer. */
@@ -154,10 +153,10 @@ static struct offering_spare *note_offer(struct gate *gate, const struct config_
     struct offering_spare *spare = find_place(gate, node);
 
     if (!is_offering(gate, spare) || spare->process != process) {
-        *spare = (struct offering_spare){.process = process, .since_ms = uv_now(gate->sessions->loop)};
+        *spare = (struct offering_spare){.process = process, .since_ms = uv_now(gate->loop)};
     }
     spare->node = *node;
-    spare->offered_ms = uv_now(gate->sessions->loop);
+    spare->offered_ms = uv_now(gate->loop);
     return spare;
 }
 
@@ -219,7 +218,7 @@ static uint64_t find_member(struct group *first, const struct replica_info *info
 static const char *check(struct gate *gate, const struct replica_info *info, const struct offer *sent,
                          const char *address, const struct tls *tls)
 {
-    struct group *first = gate->sessions->first_group;
+    struct group *first = gate->first_group;
     struct gate_case c = {.kind = APPLICANT_SPARE, .is_old = offer_process(sent) == 0};
     char key[TLS_KEY_ID_BYTES] = "";
 
@@ -233,7 +232,7 @@ static const char *check(struct gate *gate, const struct replica_info *info, con
         interviews_begin(&gate->interviews, &c.node, NULL);
     }
     c.result = interviews_result(&gate->interviews, &c.node, spare->since_ms);
-    if (c.result == NULL || gate->sessions->rights->is_ignorant ||
+    if (c.result == NULL || gate->rights->is_ignorant ||
         (tls != NULL && c.result->key[0] != '\0' && strcmp(key, c.result->key) != 0)) {
         return OFFER_IS_CHECKED;
     }
@@ -256,9 +255,8 @@ static const char *check(struct gate *gate, const struct replica_info *info, con
 static uint64_t pass_on(struct gate *gate, const struct replica_info *info, const struct offer *offer,
                         const char **problem)
 {
-    struct group *first = gate->sessions->first_group;
-    const struct spare_offer spare = {offer->address, after_us(gate->sessions, offer),
-                                      was_met(first, info, offer->address)};
+    struct group *first = gate->first_group;
+    const struct spare_offer spare = {offer->address, after_us(gate, offer), was_met(first, info, offer->address)};
     const struct replacement before = *replacement_newest(group_replica(first));
     const uint64_t id = replacement_offer(group_replica(first), &spare, problem);
     const struct replacement *now = replacement_newest(group_replica(first));
@@ -284,7 +282,7 @@ static void note_objection(struct gate *gate, const char *address, uint64_t proc
 static const char *consider(struct gate *gate, const struct replica_info *info, const struct offer *offer,
                             const char *problem, struct offer_answer *answer)
 {
-    struct group *first = gate->sessions->first_group;
+    struct group *first = gate->first_group;
 
     memcpy(answer->group, group_uuid(first), sizeof answer->group);
     list_members(info, true, answer->members);
@@ -304,7 +302,7 @@ static const char *consider(struct gate *gate, const struct replica_info *info, 
 
 size_t offers_answer(struct gate *gate, const void *bytes, size_t len, const struct tls *tls, void *out)
 {
-    struct group *first = gate->sessions->first_group;
+    struct group *first = gate->first_group;
     struct offer_answer answer = {.magic = OFFER_MAGIC};
     struct replica_info info;
     struct offer offer;

@@ -6,10 +6,11 @@
 #include <string.h>
 
 #include "cmd/files/shard_uuid.h"
+#include "cmd/lockstepd/admission/gate.h"
+#include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/cluster_options.h"
 #include "cmd/lockstepd/session/rights.h"
-#include "cmd/lockstepd/session/sessions.h"
 #include "store/arg.h"
 #include "store/settings.h"
 
@@ -23,50 +24,50 @@ struct protection {
 };
 
 /* Then no node's `requirepass` has an effect. */
-static bool stores_default_user(const struct sessions *owner)
+static bool stores_default_user(const struct gate *gate)
 {
-    return rights_revision(owner->rights, owner->rights->users.standard) != 0;
+    return rights_revision(gate->rights, gate->rights->users.standard) != 0;
 }
 
-static bool is_in_first_shard(const struct sessions *owner)
+static bool is_in_first_shard(const struct gate *gate)
 {
-    return !shard_uuid_is_further(group_uuid(owner->first_group));
+    return !shard_uuid_is_further(group_uuid(gate->first_group));
 }
 
 /* This node's safeguards, as far as they have an effect. */
-static struct protection find_own(const struct sessions *owner)
+static struct protection find_own(const struct gate *gate)
 {
-    const struct rights *rights = owner->rights;
+    const struct rights *rights = gate->rights;
     const struct acl_user *standard = rights->users.standard;
     const bool is_open = standard->no_password && standard->enabled &&
                          rights_permit(rights, standard, "lockstep", "member") &&
-                         !certificates_are_compulsory(owner->config);
-    const bool shares_password = !stores_default_user(owner) && !rights->users.own_default;
-    struct protection own = {.bits = profile_safeguards(owner->config) | NEEDS_CREDENTIAL};
+                         !certificates_are_compulsory(gate->config);
+    const bool shares_password = !stores_default_user(gate) && !rights->users.own_default;
+    struct protection own = {.bits = profile_safeguards(gate->config) | NEEDS_CREDENTIAL};
 
     own.bits &= ~(is_open ? NEEDS_CREDENTIAL | SAFEGUARD_SHARED_USERS : 0u);
     own.bits &= ~(standard->no_password ? 0u : SAFEGUARD_LOCAL_ONLY);
-    own.bits &= ~(owner->config->sentinel_port != 0 ? 0u : SAFEGUARD_SENTINEL);
+    own.bits &= ~(gate->config->sentinel_port != 0 ? 0u : SAFEGUARD_SENTINEL);
     own.bits &= ~(shares_password ? 0u : SAFEGUARD_PASSWORD);
     if (shares_password && !rights->inherits) {
-        memcpy(own.password, owner->config->password, sizeof own.password);
+        memcpy(own.password, gate->config->password, sizeof own.password);
     }
     return own;
 }
 
 /* This node comes first. A member without a record has no protection. Returns their number. */
-static unsigned find_all(const struct sessions *owner, struct protection all[REPLICA_SERVERS_MAX + 1])
+static unsigned find_all(const struct gate *gate, struct protection all[REPLICA_SERVERS_MAX + 1])
 {
     char name[RECORD_BYTES], text[RECORD_BYTES], *rest;
     struct replica_info info;
     unsigned n = 0;
 
-    all[n++] = find_own(owner);
-    replica_info(group_replica(owner->first_group), &info);
+    all[n++] = find_own(gate);
+    replica_info(group_replica(gate->first_group), &info);
     for (const struct replica_server *s = info.servers; s < info.servers + info.n_servers; s++) {
         if (s->id != info.id) {
             (void)snprintf(name, sizeof name, RECORD_PREFIX "%" PRIu64, s->id);
-            (void)records_read(owner->first_group, name, text);
+            (void)records_read(gate->first_group, name, text);
             all[n] = (struct protection){.bits = (uint32_t)strtoul(text, &rest, 10)};
             if (strlen(rest) == sizeof all->password - 1) {
                 memcpy(all[n].password, rest, sizeof all->password);
@@ -98,34 +99,34 @@ static unsigned count_password(const struct protection *all, unsigned n, const c
 }
 
 /* The one that most members have as their own. The cluster's stays in a tie, and while members only inherit it. */
-static void find_password(const struct sessions *owner, const struct protection *all, unsigned n,
+static void find_password(const struct gate *gate, const struct protection *all, unsigned n,
                           char password[RECORD_BYTES])
 {
-    (void)records_read(owner->first_group, RECORD_PASSWORD, password);
+    (void)records_read(gate->first_group, RECORD_PASSWORD, password);
     for (unsigned i = 0; i < n; i++) {
         if (count_password(all, n, all[i].password) > count_password(all, n, password)) {
             memcpy(password, all[i].password, sizeof all->password);
         }
     }
-    if (stores_default_user(owner) || (is_in_first_shard(owner) && count_bit(all, n, SAFEGUARD_PASSWORD) == 0)) {
+    if (stores_default_user(gate) || (is_in_first_shard(gate) && count_bit(all, n, SAFEGUARD_PASSWORD) == 0)) {
         password[0] = '\0';
     }
 }
 
 /* A safeguard that fewer than half of the members have may be that of a dead node, whose record can't change. */
-void protection_find(const struct sessions *owner, struct entry_terms *terms, char password[RECORD_BYTES])
+void protection_find(const struct gate *gate, struct entry_terms *terms, char password[RECORD_BYTES])
 {
     struct protection all[REPLICA_SERVERS_MAX + 1];
-    const unsigned n = find_all(owner, all);
+    const unsigned n = find_all(gate, all);
     uint32_t bits = all[0].bits & ~(uint32_t)SAFEGUARD_PASSWORD;
     char passed[RECORD_BYTES];
 
     for (uint32_t bit = 1; bit <= NEEDS_CREDENTIAL; bit *= 2) {
         bits |= bit != SAFEGUARD_PASSWORD && 2 * count_bit(all, n, bit) >= n ? bit : 0u;
     }
-    find_password(owner, all, n, password);
-    if (password[0] == '\0' && owner->rights->users.own_default && !stores_default_user(owner)) {
-        memcpy(password, owner->config->password, sizeof owner->config->password);
+    find_password(gate, all, n, password);
+    if (password[0] == '\0' && gate->rights->users.own_default && !stores_default_user(gate)) {
+        memcpy(password, gate->config->password, sizeof gate->config->password);
     }
     if (password[0] != '\0') {
         bits =
@@ -133,20 +134,20 @@ void protection_find(const struct sessions *owner, struct entry_terms *terms, ch
     }
     terms->needs_credential = (bits & NEEDS_CREDENTIAL) != 0;
     terms->safeguards = bits & ~NEEDS_CREDENTIAL;
-    terms->password = stores_default_user(owner) ? NULL : password;
-    terms->passes_password = records_read(owner->first_group, RECORD_PASSWORD, passed);
+    terms->password = stores_default_user(gate) ? NULL : password;
+    terms->passes_password = records_read(gate->first_group, RECORD_PASSWORD, passed);
 }
 
-bool protection_is_unpublished(const struct sessions *owner)
+bool protection_is_unpublished(const struct gate *gate)
 {
     struct protection all[REPLICA_SERVERS_MAX + 1];
     char password[RECORD_BYTES];
 
-    if (owner->rights->uses_file || !is_in_first_shard(owner) || !cluster_options_are_shared(owner->first_group) ||
-        records_read(owner->first_group, RECORD_PASSWORD, password)) {
+    if (gate->rights->uses_file || !is_in_first_shard(gate) || !cluster_options_are_shared(gate->first_group) ||
+        records_read(gate->first_group, RECORD_PASSWORD, password)) {
         return false;
     }
-    find_password(owner, all, find_all(owner, all), password);
+    find_password(gate, all, find_all(gate, all), password);
     return password[0] != '\0';
 }
 
@@ -172,24 +173,24 @@ static void drop_former_members(struct group *first)
     }
 }
 
-void protection_publish(const struct sessions *owner)
+void protection_publish(const struct gate *gate)
 {
     struct protection all[REPLICA_SERVERS_MAX + 1];
     char name[RECORD_BYTES], text[RECORD_BYTES];
 
-    if (owner->rights->uses_file || owner->rights->is_ignorant) {
+    if (gate->rights->uses_file || gate->rights->is_ignorant) {
         return;
     }
-    const unsigned n = find_all(owner, all);
-    (void)snprintf(name, sizeof name, RECORD_PREFIX "%" PRIu64, owner->config->id);
+    const unsigned n = find_all(gate, all);
+    (void)snprintf(name, sizeof name, RECORD_PREFIX "%" PRIu64, gate->config->id);
     (void)snprintf(text, sizeof text, "%" PRIu32 "%s", all[0].bits, all[0].password);
-    records_write(owner->first_group, name, all[0].bits != 0 ? text : "");
-    if (!replica_is_leader(group_replica(owner->first_group))) {
+    records_write(gate->first_group, name, all[0].bits != 0 ? text : "");
+    if (!replica_is_leader(group_replica(gate->first_group))) {
         return;
     }
-    drop_former_members(owner->first_group);
-    if (is_in_first_shard(owner)) {
-        find_password(owner, all, n, text);
-        records_write(owner->first_group, RECORD_PASSWORD, text);
+    drop_former_members(gate->first_group);
+    if (is_in_first_shard(gate)) {
+        find_password(gate, all, n, text);
+        records_write(gate->first_group, RECORD_PASSWORD, text);
     }
 }

@@ -6,14 +6,14 @@
 #include "cmd/lockstepd/admission/rules.h"
 #include "cmd/lockstepd/node/admission/records.h"
 
-struct sessions;
+struct gate;
 
 /* Sets the terms on credential, safeguards and password, for which `password` gets the text. */
-void protection_find(const struct sessions *sessions, struct entry_terms *terms, char password[RECORD_BYTES]);
+void protection_find(const struct gate *gate, struct entry_terms *terms, char password[RECORD_BYTES]);
 /* True while the members have a password that they will pass on, and have not logged it yet. */
-bool protection_is_unpublished(const struct sessions *sessions);
+bool protection_is_unpublished(const struct gate *gate);
 /* Records this node's protection. A leader also drops the records of former members, and in the first shard updates
  * RECORD_PASSWORD. As publish_tick. */
-void protection_publish(const struct sessions *sessions);
+void protection_publish(const struct gate *gate);
 
 #endif

@@ -5,62 +5,62 @@
 #include <string.h>
 
 #include "cmd/files/shard_uuid.h"
+#include "cmd/lockstepd/admission/gate.h"
 #include "cmd/lockstepd/admission/protection.h"
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/node/admission/profile.h"
 #include "cmd/lockstepd/node/admission/removed_keys.h"
 #include "cmd/lockstepd/node/shards/calls.h"
-#include "cmd/lockstepd/session/sessions.h"
 #include "store/settings.h"
 
 /* The records of the newest ids stay, so that `lockstep member allow` can be repeated. */
 #define RECENT_IDS 64u
 
-static bool is_in_first_shard(const struct sessions *owner)
+static bool is_in_first_shard(const struct gate *gate)
 {
-    return !shard_uuid_is_further(group_uuid(owner->first_group));
+    return !shard_uuid_is_further(group_uuid(gate->first_group));
 }
 
 /* Without a record the name is the default. The leader may have joined without a name, so others fill the gap. */
-static void publish_name(const struct sessions *owner, bool leads)
+static void publish_name(const struct gate *gate, bool leads)
 {
-    const char *name = profile_cluster_name(owner->config);
+    const char *name = profile_cluster_name(gate->config);
     char known[RECORD_BYTES];
 
-    if (name[0] != '\0' && (leads || !records_read(owner->first_group, RECORD_CLUSTER_NAME, known))) {
+    if (name[0] != '\0' && (leads || !records_read(gate->first_group, RECORD_CLUSTER_NAME, known))) {
         const bool is_default = strcmp(name, config_option_find("cluster-name")->fallback) == 0;
-        records_write(owner->first_group, RECORD_CLUSTER_NAME, is_default ? "" : name);
+        records_write(gate->first_group, RECORD_CLUSTER_NAME, is_default ? "" : name);
     }
 }
 
-static void write_shared(const struct sessions *owner, const char *name, const char *text)
+static void write_shared(const struct gate *gate, const char *name, const char *text)
 {
     const struct iovec argv[] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("always"), arg_of(name), arg_of("text"),
                                  arg_of(text)};
 
-    if (is_in_first_shard(owner)) {
-        records_write(owner->first_group, name, text);
-    } else if (shards_are_on(owner->shards)) {
-        (void)shard_call(owner->shards, 0, argv, sizeof argv / sizeof argv[0], NULL, NULL);
+    if (is_in_first_shard(gate)) {
+        records_write(gate->first_group, name, text);
+    } else if (shards_are_on(node_shards(gate->node))) {
+        (void)shard_call(node_shards(gate->node), 0, argv, sizeof argv / sizeof argv[0], NULL, NULL);
     }
 }
 
 /* A key is pending until this shard's copy of the shared record shows the change. */
-static void publish_keys(const struct sessions *owner)
+static void publish_keys(const struct gate *gate)
 {
     char name[RECORD_BYTES], shared[sizeof REMOVED_KEYS_SHARED + RECORD_BYTES], text[RECORD_BYTES];
     struct store_setting setting;
 
-    for (unsigned i = 0; store_setting_at(group_store(owner->first_group), i, &setting); i++) {
+    for (unsigned i = 0; store_setting_at(group_store(gate->first_group), i, &setting); i++) {
         if (setting.value.iov_len == 0 || !arg_begins_with(setting.name, arg_of(REMOVED_KEYS_PENDING)) ||
             !arg_text(setting.name, name, sizeof name) || !arg_text(setting.value, text, sizeof text)) {
             continue;
         }
         (void)snprintf(shared, sizeof shared, REMOVED_KEYS_SHARED "%s", name + strlen(REMOVED_KEYS_PENDING));
-        if (records_is(owner->first_group, shared, text)) {
-            records_write(owner->first_group, name, "");
+        if (records_is(gate->first_group, shared, text)) {
+            records_write(gate->first_group, name, "");
         } else {
-            write_shared(owner, shared, text);
+            write_shared(gate, shared, text);
         }
     }
 }
@@ -96,21 +96,21 @@ static void remove_obsolete(struct group *first)
     }
 }
 
-void publish_tick(struct sessions *owner)
+void publish_tick(struct gate *gate)
 {
-    struct replica *replica = group_replica(owner->first_group);
+    struct replica *replica = group_replica(gate->first_group);
     const bool leads = replica_is_leader(replica);
 
     if (replica_is_loading(replica) || replica_is_removed(replica)) {
         return;
     }
-    removed_keys_tick(owner->first_group, owner->config);
-    if (is_in_first_shard(owner)) {
-        publish_name(owner, leads);
+    removed_keys_tick(gate->first_group, gate->config);
+    if (is_in_first_shard(gate)) {
+        publish_name(gate, leads);
     }
-    protection_publish(owner);
+    protection_publish(gate);
     if (leads) {
-        publish_keys(owner);
-        remove_obsolete(owner->first_group);
+        publish_keys(gate);
+        remove_obsolete(gate->first_group);
     }
 }

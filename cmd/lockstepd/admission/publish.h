@@ -3,9 +3,9 @@
 #ifndef LOCKSTEP_LOCKSTEPD_ADMISSION_PUBLISH_H
 #define LOCKSTEP_LOCKSTEPD_ADMISSION_PUBLISH_H
 
-struct sessions;
+struct gate;
 
 /* Submits what is missing. Call it a few times a second, while this node's copy of the first group is current. */
-void publish_tick(struct sessions *sessions);
+void publish_tick(struct gate *gate);
 
 #endif

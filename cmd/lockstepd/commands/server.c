@@ -8,6 +8,7 @@
 
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/console/overview.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/node/primary.h"
 #include "cmd/lockstepd/session/session.h"
 
@@ -124,7 +125,7 @@ static bool is_dispensable(struct sessions *owner)
         for (unsigned i = 0; i < info.n_servers; i++) {
             voters += info.servers[i].voter;
             others += info.servers[i].voter && info.servers[i].id != info.id && info.peers[i].connected &&
-                      overview_is_caught_up(owner->overview, info.servers[i].id, uv_now(owner->loop));
+                      overview_is_caught_up(owner->services->overview, info.servers[i].id, uv_now(owner->loop));
         }
         if (others <= voters / 2) {
             return false;

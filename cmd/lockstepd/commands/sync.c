@@ -12,6 +12,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/session.h"
 #include "store/export.h"
@@ -200,7 +201,7 @@ static void release_cb(struct wait *wait)
 {
     struct sync *sync = (struct sync *)wait;
 
-    wait->session->owner->is_syncing = false;
+    wait->session->owner->services->is_syncing = false;
     if (sync->pipe >= 0) {
         uv_close((uv_handle_t *)&sync->poll, closed_cb);
     } else {
@@ -225,8 +226,9 @@ static const char *refusal(const struct session *s)
         return "ERR This node has only the keys of its shard: use lockstep export, or redirect-port for this shard "
                "alone";
     }
-    return s->owner->is_syncing ? "ERR This node sends an RDB file already: try again later, or ask another node"
-                                : NULL;
+    return s->owner->services->is_syncing
+               ? "ERR This node sends an RDB file already: try again later, or ask another node"
+               : NULL;
 }
 
 void run_sync(struct call *call)
@@ -244,7 +246,7 @@ void run_sync(struct call *call)
         .pipe = -1};
     sync->wait.command = call->command->name;
     sync->wait.subcommand = "";
-    owner->is_syncing = true;
+    owner->services->is_syncing = true;
     session_wait(call->session, &sync->wait);
 }
 

@@ -6,6 +6,7 @@
 
 #include "cmd/lockstepd/acl/user.h"
 #include "cmd/lockstepd/calls/command.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/util/json.h"
 #include "cmd/lockstepd/console/health_poll.h"
 #include "cmd/lockstepd/console/overview.h"
@@ -304,7 +305,7 @@ static void write_events(struct resp_buffer *out, struct sessions *owner)
         [EVENT_SHARD_UP] = "shard-up", [EVENT_REPLACING] = "replacing",
         [EVENT_REPLACED] = "replaced", [EVENT_REPLACEMENT_CANCELLED] = "replacement-cancelled",
     };
-    const struct overview *o = owner->overview;
+    const struct overview *o = owner->services->overview;
 
     name(out, "events");
     text(out, "[");
@@ -415,8 +416,8 @@ static void write_all(struct resp_buffer *out, struct sessions *owner, const str
         text(out, "}");
     }
     text(out, "]");
-    health_poll_want_views(owner->overview->poll);
-    const struct iovec shards = balancer_recent_status(owner->balancer);
+    health_poll_want_views(owner->services->overview->poll);
+    const struct iovec shards = balancer_recent_status(owner->services->control->balancer);
     if (shards_are_on(owner->shards)) {
         number(out, "shard", shards_own(owner->shards));
     }

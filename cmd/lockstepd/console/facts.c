@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/console/health_poll.h"
 #include "cmd/lockstepd/console/overview.h"
 #include "cmd/lockstepd/control/jobs/runner.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/metrics/shards.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/backups/notices.h"
@@ -30,7 +31,7 @@ static void measure_node(struct sessions *owner, const struct replica_info *info
                          struct fact_node *node)
 {
     const uint64_t now_ms = uv_now(owner->loop);
-    const struct overview_node *known = overview_find(owner->overview, m->id);
+    const struct overview_node *known = overview_find(owner->services->overview, m->id);
 
     *node = (struct fact_node){.id = m->id, .port = m->port, .is_self = m->self, .differs = m->differs};
     (void)snprintf(node->host, sizeof node->host, "%s", m->host);
@@ -59,7 +60,7 @@ static void measure_group(struct sessions *owner, unsigned i, struct facts *fact
 {
     struct group *group = node_group(owner->node, i);
     struct fact_group *g = &facts->groups[facts->n_groups++];
-    const uint64_t leaderless_ms = owner->overview->groups[i].leaderless_ms;
+    const uint64_t leaderless_ms = owner->services->overview->groups[i].leaderless_ms;
     const struct shard_locks locks = shard_group_locks(owner, i);
     struct replica_damage_info damage;
     struct replica_info info;
@@ -81,8 +82,8 @@ static void measure_group(struct sessions *owner, unsigned i, struct facts *fact
                              .evicts = owner->config->maxmemory_policy != STORE_NOEVICTION,
                              .is_disputed = info.disputed != 0,
                              .repair = {damage.state, damage.missing_first, damage.missing_last},
-                             .owners = owner->overview->groups[i].ownership.faults,
-                             .ledgers = owner->ledgers[i].report};
+                             .owners = owner->services->overview->groups[i].ownership.faults,
+                             .ledgers = owner->services->ledgers[i].report};
     (void)snprintf(g->home, sizeof g->home, "%s", info.placement.home);
     g->is_copy =
         store_is_merge_group(g->name) && (facts->merge.name == NULL || strcmp(g->name, facts->merge.name) != 0);
@@ -138,9 +139,9 @@ static void measure_shards(struct sessions *owner, struct facts *facts)
         memcpy(facts->shard, own->name, sizeof facts->shard);
     }
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
-        facts->n_shards += health_poll_get(owner->overview->poll, number, &facts->shards[facts->n_shards]);
+        facts->n_shards += health_poll_get(owner->services->overview->poll, number, &facts->shards[facts->n_shards]);
     }
-    facts->poll_round_s = health_poll_round_s(owner->overview->poll);
+    facts->poll_round_s = health_poll_round_s(owner->services->overview->poll);
     facts->is_unconfirmed = confirmation_is_overdue(owner->shards);
     facts->is_outdated = rollback_is_proven(owner->shards);
 }
@@ -161,7 +162,7 @@ static void measure_spares(struct sessions *owner, struct facts *facts)
     for (unsigned i = 0; i < status.n_spares; i++) {
         facts->n_spares += address_parse(status.spares[i], &facts->spares[facts->n_spares]);
     }
-    facts->n_refused_spares = offers_refused(owner->gate, facts->refused_spares);
+    facts->n_refused_spares = offers_refused(owner->services->gate, facts->refused_spares);
     facts->replaced_id = status.last.stage == REPLACEMENT_RUNNING ? status.last.old_id : 0;
     facts->replacement_waits = status.waits;
 }
@@ -198,15 +199,15 @@ void facts_measure(struct facts *facts, struct sessions *owner)
     facts->refused_by = stats.refused_by;
     (void)snprintf(facts->refused_why, sizeof facts->refused_why, "%s", stats.refused_why);
     facts->has_met_other_history = strstr(stats.refused_why, GREETING_OTHER_HISTORY) != NULL;
-    facts->protection_of_shard = owner->overview->protection_of_shard;
-    facts->protection_of_any = owner->overview->protection_of_any;
-    facts->jobs = &owner->jobs->table;
-    facts->backup_s = owner->overview->backup_s;
-    facts->restore_point_s = notices_point_s(owner->notices);
-    facts->rehearsal_s = notices_rehearsal_s(owner->notices);
-    facts->rehearsal_deadline_ms = repositories_rehearsal_deadline_ms(notices_list(owner->notices));
-    facts->repository = repositories_newest(notices_list(owner->notices));
-    facts->restore_point_age_ms_max = repositories_age_ms_max(notices_list(owner->notices));
+    facts->protection_of_shard = owner->services->overview->protection_of_shard;
+    facts->protection_of_any = owner->services->overview->protection_of_any;
+    facts->jobs = &owner->services->control->jobs->table;
+    facts->backup_s = owner->services->overview->backup_s;
+    facts->restore_point_s = notices_point_s(owner->services->notices);
+    facts->rehearsal_s = notices_rehearsal_s(owner->services->notices);
+    facts->rehearsal_deadline_ms = repositories_rehearsal_deadline_ms(notices_list(owner->services->notices));
+    facts->repository = repositories_newest(notices_list(owner->services->notices));
+    facts->restore_point_age_ms_max = repositories_age_ms_max(notices_list(owner->services->notices));
 }
 
 struct fact_name facts_name(uint64_t id, const char *shard)

@@ -7,6 +7,7 @@
 
 #include "cmd/lockstepd/console/health_poll.h"
 #include "cmd/lockstepd/console/protection.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/metrics/shards.h"
 #include "cmd/lockstepd/metrics/table.h"
 #include "cmd/lockstepd/node/backups/notices.h"
@@ -92,7 +93,7 @@ static uint64_t troubles_of(struct overview *o, const struct sample *s)
 /* The table of measurements has all figures but those that depend on what the overview remembers. */
 static void measure(struct sessions *owner, uint64_t f[FIGURES_N])
 {
-    struct overview *o = owner->overview;
+    struct overview *o = owner->services->overview;
     const struct metric *rows[VIEW_ROWS_MAX];
     const unsigned n = metrics_of_view(VIEW_CONSOLE, NULL, rows);
     struct sample s;
@@ -111,7 +112,7 @@ static void measure(struct sessions *owner, uint64_t f[FIGURES_N])
     f[FIGURE_FAILED] = take_failures(o, owner);
     f[FIGURE_BACKUP] = o->backup_s;
     f[FIGURE_TROUBLES] = troubles_of(o, &s);
-    f[FIGURE_PROTECTION] = protection_measure(owner);
+    f[FIGURE_PROTECTION] = protection_measure(owner->config, owner->rights);
     f[FIGURE_LEVEL_MAX] = s.groups->replica.feature_level_max;
 }
 
@@ -132,7 +133,7 @@ const struct overview_event *overview_event_at(const struct overview *o, unsigne
 
 static void follow_leaders(struct sessions *owner, uint64_t now_ms)
 {
-    struct overview *o = owner->overview;
+    struct overview *o = owner->services->overview;
 
     for (unsigned i = 0; i < node_groups(owner->node) && i < CONFIG_GROUPS_MAX; i++) {
         const uint64_t leader = replica_leader(group_replica(node_group(owner->node, i)));
@@ -188,7 +189,7 @@ static void follow_replacement(struct sessions *owner)
     static const enum overview_event_kind kinds[] = {[REPLACEMENT_RUNNING] = EVENT_REPLACING,
                                                      [REPLACEMENT_DONE] = EVENT_REPLACED,
                                                      [REPLACEMENT_CANCELLED] = EVENT_REPLACEMENT_CANCELLED};
-    struct overview *o = owner->overview;
+    struct overview *o = owner->services->overview;
     struct replacement_status status;
 
     replacement_status(group_replica(owner->first_group), &status);
@@ -235,7 +236,7 @@ static bool is_member(const struct replica_info *info, uint64_t id)
 
 static void follow_members(struct sessions *owner, uint64_t now_ms)
 {
-    struct overview *o = owner->overview;
+    struct overview *o = owner->services->overview;
     struct replica_info info;
 
     replica_info(group_replica(owner->first_group), &info);
@@ -304,7 +305,7 @@ static void follow_ledgers(struct sessions *owner, uint64_t now_ms)
 {
     for (unsigned i = 0; i < node_groups(owner->node) && i < CONFIG_GROUPS_MAX; i++) {
         struct group *group = node_group(owner->node, i);
-        struct ledgers_survey *survey = &owner->ledgers[i];
+        struct ledgers_survey *survey = &owner->services->ledgers[i];
         const struct ledgers_moment now = {.steady_ms = now_ms,
                                            .wall_ms = wall_clock_us() / 1000,
                                            .limit_bytes = owner->config->maxmemory_of_group[i],
@@ -323,7 +324,7 @@ static void follow_owners(struct sessions *owner)
     unsigned i = 0;
 
     for (const struct shards *at = owner->shards; at != NULL; at = shards_next(at)) {
-        ownership_check(&owner->overview->groups[i++].ownership, at);
+        ownership_check(&owner->services->overview->groups[i++].ownership, at);
     }
 }
 
@@ -369,16 +370,16 @@ static struct store_forecast sum_peer_forecasts(const struct overview *o, uint64
 
 void overview_tick(struct sessions *owner)
 {
-    struct overview *o = owner->overview;
+    struct overview *o = owner->services->overview;
     const uint64_t now_ms = uv_now(owner->loop);
     uint64_t figures[FIGURES_N] = {0};
     uint8_t frame[FIGURES_FRAME_BYTES];
 
-    pace_tick(&owner->observer.pace, owner->ops_per_second);
+    pace_tick(&owner->observer.pace, owner->services->ops_per_second);
     follow_members(owner, now_ms);
     follow_leaders(owner, now_ms);
     follow_replacement(owner);
-    follow_shards(o, owner->notices);
+    follow_shards(o, owner->services->notices);
     shard_counters_tick(owner);
     follow_ledgers(owner, now_ms);
     follow_owners(owner);
@@ -404,16 +405,16 @@ void overview_note_backup(struct overview *o)
 
 bool overview_hear(struct sessions *owner, uint64_t id, const void *frame, size_t len)
 {
-    struct overview_node *node = id != 0 ? overview_find(owner->overview, id) : NULL;
+    struct overview_node *node = id != 0 ? overview_find(owner->services->overview, id) : NULL;
     uint64_t figures[FIGURES_N];
 
     if (!figures_decode(frame, len, figures)) {
         return false;
     }
     if (node != NULL) {
-        const uint64_t backup_s = figures[FIGURE_BACKUP], known_s = owner->overview->backup_s;
-        owner->overview->backup_s = backup_s > known_s && is_past(backup_s) ? backup_s : known_s;
-        take(owner->overview, node, figures, uv_now(owner->loop));
+        const uint64_t backup_s = figures[FIGURE_BACKUP], known_s = owner->services->overview->backup_s;
+        owner->services->overview->backup_s = backup_s > known_s && is_past(backup_s) ? backup_s : known_s;
+        take(owner->services->overview, node, figures, uv_now(owner->loop));
     }
     return true;
 }

@@ -6,16 +6,16 @@
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
 
-static bool is_open(const struct sessions *owner)
+static bool is_open(const struct config *config, const struct rights *rights)
 {
-    const char *rest = owner->config->addresses;
+    const char *rest = config->addresses;
     char address[CONFIG_WORD_BYTES];
     bool is_public = false;
 
     while (!is_public && config_next_word(&rest, address)) {
         is_public = address_is_public(address);
     }
-    return is_public && config_client_port(owner->config) != 0 && rights_admit_stranger(owner->rights, address) != NULL;
+    return is_public && config_client_port(config) != 0 && rights_admit_stranger(rights, address) != NULL;
 }
 
 static unsigned protection_of_tls(const struct config *config)
@@ -28,13 +28,13 @@ static unsigned protection_of_tls(const struct config *config)
            (config->tls_cert_file != NULL && config->peer_auth == TLS_AUTH_OPTIONAL ? PROTECTION_TLS_ROLLOUT : 0u);
 }
 
-uint64_t protection_measure(const struct sessions *owner)
+uint64_t protection_measure(const struct config *config, const struct rights *rights)
 {
-    const struct acl_user *standard = owner->rights->users.standard;
+    const struct acl_user *standard = rights->users.standard;
 
-    if (owner->rights->is_ignorant) {
+    if (rights->is_ignorant) {
         return FIGURE_UNKNOWN;
     }
-    return (standard->enabled && standard->no_password ? 0u : PROTECTION_PASSWORD) | protection_of_tls(owner->config) |
-           (is_open(owner) ? PROTECTION_OPEN : 0u);
+    return (standard->enabled && standard->no_password ? 0u : PROTECTION_PASSWORD) | protection_of_tls(config) |
+           (is_open(config, rights) ? PROTECTION_OPEN : 0u);
 }

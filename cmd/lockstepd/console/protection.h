@@ -18,8 +18,9 @@ enum protection {
 /* If one node has one of these, all need it. */
 #define PROTECTIONS_COMPARED (PROTECTION_PASSWORD | PROTECTIONS_OF_TLS)
 
-struct sessions;
+struct config;
+struct rights;
 /* FIGURE_UNKNOWN while the node does not know the cluster's users, and lets nobody in. */
-uint64_t protection_measure(const struct sessions *sessions);
+uint64_t protection_measure(const struct config *config, const struct rights *rights);
 
 #endif

@@ -8,19 +8,10 @@
 #include "cmd/lockstepd/control/jobs/runner.h"
 #include "cmd/lockstepd/control/move/move.h"
 #include "cmd/lockstepd/control/prefixes/conversion.h"
-#include "cmd/lockstepd/control/prefixes/opening.h"
 #include "cmd/lockstepd/control/prefixes/prefix_copy.h"
 #include "cmd/lockstepd/control/reconcile.h"
 #include "cmd/lockstepd/control/regions/heirs.h"
-#include "cmd/lockstepd/control/regions/naming.h"
 #include "cmd/lockstepd/control/regions/renewal.h"
-
-struct control {
-    struct node *node;
-    struct shards_module module;
-    struct naming naming;
-    struct openings openings;
-};
 
 static void tick_cb(void *ctx)
 {
@@ -46,31 +37,30 @@ void control_follow_new_groups(struct sessions *sessions)
     }
 }
 
-static bool attach_to_group(struct sessions *sessions, struct shards *shards)
+static bool attach_to_group(struct control *control, struct shards *shards)
 {
     struct mover *mover = conversion_attach(shards) && prefix_copy_attach(shards) ? mover_attach(shards) : NULL;
 
-    sessions->movers[node_number_of(sessions->node, shards_group(shards))] = mover;
+    control->movers[node_number_of(control->node, shards_group(shards))] = mover;
     return mover != NULL && reporter_attach(shards, mover) && reconcile_attach(shards);
 }
 
-bool control_attach(struct sessions *sessions)
+struct control *control_attach(struct sessions *sessions)
 {
     struct control *control = malloc(sizeof *control);
 
     if (control == NULL) {
-        return false;
+        return NULL;
     }
     *control = (struct control){.node = sessions->node, .module = {.ctx = control, .tick = tick_cb, .free = free}};
     openings_init(&control->openings, sessions->node);
     shards_attach(sessions->shards, &control->module);
-    sessions->control = control;
     for (struct shards *at = sessions->shards; at != NULL; at = shards_next(at)) {
-        if (!attach_to_group(sessions, at)) {
-            return false;
+        if (!attach_to_group(control, at)) {
+            return NULL;
         }
     }
-    sessions->balancer = balancer_attach(sessions->node);
-    sessions->jobs = job_runner_attach(sessions);
-    return sessions->balancer != NULL && sessions->jobs != NULL && copies_attach(sessions);
+    control->balancer = balancer_attach(sessions->node);
+    control->jobs = job_runner_attach(sessions);
+    return control->balancer != NULL && control->jobs != NULL && copies_attach(sessions) ? control : NULL;
 }

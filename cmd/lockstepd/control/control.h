@@ -3,10 +3,24 @@
 #ifndef LOCKSTEP_LOCKSTEPD_CONTROL_CONTROL_H
 #define LOCKSTEP_LOCKSTEPD_CONTROL_CONTROL_H
 
+#include "cmd/lockstepd/control/prefixes/opening.h"
+#include "cmd/lockstepd/control/regions/naming.h"
 #include "cmd/lockstepd/session/sessions.h"
 
-/* The node's shards stop and free all parts. False: out of memory. */
-bool control_attach(struct sessions *sessions);
+struct control {
+    /* public, read only */
+    struct mover *movers[CONFIG_GROUPS_MAX]; /* of each group: move/move.h */
+    struct balancer *balancer;               /* balancer/balancer.h */
+    struct job_runner *jobs;                 /* jobs/runner.h */
+    /* private */
+    struct node *node;
+    struct shards_module module;
+    struct naming naming;
+    struct openings openings;
+};
+
+/* The node's shards stop and free all parts. NULL: out of memory. */
+struct control *control_attach(struct sessions *sessions);
 /* At the end of each loop iteration, before the groups merge and propose. */
 void control_turn_end(struct control *control);
 /* Every second. A node of a region that was lost restarts, to take copies of the new groups. */

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/session/sessions.h"
 #include "cmd/lockstepd/util/wall_clock.h"
 #include "store/search.h"
@@ -46,7 +47,7 @@ void sample_take(struct sample *s, struct sessions *owner)
     assert(s->n_groups <= CONFIG_GROUPS_MAX);
     for (unsigned i = 0; i < s->n_groups; i++) {
         take_group(s, &s->groups[i], node_group(owner->node, i));
-        s->groups[i].ledgers = owner->ledgers[i].report;
+        s->groups[i].ledgers = owner->services->ledgers[i].report;
         store_forecast(group_store(s->groups[i].group), s->groups[i].is_copy ? 0 : owner->config->maxmemory_of_group[i],
                        s->now_us / 1000, &s->groups[i].forecast);
     }

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/session/sessions.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "cmd/lockstepd/util/json.h"
@@ -30,7 +31,7 @@ struct move_stats shard_move_stats(const struct sessions *owner)
     struct move_stats sum = {0};
 
     for (unsigned i = 0; i < node_groups(owner->node); i++) {
-        const struct move_stats *stats = mover_stats(owner->movers[i]);
+        const struct move_stats *stats = mover_stats(owner->services->control->movers[i]);
         sum.given += stats->given;
         sum.aborted += stats->aborted;
         sum.bytes_sent += stats->bytes_sent;

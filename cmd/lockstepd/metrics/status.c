@@ -5,6 +5,7 @@
 
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/admission/offers.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/groups/lost/successors.h"
 #include "cmd/lockstepd/session/session.h"
@@ -146,7 +147,7 @@ void status_spares_write(struct resp_buffer *out, struct sample *s, const struct
 void status_refused_spares_write(struct resp_buffer *out, struct sample *s, const struct group_sample *g)
 {
     struct refused_spare refused[REPLACEMENT_SPARES_MAX];
-    const unsigned n = offers_refused(s->owner->gate, refused);
+    const unsigned n = offers_refused(s->owner->services->gate, refused);
 
     (void)g;
     for (unsigned i = 0; i < n; i++) {

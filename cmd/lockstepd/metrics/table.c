@@ -12,6 +12,7 @@
 
 #include "cmd/lockstepd/audit/file.h"
 #include "cmd/lockstepd/calls/command.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/metrics/damage.h"
 #include "cmd/lockstepd/metrics/info.h"
 #include "cmd/lockstepd/metrics/merge.h"
@@ -141,8 +142,8 @@ static uint64_t memory_used(const struct sample *s)
 
 static uint64_t memory_peak(const struct sample *s)
 {
-    s->owner->memory_peak += minus(memory_used(s), s->owner->memory_peak);
-    return s->owner->memory_peak;
+    s->owner->services->memory_peak += minus(memory_used(s), s->owner->services->memory_peak);
+    return s->owner->services->memory_peak;
 }
 
 static struct metric_value memory_resident(struct sample *s)

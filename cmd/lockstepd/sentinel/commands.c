@@ -16,7 +16,7 @@ static const struct iovec default_user = {(void *)"default", 7};
 
 static bool is_trusted(const struct sentinel_client *c)
 {
-    return c->sentinel->sessions->config->sentinel_password[0] == '\0' || c->knows_password || c->user != NULL;
+    return c->sentinel->config->sentinel_password[0] == '\0' || c->knows_password || c->user != NULL;
 }
 
 static bool is_sentinel_password(const struct config *config, struct iovec name, struct iovec password)

@@ -58,8 +58,8 @@ static void publish_replica(const struct sentinel *s, const char *channel, const
 {
     const struct member *primary = primary_of(&s->view);
 
-    publish(s, channel, "slave %s:%u %s %u @ %s %s %u", m->host, m->port, m->host, m->port,
-            s->sessions->config->sentinel_name, primary->host, primary->port);
+    publish(s, channel, "slave %s:%u %s %u @ %s %s %u", m->host, m->port, m->host, m->port, s->config->sentinel_name,
+            primary->host, primary->port);
 }
 
 static void publish_sentinel(const struct sentinel *s, const char *channel, const struct member *m, unsigned port)
@@ -67,16 +67,16 @@ static void publish_sentinel(const struct sentinel *s, const char *channel, cons
     const struct member *primary = primary_of(&s->view);
     char id[NODE_NAME_LEN + 1];
 
-    member_name(s->sessions->node, m->id, id);
-    publish(s, channel, "sentinel %s %s %u @ %s %s %u", id, m->host, port, s->sessions->config->sentinel_name,
-            primary->host, primary->port);
+    member_name(s->node, m->id, id);
+    publish(s, channel, "sentinel %s %s %u @ %s %s %u", id, m->host, port, s->config->sentinel_name, primary->host,
+            primary->port);
 }
 
 /* --- Differences -------------------------------------------------------------------------------------------------- */
 
 static void announce_primary(const struct sentinel *s, const struct primary_view *before)
 {
-    const char *name = s->sessions->config->sentinel_name;
+    const char *name = s->config->sentinel_name;
     const struct member *old = primary_of(before), *new = primary_of(&s->view);
     const bool was_lost = before->state == PRIMARY_LOST, is_lost = s->view.state == PRIMARY_LOST;
 
@@ -118,9 +118,9 @@ void sentinel_refresh(struct sentinel *s)
     unsigned ports_before[REPLICA_SERVERS_MAX];
 
     memcpy(ports_before, s->sentinel_ports, sizeof ports_before);
-    primary_view_take(s->sessions->node, &s->view);
+    primary_view_take(s->node, &s->view);
     for (unsigned i = 0; i < s->view.n; i++) {
-        s->sentinel_ports[i] = node_sentinel_port(s->sessions->node, s->view.members[i].id);
+        s->sentinel_ports[i] = node_sentinel_port(s->node, s->view.members[i].id);
     }
     if (primary_of(&s->view) == NULL) {
         return;

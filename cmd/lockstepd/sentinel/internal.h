@@ -10,6 +10,9 @@
 enum sentinel_topic { SENTINEL_CHANNEL, SENTINEL_PATTERN };
 
 struct sentinel {
+    struct node *node;
+    const struct config *config;
+    uv_loop_t *loop;
     struct sessions *sessions;
     struct server *server;
     struct list clients;

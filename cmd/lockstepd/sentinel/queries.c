@@ -16,7 +16,7 @@
 
 static const char *master_name(const struct sentinel_client *c)
 {
-    return c->sentinel->sessions->config->sentinel_name;
+    return c->sentinel->config->sentinel_name;
 }
 
 /* The primary, as this client reaches it. False: this node knows no members yet. */
@@ -56,7 +56,7 @@ static struct counts count(const struct sentinel *s)
     struct member all[REPLICA_SERVERS_MAX];
     struct replica_info info;
     struct counts counts = {0};
-    const unsigned n = members_get_in(s->sessions->node, s->view.group, &info, all);
+    const unsigned n = members_get_in(s->node, s->view.group, &info, all);
 
     for (unsigned i = 0; i < n; i++) {
         counts.voters += all[i].voter;
@@ -104,7 +104,7 @@ static void put_instance(const struct sentinel *s, struct call *call, const stru
 {
     char id[NODE_NAME_LEN + 1], flags[48];
 
-    member_name(s->sessions->node, instance->member->id, id);
+    member_name(s->node, instance->member->id, id);
     (void)snprintf(flags, sizeof flags, instance->is_down ? "s_down,%s,disconnected" : "%s", instance->kind);
     resp_write_map(call->out, call->proto, COMMON_FIELDS + instance->n_more);
     put_text(call, "name", instance->name != NULL ? instance->name : id);
@@ -241,10 +241,9 @@ void sentinel_run_sentinels(struct sentinel_client *c, struct call *call)
 
 void sentinel_run_myid(struct sentinel_client *c, struct call *call)
 {
-    const struct sessions *sessions = c->sentinel->sessions;
     char id[NODE_NAME_LEN + 1];
 
-    member_name(sessions->node, sessions->config->id, id);
+    member_name(c->sentinel->node, c->sentinel->config->id, id);
     call_bulk_text(call, id);
 }
 
@@ -276,11 +275,10 @@ static const char *begin_transfer(const struct sentinel *s)
     if (count(s).successors == 0) {
         return "NOGOODSLAVE No suitable replica to promote";
     }
-    if (replica_leader(replica) == s->sessions->config->id) {
+    if (replica_leader(replica) == s->config->id) {
         return replica_transfer(replica, 0) == REPLICA_OK ? NULL : "INPROG Failover already in progress";
     }
-    return node_send_waiter(s->sessions->node, s->view.group, replica_leader(replica),
-                            (struct iovec){&request, sizeof request})
+    return node_send_waiter(s->node, s->view.group, replica_leader(replica), (struct iovec){&request, sizeof request})
                ? NULL
                : "ERR The leader runs an older version: use lockstep transfer";
 }
@@ -340,7 +338,7 @@ static bool section(const struct call *call, struct resp_buffer *text, const cha
 void sentinel_run_info(struct sentinel_client *c, struct call *call)
 {
     const struct sentinel *s = c->sentinel;
-    const struct config *config = s->sessions->config;
+    const struct config *config = s->config;
     char id[NODE_NAME_LEN + 1];
     struct server_stats server;
     struct node_stats node;
@@ -348,15 +346,15 @@ void sentinel_run_info(struct sentinel_client *c, struct call *call)
     struct member primary;
     const bool is_known = find_primary(c, &primary);
 
-    member_name(s->sessions->node, config->id, id);
+    member_name(s->node, config->id, id);
     server_stats(s->server, &server);
-    node_stats(s->sessions->node, &node);
+    node_stats(s->node, &node);
     resp_buffer_init(&text);
     if (section(call, &text, "Server")) {
         buffer_printf(&text, "redis_version:" REDIS_VERSION
                              "\r\nredis_mode:sentinel\r\nlockstep_version:" LOCKSTEP_VERSION "\r\n");
         buffer_printf(&text, "process_id:%d\r\nrun_id:%s\r\ntcp_port:%u\r\nuptime_in_seconds:%" PRIu64 "\r\n",
-                      (int)getpid(), id, config->sentinel_port, (uv_now(s->sessions->loop) - node.start_ms) / 1000);
+                      (int)getpid(), id, config->sentinel_port, (uv_now(s->loop) - node.start_ms) / 1000);
     }
     if (section(call, &text, "Clients")) {
         buffer_printf(&text, "connected_clients:%" PRIu64 "\r\nmaxclients:%u\r\n", server.current,

@@ -25,7 +25,7 @@ static bool execute(struct sentinel_client *c, const struct iovec *argv, unsigne
     if (may_wait && (command->flags & SENTINEL_WAITS) != 0 && s->view.state == PRIMARY_ELECTING &&
         (c->argv = args_copy(argv, argc)) != NULL) {
         c->argc = argc;
-        timeout_set(&s->sessions->timeouts, &c->deadline, uv_now(s->sessions->loop) + PRIMARY_WAIT_MS_MAX);
+        timeout_set(&s->sessions->timeouts, &c->deadline, uv_now(s->loop) + PRIMARY_WAIT_MS_MAX);
         return true;
     }
     command->run(c, &call);
@@ -89,7 +89,7 @@ static void tick_cb(struct timeout *timeout)
         s->has_served = false;
         send_clients_away(s->sessions);
     }
-    timeout_set(&s->sessions->timeouts, &s->tick, uv_now(s->sessions->loop) + TICK_MS);
+    timeout_set(&s->sessions->timeouts, &s->tick, uv_now(s->loop) + TICK_MS);
 }
 
 /* --- Connections -------------------------------------------------------------------------------------------------- */
@@ -137,7 +137,7 @@ static void tls_failed_cb(void *ctx, const char *peer_name, const char *why)
 {
     const struct sentinel *s = ctx;
 
-    node_log(s->sessions->node, 1, "TLS with the Sentinel client at %s failed: %s", peer_name, why);
+    node_log(s->node, 1, "TLS with the Sentinel client at %s failed: %s", peer_name, why);
 }
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
@@ -180,6 +180,9 @@ enum start_error sentinel_open(struct sessions *sessions, struct sentinel **sent
         return START_IO;
     }
     *sentinel = s;
+    s->node = sessions->node;
+    s->config = config;
+    s->loop = sessions->loop;
     s->sessions = sessions;
     s->tick.fired = tick_cb;
     list_init(&s->clients);
@@ -190,8 +193,8 @@ enum start_error sentinel_open(struct sessions *sessions, struct sentinel **sent
         node_log(sessions->node, 0, "sentinel-port %u: %s", config->sentinel_port, error);
         return status == UV_EACCES ? START_DENIED : START_PORT;
     }
-    sessions->changed = changed_cb;
-    sessions->changed_ctx = s;
+    sessions->hooks.changed = changed_cb;
+    sessions->hooks.changed_ctx = s;
     tick_cb(&s->tick);
     node_log(sessions->node, 2, "serving Sentinel clients on port %u%s, as %s", config->sentinel_port,
              keys != NULL ? " with TLS" : "", config->sentinel_name);
@@ -211,7 +214,7 @@ void sentinel_close(struct sentinel *s)
     if (s == NULL) {
         return;
     }
-    s->sessions->changed = NULL;
+    s->sessions->hooks.changed = NULL;
     timeout_clear(&s->sessions->timeouts, &s->tick);
     for (struct list *l = s->clients.next; l != &s->clients; l = l->next) {
         stop_waiting(LIST_OWNER(l, struct sentinel_client, link));

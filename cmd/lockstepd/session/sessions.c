@@ -124,15 +124,8 @@ static void close_gone(struct sessions *owner)
 static void cron_cb(uv_timer_t *timer)
 {
     struct sessions *owner = timer->data;
-    const uint64_t now_ms = uv_now(owner->loop);
-    const uint64_t elapsed_ms = now_ms - owner->ops_sampled_ms;
 
-    if (elapsed_ms > 0) {
-        owner->ops_per_second = (owner->commands_processed - owner->ops_sampled) * 1000 / elapsed_ms;
-    }
-    owner->ops_sampled = owner->commands_processed;
-    owner->ops_sampled_ms = now_ms;
-    close_idle(owner, now_ms);
+    close_idle(owner, uv_now(owner->loop));
     close_gone(owner);
     cut_off_tick(owner);
     subscriptions_tick(owner->subscriptions);
@@ -162,8 +155,8 @@ static bool waiter_cb(void *ctx, struct group *group, uint64_t peer, const void 
 
 static void note_change(const struct sessions *owner)
 {
-    if (owner->changed != NULL) {
-        owner->changed(owner->changed_ctx);
+    if (owner->hooks.changed != NULL) {
+        owner->hooks.changed(owner->hooks.changed_ctx);
     }
 }
 
@@ -253,7 +246,6 @@ bool sessions_attach(struct sessions *sessions, struct node *node, uv_loop_t *lo
         node_log(node, 1, "redirect yes has no effect: each region has a leader of its own");
     }
     sessions->loop = loop;
-    sessions->ops_sampled_ms = uv_now(loop);
     slow_calls_configure(sessions);
     sessions->saves.start_s = (uint64_t)time(NULL);
     timeouts_init(&sessions->timeouts, loop);

@@ -4,7 +4,6 @@
 
 #include "cmd/lockstepd/errors/error_counts.h"
 #include "cmd/lockstepd/node/shards/shards.h"
-#include "cmd/lockstepd/observe/ledgers.h"
 #include "cmd/lockstepd/observe/observer.h"
 #include "cmd/lockstepd/session/audit.h"
 #include "cmd/lockstepd/session/save.h"
@@ -19,16 +18,11 @@
 #include "store/script.h"
 
 struct client_request;
-struct collection;
-struct control;
-struct job_runner;
-struct notices;
-struct overview;
 struct own_commands;
 struct rights;
+struct services;
 struct session;
 struct sessions;
-struct snapshot_holds;
 
 /* What the layers above provide. */
 struct sessions_hooks {
@@ -43,6 +37,8 @@ struct sessions_hooks {
     bool (*close_when_answered)(struct session *session);
     void (*stop)(void *ctx); /* stop the node soon, but not before returning */
     void *stop_ctx;
+    void (*changed)(void *ctx); /* a leader, a member or a link has changed. Optional */
+    void *changed_ctx;
 };
 
 struct sessions {
@@ -78,11 +74,9 @@ struct sessions {
     struct redirects *redirects;   /* shards/redirect.h */
     struct forwarding *forwarding; /* shards/forward.h */
 
-    struct mover *movers[CONFIG_GROUPS_MAX]; /* of each group: control/move/move.h */
-    struct balancer *balancer;               /* control/balancer/balancer.h */
-    struct spares spare;                     /* requests: replies.c */
-    struct resp_buffer scratch;              /* for replies that nobody wants (CLIENT REPLY OFF) */
-    struct resp_buffer nowhere;              /* takes the rest of a reply whose client has gone */
+    struct spares spare;        /* requests: replies.c */
+    struct resp_buffer scratch; /* for replies that nobody wants (CLIENT REPLY OFF) */
+    struct resp_buffer nowhere; /* takes the rest of a reply whose client has gone */
     uv_timer_t cron;
     uint64_t commands_processed;
     uint64_t lists_by_id; /* grows with each CLIENT LIST and KILL */
@@ -91,24 +85,10 @@ struct sessions {
     struct error_counts errors;
     struct audit audit;
     struct saves saves;
-    uint64_t ops_per_second, ops_sampled, ops_sampled_ms;
-    uint64_t memory_peak;
     uint64_t clients_evicted;
-    bool restarts; /* the node stops in order to start again */
-    /* State of the layers above, which create and free it. */
-    struct snapshot_holds *snapshot_holds; /* snapshots that clients are reading */
-    struct control *control;
-    struct job_runner *jobs;
-    struct notices *notices;       /* of backup services: node/backups/notices.h */
-    struct overview *overview;     /* of all nodes: console/overview.h */
-    struct gate *gate;             /* admission/gate.h; NULL: there is no peer port, as in the simulator */
-    struct collection *collection; /* of HOTKEYS; NULL: there is none */
-    void (*changed)(void *ctx);    /* a leader, a member or a link has changed; NULL: nobody wants to know */
-    void *changed_ctx;
-    bool is_syncing;        /* a client gets an RDB file: SYNC */
-    struct merger *mergers; /* search/merger.h */
-    bool rewriting;         /* the configuration file: CONFIG REWRITE */
-    struct ledgers_survey ledgers[CONFIG_GROUPS_MAX];
+    bool restarts;             /* the node stops in order to start again */
+    struct merger *mergers;    /* search/merger.h */
+    struct services *services; /* of the layers above, and opaque here: control/services.h */
 };
 
 /* Copies the hooks. NULL: out of memory. */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "cmd/lockstepd/control/jobs/runner.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/util/uuid.h"
 #include "consensus/members/replacement.h"
 #include "tests/sim/groups/steps.h"
@@ -78,7 +79,7 @@ static void follow_jobs(struct watch *w, const struct process *p)
 {
     bool crashes = false, must_crash = false;
 
-    for (struct job_cursor at = {0}; job_table_next(&p->sessions->jobs->table, &at);) {
+    for (struct job_cursor at = {0}; job_table_next(&p->sessions->services->control->jobs->table, &at);) {
         struct job *known = &w->jobs[at.job->id - 1];
         if (at.job->version > known->version) {
             unsigned *crashed = &w->crashed_phases[at.job->id - 1];

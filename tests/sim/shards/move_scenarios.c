@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/control/move/move.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/session/sessions.h"
 #include "store/migration.h"
 #include "tests/sim/groups/knob_taps.h"
@@ -299,7 +300,7 @@ static void shards_target_full(struct sim_cluster *first)
     (void)sharded_until(s, has_batches, NULL, "the target gets a batch");
     limit_memory(s, TARGET, 1);
     shard_step_settle(s, SOURCE);
-    const char *why = mover_stats(shard_step_leader(s, SOURCE)->sessions->movers[0])->aborted_why;
+    const char *why = mover_stats(shard_step_leader(s, SOURCE)->sessions->services->control->movers[0])->aborted_why;
     shard_step_require(s, strstr(why, "OOM ") != NULL, "the source says that the target is full");
     shard_step_expect(s, SOURCE, "STRLEN {m}large0", "20000");
     shard_step_expect(s, TARGET, "GET {t}key", "b");

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/control/move/move.h"
+#include "cmd/lockstepd/control/services.h"
 #include "tests/sim/shards/sharded.h"
 #include "store/prefixes.h"
 #include "store/prepared.h"
@@ -100,7 +101,8 @@ static void check_reason(const struct owners_shard *shard)
 
     for (unsigned i = 0; i < s->n_nodes && !s->owners.expects_difference; i++) {
         const struct process *process = &s->processes[shard->number * s->n_nodes + i];
-        const char *why = process->is_up ? mover_stats(process->sessions->movers[shard->group])->aborted_why : "";
+        const char *why =
+            process->is_up ? mover_stats(process->sessions->services->control->movers[shard->group])->aborted_why : "";
         for (size_t k = 0; k < sizeof bugs / sizeof bugs[0]; k++) {
             if (strstr(why, bugs[k]) != NULL) {
                 sim_world_violation(&s->world, "moved keys", "shard %u aborts a move: %s", shard->number, why);

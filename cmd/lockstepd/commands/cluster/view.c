@@ -5,6 +5,7 @@
 
 #include "cmd/lockstepd/console/facts.h"
 #include "cmd/lockstepd/console/overview.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/node/primary.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
@@ -12,7 +13,7 @@
 /* A follower waits a moment: it serves clients before all of its links are up. */
 static bool is_healthy(struct sessions *owner, const struct replica_info *info, const struct member *m)
 {
-    const struct overview_node *known = overview_find(owner->overview, m->id);
+    const struct overview_node *known = overview_find(owner->services->overview, m->id);
     const uint64_t silent_ms = known != NULL && known->silent_ms != 0 ? uv_now(owner->loop) - known->silent_ms : 0;
 
     return m->self || m->leader || m->connected || (info->role != REPLICA_LEADER && silent_ms / 1000 < FACTS_DOWN_S);

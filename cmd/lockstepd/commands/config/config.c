@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/commands/config/config_set.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/session/session.h"
 #include "store/glob.h"
 
@@ -128,6 +129,6 @@ void run_config_resetstat(struct call *call)
     owner->errors.n = 0;
     owner->errors.total = 0;
     meter_reset(&owner->observer.meter);
-    owner->ops_sampled = 0;
+    owner->services->ops_sampled = 0;
     call_ok(call);
 }

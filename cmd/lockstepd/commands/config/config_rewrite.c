@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "cmd/lockstepd/config/rewrite.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/util/small_file.h"
 #include "cmd/lockstepd/session/rights.h"
@@ -79,7 +80,7 @@ static void done_cb(uv_work_t *work, int status)
     struct rewrite *r = work->data;
 
     r->working = false;
-    r->owner->rewriting = false;
+    r->owner->services->rewriting = false;
     if (r->abandoned) {
         free(r);
         return;
@@ -97,7 +98,7 @@ static void begin_cb(struct wait *wait)
 {
     struct rewrite *r = (struct rewrite *)wait;
 
-    if (r->owner->rewriting) {
+    if (r->owner->services->rewriting) {
         struct call call = wait_call(wait);
         call_error(&call, "ERR Rewriting config file: another client is doing so");
         wait_end(wait);
@@ -105,7 +106,7 @@ static void begin_cb(struct wait *wait)
     }
     r->work.data = r;
     r->working = true;
-    r->owner->rewriting = true;
+    r->owner->services->rewriting = true;
     (void)uv_queue_work(r->owner->loop, &r->work, work_cb, done_cb);
 }
 

@@ -7,6 +7,7 @@
 #include "cmd/lockstepd/commands/figures/hotkeys.h"
 
 #include "cmd/lockstepd/calls/command.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/slow_calls.h"
 #include "cmd/lockstepd/util/wall_clock.h"
@@ -41,7 +42,7 @@ static void read_cpu(uint64_t *user_ms, uint64_t *system_ms)
 
 static void stop(struct sessions *owner)
 {
-    struct collection *c = owner->collection;
+    struct collection *c = owner->services->collection;
 
     c->active = false;
     c->end_ms = uv_now(owner->loop);
@@ -55,7 +56,7 @@ static void stop(struct sessions *owner)
 /* Stop if the time is over. */
 static void look(struct sessions *owner)
 {
-    const struct collection *c = owner->collection;
+    const struct collection *c = owner->services->collection;
 
     if (c != NULL && c->active && c->duration_ms > 0 && uv_now(owner->loop) >= c->start_ms + c->duration_ms) {
         stop(owner);
@@ -64,11 +65,11 @@ static void look(struct sessions *owner)
 
 void hotkeys_free(struct sessions *owner)
 {
-    if (owner->collection != NULL) {
-        hotkeys_clear(&owner->collection->times);
-        hotkeys_clear(&owner->collection->sizes);
-        free(owner->collection);
-        owner->collection = NULL;
+    if (owner->services->collection != NULL) {
+        hotkeys_clear(&owner->services->collection->times);
+        hotkeys_clear(&owner->services->collection->sizes);
+        free(owner->services->collection);
+        owner->services->collection = NULL;
     }
 }
 
@@ -105,7 +106,7 @@ static void add_key(void *ctx, struct iovec key, unsigned use)
 static void each_cb(void *ctx, const struct meter_call *call)
 {
     struct sessions *owner = ctx;
-    struct collection *c = owner->collection;
+    struct collection *c = owner->services->collection;
     struct shares shares = {.collection = c, .ns = call->ns, .bytes = call->request_bytes + call->reply_bytes};
 
     look(owner);
@@ -200,7 +201,7 @@ void run_hotkeys_start(struct call *call)
     unsigned next;
 
     look(owner);
-    if (owner->collection != NULL && owner->collection->active) {
+    if (owner->services->collection != NULL && owner->services->collection->active) {
         call_error(call, "ERR hotkey tracking session already in progress");
         return;
     }
@@ -217,15 +218,15 @@ void run_hotkeys_start(struct call *call)
         }
     }
     hotkeys_free(owner);
-    owner->collection = malloc(sizeof *owner->collection);
-    if (owner->collection == NULL) {
+    owner->services->collection = malloc(sizeof *owner->services->collection);
+    if (owner->services->collection == NULL) {
         call_error(call, "ERR out of memory");
         return;
     }
     read.start_wall_ms = wall_clock_us() / 1000;
     read.start_ms = uv_now(owner->loop);
     read_cpu(&read.user_ms, &read.system_ms);
-    *owner->collection = read;
+    *owner->services->collection = read;
     owner->observer.meter.each = each_cb;
     slow_calls_configure(owner);
     call_ok(call);
@@ -238,7 +239,7 @@ void run_hotkeys_stop(struct call *call)
     struct sessions *owner = call->session->owner;
 
     look(owner);
-    if (owner->collection == NULL || !owner->collection->active) {
+    if (owner->services->collection == NULL || !owner->services->collection->active) {
         resp_write_null(call->out, call->proto);
         return;
     }
@@ -251,7 +252,7 @@ void run_hotkeys_reset(struct call *call)
     struct sessions *owner = call->session->owner;
 
     look(owner);
-    if (owner->collection != NULL && owner->collection->active) {
+    if (owner->services->collection != NULL && owner->services->collection->active) {
         call_error(call, "ERR hotkey tracking session in progress, stop tracking first");
         return;
     }
@@ -267,7 +268,7 @@ static void write_number(struct call *call, const char *name, uint64_t value)
 
 static void write_keys(struct call *call, const char *name, struct hotkeys *keys, uint64_t unit)
 {
-    const struct collection *c = call->session->owner->collection;
+    const struct collection *c = call->session->owner->services->collection;
     unsigned n = 0;
 
     hotkeys_sort(keys);
@@ -285,7 +286,7 @@ static void write_keys(struct call *call, const char *name, struct hotkeys *keys
 void run_hotkeys_get(struct call *call)
 {
     struct sessions *owner = call->session->owner;
-    struct collection *c = owner->collection;
+    struct collection *c = owner->services->collection;
     uint64_t user_ms, system_ms;
 
     look(owner);

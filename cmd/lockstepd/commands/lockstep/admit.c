@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/admission/named.h"
 #include "cmd/lockstepd/admission/tokens.h"
 #include "cmd/lockstepd/commands/lockstep/change.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/admission/removed_keys.h"
@@ -50,10 +51,10 @@ static void reply_replacement(struct call *call, uint64_t id, const char *addres
 
     if (status == REPLICA_OK && address[0] != '\0') {
         named_record(owner->first_group);
-    } else if (status == REPLICA_OK && is_new && owner->gate != NULL) {
-        offers_report_choice(owner->gate, call->session, replacement_newest(replica)->address);
+    } else if (status == REPLICA_OK && is_new && owner->services->gate != NULL) {
+        offers_report_choice(owner->services->gate, call->session, replacement_newest(replica)->address);
     }
-    if (why == replacement_no_spare && offers_refused(owner->gate, refused) > 0) {
+    if (why == replacement_no_spare && offers_refused(owner->services->gate, refused) > 0) {
         (void)snprintf(text, sizeof text, "no spare waits but the one at %s:%u, which is not admitted: %s",
                        refused->node.host, refused->node.port, refused->why);
         why = text;
@@ -80,7 +81,9 @@ static void remove_key(const struct sessions *owner, struct member_change *c)
     const struct shard *shard =
         shards_own(owner->shards) != 0 ? shards_get(owner->shards, shards_own(owner->shards)) : NULL;
     const struct interview_result *asked =
-        c->old_node.n > 0 ? interviews_result(&owner->gate->interviews, c->old_node.nodes, c->old_node.since_ms) : NULL;
+        c->old_node.n > 0
+            ? interviews_result(&owner->services->gate->interviews, c->old_node.nodes, c->old_node.since_ms)
+            : NULL;
     char name[RECORD_BYTES];
 
     if (asked != NULL && asked->outcome == INTERVIEW_ANSWERED && asked->profile.id == c->id) {
@@ -101,8 +104,8 @@ static void begin_cb(struct wait *wait)
     const struct sessions *owner = wait->session->owner;
 
     wait->deadline_ms = uv_now(owner->loop) + GATE_WAIT_MS;
-    gate_begin(owner->gate, &c->new_node);
-    gate_begin(owner->gate, &c->old_node);
+    gate_begin(owner->services->gate, &c->new_node);
+    gate_begin(owner->services->gate, &c->old_node);
 }
 
 /* The key is recorded before the node is removed, so that a crash in between can't leave it valid. But a cluster that
@@ -115,10 +118,11 @@ static bool answer_cb(struct wait *wait, bool late)
     char name[RECORD_BYTES];
 
     if (c->stage == CHANGE_INTERVIEWS) {
-        if (!late && !(gate_is_ready(owner->gate, &c->new_node) && gate_is_ready(owner->gate, &c->old_node))) {
+        if (!late && !(gate_is_ready(owner->services->gate, &c->new_node) &&
+                       gate_is_ready(owner->services->gate, &c->old_node))) {
             return false;
         }
-        if (!gate_admit(owner->gate, &call, &c->new_node)) {
+        if (!gate_admit(owner->services->gate, &call, &c->new_node)) {
             return true;
         }
         remove_key(owner, c);
@@ -154,7 +158,7 @@ static void plan(const struct sessions *owner, struct member_change *c)
     for (unsigned i = 0; i < info.n_servers; i++) {
         member = info.servers[i].id == c->id ? &info.servers[i] : member;
     }
-    if (owner->gate == NULL || info.role != REPLICA_LEADER || (member == NULL) != (c->action == MEMBER_ADD) ||
+    if (owner->services->gate == NULL || info.role != REPLICA_LEADER || (member == NULL) != (c->action == MEMBER_ADD) ||
         (c->action == MEMBER_REPLACE && last->stage == REPLACEMENT_RUNNING && last->old_id == c->id)) {
         return;
     }

@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "cmd/lockstepd/commands/lockstep/change.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/control/jobs/runner.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
@@ -25,7 +26,7 @@ struct change {
 
 static struct job_table *table_of(const struct call *call)
 {
-    struct job_table *table = &call->session->owner->jobs->table;
+    struct job_table *table = &call->session->owner->services->control->jobs->table;
 
     job_table_refresh(table);
     return table;

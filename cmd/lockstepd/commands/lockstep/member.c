@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/admission/offers.h"
 #include "cmd/lockstepd/commands/lockstep/admit.h"
 #include "cmd/lockstepd/commands/lockstep/change.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/groups/membership.h"
 #include "cmd/lockstepd/node/join.h"
@@ -94,7 +95,7 @@ static void take_port_of_spare(struct call *call, struct config_member *member)
     struct refused_spare refused[REPLACEMENT_SPARES_MAX];
     struct config_member spare = {0};
 
-    for (unsigned i = offers_refused(call->session->owner->gate, refused); i-- > 0;) {
+    for (unsigned i = offers_refused(call->session->owner->services->gate, refused); i-- > 0;) {
         if (refused[i].node.port == member->port && strcmp(refused[i].node.host, member->host) == 0) {
             member->peer_port = refused[i].node.peer_port;
         }

@@ -6,6 +6,7 @@
 
 #include "cmd/lockstepd/admission/gate.h"
 #include "cmd/lockstepd/commands/lockstep/change.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/control/balancer/balancer.h"
@@ -236,7 +237,7 @@ static void answer(struct call *call, bool asks_status, struct reply_reader *rep
     if (reply != NULL) {
         reply_play(reply, &render.reply);
     } else if (asks_status && shards_are_on(call->session->owner->shards)) {
-        balancer_own_status(call->session->owner->balancer, true, &render.reply);
+        balancer_own_status(call->session->owner->services->control->balancer, true, &render.reply);
     } else {
         call_error(call, ERROR_CHANGE_LATER, "the first shard has no leader that answers: the command may be repeated");
     }
@@ -267,7 +268,8 @@ static void call_cb(struct wait *wait)
 {
     struct shard_wait *w = (struct shard_wait *)wait;
 
-    w->is_called = balancer_call(wait->session->owner->balancer, wait->argv + 2, wait->argc - 2, answered_cb, w);
+    w->is_called = balancer_call(wait->session->owner->services->control->balancer, wait->argv + 2, wait->argc - 2,
+                                 answered_cb, w);
     if (!w->is_called) {
         wait_fail(wait, ERROR_NO_MEMORY);
     }
@@ -276,12 +278,12 @@ static void call_cb(struct wait *wait)
 static void interview_cb(struct wait *wait)
 {
     wait->deadline_ms = uv_now(wait->session->owner->loop) + GATE_WAIT_MS;
-    gate_begin(wait->session->owner->gate, &((struct shard_wait *)wait)->new_nodes);
+    gate_begin(wait->session->owner->services->gate, &((struct shard_wait *)wait)->new_nodes);
 }
 
 static bool is_interviewed_cb(const struct wait *wait)
 {
-    return gate_is_ready(wait->session->owner->gate, &((const struct shard_wait *)wait)->new_nodes);
+    return gate_is_ready(wait->session->owner->services->gate, &((const struct shard_wait *)wait)->new_nodes);
 }
 
 static void admit_cb(struct wait *wait)
@@ -290,7 +292,7 @@ static void admit_cb(struct wait *wait)
 
     if (!wait_is_permitted(wait)) {
         wait_fail(wait, ERROR_RULES_CHANGED);
-    } else if (gate_admit(wait->session->owner->gate, &call, &((struct shard_wait *)wait)->new_nodes)) {
+    } else if (gate_admit(wait->session->owner->services->gate, &call, &((struct shard_wait *)wait)->new_nodes)) {
         call_cb(wait);
     } else {
         wait_end(wait);
@@ -304,7 +306,7 @@ static void find_new_nodes(const struct call *call, struct gate_request *request
     const struct shard_list *known = shards_list(owner->shards);
     struct shard shard = {0};
 
-    if (owner->gate == NULL || !arg_is(call->argv[2], "add") ||
+    if (owner->services->gate == NULL || !arg_is(call->argv[2], "add") ||
         !admin_read_shard(call->argv + 2, call->argc - 2, &shard) || !shard_uuid_is_further(shard.uuid) ||
         !shard_uuid_same_cluster(shard.uuid, shards_uuid(owner->shards)) ||
         (known != NULL && shard_list_find(known, shard.uuid) < STORE_SHARDS_MAX)) {
@@ -403,7 +405,7 @@ void run_lockstep_shard(struct call *call)
     } else if (!are_on && asks_status) {
         struct render render;
         render_init(&render, call->out, call->proto);
-        balancer_own_status(owner->balancer, confirm_has_failed(call, NULL), &render.reply);
+        balancer_own_status(owner->services->control->balancer, confirm_has_failed(call, NULL), &render.reply);
     } else if (are_on && (first == NULL || !first->is_led)) {
         answer(call, asks_status, NULL);
     } else if (!are_on && !replica_is_leader(group_replica(owner->first_group))) {

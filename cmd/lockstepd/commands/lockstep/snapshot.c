@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "cmd/lockstepd/commands/lockstep/snapshot_hold.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/session.h"
 #include "consensus/snapshot/file/snapshot.h"
@@ -39,7 +40,7 @@ static void taken_cb(struct replica_snapshot_request *request, enum replica_stat
 
     if (status == REPLICA_OK) {
         if (wait->session->owner->is_sharded) {
-            snapshot_hold_uncut(wait->session->owner->snapshot_holds,
+            snapshot_hold_uncut(wait->session->owner->services->snapshot_holds,
                                 replica_snapshots(((struct take_wait *)wait)->replica), info->index, info->term);
         }
         resp_write_array(call.out, 3);

@@ -6,6 +6,7 @@
 
 #include "cmd/files/shard_uuid.h"
 #include "cmd/lockstepd/commands/lockstep/snapshot.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/backups/notices.h"
 #include "cmd/lockstepd/node/shards/shards.h"
@@ -53,7 +54,7 @@ static bool take_place(struct call *call, struct known_repository *change)
 
 static bool answer_cb(struct wait *wait, bool late)
 {
-    if (!late && !notices_is_settled(wait->session->owner->notices, ((struct change_wait *)wait)->change)) {
+    if (!late && !notices_is_settled(wait->session->owner->services->notices, ((struct change_wait *)wait)->change)) {
         return false;
     }
     struct call call = wait_call(wait);
@@ -74,7 +75,7 @@ static void submit(struct call *call, const struct known_repository *change)
         call_error(call, ERROR_NO_MEMORY);
         return;
     }
-    w->change = notices_change(call->session->owner->notices, change);
+    w->change = notices_change(call->session->owner->services->notices, change);
     w->wait = (struct wait){.answer = answer_cb, .release = release_cb, .deadline_ms = WAIT_NO_DEADLINE};
     session_wait(call->session, &w->wait);
 }
@@ -101,7 +102,7 @@ void run_lockstep_snapshot_note(struct call *call)
     if (!take_place(call, &change) || !check_node(call)) {
         return;
     }
-    if (!notices_is_own(call->session->owner->notices, history, change.point_ms)) {
+    if (!notices_is_own(call->session->owner->services->notices, history, change.point_ms)) {
         call_error(call, "ERR this restore point is of another history than the cluster: take a new backup");
         return;
     }
@@ -117,7 +118,7 @@ void run_lockstep_snapshot_forget(struct call *call)
     if (!take_place(call, &change) || !check_node(call)) {
         return;
     }
-    if (repositories_find(notices_list(call->session->owner->notices), change.place) == NULL) {
+    if (repositories_find(notices_list(call->session->owner->services->notices), change.place) == NULL) {
         call_error(call, "ERR no repository is known at this place: LOCKSTEP SNAPSHOT REPOSITORIES lists them");
         return;
     }
@@ -126,7 +127,7 @@ void run_lockstep_snapshot_forget(struct call *call)
 
 void run_lockstep_snapshot_repositories(struct call *call)
 {
-    const struct repositories *list = notices_list(call->session->owner->notices);
+    const struct repositories *list = notices_list(call->session->owner->services->notices);
     unsigned n = 0;
 
     if (!check_node(call)) {

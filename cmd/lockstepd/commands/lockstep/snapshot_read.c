@@ -4,6 +4,7 @@
 
 #include "cmd/lockstepd/commands/lockstep/snapshot_hold.h"
 #include "cmd/lockstepd/console/overview.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/node.h"
 #include "cmd/lockstepd/session/session.h"
@@ -59,7 +60,7 @@ static void read_finish(struct snapshot_read *read, enum env_status status)
     if (status == ENV_OK) {
         resp_write_bulk(call.out, read->buf, read->len);
         if (read->is_end) {
-            overview_note_backup(read->wait.session->owner->overview);
+            overview_note_backup(read->wait.session->owner->services->overview);
         }
     } else {
         call_error(&call, "ERR that part of the snapshot can't be read: try again, or ask another node");
@@ -139,8 +140,8 @@ static bool may_pass_for_whole(const struct call *call, uint64_t index, uint64_t
     for (unsigned slot = 0; slot < KEY_SLOTS && !is_part; slot++) {
         is_part = store_slot_state(store, slot) != STORE_SLOT_OPEN;
     }
-    return is_part &&
-           !snapshot_hold_is_cut(call->session->owner->snapshot_holds, replica_snapshots(replica), index, term);
+    return is_part && !snapshot_hold_is_cut(call->session->owner->services->snapshot_holds, replica_snapshots(replica),
+                                            index, term);
 }
 
 void run_lockstep_snapshot_read(struct call *call)
@@ -181,7 +182,7 @@ void run_lockstep_snapshot_read(struct call *call)
         call_error(call, ERROR_NOSNAPSHOT, index, term);
         return;
     }
-    snapshot_hold(owner->snapshot_holds, dir, index, term);
+    snapshot_hold(owner->services->snapshot_holds, dir, index, term);
     snapshot_name_format(read->name, index, term, "");
     session_wait(call->session, &read->wait);
 }

@@ -8,6 +8,7 @@
 
 #include "cmd/lockstepd/commands/lockstep/snapshot.h"
 #include "cmd/lockstepd/commands/lockstep/snapshot_hold.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/session.h"
 #include "consensus/entries/export.h"
@@ -104,7 +105,7 @@ void run_lockstep_snapshot_hold(struct call *call)
 void run_lockstep_snapshot_release(struct call *call)
 {
     executor_hold_writes(group_executor(call->group), 0);
-    snapshot_holds_shorten(call->session->owner->snapshot_holds);
+    snapshot_holds_shorten(call->session->owner->services->snapshot_holds);
     call_ok(call);
 }
 
@@ -271,7 +272,7 @@ static void taken_cb(struct replica_snapshot_request *request, enum replica_stat
         cut_fail(w, "the snapshot began too late");
     } else {
         w->file_bytes = info->file_bytes;
-        snapshot_hold_long(w->wait.session->owner->snapshot_holds, replica_snapshots(group_replica(w->group)),
+        snapshot_hold_long(w->wait.session->owner->services->snapshot_holds, replica_snapshots(group_replica(w->group)),
                            info->index, info->term);
         cut_end_if_done(w);
     }

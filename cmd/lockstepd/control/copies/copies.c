@@ -326,7 +326,7 @@ static bool attach(struct sessions *sessions, struct shards *shards)
         .await = {.name = COPIES_AWAIT, .ctx = c, .serve = await_cb}};
     list_init(&c->awaiters);
     if (is_first_group(c)) {
-        copies_service_init(&c->change, sessions);
+        copies_service_init(&c->change, sessions->shards);
         shard_serve(shards, &c->get);
     }
     shard_serve(shards, &c->await);

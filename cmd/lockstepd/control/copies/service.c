@@ -6,7 +6,7 @@
 
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/errors/errors.h"
-#include "cmd/lockstepd/session/sessions.h"
+#include "cmd/lockstepd/node/shards/shards.h"
 #include "cmd/lockstepd/control/copies/state.h"
 #include "cmd/topology/answer.h"
 #include "store/libraries.h"
@@ -116,26 +116,27 @@ static bool is_change(const struct iovec *argv, unsigned argc)
 }
 
 /* NULL, or why the call is not executed. */
-static const char *refusal(const struct sessions *owner, const struct iovec *argv, unsigned argc)
+static const char *refusal(const struct shards *shards, const struct iovec *argv, unsigned argc)
 {
     struct store_setting user;
 
     if (argc <= COPIES_CHANGE_WORDS || !is_change(argv + COPIES_CHANGE_WORDS, argc - COPIES_CHANGE_WORDS)) {
         return "ERR syntax error";
     }
-    if (shards_own(owner->shards) != 0 || shards_is_outside(owner->shards) ||
-        store_is_recovering(group_store(owner->first_group)) || !replica_is_leader(group_replica(owner->first_group))) {
+    if (shards_own(shards) != 0 || shards_is_outside(shards) ||
+        store_is_recovering(group_store(shards_group(shards))) ||
+        !replica_is_leader(group_replica(shards_group(shards)))) {
         return ERROR_TRYAGAIN;
     }
-    (void)copies_find_user(group_store(owner->first_group), argv[1], &user);
+    (void)copies_find_user(group_store(shards_group(shards)), argv[1], &user);
     return arg_equal(user.value, argv[2]) ? NULL : ERROR_STALE_USER;
 }
 
 static void serve_cb(void *ctx, struct shard_answer *answer, const struct iovec *argv, unsigned argc)
 {
     struct copies_service *service = ctx;
-    const struct store *store = group_store(service->sessions->first_group);
-    const char *error = refusal(service->sessions, argv, argc);
+    const struct store *store = group_store(shards_group(service->shards));
+    const char *error = refusal(service->shards, argv, argc);
     struct execution *e = error == NULL ? malloc(sizeof *e + argc / USER_WORDS * sizeof e->revisions[0]) : NULL;
 
     if (e == NULL) {
@@ -152,7 +153,7 @@ static void serve_cb(void *ctx, struct shard_answer *answer, const struct iovec 
         error = ERROR_NO_MEMORY;
     } else if (arg_is(e->argv[0], STORE_USERS_COMMAND) && !put_revisions(e)) {
         error = ERROR_USER_CHANGED;
-    } else if (!executor_call(service->sessions->executor, e->argv, e->argc, executed_cb, e)) {
+    } else if (!executor_call(group_executor(shards_group(service->shards)), e->argv, e->argc, executed_cb, e)) {
         error = ERROR_TRYAGAIN;
     }
     if (error != NULL) {
@@ -161,12 +162,12 @@ static void serve_cb(void *ctx, struct shard_answer *answer, const struct iovec 
     }
 }
 
-void copies_service_init(struct copies_service *service, struct sessions *sessions)
+void copies_service_init(struct copies_service *service, struct shards *shards)
 {
-    *service = (struct copies_service){.sessions = sessions,
+    *service = (struct copies_service){.shards = shards,
                                        .service = {.name = COPIES_CHANGE, .ctx = service, .serve = serve_cb}};
     list_init(&service->executions);
-    shard_serve(sessions->shards, &service->service);
+    shard_serve(shards, &service->service);
 }
 
 void copies_service_stop(struct copies_service *service)

@@ -12,12 +12,12 @@
 /* Embedded by its owner. */
 struct copies_service {
     /* private */
-    struct sessions *sessions;
+    struct shards *shards;
     struct shard_service service;
     struct list executions;
 };
 
-void copies_service_init(struct copies_service *service, struct sessions *sessions);
+void copies_service_init(struct copies_service *service, struct shards *shards);
 /* End all answers. */
 void copies_service_stop(struct copies_service *service);
 

@@ -37,7 +37,7 @@ struct served {
 
 static bool is_self(const struct job_calls *c, const struct route *route)
 {
-    return route->group != NULL && route->peer.id == c->sessions->config->id;
+    return route->group != NULL && route->peer.id == node_config(c->node)->id;
 }
 
 static bool send_frame(struct job_calls *c, const struct route *route, struct wire_head head, struct iovec body)
@@ -50,9 +50,8 @@ static bool send_frame(struct job_calls *c, const struct route *route, struct wi
     resp_buffer_append(&frame, body.iov_base, body.iov_len);
     const struct iovec whole = {frame.data, frame.len};
     const bool is_sent =
-        !frame.failed &&
-        (route->group != NULL ? node_send_waiter(c->sessions->node, route->group, route->peer.id, whole)
-                              : shards_send(c->sessions->shards, route->peer, &whole, 1));
+        !frame.failed && (route->group != NULL ? node_send_waiter(c->node, route->group, route->peer.id, whole)
+                                               : shards_send(node_shards(c->node), route->peer, &whole, 1));
     resp_buffer_fini(&frame);
     return is_sent;
 }
@@ -83,7 +82,7 @@ static void served_free(struct served *s)
 /* Ends the commands that are answered, or for which nobody waits any more. */
 static void sweep(struct job_calls *c)
 {
-    const uint64_t now_ms = uv_now(c->sessions->loop);
+    const uint64_t now_ms = uv_now(c->loop);
 
     for (struct list *l = c->served.next; l != &c->served;) {
         struct served *s = LIST_OWNER(l, struct served, link);
@@ -97,9 +96,9 @@ static void sweep(struct job_calls *c)
         }
     }
     if (c->n_served > 0) {
-        timeout_set(&c->sessions->timeouts, &c->timeout, now_ms + SWEEP_MS);
+        timeout_set(c->timeouts, &c->timeout, now_ms + SWEEP_MS);
     } else {
-        timeout_clear(&c->sessions->timeouts, &c->timeout);
+        timeout_clear(c->timeouts, &c->timeout);
     }
 }
 
@@ -112,7 +111,7 @@ static void wake_cb(struct conn_carrier *carrier)
 {
     struct job_calls *c = LIST_OWNER(carrier, struct served, carrier)->calls;
 
-    timeout_set(&c->sessions->timeouts, &c->timeout, uv_now(c->sessions->loop));
+    timeout_set(c->timeouts, &c->timeout, uv_now(c->loop));
 }
 
 /* NULL: out of memory. */
@@ -127,11 +126,11 @@ static struct session *open_session(struct job_calls *c, const struct route *rou
     *s = (struct served){.calls = c,
                          .route = *route,
                          .number = head->number,
-                         .until_ms = uv_now(c->sessions->loop) + head->timeout_ms,
+                         .until_ms = uv_now(c->loop) + head->timeout_ms,
                          .carrier.wake = wake_cb};
     resp_buffer_init(&s->carrier.output);
     (void)snprintf(name, sizeof name, "job:%" PRIu64, head->job);
-    struct conn *conn = conn_new_carried(node_server(c->sessions->node), &s->carrier, name);
+    struct conn *conn = conn_new_carried(node_server(c->node), &s->carrier, name);
     s->session = conn != NULL ? session_new(c->sessions, conn) : NULL;
     if (s->session == NULL) {
         if (conn != NULL) {
@@ -170,7 +169,7 @@ static bool serve(struct job_calls *c, const struct route *route, const struct w
     if (at != words.iov_len || !is_for_jobs(argv)) {
         return false;
     }
-    node_stats(c->sessions->node, &stats);
+    node_stats(c->node, &stats);
     const bool is_meant = head->process == 0 || head->process == node_process(&stats);
     struct session *session = is_meant && c->n_served < SERVED_MAX ? open_session(c, route, head) : NULL;
     if (session == NULL) {
@@ -206,7 +205,7 @@ bool job_calls_send(struct job_calls *c, const struct job_call *call)
                                    .number = call->number,
                                    .process = call->process,
                                    .job = call->job};
-    const unsigned n_groups = node_groups(c->sessions->node);
+    const unsigned n_groups = node_groups(c->node);
     char words[sizeof call->action->words];
     struct iovec body = {words, 0};
     struct route route = {.peer = call->to};
@@ -217,11 +216,11 @@ bool job_calls_send(struct job_calls *c, const struct job_call *call)
         memcpy(words + body.iov_len, call->action->words[i], len);
         body.iov_len += len;
     }
-    if (call->to.shard != shards_own(c->sessions->shards)) {
+    if (call->to.shard != shards_own(node_shards(c->node))) {
         return send_frame(c, &route, head, body);
     }
     for (unsigned i = 0; i < n_groups && !is_sent; i++) {
-        route.group = node_group(c->sessions->node, (c->routes[call->to.id % JOB_ROUTES] + i) % n_groups);
+        route.group = node_group(c->node, (c->routes[call->to.id % JOB_ROUTES] + i) % n_groups);
         is_sent = is_self(c, &route) ? serve(c, &route, &head, body) : send_frame(c, &route, head, body);
     }
     return is_sent;

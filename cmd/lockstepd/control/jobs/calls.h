@@ -13,7 +13,10 @@
 /* Starts as zeros, with the public members set. */
 struct job_calls {
     /* public */
-    struct sessions *sessions;
+    struct node *node;
+    uv_loop_t *loop;
+    struct timeouts *timeouts;
+    struct sessions *sessions; /* each call that this node serves runs in a session of its own */
     /* `reply` is RESP, and borrowed until return. It may be called inside job_calls_send. */
     void (*answered)(void *ctx, uint64_t number, struct iovec reply);
     void *ctx;

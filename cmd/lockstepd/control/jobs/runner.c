@@ -44,12 +44,12 @@ struct job_round {
 
 static uint64_t now_ms(const struct job_runner *j)
 {
-    return uv_now(j->calls.sessions->loop);
+    return uv_now(j->calls.loop);
 }
 
 static void wake_at(struct job_runner *j, uint64_t at_ms)
 {
-    timeout_set(&j->calls.sessions->timeouts, &j->timeout, at_ms);
+    timeout_set(j->calls.timeouts, &j->timeout, at_ms);
 }
 
 /* --- Calls -------------------------------------------------------------------------------------------------------- */
@@ -108,7 +108,7 @@ static void survey_send(struct job_runner *j)
 /* The first shard from this number on; 0: there is none. */
 static unsigned shard_from(const struct job_runner *j, uint64_t number)
 {
-    while (number < STORE_SHARDS_MAX && shards_get(j->calls.sessions->shards, (unsigned)number) == NULL) {
+    while (number < STORE_SHARDS_MAX && shards_get(node_shards(j->calls.node), (unsigned)number) == NULL) {
         number++;
     }
     return number < STORE_SHARDS_MAX ? (unsigned)number : 0;
@@ -117,7 +117,7 @@ static unsigned shard_from(const struct job_runner *j, uint64_t number)
 /* In place of a shard that was removed, the job visits the first one once more. */
 static void survey_begin(struct job_runner *j)
 {
-    const struct shards *shards = j->calls.sessions->shards;
+    const struct shards *shards = node_shards(j->calls.node);
     struct job_round *r = j->round;
     struct replica_info info;
 
@@ -278,7 +278,7 @@ static void advance_cb(struct timeout *timeout)
         wake_at(j, now_ms(j) + POLL_MS);
         return;
     }
-    timeout_clear(&j->calls.sessions->timeouts, &j->timeout);
+    timeout_clear(j->calls.timeouts, &j->timeout);
     j->round = NULL;
     free(r);
 }
@@ -304,7 +304,7 @@ static void tick_cb(void *ctx)
     struct job_runner *j = ctx;
 
     job_table_refresh(&j->table);
-    if (j->round != NULL || j->calls.sessions->restarts || shards_are_behind(j->calls.sessions->shards)) {
+    if (j->round != NULL || sessions_restarts(j->calls.sessions) || shards_are_behind(node_shards(j->calls.node))) {
         return;
     }
     const struct job_cursor due = next_due(j);
@@ -328,7 +328,7 @@ static void stop_cb(void *ctx)
 {
     struct job_runner *j = ctx;
 
-    timeout_clear(&j->calls.sessions->timeouts, &j->timeout);
+    timeout_clear(j->calls.timeouts, &j->timeout);
     free(j->round);
     j->round = NULL;
     job_calls_stop(&j->calls);
@@ -356,7 +356,12 @@ struct job_runner *job_runner_attach(struct sessions *sessions)
         return NULL;
     }
     j->table.node = sessions->node;
-    j->calls = (struct job_calls){.sessions = sessions, .answered = answered_cb, .ctx = j};
+    j->calls = (struct job_calls){.node = sessions->node,
+                                  .loop = sessions->loop,
+                                  .timeouts = &sessions->timeouts,
+                                  .sessions = sessions,
+                                  .answered = answered_cb,
+                                  .ctx = j};
     j->next_number = now_ms(j) << 20; /* replies to an earlier process may still arrive */
     j->timeout.fired = advance_cb;
     j->module = (struct shards_module){

@@ -1,0 +1,23 @@
+/* Where commands, metrics and the console find the node's long-lived services. wiring.c creates and frees this struct;
+ * the sessions only carry a pointer to it. Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_SERVICES_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_SERVICES_H
+
+#include "cmd/lockstepd/control/control.h"
+#include "cmd/lockstepd/observe/ledgers.h"
+
+struct services {
+    struct control *control;
+    struct gate *gate;                     /* admission/gate.h. NULL: there is no peer port, as in the simulator */
+    struct notices *notices;               /* from backup services: node/backups/notices.h */
+    struct overview *overview;             /* of all nodes: console/overview.h */
+    struct snapshot_holds *snapshot_holds; /* snapshots that are pinned while clients read them */
+    struct collection *collection;         /* of HOTKEYS. NULL: there is none */
+    bool is_syncing;                       /* SYNC is sending an RDB file to a client */
+    bool rewriting;                        /* CONFIG REWRITE is writing the configuration file */
+    uint64_t ops_per_second, ops_sampled, ops_sampled_ms;
+    uint64_t memory_peak;
+    struct ledgers_survey ledgers[CONFIG_GROUPS_MAX];
+};
+
+#endif
