@@ -19,6 +19,17 @@
 #undef CLIENT_ERROR
 #undef ADMIN_ERROR
 
+/* A function returns a code instead of a text if its caller has to distinguish errors. */
+#define ERROR_CODE(name) name##_CODE
+enum error_code {
+    ERROR_NONE,
+#define CLIENT_ERROR(name, text, executed, advice) ERROR_CODE(name),
+#define ADMIN_ERROR(name, text, advice) ERROR_CODE(name),
+#include "cmd/lockstepd/errors/errors.def"
+#undef CLIENT_ERROR
+#undef ADMIN_ERROR
+};
+
 /* Was the command executed? */
 enum error_executed { EXECUTED_NO, EXECUTED_PERHAPS, EXECUTED_YES };
 
@@ -31,6 +42,10 @@ struct client_error {
 
 /* Row `i` of the table, NULL after the last. */
 const struct client_error *client_error_at(unsigned i);
+/* The static text of an error. `code` must not be ERROR_NONE. */
+const char *error_code_text(enum error_code code);
+/* For an error from the store, which knows only texts. Returns ERROR_NONE if the table has no such text. */
+enum error_code error_code_find(const char *text);
 /* Does this text say that nobody knows whether the command was executed? */
 bool error_is_unknown(const char *text);
 

@@ -275,13 +275,13 @@ bool executor_is_full_for(struct executor *ex, const struct store_command *comma
 }
 
 /* Redis tells a client that its transaction is gone. */
-static const char *out_of_memory(const struct store_request *in)
+static enum error_code out_of_memory(const struct store_request *in)
 {
-    return in->command == NULL ? ERROR_EXEC_OOM : ERROR_OOM;
+    return in->command == NULL ? ERROR_CODE(ERROR_EXEC_OOM) : ERROR_CODE(ERROR_OOM);
 }
 
-/* Evict for a write that adds `bound`, of which `above` has no room. NULL: it may go into the log. */
-static const char *make_room(struct executor *ex, const struct store_request *in, uint64_t bound, uint64_t above)
+/* Evict for a write that adds `bound`, of which `above` has no room. ERROR_NONE: it may go into the log. */
+static enum error_code make_room(struct executor *ex, const struct store_request *in, uint64_t bound, uint64_t above)
 {
     if (bound > ex->writes.admission.limit_bytes) {
         return out_of_memory(in); /* nothing goes for what never fits */
@@ -291,7 +291,7 @@ static const char *make_room(struct executor *ex, const struct store_request *in
     if (result == EVICTION_NO_KEYS && (!evicts_later(ex, bound) || (waits && writes_are_idle(ex)))) {
         return out_of_memory(in);
     }
-    return waits ? ERROR_TRYAGAIN : NULL;
+    return waits ? ERROR_CODE(ERROR_TRYAGAIN) : ERROR_NONE;
 }
 
 /* What a script adds is evicted afterwards. If that lags, room is made first for its arguments, as for other writes.
@@ -341,25 +341,25 @@ static uint64_t worst_bound(struct executor *ex, const struct store_request *in)
     return store_growth_worst(a->growth, in, a->batches + 1);
 }
 
-const char *admission_check(struct executor *ex, const struct store_request *in, struct admitted *admitted)
+enum error_code admission_check(struct executor *ex, const struct store_request *in, struct admitted *admitted)
 {
     struct admission *a = &ex->writes.admission;
     const bool needs = needs_memory(in);
 
     if (needs && !replica_accepts_growth(ex->replica)) {
-        return ERROR_NOSPACE;
+        return ERROR_CODE(ERROR_NOSPACE);
     }
     if (needs && receipts_are_full(ex) && leaves_receipt(in)) {
-        return in->command == NULL ? ERROR_EXEC_RECEIPTS : ERROR_RECEIPTS;
+        return in->command == NULL ? ERROR_CODE(ERROR_EXEC_RECEIPTS) : ERROR_CODE(ERROR_RECEIPTS);
     }
     if (admission_is_paused(ex) && (needs || store_request_has_script(in)) && !is_batch_of_move(in)) {
-        return ERROR_TRYAGAIN;
+        return ERROR_CODE(ERROR_TRYAGAIN);
     }
     if (awaits_buffers(ex, in)) {
-        return ERROR_TRYAGAIN;
+        return ERROR_CODE(ERROR_TRYAGAIN);
     }
     if (evicts_later(ex, 0) && store_request_has_script(in) && admission_lags(ex) && !make_room_for_script(ex, in)) {
-        return ERROR_TRYAGAIN;
+        return ERROR_CODE(ERROR_TRYAGAIN);
     }
     const uint64_t worst = worst_bound(ex, in);
     uint64_t bound = store_growth_bound(a->growth, in, a->batches + 1); /* or the batch before that */
@@ -369,7 +369,7 @@ const char *admission_check(struct executor *ex, const struct store_request *in,
     } else if (worst > bound && !affords_rough(ex, worst)) {
         store_growth_refused(a->growth);
         a->holds_scripts = true;
-        return ERROR_TRYAGAIN;
+        return ERROR_CODE(ERROR_TRYAGAIN);
     } else if (worst > bound) {
         bound = worst;
     }
@@ -378,8 +378,8 @@ const char *admission_check(struct executor *ex, const struct store_request *in,
     const uint64_t allowed = needs && !(is_measured && eviction_finds_keys(ex)) ? 0 : a->grace_bytes;
     if (above > allowed) {
         store_growth_refused(a->growth); /* evictions are asked about in between */
-        const char *error = make_room(ex, in, bound, above - allowed);
-        if (error != NULL && !reserve_admits(ex, in, bound)) {
+        const enum error_code error = make_room(ex, in, bound, above - allowed);
+        if (error != ERROR_NONE && !reserve_admits(ex, in, bound)) {
             return error;
         }
         bound = store_growth_bound(a->growth, in, a->batches + 1);
@@ -387,11 +387,11 @@ const char *admission_check(struct executor *ex, const struct store_request *in,
     }
     if (ex->writes.queue_bytes > ex->config.queue_bytes_max) {
         store_growth_refused(a->growth);
-        return ERROR_TRYAGAIN;
+        return ERROR_CODE(ERROR_TRYAGAIN);
     }
     const bool exceeds_bytes = admission_is_special(in) || counts_all_writes(ex); /* of the batch */
     *admitted = (struct admitted){exceeds_bytes && !is_measured ? bound : 0, is_measured};
-    return NULL;
+    return ERROR_NONE;
 }
 
 void admission_taken(struct executor *ex, const struct store_request *in, uint64_t growth)

@@ -18,6 +18,7 @@
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_ADMISSION_ADMISSION_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_ADMISSION_ADMISSION_H
 
+#include "cmd/lockstepd/errors/errors.h"
 #include "store/command.h"
 #include "store/growth.h"
 
@@ -66,9 +67,9 @@ struct admitted {
     uint64_t growth; /* for admission_taken */
     bool is_measured;
 };
-/* NULL: the write may go into the log, and `*admitted` is set. ERROR_TRYAGAIN: it may when entries are
+/* ERROR_NONE: the write may go into the log, and `*admitted` is set. ERROR_TRYAGAIN: it may when entries are
  * applied. Else the error for the client. */
-const char *admission_check(struct executor *ex, const struct store_request *input, struct admitted *admitted);
+enum error_code admission_check(struct executor *ex, const struct store_request *input, struct admitted *admitted);
 /* The open batch has taken the write. Not needed for a plain command of at most STORE_GROWTH_PLAIN_BYTES. */
 void admission_taken(struct executor *ex, const struct store_request *input, uint64_t growth);
 /* Instead, if the write was checked, has a `growth`, and did not fit into an entry. */

@@ -256,15 +256,15 @@ void batch_give_back(const struct exec_batch *batch, unsigned i, struct exec_req
 }
 
 static void end_write(struct exec_request *write, const struct store_entry_reader *record, enum exec_outcome outcome,
-                      const char *error)
+                      enum error_code error)
 {
     struct executor *ex = write->session->executor;
 
     if (outcome == EXEC_REFUSED) {
         /* If the log takes nothing, nobody can check whether an earlier try of a request with an id was executed. */
         const bool is_open =
-            strcmp(error, ERROR_NOSPACE) == 0 && (record == NULL || store_request_has_id(&record->request));
-        queue_refuse(write, is_open ? ERROR_UNKNOWN : error);
+            error == ERROR_CODE(ERROR_NOSPACE) && (record == NULL || store_request_has_id(&record->request));
+        queue_refuse(write, is_open ? ERROR_UNKNOWN : error_code_text(error));
     } else if (outcome == EXEC_NOT_LEADER) {
         (void)copy_record(write, record);
         write->clears = 0;
@@ -275,7 +275,7 @@ static void end_write(struct exec_request *write, const struct store_entry_reade
 }
 
 /* The writes of the batch have this outcome; EXEC_REFUSED comes with an error. Riders are routed again. */
-static void end_all(struct exec_batch *batch, enum exec_outcome outcome, const char *error)
+static void end_all(struct exec_batch *batch, enum exec_outcome outcome, enum error_code error)
 {
     struct store_entry_reader reader = {.left = 0};
     struct exec_request *request;
@@ -295,7 +295,7 @@ static void end_all(struct exec_batch *batch, enum exec_outcome outcome, const c
     batch_free(batch);
 }
 
-void batch_fail(struct exec_batch *batch, const char *error)
+void batch_fail(struct exec_batch *batch, enum error_code error)
 {
     end_all(batch, EXEC_REFUSED, error);
 }
@@ -303,14 +303,14 @@ void batch_fail(struct exec_batch *batch, const char *error)
 void batch_route_again(struct exec_batch *batch)
 {
     (void)batch_seal(batch, 0, STORE_LEVEL_MAX); /* to be read back here, and by nobody else */
-    end_all(batch, EXEC_NOT_LEADER, NULL);
+    end_all(batch, EXEC_NOT_LEADER, ERROR_NONE);
 }
 
 void batch_lose(struct exec_batch *batch)
 {
     struct executor *ex = batch->executor;
 
-    end_all(batch, EXEC_NOT_KNOWN, NULL);
+    end_all(batch, EXEC_NOT_KNOWN, ERROR_NONE);
     if (!ex->stopping) {
         recovery_doubt(ex);
     }

@@ -5,6 +5,7 @@
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_BATCH_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_BATCH_H
 
+#include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/executor/queue.h"
 #include "consensus/replica.h"
 #include "store/reply_record.h"
@@ -88,7 +89,7 @@ void batch_give_back(const struct exec_batch *batch, unsigned i, struct exec_req
 
 /* These three end a batch that is not applied, and free it. */
 /* It was never proposed: its commands get `error`, and its reads are routed again. */
-void batch_fail(struct exec_batch *batch, const char *error);
+void batch_fail(struct exec_batch *batch, enum error_code error);
 /* It was never proposed: everything in it is routed again. */
 void batch_route_again(struct exec_batch *batch);
 /* It was proposed, and nobody knows whether it will be committed. */

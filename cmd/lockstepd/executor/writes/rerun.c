@@ -1,7 +1,6 @@
 #include "cmd/lockstepd/executor/writes/rerun.h"
 
 #include <assert.h>
-#include <string.h>
 
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "consensus/plant.h"
@@ -45,7 +44,8 @@ static enum exec_outcome outcome_of(struct executor *ex, struct exec_request *wr
 /* As in write_submit, a write without room gives way to a request that looks for an earlier run of its transfers. */
 static void refuse(struct exec_batch *to, struct exec_request *write, const struct store_request *in, const char *error)
 {
-    const bool is_oom = strcmp(error, ERROR_OOM) == 0, lacks_room = is_oom || strcmp(error, ERROR_NOSPACE) == 0;
+    const enum error_code code = error_code_find(error);
+    const bool is_oom = code == ERROR_CODE(ERROR_OOM), lacks_room = is_oom || code == ERROR_CODE(ERROR_NOSPACE);
     struct store_recall recall;
 
     error = is_oom && in->command == NULL ? ERROR_EXEC_OOM : error;
@@ -155,7 +155,7 @@ static void sift_all(struct executor *ex, const struct store_failure *failure, s
         w->queue_bytes -= batch->bytes;
         if (!batch_seal(batch, 0, STORE_LEVEL_MAX)) {
             list_remove(l);
-            batch_fail(batch, ERROR_NO_MEMORY);
+            batch_fail(batch, ERROR_CODE(ERROR_NO_MEMORY));
             continue;
         }
         sift(batch, failure, firsts);

@@ -68,39 +68,40 @@ static enum store_status add(struct executor *ex, struct exec_request *request, 
 }
 
 /* What a script did in a first run can't be looked up. */
-static const char *refusal_of(const struct store_request *in, const char *error)
+static enum error_code refusal_of(const struct store_request *in, enum error_code error)
 {
-    return strcmp(error, ERROR_NOSPACE) == 0 && store_request_has_script(in) ? ERROR_UNKNOWN : error;
+    return error == ERROR_CODE(ERROR_NOSPACE) && store_request_has_script(in) ? ERROR_CODE(ERROR_UNKNOWN) : error;
 }
 
-/* Gives the error if there is no room for what the command adds. NULL: there is. Or the command may have been executed
- * before: then `*in` becomes a request in `recall` that only looks for the first reply. */
-static const char *admit(struct executor *ex, const struct store_request **in, struct store_recall *recall,
-                         struct admitted *admitted)
+/* Gives the error if there is no room for what the command adds. ERROR_NONE: there is. Or the command may have been
+ * executed before: then `*in` becomes a request in `recall` that only looks for the first reply. */
+static enum error_code admit(struct executor *ex, const struct store_request **in, struct store_recall *recall,
+                             struct admitted *admitted)
 {
     const struct writes *w = &ex->writes;
 
     if (w->queue_bytes < w->admission.plenty_bytes && !admission_is_special(*in) &&
         replica_accepts_growth(ex->replica)) {
-        return NULL;
+        return ERROR_NONE;
     }
     if ((*in)->command != NULL && strcmp((*in)->command->name, STORE_MERGE_COMMAND) == 0) {
-        return NULL; /* another region has acknowledged the write. The merger checks that it fits */
+        return ERROR_NONE; /* another region has acknowledged the write. The merger checks that it fits */
     }
-    const char *error = admission_check(ex, *in, admitted);
-    if (error != NULL && strcmp(error, ERROR_TRYAGAIN) != 0 && store_recall_init(recall, *in, error)) {
+    const enum error_code error = admission_check(ex, *in, admitted);
+    if (error != ERROR_NONE && error != ERROR_CODE(ERROR_TRYAGAIN) &&
+        store_recall_init(recall, *in, error_code_text(error))) {
         *in = &recall->request;
-        return NULL;
+        return ERROR_NONE;
     }
-    return error != NULL ? refusal_of(*in, error) : NULL;
+    return refusal_of(*in, error);
 }
 
 /* Memory is judged in the trial, at the shard of each key. */
-static const char *admit_across(const struct executor *ex)
+static enum error_code admit_across(const struct executor *ex)
 {
     return ex->writes.queue_bytes > ex->config.queue_bytes_max || admission_is_congested(ex) || admission_is_paused(ex)
-               ? ERROR_TRYAGAIN
-               : NULL;
+               ? ERROR_CODE(ERROR_TRYAGAIN)
+               : ERROR_NONE;
 }
 
 enum exec_outcome write_submit(struct executor *ex, struct exec_request *request, const struct store_request *in)
@@ -124,13 +125,13 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
         (request->reach == EXEC_REACH_CLUSTER || store_request_has_script(in))) {
         return EXEC_NOT_READY;
     }
-    const char *error =
+    const enum error_code error =
         is_sharded && request->reach == EXEC_REACH_CLUSTER ? admit_across(ex) : admit(ex, &in, &recall, &admitted);
-    if (error != NULL && strcmp(error, ERROR_TRYAGAIN) == 0 && request->session != &ex->own) {
+    if (error == ERROR_CODE(ERROR_TRYAGAIN) && request->session != &ex->own) {
         return EXEC_NOT_READY; /* not the node's own commands: evictions would wait behind them */
     }
-    if (error != NULL) {
-        queue_refuse(request, error);
+    if (error != ERROR_NONE) {
+        queue_refuse(request, error_code_text(error));
         return EXEC_UNDECIDED;
     }
     request->is_measured = admitted.is_measured;
@@ -188,7 +189,7 @@ static void unknown_cb(struct proposal *proposal)
 static bool propose_one(struct executor *ex, struct exec_batch *batch)
 {
     if (!batch_seal(batch, replica_cluster_time(ex->replica), replica_feature_level(ex->replica))) {
-        batch_fail(batch, ERROR_NO_MEMORY);
+        batch_fail(batch, ERROR_CODE(ERROR_NO_MEMORY));
         return true;
     }
     void **data = batch->effects != NULL ? &batch->effects : &batch->data;
@@ -199,7 +200,7 @@ static bool propose_one(struct executor *ex, struct exec_batch *batch)
     const size_t records = *data_len;
     const size_t len = batch->effects_sent == 0 ? stamp_batch(batch, data, records) : records;
     if (len == 0) {
-        batch_fail(batch, ERROR_NO_MEMORY);
+        batch_fail(batch, ERROR_CODE(ERROR_NO_MEMORY));
         return true;
     }
     batch->proposal.unknown = unknown_cb;
@@ -223,10 +224,10 @@ static bool propose_one(struct executor *ex, struct exec_batch *batch)
     case REPLICA_BUSY:
         return false;
     case REPLICA_NO_SPACE:
-        batch_fail(batch, ERROR_NOSPACE);
+        batch_fail(batch, ERROR_CODE(ERROR_NOSPACE));
         return true;
     case REPLICA_TOO_BIG:
-        batch_fail(batch, ERROR_TOO_BIG);
+        batch_fail(batch, ERROR_CODE(ERROR_TOO_BIG));
         return true;
     default:
         batch_route_again(batch);

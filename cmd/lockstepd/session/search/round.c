@@ -158,12 +158,13 @@ static const char *check_gifts(const struct search_round *round, const char *nam
     return NULL;
 }
 
-const char *search_round_find_gap(struct search_round *round)
+const char *search_round_find_gap(struct search_round *round, bool *may_retry)
 {
     struct slot_set covered = {{0}}, own;
     struct reply_element slots;
     uint64_t twice = 0;
 
+    *may_retry = true;
     for (struct search_reply *r = round->replies, *end = r + round->n_replies; r < end; r++) {
         reply_next(&r->value, &slots);
         if (slots.kind != REPLY_BULK || slots.text.iov_len < sizeof own) {
@@ -172,6 +173,7 @@ const char *search_round_find_gap(struct search_round *round)
         const char *gap =
             check_gifts(round, (const char *)slots.text.iov_base + sizeof own, slots.text.iov_len - sizeof own);
         if (gap != NULL) {
+            *may_retry = false;
             return gap;
         }
         memcpy(&own, slots.text.iov_base, sizeof own);

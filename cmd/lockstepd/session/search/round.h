@@ -33,8 +33,8 @@ struct search_round {
 void search_round_begin(struct search_round *round, struct wait *wait, enum search_scope scope,
                         const struct iovec *argv, unsigned argc);
 /* Takes the SLOTS from each reply. NULL if each group that has keys of the index has covered every slot exactly once.
- * Otherwise the text of an error. */
-const char *search_round_find_gap(struct search_round *round);
+ * Otherwise the text of an error, and `*may_retry` is true if the cause is a moving slot. */
+const char *search_round_find_gap(struct search_round *round, bool *may_retry);
 void search_round_fini(struct search_round *round);
 
 #endif

@@ -133,10 +133,11 @@ static void retry(struct search *x, const char *error)
 /* False: the command has ended, or will begin again. */
 static bool covers_all(struct search *x)
 {
-    const char *gap = search_round_find_gap(&x->round);
+    bool may_retry;
+    const char *gap = search_round_find_gap(&x->round, &may_retry);
 
     if (gap != NULL) {
-        (strcmp(gap, ERROR_SLOT_MOVING) == 0 ? retry : end)(x, gap);
+        (may_retry ? retry : end)(x, gap);
     }
     return gap == NULL;
 }
