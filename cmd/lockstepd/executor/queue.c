@@ -341,6 +341,7 @@ void queue_answered_at_once(struct exec_request *request)
 
 static void fail(struct exec_request *request, enum exec_outcome outcome, const char *error)
 {
+    assert(error != NULL);
     drop_kept(request);
     request->outcome = (uint8_t)(request->may_be_executed ? EXEC_NOT_KNOWN : outcome);
     request->error = request->may_be_executed ? ERROR_UNKNOWN : error;
@@ -455,6 +456,7 @@ void queue_report(struct exec_request *request, enum exec_outcome outcome)
     struct executor *ex = s->executor;
     const uint64_t now_us = exec_now_us(ex), deadline_us = deadline_of(ex, request, outcome, now_us);
 
+    assert(outcome > EXEC_EXECUTED);
     if (outcome == EXEC_NOT_LEADER && exec_is_logged(request) && request->lost_term != (uint8_t)s->route.term) {
         request->lost_term = (uint8_t)s->route.term;
         request->losses++;
@@ -548,7 +550,8 @@ static bool has_taken_effect(const struct exec_request *request)
 
 void queue_restore_order(struct exec_session *s)
 {
-    bool write_behind = false, doubt_behind = false, parked_before = false;
+    bool write_behind = false, doubt_behind = false;
+    uint64_t parked = 0;
 
     assert(s->away == 0);
     for (struct list *l = s->queue.prev; l != &s->queue && !PLANT(PLANT_OVERTAKEN_RETRY); l = l->prev) {
@@ -562,7 +565,7 @@ void queue_restore_order(struct exec_session *s)
     }
     for (struct list *l = s->queue.next; l != &s->queue; l = l->next) {
         struct exec_request *request = LIST_OWNER(l, struct exec_request, queue_link);
-        if (parked_before && request->state == EXEC_DONE && request->outcome == EXEC_EXECUTED &&
+        if (parked > 0 && request->state == EXEC_DONE && request->outcome == EXEC_EXECUTED &&
             !exec_may_change(request->command)) {
             drop_kept(request);
             request->error = request->record == NULL || s->detached ? ERROR_TRYAGAIN : NULL;
@@ -571,6 +574,8 @@ void queue_restore_order(struct exec_session *s)
                 set_state(request, EXEC_PARKED);
             }
         }
-        parked_before = parked_before || request->state == EXEC_PARKED;
+        assert(request->session == s && request->state < EXEC_WRITE);
+        parked += request->state == EXEC_PARKED;
     }
+    assert(parked == s->parked);
 }

@@ -528,6 +528,8 @@ void admission_end(struct executor *ex, const struct exec_batch *batch)
     struct admission *a = &ex->writes.admission;
 
     assert(a->expected_bytes >= batch->growth);
+    assert(a->evicting_bytes >= batch->evicting);
+    assert(a->scripted_batches > 0 || !batch->is_scripted);
     a->expected_bytes -= batch->growth;
     a->evicting_bytes -= batch->evicting;
     a->scripted_batches -= batch->is_scripted;

@@ -214,6 +214,8 @@ static void apply_own(struct executor *ex, struct exec_batch *batch, const struc
     struct applying a = {.executor = ex, .batch = batch, .requests = &batch->requests, .tags = tags};
     const struct exec_batch *open = ex->writes.open;
 
+    assert(batch->proposed && !batch->is_applied);
+    assert(ex->writes.gather.entries > 0);
     gather_applied(&ex->writes.gather, batch->clients, open != NULL ? open->clients : 0, exec_now_us(ex));
     reply_reader_init(&a.answers, batch->replies.data, batch->replies.len);
     apply_requests(&a, entry);

@@ -28,6 +28,8 @@ struct exec_batch *batch_new(struct executor *ex)
 
 void batch_free(struct exec_batch *batch)
 {
+    assert(batch->executor->scripts.batch != batch);
+    assert(batch->proposed || !batch->is_applied);
     assert(list_empty(&batch->requests));
     list_remove(&batch->link);
     if (batch->is_shared) {
@@ -93,6 +95,7 @@ enum store_status batch_add(struct exec_batch *batch, struct exec_request *reque
 
 bool batch_seal(struct exec_batch *batch, uint64_t time_ms, unsigned feature_level)
 {
+    assert(!batch->proposed);
     if (batch->data != NULL) {
         store_entry_set_time(batch->data, time_ms);
         return true;
@@ -103,6 +106,7 @@ bool batch_seal(struct exec_batch *batch, uint64_t time_ms, unsigned feature_lev
 
 void batch_forget_effects(struct exec_batch *batch)
 {
+    assert(!batch->proposed);
     if (batch->is_shared) {
         transactions_batch_ends(batch);
     }
@@ -126,6 +130,9 @@ void batch_move_rest(struct exec_batch *batch, unsigned n, struct exec_batch *to
     struct store_entry_reader reader;
     struct list *l = batch->requests.next;
 
+    assert(batch->data != NULL && !batch->proposed);
+    assert(n < batch->count);
+    assert(list_empty(&to->requests));
     store_entry_reader_init(&reader, batch->data, batch->len);
     for (unsigned i = 0; l != &batch->requests;) {
         struct exec_request *request = LIST_OWNER(l, struct exec_request, link);
@@ -247,6 +254,7 @@ void batch_give_back(const struct exec_batch *batch, unsigned i, struct exec_req
 {
     struct store_entry_reader reader;
 
+    assert(i < batch->count);
     store_entry_reader_init(&reader, batch->data, batch->len);
     for (; i > 0; i--) {
         (void)store_entry_skip(&reader);
@@ -288,6 +296,7 @@ static void end_all(struct exec_batch *batch, enum exec_outcome outcome, enum er
         if (request->state == EXEC_WRITE) {
             end_write(request, store_entry_next(&reader) ? &reader : NULL, outcome, error);
         } else {
+            assert(request->state == EXEC_RIDER);
             queue_report(request, outcome == EXEC_REFUSED ? EXEC_BEHIND : EXEC_NOT_LEADER);
         }
     }
@@ -297,11 +306,13 @@ static void end_all(struct exec_batch *batch, enum exec_outcome outcome, enum er
 
 void batch_fail(struct exec_batch *batch, enum error_code error)
 {
+    assert(!batch->proposed);
     end_all(batch, EXEC_REFUSED, error);
 }
 
 void batch_route_again(struct exec_batch *batch)
 {
+    assert(!batch->proposed);
     (void)batch_seal(batch, 0, STORE_LEVEL_MAX); /* to be read back here, and by nobody else */
     end_all(batch, EXEC_NOT_LEADER, ERROR_NONE);
 }
@@ -310,6 +321,7 @@ void batch_lose(struct exec_batch *batch)
 {
     struct executor *ex = batch->executor;
 
+    assert(batch->proposed && !batch->is_applied);
     end_all(batch, EXEC_NOT_KNOWN, ERROR_NONE);
     if (!ex->stopping) {
         recovery_doubt(ex);

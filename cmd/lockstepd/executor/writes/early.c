@@ -1,5 +1,7 @@
 #include "cmd/lockstepd/executor/writes/early.h"
 
+#include <assert.h>
+
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/writes/batch.h"
 #include "consensus/plant.h"
@@ -21,6 +23,7 @@ void early_proposed(struct exec_batch *batch)
 {
     struct early *e = &batch->executor->early;
 
+    assert(batch->proposed);
     batch->position = ++e->proposed;
     list_push(&e->unread, &batch->link);
 }
@@ -52,6 +55,7 @@ static void read_entry(struct executor *ex, struct exec_batch *batch)
 {
     const void *data = batch->effects != NULL ? batch->effects : batch->data;
 
+    assert(batch->proposed);
     list_remove(&batch->link);
     ex->early.time_ms = store_entry_time_ms(data, batch->entry_len);
     if (batch->entry_len > READ_BYTES_MAX ||
@@ -101,6 +105,7 @@ void early_conflicted(struct exec_batch *batch)
 {
     struct executor *ex = batch->executor;
 
+    assert(ex->scripts.batch == batch && ex->scripts.is_early);
     ex->stats.early_conflicts++;
     batch->drains = true;
     if (!batch->is_shared) {

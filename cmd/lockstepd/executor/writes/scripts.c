@@ -215,6 +215,7 @@ bool scripts_wait(struct executor *ex)
 {
     struct scripts *s = &ex->scripts;
 
+    assert(s->batch != NULL && !s->waits);
     if (!s->gives_up) {
         s->waits = true;
         exec_switch_stack(ex, s->coroutine);
@@ -306,6 +307,7 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
     store_entry_reader_init(&reader, s->batch->data, s->batch->len);
     while (takes_more(ex, effects, coordinates) && store_entry_next(&reader)) {
         request = batch_next_write(s->batch, request);
+        assert(request != NULL); /* each record of the entry has a request */
         begin_request(ex, request, &reader.request);
         store_trial_reach(s->engine, reach_of(ex, request, coordinates));
         trace_enter(request->trace, PHASE_EXECUTION);
@@ -380,6 +382,8 @@ static void run(struct executor *ex, bool begins)
 {
     struct scripts *s = &ex->scripts;
 
+    assert(s->batch != NULL && !s->batch->proposed);
+    assert(begins || !s->done);
     s->began_us = exec_now_us(ex);
     s->done = begins ? coroutine_run(s->coroutine, run_main, ex) : coroutine_resume(s->coroutine);
     if (!s->done && !s->waits) {
@@ -489,6 +493,8 @@ static bool begin(struct executor *ex, struct exec_batch *batch)
     struct scripts *s = &ex->scripts;
     const unsigned level = replica_feature_level(ex->replica);
 
+    assert(s->batch == NULL && !s->gives_up && !s->waits && !s->logs_time);
+    assert(batch->effects == NULL);
     s->is_early = !is_drained(ex);
     ex->stats.early_trials += s->is_early;
     s->time_ms = replica_cluster_time(ex->replica);
@@ -527,6 +533,7 @@ bool scripts_run(struct executor *ex, struct exec_batch *batch)
     if (!s->done) {
         return false;
     }
+    assert(!s->waits && !s->logs_time);
     s->batch = NULL;
     if (batch->effects == NULL && s->is_early && batch->drains) { /* a participant keeps its frame */
         reply_record_clear(&batch->replies);
@@ -553,6 +560,7 @@ enum replica_status scripts_propose_parts(struct executor *ex, struct exec_batch
 {
     struct scripts *s = &ex->scripts;
 
+    assert(s->batch == NULL && batch->effects != NULL);
     if (s->term != replica_term(ex->replica)) {
         return REPLICA_NOT_LEADER; /* entries of another leader may follow the parts so far */
     }

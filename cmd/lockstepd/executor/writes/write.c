@@ -181,6 +181,7 @@ static void unknown_cb(struct proposal *proposal)
 {
     struct exec_batch *batch = proposal->data;
 
+    assert(batch->executor->writes.gather.entries > 0);
     gather_lost(&batch->executor->writes.gather, batch->clients);
     batch_lose(batch);
 }
@@ -188,6 +189,8 @@ static void unknown_cb(struct proposal *proposal)
 /* The batch has left the queue. False: the replica takes nothing now, try again later. */
 static bool propose_one(struct executor *ex, struct exec_batch *batch)
 {
+    assert(ex->scripts.batch != batch);
+    assert(ex->writes.open != batch);
     if (!batch_seal(batch, replica_cluster_time(ex->replica), replica_feature_level(ex->replica))) {
         batch_fail(batch, ERROR_CODE(ERROR_NO_MEMORY));
         return true;
@@ -271,6 +274,8 @@ static struct exec_batch *queue_take(struct writes *w)
         return NULL;
     }
     struct exec_batch *batch = LIST_OWNER(w->queue.next, struct exec_batch, link);
+    assert(!batch->proposed);
+    assert(w->queue_bytes >= batch->bytes);
     list_remove(&batch->link);
     w->queue_bytes -= batch->bytes;
     return batch;
@@ -278,6 +283,7 @@ static struct exec_batch *queue_take(struct writes *w)
 
 static void queue_put_back(struct writes *w, struct exec_batch *batch)
 {
+    assert(!batch->proposed);
     list_push(w->queue.next, &batch->link);
     w->queue_bytes += batch->bytes;
 }
@@ -431,6 +437,7 @@ void writes_split(struct executor *ex, struct exec_batch *batch, unsigned n)
 {
     struct exec_batch *rest = batch_new(ex);
 
+    assert(ex->scripts.batch != batch);
     if (rest == NULL) {
         batch_forget_effects(batch); /* try again later */
         return;
