@@ -125,7 +125,7 @@ END_TEST
 START_TEST(the_long_wait_for_an_election_is_thirty_timeouts)
 {
     executor_set_timeouts(ex, 1000, 10000);
-    executor_set_waits_long(ex, true);
+    executor_configure(ex, &(struct executor_settings){.waits_long = true});
     fake_lose_leadership(ex, 0, 6);
     struct test_request *t = submit(_i == 0 ? "SET a 1" : "GET a");
     turn();

@@ -336,19 +336,9 @@ void executor_set_timeouts(struct executor *ex, uint32_t election_timeout_ms, ui
     ex->config.forward_timeout_ms = forward_timeout_ms;
 }
 
-void executor_set_waits_long(struct executor *ex, bool waits_long)
+void executor_configure(struct executor *ex, const struct executor_settings *settings)
 {
-    ex->config.waits_long = waits_long;
-}
-
-void executor_set_compresses(struct executor *ex, bool compresses)
-{
-    ex->config.compresses = compresses;
-}
-
-void executor_set_cross_script_limit(struct executor *ex, uint32_t ms)
-{
-    ex->config.cross_script_ms_max = ms;
+    ex->config.settings = *settings;
 }
 
 void executor_set_batch_bytes(struct executor *ex, uint32_t bytes)

@@ -26,6 +26,13 @@ enum executor_rules {
 
 struct account;
 
+/* Options that a group passes on to its executor as a whole, at the start and with executor_configure. */
+struct executor_settings {
+    bool waits_long;              /* requests wait for a leader for at least 30 election timeouts */
+    bool compresses;              /* compress the strings in new entries (store_entry_compress) */
+    uint32_t cross_script_ms_max; /* time limit of a script that uses other shards; 0: the limit of all scripts */
+};
+
 struct executor_config {
     struct env *env;
     struct store *store;
@@ -36,9 +43,7 @@ struct executor_config {
     /* Commands that wait to be proposed: above half of it the executor is congested, above all of it writes are
      * parked. Commands that another node has: congested above an eighth. */
     uint64_t queue_bytes_max;
-    bool waits_long;              /* requests wait for a leader for at least 30 election timeouts */
-    bool compresses;              /* the strings of new entries: store_entry_compress */
-    uint32_t cross_script_ms_max; /* the time limit of a script that uses other shards; 0: that of all scripts */
+    struct executor_settings settings;
     /* For so long requests wait for a leader, and forwarded ones for their replies. */
     uint32_t forward_timeout_ms;
     uint32_t election_timeout_ms;
@@ -204,9 +209,7 @@ void executor_stop(struct executor *executor);
 void executor_set_maxmemory(struct executor *executor, uint64_t bytes, uint64_t grace_bytes, enum store_policy policy);
 /* In a merge group with a limit: writes that may add data wait while the data is above `bytes`. 0: they don't. */
 void executor_pause_above(struct executor *executor, uint64_t bytes);
-void executor_set_waits_long(struct executor *executor, bool waits_long);
-void executor_set_compresses(struct executor *executor, bool compresses);
-void executor_set_cross_script_limit(struct executor *executor, uint32_t ms);
+void executor_configure(struct executor *executor, const struct executor_settings *settings);
 void executor_set_batch_bytes(struct executor *executor, uint32_t bytes); /* executor_config.batch_bytes_max */
 /* The group's election timeout, by which requests wait for a leader and for answers. Also forward_timeout_ms. */
 void executor_set_timeouts(struct executor *executor, uint32_t election_timeout_ms, uint32_t forward_timeout_ms);

@@ -27,7 +27,7 @@ TAP(void, merging_set_memory, struct merging *merging, const struct merge_memory
 static struct group_settings with_knobs(const struct sim_node *node, struct group_settings settings)
 {
     settings.batch_bytes_max = node->config.batch_bytes;
-    settings.compresses = settings.compresses || sim_knobs.compresses;
+    settings.executor.compresses = settings.executor.compresses || sim_knobs.compresses;
     settings.snapshots = node->config.replica.snapshots;
     return settings;
 }

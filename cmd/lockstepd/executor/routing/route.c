@@ -64,7 +64,8 @@ bool executor_has_leader(const struct executor *ex)
 
 uint64_t route_patience_us(const struct executor *ex)
 {
-    const uint64_t long_ms = ex->config.waits_long ? (uint64_t)ex->config.election_timeout_ms * RECOVERY_TIMEOUTS : 0;
+    const uint64_t long_ms =
+        ex->config.settings.waits_long ? (uint64_t)ex->config.election_timeout_ms * RECOVERY_TIMEOUTS : 0;
 
     return 1000 * (long_ms > ex->config.forward_timeout_ms ? long_ms : ex->config.forward_timeout_ms);
 }

@@ -103,7 +103,7 @@ static bool add_prepare(struct executor *ex, struct store_batch *effects, struct
         STORE_OK) {
         return false;
     }
-    if (ex->config.compresses) {
+    if (ex->config.settings.compresses) {
         store_entry_compress(&prepared.effects.iov_base, &prepared.effects.iov_len);
     }
     store_step_prepare(&step, &prepared);

@@ -29,7 +29,7 @@ static void pause_if_due(struct executor *ex, uint64_t now_us)
 static const char *check_time(const struct executor *ex, uint64_t ran_ms)
 {
     const struct scripts *s = &ex->scripts;
-    const uint32_t cross_ms_max = ex->config.cross_script_ms_max;
+    const uint32_t cross_ms_max = ex->config.settings.cross_script_ms_max;
 
     if (s->loads && ran_ms >= LOAD_TIME_MAX_MS) {
         return ERROR_LOAD_TIME;

@@ -197,7 +197,7 @@ static bool propose_one(struct executor *ex, struct exec_batch *batch)
     }
     void **data = batch->effects != NULL ? &batch->effects : &batch->data;
     size_t *data_len = batch->effects != NULL ? &batch->effects_len : &batch->len;
-    if (ex->config.compresses && batch->effects_sent == 0) {
+    if (ex->config.settings.compresses && batch->effects_sent == 0) {
         store_entry_compress(data, data_len);
     }
     const size_t records = *data_len;

@@ -433,9 +433,7 @@ static enum start_error open_executor(struct group *group)
                                        .entry_bytes_max = s->entry_bytes_max,
                                        .account = s->account,
                                        .queue_bytes_max = s->inflight_bytes_max,
-                                       .waits_long = s->waits_long,
-                                       .compresses = s->compresses,
-                                       .cross_script_ms_max = s->cross_script_ms_max,
+                                       .settings = s->executor,
                                        .forward_timeout_ms = forward_timeout_ms(s->election_timeout_ms),
                                        .election_timeout_ms = s->election_timeout_ms,
                                        .replies_bytes_max = s->replies_bytes_max,
@@ -764,9 +762,7 @@ void group_configure(struct group *group, const struct group_settings *settings)
 {
     group->config.settings = *settings;
     group->fsm_snapshot.memory_bytes = settings->memory_bytes;
-    executor_set_waits_long(group->executor, settings->waits_long);
-    executor_set_cross_script_limit(group->executor, settings->cross_script_ms_max);
-    executor_set_compresses(group->executor, settings->compresses);
+    executor_configure(group->executor, &settings->executor);
     executor_set_batch_bytes(group->executor, settings->batch_bytes_max);
     replica_leases_configure(group->replica, settings->leases, settings->read_grants);
     replica_snapshot_configure(group->replica, &settings->snapshots);

@@ -28,9 +28,7 @@ struct group_settings {
     bool read_grants; /* followers answer them from memory, too */
     bool rebuild;     /* a quarantined replica rebuilds its dataset automatically */
     bool hand_over_when_slow;
-    bool waits_long; /* executor_config.waits_long */
-    bool compresses;
-    uint32_t cross_script_ms_max;
+    struct executor_settings executor;
     struct account *account; /* executor_config.account */
     uint64_t memory_bytes;   /* that this process may use; 0: not known */
     uint32_t batch_bytes_max, entry_bytes_max;
