@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Scripts may make up words. Those that come when the table is full are not counted. */
+/* Scripts may invent error codes. New codes that come when the table is full are not counted. */
 #define ERROR_COUNTS_MAX 64u
 #define ERROR_CODE_BYTES_MAX 32u
 
@@ -18,10 +18,10 @@ struct error_counts {
     } rows[ERROR_COUNTS_MAX];
 };
 
-/* An error without its "-". Without a first word it counts as ERR, as in Redis. */
+/* Count an error, given without its "-". If it has no code as its first word, it counts as ERR, as in Redis. */
 void error_counts_add(struct error_counts *counts, const char *text, size_t len);
-/* A reply as the client gets it, which may be an error. Commands may have counted their error themselves: it is not
- * counted again if `total` is no longer `before`. */
+/* Count a RESP reply if it is an error. A command may have counted its error itself: the error is not counted again if
+ * `total` differs from `before`. */
 void error_counts_reply(struct error_counts *counts, uint64_t before, const void *reply, size_t len);
 
 #endif

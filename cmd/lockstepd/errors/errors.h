@@ -30,7 +30,7 @@ enum error_code {
 #undef ADMIN_ERROR
 };
 
-/* Was the command executed? */
+/* Whether a command that got the error was executed. */
 enum error_executed { EXECUTED_NO, EXECUTED_PERHAPS, EXECUTED_YES };
 
 struct client_error {
@@ -46,7 +46,7 @@ const struct client_error *client_error_at(unsigned i);
 const char *error_code_text(enum error_code code);
 /* For an error from the store, which knows only texts. Returns ERROR_NONE if the table has no such text. */
 enum error_code error_code_find(const char *text);
-/* Does this text say that nobody knows whether the command was executed? */
+/* True if the error says that the command may or may not have been executed. */
 bool error_is_unknown(const char *text);
 
 #endif

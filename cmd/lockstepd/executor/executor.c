@@ -1,4 +1,4 @@
-/* The life of an executor, the end of a loop turn, and events from outside. */
+/* Creation and shutdown of an executor, the end of each loop iteration, and external events. */
 #include "cmd/lockstepd/executor/executor.h"
 
 #include <assert.h>
@@ -10,7 +10,7 @@
 #include "consensus/plant.h"
 #include "cmd/lockstepd/executor/remote/wire.h"
 
-/* Requests of all nodes together fill the leader's queue: no node has more than this share of it under way. */
+/* All nodes share the leader's queue, so each may have at most 1/FORWARD_SHARE of its size in flight. */
 #define FORWARD_SHARE 8u
 
 /* --- Load --------------------------------------------------------------------------------------------------------- */
@@ -21,7 +21,7 @@ bool executor_congested(struct executor *ex)
                            ex->queues.remote_bytes > ex->config.queue_bytes_max / FORWARD_SHARE ||
                            admission_is_congested(ex);
 
-    ex->congested = ex->congested || congested; /* also if it is over before the turn ends: the caller waits */
+    ex->congested = ex->congested || congested; /* sticky: the caller now waits for `relieved` */
     return congested;
 }
 
@@ -36,7 +36,7 @@ static void relieve(struct executor *ex)
 
 /* --- The end of a turn -------------------------------------------------------------------------------------------- */
 
-/* The end of this turn checks all deadlines, and sets the timer again. */
+/* The timer only wakes the loop: the end of the iteration checks all deadlines, and sets the timer again. */
 static void timer_cb(struct env_timer *timer)
 {
     struct executor *ex = timer->data;
@@ -258,7 +258,7 @@ struct executor *executor_new(const struct executor_config *config)
         return NULL;
     }
     if (!writes_init(ex) || !work_init(ex) || !scripts_init(ex)) {
-        executor_free(ex); /* each part can be freed as it is */
+        executor_free(ex); /* safe on a partly initialised executor */
         return NULL;
     }
     return ex;

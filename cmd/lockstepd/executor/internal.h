@@ -4,7 +4,7 @@
  *   queue        the requests of a session, and their states; `outcome` decides what follows a failure
  *   timing       the phases of sampled requests
  *   routing/     which node and which group executes a request, and when
- *   admission/   is there memory for a write? Eviction makes room
+ *   admission/   the memory check before a write, and eviction
  *   writes/      from a command to a log entry, and from a committed entry to replies; scripts
  *   reads/       reads at the leader, and from this node's own copy
  *   remote/      requests that another node executes, and those of other nodes
@@ -45,7 +45,7 @@
 #include "consensus/env.h"
 #include "store/levels.h"
 
-#define EXEC_SMALL_RECORD_BYTES 188u /* come from executor.small_records */
+#define EXEC_SMALL_RECORD_BYTES 188u /* records up to this size come from executor.small_records */
 
 struct executor {
     struct executor_config config;
@@ -67,9 +67,9 @@ struct executor {
     struct long_script long_script;
     struct exec_session own; /* for commands of the node itself */
     struct proxies proxies;
-    struct env_timer timer; /* turns the loop at the next deadline ... */
-    uint64_t timer_us;      /* ... which is this one; UINT64_MAX: there is none */
-    bool congested;         /* somebody was told so, and waits for `relieved` */
+    struct env_timer timer; /* wakes the event loop at the next deadline */
+    uint64_t timer_us;      /* that deadline; UINT64_MAX: none */
+    bool congested;         /* executor_congested has returned true, so `relieved` must be called */
     bool draining;
     bool retired; /* executor_retire */
     bool stopping;
@@ -83,7 +83,7 @@ struct executor {
     void *added_ctx;
     void (*settings_changed)(void *ctx); /* NULL: nobody wants to know */
     void *settings_ctx;
-    uint64_t settings; /* their digest, as it was announced last */
+    uint64_t settings; /* digest of the cluster's settings at the last notification */
     struct executor_stats stats;
     struct settlement settlement;
     struct reclaims reclaims;
@@ -92,15 +92,15 @@ struct executor {
     struct early early;
 };
 
-/* --- Figures ------------------------------------------------------------------------------------------------------ */
+/* --- Metrics ------------------------------------------------------------------------------------------------------ */
 
-/* Does the request count as a command of a client? Those of the node itself don't. */
+/* True if the request counts in the command statistics. The node's own requests don't. */
 static inline bool exec_is_metered(const struct executor *ex, const struct exec_request *request)
 {
     return ex->config.meter != NULL && !request->is_look && request->session != &ex->own;
 }
 
-/* Around the execution of a command of a client. `reply` may be NULL. */
+/* Call before a client's command is executed, and exec_meter_end after it. `reply` may be NULL. */
 static inline void exec_meter_begin(struct executor *ex, const struct exec_session *session,
                                     const struct store_command *command, struct store_reply *reply)
 {
@@ -116,10 +116,10 @@ static inline void exec_meter_begin(struct executor *ex, const struct exec_sessi
     }
 }
 
-/* For exec_meter_end, of a call that was timed or large, or that another node counts. */
+/* The slow path of exec_meter_end: for a call that was timed or large, or that another node counts. */
 void exec_meter_note(struct meter *meter, const struct exec_request *request, struct meter_call *call, bool failed);
 
-/* `request`, of which the call is a part, may be NULL for a read that is not a proxy's. */
+/* `request` is the request that the call belongs to. It may be NULL for a read of a local session. */
 static inline void exec_meter_end(struct executor *ex, const struct exec_request *request, struct meter_call call,
                                   const struct store_reply *reply)
 {
@@ -148,7 +148,7 @@ static inline struct exec_request *exec_first(const struct list *list)
     return list_empty(list) ? NULL : LIST_OWNER(list->next, struct exec_request, link);
 }
 
-/* Fetch a request into the cache, with the part of its owner behind it. Any address will do. */
+/* Prefetch a request, and the start of the owner's data after it, into the CPU cache. The address may be invalid. */
 __attribute__((always_inline)) static inline void exec_prefetch_request(const struct exec_request *request)
 {
     const uintptr_t at = (uintptr_t)request;
@@ -160,13 +160,13 @@ __attribute__((always_inline)) static inline void exec_prefetch_request(const st
     __builtin_prefetch((const void *)(at + 240));
 }
 
-/* After a change of one of these. */
+/* Call after `replica`, `stopping` or `work.kind` has changed. */
 static inline void exec_update_reads_wait(struct executor *ex)
 {
     ex->reads_wait = ex->replica == NULL || ex->stopping || ex->work.kind == WORK_ENTRY;
 }
 
-/* Does the feature level allow the numbers of a node session? */
+/* True if the feature level allows writes to be numbered in a node session (remote/recovery.h). */
 static inline bool recovery_is_on(const struct executor *ex)
 {
     return replica_feature_level(ex->replica) >= STORE_LEVEL_STAMPS;
@@ -177,16 +177,16 @@ static inline uint64_t exec_now_us(const struct executor *ex)
     return ex->config.env->ops->now_us(ex->config.env);
 }
 
-/* An entry was applied, or a snapshot installed. */
+/* Call after an entry was applied or a snapshot installed. */
 void exec_content_changed(struct executor *ex);
 /* Give the request a record of this length, whose bytes the caller fills. False: out of memory. */
 bool exec_new_record(struct exec_request *request, size_t len);
-/* Keep a copy of what was handed in, unless there is one. False: out of memory. */
+/* Copy the submitted command into `request->record`, unless it is there already. False: out of memory. */
 bool exec_keep_record(struct exec_request *request, const struct store_request *input);
-/* The rules of the user may have changed while the request waited. False: they forbid it now, and it is refused. */
+/* Check the ACL rules again, which may have changed while the request waited. False: the request has been refused. */
 bool exec_is_permitted(struct exec_request *request, const struct store_request *input);
 
-/* Free the copy, if there is one. */
+/* Free the request's copy of its command, if it has one. */
 static inline void exec_drop_record(struct exec_request *request)
 {
     if (request->record != NULL && request->record->len <= EXEC_SMALL_RECORD_BYTES) {
@@ -197,7 +197,7 @@ static inline void exec_drop_record(struct exec_request *request)
     request->record = NULL;
 }
 
-/* Is it too late to execute the request? Its client may have sent it before, and the record of IDMP may be gone. */
+/* True if it is too late to execute an IDMP request: it may be a retry whose idempotency record has expired. */
 static inline bool exec_is_expired(const struct executor *ex, const struct exec_request *request)
 {
     return request->expires_us != 0 && exec_now_us(ex) >= request->expires_us;

@@ -1,4 +1,4 @@
-/* Commands of the node itself. Each is a request like that of a client, of the session `own`. */
+/* Commands that the node itself issues. They are ordinary requests in the session `executor.own`. */
 #include <stdlib.h>
 
 #include "cmd/lockstepd/executor/internal.h"

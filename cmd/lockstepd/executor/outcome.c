@@ -5,7 +5,7 @@
 
 #include "cmd/lockstepd/errors/errors.h"
 
-/* Where a request waits for the reason to pass. A leader never passes a request on to a third node: it declines the
+/* The node at which a request is parked. A leader never passes a request on to a third node: it declines the
  * request, and the node of the client parks it. */
 enum { AT_CLIENT = 1u << 0, AT_LEADER = 1u << 1 };
 

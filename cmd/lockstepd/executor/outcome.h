@@ -1,4 +1,4 @@
-/* What can become of one attempt to execute a request, and what follows from it. Pure. */
+/* The possible outcomes of one attempt to execute a request, and how each is handled. Pure. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_OUTCOME_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_OUTCOME_H
 
@@ -16,28 +16,28 @@ enum exec_outcome {
     EXEC_SEVERAL_SLOTS,  /* the cluster is sharded, and the keys don't share a slot */
     EXEC_OTHER_SHARD,    /* the slot belongs to another shard */
     EXEC_OTHER_GROUP,    /* the keys belong to another group */
-    EXEC_FENCED,         /* a write whose tunnel was given up (exec_request.tag). No client gets its error */
-    EXEC_ONE_SHARD,      /* it is about the keys of all shards, and came before this node knew of several */
+    EXEC_FENCED,         /* a write from an abandoned tunnel (exec_request.tag). No client sees its error */
+    EXEC_ONE_SHARD,      /* it concerns all keys, and arrived before this node knew of other shards */
     EXEC_SEVERAL_SHARDS, /* a script needs keys of other shards: submit it with EXEC_REACH_CLUSTER */
-    /* Not executed, for a reason that passes: */
+    /* Not executed, for a transient reason: */
     EXEC_BEHIND,           /* earlier requests of the session are parked, or take another route */
     EXEC_NOT_LEADER,       /* the node that had the request does not lead any more, or the link to it broke */
     EXEC_NOT_SENT,         /* the link to the leader has too much to send, or is just closing */
-    EXEC_NO_LEADER,        /* none is known */
+    EXEC_NO_LEADER,        /* no leader is known */
     EXEC_NOT_READY,        /* this node leads, but has not applied earlier terms, a change of users, or evictions */
     EXEC_INDEX_LAGS,       /* this node is building the query's index */
-    EXEC_QUERY_RUNS,       /* between entries, ahead of its command */
+    EXEC_QUERY_RUNS,       /* its long query is being computed between entries, ahead of the command */
     EXEC_BACKLOG,          /* the leader is releasing overdue holds of a ledger (writes/reclaim.h) */
     EXEC_LEVEL_UNKNOWN,    /* the feature level may be high enough, in entries that this node has not applied */
     EXEC_FROZEN,           /* the prefixes of this node's copy are changing */
     EXEC_SLOT_MOVES,       /* the slot is being moved, or the states of slots are changing */
-    EXEC_SLOT_LOCKED,      /* by a prepared transaction across shards */
+    EXEC_SLOT_LOCKED,      /* the slot is locked by a prepared cross-shard transaction */
     EXEC_SHARD_SILENT,     /* the coordinator does not reach the leader of a shard that the request needs */
     EXEC_FOREIGN_KEY,      /* becomes EXEC_SEVERAL_SHARDS when the session's other requests are back */
     EXEC_HELD_BACK,        /* the leader has given an earlier request of the session back as EXEC_FOREIGN_KEY */
     EXEC_OTHER_PREFIXES,   /* the leader has newer prefixes or slots than the node of the client */
-    EXEC_STALE_USER,       /* the leader has newer rules of the user than the node of the client ... */
-    EXEC_LEADER_LACKS_USER /* ... or perhaps older ones */
+    EXEC_STALE_USER,       /* the leader has newer ACL rules for the user than the client's node */
+    EXEC_LEADER_LACKS_USER /* the leader's ACL rules for the user may be older */
 };
 
 /* For how long a request may be parked. */
@@ -45,7 +45,7 @@ enum exec_patience {
     EXEC_NO_DEADLINE, /* the reason ends with other requests, or with this node's leadership */
     EXEC_UNTIL_LEADERLESS_TIMEOUT,
     EXEC_ONE_ELECTION_TIMEOUT,
-    EXEC_UNTIL_MOVE_TIMEOUT /* the same; in a sharded cluster, long enough for an election in each of two shards */
+    EXEC_UNTIL_MOVE_TIMEOUT /* one election timeout; with shards, enough for an election in each of two */
 };
 
 /* What is known about a request that was not executed. */
@@ -53,12 +53,12 @@ struct exec_facts {
     bool is_forwarded; /* another node has the client */
     bool only_here;    /* exec_request.only_here */
     bool is_abandoned; /* its client is gone, or this node stops */
-    bool is_late;      /* its patience is over */
+    bool is_late;      /* its deadline has passed */
 };
 
-/* True: the request is parked, and routed again when the reason has passed. False: it fails. */
+/* True: the request is parked, and routed again later. False: it fails. */
 bool exec_outcome_parks(enum exec_outcome outcome, const struct exec_facts *facts);
-/* Does a leader give a forwarded request with this outcome back to the node of the client? */
+/* True if the leader returns a forwarded request with this outcome to the client's node. */
 bool exec_outcome_declines(enum exec_outcome outcome);
 enum exec_patience exec_outcome_patience(enum exec_outcome outcome);
 /* The error reply of a request that fails. */

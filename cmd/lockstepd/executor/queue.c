@@ -11,10 +11,10 @@
 #include "store/reply_record.h"
 #include "store/search.h"
 
-/* A write is given up when so many leaders have lost it: it may be what makes them fail. */
+/* A write fails after this many leaders have lost it, since it may be what crashes them. */
 #define LOSSES_MAX 5u
 
-/* A request waits for a move so many times as long as for a leader: both shards may have to elect one. */
+/* A request waits this many times longer for a slot move than for a leader: both shards may have to elect one. */
 #define MOVE_TIMEOUTS 3u
 
 /* The reply of a request that is not the head, in one of two forms. */
@@ -64,7 +64,7 @@ struct exec_request *queue_unfinished_before(const struct exec_request *request)
 static const uint8_t transitions[EXEC_STATES] = {
     [EXEC_NEW] = ROUTED | REPORTED,
     [EXEC_PARKED] = ROUTED | REPORTED,
-    [EXEC_DONE] = TO(EXEC_PARKED),                              /* a read that came too early */
+    [EXEC_DONE] = TO(EXEC_PARKED),                              /* a read that overtook a parked request */
     [EXEC_WRITE] = REPORTED | TO(EXEC_WRITE) | TO(EXEC_REMOTE), /* a batch is split; leadership is lost */
     [EXEC_RIDER] = REPORTED,
     [EXEC_READ] = REPORTED | TO(EXEC_RIDER),
@@ -209,7 +209,7 @@ static void give_kept(struct exec_request *request)
     }
 }
 
-/* A request that goes on at another node, or is reported to it, is counted there. */
+/* A request that is declined or reported to another node is counted by that node. */
 static void count_rejected(struct executor *ex, const struct exec_request *request)
 {
     struct meter *meter = ex->config.meter;
@@ -266,7 +266,6 @@ static bool give_back(struct exec_request *request)
     return is_read;
 }
 
-/* The request leaves its queue. */
 static inline void leave(struct exec_session *s, struct exec_request *request)
 {
     list_remove(&request->queue_link);
@@ -351,7 +350,7 @@ static void fail(struct exec_request *request, enum exec_outcome outcome, const 
     }
 }
 
-/* The freeze of a prefix with keys lasts until all regions have them, which may take as long as a move. */
+/* Converting a prefix that has keys freezes it until all regions have them, which may take as long as a slot move. */
 static bool awaits_conversion(const struct executor *ex, enum exec_outcome outcome)
 {
     return (outcome == EXEC_FROZEN || outcome == EXEC_OTHER_PREFIXES) &&
@@ -392,7 +391,7 @@ static bool awaits_shard(enum exec_outcome outcome)
     return outcome == EXEC_SLOT_LOCKED || outcome == EXEC_SHARD_SILENT;
 }
 
-/* A pipeline waits for another shard once, and not once for each request. */
+/* When the request began to wait for another shard. The requests of a pipeline share one timeout. */
 static uint64_t shard_wait_began_us(struct exec_request *request, uint64_t now_us)
 {
     const struct exec_session *s = request->session;
@@ -410,7 +409,7 @@ static uint64_t shard_wait_began_us(struct exec_request *request, uint64_t now_u
     return request->patience_us > timeout_us ? request->patience_us - timeout_us : 0;
 }
 
-/* The leader that is missing is that of another shard. While a trial is open, the coordinator is not missing. */
+/* The deadline of a request that waits for another shard. Time in an open cross-shard speculation does not count. */
 static uint64_t deadline_for_shard(struct exec_request *request, uint64_t now_us)
 {
     const struct executor *ex = request->session->executor;
@@ -422,7 +421,8 @@ static uint64_t deadline_for_shard(struct exec_request *request, uint64_t now_us
            (request->is_impatient ? txn_timeout_us(ex) / 2 : route_patience_us(ex));
 }
 
-/* A request that waits for a move is routed again after an election timeout, too: a change may have come and gone. */
+/* The time until which the request may be parked. One that waits for a slot move is also routed again after an election
+ * timeout, since the slots may have changed and changed back. */
 static uint64_t deadline_of(const struct executor *ex, struct exec_request *request, enum exec_outcome outcome,
                             uint64_t now_us)
 {

@@ -80,7 +80,7 @@ static void render_aggregate(struct store_reply *r, enum store_aggregate kind, s
     }
 }
 
-/* The header of an open aggregate is written at its end, and then moved before the elements. */
+/* The length of an open aggregate is known only at its end: the header is written then, and moved to the front. */
 static void render_open(struct store_reply *r)
 {
     struct render *render = render_of(r);
@@ -174,7 +174,7 @@ struct unread {
     size_t left;
 };
 
-/* A type byte, some text, CR and LF. */
+/* Parse one RESP line: a type byte, some text, CR and LF. */
 static bool take_line(struct unread *c, char *type, struct iovec *text)
 {
     const uint8_t *end = c->left > 0 ? memchr(c->at, '\r', c->left) : NULL;
@@ -189,7 +189,7 @@ static bool take_line(struct unread *c, char *type, struct iovec *text)
     return true;
 }
 
-/* `skipped`: bytes at its start that are not part of the string. */
+/* Parse a string of `len` bytes, whose first `skipped` bytes are dropped. */
 static bool take_string(struct unread *c, int64_t len, size_t skipped, struct store_reply *to)
 {
     if (len < 0) {
@@ -205,7 +205,7 @@ static bool take_string(struct unread *c, int64_t len, size_t skipped, struct st
     return true;
 }
 
-/* Text of a status or a real: with a NUL at its end. */
+/* Pass the text of a status or a double to the sink, NUL-terminated. */
 static bool take_text(char type, struct iovec text, struct store_reply *to)
 {
     char *copy = strndup(text.iov_base, text.iov_len);
@@ -236,7 +236,7 @@ static bool take_aggregate(char type, int64_t n, struct store_reply *to, uint64_
     return true;
 }
 
-/* `*inner`: so many elements follow inside this one. */
+/* Parse one element. `*inner` is set to the number of elements nested directly in it. */
 static bool take_element(struct unread *c, struct store_reply *to, uint64_t *inner)
 {
     struct iovec text;

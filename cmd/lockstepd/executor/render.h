@@ -12,14 +12,15 @@ struct render {
     struct resp_buffer *out;     /* borrowed */
     int proto;                   /* 2 or 3 */
     struct error_counts *errors; /* optional: errors are counted there. NULL after render_init */
-    /* Optional, if the reply is one string that outlives the call: a long one is noted there, and not rendered. */
+    /* Optional, for a reply that is one string which outlives the call: a long string is referenced here, not
+     * copied. */
     struct iovec *long_string;
     /* private */
     unsigned n_open;
     size_t open[STORE_OPEN_MAX]; /* where the elements of open aggregates begin in `out` */
-    size_t begin;                /* of the reply, as render_bytes counts */
-    size_t moved;                /* by render_move, or to `long_string` */
-    size_t bulk_left;            /* bytes that the string in pieces still lacks */
+    size_t begin;                /* offset of the reply, as render_bytes counts */
+    size_t moved;                /* bytes left behind by render_move, or referenced by `long_string` */
+    size_t bulk_left;            /* bytes still missing from a string that is written in chunks */
 };
 extern const struct store_reply_ops render_ops;
 
@@ -35,10 +36,10 @@ static inline void render_init(struct render *render, struct resp_buffer *out, i
     render->long_string = NULL;
 }
 
-/* The reply goes on in another buffer, which begins with the bytes of the old one from `begin` on. No aggregate was
- * opened before `begin`. */
+/* Continue the reply in the buffer `out`, which starts with the old buffer's bytes from offset `begin` on. No open
+ * aggregate may start before `begin`. */
 void render_move(struct render *render, struct resp_buffer *out, size_t begin);
-/* Bytes in the buffer behind a sink, as if it had never moved; 0 if the sink is of another kind, or NULL. */
+/* The length of a sink's buffer, including bytes that were moved away. 0 if the sink is NULL or not a renderer. */
 static inline size_t render_bytes(const struct store_reply *reply)
 {
     const struct render *render = (const struct render *)reply;
@@ -47,11 +48,11 @@ static inline size_t render_bytes(const struct store_reply *reply)
 
 /* Bytes of this reply so far. */
 size_t render_written(const struct render *render);
-/* Remove them, so that another reply can be given. A buffer that has failed stays so. */
+/* Remove the partial reply, so that another can be written. A buffer that has failed stays failed. */
 void render_take_back(struct render *render);
 
-/* The way back: record one whole reply that was written as RESP, of either version. A verbatim string becomes a bulk
- * string. False: malformed, or out of memory. */
+/* The reverse of rendering: record one whole reply that was written as RESP, of either version. A verbatim string
+ * becomes a bulk string. False: malformed, or out of memory. */
 bool render_read(struct reply_record *record, const void *bytes, size_t len);
 
 #endif

@@ -1,4 +1,4 @@
-/* Sessions, and how they hand requests in. */
+/* The executor's sessions, and the submission of requests. */
 #include "cmd/lockstepd/executor/request.h"
 
 #include <assert.h>
@@ -40,7 +40,7 @@ bool exec_new_record(struct exec_request *request, size_t len)
     return request->record != NULL;
 }
 
-/* Only new work of clients is refused. */
+/* True if there is memory to copy the request. Only new requests of clients are ever refused. */
 static bool may_keep(const struct exec_request *request, size_t len)
 {
     struct executor *ex = request->session->executor;

@@ -6,7 +6,7 @@
 #include "cmd/lockstepd/executor/internal.h"
 #include "consensus/replica/write_times.h"
 
-/* From this duration on, a script across shards counts as stalling others. */
+/* A cross-shard script that runs at least this long counts as stalling other writes. */
 #define LONG_SCRIPT_US 100000u
 
 void timing_init(struct timing *t)
@@ -95,7 +95,7 @@ void timing_proposed(struct executor *ex, const struct exec_batch *batch)
     }
 }
 
-/* NULL: the list has no trace of an entry up to this one. */
+/* The first trace of the list if its entry is at or before `index`, else NULL. */
 static struct trace *first_up_to(const struct list *list, uint64_t index)
 {
     struct trace *first = list_empty(list) ? NULL : LIST_OWNER(list->next, struct trace, link);
@@ -136,7 +136,7 @@ void timing_committed(struct executor *ex, uint64_t index)
     }
 }
 
-/* --- Trials across shards ----------------------------------------------------------------------------------------- */
+/* --- Speculations across shards ----------------------------------------------------------------------------------- */
 
 static void count_long_script(struct executor *ex)
 {

@@ -1,9 +1,9 @@
-/* Inside the executor: decides in which phase a sampled request is (observe/trace.h). Mostly its state says so. A write
- * at the leader keeps one state through several phases:
+/* Inside the executor: decides in which phase a sampled request is (observe/trace.h). Mostly the request's state
+ * determines the phase. A write at the leader keeps one state through several phases:
  *
  *   queue --proposed--> disk --stored here--> quorum --committed--> queue --its record--> execution
  *     +-- execution, while its script runs
- *     +-- locks, while a trial across shards is open
+ *     +-- locks, while a speculation across shards is open
  *
  * Replication runs beside the leader's own write, so `quorum` is only the time by which it takes longer. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_TIMING_H
@@ -27,19 +27,20 @@ struct timing {
 void timing_init(struct timing *timing);
 void timing_fini(struct timing *timing);
 
-/* False: timing_committed has nothing to do, nor has timing_turn_end unless a trial is open. Saves their calls. */
+/* False: timing_committed has nothing to do, nor has timing_turn_end unless a speculation is open. Saves their calls.
+ */
 static inline bool timing_is_busy(const struct timing *timing)
 {
     return !list_empty(&timing->unstored) || !list_empty(&timing->uncommitted) ||
            timing->unproposed_phase != PHASE_QUEUE;
 }
 
-/* A request with a trace is about to enter this state. */
+/* Call before a sampled request enters `state`. */
 void timing_set_state(const struct exec_request *request, enum exec_state state);
 void timing_proposed(struct executor *ex, const struct exec_batch *batch);
-/* The entries up to this one wait for nothing but to be applied. */
+/* Call when the entries up to `index` are committed. */
 void timing_committed(struct executor *ex, uint64_t index);
-/* In each loop iteration, after the replica has started its writes. */
+/* Call in each loop iteration, after the replica has started its disk writes. */
 void timing_turn_end(struct executor *ex);
 
 #endif

@@ -14,14 +14,15 @@
 
 static_assert(BATCH_COMMAND_BYTES >= STORE_GROWTH_PLAIN_MORE, "the bytes of a batch bound what plain commands add");
 
-/* While keys are evicted, scripts may add this part of the limit, even if the limit was just lowered by much. */
+/* While keys are being evicted, scripts may add 1/EVICTED_LATER_PART of the limit, even if it was just lowered a
+ * lot. */
 #define EVICTED_LATER_PART 100u
-/* Scripts that have written may pass even the smallest limit by so much. */
+/* A script that has begun to write may exceed even the smallest limit by this much. */
 #define HEADROOM_MIN ((uint64_t)1024 * 1024)
 
 /* --- The sum ------------------------------------------------------------------------------------------------------ */
 
-/* What the data may come to when all writes that this node has taken are applied, and a prepared batch. */
+/* An upper bound on the dataset's size after all accepted writes, and any prepared batch, are applied. */
 static uint64_t expected(const struct executor *ex)
 {
     const struct admission *a = &ex->writes.admission;
@@ -33,7 +34,7 @@ static uint64_t expected(const struct executor *ex)
     return bytes > a->evicting_bytes ? bytes - a->evicting_bytes : 0;
 }
 
-/* How far the data is below `bytes`. */
+/* How far the expected size of the dataset is below `bytes`. */
 static uint64_t room_below(const struct executor *ex, uint64_t bytes)
 {
     const uint64_t used = expected(ex);
@@ -56,8 +57,8 @@ static uint64_t headroom(const struct executor *ex)
     return ex->writes.admission.grace_bytes + (evicted_later > HEADROOM_MIN ? evicted_later : HEADROOM_MIN);
 }
 
-/* Will evictions make room for `bytes` more? If all keys are chosen already, those that are being written come next.
- * So do those that are locked. */
+/* True if eviction will free `bytes` more. Even if all keys are already chosen as victims, those that are being written
+ * or are locked can be evicted later. */
 static bool evicts_later(const struct executor *ex, uint64_t bytes)
 {
     const struct admission *a = &ex->writes.admission;
@@ -74,12 +75,13 @@ bool admission_lags(const struct executor *ex)
     return admission_excess(ex, 0) > ex->writes.admission.grace_bytes;
 }
 
-/* Beyond the headroom the limit was lowered, and the wait could be long. Without disk space evictions may fail. */
 bool admission_is_paused(const struct executor *ex)
 {
     return ex->writes.admission.pause_bytes != 0 && expected(ex) > ex->writes.admission.pause_bytes;
 }
 
+/* Not if the excess is beyond the headroom: then the limit was lowered, and the wait could be long. Nor without disk
+ * space, since evictions may fail. */
 bool admission_is_congested(const struct executor *ex)
 {
     return eviction_finds_keys(ex) && admission_lags(ex) && admission_excess(ex, 0) <= headroom(ex) &&
@@ -99,7 +101,7 @@ static bool counts_all_writes(const struct executor *ex)
     return (ex->origin != 0 || store_has_indexes(ex->config.store)) && ex->writes.admission.limit_bytes != 0;
 }
 
-/* Between two calls of this, applying entries only moves bytes from the batches to the store. */
+/* Recompute `plenty_bytes`. Between two calls, applying entries only moves bytes from the batches to the store. */
 static void update(struct executor *ex)
 {
     struct admission *a = &ex->writes.admission;
@@ -116,7 +118,7 @@ static void update(struct executor *ex)
 
 /* --- Single writes ------------------------------------------------------------------------------------------------ */
 
-/* Receipts of IDMP may take this part of the limit: nothing can remove them before their time. */
+/* Idempotency records may use at most 1/RECEIPTS_PART of the limit, since they can't be evicted before they expire. */
 #define RECEIPTS_PART 4u
 
 static bool receipts_are_full(const struct executor *ex)
@@ -126,13 +128,13 @@ static bool receipts_are_full(const struct executor *ex)
     return limit != 0 && store_receipt_bytes(ex->config.store) >= limit / RECEIPTS_PART;
 }
 
-/* Does the request leave a receipt that stays for longer than those of a node's own IDMP? */
+/* True if the request leaves an idempotency record that lasts longer than those of a node's own IDMP. */
 static bool leaves_receipt(const struct store_request *in)
 {
     return store_request_keep_ms(in) > STORE_ONCE_KEEP_MS;
 }
 
-/* By the flags of the command behind IDMP or CHECK, or of the subcommand. SORT without STORE is a read. */
+/* True if the command inside IDMP or CHECK, or its subcommand, has COMMAND_DENYOOM. SORT without STORE is a read. */
 static bool adds_data(const struct store_command *command, const struct iovec *argv, unsigned argc)
 {
     command = store_command_guarded(command, &argv, &argc);
@@ -140,8 +142,8 @@ static bool adds_data(const struct store_command *command, const struct iovec *a
     return command != NULL && (store_command_measured(command, argv, argc)->flags & COMMAND_DENYOOM) != 0;
 }
 
-/* Would Redis refuse the write at the limit? Behind IDMP each command leaves a receipt, also a DEL or a GET. One that
- * soon goes does not count: a client must be able to delete keys. */
+/* True if Redis would refuse the write at the limit. With IDMP every command, even DEL or GET, leaves an idempotency
+ * record. A short-lived record does not count, because a client must be able to delete keys. */
 static bool needs_memory(const struct store_request *in)
 {
     bool needs = leaves_receipt(in);
@@ -158,8 +160,9 @@ bool admission_competes(const struct executor *ex, const struct store_request *i
     return ex->eviction.policy == STORE_NOEVICTION && admission_excess(ex, bytes) > 0 && needs_memory(in);
 }
 
-/* A full node must not block its cure. A connector that deletes or archives keys must be able to take its lease and
- * store its position, and a ledger to get the settings and acknowledgements by which it shrinks. */
+/* A small reserve admits the commands that help a full node to shrink. A connector that deletes or archives keys must
+ * be able to take its lease and store its position, and a ledger to get the settings and acknowledgements by which it
+ * shrinks. */
 #define RESERVE_MARK "lockstep-sync:"
 #define RESERVE_BYTES ((uint64_t)1024 * 1024)
 
@@ -207,7 +210,7 @@ static bool is_cure(const struct executor *ex, const char *name, const struct st
     return false;
 }
 
-/* Is a command of the request a cure, and does no other one add data? */
+/* True if the request has one of the reserve_commands, and no other command but DEL. */
 static bool is_for_reserve(const struct executor *ex, const struct store_request *in)
 {
     bool has_cure = false;
@@ -229,7 +232,7 @@ static bool is_for_reserve(const struct executor *ex, const struct store_request
 }
 
 /* The reserve begins above all that other writes can take, or above the data if the limit was lowered below that.
- * Nothing can remove receipts before their time, so lasting ones get only half of it. */
+ * Idempotency records can't be evicted, so requests with long-lived ones get only half of the reserve. */
 static bool reserve_fits(struct executor *ex, uint64_t bound, bool has_receipt)
 {
     struct admission *a = &ex->writes.admission;
@@ -274,17 +277,17 @@ bool executor_is_full_for(struct executor *ex, const struct store_command *comma
     return expected(ex) + bound > a->limit_bytes && !reserve_admits(ex, &in, bound);
 }
 
-/* Redis tells a client that its transaction is gone. */
+/* As in Redis, the error for a transaction says that it was discarded. */
 static enum error_code out_of_memory(const struct store_request *in)
 {
     return in->command == NULL ? ERROR_CODE(ERROR_EXEC_OOM) : ERROR_CODE(ERROR_OOM);
 }
 
-/* Evict for a write that adds `bound`, of which `above` has no room. ERROR_NONE: it may go into the log. */
+/* Evict keys for a write that may add `bound` bytes, `above` of them over the limit. ERROR_NONE: it may be logged. */
 static enum error_code make_room(struct executor *ex, const struct store_request *in, uint64_t bound, uint64_t above)
 {
     if (bound > ex->writes.admission.limit_bytes) {
-        return out_of_memory(in); /* nothing goes for what never fits */
+        return out_of_memory(in); /* evict nothing for a write that can never fit */
     }
     const enum eviction_result result = eviction_make_room(ex, above < bound ? above : bound);
     const bool waits = result != EVICTION_DONE && admission_excess(ex, bound) > headroom(ex);
@@ -294,8 +297,8 @@ static enum error_code make_room(struct executor *ex, const struct store_request
     return waits ? ERROR_CODE(ERROR_TRYAGAIN) : ERROR_NONE;
 }
 
-/* What a script adds is evicted afterwards. If that lags, room is made first for its arguments, as for other writes.
- * False: the script has to wait for that. */
+/* Keys are evicted for a script's growth only after it has run. If eviction lags, memory for the script's arguments is
+ * freed first, as for other writes. False: the script has to wait for that. */
 static bool make_room_for_script(struct executor *ex, const struct store_request *in)
 {
     const uint64_t bytes = argument_bytes(in);
@@ -304,7 +307,7 @@ static bool make_room_for_script(struct executor *ex, const struct store_request
            writes_are_idle(ex);
 }
 
-/* Rough bounds must leave most of the free memory to other writes. A full cache gives up a small part for them. */
+/* True if a loose bound can be reserved and leave most free memory to other writes. A full cache evicts a little. */
 static bool affords_rough(const struct executor *ex, uint64_t bound)
 {
     const struct admission *a = &ex->writes.admission;
@@ -329,7 +332,7 @@ static bool awaits_buffers(const struct executor *ex, const struct store_request
     return bytes >= ACCOUNT_LARGE_BYTES && 2 * in_flight >= bytes && !account_grants(ex->config.account, 0, 2 * bytes);
 }
 
-/* What the write may add after the scripts before it; 0: they make no difference. */
+/* The worst-case growth of the write after the unapplied scripts before it; 0 if they make no difference. */
 static uint64_t worst_bound(struct executor *ex, const struct store_request *in)
 {
     struct admission *a = &ex->writes.admission;
@@ -374,10 +377,10 @@ enum error_code admission_check(struct executor *ex, const struct store_request 
         bound = worst;
     }
     const uint64_t above = bound > 0 || needs ? admission_excess(ex, bound) : 0;
-    /* An eviction ends a trial, so those for measured writes come afterwards, unless they lag. */
+    /* An eviction ends a speculation, so those for measured writes come afterwards, unless they lag. */
     const uint64_t allowed = needs && !(is_measured && eviction_finds_keys(ex)) ? 0 : a->grace_bytes;
     if (above > allowed) {
-        store_growth_refused(a->growth); /* evictions are asked about in between */
+        store_growth_refused(a->growth); /* the evictions below ask for bounds of their own */
         const enum error_code error = make_room(ex, in, bound, above - allowed);
         if (error != ERROR_NONE && !reserve_admits(ex, in, bound)) {
             return error;
@@ -502,8 +505,8 @@ void admission_proposed(struct executor *ex, const struct exec_batch *batch)
     update(ex);
 }
 
-/* A proposed batch has ended. What it has freed stays counted until all writes have ended that were taken before: a
- * later one may rely on it. Their numbers are at most `freed_at` of the next round. */
+/* Call when a proposed batch has ended. The memory that it freed still counts as used until all writes accepted before
+ * now have ended, since one may rely on it. Their batch numbers are at most the next value of `freed_at`. */
 static void note_freed(struct executor *ex, const struct exec_batch *batch)
 {
     struct admission *a = &ex->writes.admission;

@@ -2,10 +2,11 @@
  * whatever memory that takes. So the leader counts how much the writes that are not applied yet may add to the data
  * (store/growth.h), and refuses a write that could take the data past the limit.
  *
- * Some bounds are rough, such as that of a JSON write with a wildcard. If memory is too short to reserve one, the write
- * is *measured*: it runs in a trial, like a script. So no write is refused, and little is evicted, for a worst case.
+ * Some bounds on growth are loose, such as that of a JSON write with a wildcard. If memory is too short to reserve one,
+ * the write is *measured*: it runs in a speculation, like a script. So no write is refused, and little is evicted, for
+ * a worst case.
  *
- * A script may give any key any value. Until it is applied, a later write whose bound depends on values reserves its
+ * A script may give any key any value. Until it is applied, a later write whose growth depends on values reserves its
  * worst case. If that is too much, as for COPY, the write waits, and further scripts wait behind it.
  *
  * If disk space runs out, commands that add data are refused as well (replica_accepts_growth).
@@ -29,15 +30,15 @@ struct admission {
     /* public, read only */
     /* While writes.queue_bytes is below this, and there is disk space, a plain command needs no admission_check. */
     uint64_t plenty_bytes;
-    bool holds_scripts; /* a write waits for the earlier ones */
+    bool holds_scripts; /* new scripts are deferred: a write waits for earlier scripts */
     /* private */
     struct store_growth *growth;
-    unsigned scripted_batches; /* not applied yet, with writes that no bound has foreseen */
-    uint64_t limit_bytes;      /* of store_memory; 0: none */
-    uint64_t grace_bytes;      /* by which the data may pass it */
+    unsigned scripted_batches; /* unapplied batches with scripts, whose growth has no bound */
+    uint64_t limit_bytes;      /* limit on store_memory; 0: none */
+    uint64_t grace_bytes;      /* by how much the dataset may exceed the limit */
     uint64_t pause_bytes;      /* executor_pause_above */
-    uint64_t reserve_from;     /* the least size of the data at a use of the reserve, under this limit; 0: none */
-    uint64_t evicting_bytes;   /* of keys whose removal is on its way */
+    uint64_t reserve_from;     /* smallest dataset at which the reserve was used, under this limit; 0: none */
+    uint64_t evicting_bytes;   /* size of the keys whose eviction is not applied yet */
     uint64_t proposed_bytes;   /* of batches that are proposed and not applied */
     uint64_t expected_bytes;   /* what batches that are not applied may add beyond their bytes */
     uint64_t memory_bytes;     /* store_memory after the last batch */
@@ -45,63 +46,63 @@ struct admission {
      * of those before. */
     uint64_t freed_bytes, freed_before_bytes;
     uint64_t freed_at;
-    uint64_t batches; /* so far; numbers them */
+    uint64_t batches; /* batches created so far; the source of exec_batch.number */
 };
 
 bool admission_init(struct executor *ex);
 void admission_fini(struct executor *ex);
 
-/* Does the row of the command say how much it adds (store_command.growth)? Then it is not a plain one. */
+/* True for a transaction, or a command with a growth function (store_command.growth). Other commands are *plain*. */
 static inline bool admission_is_special(const struct store_request *input)
 {
     return input->command == NULL || input->command->growth != NULL;
 }
-/* Call it before parked requests are routed again: the write that has waited is ahead of the scripts. */
+/* Call before parked requests are routed again, so that the write that waited gets ahead of the deferred scripts. */
 static inline void admission_turn(struct admission *admission)
 {
     admission->holds_scripts = admission->holds_scripts && admission->scripted_batches > 0;
 }
-/* The batch has got a script, or a request across shards. */
+/* Call when a script or a cross-shard request is added to the batch. */
 void admission_scripted(struct executor *ex, struct exec_batch *batch);
 struct admitted {
     uint64_t growth; /* for admission_taken */
     bool is_measured;
 };
-/* ERROR_NONE: the write may go into the log, and `*admitted` is set. ERROR_TRYAGAIN: it may when entries are
- * applied. Else the error for the client. */
+/* ERROR_NONE: the write may go into the log, and `*admitted` is set. ERROR_TRYAGAIN: check again after entries were
+ * applied. Any other code is the error for the client. */
 enum error_code admission_check(struct executor *ex, const struct store_request *input, struct admitted *admitted);
-/* The open batch has taken the write. Not needed for a plain command of at most STORE_GROWTH_PLAIN_BYTES. */
+/* Call after the write was added to the open batch, unless it is plain and at most STORE_GROWTH_PLAIN_BYTES long. */
 void admission_taken(struct executor *ex, const struct store_request *input, uint64_t growth);
-/* Instead, if the write was checked, has a `growth`, and did not fit into an entry. */
+/* Call instead of admission_taken if the write was admitted with a `growth`, but did not fit into an entry. */
 void admission_not_taken(struct executor *ex);
-/* The same rules for requests across shards, in their trial. The context is the executor. */
+/* The same rules for requests across shards, in their speculation. The context is the executor. */
 extern const struct store_cross_admission admission_across;
 
 /* Bytes that scripts may add to the data now: store_trial.memory_left and memory_max. UINT64_MAX: there is no limit. */
 uint64_t admission_left(const struct executor *ex);
 uint64_t admission_left_max(const struct executor *ex);
-/* The batch adds `growth` more beyond its bytes, for example because its scripts have run. */
+/* Record that the batch adds `growth` more bytes to the dataset, for example after its scripts have run. */
 void admission_grows(struct executor *ex, struct exec_batch *batch, uint64_t growth);
-/* For each command of their effects, before that: remember how large its value is. */
+/* Call for each command in the effects of scripts, before admission_grows: records the size of its value. */
 void admission_effect(struct executor *ex, const struct exec_batch *batch, const struct store_entry_reader *effect);
 
-/* By how much the data would pass the limit with so many bytes more. */
+/* By how much the dataset would exceed the limit if it grew by `bytes`. */
 uint64_t admission_excess(const struct executor *ex, uint64_t bytes);
-/* Would the write take some of the room that `bytes` more will need? */
+/* True if, without eviction, the write would use memory that a planned growth by `bytes` needs. */
 bool admission_competes(const struct executor *ex, const struct store_request *in, uint64_t bytes);
-/* Is the data more than the grace above the limit? */
+/* True if the dataset exceeds the limit by more than the grace. */
 bool admission_lags(const struct executor *ex);
-/* Is the group above executor_pause_above? */
+/* True if the dataset exceeds the size set with executor_pause_above. */
 bool admission_is_paused(const struct executor *ex);
-/* Should clients send no more writes for now, because eviction will soon have made room for the largest one? */
+/* True if clients should pause their writes until eviction has caught up, which it soon will. */
 bool admission_is_congested(const struct executor *ex);
-/* The batch has the removal of a key of this size (eviction.h). */
+/* Record that the batch evicts a key of this size (eviction.h). */
 void admission_evicts(struct executor *ex, struct exec_batch *batch, uint64_t bytes);
 
-/* The life of a batch. */
+/* Call these when a batch is created, and when it is proposed. */
 void admission_begin(struct executor *ex, struct exec_batch *batch);
 void admission_proposed(struct executor *ex, const struct exec_batch *batch);
-/* The batch was applied, or never will be. */
+/* Call when the batch was applied, or never will be. */
 void admission_end(struct executor *ex, const struct exec_batch *batch);
 
 #endif

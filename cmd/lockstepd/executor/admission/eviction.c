@@ -8,12 +8,12 @@
 #include "store/merge_eviction.h"
 #include "store/prepared.h"
 
-/* The room that is kept: this part of the limit, and no more than ROOM_MAX. */
+/* Eviction keeps 1/ROOM_PART of the limit free, and at most ROOM_MAX. */
 #define ROOM_PART 256u
 #define ROOM_MAX ((uint64_t)4 * 1024 * 1024)
-/* If most keys may not go, choosing victims takes long: so many keys are looked at, some milliseconds. */
+/* If few keys are evictable, finding victims is slow. One call examines at most this many, in a few milliseconds. */
 #define LOOKED_AT_MAX 65536u
-/* So many times as much work is done while eviction lags far behind the writes. */
+/* Factor on the work per call while eviction lags far behind the writes. */
 #define HURRY 8u
 
 #define REPORT_LEVEL 8u /* the feature level from which on all nodes know the frame */
@@ -62,7 +62,7 @@ static bool evict(struct executor *ex, const struct store_victim *victim)
     return true;
 }
 
-/* Does `pace` times the usual work at most. A quarter of the queue is left to the writes that need the room. */
+/* Does `pace` times the usual work at most. A quarter of the queue is left to the writes that need the memory. */
 static enum eviction_result make_room(struct executor *ex, uint64_t bytes, unsigned pace)
 {
     const uint64_t queue_max = ex->config.queue_bytes_max - ex->config.queue_bytes_max / 4;

@@ -1,6 +1,6 @@
-/* Inside the executor: makes room for writes when the data is at its limit, if maxmemory-policy allows it. The leader
- * chooses keys (store/eviction.h), and logs their removal ahead of the writes that need the room. What is on its way
- * counts as removed already.
+/* Inside the executor: frees memory for writes when the data is at its limit, if maxmemory-policy allows it. The leader
+ * chooses keys (store/eviction.h), and logs their removal ahead of the writes that need the memory. Keys whose removal
+ * is in flight count as removed.
  *
  * One call chooses a bounded number of keys. A write that needs more is admitted all the same, and takes the data above
  * the limit until the next loop iterations have evicted the rest (admission.h bounds by how much). */
@@ -14,25 +14,24 @@ struct executor;
 struct eviction {
     /* private */
     enum store_policy policy;
-    bool is_exhausted;  /* room is missing, and the last search found no key that may go */
+    bool is_exhausted;  /* memory is short, and the last search found no evictable key */
     uint64_t report_us; /* when the next report is due */
 };
 
 enum eviction_result {
     EVICTION_DONE,
-    EVICTION_PAUSED, /* there was work enough for one call */
-    EVICTION_NO_KEYS /* there are not enough that may go */
+    EVICTION_PAUSED, /* the work limit of one call was reached */
+    EVICTION_NO_KEYS /* there are too few evictable keys */
 };
 
 void eviction_set_policy(struct executor *ex, enum store_policy policy);
-/* Can the keys that are written now be evicted later, whatever they are like? */
+/* True if the policy can evict any key, and so also those that are being written now. */
 bool eviction_takes_all_keys(const struct executor *ex);
-/* Is there a policy, and has it found as many keys as were needed? */
+/* True if there is an eviction policy, and it has found as many keys as were needed. */
 bool eviction_finds_keys(const struct executor *ex);
 /* Log the removal of keys with `bytes` in all. */
 enum eviction_result eviction_make_room(struct executor *ex, uint64_t bytes);
-/* Call it before the leader proposes: keeps a little room, so that few writes have to wait for a choice, and scripts
- * find some. */
+/* Call before the leader proposes. Evicts ahead of need, so that few writes wait and scripts find free memory. */
 void eviction_look_ahead(struct executor *ex);
 /* Send the report that is due: a sample of the keys that this node's clients have read. It goes to all voters, since
  * any of them may be the next leader. A report that is lost does no harm. */

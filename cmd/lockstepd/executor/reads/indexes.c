@@ -49,8 +49,8 @@ enum exec_outcome indexes_judge_answer(struct executor *ex, struct exec_request 
     return indexes_obstacle(indexes_check(ex, in, read->since));
 }
 
-/* A long query must not ride on a later write: inside the entry it could not start over. And writes must not take the
- * memory that an index needs to come back after a restart. */
+/* A long query must not piggyback on a later write: inside the entry it could not start over. And writes must not take
+ * the memory that an index needs to come back after a restart. */
 enum exec_outcome indexes_judge_at_leader(struct executor *ex, const struct exec_request *request,
                                           const struct store_request *in)
 {

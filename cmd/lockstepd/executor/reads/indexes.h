@@ -13,17 +13,17 @@ static inline bool indexes_concern(const struct store_request *in)
     return in->command == NULL || (in->command->categories & CATEGORY_SEARCH) != 0;
 }
 
-/* For indexes_prepare. */
+/* The slow path of indexes_prepare. */
 enum store_readiness indexes_check(struct executor *ex, const struct store_request *in, uint64_t since);
 
-/* store_search_prepare for each query of the request. While an entry is applied nobody can tell whether it is ready,
+/* store_search_prepare for each query of the request. While an entry is applied a query's readiness is unknown,
  * and a query that runs inside an entry has to finish the backfill, which holds up all writes. */
 static inline enum store_readiness indexes_prepare(struct executor *ex, const struct store_request *in, uint64_t since)
 {
     return indexes_concern(in) ? indexes_check(ex, in, since) : STORE_QUERY_READY;
 }
 
-/* Why the request should be parked, or EXEC_UNDECIDED. An early one goes on to indexes_judge_answer. */
+/* Why the request should be parked, or EXEC_UNDECIDED. A query that has not begun goes on to indexes_judge_answer. */
 static inline enum exec_outcome indexes_obstacle(enum store_readiness readiness)
 {
     return readiness == STORE_QUERY_RUNS   ? EXEC_QUERY_RUNS
@@ -31,13 +31,13 @@ static inline enum exec_outcome indexes_obstacle(enum store_readiness readiness)
                                            : EXEC_UNDECIDED;
 }
 
-/* For a read that is routed again. Handing it to this node's copy too early would park and release it without end. */
+/* Check a parked read before it is routed again. If released too early, it would be parked and released without end. */
 enum exec_outcome indexes_judge_parked(struct executor *ex, const struct exec_request *read,
                                        const struct store_request *in);
-/* Before a request can get into an entry, or ride on one. */
+/* Check a request at the leader, before it enters a batch as a write or a piggybacked read. */
 enum exec_outcome indexes_judge_at_leader(struct executor *ex, const struct exec_request *request,
                                           const struct store_request *in);
-/* The read concerns indexes, and could be executed now. Sets its `since`. */
+/* Check a read that uses indexes and could otherwise be executed now. Sets its `since`. */
 enum exec_outcome indexes_judge_answer(struct executor *ex, struct exec_request *read, const struct store_request *in);
 
 /* Once in each loop iteration. */

@@ -8,9 +8,9 @@
 #include "consensus/replica/write_times.h"
 #include "store/slots.h"
 
-/* A follower asks no more often for entries that clients wait for. */
+/* The minimum interval at which a follower asks the leader whether entries are committed. */
 #define ASK_US 1000u
-/* An older round trip is measured again. */
+/* A measurement of the round trip to the leader is valid for this long. */
 #define TRIP_AGE_US_MAX 1000000u
 
 void executor_received(struct executor *ex, uint64_t index, const void *data, size_t len)
@@ -43,17 +43,17 @@ void executor_installed(struct executor *ex, uint64_t index)
 
 enum verdict { NO, NOW, WAIT, REFUSE };
 
-/* A read, and what `judge` says about it. */
+/* The input and the results of the check whether a read can be answered locally. */
 struct local_read {
     const struct exec_session *session;
     enum exec_read_mode mode;
     uint64_t stale_max_us;
     const struct store_request *in;
     uint64_t index;    /* for WAIT: the entry that must be applied first */
-    uint64_t *counter; /* of the statistics, if the read is answered here */
+    uint64_t *counter; /* the statistic to increment if the read is answered here */
 };
 
-/* The newest instant of which this copy is sure to have everything must not be older than the read's bound. */
+/* A stale read is allowed if this replica is known to have been up to date within the read's staleness bound. */
 static enum verdict judge_stale(struct executor *ex, struct local_read *read)
 {
     const uint64_t fresh_us = replica_fresh_us(ex->replica);
@@ -68,7 +68,7 @@ static enum verdict judge_stale(struct executor *ex, struct local_read *read)
     return REFUSE;
 }
 
-/* May an entry on its way change what the read sees? */
+/* True if an entry that is received but not applied may change the result of the read. */
 static bool is_touched(struct executor *ex, const struct local_read *read, uint64_t applied, uint64_t received)
 {
     struct store *store = ex->config.store;
@@ -87,7 +87,7 @@ static enum verdict judge(struct executor *ex, struct local_read *read)
     const uint64_t applied = replica_applied(ex->replica);
     uint64_t received;
 
-    if (read->mode != EXEC_LINEARIZABLE && replica_reads_refused(ex->replica)) { /* replica_read_local asks as well */
+    if (read->mode != EXEC_LINEARIZABLE && replica_reads_refused(ex->replica)) { /* replica_read_local checks it too */
         return NO;
     }
     if (read->mode == EXEC_STALE) {
@@ -96,9 +96,9 @@ static enum verdict judge(struct executor *ex, struct local_read *read)
     if (ex->ownership.is_sharded && sharding_is_locked(ex, read->session, read->in, read->mode)) {
         return NO;
     }
-    /* If this node lacks what the session has seen, the read goes on as a linearizable one: that is at least as new as
-     * every revision that anybody was ever told of. So it does in a sharded cluster: the session may have seen the key
-     * at a later owner of its slot. */
+    /* If this node lacks a revision that the session has seen, the read is treated as linearizable, which covers every
+     * acknowledged revision. The same holds in a sharded cluster, where the session may have seen the key at a later
+     * owner of its slot. */
     if (read->mode == EXEC_SESSION && (!ex->ownership.is_sharded || PLANT(PLANT_SESSION_READ_SHARDED)) &&
         (store_revision(ex->config.store) >= read->session->revision || PLANT(PLANT_SESSION_UNCHECKED))) {
         read->counter = &ex->stats.reads_session;
@@ -177,8 +177,8 @@ void local_reads_note_trip(struct local_reads *l, uint64_t sent_us, uint64_t now
     }
 }
 
-/* The leader answers without the entries in flight. They take a round trip too, and a sync on top. A read that follows
- * waiting ones would have to wait for those first. */
+/* True if forwarding is quicker than waiting for the entries in flight, which take a round trip and a sync. It is not
+ * if the session has waiting reads, since this read would have to wait for those first. */
 static bool leader_is_quicker(const struct executor *ex, const struct exec_session *s)
 {
     const struct local_reads *l = &ex->local_reads;
@@ -216,9 +216,9 @@ bool local_read_submit(struct executor *ex, struct exec_request *request, const 
     return true;
 }
 
-/* Clients wait for changes, or requests for what this node's log will show. The question goes with the message that the
- * entry is on disk: that costs the leader least, and before that the entry is rarely committed. While many entries
- * come, the next one tells what is committed, and few questions are needed. */
+/* Asks only while clients wait for changes, or requests for entries. The question is attached to the message that the
+ * entry is on disk: that costs the leader least, and the entry is rarely committed earlier. Under load each entry
+ * brings the commit index, so few questions are needed. */
 void local_reads_ask_for_newest(struct executor *ex)
 {
     struct local_reads *l = &ex->local_reads;

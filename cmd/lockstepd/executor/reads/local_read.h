@@ -1,9 +1,9 @@
 /* Inside the executor: reads from this node's own memory, whoever leads. The session's read mode decides how new the
  * data must be. A linearizable read needs a lease or a read grant (docs/internals/PROOFS.md).
  *
- * Under a grant a read must see every write that any client was told of before the read arrived. This node has received
- * all these writes, but may not have applied them yet. If one of them may touch the keys of the read, the read waits
- * until the newest received entry is applied. If that takes longer than half an election timeout, the read is
+ * Under a grant a read must see every write that was acknowledged to any client before the read arrived. This node has
+ * received all these writes, but may not have applied them yet. If one of them may touch the keys of the read, the read
+ * waits until the newest received entry is applied. If that takes longer than half an election timeout, the read is
  * forwarded. It is forwarded at once where a commit takes much longer than a round trip to the leader. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_READS_LOCAL_READ_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_READS_LOCAL_READ_H
@@ -15,16 +15,16 @@
 struct local_reads {
     struct pending_keys pending;
     struct lock_age lock_age;
-    uint64_t received;            /* the newest entry of another leader */
-    unsigned waiters;             /* who wait for changes: executor_await_changes */
-    uint64_t asked;               /* the newest entry that the leader was asked for because of them ... */
-    uint64_t asked_us;            /* ... and when */
+    uint64_t received;            /* index of the newest entry received from a leader */
+    unsigned waiters;             /* number of clients that wait for changes (executor_await_changes) */
+    uint64_t asked;               /* the newest entry whose commit the leader was asked to report */
+    uint64_t asked_us;            /* when the leader was asked */
     uint64_t trip_us, trip_at_us; /* the shortest recent round trip of a forwarded read, and when it ended */
 };
 
-/* Take a read that this node's own copy can answer, now or soon. False: it can't, and nothing was done. */
+/* Accept a read that this node's replica can answer, now or soon. False: it can't, and nothing was done. */
 bool local_read_submit(struct executor *ex, struct exec_request *request, const struct store_request *input);
-/* The leader has answered a read that this node sent at `sent_us`. */
+/* Record the round trip of a forwarded read that was sent at `sent_us`. */
 void local_reads_note_trip(struct local_reads *reads, uint64_t sent_us, uint64_t now_us);
 /* At the end of a loop iteration: if somebody waits for received entries, ask the leader whether they are committed. */
 void local_reads_ask_for_newest(struct executor *ex);

@@ -16,7 +16,7 @@ struct lock_age {
     struct store_batch_id id;
 };
 
-/* An entry was applied, or a snapshot installed. */
+/* Call after an entry was applied or a snapshot installed. */
 void lock_age_update(struct executor *ex);
 /* NULL: no slot is locked. Borrowed until the next entry is applied. */
 const struct lock_age *lock_age_get(const struct executor *ex);

@@ -4,7 +4,7 @@
 
 #include "store/command.h"
 
-/* Slots that are fetched before the first of them is written. A write that misses the cache holds up all later ones. */
+/* This many table slots are prefetched before the first is written, since a cache miss stalls all later writes. */
 #define TOUCH_AHEAD 32u
 
 struct touch {
@@ -62,12 +62,12 @@ bool pending_keys_checked(const struct pending_keys *p, uint64_t index)
     return index >= p->checked_from && index <= p->checked_to;
 }
 
-/* The keys of a command, one by one. */
+/* State of the callback that checks each key of a read. */
 struct look {
     const struct pending_keys *pending;
     const struct store *store;
     uint64_t applied;
-    bool touched; /* one of them is */
+    bool touched; /* an unapplied entry touches one of the keys */
 };
 
 static void look_cb(void *ctx, struct iovec key, unsigned use)

@@ -12,7 +12,7 @@
 
 struct pending_keys {
     /* private */
-    uint64_t checked_from, checked_to;    /* entries that were seen here, without a gap, and are well-formed */
+    uint64_t checked_from, checked_to;    /* range of entries that were parsed here and are well-formed */
     uint64_t time_ms;                     /* cluster time of the newest one */
     uint64_t touched_all;                 /* the newest entry that may touch any key */
     uint64_t touched[PENDING_KEYS_SLOTS]; /* by hash: the newest entry that touches such a key */
@@ -21,11 +21,11 @@ struct pending_keys {
 /* An entry was received from another leader. */
 void pending_keys_add(struct pending_keys *pending, const struct store *store, uint64_t index, const void *data,
                       size_t len);
-/* The store's content was replaced, and the log with it. */
+/* Call after a snapshot has replaced the dataset and the log. */
 void pending_keys_reset(struct pending_keys *pending);
-/* Was this entry received, and found to be well-formed? */
+/* True if this entry was received, and found to be well-formed. */
 bool pending_keys_checked(const struct pending_keys *pending, uint64_t index);
-/* May one of the entries after `applied`, up to `received`, change what this command reads? An entry touches the keys
+/* True if an entry after `applied`, up to `received`, may change what this command reads. An entry touches the keys
  * that it names, and every key that expires by its time. Some entries were not seen here, because an earlier run of
  * this process received them or because this node proposed them as leader. They may touch anything. */
 bool pending_keys_touch(const struct pending_keys *pending, const struct store *store, uint64_t applied,

@@ -21,7 +21,7 @@ void read_wait(struct executor *ex, struct exec_request *request, enum exec_stat
     list_push(&s->reads, &request->link);
 }
 
-/* The oldest waiting read of the session waits no longer. */
+/* Remove the oldest waiting read from the session's list, and return it. */
 static struct exec_request *take_oldest(struct exec_session *s)
 {
     struct exec_request *read = exec_first(&s->reads);
@@ -92,7 +92,7 @@ static void round_ended_cb(struct replica_read *read, enum replica_status status
 
 void reads_confirm(struct executor *ex)
 {
-    if (!ex->reads.needs_round || list_empty(&ex->reads.sessions)) { /* all may have become riders */
+    if (!ex->reads.needs_round || list_empty(&ex->reads.sessions)) { /* all may have become piggybacked reads */
         return;
     }
     struct round *round = malloc(sizeof *round);
@@ -110,7 +110,7 @@ void reads_confirm(struct executor *ex)
 
 /* --- Answering ---------------------------------------------------------------------------------------------------- */
 
-/* Does the session's client have so many unread replies that its reads should wait? */
+/* True if the session's client has so many unread replies that its reads should be deferred. */
 static bool is_full(const struct exec_session *s)
 {
     return s->backlog != NULL && !s->detached && s->backlog(s) > EXEC_BACKLOG_BYTES;
@@ -118,7 +118,7 @@ static bool is_full(const struct exec_session *s)
 
 enum step { STEP_WAIT, STEP_ANSWER, STEP_PARK, STEP_ASK_LEADER };
 
-/* What becomes of the oldest waiting read of the session now? */
+/* Decide what to do with the session's oldest waiting read. */
 static enum step next_step(const struct executor *ex, const struct exec_session *s)
 {
     const struct exec_request *read = exec_first(&s->reads), *before = queue_unfinished_before(read);
@@ -173,7 +173,7 @@ static bool is_at_query(const struct exec_session *s)
     return command != NULL && (command->categories & CATEGORY_SEARCH) != 0;
 }
 
-/* Sessions take turns, so that the first does not take all the room of a link to another node. */
+/* Serve the sessions round-robin, so that the first does not fill a link to another node. */
 static void answer_sessions(struct executor *ex, bool skips_queries)
 {
     struct list *sessions = &ex->reads.sessions, unvisited, served;
@@ -214,7 +214,7 @@ bool reads_are_due(const struct executor *ex)
 
 /* --- Executing ---------------------------------------------------------------------------------------------------- */
 
-/* The reply counts down as time goes by. */
+/* Execute a read whose reply depends on the current time, such as a remaining TTL. */
 __attribute__((noinline)) static void execute_with_clock(struct executor *ex, const struct store_request *in,
                                                          struct store_reply *reply)
 {
@@ -266,7 +266,7 @@ void read_answer(struct executor *ex, struct exec_request *request)
         queue_report(request, replica_lacks_content(ex->replica) ? EXEC_NOT_LEADER : EXEC_DISPUTED);
     } else if (request->session->detached) {
         queue_answered(request, EXEC_EXECUTED);
-    } else if (ex->work.kind == WORK_ENTRY) { /* a rider: the entry is being applied right now */
+    } else if (ex->work.kind == WORK_ENTRY) { /* a piggybacked read: the entry is being applied right now */
         read_answer_now(ex, request);
     } else {
         work_read(ex, request);

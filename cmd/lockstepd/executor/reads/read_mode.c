@@ -15,7 +15,7 @@ const char *read_mode_name(enum exec_read_mode mode)
     return names[mode];
 }
 
-/* Is it meant as a number? */
+/* True if the argument is meant as a number, valid or not. */
 static bool looks_numeric(struct iovec word)
 {
     const char *c = word.iov_base;
@@ -23,7 +23,7 @@ static bool looks_numeric(struct iovec word)
     return word.iov_len > 0 && ((c[0] >= '0' && c[0] <= '9') || c[0] == '-' || c[0] == '+');
 }
 
-/* The number behind `session` or `stale`. */
+/* Parse the number after `session` or `stale`. */
 static bool take_number(struct iovec word, struct read_mode *mode, const char **error)
 {
     int64_t n = 0;

@@ -25,9 +25,9 @@ struct read_mode {
 const char *read_mode_name(enum exec_read_mode mode);
 /* Parse `linearizable`, `session [revision]` or `stale [max-ms]` at the front of argv. A revision may also be a token.
  * Returns the number of arguments that were read. 0: they name no mode, or a number is out of bounds, and `*error` says
- * what is allowed. If the next word is neither a number nor a token, it is left for the caller. */
+ * what is allowed. If the next argument is neither a number nor a token, it is left for the caller. */
 unsigned read_mode_parse(const struct iovec *argv, unsigned argc, struct read_mode *mode, const char **error);
-/* The same from one text, which must hold nothing else. It can't name a session's revision. */
+/* Like read_mode_parse, from one string that holds nothing else. It can't name a session's revision. */
 bool read_mode_parse_text(const char *text, struct read_mode *mode);
 
 #endif

@@ -1,7 +1,7 @@
-/* What READMODE tells a session that uses several groups, and what the session presents to another node: the newest
- * revision that it has seen in each group. The text is `UUID:REVISION,UUID:REVISION`, with 32 hexadecimal digits for a
- * group's uuid. Revisions of different groups have nothing to do with each other, and a group that was replaced has
- * another uuid. Pure. */
+/* The token that READMODE returns to a session that uses several groups, and that its client presents to another node:
+ * the newest revision that it has seen in each group. The text is `UUID:REVISION,UUID:REVISION`, with 32 hexadecimal
+ * digits for a group's uuid. Revisions of different groups have nothing to do with each other, and a group that was
+ * replaced has another uuid. Pure. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_READS_READ_TOKEN_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_READS_READ_TOKEN_H
 
@@ -17,7 +17,7 @@ struct read_token_part {
     uint64_t revision; /* 0 to INT64_MAX */
 };
 
-/* Is this a token? At most READ_TOKEN_GROUPS_MAX groups. */
+/* True if `text` is a well-formed token of at most READ_TOKEN_GROUPS_MAX groups. */
 bool read_token_check(struct iovec text);
 /* Take the first part of a checked token off its text. False: nothing is left. */
 bool read_token_next(struct iovec *text, struct read_token_part *part);

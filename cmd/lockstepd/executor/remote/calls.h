@@ -20,11 +20,11 @@ void calls_report(const struct exec_session *session, const struct exec_request 
 
 /* --- At the node of the client ------------------------------------------------------------------------------------ */
 
-/* What the leader is to report of this request: bits of enum wire_wants. */
+/* The details that the leader should report for this request: bits of enum wire_wants. */
 unsigned calls_wanted(const struct exec_session *session, const struct store_request *input);
-/* A frame of reports. False: malformed. */
+/* Handle a frame of reports. False: it is malformed. */
 bool calls_receive(struct executor *ex, uint64_t from, struct wire_reader *reader);
-/* The leader has executed or refused the request. */
+/* Count a forwarded request that the leader has executed or refused. */
 void calls_answered(struct executor *ex, const struct exec_request *request, const struct wire_reply *reply);
 
 /* --- At the ends of a tunnel -------------------------------------------------------------------------------------- */
@@ -33,7 +33,7 @@ void calls_answered(struct executor *ex, const struct exec_request *request, con
 void calls_relay(struct exec_session *session, unsigned wants);
 /* Count such a report for the client's session. False: malformed. */
 bool calls_take_report(struct exec_session *session, struct iovec report);
-/* Count a single command by its reply, which is RESP. Its words may be missing unless calls_need_words. */
+/* Count a single command by its reply, which is RESP. Its arguments may be missing unless calls_need_words. */
 void calls_take_reply(struct exec_session *session, const struct store_request *input, enum exec_outcome outcome,
                       struct iovec reply);
 bool calls_need_words(const struct exec_session *session, const struct store_command *command, size_t request_bytes,

@@ -19,12 +19,12 @@ struct forward {
     struct wire_route route;
     uint32_t frame_count;
     uint64_t frame_peer;
-    uint64_t frame_plain, frame_numbered; /* its requests have these numbers or higher ones ... */
-    uint64_t frame_deadline_us;           /* ... and this deadline */
+    uint64_t frame_plain, frame_numbered; /* the lowest numbers of the frame's requests */
+    uint64_t frame_deadline_us;           /* the deadline of the frame's requests */
     uint64_t replied_us;                  /* when the last frame of replies came */
     uint64_t busy_peer, busy_us;          /* the node that said last that it works on something long, and when */
     uint64_t check_us;                    /* when deadlines are checked next */
-    uint64_t fences;                      /* the id under which fences travel, as if they had a session */
+    uint64_t fences;                      /* the pseudo session id under which barriers are sent (recovery.h) */
 };
 
 void forward_init(struct executor *ex);
@@ -32,21 +32,21 @@ void forward_fini(struct executor *ex);
 
 /* Forward a request to the node that the session's route names. */
 void forward_submit(struct executor *ex, struct exec_request *request, const struct store_request *input);
-/* That node works on something long, or a large frame is on its way: requests that it has are given up later. */
+/* Extend the deadlines of requests at `peer`, which is busy with long work or with a large frame. */
 void forward_peer_works(struct executor *ex, uint64_t peer);
-/* False: malformed. */
+/* Handle a frame of replies. False: it is malformed. */
 bool forward_receive_replies(struct executor *ex, uint64_t from, struct wire_reader *reader);
-/* The request of this number that the node has. NULL: its outcome is known already, or it was given up. */
+/* Find a request that was forwarded to `peer`. NULL: its outcome is known already, or it was given up. */
 struct exec_request *forward_find(struct executor *ex, uint64_t peer, uint64_t number);
-/* Replies of that node may be lost. */
+/* Call when replies from `peer` may have been lost. */
 void forward_replies_lost(struct executor *ex, uint64_t peer);
 void forward_leader_changed(struct executor *ex);
-/* Give up what is late, and send what was submitted in this loop iteration. */
+/* Time out overdue requests, and send those that were submitted in this loop iteration. */
 void forward_turn_end(struct executor *ex);
 /* Give up all requests. */
 void forward_stop(struct executor *ex);
 
-/* For recovery.c. No reply to this request counts any more. */
+/* For recovery.c: forget the request, so that any later reply to it is ignored. */
 void forward_remove(struct executor *ex, const struct exec_request *request);
 /* Route the reads again that a former leader has. */
 void forward_take_back_reads(struct executor *ex);

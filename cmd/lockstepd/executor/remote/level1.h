@@ -13,7 +13,7 @@
 
 /* Append the arguments of a record. False: out of memory. */
 bool level1_write(struct resp_buffer *to, const struct store_record *record);
-/* Read them back, with every length checked. NULL: malformed, or out of memory. Malloc'd. */
+/* Parse the output of level1_write into a malloc'd record, checking every length. NULL: malformed, or out of memory. */
 struct store_record *level1_read(const uint8_t *bytes, size_t len, bool transaction);
 
 /* As wire_request_append, in the form of level 1. */

@@ -23,7 +23,7 @@ struct proxies {
     unsigned n_replies;
     struct list holding; /* proxies between proxy_hold_back and proxies_parked */
     struct spares spare_sessions, spare_requests;
-    uint64_t busy_us;                   /* when this node became busy, or last told the others so; 0: it is not */
+    uint64_t busy_us;                   /* when this node became busy, or last reported that; 0: it is not */
     struct store_request_reader reader; /* scratch for requests as they arrive */
     struct resp_buffer report;          /* scratch for calls.c */
 };
@@ -32,31 +32,31 @@ void proxies_fini(struct executor *ex);
 
 /* Execute the requests of a frame. False: malformed. */
 bool proxies_receive_requests(struct executor *ex, uint64_t from, struct wire_reader *reader);
-/* What keeps this node from executing a request of a proxy now? EXEC_UNDECIDED: nothing. */
+/* Returns why this node can't execute a proxy's request now, or EXEC_UNDECIDED. */
 enum exec_outcome proxy_judge(struct executor *ex, struct exec_request *request, const struct store_request *input,
                               const struct exec_route *route);
 uint64_t proxy_arrival_us(const struct exec_request *request);
-/* A request of a proxy waits for another shard: keep its node from giving up. Returns when to call again. */
+/* While a proxy's request waits for another shard, keep its node from timing out. Returns when to call again. */
 uint64_t proxy_await_shard(const struct exec_request *request, uint64_t now_us);
 /* Send the call to the node of a proxy's request, ahead of the reply. */
 void proxy_report(const struct exec_request *request, struct wire_call call, const struct iovec *argv, unsigned argc);
-/* A request of this proxy goes back to its node. Later ones may be on their way: give them back, too, until that node
- * says that it has parked the session, or its link is reset. */
+/* Call when a request of this proxy is returned to its node. Later requests, which may be in flight, are returned too,
+ * until that node reports that it has parked the session, or its link is reset. */
 void proxy_hold_back(struct exec_session *session);
 void proxies_parked(struct executor *ex, uint64_t peer, uint64_t session);
-/* A session of that node says STOP, or GO. */
+/* Handle a STOP or GO for a session of `peer` (stops.h). */
 void proxies_stop(struct executor *ex, uint64_t peer, uint64_t session, bool stop);
-/* All sessions of that node go on, since their STOP was for requests that they gave up. */
+/* Resume all sessions of `peer`: their STOPs were for requests that they have since given up. */
 void proxies_go(struct executor *ex, uint64_t peer);
 /* The link to that node came up or went down. */
 void proxies_peer_state(struct executor *ex, uint64_t peer);
-/* Part of a large frame has come from that node: requests behind it are not lost. */
+/* Call when part of a large frame has arrived from `peer`: the requests after it are delayed, not lost. */
 void proxies_frame_arriving(struct executor *ex, uint64_t peer);
 /* Send the replies that were given. */
 void proxies_flush(struct executor *ex);
-/* Do replies wait for a link that has room now? */
+/* True if replies wait for a link that can take them now. */
 bool proxies_have_room(const struct executor *ex);
-/* Of all replies that wait for a link. */
+/* The size of all replies that wait for a link. */
 uint64_t proxies_reply_bytes(const struct executor *ex);
 
 #endif

@@ -1,12 +1,12 @@
 /* Inside the executor: the node session, by which each write of this node's clients is executed exactly once, whatever
  * becomes of leaders and links (docs/internals/PROOFS.md, section Executed once).
  *
- * Writes get rising numbers, and the leader logs them as stamps (store/stamps.h). This node applies the same log. If it
- * meets one of its open writes there, it gives the reply of its own execution. If the leader's reply comes first, that
- * one counts.
+ * Writes get rising numbers, and the leader logs them as request ids (store/stamps.h). This node applies the same log.
+ * If it meets one of its open writes there, it gives the reply of its own execution. If the leader's reply comes first,
+ * that one counts.
  *
  * When replies may be lost, all open writes are *in doubt*, and the *floor* rises above their numbers. Every frame
- * names the floor, and from then on a leader logs no write below it. Then this node sends a *fence*: an empty write
+ * names the floor, and from then on a leader logs no write below it. Then this node sends a *barrier*: an empty write
  * above the floor. Once it has applied any write above the floor, it has met all those in doubt that will ever be
  * executed. It routes the others again, and they get new numbers. So no number is ever sent twice. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_REMOTE_RECOVERY_H
@@ -16,7 +16,7 @@
 
 /* Set in the numbers of the node session, and in no other numbers of requests. */
 #define RECOVERY_NUMBERED ((uint64_t)1 << 63)
-/* So many election timeouts a write may stay in doubt. Then its client gets -UNKNOWN. */
+/* A write may stay in doubt for this many election timeouts. Then its client gets -UNKNOWN. */
 #define RECOVERY_TIMEOUTS 30u
 
 struct recovery {
@@ -25,9 +25,9 @@ struct recovery {
     uint64_t floor;
     struct ring open; /* remote writes */
     /* private */
-    uint64_t next;        /* number */
-    uint64_t newest_term; /* in which an open write may have been logged */
-    uint64_t fenced_us;   /* when a fence was sent for this floor; 0: none was */
+    uint64_t next;        /* the number of the next write */
+    uint64_t newest_term; /* the newest term in which an open write may have been logged */
+    uint64_t fenced_us;   /* when a barrier was sent for this floor; 0: none was */
     uint64_t applied_ms;  /* cluster time of the last entry that this node has seen */
 };
 
@@ -43,20 +43,19 @@ static inline bool recovery_has_doubts(const struct recovery *recovery)
     return !ring_is_empty(&recovery->open) && recovery->open.first < recovery->floor;
 }
 
-/* The write has a number and a record, and is remote from now on. False: out of memory. */
+/* Track a write, which must have a number and a record, as open and EXEC_REMOTE. False: out of memory. */
 bool recovery_open(struct executor *ex, struct exec_request *write);
-/* Replies may be lost: all open writes are in doubt. */
+/* Call when replies may have been lost: puts all open writes in doubt. */
 void recovery_doubt(struct executor *ex);
 
-/* An entry of another leader is about to be applied. Move the open writes that it holds to `claimed`, in its order.
- * Each follows the unanswered reads before it in its session, as riders. The `number` of each request is its record's.
- */
+/* Call before applying another leader's entry. Moves the open writes that it holds to `claimed`, in order, each after
+ * the unanswered reads before it in its session, which are piggybacked. Sets each `number` to the record's index. */
 void recovery_claim(struct executor *ex, const void *data, size_t len, struct list *claimed);
-/* Any entry has been applied. */
+/* Call after each applied entry. */
 void recovery_applied(struct executor *ex, const void *data, size_t len);
-/* A snapshot has taken the place of entries. */
+/* Call after a snapshot was installed. */
 void recovery_installed(struct executor *ex);
-/* Send the fence that is due. */
+/* Send a barrier if one is due. */
 void recovery_turn_end(struct executor *ex);
 
 #endif

@@ -1,7 +1,7 @@
 /* Inside the executor: replies on their way to one other node. The owner renders replies into the frame that is being
  * filled. Complete frames wait until the link has sent most of the bytes that it was given. So messages of the
  * consensus never wait behind many replies. If the queue exceeds executor_config.replies_bytes_max, further replies are
- * dropped. Then a RESET tells the peer so, after all complete frames. */
+ * dropped. Then a RESET notifies the peer, after all complete frames. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_REMOTE_REPLY_QUEUE_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_REMOTE_REPLY_QUEUE_H
 
@@ -11,32 +11,32 @@
 struct reply_queue {
     /* public */
     uint64_t peer;
-    struct resp_buffer frame; /* that is being filled ... */
-    uint32_t frame_count;     /* ... and the replies in it */
+    struct resp_buffer frame; /* the frame that is being filled */
+    uint32_t frame_count;     /* number of replies in `frame` */
     struct resp_buffer calls; /* the same for reports of calls (calls.h) */
     uint32_t calls_count;
-    unsigned sessions;            /* the owner's: those that will write here */
-    uint64_t node_session, floor; /* the owner's: as the peer has named them last (recovery.h) */
+    unsigned sessions;            /* for the owner: number of proxies that will write here */
+    uint64_t node_session, floor; /* for the owner: the values that the peer sent last (recovery.h) */
     /* private */
     struct list waiting;    /* frames that are complete, and not given to the link */
-    uint64_t waiting_bytes; /* in them */
-    bool lost;              /* replies were dropped, and the peer has not been told */
+    uint64_t waiting_bytes; /* size of the frames in `waiting` */
+    bool lost;              /* replies were dropped, and the peer has not been notified */
 };
 
 void reply_queue_init(struct reply_queue *queue);
 void reply_queue_fini(struct reply_queue *queue);
 /* Give the reports to the link, or drop them if it takes nothing now. */
 void reply_queue_send_calls(struct reply_queue *queue, const struct executor_config *config);
-/* The same, then complete the frame, and give the link what it takes now. */
+/* Send the reports, complete the current frame, and pass as many frames to the link as it takes now. */
 void reply_queue_flush(struct reply_queue *queue, const struct executor_config *config);
-/* The link broke or is new: drop the complete frames. The peer need not be told. */
+/* The link broke or is new: drop the complete frames. The peer need not be notified. */
 void reply_queue_drop(struct reply_queue *queue);
-/* Do complete frames wait for the link? */
+/* True if complete frames wait for the link. */
 bool reply_queue_waits(const struct reply_queue *queue);
-/* Would the link take one of them now? */
+/* True if the link would take a waiting frame now. */
 bool reply_queue_has_room(const struct reply_queue *queue, const struct executor_config *config);
 uint64_t reply_queue_bytes(const struct reply_queue *queue);
-/* Does the link have enough to do? Then replies that can wait had better do so. */
+/* True if the queue is so long that replies should be deferred where possible. */
 bool reply_queue_is_full(const struct reply_queue *queue);
 
 #endif

@@ -1,7 +1,7 @@
-/* What became of the writes of a lost tunnel (docs/internals/SHARDS.md, section A lost tunnel). Loop thread only.
+/* Resolves the in-doubt writes of a lost tunnel (docs/internals/SHARDS.md, section A lost tunnel). Loop thread only.
  *
  * Such writes are logged with their tags (store/stamps.h). Every replica keeps their replies while it applies them,
- * until a later tag says that they have arrived. These *outcomes* are bounded, and not replicated state. A *fence* is
+ * until a later tag says that they have arrived. These *outcomes* are bounded, and not replicated state. A *barrier* is
  * an empty transaction with the tunnel's tag. No leader logs a write of the tunnel after it, and its reply is a
  * *report* of the outcomes. Format: docs/internals/FORMATS.md, section Tunnels. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_REMOTE_SETTLEMENT_H
@@ -12,9 +12,9 @@
 #include "store/reply_record.h"
 #include "store/stamps.h"
 
-/* Of all outcomes of a group. Above it, those of the tunnel that has been silent for longest are forgotten. */
+/* Limit on all outcomes of a group. Above it, those of the tunnel that has been idle longest are dropped. */
 #define SETTLEMENT_BYTES_MAX ((size_t)32 * 1024 * 1024)
-/* Of a longer reply only the fact is kept that there was one. */
+/* For a longer reply, only the fact that the write was executed is kept. */
 #define SETTLEMENT_REPLY_BYTES_MAX ((size_t)8 * 1024 * 1024)
 
 static inline bool settlement_is_fence(const struct exec_request *request)
@@ -27,16 +27,16 @@ static inline bool settlement_is_fence(const struct exec_request *request)
 struct settlement_report {
     /* public, read only */
     struct settlement_head {
-        uint64_t covers_us;   /* nothing is forgotten of writes that were logged at most so long ago */
-        uint64_t last_fenced; /* the highest store_tag.opened that is fenced */
+        uint64_t covers_us;   /* the report is complete for writes logged at most this long ago */
+        uint64_t last_fenced; /* the highest store_tag.opened that a barrier has closed */
     } head;
     /* private */
     const uint8_t *at, *end;
 };
 
-/* Borrows the whole reply to a fence, as RESP. False: it is an error, or malformed. */
+/* Borrows the whole reply to a barrier, as RESP. False: it is an error, or malformed. */
 bool settlement_report_read(struct settlement_report *report, struct iovec reply);
-/* Was this write executed? Then `*reply` is its recorded reply, or empty if that is lost. Ask in ascending order. */
+/* True if this write was executed. `*reply` is then its recorded reply, or empty if lost. Ask in ascending order. */
 bool settlement_report_find(struct settlement_report *report, uint64_t number, struct iovec *reply);
 
 /* --- Inside the executor ------------------------------------------------------------------------------------------ */
@@ -48,14 +48,14 @@ struct settlement {
     bool has_forgotten;
     uint64_t forgotten_us;         /* whatever is forgotten was logged before this */
     struct reply_tee tee;          /* of the record that is being applied */
-    struct store_fences submitted; /* while this node led; the store has them only when they are applied */
+    struct store_fences submitted; /* barriers submitted as leader; the store has them only once applied */
 };
 
 void settlement_init(struct executor *ex);
 void settlement_fini(struct executor *ex);
-/* A snapshot has taken the place of entries. */
+/* Call after a snapshot was installed. */
 void settlement_installed(struct executor *ex);
-/* This node leads, and is about to add a write to its batch. False: the tunnel is fenced. */
+/* Call on the leader before a tagged write enters a batch. False: a barrier has closed its tunnel. */
 bool settlement_admit(struct executor *ex, const struct store_tag *tag);
 
 /* Follows the tags of an entry while it is applied. */
@@ -67,9 +67,9 @@ struct settlement_entry {
 };
 /* Borrows the entry. False: it has no tags. */
 bool settlement_entry_init(struct settlement_entry *entry, struct executor *ex, const void *data, size_t len);
-/* Around the execution of a record, whose request, if any, takes its reply at `to`. Returns the sink for the store. */
+/* Call before a record is executed. `to` is the sink of its request, if any. Returns the sink for the store. */
 struct store_reply *settlement_record_begins(struct settlement_entry *entry, unsigned record, struct store_reply *to);
-/* `has_mismatch`: a reply that comes from the trial counts as lost. */
+/* Call after the record was executed. With `has_mismatch`, a reply from speculation counts as lost. */
 void settlement_record_ends(struct settlement_entry *entry, unsigned record, bool has_mismatch);
 
 #endif

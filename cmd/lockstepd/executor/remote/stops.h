@@ -1,4 +1,4 @@
-/* Inside the executor: clients of this node that don't take their replies.
+/* Inside the executor: flow control for clients of this node that don't read their replies.
  *
  * If too much waits for such a client, this node sends the leader a STOP: reads of that session wait there. A GO to the
  * same node follows each STOP, when the client has taken enough, when the leader has nothing of the session any more,
@@ -9,15 +9,15 @@
 #include "cmd/lockstepd/executor/request.h"
 
 struct stops {
-    struct list all; /* without a GO */
+    struct list all; /* STOPs for which no GO was sent yet */
 };
 
 void stops_init(struct executor *ex);
 void stops_fini(struct executor *ex);
 
-/* The session has got a reply of the leader: send a STOP if its client has too much to take. */
+/* Call after a reply from the leader: sends a STOP if the session's client has too much unread output. */
 void stops_look_at(struct executor *ex, struct exec_session *session);
-/* Has the node that has the requests of the session been told to STOP? Then no answer comes from there. */
+/* True if a STOP is in force at the node that has the session's requests, so that no reply is expected. */
 bool stops_apply_to(const struct exec_session *session);
 /* Send each GO that is due. */
 void stops_turn_end(struct executor *ex);

@@ -23,8 +23,8 @@ enum wire_type {
     WIRE_REQUEST = 1, /* commands for the leader of the term in the head */
     WIRE_REPLY,
     WIRE_RESET,    /* replies may have been lost */
-    WIRE_STOP,     /* the client of the session in the head does not take its replies ... */
-    WIRE_GO,       /* ... or takes them again */
+    WIRE_STOP,     /* the client of the session in the head does not read its replies */
+    WIRE_GO,       /* that client reads its replies again */
     WIRE_JUDGED,   /* as WIRE_REQUEST, in a group with prefixes */
     WIRE_BUSY,     /* the leader works on something long, and will answer. Since feature level 3 */
     WIRE_NUMBERED, /* as WIRE_JUDGED, with a node session. Since feature level 8 */
@@ -34,7 +34,7 @@ enum wire_type {
     WIRE_PARKED    /* the session in the head sends nothing until its requests are back. Since feature level 9 */
 };
 
-/* What the sender of numbered requests wants to be told in WIRE_CALLS. */
+/* What the sender of numbered requests wants reported in WIRE_CALLS. */
 enum wire_wants {
     WIRE_WANTS_TIMES = 1u << 0, /* of all calls, not only of samples and long ones */
     WIRE_WANTS_WORDS = 1u << 1  /* all arguments of what scripts call */
@@ -52,7 +52,7 @@ enum wire_form {
 /* What all requests of a frame have in common. */
 struct wire_route {
     uint64_t term;         /* of the leader that is meant */
-    uint64_t prefixes;     /* the digest of the prefixes by which the requests were judged; 0: there are none */
+    uint64_t prefixes;     /* the digest of the prefixes by which the requests were checked; 0: there are none */
     uint64_t node_session; /* within which the writes are numbered; 0: they are not */
     uint64_t floor;        /* writes of that session with lower numbers must not be executed any more */
     uint64_t wants;        /* bits of enum wire_wants */
@@ -60,21 +60,21 @@ struct wire_route {
 
 struct wire_request {
     uint64_t number, session;
-    int proto;             /* 2 or 3: how to render the reply ... */
-    bool recorded;         /* ... unless it is to be sent as recorded (store/reply_record.h) */
+    int proto;             /* 2 or 3: the RESP version of the reply, unless `recorded` */
+    bool recorded;         /* send the reply in recorded form (store/reply_record.h) */
     enum exec_reach reach; /* above EXEC_REACH_SLOT since feature level 9 */
     bool is_impatient;     /* since feature level 9 */
     bool is_timed;         /* the reply is to have `phases` */
-    enum wire_form form;   /* at most WIRE_RECORD: the others are that with ... */
-    struct exec_user user; /* ... a user ... */
-    const void *tag;       /* ... or the bytes of a struct store_tag; NULL: none */
+    enum wire_form form;   /* at most WIRE_RECORD; `user` and `tag` imply the other forms */
+    struct exec_user user; /* sent with WIRE_USER_RECORD and WIRE_TAGGED_RECORD */
+    const void *tag;       /* the bytes of a struct store_tag; NULL: none */
     const uint8_t *bytes;
     uint32_t len;
 };
 
 struct wire_reply {
     uint64_t number;   /* of the request */
-    uint64_t revision; /* of the leader's content when it answered */
+    uint64_t revision; /* of the leader's dataset when it answered */
     /* EXEC_EXECUTED, EXEC_NOT_KNOWN, EXEC_REFUSED, or one of exec_outcome_declines. */
     enum exec_outcome outcome;
     bool has_written; /* the request has made that revision */
@@ -90,11 +90,11 @@ struct wire_call {
     uint64_t ns;     /* 0: it was not timed */
     bool is_sample;  /* meter_call.is_sample */
     bool failed;
-    bool is_scripted;  /* a script has called it ... */
-    uint8_t database;  /* ... in this database */
-    bool is_cut;       /* only the first words are there */
+    bool is_scripted;  /* a script made the call */
+    uint8_t database;  /* the database of a script's call */
+    bool is_cut;       /* the arguments are truncated */
     bool is_uncounted; /* in a tunnel: only its time is reported, since its reply counts it */
-    /* When it is received. 0: the call is the request itself. */
+    /* Set only by the receiver. 0: the call is the request itself. */
     uint32_t argc;
     const uint8_t *words; /* for wire_call_words */
 };
@@ -103,12 +103,12 @@ struct wire_call {
 
 void wire_request_append(struct resp_buffer *items, const struct wire_request *request);
 /* A reply is rendered in place: append its bytes to `items` between these two calls. The first returns where the item
- * begins; the second does not look at `bytes` and `len`. */
+ * begins; the second ignores `bytes` and `len`. */
 size_t wire_reply_begin(struct resp_buffer *items);
 void wire_reply_end(struct resp_buffer *items, size_t item, const struct wire_reply *reply);
-/* The bytes of the reply that began there, so far. */
+/* The current length of the reply that began at `item`. */
 size_t wire_reply_len(const struct resp_buffer *items, size_t item);
-/* Drop these bytes. */
+/* Drop the bytes of the reply that began at `item`. */
 void wire_reply_clear(struct resp_buffer *items, size_t item);
 
 void wire_call_append(struct resp_buffer *items, const struct wire_call *call, const struct iovec *argv, unsigned argc);
@@ -142,9 +142,9 @@ bool wire_next_reply(struct wire_reader *reader, struct wire_reply *reply);
 bool wire_next_call(struct wire_reader *reader, struct wire_call *call);
 /* The same for one item without a frame. */
 bool wire_read_call(struct iovec item, struct wire_call *call);
-/* Fills `call.argc` words, which are borrowed from the frame. */
+/* Fills `call.argc` arguments, which are borrowed from the frame. */
 void wire_call_words(const struct wire_call *call, struct iovec *argv);
-/* Has the whole frame been read, and was it well-formed? */
+/* True if the whole frame has been read, and was well-formed. */
 bool wire_is_complete(const struct wire_reader *reader);
 
 #endif

@@ -37,7 +37,7 @@ bool ownership_is_by_slots(const struct executor *ex)
     return ex->ownership.is_sharded || (ex->ownership.digest == 0 && ex->config.find_key == NULL);
 }
 
-/* A new group on a node with several. Its leader is about to store the first prefixes. */
+/* True for a new group on a node with several groups, until its leader has stored the first prefixes. */
 static bool is_unprepared(const struct executor *ex)
 {
     return ex->ownership.digest == 0 && ex->config.find_key != NULL && store_keys(ex->config.store) == 0;
@@ -45,7 +45,7 @@ static bool is_unprepared(const struct executor *ex)
 
 /* --- Judging ------------------------------------------------------------------------------------------------------ */
 
-/* Must all requests of clients wait, because the prefixes or slots are about to change? */
+/* Returns why all requests of clients must wait for a change of prefixes or slots, or EXEC_UNDECIDED. */
 static enum exec_outcome judge_change(const struct executor *ex)
 {
     if (ex->ownership.changes == 0 && !is_unprepared(ex)) {
@@ -93,7 +93,7 @@ enum exec_outcome ownership_judge(struct executor *ex, struct exec_request *requ
     return outcome == EXEC_UNDECIDED ? sharding_judge(ex, request, in) : outcome;
 }
 
-/* The leader looks at the slot, too: it may slow its writers, and it counts its load. */
+/* The leader checks the slot too, since it may throttle writes to the slot, and counts the slot's load. */
 enum exec_outcome ownership_judge_forwarded(struct executor *ex, struct exec_request *request,
                                             const struct store_request *in, uint64_t digest)
 {

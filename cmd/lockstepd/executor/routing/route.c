@@ -49,7 +49,7 @@ bool route_awaits_origin(const struct executor *ex)
     return ex->origin != 0 && store_merge_origin(ex->config.store) != ex->origin;
 }
 
-/* A leader whose content is in doubt does not get ready. It refuses requests with an error that says so. */
+/* A leader whose dataset may have diverged never becomes ready. It refuses requests with an error that says so. */
 bool route_awaits_log(const struct executor *ex)
 {
     return ex->writes.user_changes > 0 ||
@@ -114,7 +114,7 @@ static bool is_bystander(const struct exec_request *request, const struct store_
     return request->session->parked == 0 && store_request_bytes(in) <= BYSTANDER_BYTES_MAX;
 }
 
-/* The request can't be executed now. */
+/* Park a request that can't be executed now, or refuse it. */
 static void put_off(struct executor *ex, struct exec_request *request, const struct store_request *in,
                     enum exec_outcome reason)
 {
@@ -168,7 +168,7 @@ static uint32_t level_of(const struct store_request *in)
     return level;
 }
 
-/* Do all nodes of the cluster know these commands? One that doesn't would stop at the entry. */
+/* Check that all nodes know these commands. A node that doesn't would stop when it applies the entry. */
 static enum exec_outcome judge_level(const struct executor *ex, const struct store_request *in, uint64_t leader)
 {
     const uint32_t needed = level_of(in);
@@ -182,7 +182,7 @@ static enum exec_outcome judge_level(const struct executor *ex, const struct sto
     return leader == 0 ? EXEC_NO_LEADER : EXEC_LEVEL_UNKNOWN;
 }
 
-/* A read that this node's own copy will be able to answer, now or soon. */
+/* Route a read to this node's replica, if that can answer it now or soon. */
 static bool route_to_own_copy(struct executor *ex, struct exec_request *request, const struct store_request *in,
                               uint64_t leader)
 {
@@ -204,7 +204,7 @@ static inline struct exec_route route_of(const struct executor *ex, const struct
 }
 
 /* A request on another route than the last one of its session could overtake requests that the leader declines because
- * they were judged by other prefixes or rules, or that were lost with a link. At the leader it could overtake a
+ * they were checked against other prefixes or rules, or that were lost with a link. At the leader it could overtake a
  * read whose slot has closed since. */
 static inline bool is_other_route(const struct executor *ex, const struct exec_session *s, struct exec_route next)
 {
@@ -219,8 +219,8 @@ static inline bool is_other_route(const struct executor *ex, const struct exec_s
     return last->prefixes != next.prefixes || last->floor != next.floor || last->mark != next.mark;
 }
 
-/* The keys of the request, or of one before it, belong elsewhere. An earlier request that is away may come back, and
- * would have to be declined first. */
+/* Decline a request because its keys, or those of an earlier one, belong elsewhere. An earlier request that is away may
+ * come back, and would have to be declined first. */
 static void decline(struct executor *ex, struct exec_request *request, const struct store_request *in,
                     enum exec_outcome reason)
 {
@@ -245,7 +245,7 @@ static void decline(struct executor *ex, struct exec_request *request, const str
     }
 }
 
-/* Nothing before the request is parked. */
+/* Route one request. No earlier request of its session may be parked. */
 static void route_one(struct executor *ex, struct exec_request *request, const struct store_request *in)
 {
     struct exec_session *s = request->session;
@@ -316,8 +316,8 @@ void route_request(struct executor *ex, struct exec_request *request, const stru
 
 /* --- Parked requests ---------------------------------------------------------------------------------------------- */
 
-/* The leader or its link has declined the request, and would do so again: this node has learned nothing since. At its
- * deadline the request is sent once more, since a change may have come and gone. */
+/* True if the leader or its link has declined the request, and would do so again because this node has learned nothing
+ * since. At its deadline the request is sent once more, since a change may have come and gone. */
 static bool would_be_declined(const struct executor *ex, const struct exec_request *request)
 {
     return (request->outcome == EXEC_STALE_USER || request->outcome == EXEC_OTHER_PREFIXES ||

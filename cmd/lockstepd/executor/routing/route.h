@@ -1,8 +1,8 @@
 /* Inside the executor: decides which node executes a request, and when.
  *
  * All requests of a session that are away take one route: to one node, in one term. That keeps their order. A request
- * that can't take this route, or is behind a parked one, is parked. When nothing of the session is away any more, the
- * session is *settled*: its parked requests are routed again, in their order. */
+ * that can't take this route, or is behind a parked one, is parked. When no request of the session is away any more,
+ * the session is *advanced*: its parked requests are routed again, in their order. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_ROUTING_ROUTE_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_ROUTING_ROUTE_H
 
@@ -10,9 +10,9 @@
 
 struct route {
     uint64_t leaderless_us;              /* since when no leader is known; 0: one is */
-    uint64_t declined_id, declined_term; /* this node says that it does not lead in this term any more */
+    uint64_t declined_id, declined_term; /* a node that has said that it no longer leads in that term */
     /* A request waits for something of which the executor gets no notice, such as the users of another group. The event
-     * still turns the loop, so the request is routed again in the next iteration. */
+     * still wakes the loop, so the request is routed again in the next iteration. */
     bool wakes_each_turn;
     struct store_request_reader reader; /* scratch for parked requests */
 };
@@ -24,14 +24,14 @@ void route_fini(struct executor *ex);
 uint64_t route_leader(const struct executor *ex);
 /* For how long requests wait for a leader. */
 uint64_t route_patience_us(const struct executor *ex);
-/* While none is known: until when requests wait for one. */
+/* While no leader is known: the time until which requests wait for one. */
 uint64_t route_leaderless_deadline_us(const struct executor *ex);
-/* On a leader: may users and prefixes change by entries that it has not applied? Their clients may have the reply
- * already, from another node. */
+/* On a leader: true if unapplied entries may change users or prefixes. Another node may already have acknowledged those
+ * changes. */
 bool route_awaits_log(const struct executor *ex);
-/* Has the content of this merge group still no origin, or that of the group that it was taken from? */
+/* True if this merge group's dataset has no origin yet, or still that of the group from which it was copied. */
 bool route_awaits_origin(const struct executor *ex);
-/* Route a request that queue_add has got: execute it here, forward it, park it or refuse it. */
+/* Route a request after queue_add: execute it here, forward it, park it or refuse it. */
 void route_request(struct executor *ex, struct exec_request *request, const struct store_request *input);
 
 /* The node that led in `term` has declined a request, because it does not lead any more. */
@@ -40,7 +40,7 @@ void route_declined(struct executor *ex, uint64_t leader, uint64_t term);
 void route_leader_changed(struct executor *ex);
 /* Once in each loop iteration: wake the sessions whose deadline has come. */
 void route_turn(struct executor *ex);
-/* Settle the sessions that are due. */
+/* For each session that is due, deliver finished replies and route parked requests again. */
 void route_settle(struct executor *ex);
 
 #endif

@@ -10,7 +10,7 @@
 struct executor;
 struct store_request;
 
-/* Whether this shard is being removed. */
+/* Set whether this shard is being removed. */
 void seal_set_leaving(struct executor *executor, bool is_leaving);
 /* The log is sealed from this instant of the env's clock on. 0: it needs no lease. */
 void seal_set_lease(struct executor *executor, uint64_t until_us);

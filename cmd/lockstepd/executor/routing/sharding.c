@@ -96,7 +96,8 @@ static bool is_for_all_copies(const struct store_command *command, const struct 
             store_changes_libraries(in->argv, in->argc));
 }
 
-/* So it is right after the second shard was added, when requests from before are still under way. */
+/* True if this shard still has all keys, as it does for requests that were in flight when the second shard was
+ * added. */
 static bool has_all_keys(const struct store *store)
 {
     bool has_all = store_move(store)->stage == STORE_MOVE_NONE;
@@ -107,7 +108,7 @@ static bool has_all_keys(const struct store *store)
     return has_all;
 }
 
-/* A plain client's session sends these to every shard. */
+/* True for commands that the session of a non-cluster client sends to every shard. */
 static bool is_for_all_shards(const struct store *store, const struct store_command *command,
                               const struct store_request *in)
 {
@@ -117,7 +118,7 @@ static bool is_for_all_shards(const struct store *store, const struct store_comm
     return (command->flags & (COMMAND_ALL_KEYS | COMMAND_INTERNAL)) == COMMAND_ALL_KEYS && !has_all_keys(store);
 }
 
-/* It was submitted or queued before the second shard came. Every client expects the whole index. */
+/* True for a search that was submitted or queued before the second shard was added. Clients expect the whole index. */
 static bool is_partial_search(const struct store *store, const struct store_command *command)
 {
     return (command->categories & CATEGORY_SEARCH) != 0 && (command->flags & COMMAND_INTERNAL) == 0 &&
@@ -188,7 +189,7 @@ static inline enum exec_outcome judge_slot(const struct executor *ex, const stru
     return is_slowed ? EXEC_SLOT_MOVES : EXEC_UNDECIDED;
 }
 
-/* The slots of a request that has several. One that is away counts before one that moves. */
+/* The result of checking several slots of a request. A slot that is away takes precedence over one that is moving. */
 struct verdict {
     const struct executor *executor;
     const struct store_request *in;
@@ -224,7 +225,7 @@ bool sharding_allow_read(const struct executor *ex, const struct store_request *
                             : judge_slots(ex, in).outcome == EXEC_UNDECIDED;
 }
 
-/* A write carries the waiting reads of its session as riders. It would overtake one that then meets a lock. */
+/* Check the request for locked slots. A write would overtake a piggybacked read of its session that meets a lock. */
 static enum exec_outcome judge_locks(const struct executor *ex, const struct exec_request *request,
                                      const struct store_request *in)
 {
@@ -251,7 +252,7 @@ static enum exec_outcome judge_keys(const struct executor *ex, struct exec_reque
 enum exec_outcome sharding_judge(struct executor *ex, struct exec_request *request, const struct store_request *in)
 {
     if (request->reach == EXEC_REACH_CLUSTER) {
-        return EXEC_UNDECIDED; /* its trial judges the slots */
+        return EXEC_UNDECIDED; /* its speculation checks the slots */
     }
     const unsigned slot = sharding_slot_of(ex, request, in);
     if (slot == STORE_SEVERAL_SLOTS && request->reach == EXEC_REACH_SLOT) {

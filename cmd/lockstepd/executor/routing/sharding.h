@@ -8,8 +8,8 @@
  *                                       session's owner knows no other shard that has the slot
  *   locked (store/prepared.h)           is parked at the leader until `finish`, unless it is a `stale` read
  *
- * A follower forwards what meets a lock. It may apply one batch's `finish` together with the next one's `prepare`, and
- * so never see the slot unlocked. */
+ * A follower forwards requests for locked slots. It may apply one batch's `finish` together with the next one's
+ * `prepare`, and so never see the slot unlocked. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_ROUTING_SHARDING_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_ROUTING_SHARDING_H
 
@@ -28,27 +28,27 @@ struct sharding {
 };
 
 void sharding_init(struct sharding *sharding);
-/* May this STORE_SLOTS_COMMAND change the state of a slot? */
+/* True if this STORE_SLOTS_COMMAND may change the state of a slot. */
 bool sharding_is_changed_by(const struct store_request *input);
 
-/* What keeps a request from going on? EXEC_UNDECIDED: nothing. */
+/* Returns why the state of its slots keeps the request from proceeding, or EXEC_UNDECIDED. */
 enum exec_outcome sharding_judge(struct executor *ex, struct exec_request *request, const struct store_request *input);
-/* For a request that was judged as EXEC_OTHER_SHARD: exec_owner.find_shard. */
+/* Write the -MOVED error for a request with the outcome EXEC_OTHER_SHARD, as exec_owner.find_shard does. */
 bool sharding_find_owner(const struct exec_request *request, char error[EXEC_MOVED_BYTES]);
 
 /* store_request_slot; STORE_NO_SLOT in a cluster with one shard. */
 unsigned sharding_find_slot(const struct executor *ex, const struct store_request *input);
-/* The same, computed once for a request. */
+/* Like sharding_find_slot, but cached in the request. */
 unsigned sharding_slot_of(const struct executor *ex, struct exec_request *request, const struct store_request *input);
-/* Are the slots of a read with this result of sharding_find_slot open? */
+/* True if the slots of a read are open. `slot` is the result of sharding_find_slot. */
 bool sharding_allow_read(const struct executor *ex, const struct store_request *input, unsigned slot);
 /* True if this node's copy has a lock for which the request must wait. */
 bool sharding_is_locked(const struct executor *ex, const struct exec_session *session,
                         const struct store_request *input, enum exec_read_mode mode);
-/* Would this shard answer for all of them? About all keys (exec_session.wants_all_shards), or with a change of users,
- * options or functions. */
+/* True if the request needs all shards but would run only on this one: it concerns all keys
+ * (exec_session.wants_all_shards), or changes users, options or functions. */
 bool sharding_is_partial(const struct executor *ex, const struct exec_session *session, const struct store_request *in);
-/* A client has sent this request. */
+/* Count a client's request in the load of its slots. */
 void sharding_count(const struct executor *ex, const struct store_request *input, unsigned slot);
 
 #endif

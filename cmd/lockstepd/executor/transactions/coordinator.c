@@ -89,8 +89,8 @@ bool coordinator_ends_round(struct executor *ex)
 
 /* --- On the scripts' stack ---------------------------------------------------------------------------------------- */
 
-/* The trial can't go on because of one of its requests. While several have run it is unknown which, so the batch is
- * cut until that request is its first. */
+/* The speculation can't go on because of one of its requests. While several have run it is unknown which, so the batch
+ * is cut until that request is its first. */
 static void blame_first(struct executor *ex, struct store_failure failure)
 {
     const unsigned cut = ex->scripts.request != NULL ? ex->scripts.n_run : ex->scripts.n_run / 2;

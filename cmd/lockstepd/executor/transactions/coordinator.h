@@ -1,8 +1,9 @@
 /* Inside the executor: the first shard's leader as the coordinator of a batch.
  *
- * The batch runs like any batch with scripts (writes/scripts.h). Its trial pauses whenever it exchanges frames with
- * participants. The last exchange brings their votes, and the batch's entry then gets the commit record. If the trial
- * fails, nothing is logged. Either way the horizon then passes the batch's id, and the participants are told. */
+ * The batch runs like any batch with scripts (writes/scripts.h). Its speculation pauses whenever it exchanges frames
+ * with participants. The last exchange brings their votes, and the batch's entry then gets the commit record. If the
+ * speculation fails, nothing is logged. Either way the horizon then passes the batch's id, and the participants are
+ * notified. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_COORDINATOR_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_COORDINATOR_H
 
@@ -10,22 +11,22 @@
 #include "cmd/lockstepd/executor/writes/batch.h"
 #include "net/resp.h"
 
-/* A batch takes no further request after this part of an election timeout. So long is a *round* of batches, after which
- * other writes pass the backlog. Each step of a move waits for one round, and all of them must fit into the two
- * election timeouts for which slots stay frozen. */
+/* A batch takes no further request after 1/COORDINATOR_TIMEOUT_PART of an election timeout. That is also the length of
+ * a *round* of batches, after which other writes pass the backlog. Each step of a move waits for one round, and all of
+ * them must fit into the two election timeouts for which slots stay frozen. */
 #define COORDINATOR_TIMEOUT_PART 8u
 
 /* What the coordinator knows of one participant of the batch. */
 struct coordinator_part {
-    uint64_t node;   /* that has got frame 0 */
-    uint32_t frames; /* that it has answered */
-    size_t bytes;    /* that it was sent */
+    uint64_t node;   /* the node that was sent frame 0 */
+    uint32_t frames; /* frames that it has answered */
+    size_t bytes;    /* bytes that it was sent */
     uint64_t deadline_us;
     struct resp_buffer reply;
 };
 
 struct coordinator {
-    uint64_t decided;         /* batches of this process */
+    uint64_t decided;         /* batches that this process has decided */
     uint64_t doubtful_term;   /* a commit of this term was proposed, and its outcome is unknown */
     struct exec_batch *batch; /* has participants, and is not decided; NULL: there is none */
     struct store_batch_id id;
@@ -33,23 +34,23 @@ struct coordinator {
     uint64_t participants, awaited, voted;
     uint64_t failed;
     uint64_t writers, holding_up; /* by the flags of their answers */
-    uint64_t began_us;            /* with the first frame */
+    uint64_t began_us;            /* when the first frame was sent */
     unsigned round_trips, requests;
     uint64_t full_us;  /* the end of the round; 0: none has begun */
-    uint64_t alive_us; /* when the participants are told next that the batch still runs */
+    uint64_t alive_us; /* when the participants are next notified that the batch still runs */
     struct one_time time;
     struct coordinator_part parts[STORE_SHARDS_MAX];
 };
 
 /* --- On the scripts' stack ---------------------------------------------------------------------------------------- */
 
-/* After store_trial_begin. False: this node is no coordinator, and the next two must not be called. Otherwise the trial
- * may have failed already (one_time.h). */
+/* After store_trial_begin. False: this node is no coordinator, and the next two must not be called. Otherwise the
+ * speculation may have failed already (one_time.h). */
 bool coordinator_begin(struct executor *ex);
-/* Should the trial take no further request? */
+/* True if the speculation should take no further request. */
 bool coordinator_is_full(const struct executor *ex);
-/* After the last request. Unless the trial has failed, or fails now (scripts_fail), this collects the votes, and adds
- * the commit record if the participants have prepared. */
+/* After the last request. Unless the speculation has failed, or fails now (scripts_fail), this collects the votes, and
+ * adds the commit record if the participants have prepared. */
 void coordinator_finish(struct executor *ex, struct store_batch *effects);
 
 /* --- Events (state.h) --------------------------------------------------------------------------------------------- */
@@ -59,7 +60,7 @@ void coordinator_receive(struct executor *ex, unsigned shard, uint64_t node, con
 void coordinator_link_lost(struct executor *ex, unsigned shard, uint64_t node);
 void coordinator_turn(struct executor *ex);
 void coordinator_batch_ends(struct executor *ex);
-/* Between two batches. True, once: the round is over, and a backlog is left. */
+/* Call between two batches. True, once, if the round is over and a backlog is left. */
 bool coordinator_ends_round(struct executor *ex);
 /* Ask the leader of a silent shard to report when it is ready. */
 void coordinator_probe(struct executor *ex, unsigned shard);

@@ -14,16 +14,16 @@ enum txn_kind {
     TXN_RUN = 1, /* run the body, and reply */
     TXN_PREPARE, /* run the body, prepare, and vote */
     TXN_OUTCOME, /* while the batch runs, this also shows that the coordinator is alive */
-    TXN_PROBE,   /* the same, and asks for TXN_READY */
+    TXN_PROBE,   /* like TXN_OUTCOME, and asks for TXN_READY */
     /* From a participant. */
-    TXN_REPLY,   /* to TXN_RUN; or to TXN_PREPARE, if the trial has failed */
+    TXN_REPLY,   /* to TXN_RUN; or to TXN_PREPARE, if the speculation has failed */
     TXN_VOTE,    /* the reply to TXN_PREPARE or TXN_RELEASE */
-    TXN_DROPPED, /* it has no trial of that batch */
+    TXN_DROPPED, /* it has no speculation of that batch */
     TXN_WORKING, /* the reply will follow */
-    TXN_ASK,     /* for TXN_OUTCOME */
-    TXN_READY,   /* it could begin a trial */
+    TXN_ASK,     /* asks for TXN_OUTCOME */
+    TXN_READY,   /* it could begin a speculation */
     /* From the coordinator, in place of TXN_PREPARE, if all replies had TXN_ONLY_READS. */
-    TXN_RELEASE /* end the trial, confirm leadership, and vote */
+    TXN_RELEASE /* end the speculation, confirm leadership, and vote */
 };
 
 /* Part of the format. Older nodes send none, and ignore them. */
@@ -34,14 +34,14 @@ enum txn_flags {
     /* In a reply or vote. */
     TXN_ONLY_READS = 1u << 2,  /* store_trial_only_reads */
     TXN_ANTICIPATES = 1u << 3, /* store_trial_anticipates */
-    TXN_HOLDS_UP = 1u << 4     /* writes or a move wait for the trial */
+    TXN_HOLDS_UP = 1u << 4     /* writes or a move wait for the speculation */
 };
 
 struct txn_head {
     uint8_t channel, kind;
     uint8_t has_times; /* 1: the body begins with a union txn_times */
     uint8_t flags;
-    uint32_t number; /* of the frame in the receiver's trial, from 0; or of the frame that is answered */
+    uint32_t number; /* of the frame in the receiver's speculation, from 0; or of the frame that is answered */
     struct store_batch_id id;
     struct store_batch_id committed; /* from the coordinator: the receiver's last committed batch */
 };

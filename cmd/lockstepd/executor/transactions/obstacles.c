@@ -72,7 +72,7 @@ static void judge_slot_cb(void *ctx, unsigned slot)
 enum exec_outcome obstacles_judge(const struct executor *ex, const struct exec_request *request,
                                   const struct store_request *in)
 {
-    /* Commands of nodes, such as SCRIPT LOAD for all shards, can't be parked. They queue behind the trial. */
+    /* Commands of nodes, such as SCRIPT LOAD for all shards, can't be parked. They queue behind the speculation. */
     const bool is_of_node = request->session->is_internal || request->only_here;
 
     if (!is_of_node && participant_holds_back(ex, request, in)) {

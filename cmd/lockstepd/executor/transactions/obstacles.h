@@ -1,11 +1,11 @@
-/* Inside the executor: keeps writes out of the leader's batches while their trial would fail, since each failure aborts
- * a whole batch. Such writes are parked, and the later requests of their sessions with them.
+/* Inside the executor: keeps writes out of the leader's batches while their speculation would fail, since each failure
+ * aborts a whole batch. Such writes are parked, and the later requests of their sessions with them.
  *
  *   obstacle                                            passes when
  *   a slot is frozen or locked here                     an entry changes that
  *   a participant has said that a slot is not open      an owner changes, or after a backoff
  *   a shard has no leader, or has failed an exchange    its leader answers a probe
- *   this node runs a participant's trial                the trial has ended, if it locks other slots
+ *   this node runs a participant's speculation          that has ended, if it locks other slots
  *   scripts across shards rest after a long batch       as much time has passed again */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_OBSTACLES_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_OBSTACLES_H
@@ -21,18 +21,18 @@ struct obstacles {
     uint64_t rests_until_us;  /* 0: scripts don't rest */
 };
 
-/* What keeps this write out of a batch? EXEC_UNDECIDED: nothing. */
+/* Returns why this write must stay out of a batch, or EXEC_UNDECIDED. */
 enum exec_outcome obstacles_judge(const struct executor *ex, const struct exec_request *request,
                                   const struct store_request *input);
 bool obstacles_is_silent(const struct executor *ex, unsigned shard);
 
-/* The request's trial has failed for want of this slot, which may be STORE_NO_SLOT, or of this shard. A script need not
- * name its keys, so the request remembers that. Both return why it waits. */
+/* Call when a request's speculation failed for want of this slot (may be STORE_NO_SLOT) or shard. The request remembers
+ * it, since a script need not declare its keys. Both return the reason to park the request. */
 enum exec_outcome obstacles_await_slot(struct executor *ex, struct exec_request *request, unsigned slot);
 enum exec_outcome obstacles_await_shard(struct executor *ex, struct exec_request *request, unsigned shard);
 
 void obstacles_add_silent(struct executor *ex, uint64_t shards);
-/* Scripts may use no other shard for this long. They await shard 0 meanwhile. */
+/* Keep scripts from using other shards for this long. They wait as if for shard 0. */
 void obstacles_rest(struct executor *ex, uint64_t duration_us);
 bool obstacles_is_resting(const struct executor *ex);
 

@@ -1,12 +1,12 @@
-/* Inside the executor: one time for a batch across shards (docs/internals/TRANSACTIONS.md, Time).
+/* Inside the executor: a common cluster time for a cross-shard batch (docs/internals/TRANSACTIONS.md, Time).
  *
- * The first frame brings a participant the time of the coordinator's trial, from which it counts TTLs. Its answers
- * bring back the lifespan of what it has found (store/lifespan.h). If the lifespans don't overlap, the batch runs
- * again, and the coordinator first *invites* those participants. An open trial stops a shard's log, so all trials can
- * then move to the latest of their times.
+ * The first frame brings a participant the time of the coordinator's speculation, from which it counts TTLs. Its
+ * answers bring back the lifespan of what it has found (store/lifespan.h). If the lifespans don't overlap, the batch
+ * runs again, and the coordinator first *invites* those participants. An open speculation stops a shard's log, so all
+ * speculations can then move to the latest of their times.
  *
  * A batch that only reads takes no locks, so nothing keeps other clients from finding what it has found expired. In
- * that case it also runs again, and each shard logs the common time before the trial uses a key. */
+ * that case it also runs again, and each shard logs the common time before the speculation uses a key. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_ONE_TIME_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_ONE_TIME_H
 
@@ -19,16 +19,16 @@ struct one_time {
     struct lifespan answered; /* the overlap of the answers for this batch */
     uint64_t to_invite;       /* a set of shards: the participants of the batches that have found no common instant */
     bool anticipates;         /* an answer had TXN_ANTICIPATES */
-    bool logs_time;           /* after the invitation */
+    bool logs_time;           /* each shard logs the common time after the invitation */
 };
 
 /* --- The coordinator, on the scripts' stack ----------------------------------------------------------------------- */
 
-/* Before the first request. Afterwards the trial may have failed (scripts_fail). */
+/* Call before the first request. Afterwards the speculation may have failed (scripts_fail). */
 void one_time_begin(struct executor *ex, struct one_time *state);
-/* True if a trial has found something expired at a time that its shard has not logged. */
+/* True if a speculation has found something expired at a time that its shard has not logged. */
 bool one_time_is_unlogged(const struct executor *ex, const struct one_time *state);
-/* After all answers. False: the batch has seen no single instant, and must run again. */
+/* Call after all answers. False: the batch has seen no single instant, and must run again. */
 bool one_time_accepts(struct executor *ex, struct one_time *state, uint64_t participants);
 
 /* --- A participant ------------------------------------------------------------------------------------------------ */
@@ -36,9 +36,9 @@ bool one_time_accepts(struct executor *ex, struct one_time *state, uint64_t part
 /* When a frame arrives: the time from which TTLs count. 0: the shard's own, since the clocks of the two shards differ
  * by more than an election timeout. */
 uint64_t one_time_origin_ms(struct executor *ex, struct txn_clock clock);
-/* The time of its trial: as near to the origin as its own log and its cluster time `now_ms` allow. */
+/* The time of its speculation: as near to the origin as its own log and its cluster time `now_ms` allow. */
 uint64_t one_time_trial_ms(const struct executor *ex, uint64_t origin_ms, uint64_t now_ms);
-/* On the scripts' stack, after an invitation: moves the trial to the origin. False: it must be dropped. */
+/* On the scripts' stack, after an invitation: moves the speculation to the origin. False: it must be dropped. */
 bool one_time_follow(struct executor *ex, uint64_t origin_ms, bool logs_time);
 
 #endif

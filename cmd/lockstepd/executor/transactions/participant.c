@@ -112,7 +112,8 @@ static bool add_prepare(struct executor *ex, struct store_batch *effects, struct
     return is_added;
 }
 
-/* An early trial may follow a `finish` that is in flight. If that does not end its batch, the log refuses `prepare`. */
+/* An pipelined speculation may follow a `finish` that is in flight. If that does not end its batch, the log refuses
+ * `prepare`. */
 static bool may_prepare(const struct executor *ex, struct store_batch_id id)
 {
     const struct store_prepared *prepared = store_prepared(ex->config.store);
@@ -135,8 +136,7 @@ bool participant_run(struct executor *ex, struct store_batch *entry)
     if (prepares) {
         set_state(p, PARTICIPANT_PREPARING);
         p->may_pass = true;
-        p->locks =
-            releases ? NULL : store_trial_locks(ex->scripts.engine); /* no trial begins before `prepare` is applied */
+        p->locks = releases ? NULL : store_trial_locks(ex->scripts.engine); /* valid until `prepare` is applied */
         queues_wake(&ex->queues);
     }
     if (prepares && PLANT(releases ? PLANT_RELEASE_UNCONFIRMED : PLANT_VOTE_EARLY)) {
@@ -145,9 +145,9 @@ bool participant_run(struct executor *ex, struct store_batch *entry)
     return prepares;
 }
 
-/* --- The trial ---------------------------------------------------------------------------------------------------- */
+/* --- The speculation ---------------------------------------------------------------------------------------------- */
 
-/* A write carries the waiting reads of its session as riders, which may meet the locks, too. */
+/* A write carries the waiting reads of its session as piggybacked reads, which may meet the locks, too. */
 bool participant_holds_back(const struct executor *ex, const struct exec_request *request,
                             const struct store_request *in)
 {
@@ -184,8 +184,8 @@ static void drop(struct executor *ex)
     resp_buffer_clear(&p->frame);
 }
 
-/* `finish` may follow the reply to the client, so a mismatch must be found now. The trial may be dropped while the
- * rehearsal pauses. */
+/* `finish` may follow the reply to the client, so a mismatch must be found now. The speculation may be dropped while
+ * the rehearsal pauses. */
 void participant_vote(struct executor *ex)
 {
     struct participant *p = &ex->transactions->participant;
@@ -207,7 +207,7 @@ void participant_batch_ends(struct executor *ex)
     if (p->state != PARTICIPANT_INVITED) {
         become_idle(ex);
     }
-    p->batch->scripts = 0; /* a trial never runs twice */
+    p->batch->scripts = 0; /* a speculation never runs twice */
     p->batch = NULL;
     p->may_pass = false;
     queues_wake(&ex->queues);
@@ -253,7 +253,7 @@ static void begin_if_free(struct executor *ex)
     eviction_look_ahead(ex);
     p->batch = writes_add_trial(ex);
     if (p->batch != NULL) {
-        p->batch->drains = p->head.kind != TXN_PREPARE; /* the trial will stay open */
+        p->batch->drains = p->head.kind != TXN_PREPARE; /* the speculation will stay open */
         set_state(p, PARTICIPANT_RUNNING);
     } else {
         drop(ex);

@@ -1,14 +1,14 @@
-/* Inside the executor: the leader of a further shard as a participant.
+/* Inside the executor: the leader of a secondary shard as a participant.
  *
- *   IDLE --frame 0--> INVITED --> RUNNING <--frame-- WAITING      any state --> IDLE: the trial is dropped
+ *   IDLE --frame 0--> INVITED --> RUNNING <--frame-- WAITING      any state --> IDLE: the speculation is dropped
  *     ^                           |     +----reply---->^
  *     +----vote---- PREPARING <---+
  *
  * An invited participant first finishes its prepared batch, and lets the requests that have waited for it into the log.
- * Then the trial joins the queue as a batch without requests, whose effects become the `prepare` entry. So it runs like
- * scripts do (writes/scripts.h). Its locks are unknown until it has ended, so new writes of clients are parked
- * meanwhile. A trial of a single frame may be early (writes/early.h), and then need not wait until `finish` is applied.
- * After TXN_RELEASE, an empty entry takes the place of `prepare`.
+ * Then the speculation joins the queue as a batch without requests, whose effects become the `prepare` entry. So it
+ * runs like scripts do (writes/scripts.h). Its locks are unknown until it has ended, so new writes of clients are
+ * parked meanwhile. A speculation of a single frame may be pipelined (writes/early.h), and then need not wait until
+ * `finish` is applied. After TXN_RELEASE, an empty entry takes the place of `prepare`.
  *
  * Finishing is independent of these states: whoever leads with a prepared batch asks for its outcome. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_PARTICIPANT_H
@@ -33,30 +33,30 @@ struct participant {
     uint64_t frame_us;            /* when it arrived */
     uint64_t origin_ms;           /* one_time_origin_ms of the batch */
     bool began_empty;             /* frame 0 was an invitation, so frame 1 brings the time (one_time.h) */
-    struct lifespan lifespan;     /* of its trial, as of the last frame that has run ... */
-    uint8_t flags;                /* ... and enum txn_flags */
-    bool may_pass;                /* `batch` has its entry, so writes may follow that meet none of ... */
-    const struct slot_set *locks; /* ... these; NULL: it takes none */
+    struct lifespan lifespan;     /* of the speculation, as of the last frame that has run */
+    uint8_t flags;                /* enum txn_flags, as of that frame */
+    bool may_pass;                /* `batch` has its entry, so writes that avoid `locks` may follow */
+    const struct slot_set *locks; /* the slots that the batch will lock; NULL: none */
     struct resp_buffer frame;
     struct reply_record reply;
-    struct exec_batch *batch; /* NULL: there is none. One that is being proposed outlives a dropped trial */
+    struct exec_batch *batch; /* NULL: there is none. One that is being proposed outlives a dropped speculation */
     uint64_t deadline_us, working_us;
     uint64_t prober;        /* the node that waits for TXN_READY; 0: none does */
-    uint64_t dropped_index; /* what was applied when the last trial was dropped */
+    uint64_t dropped_index; /* what was applied when the last speculation was dropped */
     /* Finishing */
     struct store_batch_id horizon, committed; /* the highest horizon that has arrived, with its outcome */
     bool is_doubted;                          /* as in txn_head */
     struct store_batch_id prepared;           /* as of the last entry */
     uint64_t ask_us, finish_us;
-    uint64_t gaps_until_us; /* until then, no trial begins before `finish` is applied */
+    uint64_t gaps_until_us; /* until then, no speculation begins before `finish` is applied */
     bool holds_merges;      /* participant_takes_merges has last returned false */
 };
 
-/* On the scripts' stack, after store_trial_begin: run the frames, and add `prepare` to `entry`. False: the trial was
- * dropped. */
+/* On the scripts' stack, after store_trial_begin: run the frames, and add `prepare` to `entry`. False: the speculation
+ * was dropped. */
 bool participant_run(struct executor *ex, struct store_batch *entry);
 
-/* True if this write of a client has to wait for the trial, or for the locks that it is about to get. */
+/* True if this write of a client has to wait for the speculation, or for the locks that it is about to get. */
 bool participant_holds_back(const struct executor *ex, const struct exec_request *request,
                             const struct store_request *input);
 
@@ -68,11 +68,11 @@ void participant_turn(struct executor *ex);
 /* On the stack that applies entries: the batch's `prepare` is applied. Pauses. */
 void participant_vote(struct executor *ex);
 void participant_batch_ends(struct executor *ex);
-/* An entry was applied, or a snapshot installed. */
+/* Call after an entry was applied or a snapshot installed. */
 void participant_content_changed(struct executor *ex);
-/* The node has submitted a change of settings, which may be ignored while a batch is prepared, and is then repeated. */
+/* Leave gaps between batches for a change of settings, which may be ignored (and retried) while one is prepared. */
 void participant_leave_gaps(struct executor *ex);
-/* False from the beginning of a trial until `finish`. */
+/* False from the beginning of a speculation until `finish`. */
 bool participant_takes_merges(struct executor *ex);
 
 #endif

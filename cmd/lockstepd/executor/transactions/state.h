@@ -8,16 +8,17 @@
 #include "cmd/lockstepd/executor/transactions/participant.h"
 #include "cmd/lockstepd/executor/transactions/transactions.h"
 
-/* Frames that show life, or that ask again, are sent so often in an election timeout. */
+/* Keep-alive frames and repeated questions are sent this many times per election timeout. */
 #define TXN_REPEATS 4u
 /* An answer may take three commits: `finish`, the waiting writes, and `prepare`. Other shards are kept waiting for a
- * log for so many election timeouts. A log that has stalled stops their writes for that long, once. */
+ * log for this many election timeouts. A log that has stalled stops their writes for that long, once. */
 #define TXN_COMMIT_TIMEOUTS 4u
 
 struct transactions {
     struct transaction_links links;
     bool is_stopped;
-    uint64_t busy_us; /* until then, requests have waited for an open trial or a rest, and not for a missing shard */
+    uint64_t
+        busy_us; /* until then, requests have waited for an open speculation or a rest, and not for a missing shard */
     struct coordinator coordinator;
     struct participant participant;
     struct obstacles obstacles;
@@ -45,11 +46,11 @@ static inline uint64_t txn_timeout_us(const struct executor *ex)
     return (uint64_t)ex->config.election_timeout_ms * 1000;
 }
 
-/* When a peer counts as silent that has to receive, run and log so many bytes from now on. */
+/* The time at which a peer times out that has to receive, run and log `bytes` from now on. */
 uint64_t txn_deadline_us(const struct executor *ex, size_t bytes);
-/* True once for each of TXN_REPEATS; `*next_us` 0 makes it true at once. Lets the loop turn for the next time. */
+/* True TXN_REPEATS times per election timeout, and at once if `*next_us` is 0. Sets a wake-up for the next time. */
 bool txn_repeat_is_due(struct executor *ex, uint64_t *next_us);
-/* True if other clients' writes or a move wait for this shard's open trial. */
+/* True if other clients' writes or a move wait for this shard's open speculation. */
 bool txn_holds_up_work(const struct executor *ex);
 /* As in struct transaction_links. Sending to node 0 fails. */
 uint64_t txn_leader(const struct executor *ex, unsigned shard);
@@ -61,7 +62,7 @@ bool txn_send(struct executor *ex, unsigned shard, uint64_t node, struct txn_hea
 
 /* While transactions are on: in each loop iteration, after parked requests were routed and before proposing. */
 void transactions_turn(struct executor *ex);
-/* For a batch with exec_batch.is_shared: it is about to be freed, or its trial is void. */
+/* For a batch with exec_batch.is_shared: it is about to be freed, or its speculation is void. */
 void transactions_batch_ends(struct exec_batch *batch);
 void transactions_free(struct executor *ex);
 

@@ -1,10 +1,10 @@
 /* Two-phase commit across shards (docs/internals/TRANSACTIONS.md). This header is for the owner of the executor, who
  * connects it with the executors of the same group name in other shards. Loop thread only.
  *
- *   coordinator   the first shard's leader: exchanges frames for a trial, and decides its batch
+ *   coordinator   the first shard's leader: exchanges frames for a speculation, and decides its batch
  *   participant   another shard's leader: runs these frames, prepares, votes and finishes
  *   obstacles     which requests have to wait for a slot or a shard
- *   one_time      one time for the trials of all shards
+ *   one_time      a common time for the speculations of all shards
  *   frames        what they send each other */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_TRANSACTIONS_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_TRANSACTIONS_H

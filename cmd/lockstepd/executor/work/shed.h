@@ -8,7 +8,7 @@
 
 struct shed {
     /* public */
-    struct store_reply *sink; /* of work.request; may be NULL */
+    struct store_reply *sink; /* the reply sink of work.request; may be NULL */
     struct account_claim claim;
     /* private */
     const struct store_reply_ops *ops; /* the sink's own, while it discards; NULL: the reply was not shed */
@@ -17,7 +17,7 @@ struct shed {
 /* Call it while work.request takes long. True: its reply was shed, now or before. */
 bool shed_check(struct executor *ex, uint64_t now_us);
 void shed_finish(struct executor *ex, const struct exec_request *request);
-/* The request has been executed. If its reply was shed, the sink gets an error instead. */
+/* Call after the request was executed. If its reply was shed, the sink gets an error instead. */
 static inline void shed_end(struct executor *ex, const struct shed *shed, const struct exec_request *request)
 {
     if (shed->claim.due_us != 0) {

@@ -1,12 +1,12 @@
-/* Inside the executor: keeps long work of the store from holding up the node. Entries are applied, and reads that wait
- * for their turn are executed, on a stack of their own. Where the store allows it (store_pause), the work pauses after
- * 5 ms. The event loop goes on with everything else, above all with consensus, and comes back in its next turn.
+/* Inside the executor: keeps long work of the store from holding up the node. Entries are applied, and deferred reads
+ * are executed, on a stack of their own. Where the store allows it (store_pause), the work pauses after 5 ms. The event
+ * loop goes on with everything else, above all with consensus, and comes back in its next iteration.
  *
  *   NOTHING -- executor_apply --> ENTRY --+
  *      |                                  +-- done --> NOTHING
  *      +------ work_read -------> READ ---+
  *
- * While an entry is paused nobody may see the content, so all reads wait. While a read is paused others may read, but
+ * While an entry is paused nobody may see the dataset, so all reads wait. While a read is paused others may read, but
  * nothing may be applied: the next entry waits here. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_WORK_WORK_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_WORK_WORK_H
@@ -32,24 +32,24 @@ struct work {
     /* public, read only */
     enum work_kind kind;
     /* public */
-    struct exec_request *request; /* its reply is being given; NULL: none is */
+    struct exec_request *request; /* the request whose reply is being written; NULL: none */
     struct shed shed;             /* of that request */
-    bool gave_up;                 /* the read that is being executed; read_execute clears it */
+    bool gave_up;                 /* the current read was aborted; read_execute clears this */
     /* private */
     struct coroutine *coroutine;
-    uint64_t turn_us;  /* for how long the store may take in one loop turn */
-    uint64_t began_us; /* when the store first took long in this loop turn; 0: it did not */
+    uint64_t turn_us;  /* for how long the store may take in one loop iteration */
+    uint64_t began_us; /* when the store first took long in this loop iteration; 0: it did not */
     struct work_entry entry;
-    bool entry_waits; /* for a read to end */
+    bool entry_waits; /* `entry` waits for a paused read to end */
     bool hurries;     /* the node stops: no more pauses */
 };
 
 bool work_init(struct executor *ex);
 void work_fini(struct executor *ex);
 
-/* Nothing is paused. May return before the read is done. */
+/* Execute a read on the work stack, where nothing may be paused. May return before the read is done. */
 void work_read(struct executor *ex, struct exec_request *request);
-/* Is work paused? Then requests that wait must go on waiting. */
+/* True if an entry or a read is paused. Waiting requests must then keep waiting. */
 static inline bool work_is_paused(const struct work *work)
 {
     return work->kind != WORK_NOTHING;

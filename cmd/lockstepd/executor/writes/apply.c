@@ -11,16 +11,16 @@
 struct applying {
     struct executor *executor;
     struct exec_batch *batch;      /* NULL: the entry is of another leader, and only some records have requests */
-    struct list *requests;         /* writes and riders that are not answered yet */
+    struct list *requests;         /* writes and piggybacked reads that are not answered yet */
     struct reply_reader answers;   /* batch.replies */
-    struct exec_request *request;  /* whose record is being executed; NULL: it has none */
-    uint64_t revision;             /* before that record */
+    struct exec_request *request;  /* the request of the current record; NULL: it has none */
+    uint64_t revision;             /* the store's revision before the current record */
     bool is_metered;               /* the record counts as a command of a client */
-    bool has_mismatch;             /* the replies of the trial may be false from here on */
+    bool has_mismatch;             /* the speculation's remaining replies may be wrong */
     struct settlement_entry *tags; /* NULL: the entry has none */
 };
 
-/* Execute the riders in front of the next write. Returns that write. */
+/* Execute the piggybacked reads in front of the next write. Returns that write. */
 static struct exec_request *run_riders(const struct applying *a)
 {
     struct exec_request *request = exec_first(a->requests);
@@ -32,7 +32,7 @@ static struct exec_request *run_riders(const struct applying *a)
     return request;
 }
 
-/* The request of record `i`, after its riders were answered. NULL: there is none. */
+/* The request of record `i`, after its piggybacked reads were answered. NULL: there is none. */
 static inline struct exec_request *request_of(const struct applying *a, unsigned i)
 {
     struct exec_request *first = exec_first(a->requests);
@@ -95,7 +95,7 @@ static void executed_cb(void *ctx, const struct store_command *command, const st
     }
 }
 
-/* The script has run before: give the reply that it had then. */
+/* Replay the reply that the script produced when it ran speculatively. */
 static void give_answer(struct applying *a, struct store_reply *reply)
 {
     if (reply != NULL) {
@@ -117,7 +117,7 @@ static void mismatched_cb(void *ctx)
     ((struct applying *)ctx)->has_mismatch = true;
 }
 
-/* The next answer is copied without a pause: twice if it is examined or relayed. */
+/* True if there is memory to copy the next recorded reply in one go: twice if it is inspected or relayed. */
 static bool answer_fits(const struct applying *a, const struct exec_request *request)
 {
     struct reply_reader rest = a->answers;
@@ -128,7 +128,7 @@ static bool answer_fits(const struct applying *a, const struct exec_request *req
     return account_reserve(a->executor->config.account, 0, is_copied_twice ? bytes : bytes / 2);
 }
 
-/* In an entry of another leader, the request has kept the reply from its stamp. */
+/* Reply to a script that ran speculatively. In another leader's entry, the request already has the logged reply. */
 static void answer_from_trial(struct applying *a, struct exec_request *request)
 {
     const bool is_fence = settlement_is_fence(request);
@@ -167,7 +167,7 @@ static void end_cb(void *ctx, unsigned i)
     queue_answered(request, EXEC_EXECUTED);
 }
 
-/* The prefixes have changed since the command was judged, or the slots: then `row` is NULL. */
+/* The record was skipped because the prefixes, or the slots (`row` is NULL), changed after its keys were checked. */
 static void not_here_cb(void *ctx, unsigned i, const struct store_prefix *row)
 {
     struct applying *a = ctx;

@@ -5,7 +5,7 @@
 
 #include "cmd/lockstepd/executor/work/work.h"
 
-/* May pause (work/work.h). */
+/* Apply one committed entry. This may pause (work/work.h). */
 void apply_entry(struct executor *ex, const struct work_entry *entry);
 
 #endif

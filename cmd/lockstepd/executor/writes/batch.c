@@ -54,7 +54,7 @@ static uint64_t earlier(uint64_t a_us, uint64_t b_us)
     return a_us == 0 || b_us < a_us ? b_us : a_us;
 }
 
-/* Is this a command of a client that may soon send the next one? */
+/* True if the request's client may soon send its next command (gather.h). */
 static bool is_from_client(const struct executor *ex, const struct exec_request *request)
 {
     return request->session != &ex->own && !request->has_waited;
@@ -157,7 +157,7 @@ void batch_move_rest(struct exec_batch *batch, unsigned n, struct exec_batch *to
 
 /* --- Commands with IDMP that have waited too long ----------------------------------------------------------------- */
 
-/* The entry that takes the place of the batch's own. */
+/* The entry that replaces the batch's original one. */
 struct rewritten {
     struct store_batch commands;
     unsigned scripts;
@@ -223,7 +223,7 @@ bool batch_recall_expired(struct exec_batch *batch)
         store_batch_fini(&to.commands);
         return false;
     }
-    if (n < batch->count) { /* a question may be longer than the command */
+    if (n < batch->count) { /* a lookup may be longer than the command that it replaces */
         writes_split(ex, batch, n);
     }
     if (n < batch->count) {
@@ -240,7 +240,7 @@ bool batch_recall_expired(struct exec_batch *batch)
 
 /* --- Ends without being applied ----------------------------------------------------------------------------------- */
 
-/* The entry has the only copy of the request. `record` NULL: it could not be read, for want of memory. */
+/* Copy the command back from the entry, which has its only copy. `record` is NULL if memory to read it was lacking. */
 static bool copy_record(struct exec_request *write, const struct store_entry_reader *record)
 {
     assert(write->record == NULL);
@@ -269,7 +269,7 @@ static void end_write(struct exec_request *write, const struct store_entry_reade
     struct executor *ex = write->session->executor;
 
     if (outcome == EXEC_REFUSED) {
-        /* If the log takes nothing, nobody can check whether an earlier try of a request with an id was executed. */
+        /* With a full disk, the leader can't check whether an earlier try of a request with an id was executed. */
         const bool is_open =
             error == ERROR_CODE(ERROR_NOSPACE) && (record == NULL || store_request_has_id(&record->request));
         queue_refuse(write, is_open ? ERROR_UNKNOWN : error_code_text(error));
@@ -282,7 +282,7 @@ static void end_write(struct exec_request *write, const struct store_entry_reade
     }
 }
 
-/* The writes of the batch have this outcome; EXEC_REFUSED comes with an error. Riders are routed again. */
+/* End the batch's writes with `outcome` (and `error`, for EXEC_REFUSED). Piggybacked reads are routed again. */
 static void end_all(struct exec_batch *batch, enum exec_outcome outcome, enum error_code error)
 {
     struct store_entry_reader reader = {.left = 0};
@@ -313,7 +313,7 @@ void batch_fail(struct exec_batch *batch, enum error_code error)
 void batch_route_again(struct exec_batch *batch)
 {
     assert(!batch->proposed);
-    (void)batch_seal(batch, 0, STORE_LEVEL_MAX); /* to be read back here, and by nobody else */
+    (void)batch_seal(batch, 0, STORE_LEVEL_MAX); /* sealed only so that end_all can read it */
     end_all(batch, EXEC_NOT_LEADER, ERROR_NONE);
 }
 

@@ -1,7 +1,7 @@
 /* Inside the executor: one log entry and the requests in it, from the first command until all replies are given.
  *
- * Between its commands a batch may hold *riders*. A rider is a read that is executed when the entry is applied, right
- * before the next command. Riders are no part of the log entry. */
+ * Between its commands a batch may hold *piggybacked reads*. Such a read is executed when the entry is applied, right
+ * before the next command, but is not part of the log entry. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_BATCH_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_BATCH_H
 
@@ -11,39 +11,39 @@
 #include "store/reply_record.h"
 #include "store/script.h"
 
-/* A command in a batch counts for so much more than its bytes in the entry, because of its request. */
+/* The overhead that each command adds to the size of a batch, for its request. */
 #define BATCH_COMMAND_BYTES 64u
 
 struct exec_batch {
     struct proposal proposal;
     struct executor *executor;
     struct list link;            /* in the queue of batches that are not proposed, then in early.unread */
-    struct list requests;        /* commands and riders, in the order in which they take effect */
-    struct store_batch commands; /* the entry while it grows ... */
-    void *data;                  /* ... and when it is sealed. What is proposed belongs to the replica */
+    struct list requests;        /* commands and piggybacked reads, in the order in which they take effect */
+    struct store_batch commands; /* the entry while commands are added */
+    void *data;                  /* the sealed entry. Once proposed, it belongs to the replica */
     size_t len;
-    size_t bytes;        /* what the commands count for in the queue */
-    uint64_t number;     /* admission/admission.c: later batches have greater ones ... */
-    uint64_t growth;     /* ... and what the commands may add to the data beyond `bytes` */
-    uint64_t evicting;   /* ... and the size of the keys that it evicts */
+    size_t bytes;        /* what the batch adds to writes.queue_bytes */
+    uint64_t number;     /* ascending sequence number, for admission control */
+    uint64_t growth;     /* bytes that the commands may add to the dataset beyond `bytes` */
+    uint64_t evicting;   /* size of the keys that the batch evicts */
     unsigned count;      /* commands; known when the batch is sealed */
     unsigned clients;    /* the commands among them whose clients may soon send the next one */
     unsigned tags;       /* the commands with exec_request.tag */
     uint64_t expires_us; /* the earliest exec_request.expires_us; 0: there is none */
-    uint64_t position;   /* among the proposals (early.h) */
-    size_t entry_len;    /* of what was proposed, with its stamps */
+    uint64_t position;   /* sequence number among proposed batches (early.h) */
+    size_t entry_len;    /* length of the proposed entry, with its request ids */
     bool proposed, is_applied;
-    bool is_shared; /* with other shards, by two-phase commit (transactions/state.h) */
+    bool is_shared; /* part of a two-phase commit with other shards (transactions/state.h) */
     bool changes_users;
     bool changes_slots; /* requests of clients wait until the batch is freed (routing/ownership.h) */
-    /* If there are scripts among the commands, the log gets this instead of `data` (scripts.h). */
+    /* For a batch with scripts, the log gets `effects` instead of `data` (scripts.h). */
     unsigned scripts; /* commands that are scripts, have one inside, or span shards */
     bool is_scripted; /* admission_scripted */
-    unsigned run_max; /* commands that the next trial takes; 0: all */
-    bool drains;      /* its trial is not early */
-    void *effects;    /* NULL: they have not run */
+    unsigned run_max; /* commands that the next speculation takes; 0: all */
+    bool drains;      /* its speculation must wait until no entry is in flight */
+    void *effects;    /* the writes that the scripts made; NULL: they have not run */
     size_t effects_len;
-    size_t effects_sent;         /* bytes of them that were proposed as parts (store/parts.h) */
+    size_t effects_sent;         /* bytes of `effects` already proposed as parts (store/parts.h) */
     struct reply_record replies; /* of the commands that ran, one after another */
 };
 
@@ -66,33 +66,34 @@ static inline bool batch_needs_trial(const struct exec_request *request, const s
 
 /* NULL: out of memory. */
 struct exec_batch *batch_new(struct executor *ex);
-/* No request is left in the batch. */
+/* The batch must have no requests left. */
 void batch_free(struct exec_batch *batch);
 
 /* Add a write with its command. STORE_FULL: the entry takes no more. After an error the request is untouched. */
 enum store_status batch_add(struct exec_batch *batch, struct exec_request *request, const struct store_request *input)
     __attribute__((warn_unused_result));
-/* Finish the entry. One that is finished only gets the new time: followers set their cluster time by a new entry, so it
- * must not bear that of an attempt that the replica refused. False: out of memory. */
+/* Seal the entry. If it is sealed already, only its time is updated: followers set their cluster time from new entries,
+ * so the time of a refused proposal must not stay. False: out of memory. */
 bool batch_seal(struct exec_batch *batch, uint64_t time_ms, unsigned feature_level);
-/* A command may have waited for so long that the reply of its first run may be gone, and it could run a second time.
- * Have such commands ask for the reply of the first run instead. If there is none, they reply -UNKNOWN. The batch has
- * left the queue, and its scripts have not begun. False: out of memory, and nothing has changed. */
+/* An IDMP command may have waited so long that the idempotency record of an earlier run has expired, so it could run
+ * twice. Replace such commands with a lookup of the earlier reply, which gives -UNKNOWN if there is none. The batch
+ * must be out of the queue, and its scripts not begun. False: out of memory, and nothing has changed. */
 bool batch_recall_expired(struct exec_batch *batch);
-/* Its scripts are to run again. */
+/* Discard the effects and replies of the batch's scripts, which will run again. */
 void batch_forget_effects(struct exec_batch *batch);
-/* Move all commands but the first `n`, and the riders behind those, to the empty batch `to`. The batch is sealed. */
+/* Move all commands but the first `n`, and the piggybacked reads behind those, to the empty batch `to`. The batch is
+ * sealed. */
 void batch_move_rest(struct exec_batch *batch, unsigned n, struct exec_batch *to);
 
-/* Record `i` of the entry, that of this write, was not executed. Give the write its copy back, if there is memory. */
+/* Call if record `i` of the entry was not executed: copies it back into its request `write`, if there is memory. */
 void batch_give_back(const struct exec_batch *batch, unsigned i, struct exec_request *write);
 
 /* These three end a batch that is not applied, and free it. */
-/* It was never proposed: its commands get `error`, and its reads are routed again. */
+/* For a batch that was never proposed: its commands get `error`, and its reads are routed again. */
 void batch_fail(struct exec_batch *batch, enum error_code error);
-/* It was never proposed: everything in it is routed again. */
+/* For a batch that was never proposed: all its requests are routed again. */
 void batch_route_again(struct exec_batch *batch);
-/* It was proposed, and nobody knows whether it will be committed. */
+/* For a proposed batch that may or may not be committed. */
 void batch_lose(struct exec_batch *batch);
 
 #endif

@@ -7,12 +7,12 @@
 #include "consensus/plant.h"
 #include "consensus/replica/write_times.h"
 
-/* After a conflict, all trials wait for the log for so many commits. Scripts on one key then share a batch. A conflict
- * right after that doubles the backoff. */
+/* After a conflict, pipelining is off for this many commit times, so that scripts on one key share a batch. Another
+ * conflict right after that doubles the backoff. */
 #define DRAIN_COMMITS 10u
 #define DOUBLINGS_MAX 4u
-#define READ_BYTES_MAX ((size_t)1024 * 1024)   /* of one entry */
-#define FREE_BYTES_MIN ((uint64_t)1024 * 1024) /* below the memory limit */
+#define READ_BYTES_MAX ((size_t)1024 * 1024)   /* larger entries are not parsed */
+#define FREE_BYTES_MIN ((uint64_t)1024 * 1024) /* free memory that pipelining needs */
 
 void early_init(struct early *e)
 {
@@ -50,7 +50,7 @@ bool early_is_pending_cb(void *executor, uint64_t hash)
            is_in_flight(ex, written[hash / EARLY_SLOTS % EARLY_SLOTS]) && !PLANT(PLANT_TRIAL_UNDRAINED);
 }
 
-/* Reading a large entry would hold up the loop, and fill the filter. */
+/* Add the entry's keys to the filter. A large entry becomes a barrier: it would stall the loop and fill the filter. */
 static void read_entry(struct executor *ex, struct exec_batch *batch)
 {
     const void *data = batch->effects != NULL ? batch->effects : batch->data;

@@ -1,6 +1,7 @@
-/* Inside the executor: decides whether a trial may be *early*, that is, run while entries of this leader are in flight
- * (store/script.h), and knows the keys that those write. Otherwise the log has to *drain* first, which costs a commit.
- * Entries are only read when a trial asks, so other writes pay nothing. */
+/* Inside the executor: *pipelined speculation*, which runs a batch's scripts while entries of this leader are still in
+ * flight (store/script.h). This file decides when that is allowed, and tracks the keys that those entries write.
+ * Otherwise the log has to *drain* first, which costs a commit. Entries are parsed on demand, so other writes pay
+ * nothing. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_EARLY_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_EARLY_H
 
@@ -17,26 +18,26 @@ struct executor;
 /* Entries are numbered in the order of their proposals. */
 struct early {
     /* public, read only */
-    uint64_t time_ms; /* after early_may_try: of the newest entry in flight */
+    uint64_t time_ms; /* after early_may_try: cluster time of the newest entry in flight */
     /* private */
-    struct list unread; /* the newest proposed batches */
+    struct list unread; /* proposed batches whose keys are not in `written` yet */
     uint64_t proposed;
-    uint64_t barrier; /* the newest entry that allows no early trial */
+    uint64_t barrier; /* the newest entry that allows no pipelined speculation */
     uint64_t drains_until_us;
-    unsigned doublings;            /* of that backoff */
+    unsigned doublings;            /* how often the backoff `drains_until_us` has been doubled */
     uint64_t written[EARLY_SLOTS]; /* a Bloom filter with two slots per key: the newest entry that writes such a key */
 };
 
 void early_init(struct early *early);
-/* The batch stays in a list until it is read or freed. */
+/* Record a proposed batch. It stays in `unread` until it is parsed or freed. */
 void early_proposed(struct exec_batch *batch);
-/* True if trials may be early at all: commits are slow, and memory is not scarce. */
+/* True if pipelined speculation is enabled at all: commits are slow, and memory is not scarce. */
 bool early_is_on(const struct executor *ex);
-/* While entries are in flight: may the trial of this batch begin? */
+/* True if this batch's speculation may begin although entries are in flight. */
 bool early_may_try(const struct exec_batch *batch);
-/* For store_script_host.is_pending. */
+/* True if an entry in flight may write a key with this hash (store_script_host.is_pending). */
 bool early_is_pending_cb(void *executor, uint64_t hash);
-/* The early trial of this batch has postponed a request. */
+/* Call when the batch's pipelined speculation has postponed a request because of a conflict. */
 void early_conflicted(struct exec_batch *batch);
 
 #endif

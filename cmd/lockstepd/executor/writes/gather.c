@@ -7,7 +7,7 @@ void gather_init(struct gather *g)
     *g = (struct gather){.pause_next = 1};
 }
 
-/* Nearly all clients that can be expected. */
+/* True if nearly all expected clients have a command in the batch. */
 static bool most_are_back(const struct gather *g, unsigned count)
 {
     return count >= g->expected - g->expected / 8;
@@ -18,8 +18,8 @@ static bool is_enough(const struct gather *g, unsigned count)
     return most_are_back(g, count) || count >= GATHER_RETURN_MAX;
 }
 
-/* Will the clients that get an answer be back soon? That holds where the number of commands at once is steady; it
- * varies where clients come and go, or send when they please. */
+/* True if clients are likely to send again right after their replies. The sign is a steady number of concurrent
+ * commands; it varies if clients come and go, or send at their own pace. */
 static bool expects_return(const struct gather *g)
 {
     return g->expected >= GATHER_RETURN_MIN && g->pause == 0 && most_are_back(g, g->at_once);
@@ -49,7 +49,7 @@ static void back_off(struct gather *g)
     g->pause_next *= g->pause_next < GATHER_PAUSE_MAX ? 2 : 1;
 }
 
-/* Was it worth while to wait for the clients? */
+/* Record whether waiting for the returning clients paid off. */
 static void note_return(struct gather *g, unsigned count)
 {
     if (!g->awaits_return) {

@@ -4,14 +4,14 @@
  * An entry costs each node two or three wake-ups and a synced write, whatever the size of the entry. So while one entry
  * is in flight, commands gather for the next. There are two exceptions:
  *
- * - The entry in flight takes longer than GATHER_US. Then the disk or the network is slow, not the processor, and
+ * - The entry in flight takes longer than GATHER_US. Then the disk or the network is slow, not the CPU, and
  *   waiting saves nothing.
- * - The entry in flight holds a single command. Then there are few clients, and enough processor time.
+ * - The entry in flight holds a single command. Then there are few clients, and enough CPU time.
  *
  * Clients that wait for each answer tend to split into two groups, whose commands go into every other entry. So if the
- * number of commands at once is steady, a batch waits for the other clients: up to GATHER_RETURN_US until their entry
- * is applied, and as long again for their next commands. The next batches don't wait if that was in vain: the time ran
- * out, or more commands followed than there were clients, so that they don't depend on the answers. */
+ * number of concurrent commands is steady, a batch waits for the other clients: up to GATHER_RETURN_US until their
+ * entry is applied, and as long again for their next commands. The next batches don't wait if that was in vain: the
+ * time ran out, or more commands followed than there were clients, so that they don't depend on the answers. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_GATHER_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_GATHER_H
 
@@ -20,9 +20,9 @@
 
 #define GATHER_US 500u
 #define GATHER_RETURN_US 1000u
-/* An entry waits for returning clients only if there were at least this many commands at once lately. */
+/* An entry waits for returning clients only if there were at least this many concurrent commands lately. */
 #define GATHER_RETURN_MIN 8u
-/* A batch of so many commands waits for no further clients: the entry's own cost is a small part of theirs. */
+/* A batch of this many commands waits for no further clients: the entry's own cost is a small part of theirs. */
 #define GATHER_RETURN_MAX 128u
 /* If clients did not return in time, the next entries don't wait for them. At most this many entries pass before one
  * waits again. */
@@ -31,20 +31,20 @@
 struct gather {
     /* public, read only */
     unsigned entries;  /* proposed and not applied yet */
-    unsigned commands; /* of clients, in these entries */
+    unsigned commands; /* commands of clients in these entries */
     /* private */
     uint64_t since_us;          /* when the last entry was proposed, or applied */
-    unsigned proposed_commands; /* of that entry */
-    unsigned at_once;           /* commands in flight and in the open batch when an entry was last applied ... */
-    unsigned expected;          /* ... and the most of that lately */
+    unsigned proposed_commands; /* commands in the last proposed entry */
+    unsigned at_once;           /* commands in flight and in the open batch when an entry was last applied */
+    unsigned expected;          /* recent peak of `at_once` */
     bool awaits_return;         /* the open batch waits for the other clients */
-    bool has_awaited;           /* an entry in flight has waited, and they came */
-    unsigned pause;             /* entries that don't wait for them */
-    unsigned pause_next;        /* the same, after the next disappointment */
+    bool has_awaited;           /* an entry in flight waited for the other clients, and they came */
+    unsigned pause;             /* back-off: the next `pause` entries don't wait for other clients */
+    unsigned pause_next;        /* the back-off to use if the next wait is also in vain */
 };
 
 void gather_init(struct gather *gather);
-/* Should a batch of `count` commands, which is not full, be proposed now? If not, ask again at gather_until_us. */
+/* True if a batch of `count` commands, which is not full, should be proposed now. Else ask again at gather_until_us. */
 bool gather_is_over(struct gather *gather, unsigned count, uint64_t now_us);
 uint64_t gather_until_us(const struct gather *gather);
 /* An entry of `count` commands was proposed. */

@@ -9,17 +9,17 @@
 #include "store/overdue.h"
 #include "store/prepared.h"
 
-/* Requests for further keys are judged again when one of these is done. */
+/* At most this many keys are tracked. Requests for others are checked again when one of them is done. */
 #define KEYS_MAX 64u
-/* Steps that the log has refused are submitted again after this part of an election timeout. */
+/* Expiry ops that the log has refused are submitted again after 1/BACKOFF_PART of an election timeout. */
 #define BACKOFF_PART 8u
 
 struct reclaim {
-    struct exec_request request; /* first: a transaction of steps */
+    struct exec_request request; /* first: a transaction of expiry ops */
     struct list link;
-    unsigned steps;    /* of the request; 0: it is not submitted */
-    uint64_t time_ms;  /* what is due by this cluster time must end ... */
-    bool is_for_trial; /* ... and retention must catch up */
+    unsigned steps;    /* expiry ops in `request`; 0: it is not submitted */
+    uint64_t time_ms;  /* everything due by this cluster time must expire */
+    bool is_for_trial; /* retention must catch up too */
     uint64_t retry_us;
     unsigned database;
     struct iovec name; /* its bytes follow the struct */
@@ -65,7 +65,7 @@ static bool has_one_for_trial(const struct reclaims *all)
     return has;
 }
 
-/* NULL: there is no room. A key keeps its first time, so that later requests can't prolong the wait. */
+/* NULL: too many keys, or no memory. A key keeps its first time, so that later requests can't prolong the wait. */
 static struct reclaim *find_or_add(struct executor *ex, unsigned database, struct iovec name, uint64_t time_ms)
 {
     struct reclaims *all = &ex->reclaims;
@@ -141,7 +141,7 @@ static bool judge_keys(struct verdict *v, const struct store_request *in)
     return v->waits;
 }
 
-/* Commands of nodes can't be parked. */
+/* A node's own commands can't be parked. */
 static bool may_wait(const struct exec_request *request)
 {
     return !request->session->is_internal && !request->only_here;
@@ -269,7 +269,7 @@ static void steps_end_cb(struct exec_request *request)
     executor_turn_again(ex);
 }
 
-/* Submits up to `wanted` steps, as far as the budget and the size of an entry allow. */
+/* Submits up to `wanted` expiry ops, as far as the budget and the size of an entry allow. */
 static void submit_steps(struct executor *ex, struct reclaim *r, uint64_t wanted, bool is_hash)
 {
     static const struct exec_request_ops ops = {.begin = steps_begin_cb, .end = steps_end_cb};
@@ -302,7 +302,7 @@ static void advance(struct executor *ex, struct reclaim *r)
     const struct store *store = ex->config.store;
     const uint64_t applied_ms = store_time_ms(store);
     const struct store_backlog backlog = store_key_backlog(store, r->database, r->name, r->time_ms);
-    /* A backlog of retention is always due at the time of the last step. */
+    /* A backlog of retention is always due at the time of the last expiry op. */
     const bool trims =
         r->is_for_trial && (backlog.trims || store_key_backlog(store, r->database, r->name, applied_ms).trims);
 
@@ -312,7 +312,7 @@ static void advance(struct executor *ex, struct reclaim *r)
     } else if (exec_now_us(ex) < r->retry_us) {
         executor_turn_at(ex, r->retry_us);
     } else {
-        /* A hold with many legs takes a whole step. */
+        /* A hold with many legs takes a whole expiry op. */
         submit_steps(ex, r, trims ? UINT64_MAX : backlog.overdue, backlog.is_hash);
     }
 }

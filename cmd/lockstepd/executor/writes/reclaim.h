@@ -1,10 +1,11 @@
-/* Inside the executor: the leader logs steps (store/overdue.h) for keys that requests need before expiry has reached
- * them. Each entry gets a bounded number, and meanwhile only these requests wait, as EXEC_BACKLOG:
+/* Inside the executor: a request may need a key whose overdue parts background expiry has not reached yet. The leader
+ * then logs expiry ops (store/overdue.h) for that key, a bounded number per entry, and meanwhile only these requests
+ * wait, as EXEC_BACKLOG:
  *
  *   a linearizable read   for any overdue hold or refusal, since a release writes to the journal; and with
  *                         COMMAND_INSPECTS for any overdue field
  *   a write               if it would have to take more than store_budgets.backlog_steps for them
- *   a request in a trial  the same, but the steps of retention count, too */
+ *   a speculated request  the same, but the ops for retention count, too */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_RECLAIM_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_RECLAIM_H
 
@@ -13,11 +14,11 @@
 struct reclaims {
     /* public, read only */
     bool is_needed;       /* false: no request has to wait, so the next four functions need not be called */
-    struct list keys;     /* for which requests wait; the next to get steps is first */
-    uint64_t progress_us; /* when steps were last applied, or the first key was added */
+    struct list keys;     /* keys that requests wait for; the first gets the next expiry ops */
+    uint64_t progress_us; /* when expiry ops were last applied, or the first key was added */
     /* private */
     unsigned n_keys;
-    unsigned steps;    /* that are submitted */
+    unsigned steps;    /* expiry ops submitted and not yet applied */
     uint64_t batch_ms; /* cluster time of the batch that was checked last; 0: an entry was applied since */
 };
 
@@ -25,20 +26,19 @@ struct reclaims {
 enum exec_outcome reclaims_judge(struct executor *ex, struct exec_request *request, const struct store_request *in);
 /* At any node: true if a linearizable read must go to the leader's reclaims_judge. */
 bool reclaims_hold_up_read(struct executor *ex, const struct store_request *in);
-/* At any node, before a read that has waited is answered: entries may have advanced the time. EXEC_UNDECIDED: go on. */
+/* At any node: check a waiting read again, since entries may have advanced the time. EXEC_UNDECIDED: answer it. */
 enum exec_outcome reclaims_judge_answer(struct executor *ex, struct exec_request *read, const struct store_request *in);
-/* A rider can't wait once its entry is proposed, so it is judged by that entry's time. True: it must leave its batch.
- */
+/* True if a piggybacked read must leave its batch. It can't wait after the proposal, so the entry's time counts. */
 bool reclaims_hold_up_rider(struct executor *ex, struct exec_request *rider);
 
-/* For the batch that is proposed next, which it may seal. True: a backlog has become due since one of its requests was
- * judged, and the batch must be built again (rerun.h). */
+/* Check the batch that is proposed next, which this may seal. True: expiry work has become due since one of its
+ * requests was checked, and the batch must be rebuilt (rerun.h). */
 bool reclaims_hold_up_batch(struct executor *ex, struct exec_batch *batch);
 /* As store_script_host.has_backlog. `request` is NULL at a participant. */
 bool reclaims_take_backlog(struct executor *ex, const struct exec_request *request, unsigned database,
                            struct iovec name);
 
-/* In each loop iteration while there are keys, before proposing. */
+/* Call in each loop iteration while `keys` is not empty, before proposing. */
 void reclaims_turn(struct executor *ex);
 /* An entry was applied, or a snapshot installed. */
 void reclaims_content_changed(struct executor *ex);

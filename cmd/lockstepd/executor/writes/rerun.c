@@ -6,7 +6,7 @@
 #include "consensus/plant.h"
 #include "store/once.h"
 
-/* Has an earlier request of the session left its batch, perhaps to be executed later? */
+/* True if an earlier request of the session has left its batch, and may be executed later. */
 static bool would_overtake(const struct exec_request *request)
 {
     const struct exec_request *before = queue_before(request);
@@ -41,7 +41,7 @@ static enum exec_outcome outcome_of(struct executor *ex, struct exec_request *wr
     }
 }
 
-/* As in write_submit, a write without room gives way to a request that looks for an earlier run of its transfers. */
+/* As in write_submit, a write that lacks memory or disk space is replaced with a lookup of an earlier run. */
 static void refuse(struct exec_batch *to, struct exec_request *write, const struct store_request *in, const char *error)
 {
     const enum error_code code = error_code_find(error);
@@ -56,7 +56,7 @@ static void refuse(struct exec_batch *to, struct exec_request *write, const stru
     }
 }
 
-/* `failure` is NULL unless the write is to blame for it. */
+/* Move the write to the batch `to`, or else park or refuse it. `failure` is NULL unless this write caused it. */
 static void sift_write(struct exec_batch *to, struct exec_request *write, const struct store_request *in,
                        const struct store_failure *failure)
 {
@@ -83,7 +83,7 @@ static void sift_write(struct exec_batch *to, struct exec_request *write, const 
     }
 }
 
-/* Commands of nodes can't be parked. */
+/* A node's own commands can't be parked. */
 static bool may_requeue(const struct exec_request *write, const struct store_request *in)
 {
     return write->reach != EXEC_REACH_SLOT && batch_needs_trial(write, in) && !write->session->is_internal &&
@@ -105,8 +105,8 @@ static void requeue(struct exec_request *write, const struct store_request *in, 
     queue_report(write, EXEC_BEHIND);
 }
 
-/* Build the sealed batch anew, of the requests that stay. With `firsts`, those that may cross shards leave, and the
- * list gets the first one of each session. */
+/* Rebuild the sealed batch from the requests that stay. If `firsts` is not NULL, requests that may cross shards leave,
+ * and the first of each session is added to that list. */
 static void sift(struct exec_batch *batch, const struct store_failure *failure, struct list *firsts)
 {
     struct store_entry_reader reader;

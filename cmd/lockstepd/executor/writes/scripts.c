@@ -11,9 +11,9 @@
 #include "store/cross_admission.h"
 #include "store/parts.h"
 
-/* Scripts may take so long in one turn of the event loop. */
+/* The time slice of scripts in one iteration of the event loop. */
 #define TURN_US 5000u
-/* So many effects are shown to the admission between two looks at the clock. */
+/* Admission control processes this many effects between two checks of the clock. */
 #define EFFECTS_PER_STEP 1024u
 
 /* --- On the scripts' stack ---------------------------------------------------------------------------------------- */
@@ -67,7 +67,7 @@ static const char *ask_cb(void *ctx)
     if (s->request != NULL && !fits) {
         return ERROR_NO_MEMORY;
     }
-    /* The frames of a participant, and the end of the trial, belong to no request. */
+    /* The frames of a participant, and the end of the speculation, belong to no request. */
     return s->request != NULL ? check_time(ex, (now_us - s->request_us) / 1000) : NULL;
 }
 
@@ -140,7 +140,7 @@ static bool is_load(const struct store_request *request)
            arg_is(request->argv[1], "load");
 }
 
-/* What is behind the last script needs no trial. */
+/* Run one request speculatively. Requests after the batch's last script are only copied to `effects`. */
 static enum store_trial_result run_one(struct scripts *s, const struct store_request *request, unsigned scripts_left,
                                        struct store_batch *effects)
 {
@@ -167,8 +167,8 @@ static void count_transaction(struct meter *meter, const struct exec_request *ow
     }
 }
 
-/* The same, counted and timed if the command is executed for good. (Else it will be when the entry is applied, or when
- * the batch runs again.) */
+/* Like run_one, but counts and times a command whose reply is final. Others are counted when the entry is applied, or
+ * when the batch runs again. */
 static enum store_trial_result run_metered(struct executor *ex, const struct store_request *request,
                                            unsigned scripts_left, struct store_batch *effects)
 {
@@ -257,7 +257,7 @@ void scripts_fail(struct executor *ex, const struct store_failure *failure)
     }
 }
 
-/* A script that is at the coordinator anyway is not declined. */
+/* The keys that the request may use. A script that is at the coordinator anyway may use all shards. */
 static enum store_reach reach_of(const struct executor *ex, const struct exec_request *request, bool coordinates)
 {
     if (request->reach == EXEC_REACH_SLOT || !transactions_are_on(ex)) {
@@ -295,7 +295,7 @@ static bool takes_more(const struct executor *ex, const struct store_batch *effe
            !(coordinates && s->n_run > 0 && coordinator_is_full(ex));
 }
 
-/* False: the trial has failed. */
+/* False: the speculation has failed. */
 static bool run_requests(struct executor *ex, struct store_batch *effects)
 {
     struct scripts *s = &ex->scripts;
@@ -377,7 +377,7 @@ static void run_main(void *ctx)
 
 /* --- On the event loop's stack ------------------------------------------------------------------------------------ */
 
-/* Begin, or go on. */
+/* Start or resume the coroutine of the speculation. */
 static void run(struct executor *ex, bool begins)
 {
     struct scripts *s = &ex->scripts;
@@ -466,7 +466,7 @@ bool scripts_answer_at_once(struct executor *ex, struct exec_request *request, c
     struct scripts *s = &ex->scripts;
     uint64_t since_us;
 
-    if (in->argc == 2 && arg_is(in->argv[1], "kill")) { /* no other command of scripts has so few words */
+    if (in->argc == 2 && arg_is(in->argv[1], "kill")) { /* no other command of scripts has so few arguments */
         s->killed = s->has_script;
         queue_refuse(request, s->killed ? exec_ok : ERROR_NOTBUSY);
         return true;
@@ -518,7 +518,7 @@ bool scripts_run(struct executor *ex, struct exec_batch *batch)
     struct scripts *s = &ex->scripts;
 
     if (batch->effects != NULL && s->batch == NULL) {
-        return true; /* the replica did not take it before */
+        return true; /* the scripts have run, but the proposal was refused */
     }
     if (s->batch != NULL && s->term != replica_term(ex->replica)) {
         scripts_give_up(ex);
@@ -548,7 +548,7 @@ bool scripts_run(struct executor *ex, struct exec_batch *batch)
     if (s->n_run < batch->count) {
         writes_split(ex, batch, s->n_run);
     }
-    return batch->effects != NULL; /* a split that fails forgets them */
+    return batch->effects != NULL; /* a failed split discards the effects */
 }
 
 static void part_unknown_cb(struct proposal *proposal)

@@ -1,9 +1,9 @@
-/* Inside the executor: runs the scripts of a batch before the batch becomes a log entry (store/script.h). The scripts
- * see what is before the entry in the log. So they run when everything that this leader has proposed is applied, or
- * early (early.h), and nothing more is proposed until their effects are. Consensus and reads go on meanwhile: after 5
- * ms a script pauses, and goes on in the next turn of the event loop.
+/* Inside the executor: *speculation*. The leader runs a batch's scripts on an overlay, and logs only their effects
+ * (store/script.h). Scripts must see all earlier entries, so they run when all proposals are applied, unless they are
+ * pipelined (early.h), and nothing more is proposed until their effects are. Consensus and reads go on meanwhile: after
+ * 5 ms a script pauses, and goes on in the next iteration of the event loop.
  *
- * Requests across shards run in the same trial, which then also pauses to wait for other shards (transactions/). */
+ * Requests across shards run in the same speculation, which also pauses to wait for other shards (transactions/). */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_SCRIPTS_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_SCRIPTS_H
 
@@ -12,7 +12,7 @@
 #include "consensus/env.h"
 #include "store/cross.h"
 
-/* A script that runs for longer ends, and leaves nothing behind. */
+/* A script that exceeds this time is aborted without any effect. */
 #define SCRIPT_TIME_MAX_MS 10000u
 #define LOAD_TIME_MAX_MS 500u /* FUNCTION LOAD */
 
@@ -21,65 +21,65 @@ struct coroutine;
 struct scripts {
     /* private */
     struct store_scripts *engine;
-    struct account_claim claim; /* of the request that runs, or of a participant's trial */
+    struct account_claim claim; /* of the request that runs, or of a participant's speculation */
     struct coroutine *coroutine;
-    struct exec_batch *batch; /* its scripts run; NULL: none do */
-    bool done;                /* ... and have ended */
+    struct exec_batch *batch; /* the batch whose scripts are running; NULL: none */
+    bool done;                /* the scripts of `batch` have finished */
     bool gives_up;
     bool waits; /* in scripts_wait */
     bool is_early;
     bool logs_time; /* in scripts_log_time */
     struct store_failure failure;
     bool has_script;     /* a request runs, and has a script */
-    bool killed;         /* the request that runs */
-    uint64_t term;       /* in which they began */
-    uint64_t began_us;   /* when scripts last went on */
+    bool killed;         /* the running request was killed */
+    uint64_t term;       /* Raft term in which the speculation began */
+    uint64_t began_us;   /* when the coroutine was last resumed */
     uint64_t request_us; /* when the request that runs began */
     bool loads;          /* that request is a FUNCTION LOAD */
     struct exec_request *request;
-    const struct exec_session *session; /* of the last request that has begun in this trial; NULL: none has */
+    const struct exec_session *session; /* of the last request that has begun in this speculation; NULL: none has */
     bool has_crossed;                   /* that request has needed an answer of another shard */
-    unsigned n_calls;                   /* of its scripts */
+    unsigned n_calls;                   /* commands called by that request's scripts */
     unsigned n_run;                     /* requests that have run */
-    uint64_t growth;                    /* what they add to the data */
-    uint64_t time_ms;                   /* of the entry */
+    uint64_t growth;                    /* bytes that those requests add to the dataset */
+    uint64_t time_ms;                   /* cluster time of the entry */
     unsigned level;
-    struct proposal part; /* of all parts but last ones: nobody waits for them */
+    struct proposal part; /* proposal for each part but the last; nothing waits for it */
 };
 
 bool scripts_init(struct executor *ex);
 void scripts_fini(struct executor *ex);
 
-/* May the scripts of the next batch run now? Otherwise an entry has to be applied first. */
+/* True if the scripts of the next batch may run now. Otherwise an entry has to be applied first. */
 bool scripts_may_run(const struct exec_batch *batch);
-/* Run the scripts of the oldest batch. True: their effects can be proposed. False: ask again in the next turn. */
+/* Run the scripts of the oldest batch. True: their effects can be proposed. False: ask again later. */
 bool scripts_run(struct executor *ex, struct exec_batch *batch);
-/* Propose the next parts of effects that are too large for one entry, and have `len` bytes with their stamps.
+/* Propose the next parts of effects that are too large for one entry, and have `len` bytes with their request ids.
  * REPLICA_OK: the last part is proposed, with the batch's proposal. */
 enum replica_status scripts_propose_parts(struct executor *ex, struct exec_batch *batch, size_t len);
-/* Go on with scripts that have paused. */
+/* Resume scripts that have paused at the end of their time slice. */
 void scripts_go_on(struct executor *ex);
-/* On the scripts' stack: pause until scripts_wake. False: they are being given up. */
+/* On the scripts' stack: pause until scripts_wake. False: the speculation is being aborted. */
 bool scripts_wait(struct executor *ex);
-/* On the scripts' stack, before the trial has used a key: log its time in an empty entry, and wait until that is
- * applied. store_trial_move must follow. False: they are being given up, or the deadline has passed. */
+/* On the scripts' stack, before the speculation has used a key: log its time in an empty entry, and wait until that is
+ * applied. store_trial_move must follow. False: the speculation is being aborted, or the deadline has passed. */
 bool scripts_log_time(struct executor *ex, uint64_t deadline_us);
-/* Before an entry is applied, which this leader has proposed or not: give up the trial, unless it allows for that. */
+/* Call before an entry is applied (`is_own`: this leader proposed it). Aborts a speculation that this invalidates. */
 void scripts_make_way(struct executor *ex, bool is_own);
-/* If they wait, go on with them now. */
+/* Resume the scripts if they are in scripts_wait. */
 void scripts_wake(struct executor *ex);
-/* The oldest batch can't be proposed as it is, and its trial must be dropped. The first reason counts. */
+/* Mark the oldest batch as failed: it can't be proposed as it is. Only the first failure is kept. */
 void scripts_fail(struct executor *ex, const struct store_failure *failure);
-/* After scripts_run has returned false. True, once: the trial has failed, and so would the next one (rerun.h). */
+/* Call after scripts_run has returned false. True, once, if the batch failed and must be rebuilt (rerun.h). */
 bool scripts_take_failure(struct executor *ex, struct store_failure *failure);
-/* End running scripts: they have not been executed. */
+/* Abort the running speculation, which leaves no effect. */
 void scripts_give_up(struct executor *ex);
-/* SCRIPT KILL and FUNCTION KILL don't wait for their turn behind the script that they are to end, nor does FUNCTION
+/* SCRIPT KILL and FUNCTION KILL don't queue behind the script that they are to end, nor does FUNCTION
  * STATS wait for the function that it is to show. True: the request is one of these, and is answered. */
 bool scripts_answer_at_once(struct executor *ex, struct exec_request *request, const struct store_request *input);
-/* What runs, and has not been killed. `*since_us`: when its request began, or 0. */
+/* The kind of script that is running and has not been killed. `*since_us`: when its request began, or 0. */
 enum exec_script scripts_running(const struct executor *ex, uint64_t *since_us);
-/* Do running scripts use the store? */
+/* True while a speculation is unfinished, and so uses the store. */
 bool scripts_are_running(const struct executor *ex);
 
 #endif

@@ -2,7 +2,7 @@
 
 #include "cmd/lockstepd/executor/internal.h"
 
-/* A script without effects may run again, as a read may. So a longer reply of it is not worth its place in the log. */
+/* A script without effects can safely run again, like a read. So its reply is logged only up to this size. */
 #define IDLE_REPLY_BYTES_MAX 4096u
 
 /* The records of a batch with scripts, and their replies. */
@@ -11,7 +11,7 @@ struct effects {
     struct reply_reader replies;
 };
 
-/* Take the next record, which is that of `write`. False: the record needs no stamp. */
+/* Take the next record, which is that of `write`. False: the record needs no request id. */
 static bool take_effects(struct effects *effects, const struct exec_request *write, struct store_stamp *stamp)
 {
     const bool is_idle = store_entry_skip(&effects->records) == 0;

@@ -1,10 +1,10 @@
-/* Inside the executor: puts the numbers of a batch's writes into its log entry (store/stamps.h). */
+/* Inside the executor: writes the request ids of a batch's writes into its log entry (store/stamps.h). */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_STAMP_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_STAMP_H
 
 #include "cmd/lockstepd/executor/writes/batch.h"
 
-/* Give numbers to the writes of this node's clients, and stamp the entry `*data`, as store_entry_stamp does. */
+/* Number the writes of this node's clients, and add all request ids to the entry `*data`, as store_entry_stamp does. */
 size_t stamp_batch(struct exec_batch *batch, void **data, size_t len) __attribute__((warn_unused_result));
 
 #endif

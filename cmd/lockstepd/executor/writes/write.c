@@ -18,7 +18,7 @@
 
 /* --- Filling ------------------------------------------------------------------------------------------------------ */
 
-/* The open batch is full, or waits no longer: it goes to the queue. */
+/* Move the open batch to the queue. */
 static void close_open(struct writes *w)
 {
     assert(w->open != NULL);
@@ -43,7 +43,7 @@ static enum store_status add(struct executor *ex, struct exec_request *request, 
     enum store_status status = STORE_FULL;
     size_t bytes = 0;
 
-    while (status == STORE_FULL) { /* an empty batch never is */
+    while (status == STORE_FULL) { /* an empty batch is never full */
         if (!open_batch(ex)) {
             return STORE_NO_MEMORY;
         }
@@ -67,14 +67,14 @@ static enum store_status add(struct executor *ex, struct exec_request *request, 
     return status;
 }
 
-/* What a script did in a first run can't be looked up. */
+/* With a full disk, a script gets -UNKNOWN: there is no way to look up whether an earlier attempt ran. */
 static enum error_code refusal_of(const struct store_request *in, enum error_code error)
 {
     return error == ERROR_CODE(ERROR_NOSPACE) && store_request_has_script(in) ? ERROR_CODE(ERROR_UNKNOWN) : error;
 }
 
-/* Gives the error if there is no room for what the command adds. ERROR_NONE: there is. Or the command may have been
- * executed before: then `*in` becomes a request in `recall` that only looks for the first reply. */
+/* Admission control: returns an error if memory or disk space is lacking. But if the command may have been executed
+ * before, this succeeds, and points `*in` to a request in `recall` that only looks up the first reply. */
 static enum error_code admit(struct executor *ex, const struct store_request **in, struct store_recall *recall,
                              struct admitted *admitted)
 {
@@ -96,7 +96,7 @@ static enum error_code admit(struct executor *ex, const struct store_request **i
     return refusal_of(*in, error);
 }
 
-/* Memory is judged in the trial, at the shard of each key. */
+/* Admission of a cross-shard request. Memory is checked later, during speculation, at the shard of each key. */
 static enum error_code admit_across(const struct executor *ex)
 {
     return ex->writes.queue_bytes > ex->config.queue_bytes_max || admission_is_congested(ex) || admission_is_paused(ex)
@@ -186,7 +186,7 @@ static void unknown_cb(struct proposal *proposal)
     batch_lose(batch);
 }
 
-/* The batch has left the queue. False: the replica takes nothing now, try again later. */
+/* Propose a batch that has left the queue, or fail it. False: the replica is busy, so try again later. */
 static bool propose_one(struct executor *ex, struct exec_batch *batch)
 {
     assert(ex->scripts.batch != batch);
@@ -288,7 +288,7 @@ static void queue_put_back(struct writes *w, struct exec_batch *batch)
     w->queue_bytes += batch->bytes;
 }
 
-/* Between two batches. */
+/* Call between two batches: lets other writes pass the backlog of a lagging coordinator (rerun.h). */
 static void requeue_if_lagging(struct executor *ex)
 {
     if (transactions_are_on(ex) && coordinator_ends_round(ex)) {
@@ -308,7 +308,7 @@ static void rerun_if_failed(struct executor *ex)
             close_open(&ex->writes);
         }
         rerun_prepare(ex, &failure);
-        if (failure.kind != STORE_FAILURE_LATER) { /* a batch that was cut must run as it is */
+        if (failure.kind != STORE_FAILURE_LATER) { /* a batch that was split must run as it is */
             requeue_if_lagging(ex);
         }
         executor_turn_again(ex);
@@ -343,7 +343,7 @@ void writes_withdraw(struct executor *ex, struct exec_batch *batch)
     batch_free(batch);
 }
 
-/* A batch with scripts gathers commands until it can run. */
+/* A batch with scripts stays open for more commands until its scripts can run. */
 static bool may_close(const struct executor *ex)
 {
     return ex->writes.open->scripts == 0 || scripts_may_run(ex->writes.open);
@@ -354,8 +354,8 @@ bool executor_takes_merges(const struct executor *ex)
     return ex->writes.open == NULL || may_close(ex);
 }
 
-/* Keys expire when an entry is applied whose time has reached their deadline. If one is due and no command is on its
- * way, open a batch for a *tick*: an empty entry, which only moves the cluster time. */
+/* Keys expire when an entry is applied whose time has reached their deadline. If one is due and no command is in
+ * flight, open a batch for a *tick*: an empty entry, which only moves the cluster time. */
 static void tick_if_due(struct executor *ex)
 {
     const uint64_t deadline_ms = store_next_deadline_ms(ex->config.store);
@@ -369,7 +369,7 @@ static void tick_if_due(struct executor *ex)
         executor_turn_at(ex, exec_now_us(ex) + wait_ms * 1000);
         ex->writes.tick_ms = deadline_ms;
     } else {
-        (void)open_batch(ex); /* without memory, the next turn tries again */
+        (void)open_batch(ex); /* without memory, the next iteration tries again */
     }
 }
 

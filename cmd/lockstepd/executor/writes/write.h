@@ -17,31 +17,30 @@ struct writes {
     struct gather gather;       /* when the open batch is to be proposed */
     struct store_stamps stamps; /* scratch for stamp.c */
     uint64_t tick_ms;           /* the deadline of a key, by which the executor's timer will fire; 0: there is none */
-    uint64_t held_until_us;     /* executor_hold_writes; 0: nothing is held */
+    uint64_t held_until_us;     /* end of the pause set by executor_hold_writes; 0: none */
     unsigned user_changes;      /* proposed batches that change users */
 };
 
 bool writes_init(struct executor *ex);
 void writes_fini(struct executor *ex);
 
-/* Add a request to the log: a command that writes, or a transaction. Unless this gives EXEC_UNDECIDED, the request is
- * untouched, and can't go on for that reason. EXEC_NOT_READY: eviction lags, the queue is full, or scripts must be
+/* Add a request to the log: a command that writes, or a transaction. Any result but EXEC_UNDECIDED is the reason why
+ * the request, which is untouched, can't proceed. EXEC_NOT_READY: eviction lags, the queue is full, or scripts must be
  * applied first. */
 enum exec_outcome write_submit(struct executor *ex, struct exec_request *request, const struct store_request *input);
-/* Propose what should wait no longer, or an empty entry if keys are due to expire. */
+/* Propose the batches that are ready, or an empty entry if keys are due to expire. */
 void writes_propose(struct executor *ex);
-/* This node does not lead any more: what was not proposed is for the next leader to execute. */
+/* Call after losing leadership: requests that were not proposed are routed to the next leader. */
 void writes_route_again(struct executor *ex);
-/* Only the first `n` commands of a batch, which has left the queue, go into this entry: the others become the next
- * batch. */
+/* Split a batch that has left the queue: it keeps its first `n` commands, and the others become the next batch. */
 void writes_split(struct executor *ex, struct exec_batch *batch, unsigned n);
-/* Queue a batch for a participant's trial, after all others. NULL: out of memory. */
+/* Queue a batch for a participant's speculation, after all others. NULL: out of memory. */
 struct exec_batch *writes_add_trial(struct executor *ex);
 /* Free a batch of the queue that has no requests. */
 void writes_withdraw(struct executor *ex, struct exec_batch *batch);
 /* Try to propose an empty entry with this time, ahead of the queue. */
 void writes_propose_time(struct executor *ex, uint64_t time_ms, unsigned level);
-/* Nothing is in flight or waits to be proposed. */
+/* True if no entry is in flight or waits to be proposed. */
 bool writes_are_idle(const struct executor *ex);
 
 #endif
