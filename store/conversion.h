@@ -1,4 +1,4 @@
-/* The store's part in a *conversion*, which gives a prefix with its keys to another group, or to the merge groups
+/* The store's part in a *conversion*, which migrates a prefix with its keys to another group, or to the merge groups
  * (docs/internals/CONVERSION.md). Knows nothing of nodes and shards. Called from the store's thread, between entries.
  *
  * Each group that takes part has a *marker* with the prefix and the number of the attempt. While it has one, its keys
@@ -32,11 +32,11 @@ struct store_marker {
     uint64_t attempt;
     bool is_complete;
 };
-/* `*cursor` is 0 at first. False: there are no more. */
+/* Iterates over the markers. Set `*cursor` to 0 for the first call. Returns false after the last marker. */
 bool store_marker_next(const struct store *store, unsigned *cursor, struct store_marker *marker);
 /* The attempt of the marker with this prefix; 0: there is none. */
 uint64_t store_marker_attempt(const struct store *store, struct iovec prefix);
-/* The number of rows that are open or away. It is equal in the shards of a group that have seen the same gifts. */
+/* Counts the prefixes that are open or away. Shards of a group that have seen the same assignments agree on it. */
 unsigned store_settled_prefixes(const struct store *store);
 
 /* --- Passes over the keys of a prefix ----------------------------------------------------------------------------- */
@@ -47,35 +47,35 @@ enum store_pass_kind {
     STORE_PASS_SWEEP  /* gives batches for `drop` */
 };
 
-/* All is borrowed until store_pass_free. */
+/* The pass borrows everything that this refers to until store_pass_free. */
 struct store_pass_config {
     enum store_pass_kind kind;
     struct store *store;
-    const struct store *giver; /* a pass leaves out the longer prefixes that have rows there */
+    const struct store *giver; /* the source group; a pass skips the longer prefixes that have rows there */
     struct iovec prefix;
-    unsigned rules; /* 0: the receiver is no merge group */
+    unsigned rules; /* bits of enum store_merge_rule; 0: the receiver is not a merge group */
     size_t entry_bytes_max;
     uint64_t seed; /* of hash tables; clients must not know it */
 };
 
 struct store_pass_status {
     const char *error;  /* NULL: none. Otherwise the pass gives no more batches */
-    bool has_caught_up; /* it has visited all keys, and further rounds would hardly shorten the backlog */
-    bool is_drained;    /* it has visited all keys, and has no backlog */
+    bool has_caught_up; /* the pass has visited all keys, and more rounds would hardly shorten the backlog */
+    bool is_drained;    /* the pass has visited all keys, and has no backlog */
     bool has_records;   /* the last batch is for STORE_STAGE_RECORDS, in all receivers */
     uint64_t keys;      /* of the prefix, visited so far */
 };
 
-/* Lives in one process. NULL: out of memory. Free it before its store. */
+/* Starts a pass, which is not replicated. Returns NULL if out of memory. Free the pass before its store. */
 struct store_pass *store_pass_new(const struct store_pass_config *config);
 /* Allowed at any time, and for NULL. */
 void store_pass_free(struct store_pass *pass);
 /* Does a bounded amount of work. Gives the next batch, which may be empty; it is borrowed until the next call. */
 struct iovec store_pass_next(struct store_pass *pass);
-/* The part of that batch whose keys `wants` accepts. An empty key stands for one in any slot. Borrowed until the next
- * call of either function. */
+/* Filters the last batch of store_pass_next to the keys that `wants` accepts. An empty key stands for a key in any
+ * slot. The result is borrowed until the next call of either function. */
 struct iovec store_pass_select(struct store_pass *pass, bool (*wants)(void *ctx, struct iovec key), void *ctx);
-/* Clients can't change the keys any more. Keys that expire must not keep the copy from being drained. */
+/* Call when clients can no longer change the keys. From then on, expiring keys don't keep the copy from draining. */
 void store_pass_seal(struct store_pass *pass);
 struct store_pass_status store_pass_status(const struct store_pass *pass);
 

@@ -1,8 +1,9 @@
-/* Execution of requests across shards (docs/internals/TRANSACTIONS.md), as an extension of a trial (store/script.h).
+/* Cross-shard requests (docs/internals/TRANSACTIONS.md), as an extension of a speculation (store/script.h).
  *
- * The coordinator's trial runs the requests. It collects operations on the keys of other shards in one *frame* per
- * shard, and has its host exchange the frames only when it needs a reply, or at the end. A participant runs the frames
- * in a trial of its own. Nothing is ever undone: after a failure the hosts drop the trials of all shards.
+ * The coordinator's speculation runs the requests. It collects operations on the keys of other shards in one *frame*
+ * per shard, and has its host exchange the frames only when it needs a reply, or at the end. A participant runs the
+ * frames in a speculation of its own. Nothing is ever undone: after a failure the hosts drop the speculations of all
+ * shards.
  *
  *   coordinator   store_trial_begin, store_trial_coordinate, store_trial_reach and store_trial_run for each request,
  *                 store_trial_finish, store_trial_end
@@ -26,7 +27,7 @@
 #define STORE_CROSS_SWAPDB                                                                                             \
     "CROSSSLOT SWAPDB needs a cluster with one shard: not executed, use MOVE or RENAME for each key"
 
-/* From this feature level on, a batch that only reads takes no locks. */
+/* From this feature level on, a read-only batch takes no locks. */
 #define STORE_LEVEL_RELEASE 10u
 
 /* Which keys a request may use. */
@@ -35,17 +36,17 @@ enum store_reach {
     STORE_REACH_SHARD,  /* those of this shard. A script that needs others fails with STORE_FAILURE_FOREIGN */
     STORE_REACH_CLUSTER /* all. Only at the coordinator; the request is never STORE_TRIAL_LOGGED */
 };
-/* Holds for the following requests. A trial begins with STORE_REACH_SLOT. */
+/* Sets which keys the following requests may use. A speculation begins with STORE_REACH_SLOT. */
 void store_trial_reach(struct store_scripts *scripts, enum store_reach reach);
 
-/* Part of the format of replies to frames. */
+/* Why a speculation failed. The values are part of the wire format of replies to frames. */
 enum store_failure_kind {
     STORE_FAILURE_NONE,
     STORE_FAILURE_REFUSED, /* answer the request with `error` */
-    STORE_FAILURE_FOREIGN, /* send it to the coordinator */
+    STORE_FAILURE_FOREIGN, /* forward the request to the coordinator */
     STORE_FAILURE_BUSY,    /* `slot` is not open at `shard`. STORE_NO_SLOT: some slot is open at no shard */
     STORE_FAILURE_LATER,   /* end the batch before the request, which is not its first */
-    STORE_FAILURE_AGAIN,   /* run the same batch again: the next trial makes checks that this one has skipped */
+    STORE_FAILURE_AGAIN,   /* run the same batch again: the next speculation makes checks that this one has skipped */
     STORE_FAILURE_BROKEN,  /* the exchange has failed, or `shard` has given up or sent malformed bytes */
     STORE_FAILURE_BACKLOG  /* see store_script_host.has_backlog. A participant reports STORE_FAILURE_BUSY instead */
 };
@@ -56,17 +57,17 @@ struct store_failure {
     unsigned slot, shard;
     const char *error; /* constant, or one that the host has supplied */
 };
-/* Why store_trial_run gave STORE_TRIAL_FAILED, or store_trial_finish false. Borrowed until the next trial begins. */
+/* Why store_trial_run or store_trial_finish failed. Borrowed until the next speculation begins. */
 const struct store_failure *store_trial_failure(const struct store_scripts *scripts);
-/* Of all keys that the trial has used so far. */
+/* The span of time in which expiry changes none of the keys that the speculation has used so far. */
 struct lifespan store_trial_lifespan(const struct store_scripts *scripts);
-/* From STORE_LEVEL_RELEASE on: true if the trial has changed no key so far, nor sent another shard a write. */
+/* From STORE_LEVEL_RELEASE on: true if the speculation has changed no key so far, nor sent another shard a write. */
 bool store_trial_only_reads(const struct store_scripts *scripts);
-/* False if a function has run that has variables outside its body: a second run would change them again. */
+/* False if the speculation called a Lua function with upvalues, which a second run would change again. */
 bool store_trial_is_repeatable(const struct store_scripts *scripts);
-/* True if the trial may have found something expired that a read of the store would still find. */
+/* True if the speculation may have treated something as expired that a read of the store would still find. */
 bool store_trial_anticipates(const struct store_scripts *scripts);
-/* Gives a trial that has used no key yet a later store_trial.time_ms, and another store_trial.origin_ms. */
+/* Sets a later store_trial.time_ms and a new store_trial.origin_ms. The speculation must not have used a key yet. */
 void store_trial_move(struct store_scripts *scripts, uint64_t time_ms, uint64_t origin_ms);
 
 /* --- The coordinator ---------------------------------------------------------------------------------------------- */
@@ -78,40 +79,40 @@ struct store_frame {
 };
 
 struct store_cross_host {
-    /* The owner of a slot that is not open here. This shard, or STORE_SHARDS_MAX: it is unknown. */
+    /* Returns the owner of a slot that is not open here; this shard or STORE_SHARDS_MAX if the owner is unknown. */
     unsigned (*owner)(void *ctx, unsigned slot);
-    /* A bit for each shard. */
+    /* Returns the cluster's shards as a bitmap. */
     uint64_t (*shards)(void *ctx);
     /* Sends the frames in parallel, and waits for all replies; the host may switch stacks. The last exchange includes
-     * every shard that got a frame before. False: the trial fails with STORE_FAILURE_BROKEN. */
+     * every shard that got a frame before. False: the speculation fails with STORE_FAILURE_BROKEN. */
     bool (*exchange)(void *ctx, struct store_frame *frames, unsigned n, bool is_last);
     void *ctx;
     size_t copy_bytes_max;            /* of a value that is copied between shards */
     const char *no_memory, *no_space; /* errors for a participant whose store_trial.no_memory is -OOM, or another one */
 };
 
-/* Allows STORE_REACH_CLUSTER in this trial. Copies `host`. */
+/* Allows STORE_REACH_CLUSTER in this speculation. Copies `host`. */
 void store_trial_coordinate(struct store_scripts *scripts, const struct store_cross_host *host);
-/* Before the first request: makes participants of these shards, with an empty frame. False: the trial has failed. */
+/* Call before the first request to make `shards` participants, with an empty frame. False: the speculation failed. */
 bool store_trial_invite(struct store_scripts *scripts, uint64_t shards);
-/* After the last request: sends what is collected, so that the last frames will be empty. False: the trial has failed.
- */
+/* Call after the last request to send the queued operations, so the last frames are empty. False: speculation
+ * failed. */
 bool store_trial_flush(struct store_scripts *scripts);
 /* Makes the last exchange, if there are participants. `replies` is the record of all calls of store_trial_run: it has
- * gaps until now, so offsets in it change. False: the trial has failed. */
+ * gaps until now, so offsets in it change. False: the speculation has failed. */
 bool store_trial_finish(struct store_scripts *scripts, struct reply_record *replies);
 
 /* --- A participant ------------------------------------------------------------------------------------------------ */
 
 /* Runs a frame, whose bytes need not be valid, and fills the empty record `reply` for the coordinator, within its
  * `max`. `effects` is the same batch for all frames, and gets one record for each request that has changed something;
- * it is complete after the last frame. False: send the reply, which says why, and drop the trial. */
+ * it is complete after the last frame. False: send the reply, which says why, and drop the speculation. */
 bool store_trial_serve(struct store_scripts *scripts, struct iovec frame, bool is_last, struct store_batch *effects,
                        struct reply_record *reply);
-/* The slots that the frames have read or written. Borrowed until the next trial begins. */
+/* The slots that the frames have read or written. Borrowed until the next speculation begins. */
 const struct slot_set *store_trial_locks(const struct store_scripts *scripts);
-/* Before the vote, when `prepare` is applied and no other trial has begun: runs the prepared effects on an overlay, as
- * `finish` will run them on the store. False: their replies are not the trial's. Pauses like an entry. */
+/* Call before the participant votes, once `prepare` is applied and before another speculation begins. Runs the prepared
+ * effects on an overlay, as `finish` will on the store. False: the replies differ from the speculation's. May pause. */
 bool store_trial_rehearse(struct store_scripts *scripts);
 
 /* --- Splitting a command; needs no store -------------------------------------------------------------------------- */
@@ -134,8 +135,8 @@ struct store_split {
  * memory for free(); NULL: out of memory. */
 struct store_split *store_split_new(const struct store_request *command,
                                     unsigned (*shard_of)(void *ctx, struct iovec key), void *ctx);
-/* Gives the command's reply. `replies` has a checked reply for each part, and is consumed. The command's arguments may
- * be gone. False: the replies don't fit the command, and nothing was given. */
+/* Combines the parts' replies into the command's reply. Consumes `replies`, one validated reply per part. The command's
+ * arguments may be freed by now. False: the replies don't fit the command, and nothing was written. */
 bool store_split_merge(const struct store_split *split, struct reply_reader *replies, struct store_reply *to);
 
 #endif

@@ -1,17 +1,17 @@
 /* The host's rules for memory beyond store_trial.memory_left, for requests across shards (store/cross.h). The host
- * applies them to other requests before the trial, but the coordinator can't do that for other shards. Loop thread
- * only. */
+ * applies them to other requests before the speculation, but the coordinator can't do that for other shards. Loop
+ * thread only. */
 #ifndef LOCKSTEP_STORE_CROSS_ADMISSION_H
 #define LOCKSTEP_STORE_CROSS_ADMISSION_H
 
 #include "store/script.h"
 
 struct store_cross_admission {
-    /* At the coordinator: may the request use the reserve above the memory limit? */
+    /* Called at the coordinator. True if the request may use the reserve above the memory limit. */
     bool (*is_for_reserve)(void *ctx, const struct store_request *request);
-    /* At a key's shard, for such a request: may the trial grow to so many bytes? */
+    /* Called at a key's shard for a request that may use the reserve. True if the speculation may grow to `bytes`. */
     bool (*reserve_fits)(void *ctx, uint64_t bytes);
-    /* At the shard of a new, lasting idempotency record: the error if there is no room for it, or NULL. */
+    /* Called at the shard of a new, lasting idempotency record. Returns an error if memory is short, else NULL. */
     const char *(*refuse_record)(void *ctx, bool is_transaction, bool is_for_reserve);
 };
 

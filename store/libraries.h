@@ -10,16 +10,16 @@
 /* Name and text are borrowed until the next change. */
 struct store_library {
     struct iovec name, text;
-    uint64_t revision; /* of the change that brought it */
+    uint64_t revision; /* of the change that loaded the library */
 };
 
 /* The library at `*cursor` or after it; the cursor begins at 0, and moves on. False: there are no more. */
 bool store_library_next(const struct store *store, unsigned *cursor, struct store_library *library);
-/* False: there is none of this name. */
+/* Finds a library by name. Returns false if there is none. */
 bool store_library_find(const struct store *store, struct iovec name, struct store_library *library);
-/* Does the store have every library of this payload of FUNCTION DUMP? False also if the payload is malformed. */
+/* True if the store has every library in this FUNCTION DUMP payload. False also if the payload is malformed. */
 bool store_has_libraries(const struct store *store, struct iovec payload);
-/* Is this FUNCTION LOAD, DELETE, FLUSH or RESTORE? */
+/* True if the command is FUNCTION LOAD, DELETE, FLUSH or RESTORE. */
 bool store_changes_libraries(const struct iovec *argv, unsigned argc);
 
 #endif

@@ -1,14 +1,16 @@
-/* The store of a merge group: its keys are written in every region, and converge (docs/internals/MERGE.md). This header
- * is what the owner of a store asks and proposes. store/merger.h carries changes from one group to another.
+/* Active-active replication with delta-state CRDTs (docs/internals/MERGE.md). Each region has a *merge group*, a Raft
+ * group that accepts writes to the same keys. Its id in version vectors is its *origin*. Each write yields a *delta*,
+ * which the other groups join into their state, so all converge. store/merge/README.md defines the other terms. This
+ * header is the interface for the store's owner. store/merger.h carries deltas from one group to another.
  *
  * A store merges from the entry on that gives it an origin. Until then, and in all other groups, none of this costs
  * anything. The command is for the nodes themselves, not for clients:
  *
- *   lockstep.merge become ORIGIN      an earlier origin of the content is retired
+ *   lockstep.merge become ORIGIN      an earlier origin of the dataset is retired
  *   lockstep.merge retire ORIGIN...
  *   lockstep.merge heir ORIGIN HEIR   who gets the shares of a sealed origin; 0: they are written off
  *
- * The merger makes its further forms. Origins are decimal. Called from the store's thread. */
+ * The merger makes the command's other forms. Origins are decimal. Called from the store's thread. */
 #ifndef LOCKSTEP_STORE_MERGE_H
 #define LOCKSTEP_STORE_MERGE_H
 
@@ -21,7 +23,7 @@
 
 /* --- Names -------------------------------------------------------------------------------------------------------- */
 
-/* Ends the name of a merge group ("eu+"), and begins the word for the rules of a merge prefix. */
+/* The last character of a merge group's name ("eu+"), and the first of the string that encodes a prefix's rules. */
 #define STORE_MERGE_MARK '+'
 
 static inline bool store_is_merge_group(const char *name)
@@ -40,14 +42,14 @@ static inline uint32_t store_merge_origin_of(const uint8_t uuid[16])
 }
 
 enum store_merge_rule {
-    STORE_MERGE_PREFIX = 1u << 0, /* of every merge prefix */
+    STORE_MERGE_PREFIX = 1u << 0, /* set for every merge prefix */
     STORE_MERGE_DELETE_WINS = 1u << 1,
     STORE_MERGE_BOUNDED = 1u << 2,
     STORE_MERGE_REGIONAL = 1u << 3
 };
 
-/* The rules in a word such as "+dr": the mark, then `d` or `b`, then `r`. 0: it is no such word. It stands for the
- * group in the giver's row of a merge prefix, and in the open rows of the merge groups (store/prefixes.h). */
+/* Parses a rule string such as "+dr": the mark, then `d` or `b`, then `r`. Returns 0 for any other string. It replaces
+ * the group name in the prefix's rows (store/prefixes.h), at the source and in the merge groups. */
 static inline unsigned store_merge_rules_of(struct iovec word)
 {
     const char *at = word.iov_base;
@@ -81,24 +83,24 @@ static inline unsigned store_merge_rules_of(struct iovec word)
 
 /* The rules of the key's prefix in this store; 0: it is no key of a merge prefix, or is not in this group. */
 unsigned store_merge_rules(const struct store *store, struct iovec key);
-/* NULL, or the error that applying the request would give, whatever its keys hold. What scripts call is refused when
- * they call it. */
+/* Returns the error that applying the request would give whatever its keys contain, or NULL. Commands that a script
+ * calls are checked only when it calls them. */
 const char *store_merge_refusal(const struct store *store, const struct store_request *request);
-/* The same for one command, whose keys the caller knows to have the rule `regional`. */
+/* As store_merge_refusal, for one command whose keys the caller knows to have the rule `regional`. */
 const char *store_merge_regional_refusal(const struct store *store, const struct store_request *command);
 
 /* --- State -------------------------------------------------------------------------------------------------------- */
 
 /* Origins that a cluster can ever have, the retired ones included. */
 #define STORE_MERGE_ORIGINS_MAX 64u
-/* A stamp is a cluster time in milliseconds, shifted by so many bits, plus a counter. */
+/* A CRDT timestamp is the cluster time in milliseconds, shifted left by this many bits, plus a counter. */
 #define STORE_MERGE_STAMP_SHIFT 12u
 #define STORE_MERGE_SEALED ((UINT64_C(1) << 56) - 1)
 
 struct store_merge_origin {
     uint32_t origin;
     uint64_t stamp;    /* the entry of the version vector; STORE_MERGE_SEALED above all others */
-    uint64_t heard_ms; /* this group's cluster time when the entry last rose */
+    uint64_t heard_ms; /* this group's cluster time when `stamp` last rose */
     bool is_retired;
     bool has_heir;
     uint32_t heir;
@@ -107,7 +109,7 @@ struct store_merge_origin {
 enum store_merge_conflict {
     STORE_CONFLICT_ASSIGNMENT, /* two assignments: one has lost */
     STORE_CONFLICT_DEADLINE,
-    STORE_CONFLICT_UPDATE_WON, /* against a delete */
+    STORE_CONFLICT_UPDATE_WON, /* an update has won against a concurrent delete */
     STORE_CONFLICT_DELETE_WON,
     STORE_CONFLICT_TYPE,
     STORE_CONFLICTS
@@ -116,21 +118,21 @@ enum store_merge_conflict {
 struct store_merge_info {
     uint32_t origin; /* 0: the store does not merge, and all else is 0 */
     unsigned n_origins;
-    struct store_merge_origin origins[STORE_MERGE_ORIGINS_MAX]; /* in the order of their numbers, with its own */
-    uint64_t last_write;                                        /* the stamp of its own last change of a cell */
+    struct store_merge_origin origins[STORE_MERGE_ORIGINS_MAX]; /* sorted by origin; includes the store's own */
+    uint64_t last_write;                                        /* timestamp of its last write to a cell */
     unsigned n_contexts;
     uint64_t hidden_keys, markers;
     uint64_t cell_bytes; /* what cells and hidden keys add to store_memory */
-    /* Of this process; not content */
-    uint64_t steps; /* merged */
+    /* Counters of this process; not replicated */
+    uint64_t steps; /* deltas merged */
     uint64_t conflicts[STORE_CONFLICTS];
     uint64_t sum_short, share_short; /* refused decrements */
 };
 
-/* Both are allowed at any time. While an entry is applied, they may show a part of it. */
+/* These two may be called at any time. While an entry is being applied, they may show only part of its effects. */
 uint32_t store_merge_origin(const struct store *store);
 void store_merge_info(const struct store *store, struct store_merge_info *info);
-/* Between entries: the part of store_memory that the pieces of an incomplete merge take. */
+/* The bytes of store_memory taken by the staged chunks of an incomplete merge. Call between entries. */
 uint64_t store_merge_staged_bytes(const struct store *store);
 
 /* Sums over the cells and values of all keys, hidden ones included. Two groups have equal sums if neither has a
@@ -141,8 +143,8 @@ struct store_merge_sums {
 };
 void store_merge_sums(struct store *store, struct store_merge_sums *sums);
 
-/* For a cluster without regions that is made from a merge group's content, before its group exists: the visible keys
- * become ordinary ones, and all else is dropped. */
+/* Turns a merge group's dataset into an ordinary one: visible keys become ordinary keys, and all else is dropped. For
+ * creating a cluster without regions from that dataset; call it before the new group exists. */
 void store_merge_dissolve(struct store *store);
 
 #endif

@@ -5,9 +5,9 @@
 
 #include "store/store.h"
 
-/* True if expired keys wait for a region that is out of reach. They are then victims even under STORE_NOEVICTION. */
+/* True if expired keys are kept for an unreachable region. Even STORE_NOEVICTION may then evict them. */
 bool store_merge_sheds_hidden(const struct store *store);
-/* Every region evicts for all. So the merger adds these uses to the samples of its copies, whose leaders get them. */
+/* Eviction affects all regions. So the merger adds these key accesses to its copies' samples, for their leaders. */
 void store_merge_share_uses(struct store *store, struct iovec uses);
 
 #endif

@@ -12,15 +12,15 @@
 #include "store/merge.h"
 #include "store/slots.h"
 
-/* Do both groups serve the same slots of one shard? Only then can their version vectors be compared. */
+/* True if both groups serve the same slots of one shard. Only then can their version vectors be compared. */
 bool store_merge_same_slots(const struct store *a, const struct store *b);
-/* Has a move left slots with a version vector of their own? That ends when the group has compared with all regions. */
+/* True while slots have their own version vector after a move, until the group has compared with all regions. */
 bool store_merge_has_slot_contexts(const struct store *store);
 /* Version vector, contexts and origins; empty if the store does not merge. Between entries, and borrowed until the
  * next. */
 struct iovec store_merge_state(const struct store *store);
 
-/* How far another region has come with a move of this one. */
+/* The progress of another region in a move of slots that this region is making. */
 enum store_peer_move {
     STORE_PEER_UNAWARE, /* it has not begun the move, or has aborted it */
     STORE_PEER_WALKING,

@@ -1,5 +1,5 @@
-/* The keys of a move of slots (store/slots.h), for the leaders of its two shards. Nothing here is content: it lives in
- * one process, and ends with the leadership. Called from the store's thread, between entries.
+/* The keys of a move of slots (store/slots.h), for the leaders of its two shards. Nothing here is replicated: it lives
+ * in one process, and ends with the leadership. Called from the store's thread, between entries.
  *
  * A migration walks the tables, and encodes the keys of the moving slots as batches for STORE_ARRIVE_COMMAND. It also
  * encodes every later change to keys that it has passed, the slots' idempotency records, and the loaded scripts. */
@@ -11,27 +11,27 @@
 struct store_migration;
 
 struct store_migration_progress {
-    bool is_broken;         /* the content was replaced or flushed, or memory is exhausted: abort the move */
+    bool is_broken;         /* the dataset was replaced or flushed, or memory is exhausted: abort the move */
     bool has_walked;        /* every key was encoded at least once, and only the backlog is left */
     uint64_t backlog_bytes; /* an estimate of the changes that are still to be encoded; 0 only if there are none */
     uint64_t keys, bytes;   /* encoded so far */
 };
 
-/* For the move that the store is sending. A store has one migration at a time. NULL: out of memory. */
+/* Starts encoding the slots that the store is sending. A store has one migration at a time. NULL: out of memory. */
 struct store_migration *store_migration_begin(struct store *store);
 /* Work for about 0.2 ms at most, and add to the open batch until it has `bytes_max`. Its last record may pass that by
  * half as much, or by a small collection, a script or an idempotency record, and by the name of a key. */
 void store_migration_step(struct store_migration *migration, size_t bytes_max);
 /* The open batch, borrowed until the next step; empty if nothing was added. */
 struct iovec store_migration_batch(const struct store_migration *migration);
-/* The batch was sent: open another one. */
+/* Call after the batch was sent, to start a new one. */
 void store_migration_clear(struct store_migration *migration);
 /* Allowed at any time. */
 void store_migration_progress(const struct store_migration *migration, struct store_migration_progress *progress);
 /* Allowed at any time, and required before the store is freed. */
 void store_migration_end(struct store_migration *migration);
 
-/* Keys of slots that are away were left by a move, and the leader has them dropped. Allowed at any time. */
+/* Counts the keys that a move left behind in slots that are away; the leader drops them. Allowed at any time. */
 uint64_t store_leftover_keys(const struct store *store);
 
 #define STORE_LEFTOVERS_MAX 512u
@@ -46,7 +46,7 @@ struct store_leftovers {
     uint64_t cursor;
     char number[4];
 };
-/* Walks on for about 0.2 ms at most. False: the walk has ended, and the next call begins another one. */
+/* Scans for leftover keys for about 0.2 ms at most. False: the scan has ended, and the next call begins another. */
 bool store_leftovers_next(const struct store *store, struct store_leftovers *found);
 
 #endif

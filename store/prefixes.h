@@ -1,7 +1,7 @@
 /* Which group of a cluster owns which keys, where several groups have a store each. A key belongs to the group that
  * owns the longest prefix of the key.
  *
- * Every group has a table of prefixes as part of its content. So the table is equal on all replicas, and snapshots and
+ * Every group has a table of prefixes as part of its dataset. So the table is equal on all replicas, and snapshots and
  * backups hold it. It holds for all databases, and FLUSHALL keeps it. A row says of the keys that begin with its
  * prefix:
  *
@@ -9,10 +9,10 @@
  *   frozen  the prefix is being given away: requests wait until that is done, or until a time
  *   away    they are in another group, for good
  *
- * A merge prefix is given to the word for its rules (store/merge.h) instead of a group. Every merge group opens it, and
- * has the word in its open row.
+ * A merge prefix is given to its rule string (store/merge.h) instead of a group. Every merge group opens it, and has
+ * that string in its open row.
  *
- * An entry executes only commands whose keys are all open. Whoever calls store_read asks store_is_here first.
+ * An entry executes only commands whose keys are all open. A caller of store_read checks store_is_here first.
  *
  * A group gives a prefix away once, while no key begins with it: it freezes the prefix, and then gives it to another
  * group. The other group opens the prefix when it has seen the row that says `away`. That row never changes again, so
@@ -37,7 +37,7 @@
  * a merge group. `open` is an older form, without the token. LONGER are parts of the prefix; an empty GROUP is this
  * one. `take` takes back what was given to a group that the cluster does not have, after a restore. `first` gives
  * prefixes away at once. It must be the first command in a group without rows. It skips every prefix that a key begins
- * with. `only` forgets all rows: it is for a new cluster that was made from the content of one group, and has no other.
+ * with. `only` forgets all rows: it is for a new cluster that was made from the dataset of one group, and has no other.
  * `copy` gives rows to a group that has neither rows nor keys.
  *
  * A freeze with a TARGET is that of a conversion (store/conversion.h), which has copied the keys to that merge group.
@@ -60,12 +60,12 @@
 #define STORE_PREFIX_HAS_KEYS "ERR there are keys with this prefix: only an empty prefix can be given away"
 #define STORE_PREFIX_MERGES "ERR these keys belong to a merge prefix, which can't be divided or given on"
 
-/* Bounds. */
-#define STORE_PREFIX_BYTES_MAX 128u      /* from 0 */
-#define STORE_PREFIX_GROUP_BYTES_MAX 16u /* of a group's name, from 1 */
+/* Limits. */
+#define STORE_PREFIX_BYTES_MAX 128u      /* the minimum is 0 */
+#define STORE_PREFIX_GROUP_BYTES_MAX 16u /* of a group's name; the minimum is 1 */
 #define STORE_PREFIXES_MAX 1024u         /* rows of a group */
 
-/* `until_ms` of a prefix that is frozen in a further shard: only the first shard ends that. */
+/* `until_ms` of a frozen prefix in any shard but the first. It never times out: the first shard ends the freeze. */
 #define STORE_PREFIX_HELD ((uint64_t)INT64_MAX)
 
 enum store_prefix_state { STORE_PREFIX_OPEN = 1, STORE_PREFIX_FROZEN = 2, STORE_PREFIX_AWAY = 3 };
@@ -75,7 +75,7 @@ struct store_prefix {
     struct iovec prefix;
     enum store_prefix_state state;
     struct iovec group; /* away: the name of the group that has the keys. Of a merge prefix, also if open: its rules */
-    uint64_t until_ms;  /* frozen: the first entry of this time or a later one removes the row */
+    uint64_t until_ms;  /* frozen: the first entry at or after this time removes the row */
     uint64_t revision;  /* of the last change; a freeze is named by it */
 };
 
@@ -83,29 +83,29 @@ struct store_prefix {
 bool store_prefix_at(const struct store *store, unsigned i, struct store_prefix *row);
 /* The row of the longest prefix of `key`. False: there is none. */
 bool store_prefix_of_key(const struct store *store, struct iovec key, struct store_prefix *row);
-/* Another number after every change, also when a snapshot brought it. 0: there are no rows. */
+/* A hash of the prefix table, which changes with it, also by a snapshot. 0: there are no rows. */
 uint64_t store_prefixes_digest(const struct store *store);
-/* The highest token that the store has given or heard of. A gift passes it on. */
+/* The highest fencing token that the store has issued or learned of. It is passed on when a prefix is assigned. */
 uint64_t store_prefix_token(const struct store *store);
 
-/* Are all keys that the request names in this group, and not frozen? Otherwise the request must not be executed: `key`
- * is the first key that is not, and `row` decides about it. Costs next to nothing in a group without rows. */
+/* True if all keys of the request are in this group and not frozen. Otherwise it must not be executed: `key` gets the
+ * first offending key, and `row` the row of its prefix. Costs next to nothing in a group without rows. */
 bool store_is_here(const struct store *store, const struct store_request *request, struct store_prefix *row,
                    struct iovec *key);
 
-/* For the leader of a group that another one gives prefixes to: the command that opens the next of them. */
+/* The two groups of a prefix assignment. The receiver's leader uses this to build the commands that open prefixes. */
 struct store_prefix_opening {
     const struct store *giver, *receiver; /* this node's copies of the two groups */
     struct iovec giver_name, receiver_name;
 };
-/* Before a prefix is given away: has the receiver room for it and its parts? Otherwise nobody could ever open it, and
- * its keys would be lost to everybody. A few rows stay free, since other groups may give to the receiver at the same
- * time. */
+/* Check before assigning a prefix: true if the receiver's table has capacity for it and its sub-prefixes. Otherwise
+ * nobody could ever open the prefix, and its keys would be unreachable. STORE_PREFIXES_FREE rows stay free, since other
+ * groups may assign prefixes to the receiver at the same time. */
 #define STORE_PREFIXES_FREE 32u
 bool store_prefix_has_room(const struct store *giver, const struct store *receiver, struct iovec prefix);
 #define STORE_PREFIX_OPENING_MAX (6u + 2 * STORE_PREFIXES_MAX)
-/* The receipts of IDMP go with a prefix (store/once.h): before the receiver opens it, it takes those of commands on its
- * keys. Finds some that the receiver does not have. */
+/* Idempotency records (store/once.h) move with a prefix: before the receiver opens it, it copies the records of
+ * commands on its keys. This struct holds some records that the receiver lacks. */
 #define STORE_PREFIX_RECEIPTS_MAX 256u /* at a time */
 struct store_prefix_receipts {
     /* public: the command that takes them; argc is 0 if none was found. Borrows from the giver's copy. */
@@ -115,12 +115,12 @@ struct store_prefix_receipts {
     size_t bytes;
     char deadlines[STORE_PREFIX_RECEIPTS_MAX][24];
 };
-/* Looks on from `*cursor`, which is 0 at first and at the end, for a bounded time. */
+/* Scans for such records for a bounded time, from `*cursor`, which is 0 at the start and at the end of the scan. */
 void store_prefix_receipts_next(const struct store_prefix_opening *opening, struct iovec prefix, uint64_t *cursor,
                                 struct store_prefix_receipts *found);
 #define STORE_PREFIX_NUMBER_BYTES 24u
-/* Fills argv with words that are borrowed from the copies, but for two numbers: their texts are written to `numbers`.
- * Returns how many words there are; 0: there is nothing to open. */
+/* Builds the command that opens the next assigned prefix, and returns its argc, or 0 if there is none. The arguments
+ * are borrowed from the two stores, except for two numbers, which are written to `numbers`. */
 unsigned store_prefix_open_next(const struct store_prefix_opening *opening, struct iovec argv[STORE_PREFIX_OPENING_MAX],
                                 char numbers[2][STORE_PREFIX_NUMBER_BYTES]);
 

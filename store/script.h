@@ -2,11 +2,11 @@
  * its effects: a transaction of the commands that have changed something. So no replica depends on the interpreter, and
  * a script that never ends stops nobody but its leader's writes.
  *
- * The requests of a log entry run one after the other in a *trial*: on an overlay of the store, as it will be at the
- * time of the entry. The trial gives the entry that is to be logged, and the replies of the scripts. The store must not
- * change until the trial has ended. It holds everything that is before the entry in the log, unless the trial is
- * *early*: then a request that may depend on the missing entries is *postponed*. Knows nothing of Raft. Loop thread
- * only. */
+ * The requests of a log entry run one after the other in a *speculation* (speculative execution): on an overlay of the
+ * store, as it will be at the time of the entry. The speculation gives the entry that is to be logged, and the replies
+ * of the scripts. The store must not change until the speculation has ended. The store has applied all earlier entries,
+ * unless the speculation is *pipelined* (`is_early`): then a request that may depend on the missing entries is
+ * *postponed*. Knows nothing of Raft. Loop thread only. */
 #ifndef LOCKSTEP_STORE_SCRIPT_H
 #define LOCKSTEP_STORE_SCRIPT_H
 
@@ -22,7 +22,7 @@ struct store_scripts;
 /* The request whose scripts are running. */
 struct store_script_caller {
     const struct store_request *request;
-    unsigned note; /* the node's, from one call to the next; 0 at first */
+    unsigned note; /* the node's own state between calls; 0 at first */
 };
 
 /* A command that a script calls. All borrowed. */
@@ -30,43 +30,42 @@ struct store_script_call {
     const struct iovec *argv;
     unsigned argc;
     unsigned database;
-    int proto;                          /* in which the script wants the reply: 2 or 3 */
+    int proto;                          /* the RESP version in which the script wants the reply: 2 or 3 */
     struct store_script_caller *caller; /* NULL: the script has run on another node */
 };
 
 enum { SCRIPT_CALL_COUNTS = 1u << 0, SCRIPT_CALL_FAILED = 1u << 1, SCRIPT_CALL_SHOWS = 1u << 2 };
 
-/* What scripts reach of the node on which they run. */
+/* Callbacks through which scripts use the node on which they run. */
 struct store_script_node {
-    /* The row of a command that the store does not have, or of its subcommand. NULL: unknown. */
+    /* Looks up a command or subcommand that the node implements, rather than the store. NULL: unknown. */
     const struct store_command *(*find)(void *ctx, const struct iovec *argv, unsigned argc, bool *is_allowed);
     /* Called for each command that is executed. If `reply` is empty, it is a command of the node, which answers it now.
      * Otherwise the node may replace the reply. */
     void (*called)(void *ctx, const struct store_script_call *call, struct reply_record *reply);
-    /* For the host, which knows whose script it is: count the call, or show it to monitors, by the bits of `how`. */
+    /* Counts the call, or shows it to MONITOR clients, according to the SCRIPT_CALL_* bits of `how`. */
     void (*observe)(void *ctx, const struct store_script_call *call, unsigned how);
     bool (*is_monitored)(void *ctx);
     void *ctx;
 };
 
 struct store_script_host {
-    /* Called about every 0.1 ms while a script runs. The host may switch to another stack there, and do other things
-     * that don't change the store. NULL: go on. Otherwise the script ends, and leaves nothing behind: the text is its
-     * error reply. */
+    /* Called about every 0.1 ms while a script runs. The host may switch stacks, and do other work that doesn't change
+     * the store. Returns NULL to continue, or an error reply, which aborts the script and discards its effects. */
     const char *(*ask)(void *ctx);
-    /* The trial needs so many bytes more at once. Returns as `ask`, and does not switch stacks. Optional. */
+    /* Called before `bytes` are allocated at once. Returns as `ask`, and does not switch stacks. Optional. */
     const char *(*reserve)(void *ctx, size_t bytes);
     const struct store_script_node *node; /* borrowed; optional */
-    /* May the client who has sent the script call this command? NULL, or the text of the error. Optional. */
+    /* The ACL check for a command that the script calls. Returns NULL, or the text of the error. Optional. */
     const char *(*check_user)(void *ctx, const struct iovec *argv, unsigned argc);
-    /* A script executes this command now. Optional. */
+    /* Called just before a script executes a command. Optional. */
     void (*calls)(void *ctx, const struct store_command *command);
-    /* It has been executed. Optional, and only called with a `node`. */
+    /* Called after a script has executed a command. Optional, and only called if there is a `node`. */
     void (*called)(void *ctx, const struct store_script_call *call, bool failed);
-    /* A ledger needs more than store_budgets.backlog_steps (store/overdue.h). True: the host logs the steps, and the
-     * trial fails. False, or NULL: the trial takes them all. */
+    /* Called when a ledger has more due expiry ops than store_budgets.backlog_steps (store/overdue.h). True: the host
+     * logs them, and the speculation fails. False, or no callback: the speculation executes them all. */
     bool (*has_backlog)(void *ctx, unsigned database, struct iovec name);
-    /* Needed for early trials: may one of the missing entries write a key with this store_key_hash? */
+    /* Required for pipelined speculation. True if an unapplied entry may write a key with this store_key_hash. */
     bool (*is_pending)(void *ctx, uint64_t hash);
     /* redis.log; the levels are Redis's, from 0 (debug) to 3 (warning). */
     void (*log)(void *ctx, int level, const char *text, size_t len);
@@ -77,19 +76,19 @@ struct store_script_host {
 struct store_scripts *store_scripts_new(struct store *store, const struct store_script_host *host);
 void store_scripts_free(struct store_scripts *scripts);
 
-/* While the host is asked: does a function run? Then the second gives the reply to FUNCTION STATS. */
+/* For use within store_script_host.ask: whether a function is running, and if so the reply to FUNCTION STATS. */
 bool store_scripts_run_function(const struct store_scripts *scripts);
 void store_scripts_describe(const struct store_scripts *scripts, uint64_t duration_ms, struct store_reply *reply);
 
-/* Must the request run in a trial, because it is a script or has one inside? */
+/* True if the request is a script or contains one, and so must be executed speculatively. */
 bool store_request_has_script(const struct store_request *request);
 
-/* What became of a request. */
+/* The outcome of speculatively executing one request. */
 enum store_trial_result {
     STORE_TRIAL_LOGGED,   /* it goes into the log as it is, and gets its reply when it is applied */
     STORE_TRIAL_ANSWERED, /* the log gets its effects; `replies` has got its reply */
-    STORE_TRIAL_LATER,    /* it has not run, nor may those behind it: they belong into another trial */
-    STORE_TRIAL_FAILED    /* drop the whole trial (store/cross.h); with STORE_REACH_SLOT only for a backlog */
+    STORE_TRIAL_LATER,    /* neither it nor later requests have run: they need another speculation */
+    STORE_TRIAL_FAILED    /* drop the speculation (store/cross.h); with STORE_REACH_SLOT only for a backlog */
 };
 
 struct store_trial {
@@ -97,42 +96,42 @@ struct store_trial {
      * ahead of them. NULL: unknown. */
     const void *data;
     size_t len;
-    uint64_t time_ms; /* of the entry, as is the level */
+    uint64_t time_ms; /* the entry's time; `level` is its feature level */
     unsigned level;
-    bool is_early;      /* not with STORE_REACH_CLUSTER, nor in a store that merges */
+    bool is_early;      /* pipelined. Not with STORE_REACH_CLUSTER, nor in a merge group's store */
     uint64_t origin_ms; /* of a participant: the time from which TTLs count; 0: `time_ms` */
     /* Bytes that the requests may add to store_memory; UINT64_MAX: no limit. A command that would pass `memory_left` is
      * refused, unless its request has written already. A request that passes `memory_max` ends, and leaves nothing
      * behind. */
     uint64_t memory_left, memory_max;
-    /* Errors: of commands that would add more; of requests whose keys are being given to another group, or were; of
-     * commands in scripts that use such keys (store/prefixes.h); of commands in scripts that are about all keys, while
-     * other groups have some of them. */
+    /* Error texts, in this order, for: commands that would exceed the memory limit; requests whose keys are being or
+     * were assigned to another group; script commands that use such keys (store/prefixes.h); script commands over all
+     * keys, while other groups own some of them. */
     const char *no_memory, *not_here, *other_group, *all_groups;
 };
 void store_trial_begin(struct store_scripts *scripts, const struct store_trial *trial);
 /* What the requests have added to store_memory so far. */
 uint64_t store_trial_growth(const struct store_scripts *scripts);
-/* Run the next request, and add one record to the entry `effects`, unless it is STORE_TRIAL_LATER. The first request of
- * a trial never is, unless the trial is early. */
+/* Runs the next request, and adds one record to the entry `effects`, unless the result is STORE_TRIAL_LATER. The first
+ * request gets that result only in a pipelined speculation. */
 enum store_trial_result store_trial_run(struct store_scripts *scripts, const struct store_request *request,
                                         struct store_batch *effects, struct reply_record *replies);
-/* The same for a request without scripts, for which no memory is reserved because its bound is rough (store/growth.h).
- * It is refused as a whole if it passes `memory_left`. Not with STORE_REACH_CLUSTER. */
+/* As store_trial_run, for a request without scripts whose memory bound is too rough to reserve (store/growth.h). The
+ * request is refused as a whole if it exceeds `memory_left`. Not with STORE_REACH_CLUSTER. */
 enum store_trial_result store_trial_measure(struct store_scripts *scripts, const struct store_request *request,
                                             struct store_batch *effects, struct reply_record *replies);
 /* After STORE_TRIAL_ANSWERED: the checksum of the replies to the request's effects; 0 if it has none. */
 uint32_t store_trial_checksum(const struct store_scripts *scripts);
 void store_trial_end(struct store_scripts *scripts);
 
-/* As store_entry_keys, for an entry that an early trial would miss. False: a trial may depend on more of the entry than
- * these keys, and must wait until it is applied. */
+/* As store_entry_keys, for an unapplied entry that a pipelined speculation would not see. False: a speculation may
+ * depend on more of the entry than these keys, and must wait until it is applied. */
 bool store_entry_allows_trial(const struct store *store, const void *data, size_t len,
                               void (*each)(void *ctx, uint64_t hash), void *ctx);
 /* If store_script_host.ask returns this text, the running request is postponed. */
 extern const char store_trial_postponed[];
-/* After STORE_TRIAL_LATER, or a participant's frame: true if that was postponed. It may have run in part, and has left
- * no effect. */
+/* After STORE_TRIAL_LATER, or a participant's frame: true if the request or frame was postponed. It may have run in
+ * part, but has left no effect. */
 bool store_trial_is_postponed(const struct store_scripts *scripts);
 
 #endif

@@ -1,6 +1,6 @@
-/* Secondary indexes, as the owner of a store sees them (docs/internals/SEARCH.md). Definitions are replicated content.
- * Postings are derived from the keys by each replica. Knows nothing of other groups: the owner collects their partial
- * results. Loop thread. */
+/* Secondary indexes, as the owner of a store sees them (docs/internals/SEARCH.md). Definitions are replicated. Postings
+ * are derived from the keys by each replica. Knows nothing of other groups: the owner collects their partial results.
+ * Loop thread. */
 #ifndef LOCKSTEP_STORE_SEARCH_H
 #define LOCKSTEP_STORE_SEARCH_H
 
@@ -23,9 +23,9 @@ struct store_index {
     struct iovec aliases; /* each after its length, for store_index_next_alias */
     uint64_t digest;      /* a hash of the arguments and the aliases */
 };
-/* In the order of names. False: there are no more. */
+/* Gets index number `i`, in the order of names. False: there are no more. */
 bool store_index_at(const struct store *store, unsigned i, struct store_index *index);
-/* By its name, or by an alias. */
+/* Finds an index by its name or by an alias. */
 bool store_index_find(const struct store *store, struct iovec name, struct store_index *index);
 bool store_has_indexes(const struct store *store);
 
@@ -45,53 +45,52 @@ void store_search_merge_info(const struct reply_reader *parts, unsigned n, struc
 
 /* What counts against maxmemory: store_memory, and this replica's postings. Allowed at any time. */
 uint64_t store_charged_memory(const struct store *store);
-/* What indexes that are being built again, as after a restart, will add to it. The estimate errs upward. */
+/* An upper estimate of what indexes that are being rebuilt, as after a restart, will add to store_charged_memory. */
 uint64_t store_search_unbuilt_bytes(const struct store *store);
-/* A backfill that takes store_charged_memory above `bytes` is discarded, and begins again when there is room. 0: no
- * limit. */
+/* Sets the limit for backfills, or none with 0. A backfill that takes store_charged_memory above `bytes` is discarded,
+ * and restarts when enough memory is free. */
 void store_search_set_limit(struct store *store, uint64_t bytes);
-/* May an aggregation that has `held` bytes allocate `more`? Otherwise it fails. NULL: always. */
+/* Returns true if an aggregation that has `held` bytes may allocate `more`; otherwise it fails. NULL: no limit. */
 typedef bool store_search_reserve(void *ctx, uint64_t held, uint64_t more);
 void store_search_set_reserve(struct store *store, store_search_reserve *reserve, void *ctx);
 
 /* --- Background work ---------------------------------------------------------------------------------------------- */
 
-/* Runs a function on a thread of its own, which nobody waits for. False: there is none. */
+/* Runs a function on a new, detached thread. False: no thread could be started. */
 typedef bool store_search_spawn(void *(*run)(void *arg), void *arg);
 /* Without threads the store builds no HNSW graphs, and all vector searches are exact. */
 void store_search_set_spawn(struct store *store, store_search_spawn *spawn);
 
 enum store_readiness {
-    STORE_QUERY_READY,   /* or the read is no query */
+    STORE_QUERY_READY,   /* also if the read is not a query */
     STORE_QUERY_LAGS,    /* its index is not up to date, even after one more step of backfill */
-    STORE_QUERY_RUNS,    /* it takes long, and runs ahead in store_search_step. Its budget ends that at last */
+    STORE_QUERY_RUNS,    /* a long query, which runs ahead in store_search_step until done or out of budget */
     STORE_QUERY_IS_EARLY /* an aggregation, which begins only once it has a `since` */
 };
-/* A query that runs ahead is dropped unless it is prepared again about so often. */
+/* A query that runs ahead is dropped unless store_search_prepare is called for it again at about this interval. */
 #define STORE_SEARCH_RENEWAL_MS 200u
-/* Executing a query that is not ready holds up writes, and may exceed the budget. Allowed when store_read is.
- *
- * An aggregation reads a *view*: the documents as of one moment. `since` is the earliest moment that the read accepts,
- * which is the first at which it could have been executed. 0: not known yet. */
+/* Reports whether a query is ready to execute; one that is not would delay writes, and may exceed the budget. Allowed
+ * when store_read is. An aggregation reads a *view*: the documents as of one moment. `since` is the earliest moment
+ * that the read accepts, which is the first at which it could have been executed; 0 if not known yet. */
 enum store_readiness store_search_prepare(struct store *store, const struct store_request *read, bool may_run_ahead,
                                           uint64_t since);
-/* The present moment. It is above 0, and grows whenever the store's content or time changes. */
+/* The store's logical clock for `since`. It is above 0, and grows whenever the dataset or the time changes. */
 uint64_t store_search_moment(const struct store *store);
-/* Gives that `since` to the next store_read. Set it back to 0 afterwards. */
+/* Sets the `since` (see store_search_prepare) of the next store_read. Set it back to 0 afterwards. */
 void store_search_set_since(struct store *store, uint64_t since);
-/* Does any query run ahead, or wait for its command after that? */
+/* True if any query is running ahead, or has finished and waits for its command. */
 bool store_search_has_long_queries(const struct store *store);
 enum store_backfill {
     STORE_BACKFILL_IDLE, /* there was nothing to do */
     STORE_BACKFILL_BUSY,
     STORE_BACKFILL_ENDED /* for one index or query; others may go on */
 };
-/* About a millisecond of backfill or sweeping, and a slice of a query. They take turns. Allowed when store_read is. */
+/* Does about 1 ms of backfill or sweeping, and a slice of a long query, round-robin. Allowed when store_read is. */
 enum store_backfill store_search_step(struct store *store);
 /* Every 100 ms or so: free what is unused, and compare some postings with their keys, for about 0.2 ms. A corrupt index
  * is rebuilt. Not while work is paused. */
 void store_search_verify(struct store *store);
-/* Why an index was last discarded, once; else NULL. Borrowed until the next call of the store. */
+/* Returns why an index was last discarded, only once; else NULL. Borrowed until the next call of the store. */
 const char *store_search_take_warning(struct store *store);
 
 #endif

@@ -1,7 +1,7 @@
 /* Indexes whose keys are in several groups or shards. The definitions of one group are the *catalog*, and the others
  * have copies. The commands here are for nodes, not for clients. A DEFINITION is the stored form of one index
  * (docs/internals/FORMATS.md, section Index definitions). SLOTS are the bytes of a struct slot_set, followed by the
- * groups to which this one has given prefixes within the index: each name, or word for merge rules, ends with a NUL.
+ * groups to which this one has assigned prefixes within the index: each name, or merge rule string, ends with a NUL.
  * Any thread. */
 #ifndef LOCKSTEP_STORE_SEARCH_SHARED_H
 #define LOCKSTEP_STORE_SEARCH_SHARED_H
@@ -23,8 +23,8 @@
  * digest of all definitions, the index's DEFINITION (empty: there is none), and a part for store_search_merge. */
 #define STORE_QUERY_COMMAND "lockstep.query"
 #define STORE_QUERY_INFO_COMMAND "lockstep.queryinfo"
-/* The same for FT.AGGREGATE and FT.TAGVALS, whose parts these functions merge as store_search_merge does. `argv` is the
- * client's command. */
+/* As STORE_QUERY_COMMAND, for FT.AGGREGATE and FT.TAGVALS. The functions below merge their parts as store_search_merge
+ * does; `argv` is the client's command. */
 #define STORE_QUERY_AGGREGATE_COMMAND "lockstep.queryaggregate"
 #define STORE_QUERY_TAGS_COMMAND "lockstep.querytags"
 void store_search_merge_aggregate(const struct reply_reader *parts, unsigned n, const struct iovec *argv, unsigned argc,
@@ -44,13 +44,13 @@ struct store_index *store_index_decode(struct iovec definition);
 struct store_index *store_index_parse(const struct iovec *argv, unsigned argc);
 void store_index_free(struct store_index *index); /* NULL is fine */
 
-/* Can nodes of this feature level read the definition? */
+/* True if nodes of this feature level can read the definition. */
 bool store_index_fits_level(const struct store_index *index, unsigned level);
-/* Takes the first one from a copy of an index's `aliases`. False: there is none. */
+/* Removes the first alias from a copy of an index's `aliases`, and returns it in `alias`. False: there is none. */
 bool store_index_next_alias(struct iovec *aliases, struct iovec *alias);
-/* Is this its name, or one of its aliases? */
+/* True if `name` is the index's name, or one of its aliases. */
 bool store_index_is_called(const struct store_index *index, struct iovec name);
-/* Could keys of the index have this prefix? */
+/* True if keys that the index covers could have this prefix. */
 bool store_index_overlaps(const struct store_index *index, struct iovec prefix);
 
 #endif

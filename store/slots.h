@@ -1,6 +1,6 @@
 /* Which shard owns which hash slots, and the replicated state of a move of slots (docs/internals/SHARDS.md).
  *
- * A store of a sharded cluster has a table with the owner and the epoch of each slot. It is part of the content, and
+ * A store of a sharded cluster has a table with the owner and the epoch of each slot. It is part of the dataset, and
  * FLUSHALL keeps it. It is the truth about this shard's own slots, and a hint about all others. An entry executes only
  * commands whose keys are all in open slots. Keys of other slots are hidden: from commands over all keys, from
  * eviction, and from observers. A store without a table owns all keys, and pays nothing.
@@ -28,7 +28,7 @@
  *
  *   lockstep.slots expect SOURCE EPOCH SLOTS KEYS BYTES
  *                                               the slots must be away, and have no keys. Refused for an epoch at or
- *                                               below that of the source's last ended move. -OOM: no room for BYTES
+ *                                               below that of the source's last ended move. -OOM: no memory for BYTES
  *   lockstep.arrive SOURCE EPOCH NUMBER BATCH   only the next batch is applied; the first has the number 1. A
  *                                               malformed one is an error, and cancels the move
  *   lockstep.slots ready SOURCE EPOCH BATCHES CHECKSUM
@@ -52,8 +52,8 @@
 enum store_slot_state {
     STORE_SLOT_OPEN,     /* owned and served, also while its keys are being sent */
     STORE_SLOT_FROZEN,   /* owned; requests wait for the outcome of the move */
-    STORE_SLOT_AWAY,     /* of another shard */
-    STORE_SLOT_ARRIVING, /* of another shard, which is sending its keys */
+    STORE_SLOT_AWAY,     /* owned by another shard */
+    STORE_SLOT_ARRIVING, /* owned by another shard, which is sending its keys here */
     STORE_SLOT_READY     /* all keys have arrived; requests wait for the outcome of the move */
 };
 
@@ -81,7 +81,7 @@ struct store_move {
     unsigned source, target;
     uint64_t epoch;
     struct slot_set slots;
-    uint64_t until_ms;                 /* frozen */
+    uint64_t until_ms;                 /* if frozen: when the freeze times out */
     uint64_t checksum;                 /* frozen: of the slots' keys, values and deadlines, without revisions */
     uint64_t revision, token, time_ms; /* given: of the store at that entry */
     uint64_t batches;                  /* at the target: applied so far. At the source: 1 after `walked` */
@@ -90,25 +90,25 @@ struct store_move {
 /* Unless they say otherwise, functions are allowed at any time, also while an entry is paused. */
 
 bool store_is_sharded(const struct store *store);
-/* Another number whenever the state of a slot changes, also when a snapshot brought that. Hints, counters and batches
- * don't change it. 0: there is no table. */
+/* A hash that changes whenever the state of a slot changes, also by a snapshot. Hints, counters and batches don't
+ * change it. 0: there is no table. */
 uint64_t store_slots_digest(const struct store *store);
 /* The next slot with another state, owner or epoch, or KEY_SLOTS. */
 unsigned store_slot_run_end(const struct store *store, unsigned slot);
 
-/* The rest is for a store with a table. */
+/* The following functions require a store with a table of slots. */
 
 unsigned store_shard(const struct store *store);
 enum store_slot_state store_slot_state(const struct store *store, unsigned slot);
 void store_slot(const struct store *store, unsigned slot, struct store_slot *facts);
-/* After `first`, the keys and bytes of slots are too low until this is true. It is no content: replicas differ. */
+/* After `lockstep.slots first`, the slots' counts of keys and bytes are too low until this is true. Replicas differ. */
 bool store_slots_are_counted(const struct store *store);
-/* Count on for about 0.2 ms, or one long string. Only between entries. `begin` counts what is left, while clients wait.
- */
+/* Continues counting for about 0.2 ms, or one long string, between entries. `begin` counts the rest, as clients
+ * wait. */
 void store_slots_count(struct store *store);
-/* The owner and the epoch alone, which is much cheaper. */
+/* Returns only the slot's owner and epoch, which is much cheaper than store_slot. */
 unsigned store_slot_owner(const struct store *store, unsigned slot, uint64_t *epoch);
-/* Borrowed until the next entry is applied. */
+/* The state of the store's move of slots. Borrowed until the next entry is applied. */
 const struct store_move *store_move(const struct store *store);
 
 /* The slot of a key or shard channel. Unlike key_slot, it respects the prefixes that stay together (store/together.h).
@@ -116,14 +116,14 @@ const struct store_move *store_move(const struct store *store);
 unsigned store_key_slot(const struct store *store, struct iovec name);
 
 #define STORE_NO_SLOT KEY_SLOTS             /* the request names no key */
-#define STORE_SEVERAL_SLOTS (KEY_SLOTS + 1) /* its keys, watched ones and shard channels included, differ in theirs */
-/* By store_key_slot. An entry executes a request only if this is STORE_NO_SLOT, or all its keys are in open slots.
- * Otherwise store_apply_hooks.not_here is called with a NULL row. A request with IDMP and without keys has slot 0. */
+#define STORE_SEVERAL_SLOTS (KEY_SLOTS + 1) /* its keys, watched keys and channels span several slots */
+/* The slot of the request's keys, by store_key_slot. An entry executes a request only if this is STORE_NO_SLOT or all
+ * its keys are in open slots; otherwise store_apply_hooks.not_here gets a NULL row. IDMP without keys has slot 0. */
 unsigned store_request_slot(const struct store *store, const struct store_request *request);
-/* Calls `each` with the slot of each such key. */
+/* Calls `each` with the slot of each key of the request, watched keys and shard channels included. */
 void store_request_each_slot(const struct store *store, const struct store_request *request,
                              void (*each)(void *ctx, unsigned slot), void *ctx);
-/* Does the request flush while a move is frozen or ready? Then an entry does not execute it either, and calls not_here
+/* True if the request flushes while a move is frozen or ready. An entry then doesn't execute it, and calls not_here
  * with a NULL row. A flush aborts a move that is sending or expected. Also for a store without a table. */
 bool store_request_waits_for_move(const struct store *store, const struct store_request *request);
 

@@ -44,7 +44,7 @@ bool cross_takes_request(const struct store_scripts *s, const struct store_reque
     return true;
 }
 
-/* The writes of other requests would make a read of all keys lock all slots. */
+/* Moves the request to another batch, if writes of other requests would make its read of all keys lock all slots. */
 static void leave_mixed_batch(struct store_scripts *s)
 {
     if (!s->writes || s->request == 0 || s->has_written || s->has_used_variables ||
@@ -58,7 +58,7 @@ static void leave_mixed_batch(struct store_scripts *s)
     }
 }
 
-/* The trials of all shards overlap in time, so no slot is counted twice. */
+/* The speculations of all shards overlap in time, so no slot is counted twice. */
 uint64_t cross_lock_all(struct store_scripts *s)
 {
     const struct store_cross_host *host = &s->cross.exchange.host;
@@ -92,7 +92,7 @@ static bool take_cursor(struct reply_reader *reader, uint64_t *cursor)
     return element.kind == REPLY_BULK && arg_digits(element.text, cursor);
 }
 
-/* Gives the names in an array whose positions are from `from` up to `to`, and returns their number. */
+/* Replies with the names of an array whose positions are from `from` up to `to`, and returns their number. */
 static size_t give_names(const struct cross_call *call, struct reply_reader reader, uint64_t from, uint64_t to)
 {
     struct store_reply *reply = &call->reply->reply;
@@ -124,7 +124,7 @@ static void merge_keys(const struct cross_call *call, struct tickets t)
     reply->ops->close(reply, STORE_ARRAY, n);
 }
 
-/* The lowest cursor counts: keys beyond it come with a later call. */
+/* Merges the shards' replies to SCAN. The lowest cursor counts: keys beyond it come with a later call. */
 static void merge_scan(const struct cross_call *call, struct tickets t)
 {
     struct store_reply *reply = &call->reply->reply;

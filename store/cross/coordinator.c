@@ -91,7 +91,7 @@ static void route_cb(void *ctx, struct iovec key, unsigned use)
     route->growing |= (use & (KEY_INSERT | KEY_UPDATE)) != 0 ? bit : 0;
 }
 
-/* STORE_SHARDS_MAX: several. A command without keys runs here. */
+/* The shard of the command's keys, or STORE_SHARDS_MAX if there are several. A command without keys runs here. */
 static unsigned shard_of_command(struct store_scripts *s, const struct store_request *command)
 {
     struct route route = {.scripts = s};
@@ -115,7 +115,7 @@ void cross_send(const struct cross_call *call, struct operation operation, unsig
     exchange_send(call->scripts, cross_shard_of(call->scripts, operation.request.argv[1]), &operation);
 }
 
-/* Tokens and fills belong to a whole shard, so they may change between the trial and the end of the transaction. */
+/* Tokens and fills belong to a whole shard, so they may change between the speculation and the commit. */
 static bool uses_tokens(const struct store_request *r)
 {
     if ((r->command->flags & COMMAND_BLOCKING) != 0) {
@@ -135,8 +135,8 @@ static bool is_recall(const struct store_command *row)
            (strcmp(row->name, TRANSFERRED_COMMAND) == 0 || strcmp(row->name, RECALL_COMMAND) == 0);
 }
 
-/* A command over several shards can't be refused once one of them has done its part. False: the request has ended, or
- * the refusal is replied. */
+/* Checks memory in advance, since a command over several shards can't be refused once one has done its part. False: the
+ * request was aborted, or the refusal has been replied. */
 static bool has_room(const struct cross_call *call)
 {
     struct store_scripts *s = call->scripts;
@@ -154,7 +154,7 @@ static bool has_room(const struct cross_call *call)
     return exchange_checks_pass(s, first, &call->reply->reply);
 }
 
-/* The reply begins at `begin`. */
+/* True if the reply that begins at offset `begin` is a refusal. */
 static bool is_refused(const struct cross_call *call, size_t begin)
 {
     const struct store_cross_host *host = &call->scripts->cross.exchange.host;
@@ -233,7 +233,7 @@ void cross_share_texts(struct store_scripts *s, const struct store_queued *words
 
 /* --- Guards ------------------------------------------------------------------------------------------------------- */
 
-/* Where a request within one shard would leave the record, and a move would take it. */
+/* The slot of the idempotency record: where a single-shard request would write it, and a move would take it. */
 static unsigned slot_of_receipt(const struct store_scripts *s, const struct receipt *receipt)
 {
     const struct store_request *request = s->caller.request;
@@ -243,7 +243,7 @@ static unsigned slot_of_receipt(const struct store_scripts *s, const struct rece
     return request->n_watches > 0 ? store_key_slot(s->store, request->watches[0].key) : 0;
 }
 
-/* A retry without the WATCH looks in slot 0. */
+/* True if a second idempotency record is needed in slot 0, where a retry without the WATCH would search. */
 static bool has_second_record(struct store_scripts *s, const struct receipt *receipt)
 {
     return receipt->first_key.iov_base == NULL && slot_of_receipt(s, receipt) != 0;

@@ -1,4 +1,4 @@
-/* Inside store/: how a trial executes requests with STORE_REACH_CLUSTER (store/cross.h).
+/* Inside store/: how a speculation executes requests with STORE_REACH_CLUSTER (store/cross.h).
  *
  *   coordinator  finds the shards of a command; guards, and texts of scripts
  *   kinds        commands whose keys are in several shards, by enum store_cross
@@ -17,12 +17,12 @@
 
 struct cross {
     struct exchange exchange;
-    const struct store_cross_admission *admission; /* NULL: there are no such rules */
+    const struct store_cross_admission *admission; /* NULL: the host has set no admission rules */
     struct store *scratch;                         /* NULL: not needed so far. Empty between commands */
-    bool checks_first;                             /* from a STORE_FAILURE_AGAIN until a trial succeeds */
-    /* The trial. */
-    uint64_t all_shards; /* a bit for each; 0: it has not locked all slots */
-    /* The request that runs. */
+    bool checks_first;                             /* from a STORE_FAILURE_AGAIN until a speculation succeeds */
+    /* State of the current speculation. */
+    uint64_t all_shards; /* bitmap of the shards; 0: the speculation has not locked all slots */
+    /* State of the running request. */
     size_t first_gap;
     bool uses_tokens, uses_reserve;
 };
@@ -32,29 +32,29 @@ struct cross_call {
     struct store_scripts *scripts;
     struct store_request request;
     unsigned flags;  /* for its operations */
-    bool may_refuse; /* lack of memory is its reply, which a script can catch */
+    bool may_refuse; /* lack of memory becomes the command's error reply, which a script can catch */
     struct reply_record *reply;
 };
 
 /* --- coordinator -------------------------------------------------------------------------------------------------- */
 
 void cross_request_begin(struct store_scripts *s);
-/* Executes a command wherever its keys are. If `may_defer`, its reply may be a gap. */
+/* Executes a command in the shards that own its keys. If `may_defer`, the reply may be left as a gap to fill later. */
 void cross_command(struct cross_call *call, bool may_defer);
-/* Are all keys of the command in this shard? */
+/* True if all keys of the command are in this shard. */
 bool cross_is_local(struct store_scripts *s, const struct store_request *command);
-/* The owner of a key. If it is unknown, the trial fails, and the result is this shard. `scripts` is a store_scripts. */
+/* A key's owner; if unknown, the speculation fails and this shard is returned. `scripts` is a store_scripts. */
 unsigned cross_shard_of(void *scripts, struct iovec key);
 /* Sends an operation to the owner of the key argv[1]. */
 void cross_send(const struct cross_call *call, struct operation operation, unsigned flags);
 
-/* Checks the running request's idempotency record, watched keys and conditions, in one exchange. False: it has ended,
- * or its reply is given. */
+/* Checks the running request's idempotency record, watched keys and conditions in one exchange. Returns false if the
+ * request was aborted or has been answered. */
 bool cross_admits(struct store_scripts *s, const struct guard *guard, const struct receipt *receipt,
                   struct store_reply *reply);
 /* Sends a RECEIPT_COMMAND to the shard of the record. */
 void cross_leave_receipt(struct store_scripts *s, const struct receipt *receipt, const struct store_request *command);
-/* A transaction changes scripts or functions in all shards. Does nothing for other requests, or another reach. */
+/* Sends a transaction's change of scripts or functions to all shards. No effect for other requests or another reach. */
 void cross_share_texts(struct store_scripts *s, const struct store_queued *words);
 
 /* --- kinds, copy and all_keys ------------------------------------------------------------------------------------- */
@@ -62,27 +62,27 @@ void cross_share_texts(struct store_scripts *s, const struct store_queued *words
 void cross_spread(const struct cross_call *call);
 /* Sends a probe for each key. Returns the first ticket. */
 size_t cross_probe_keys(const struct cross_call *call);
-/* Waits for the tickets from `first` up to `end`. False: the request has ended, or the first error is replied. */
+/* Waits for the tickets from `first` up to `end`. False: the request was aborted, or got the first error as reply. */
 bool cross_all_succeed(const struct cross_call *call, size_t first, size_t end);
 
 void cross_copy(const struct cross_call *call);
-/* False: the command is an error even if none of its keys exists, and that is replied; or the request has ended. */
+/* Checks the command as if none of its keys existed. False: its error has been replied, or the request was aborted. */
 bool cross_syntax_ok(const struct cross_call *call);
 
 void cross_ledger_send(const struct cross_call *call);
 
 void cross_all_keys(const struct cross_call *call);
-/* Makes all shards participants, and returns a bit for each. The trial fails unless every slot is open in one. */
+/* Makes all shards participants, and returns a bit for each. The speculation fails unless every slot is open in one. */
 uint64_t cross_lock_all(struct store_scripts *s);
-/* False: the request may write, and would then make the trial's reads of all keys lock all slots. */
+/* False if the request may write, and so would make the speculation's earlier reads of all keys lock all slots. */
 bool cross_takes_request(const struct store_scripts *s, const struct store_request *request);
 
 /* --- transfers ---------------------------------------------------------------------------------------------------- */
 
 /* Executes a request of store_recall_init that has transfers. */
 void cross_recall_transfers(struct store_scripts *s, const struct store_request *recall, struct store_reply *reply);
-/* `check` is the answered ticket of OPERATION_RECALL. True: it has refused a request with transfers, whose reply is
- * given. */
+/* `check` is the answered ticket of an OPERATION_RECALL. Returns true if that check refused a request with ledger
+ * transfers; the reply has then been written. */
 bool cross_recall_refused(struct store_scripts *s, size_t check, struct store_reply *reply);
 
 #endif

@@ -27,7 +27,7 @@ void exchange_fini(struct exchange *x)
     *x = (struct exchange){0};
 }
 
-/* Gives the array, which is unchanged if the request has ended for lack of memory. */
+/* Grows the array, and returns it. If memory is exhausted, aborts the request and returns the array unchanged. */
 static void *reserve(struct store_scripts *s, void *array, size_t *capacity, size_t needed, size_t size)
 {
     if (needed <= *capacity) {
@@ -160,7 +160,7 @@ static bool read_report(struct iovec bytes, struct report *report)
            report->kind != STORE_FAILURE_FOREIGN;
 }
 
-/* False: they are not one for each open ticket of the shard. */
+/* Stores a shard's replies in its tickets. False: there is not exactly one for each open ticket. */
 static bool take_replies(struct store_scripts *s, unsigned shard, struct report *report)
 {
     struct exchange *x = &s->cross.exchange;
@@ -226,7 +226,7 @@ static bool send_frames(struct store_scripts *s, bool to_all, bool is_last)
     }
     x->n_answered = x->n_tickets;
     if (n > 0 && !is_last) {
-        interpreter_ask(s); /* a script that mostly waits makes few steps between which it could be ended */
+        interpreter_ask(s); /* a script that mostly waits is rarely polled by the interpreter's hook */
     }
     return s->ended == NULL;
 }

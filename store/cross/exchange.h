@@ -10,11 +10,11 @@
 
 struct exchange_ticket {
     unsigned shard;
-    struct iovec reply; /* malloc'd; NULL: it has not come */
+    struct iovec reply; /* malloc'd; NULL: the reply has not arrived */
 };
 
 struct exchange_gap {
-    size_t at; /* in the record of clients' replies */
+    size_t at; /* offset in the recorded replies to clients */
     size_t ticket;
     struct store_split *split; /* owned; its parts have consecutive tickets. NULL: the ticket's reply fills the gap */
 };
@@ -23,8 +23,8 @@ struct exchange {
     /* public */
     struct store_cross_host host;
     size_t n_tickets, n_gaps;
-    bool is_spread;   /* the running request has used another shard ... */
-    bool has_effects; /* ... and changed something there, as of the last exchange */
+    bool is_spread;   /* the running request has used another shard */
+    bool has_effects; /* the running request has changed another shard, as of the last exchange */
     /* private */
     uint64_t participants; /* a bit for each shard */
     struct {
@@ -46,16 +46,16 @@ void exchange_fini(struct exchange *x);
 void exchange_send(struct store_scripts *s, unsigned shard, const struct operation *operation);
 /* Waits until all tickets have replies. False: the request has ended. */
 bool exchange_wait(struct store_scripts *s);
-/* The same, but also sends frames that have only quiet operations. The last time, all participants get a frame. */
+/* As exchange_wait, but also sends frames that have only quiet operations. If `is_last`, all participants get one. */
 bool exchange_flush(struct store_scripts *s, bool is_last);
-/* After the wait: a checked reply, and its first element. Borrowed until the ticket is released. */
+/* After exchange_wait: a ticket's validated reply, and its first element. Borrowed until the ticket is released. */
 struct reply_reader exchange_reply(const struct store_scripts *s, size_t ticket);
 struct reply_element exchange_first(const struct store_scripts *s, size_t ticket);
 void exchange_play(const struct store_scripts *s, size_t ticket, struct store_reply *to);
-/* After the wait: forgets the tickets from `first` on. */
+/* Frees the tickets from `first` on. Call after exchange_wait. */
 void exchange_release(struct store_scripts *s, size_t first);
-/* Waits for the checks from `first` on, and releases them. False: the request has ended, or the reply of the first
- * check that has failed is given. */
+/* Waits for the checks from ticket `first` on, and releases them. Returns false if the request was aborted, or if a
+ * check failed; the reply of the first such check is then written to `to`. */
 bool exchange_checks_pass(struct store_scripts *s, size_t first, struct store_reply *to);
 
 /* Leaves a gap at the end of `replies`. Takes `split` in any case. */

@@ -52,7 +52,7 @@ struct presence {
     unsigned n_keys, n_present, first_present;
 };
 
-/* Which keys of a write exist? False: the request has ended, or an error is replied. */
+/* Finds out which keys of a write exist. False: the request was aborted, or an error has been replied. */
 static bool find_keys(const struct cross_call *call, struct presence *p)
 {
     const size_t first = cross_probe_keys(call);
@@ -139,7 +139,7 @@ static void run_split(const struct cross_call *call)
     }
 }
 
-/* Of a valid MSETEX. */
+/* True if a valid MSETEX has this option. */
 static bool has_option(const struct store_request *r, const char *option)
 {
     int64_t n_keys = 0;
@@ -233,7 +233,7 @@ static void run_first_match(const struct cross_call *call)
 
 /* --- Element ------------------------------------------------------------------------------------------------------ */
 
-/* `word` is left out if it has no memory. */
+/* Sends a command on one key. The argument `word` is left out if its base is NULL. */
 static void send_step(const struct cross_call *call, const char *command, unsigned key, struct iovec word,
                       unsigned flags)
 {

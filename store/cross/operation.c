@@ -84,8 +84,8 @@ bool operation_is_valid(const struct operation *operation, unsigned level)
 
 /* --- Commands ----------------------------------------------------------------------------------------------------- */
 
-/* RENAME and SMOVE are allowed when memory is full, but across shards they add data to the destination's. The trial's
- * slack for internal commands is not meant for such a value. */
+/* RENAME and SMOVE are allowed when memory is full, but across shards they add data to the destination's. The
+ * speculation's slack for internal commands is not meant for such a value. */
 static uint64_t room_for(const struct store_scripts *s, const struct operation *operation)
 {
     const struct store_request *r = &operation->request;
@@ -143,7 +143,7 @@ static void run(struct store_scripts *s, const struct operation *operation, stru
     }
 }
 
-/* Brings in the keys of the command, and calls another function in its place. */
+/* Copies the command's keys into the overlay, and calls another function instead of its handler. */
 static void run_as(struct store_scripts *s, const struct store_request *request, uint32_t flags,
                    void (*exec)(struct store_call *call), struct reply_record *reply)
 {
@@ -194,7 +194,7 @@ static void check_condition(struct store_scripts *s, const struct operation *ope
     }
 }
 
-/* True: there is no room for a new record, and a null follows the error. */
+/* Returns true if there is no memory for a new idempotency record; a null then follows the error. */
 static bool check_recall(struct store_scripts *s, const struct operation *operation, struct store_reply *reply)
 {
     struct receipt receipt;

@@ -25,11 +25,11 @@ enum operation_kind {
 
 enum operation_flags {
     OPERATION_QUIET = 1u << 0,         /* the reply is not sent */
-    OPERATION_ESSENTIAL = 1u << 1,     /* an error reply fails the trial, since other shards do their parts */
-    OPERATION_CHECKS_MEMORY = 1u << 2, /* a command that adds data fails the trial if memory is full */
+    OPERATION_ESSENTIAL = 1u << 1,     /* an error reply fails the speculation, as other shards do their parts */
+    OPERATION_CHECKS_MEMORY = 1u << 2, /* a command that adds data fails the speculation if memory is full */
     OPERATION_IN_TRANSACTION = 1u << 3,
-    OPERATION_USES_RESERVE = 1u << 4, /* store/cross_admission.h */
-    OPERATION_MAY_REFUSE = 1u << 5    /* lack of memory is its reply, and the trial goes on */
+    OPERATION_USES_RESERVE = 1u << 4, /* may use the reserve above maxmemory (store/cross_admission.h) */
+    OPERATION_MAY_REFUSE = 1u << 5    /* lack of memory is only an error reply; the speculation goes on */
 };
 
 struct operation {
@@ -43,9 +43,9 @@ struct operation {
 
 /* An operation whose command is named by argv[0]. Borrows `argv`. */
 struct operation operation_of(enum operation_kind kind, const struct iovec *argv, unsigned argc, unsigned database);
-/* May an operation from another node be executed? Its record has passed store_record_check. */
+/* True if an operation from another node is safe to execute. Its record must have passed store_record_check. */
 bool operation_is_valid(const struct operation *operation, unsigned level);
-/* Executes it on the overlay, and adds one reply, unless the request ends. */
+/* Executes the operation on the overlay, and appends one reply, unless the request is aborted. */
 void operation_execute(struct store_scripts *s, const struct operation *operation, struct reply_record *reply);
 
 #endif

@@ -1,4 +1,4 @@
-/* A participant's trial: runs the operations of frames, and notes the slots that they use. */
+/* A participant's speculation: runs the operations of frames, and notes the slots that they use. */
 #include "store/arg.h"
 #include "store/command.h"
 #include "store/cross/operation.h"

@@ -1,4 +1,4 @@
-/* Cuts a command into parts for the shards of its keys, and merges their replies. */
+/* Splits a command into parts for the shards of its keys, and merges their replies. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,13 +7,13 @@
 #include "store/commands/number.h"
 #include "store/cross.h"
 
-/* Of all parts together. Each repeats the command's options. */
+/* The most arguments of all parts together. Each part repeats the command's options. */
 #define WORDS_MAX ((size_t)8 * 1024 * 1024)
 #define COUNT_BYTES 24u
 
 /* --- Splitting ---------------------------------------------------------------------------------------------------- */
 
-/* Each key comes with `width` words in all: the second one is its value, or its stream id. */
+/* Each key comes with `width` arguments in all: the second one is its value, or its stream id. */
 struct layout {
     unsigned first, n_keys, step, width;
     bool is_by_key; /* each key gets a part of its own */

@@ -9,10 +9,10 @@
 #include "store/value/delta.h"
 #include "store/value/value.h"
 
-/* The type, and the deadline. */
+/* The size of a value's header: its type and its deadline. */
 #define HEAD_BYTES 9u
 
-/* Returns their bytes. `to` NULL: only counts them. */
+/* Writes the key's elements, and returns their size in bytes. If `to` is NULL, it only counts. */
 static size_t write_elements(struct store *store, const struct key *key, struct store_reply *to)
 {
     struct value value;
@@ -101,7 +101,7 @@ bool cross_value_put(struct store *store, struct iovec name, struct iovec bytes,
     return true;
 }
 
-/* Only events after which observers take the whole value (store/effect.h). */
+/* Parses an event's name. Only events after which observers reread the whole value are allowed (store/effect.h). */
 static bool read_event(struct iovec word, enum store_event *event)
 {
     static const enum store_event events[] = {

@@ -8,7 +8,7 @@
 /* `lockstep.put KEY EVENT [VALUE]` replaces the key, or removes it. Observers get the event of this name. */
 #define CROSS_PUT_COMMAND "lockstep.put"
 
-/* Replies a bulk string, or null if `key` is NULL. */
+/* Serializes the key's value and deadline as a bulk string reply, or replies null if `key` is NULL. */
 void cross_value_write(struct store *store, const struct key *key, struct store_reply *to);
 /* Replaces a key of the selected database. False: the bytes are malformed, and nothing has changed. */
 bool cross_value_put(struct store *store, struct iovec name, struct iovec bytes, enum store_event event);

@@ -8,7 +8,7 @@
 #include "store/value/set.h"
 #include "store/value/zset.h"
 
-/* Of one change of a collection. Observers may copy its words. */
+/* The most elements in one change of a collection. Observers may copy its arguments. */
 #define CHUNK_ELEMENTS 64u
 #define CHUNK_BYTES ((size_t)64 * 1024)
 
@@ -126,11 +126,11 @@ void body_note(struct merge *merge, struct iovec element, const struct iovec *va
     buffer_add_text(&merge->edits, value != NULL ? *value : (struct iovec){0});
 }
 
-/* Some edits of one kind, and the words of the command that would make them. */
+/* Some edits of one kind, and the arguments of the command that would make them. */
 struct chunk {
     struct value_change change;
     enum keyspace_type type;
-    bool puts; /* otherwise it removes */
+    bool puts; /* false: the edits remove elements */
     struct iovec argv[2 + 2 * CHUNK_ELEMENTS];
     unsigned argc, n;
     char scores[CHUNK_ELEMENTS][NUMBER_DOUBLE_BYTES_MAX];
@@ -231,7 +231,7 @@ bool body_edit(struct merge *merge, enum keyspace_type type, uint64_t deadline_m
     }
     const bool is_shelved = is_hidden || (old != NULL && old != shown);
     const struct iovec name = select_place(merge, is_shelved);
-    edit_all(merge, name, type, true); /* first, so that the key does not go in between */
+    edit_all(merge, name, type, true); /* first, so that the key is not removed for being empty in between */
     edit_all(merge, name, type, false);
     buffer_clear(&merge->edits);
     struct key *body = keyspace_find(store, name);

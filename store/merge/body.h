@@ -1,25 +1,25 @@
-/* Inside store/merge/: makes the body of `merge->key` follow its cells, and moves it to the shelf and back. Observers
- * hear of these changes as of those by ordinary commands, so notifications, client-side caching and the feed need
- * nothing else. The selected database may be any other afterwards. */
+/* Inside store/merge/: updates the *body* of `merge->key`, the ordinary key that clients see, to match its CRDT cells.
+ * An expired body moves to HIDDEN_SHELF, and may move back. Observers see these changes as those of ordinary commands,
+ * so notifications, client-side caching and the feed just work. These functions may select another database. */
 #ifndef LOCKSTEP_STORE_MERGE_BODY_H
 #define LOCKSTEP_STORE_MERGE_BODY_H
 
 #include "store/merge/state.h"
 
-/* If clients see a body that is dead, or would be with this deadline, it expires and goes to the shelf. Returns the
- * body that they still see, or NULL. */
+/* Expires the visible body, and moves it to HIDDEN_SHELF, if its own deadline or `deadline_ms` has passed. Returns the
+ * body that clients still see, or NULL. */
 const struct key *body_hide_by(struct merge *merge, uint64_t deadline_ms);
-/* Removes the body, wherever it is. */
+/* Removes the body, whether it is visible or expired. */
 void body_drop(struct merge *merge);
-/* The same, unless it is alive. */
+/* Removes the body only if it has expired. */
 void body_drop_hidden(struct merge *merge);
 
 /* The body becomes this string, which may point into the store. `event` is for a change of the value. */
 void body_set_string(struct merge *merge, struct iovec value, uint64_t deadline_ms, enum store_event event);
 
-/* Notes in `merge->edits` that an element gets a value (cell_value.h). NULL: it goes. */
+/* Queues in `merge->edits` that an element gets `value` (cell_value.h), or is removed if `value` is NULL. */
 void body_note(struct merge *merge, struct iovec element, const struct iovec *value);
-/* Makes these changes in a collection of this type, and gives it its deadline. False: no element is left. */
+/* Applies the queued `merge->edits` to a collection of this type, and sets its deadline. False: no element is left. */
 bool body_edit(struct merge *merge, enum keyspace_type type, uint64_t deadline_ms);
 
 #endif

@@ -1,5 +1,5 @@
-/* Inside store/merge/: bytes that grow, and the fields that all formats of merging share (docs/internals/FORMATS.md,
- * section Merge prefixes). Ends the process when memory is exhausted. */
+/* Inside store/merge/: a growable byte buffer, and the fields that all formats of merging share
+ * (docs/internals/FORMATS.md, section Merge prefixes). Ends the process when memory is exhausted. */
 #ifndef LOCKSTEP_STORE_MERGE_BUFFER_H
 #define LOCKSTEP_STORE_MERGE_BUFFER_H
 
@@ -16,10 +16,10 @@ struct buffer {
 
 void buffer_fini(struct buffer *buffer);
 void buffer_grow(struct buffer *buffer, size_t more);
-/* Empties it, and keeps a moderate amount of memory. */
+/* Empties the buffer, but keeps a moderate amount of its memory. */
 void buffer_clear(struct buffer *buffer);
 
-/* Room for `more` bytes at the end. The caller raises `len`. */
+/* Returns space for `more` bytes at the end of the buffer. The caller then increases `len`. */
 static inline uint8_t *buffer_room(struct buffer *buffer, size_t more)
 {
     if (buffer->capacity - buffer->len <= more) {
@@ -43,7 +43,7 @@ static inline void buffer_add(struct buffer *buffer, struct iovec bytes)
     buffer->len += bytes.iov_len;
 }
 
-/* The lowest `n` bytes of the value, the lowest first. */
+/* Appends the lowest `n` bytes of `value`, little-endian. */
 static inline void buffer_add_fixed(struct buffer *buffer, uint64_t value, unsigned n)
 {
     memcpy(buffer_room(buffer, sizeof value), &value, sizeof value);
@@ -56,7 +56,7 @@ static inline void buffer_add_number(struct buffer *buffer, uint64_t number)
     buffer->len += (size_t)(put_number(to, number) - to);
 }
 
-/* With its length in front. */
+/* Appends `text`, prefixed with its length. */
 static inline void buffer_add_text(struct buffer *buffer, struct iovec text)
 {
     buffer_add_number(buffer, text.iov_len);
@@ -86,7 +86,7 @@ static inline uint64_t take_fixed(struct reader *r, unsigned n)
         r->ok = false;
         return 0;
     }
-    if (n == STAMP_BYTES) { /* two loads that overlap: putting three pieces together in memory stalls the processor */
+    if (n == STAMP_BYTES) { /* two overlapping loads: assembling three parts in memory stalls the CPU */
         uint32_t low, high;
         memcpy(&low, r->at, sizeof low);
         memcpy(&high, r->at + 3, sizeof high);
@@ -98,7 +98,7 @@ static inline uint64_t take_fixed(struct reader *r, unsigned n)
     return value;
 }
 
-/* Never 0 if the reader stays `ok`. */
+/* Reads an origin. The value 0 is malformed, and clears `r->ok`. */
 static inline uint32_t take_origin(struct reader *r)
 {
     const uint32_t origin = (uint32_t)take_fixed(r, ORIGIN_BYTES);

@@ -1,26 +1,26 @@
-/* Inside store/merge/: changes the cells of `merge->key`, which the caller has opened (merged.h). What a command or a
- * join does to the body is their own business. Leaves DATABASE_CELLS selected. */
+/* Inside store/merge/: changes the cells of `merge->key`, which the caller has opened (merged.h). The command or join
+ * that calls these functions updates the body itself. Leaves DATABASE_CELLS selected. */
 #ifndef LOCKSTEP_STORE_MERGE_CHANGE_H
 #define LOCKSTEP_STORE_MERGE_CHANGE_H
 
 #include "store/merge/cells/incarnation.h"
 #include "store/merge/step.h"
 
-/* Stores the head, last of all: the key must be opened again afterwards. An empty head goes, unless elements have
+/* Stores the head. Call it last: the key must be reopened afterwards. Removes an empty head, unless elements have
  * cells. */
 void change_head(struct merge *merge);
-/* Its two halves. In between, whatever the head has borrowed may go. */
+/* The two halves of change_head. Between them, memory that the head borrows may be freed. */
 void change_head_encode(struct merge *merge);
 void change_head_store(struct merge *merge);
 
 /* Begins to change cells of elements. change_elements_end must follow before any other change of the store. */
 void change_elements_begin(struct merge *merge, struct value_change *elements);
-/* The same to replace them all: the change begins empty, and `old` has the cells from before. False: there are none,
- * and nothing has begun. */
+/* As change_elements_begin, to replace all cells: the change begins empty, and `old` gets the previous cells. False:
+ * there are none, and no change has begun. */
 bool change_elements_anew(struct merge *merge, struct value_change *elements, struct value *old);
-/* `cell` was decoded from the one that it replaces. */
+/* Stores an element's cell. `cell` must have been decoded from the cell that it replaces. */
 void change_element(struct merge *merge, struct value_change *elements, struct iovec label, const struct cell *cell);
-/* The same in two steps, which search only once. The first gives the cell's bytes; no element may change in between. */
+/* change_element split into a lookup, which returns the cell's bytes, and a store. No element may change in between. */
 struct element_place {
     struct iovec label;
     struct wanted wanted;
@@ -36,11 +36,11 @@ void change_elements_end(struct value_change *elements);
 bool change_tidy(struct merge *merge, struct cell *cell, struct iovec label);
 /* Removes all that the cells say, as DEL does, and the body if it is hidden. change_head must follow. */
 void change_delete(struct merge *merge);
-/* The key gets a deadline, as a write. */
+/* Records a write that sets the key's deadline. */
 void change_deadline(struct merge *merge, uint64_t deadline_ms, struct incarnation incarnation);
-/* Creates the life, or renews it. */
+/* Writes the key's VERSION_LIFE, which records that the key exists, or renews it. */
 void change_life(struct merge *merge);
-/* Both, and assigns the string that the body has: a shortcut for SET on a head without other kinds of versions. */
+/* A shortcut for SET on a head without other kinds of versions: change_deadline, change_life, and an assignment. */
 void change_string(struct merge *merge, uint64_t deadline_ms);
 
 #endif

@@ -1,4 +1,4 @@
-/* STORE_MERGE_COMMAND: its words (store/merge.h, payload.h), origins, and staging. */
+/* STORE_MERGE_COMMAND: its arguments (store/merge.h, payload.h), origins, and staging. */
 #include "store/commands/call.h"
 #include "store/keyspace/pause.h"
 #include "store/merge/payload.h"
@@ -24,7 +24,7 @@ static bool origin_parse(struct iovec arg, uint32_t *origin)
     return is_number;
 }
 
-/* There is room for the origin. */
+/* Marks the origin as retired. The table of origins must have capacity for it. */
 static void retire(struct merge *merge, uint32_t origin)
 {
     struct store_merge_origin *known = merge_origin_add(merge, origin);
@@ -93,7 +93,7 @@ static const char *run_retire(struct store_call *call)
     return NULL;
 }
 
-/* It takes effect when the origin is sealed. */
+/* Names who gets an origin's shares. That takes effect when the origin is sealed. */
 static const char *run_heir(struct store_call *call)
 {
     struct merge *merge = call->store->merge;
@@ -125,7 +125,7 @@ uint64_t store_merge_staged_bytes(const struct store *store)
     return stage != NULL ? key_value_bytes(stage) : 0;
 }
 
-/* The pieces of one payload follow each other in the log. So any other payload ends what a former leader has left. */
+/* A payload's chunks are consecutive in the log. So any other payload discards those that a former leader has left. */
 static void stage_drop(struct store *store)
 {
     struct key *stage = hidden_find(store, stage_name);
@@ -158,7 +158,7 @@ static const char *run_stage(struct store_call *call)
     return NULL;
 }
 
-/* A heartbeat holds for any slots. */
+/* Applies a payload only if it was made for the current scope. A heartbeat is valid for any slots. */
 static const char *apply_in_scope(const struct store_call *call, struct iovec payload)
 {
     struct store *store = call->store;

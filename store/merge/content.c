@@ -1,4 +1,4 @@
-/* All keys of a store that merges: their sums, their end, victims among them, and whether a snapshot may hold them. */
+/* Operations on all keys of a merge group: checksums, dissolving, eviction victims, and validation of snapshots. */
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
@@ -13,7 +13,7 @@
 
 #define PIECE_BYTES ((size_t)256 * 1024)
 
-/* Of the value alone. */
+/* The checksum of the key's value alone. */
 static uint64_t sum_of(struct store *store, const struct key *key)
 {
     uint64_t sum = key != NULL ? key_type(key) + 1u : 0;

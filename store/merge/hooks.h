@@ -11,13 +11,12 @@ struct value;
 
 /* --- Applying ----------------------------------------------------------------------------------------------------- */
 
-/* In place of the function of a command that writes: refuses it, or executes it and changes the cells. */
+/* Called instead of a write command's handler: refuses the command, or executes it and updates the CRDT cells. */
 void merge_execute(struct store_call *call);
-/* The running command removes elements that its words don't name: one, or `n` from `rank` on. */
+/* Reports that the running command removes elements that its arguments don't name: one, or `n` from `rank` on. */
 void merge_note_removed(struct store *store, struct iovec name);
 void merge_note_range(struct store *store, const struct value *value, uint64_t rank, uint64_t n);
-/* A key of the selected database is dead: it expires, and its value goes to the shelf. The database stays
- * selected. */
+/* Expires a key of the selected database, and keeps its value as HIDDEN_SHELF. The database stays selected. */
 void merge_hide(struct store *store, struct key *key);
 /* As store_prefetch, for the heads of up to TABLE_PREFETCH_MAX keys. */
 void merge_prefetch(const struct store *store, unsigned database, const struct iovec *names, unsigned n);
@@ -29,18 +28,18 @@ void merge_entry_end(struct store *store);
 
 /* For any store. An upper bound of what a write adds in cells, if it adds `growth` to bodies. */
 uint64_t merge_growth(const struct store *store, const struct store_request *request, uint64_t growth);
-/* A body on the shelf, at random. NULL: there is none. Sets the victim's name and database. */
+/* Picks a random expired body for eviction, and sets the victim's name and database. NULL: there is none. */
 const struct key *merge_pick_hidden(struct store *store, struct store_victim *victim);
 /* What the cells of the victim count in store_memory. */
 uint64_t merge_victim_bytes(const struct store *store, const struct store_victim *victim);
 
 /* --- Snapshots: for any store ------------------------------------------------------------------------------------- */
 
-/* May DATABASE_CELLS hold this key? It may come from a damaged snapshot. */
+/* True if the key is well-formed for DATABASE_CELLS. It may come from a damaged snapshot. */
 bool merge_key_is_valid(const struct store *store, const struct key *key);
 /* Reads the state from the keys, which have been loaded. False: it is not valid. */
 bool merge_load(struct store *store);
-/* The store has taken the keys of `from`. NULL: it has none now. */
+/* Call after the store has taken over the keys of `from`, or has dropped all keys if `from` is NULL. */
 void merge_replace(struct store *store, struct store *from);
 
 /* --- Overlays (store/script/overlay.h) ---------------------------------------------------------------------------- */

@@ -10,7 +10,7 @@
 #include "store/merge/bounded/lots.h"
 #include "store/value/hash.h"
 
-/* In place of a type: the key goes. */
+/* Stands in the place of a type if the key is to be removed. */
 #define NO_TYPE KEYSPACE_LEDGER
 
 enum { MINE, THEIRS, JOINED };
@@ -21,8 +21,8 @@ struct join {
     bool is_whole;
     bool tidies_all;
     struct vector mine, theirs; /* what each side has seen of the key */
-    enum keyspace_type type;    /* that stays */
-    const struct key *body;     /* from before, until the edits are made */
+    enum keyspace_type type;    /* the type that the key keeps */
+    const struct key *body;     /* the body before the join, until the edits are made */
     bool has_lost;              /* cleaning up has removed a value */
     uint64_t premature;         /* incarnation_find_premature */
 };
@@ -39,7 +39,7 @@ static unsigned join_bytes(struct join *j, struct iovec mine, struct iovec their
                      (struct cell_side){&cells[THEIRS], &j->theirs});
 }
 
-/* The same for a cell that the record does not list. */
+/* As join_bytes, for a cell that the record does not list. */
 static unsigned join_unlisted(struct join *j, struct iovec mine)
 {
     return join_bytes(j, mine, j->is_whole ? (struct iovec){0} : mine);
@@ -52,8 +52,8 @@ static void count_assignments(struct join *j, const struct cell *cell, unsigned 
     }
 }
 
-/* The sender took the key for expired, but this group had extended it. So it writes again what the join has removed
- * from `before`. The head has an empty label. */
+/* The sender treated the key as expired, but this group had extended its TTL. So this rewrites what the join has
+ * removed from `before`. The head has an empty label. */
 static void keep_value(struct join *j, struct cell *before, const struct key *body, struct iovec label)
 {
     struct merge *merge = j->merge;
@@ -112,7 +112,7 @@ static bool type_survives(struct join *j, enum keyspace_type type)
     return survives;
 }
 
-/* A type without rivals is chosen without a look at whether any of its elements survives. */
+/* If only one type is a candidate, it is chosen without checking whether any of its elements survives. */
 static enum keyspace_type choose_type(struct join *j, unsigned types)
 {
     static const enum keyspace_type ranks[] = {KEYSPACE_HASH, KEYSPACE_SET, KEYSPACE_ZSET};
@@ -197,8 +197,7 @@ static void join_listed(struct join *j)
     change_elements_end(&elements);
 }
 
-/* Goes through the cells that the record does not list. Most of them go, as a rule, so the rest is put together anew.
- */
+/* Joins the cells that the record does not list. Usually most are removed, so the rest is rebuilt from scratch. */
 static void join_others(struct join *j)
 {
     struct merge *merge = j->merge;
@@ -242,7 +241,7 @@ static void settle_string(struct join *j, uint64_t deadline_ms)
     change_head_store(merge);
 }
 
-/* A key without life or without elements goes. */
+/* Removes a key that has no VERSION_LIFE, or no elements. */
 static void settle_removed(struct join *j)
 {
     struct merge *merge = j->merge;
@@ -256,7 +255,7 @@ static void settle_removed(struct join *j)
     change_head(merge);
 }
 
-/* A key that another region has created anew is no old one that comes back. */
+/* If another region has created the key anew, the expired body must not come back. */
 static void forget_replaced_shelf(struct join *j)
 {
     struct merge *merge = j->merge;
@@ -287,7 +286,7 @@ static void settle_units(struct merge *merge)
     }
 }
 
-/* The head of `merge->key` has been joined. */
+/* Completes the join of `merge->key`, after its head has been joined. */
 static void settle(struct join *j)
 {
     struct merge *merge = j->merge;

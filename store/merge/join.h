@@ -1,18 +1,17 @@
-/* Inside store/merge/: joins cells of another group into a key, cleans up, and makes the body follow
- * (docs/internals/MERGE.md). Cleaning up is a write of the running step. Nothing here depends on the rows of prefixes.
- */
+/* Inside store/merge/: joins another group's cells into a key, drops obsolete versions, and updates the body
+ * (docs/internals/MERGE.md). Dropping versions is a write of the current delta. Does not depend on the prefix table. */
 #ifndef LOCKSTEP_STORE_MERGE_JOIN_H
 #define LOCKSTEP_STORE_MERGE_JOIN_H
 
 #include "store/merge/record.h"
 #include "store/merge/state.h"
 
-/* `sender` is the vector of the group that has written the record, which is valid. */
+/* Joins a validated record into its key. `sender` is the version vector of the group that wrote the record. */
 void join_record(struct merge *merge, const struct record *record, const struct vector *sender);
-/* Only cleans up, in all cells of the key. */
+/* Drops obsolete versions from all cells of the key, without joining anything. */
 void join_tidy(struct merge *merge, unsigned database, struct iovec name);
-/* The caller has opened `merge->key`, changed its head, and told step_wrote. This cleans up and stores the head, and
- * makes the body follow. */
+/* Cleans up and stores the head, and updates the body. The caller has opened `merge->key`, changed its head, and called
+ * step_wrote. */
 void join_settle(struct merge *merge);
 
 #endif

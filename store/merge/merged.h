@@ -7,20 +7,20 @@
 #include "store/merge/cells/context.h"
 #include "store/value/value.h"
 
-/* The name of a key in DATABASE_CELLS is a tag, and then the client's name of the key. The tag holds one of these above
- * the number of the client's database. */
+/* A key in DATABASE_CELLS is named by a tag byte and the client's key. The tag has the kind in its high bits, and the
+ * number of the client's database in its low bits. */
 enum hidden_kind {
     HIDDEN_HEAD,     /* a string: the head. It exists whenever any cell does */
     HIDDEN_ELEMENTS, /* a hash from *labels* to cells. A label is the type of the collection, and a field or member */
     HIDDEN_SHELF,    /* the body of a key whose deadline has passed */
-    HIDDEN_STATE,    /* this one and the next: the tag alone */
+    HIDDEN_STATE,    /* for this kind and HIDDEN_STAGE, the name is only the tag */
     HIDDEN_STAGE
 };
 #define HIDDEN_KIND_SHIFT 4u
 #define HIDDEN_TAG(kind, database) ((uint8_t)((unsigned)(kind) << HIDDEN_KIND_SHIFT | (database)))
-/* Added to the deadline of a body on the shelf. So the queue of deadlines lists these keys, and they never expire. */
+/* Added to the deadline of an expired body, so that the deadline queue lists these keys but never expires them. */
 #define SHELF_MS (UINT64_C(1) << 62)
-/* Of a client's key, so that there is room for the tag. */
+/* The longest name of a client's key, which leaves one byte for the tag. */
 #define MERGED_NAME_BYTES_MAX (STORE_KEY_BYTES_MAX - 1)
 
 /* All zero before the first merged_open. */
@@ -28,24 +28,24 @@ struct merged {
     /* public */
     const struct store *store;
     unsigned database;
-    struct iovec name;          /* a copy of its own */
+    struct iovec name;          /* points to a private copy */
     const struct key *head_key; /* NULL: the key has no cells */
     struct cell head;
     /* private */
     struct buffer names[HIDDEN_SHELF + 1];
-    unsigned named; /* a bit for each of these that is up to date */
+    unsigned named; /* a bit for each of `names` that is up to date */
 };
 
 void merged_fini(struct merged *key);
-/* Reads the head. All is borrowed from the store until that changes. */
+/* Reads the key's head. What `key` refers to is borrowed from the store until the store changes. */
 void merged_open(struct merged *key, const struct store *store, unsigned database, struct iovec name);
-/* Borrowed until the next merged_open. */
+/* The name of the key's companion of this kind in DATABASE_CELLS. Borrowed until the next merged_open. */
 struct iovec merged_name(struct merged *key, enum hidden_kind kind);
-/* NULL: there is none. */
+/* Finds the key's companion of this kind in DATABASE_CELLS, or returns NULL. */
 struct key *merged_find(struct merged *key, enum hidden_kind kind);
-/* The key in the client's database, also if it is dead. NULL: there is none. */
+/* The key in the client's database, even if its deadline has passed. NULL: there is none. */
 struct key *merged_shown(const struct merged *key);
-/* That, or the one on the shelf. */
+/* As merged_shown, but falls back to the expired body (HIDDEN_SHELF). */
 struct key *merged_body(struct merged *key);
 /* Raises `seen` by those contexts that apply to the key. */
 void merged_apply_contexts(struct merged *key, const struct contexts *contexts, struct vector *seen);
@@ -55,7 +55,7 @@ static inline bool merged_has_life(const struct merged *key)
     return (cell_kinds(&key->head) & KIND(VERSION_LIFE)) != 0;
 }
 
-/* By its head: does the key exist, with a deadline that has passed? */
+/* True if, according to its head, the key exists and its deadline has passed. */
 bool merged_is_hidden(const struct merged *key);
 
 /* A key of DATABASE_CELLS. NULL: there is none. */
@@ -75,7 +75,7 @@ static inline unsigned hidden_database_of(struct iovec name)
     return *(const uint8_t *)name.iov_base % STORE_DATABASES;
 }
 
-/* Of a hidden key's name, or of a label: what follows the first byte. */
+/* Strips the first byte from a hidden key's name, or from a label. */
 static inline struct iovec without_tag(struct iovec name)
 {
     return (struct iovec){.iov_base = (uint8_t *)name.iov_base + 1, .iov_len = name.iov_len - 1};

@@ -40,7 +40,7 @@ size_t name_set_bytes(const struct name_set *names)
     return names->bytes.len + names->n * sizeof *names->at;
 }
 
-/* Where the name is, or would be. */
+/* The table slot that has the name, or that would get it. */
 static uint32_t slot_of(const struct name_set *names, uint64_t hash, uint32_t group, struct iovec name)
 {
     uint32_t slot = (uint32_t)hash & (names->n_slots - 1);

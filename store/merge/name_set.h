@@ -30,14 +30,14 @@ struct name_set {
 };
 
 void name_set_fini(struct name_set *names);
-/* Keeps a moderate amount of memory. */
+/* Empties the set, but keeps a moderate amount of its memory. */
 void name_set_clear(struct name_set *names);
 /* Gives the index of the name, which is `n` from before the call if the name is new. */
 uint32_t name_set_add(struct name_set *names, uint32_t group, struct iovec name);
 bool name_set_has(const struct name_set *names, uint32_t group, struct iovec name);
 /* Borrowed until the next change. */
 struct iovec name_set_at(const struct name_set *names, uint32_t i);
-/* Of the names, with what the set adds to each. */
+/* The memory of the names, including the set's overhead for each. */
 size_t name_set_bytes(const struct name_set *names);
 
 #endif

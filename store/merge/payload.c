@@ -126,7 +126,7 @@ static const char *apply_step(struct merge *merge, struct iovec step)
     return NULL;
 }
 
-/* Fetches the first key of each of the next steps into the cache, if it is of database 0. */
+/* Prefetches the first key of each of the next deltas into the CPU cache, if it is in database 0. */
 static void fetch_ahead(const struct merge *merge, struct reader r)
 {
     struct iovec names[STEPS_AHEAD];

@@ -2,8 +2,8 @@
  * Merge prefixes), and applying them.
  *
  *   lockstep.merge apply PAYLOAD [SCOPE]
- *   lockstep.merge stage NUMBER BYTES        a piece of a payload that is too long for one command, numbered from 0
- *   lockstep.merge staged CHECKSUM [SCOPE]   applies these pieces
+ *   lockstep.merge stage NUMBER BYTES        a chunk of a payload that is too long for one command, numbered from 0
+ *   lockstep.merge staged CHECKSUM [SCOPE]   applies these chunks
  *
  * SCOPE is the scope_digest for which the payload was made, unless that is 0. */
 #ifndef LOCKSTEP_STORE_MERGE_PAYLOAD_H
@@ -23,11 +23,11 @@ enum payload_kind {
 };
 
 uint64_t payload_checksum(struct iovec payload);
-/* NULL, or the error. Then nothing has changed, but for the steps before the one that is refused. The bytes must not be
- * in the store. */
+/* Applies a payload, whose bytes must not be in the store. Returns NULL or an error. After an error nothing has
+ * changed, except by the deltas before the refused one. */
 const char *payload_apply(struct merge *merge, struct iovec payload);
 /* For a checked command, whose payload may be malformed: calls `each` with the keys whose visible values it may change.
- * False: it may change others, too. Only heartbeats and steps are looked into, since the other forms are rare. */
+ * False: it may change others, too. Only heartbeats and deltas are looked into, since the other forms are rare. */
 bool payload_command_keys(const struct iovec *argv, unsigned argc,
                           void (*each)(void *ctx, struct iovec key, unsigned use), void *ctx);
 

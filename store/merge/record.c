@@ -3,7 +3,7 @@
 #include "store/merge/cells/cell_value.h"
 #include "store/value/hash.h"
 
-/* In the first byte, above the database. */
+/* Flags in a record's first byte, above the bits of the database. */
 enum { RECORD_WHOLE = 16, RECORD_HAS_CONTEXT = 32 };
 
 #define TEXT_BYTES_MAX ((size_t)UINT32_MAX)

@@ -14,7 +14,7 @@
 #define BOUNDED_ONCE_LEVEL 9u
 
 #define ONE_WINNER (RULE_REGIONAL | RULE_CONDITIONAL)
-/* In place of a step: only one argument names an element. */
+/* A value for `rule.step`: only one argument names an element. */
 #define ONLY (1u << 30)
 
 /* --- Options ------------------------------------------------------------------------------------------------------ */
@@ -280,7 +280,7 @@ static bool is_guard(const struct store_request *one)
            (one->command->flags & (COMMAND_GUARD | COMMAND_WRITE)) == (COMMAND_GUARD | COMMAND_WRITE);
 }
 
-/* `waived` are flags of its rule. */
+/* `waived` has the flags of the command's rule that are ignored. */
 static const char *command_refusal(const struct merge *merge, struct store_request one, unsigned waived)
 {
     if (one.command != NULL) {
@@ -302,7 +302,7 @@ static bool is_only_idmp(const struct store_request *one)
     return guard_read(&guard, one->argv, one->argc, 0, &at) == NULL && guard.is_once && guard.n_conditions == 0;
 }
 
-/* A sale is decided by one region, out of its own share. So IDMP makes it safe to retry there, together with whatever
+/* One region decides a decrement, out of its own share. So IDMP makes it safe to retry there, together with whatever
  * else the request writes. */
 static const char *guards_refusal(const struct merge *merge, const struct store_request *request)
 {
@@ -350,7 +350,7 @@ const char *store_merge_regional_refusal(const struct store *store, const struct
 
 /* --- Growth ------------------------------------------------------------------------------------------------------- */
 
-/* Of the versions that one write adds to a cell, with the number that a counter's assignment no longer leaves out. */
+/* The size of the versions that one write adds to a cell, with the number that a counter's assignment then stores. */
 #define CELL_BYTES 96u
 /* An element of 2 bytes gets a cell of 15, and its name again. */
 #define COPIED_TIMES 9u

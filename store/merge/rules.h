@@ -1,5 +1,5 @@
-/* Inside store/merge/: the table that gives each write its rule: whether a merge prefix allows it, and how the cells
- * follow what it does to the body (docs/internals/MERGE.md, section Rules). write.c acts on it. */
+/* Inside store/merge/: the table with the rule of each write command: whether a merge prefix allows it, and how the
+ * CRDT cells record its change of the body (docs/internals/MERGE.md, section Rules). write.c applies the rules. */
 #ifndef LOCKSTEP_STORE_MERGE_RULES_H
 #define LOCKSTEP_STORE_MERGE_RULES_H
 
@@ -7,22 +7,22 @@
 
 enum follow {
     FOLLOW_REFUSED,
-    FOLLOW_NOTHING,  /* it writes no key */
+    FOLLOW_NOTHING,  /* the command writes no key */
     FOLLOW_REPLACE,  /* the key gets a new value of any type, and a deadline */
     FOLLOW_EDIT,     /* a string gets a new value */
     FOLLOW_COUNT,    /* a string, field or score is incremented */
-    FOLLOW_DEADLINE, /* it may also remove the key */
+    FOLLOW_DEADLINE, /* the deadline changes, which may also remove the key */
     FOLLOW_DELETE,
     FOLLOW_EVICT,
     FOLLOW_PUT,    /* the named elements are assigned */
-    FOLLOW_REMOVE, /* the named elements go */
-    FOLLOW_POP,    /* elements go that it does not name: see merge_note_removed */
+    FOLLOW_REMOVE, /* the named elements are removed */
+    FOLLOW_POP,    /* elements that the command doesn't name are removed: see merge_note_removed */
     FOLLOW_MOVE,   /* SMOVE */
     FOLLOW_FLUSH
 };
 
 enum rule_flag {
-    RULE_REGIONAL = 1,    /* it promises a single winner */
+    RULE_REGIONAL = 1,    /* the command promises a single winner */
     RULE_CONDITIONAL = 2, /* only what it has changed counts as written. Otherwise all that it names: also elements that
                              are equal, and a hidden key that it would have removed */
     RULE_BOUNDED = 4      /* allowed on a bounded counter */
@@ -38,7 +38,7 @@ struct rule {
 
 /* Fills `merge->rules`. */
 void rules_index(uint8_t index[COMMAND_NUMBERS]);
-/* The rule of a write behind its guards, with its options considered. */
+/* The rule of a write command, stripped of guards such as IDMP. Takes the command's options into account. */
 struct rule rule_of(const struct merge *merge, const struct store_request *request);
 /* The keys that a command writes. Most write one, which need not be looked up twice. */
 struct written {
@@ -46,7 +46,7 @@ struct written {
     struct iovec name; /* of the last */
     unsigned rules;    /* of its prefix */
 };
-/* NULL, or the error for that write. */
+/* Returns the error if a merge prefix does not allow the write, else NULL. */
 const char *rule_refusal(const struct merge *merge, const struct rule *rule, const struct store_request *request,
                          struct written *written);
 /* As store_merge_refusal, also for an overlay. */

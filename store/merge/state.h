@@ -1,4 +1,4 @@
-/* Inside store/merge/: what a store that merges has beside its keys. The *state* is content: it is kept here, and
+/* Inside store/merge/: what a merge group's store has besides its keys. The *state* is replicated: it is kept here, and
  * written to one key of DATABASE_CELLS at the end of each entry that has changed it. */
 #ifndef LOCKSTEP_STORE_MERGE_STATE_H
 #define LOCKSTEP_STORE_MERGE_STATE_H
@@ -17,7 +17,7 @@ struct merge_comparison {
     uint64_t position; /* of the next batch */
 };
 
-/* `store->merge`. */
+/* The CRDT state and scratch memory of a store, at `store->merge`. */
 struct merge {
     struct store *store;
     const struct prefixes *prefixes; /* the store's, or those beneath an overlay */
@@ -26,46 +26,46 @@ struct merge {
     bool is_dirty;
     uint32_t origin;
     unsigned n_origins;
-    /* All that the vector and the contexts name, and the retired ones, in order. Their stamps are in `vector`. */
+    /* The origins named by the vector or a context, and the retired ones, sorted. Their timestamps are in `vector`. */
     struct store_merge_origin origins[STORE_MERGE_ORIGINS_MAX];
     struct vector vector;
     uint64_t last_write, markers;
-    /* Not 0: a seal or an heir has given `tidy` work in any key. The revision at that time. */
+    /* The revision at which a seal or a new share recipient made a cleanup of all keys necessary; 0: none is. */
     uint64_t sweep;
     struct merge_comparison comparison;
 
-    /* The running step: see step.h */
+    /* The running delta: see step.h */
     bool has_stamp, has_written;
     struct name_set touched;
     bool touched_too_much;
-    size_t entry_bytes; /* of the steps that the running entry has given to the sink */
-    bool coalesces;     /* `touched` is of all steps since the vector `coalesced_from` */
+    size_t entry_bytes; /* of the deltas that the running entry has given to the sink */
+    bool coalesces;     /* `touched` is of all deltas since the vector `coalesced_from` */
     struct vector coalesced_from;
 
-    /* Of this process */
+    /* Local to this process; not replicated */
     uint64_t steps, conflicts[STORE_CONFLICTS], sum_short, share_short;
     uint8_t rules[COMMAND_NUMBERS]; /* see rules.c */
-    bool misses_region;             /* this one and the next: store/merge_eviction.h */
+    bool misses_region;             /* for this and `uses`, see store/merge_eviction.h */
     struct buffer uses;
 
-    /* Memory that is used again and again */
+    /* Reusable scratch memory */
     struct merged key;    /* the one that is being changed */
     struct cell cells[3]; /* mine, theirs, and their join */
     struct cell_text text, kept;
     struct buffer encoded, label, noted, edits, step;
     struct name_set listed;
 
-    struct contexts contexts; /* state, too */
+    struct contexts contexts; /* part of the replicated state */
 };
 
-/* `store` begins to merge, without an origin as yet. Ends the process when memory is exhausted. */
+/* Creates the CRDT state of `store`, still without an origin. Ends the process when memory is exhausted. */
 struct merge *merge_new(struct store *store);
 /* Fills the state of a `merge` that has none. False: the bytes are not valid. */
 bool merge_state_read(struct merge *merge, struct iovec bytes);
 
-/* NULL: it is unknown. */
+/* Returns NULL if the origin is unknown. */
 const struct store_merge_origin *merge_origin_find(const struct merge *merge, uint32_t origin);
-/* The same to change it, which adds an unknown one. NULL: there is no room. */
+/* As merge_origin_find, but the result may be changed, and an unknown origin is added. NULL: the table is full. */
 struct store_merge_origin *merge_origin_add(struct merge *merge, uint32_t origin);
 bool merge_is_retired(const struct merge *merge, uint32_t origin);
 
@@ -74,7 +74,7 @@ static inline bool merge_is_sealed(const struct merge *merge, uint32_t origin)
     return vector_get(&merge->vector, origin) == STORE_MERGE_SEALED;
 }
 
-/* Raises the group's vector. There is room for the origin. */
+/* Raises the group's version vector to `dot`. The vector must have capacity for the origin. */
 void merge_raise(struct merge *merge, struct dot dot);
 /* The rules of the key's prefix. In a store without rows, all keys are of one plain merge prefix. */
 unsigned merge_rules(const struct merge *merge, struct iovec name);

@@ -6,7 +6,7 @@
 #include "store/merge/slots/scope.h"
 #include "store/plant.h"
 
-/* Far in the future, and leaves room for the counter below STORE_MERGE_SEALED. */
+/* Far in the future, but low enough that time and counter stay below STORE_MERGE_SEALED. */
 #define STAMP_TIME_MS_MAX (UINT64_C(1) << 43)
 
 /* In `touched`, a key is in the group of its database. Its labels are in a group behind those, and are chained. */
@@ -22,7 +22,7 @@ struct dot step_dot(const struct merge *merge)
     return (struct dot){merge->origin, now > next ? now : next};
 }
 
-/* The step carries that cell. NULL: all cells of the key. */
+/* Includes the cell with this label in the current delta; with NULL, all cells of the key. */
 static void touch(struct merge *merge, unsigned database, struct iovec name, const struct iovec *label)
 {
     const struct merge_sink *sink = merge->store->merge_sink;
@@ -31,7 +31,7 @@ static void touch(struct merge *merge, unsigned database, struct iovec name, con
         return; /* nobody will ask */
     }
     const uint32_t key = name_set_add(touched, database, name), n = touched->n;
-    merge->touched_too_much = name_set_bytes(touched) / 4 > sink->bytes_max; /* the step takes more than that */
+    merge->touched_too_much = name_set_bytes(touched) / 4 > sink->bytes_max; /* the delta takes more than that */
     if (label == NULL) {
         touched->at[key].is_marked = true;
     } else if (label->iov_len > 0 && !touched->at[key].is_marked &&
@@ -114,7 +114,7 @@ void step_header_skip(struct reader *r)
     }
 }
 
-/* The contexts of a move last as long as some region is cut off. The others share them, and so can go on with steps. */
+/* A move's contexts last while any region is partitioned. The others share them, and so can merge deltas. */
 bool step_is_mergeable(const struct step_header *header, struct reader records, const struct vector *vector,
                        const struct contexts *contexts)
 {
@@ -173,7 +173,7 @@ static void key_write(struct merge *merge, struct record_writer *writer, uint32_
     record_end(writer);
 }
 
-/* False: it is too large. */
+/* Encodes the current delta. False: it is larger than `bytes_max`. */
 static bool step_write(struct merge *merge, const struct vector *before, size_t bytes_max)
 {
     struct record_writer writer = {.to = &merge->step,
@@ -218,7 +218,7 @@ static void emit(struct merge *merge, const struct vector *before, bool is_jump)
     }
 }
 
-/* A step needs the contexts that its keys had at its own time, so those rule it out. */
+/* A delta needs the contexts that its keys had at its own time, so there is no coalescing while contexts exist. */
 void step_coalesce(struct merge *merge)
 {
     if (!merge->coalesces && merge->store->merge_sink != NULL && merge->contexts.n == 0) {

@@ -1,49 +1,49 @@
-/* Inside store/merge/: steps (docs/internals/MERGE.md). Gives the running step its stamp, notes the cells that it
- * touches, and writes it down at its end if a merger listens. record.h has the bytes of each key. */
+/* Inside store/merge/: CRDT *deltas*, the changes of one command or transaction (docs/internals/MERGE.md). Assigns the
+ * current delta's timestamp, tracks the cells that it touches, and encodes it if a merger listens (see record.h). */
 #ifndef LOCKSTEP_STORE_MERGE_STEP_H
 #define LOCKSTEP_STORE_MERGE_STEP_H
 
 #include "store/merge/state.h"
 
-/* `store->merge_sink`: hears of the steps of a store. Neither function may change the store. */
+/* Receives the deltas of a store, as `store->merge_sink`. Neither callback may change the store. */
 struct merge_sink {
-    /* Is a step of use that leaves this vector? */
+    /* Returns true if the sink needs a delta that results in the version vector `after`. */
     bool (*wants)(void *ctx, const struct vector *after);
     void (*take)(void *ctx, struct iovec step); /* borrowed until return */
     void *ctx;
-    size_t bytes_max;       /* a larger step comes as a jump */
-    size_t entry_bytes_max; /* after so many bytes of steps, the rest of an entry is coalesced */
+    size_t bytes_max;       /* a larger delta is delivered without its cells: see step_jump */
+    size_t entry_bytes_max; /* after so many bytes of deltas, the rest of an entry is coalesced */
 };
 
-/* The dot of the running step's writes. */
+/* The dot of the running delta's writes. */
 struct dot step_dot(const struct merge *merge);
-/* The step has changed a cell of `merge->key`, and so takes its stamp. The head has an empty label. */
+/* Records that the current delta changed a cell of `merge->key`, and so uses its timestamp. Empty label: the head. */
 void step_wrote(struct merge *merge, struct iovec label);
-/* The step has joined these records of a step with the vector `after`, and carries their cells too. They are not even
- * noted if the sink has no use for the step, as when a region's own writes come back. step_end must follow. */
+/* Adds to the current delta the cells of joined `records`, from a delta with the vector `after`. Skips them if the sink
+ * doesn't need the delta, as when a region's own writes come back. step_end must follow. */
 void step_relay(struct merge *merge, struct reader records, const struct vector *after);
-/* The step carries all cells of `merge->key`. */
+/* Includes all cells of `merge->key` in the current delta. */
 void step_touch_all(struct merge *merge);
 
-/* Ends the step. `merged`, unless NULL, is the vector after a step that it has merged. */
+/* Ends the delta. `merged`, unless NULL, is the vector after a delta that it has merged. */
 void step_end(struct merge *merge, const struct vector *merged);
-/* A step without cells that raises the vector: a gap for all who have not seen as much. */
+/* Emits a delta that only raises the vector. Receivers that have not seen as much detect a gap. */
 void step_jump(struct merge *merge, const struct vector *vector);
 
-/* The sink gets the running step and the rest of the entry as one step, with the final state of each cell. Nothing that
- * is replicated depends on this. */
+/* The sink gets the running delta and the rest of the entry as one delta, with the final state of each cell. Nothing
+ * that is replicated depends on this. */
 void step_coalesce(struct merge *merge);
-/* Gives that step to the sink. Between steps, and before any cell changes without a step. */
+/* Delivers the coalesced delta to the sink. Call between deltas, and before any cell changes outside a delta. */
 void step_flush(struct merge *merge);
 
-/* What stands before the records of a step. */
+/* What stands before the records of a delta. */
 struct step_header {
     struct vector before; /* the assignments that it covers come without their bytes */
     struct vector needs, after;
 };
 void step_header_read(struct reader *r, struct step_header *header);
 void step_header_skip(struct reader *r);
-/* Has a group with this vector and these contexts seen all that the step builds on? `records` follow the header. */
+/* True if a group with this vector and these contexts has seen all that the delta depends on. */
 bool step_is_mergeable(const struct step_header *header, struct reader records, const struct vector *vector,
                        const struct contexts *contexts);
 

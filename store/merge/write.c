@@ -14,7 +14,7 @@
 /* APPEND and SETRANGE assign the whole string. A longer one travels once for all of an entry's edits. */
 #define EDITED_BYTES_MAX 1024u
 
-/* One command, from before it runs until the cells have followed. */
+/* The state of one write command, from before it runs until its cells have been updated. */
 struct write {
     struct merge *merge;
     const struct store_call *call;
@@ -38,7 +38,7 @@ void merge_note_removed(struct store *store, struct iovec name)
 void merge_note_range(struct store *store, const struct value *value, uint64_t rank, uint64_t n)
 {
     struct place place;
-    /* If all go, so does the key. */
+    /* If all elements are removed, so is the key. */
     for (bool more = n < value->count && value_at(value, rank, &place); more && n-- > 0; more = place_next(&place)) {
         merge_note_removed(store, body_element_name(value->type->type, place.element));
         (void)keyspace_goes_on(store, KEYSPACE_WORK_ELEMENT);
@@ -74,7 +74,7 @@ static void note_old_values(const struct write *w)
 
 /* --- Elements ----------------------------------------------------------------------------------------------------- */
 
-/* The elements of one key that follow. */
+/* The state while the cells of one key's elements are updated. */
 struct following {
     const struct write *write;
     const struct key *body;
@@ -159,7 +159,7 @@ static void follow_elements(struct following *f)
 
 /* --- Keys --------------------------------------------------------------------------------------------------------- */
 
-/* The command has left no body. */
+/* True if the command has removed the body. */
 static bool removes_key(const struct write *w)
 {
     struct merged *key = &w->merge->key;
@@ -178,7 +178,7 @@ static bool removes_key(const struct write *w)
     return replaces && (w->rule.flags & RULE_CONDITIONAL) == 0 && !STORE_PLANT(STORE_PLANT_MERGE_DEL_SKIPS_EXPIRED);
 }
 
-/* How the cells of a key with a body follow. */
+/* Decides how the cells of a key with a body record the write. */
 static enum follow follow_of(const struct write *w, struct iovec name, const struct key *body)
 {
     const struct rule *rule = &w->rule;
@@ -284,7 +284,7 @@ static void note_name_cb(void *ctx, const struct key *key)
     buffer_add_text(ctx, key_name(key));
 }
 
-/* STORE_DATABASES: all of them. */
+/* Records a flush of one database, or of all if `database` is STORE_DATABASES. */
 static void follow_flush(struct merge *merge, unsigned database)
 {
     for (uint64_t position = 0; position < TABLE_CURSOR_END;) {
@@ -378,7 +378,7 @@ void merge_execute(struct store_call *call)
                       .rule = {.follow = FOLLOW_NOTHING},
                       .database = selected,
                       .revision = store->revision};
-    /* The command behind a guard comes here by itself. */
+    /* A command that is wrapped in a guard passes through here again by itself. */
     const char *error =
         (call->command->flags & COMMAND_GUARD) != 0 ? rules_refusal(w.merge, &request) : prepare(&w, &request);
     if (error != NULL) {

@@ -5,7 +5,7 @@
 
 #include "store/merge/state.h"
 
-/* The store has begun to merge: the keys that it has already count as written by the running step. */
+/* Call when the store begins to merge: records its existing keys as written by the current delta. */
 void write_adopt_all(struct merge *merge);
 
 #endif

@@ -21,9 +21,9 @@
 #include "store/value/types.h"
 #include "store/value/value.h"
 
-/* Observers hear nothing of hidden keys. */
+/* The event does not matter: observers are not notified about hidden keys. */
 #define EVENT STORE_EVENT_RESTORE
-/* A table is enlarged by no more keys at once. */
+/* The most keys by which a table is enlarged at once. */
 #define RESERVE_KEYS_MAX (UINT64_C(1) << 26)
 
 /* Each function below that takes a record returns NULL, or what is wrong with it. `key` is what has the record's name,
@@ -38,7 +38,7 @@ static void remove_if_any(struct store *store, struct key *key)
     }
 }
 
-/* A small value says that elements have deadlines. Does the queue of deadlines get a time from them? */
+/* For a small value whose elements have deadlines: true if they give the queue of deadlines a time. */
 static bool has_next_deadline(const struct batch_record *r)
 {
     uint8_t block[offsetof(struct key, rest) + 8 + KEY_DEADLINE_BYTES + 1 + VALUE_SMALL_BYTES];
@@ -79,7 +79,7 @@ static const char *put_whole(struct store *store, const struct batch_record *r, 
     return NULL;
 }
 
-/* A receipt is true wherever it is, so it is not hidden, and stays if the move is aborted. */
+/* An idempotency record is valid in any shard, so it is not hidden, and stays if the move is aborted. */
 static const char *put_receipt(struct store *store, const struct batch_record *r)
 {
     if (r->kind != BATCH_KEY || r->type != KEYSPACE_STRING || r->deadline_ms == KEYSPACE_NO_DEADLINE ||
@@ -141,7 +141,7 @@ static const char *put_deadline(struct store *store, const struct batch_record *
 
 /* --- Records without a key ---------------------------------------------------------------------------------------- */
 
-/* If there is no room, the script is left out: its clients get -NOSCRIPT, and send it again. */
+/* If the script cache is full, the script is left out: its clients get -NOSCRIPT, and send it again. */
 static const char *put_script(struct store *store, const struct batch_record *r)
 {
     const struct iovec argv[] = {arg_of(SCRIPT_TEXT_COMMAND), arg_of("load"), r->body};
@@ -155,7 +155,7 @@ static const char *put_script(struct store *store, const struct batch_record *r)
     return NULL;
 }
 
-/* If there is no room for the definition, it is left out: the next query copies it again, or reports that. */
+/* If the definition does not fit, it is left out: the next query copies it again, or reports that. */
 static const char *put_index(struct store *store, const struct batch_record *r)
 {
     uint64_t versions[SEARCH_INDEXES_MAX];
@@ -223,7 +223,7 @@ static bool has_type_of_cells(const struct key *key)
                                    : type == KEYSPACE_STRING || (kind == HIDDEN_SHELF && type_is_collection(type));
 }
 
-/* A piece of a large collection counts the reset markers of its own elements. */
+/* A chunk of a large collection counts the reset markers of its own elements. */
 static const char *apply_to_cells(struct store *store, const struct batch_record *r)
 {
     const bool recounts = r->kind != BATCH_DELTA && r->kind != BATCH_DEADLINE;

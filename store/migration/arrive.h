@@ -1,4 +1,4 @@
-/* Inside store/: applies the batches of a migration that is no move (send.h). */
+/* Inside store/: applies the batches of a migration of chosen keys (send.h), as opposed to a move of slots. */
 #ifndef LOCKSTEP_STORE_MIGRATION_ARRIVE_H
 #define LOCKSTEP_STORE_MIGRATION_ARRIVE_H
 
@@ -6,7 +6,7 @@
 
 /* Sees each record before it is applied, and may change it. Returns NULL, or why it is refused. */
 typedef const char *arrive_check_cb(const void *ctx, struct batch_record *record);
-/* Within an entry. Returns NULL, or the error; the records before it have been applied. */
+/* Applies a batch, within an entry. Returns NULL or an error; the records before an error have been applied. */
 const char *arrive_apply(struct store *store, struct iovec batch, arrive_check_cb *check, const void *ctx);
 /* The batch without its header. */
 struct iovec arrive_records(struct iovec batch);

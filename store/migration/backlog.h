@@ -1,5 +1,5 @@
-/* Inside store/: the keys that a migration keeps track of, by name. Those of which something is still to be sent stand
- * in a queue. The others are large values: it is known what the target has of them. Knows nothing of batches. */
+/* Inside store/: the keys that a migration tracks, by name. Keys with unsent changes are in a queue. The other ones are
+ * large values, for which it records what the target already has. Knows nothing of batches. */
 #ifndef LOCKSTEP_STORE_MIGRATION_BACKLOG_H
 #define LOCKSTEP_STORE_MIGRATION_BACKLOG_H
 
@@ -12,10 +12,10 @@
 struct tracked {
     /* public */
     struct delta_sender *delta; /* of a large collection, or NULL; freed with this */
-    struct pages pages;         /* of a long string; the same */
+    struct pages pages;         /* of a long string; freed with this */
     bool is_compressed;         /* the pages are of a compressed string, so an edit changes all of them */
-    uint64_t pass_bytes;        /* of a large value that the walk has met: what it sends in this pass, ... */
-    uint64_t unwalked_bytes;    /* ... and what is left of that. 0: the walk is done with it */
+    uint64_t pass_bytes;        /* of a large value that the scan has reached: the bytes to send in this pass */
+    uint64_t unwalked_bytes;    /* the unsent part of `pass_bytes`; 0: the scan is done with the key */
     /* public, read only */
     unsigned database;
     struct iovec name;
@@ -41,9 +41,9 @@ void backlog_fini(struct backlog *backlog);
 struct tracked *backlog_track(struct backlog *backlog, unsigned database, struct iovec name, uint64_t hash);
 /* Frees a key that is not in the queue. */
 void backlog_forget(struct backlog *backlog, struct tracked *tracked);
-/* About so many bytes are to be sent of the key. It goes to the end of the queue, unless it has a place there. */
+/* Records that about `bytes` of the key are to be sent, and appends it to the queue unless it is queued already. */
 void backlog_push(struct backlog *backlog, struct tracked *tracked, uint64_t bytes);
-/* Is the key in the queue? */
+/* True if the key is in the queue. */
 static inline bool backlog_has(const struct tracked *tracked)
 {
     return tracked->bytes != 0;

@@ -18,12 +18,12 @@
 #define BATCH_RECORD_BYTES_MAX (BATCH_RECORD_BYTES + 8u)
 
 enum batch_kind {
-    BATCH_KEY = 1,  /* a string, lock, small collection or receipt. The body is its value, as in snapshots */
+    BATCH_KEY = 1,  /* a string, lock, small collection or idempotency record. Body: its value, as in snapshots */
     BATCH_REMOVE,   /* no body */
-    BATCH_ZEROS,    /* the key becomes a string of zeros. The body is their number, in 8 bytes */
-    BATCH_RANGE,    /* an offset of 8 bytes, and what the string has there. It may grow by that */
-    BATCH_DELTA,    /* a piece of a large collection (store/value/delta.h) */
-    BATCH_DEADLINE, /* the key's own deadline; no body. Type KEY_COMPRESSED: its ranges were of that form */
+    BATCH_ZEROS,    /* the key becomes a string of zero bytes. The body is its length, in 8 bytes */
+    BATCH_RANGE,    /* overwrites or extends a string. The body is an 8-byte offset, then the bytes */
+    BATCH_DELTA,    /* a chunk of a large collection (store/value/delta.h) */
+    BATCH_DEADLINE, /* sets the key's deadline; no body. Type KEY_COMPRESSED: its ranges were compressed */
     BATCH_SCRIPT,   /* no name. The body is a text of SCRIPT LOAD */
     BATCH_RESERVE,  /* no name. The body is the number of keys that the database is about to get, in 8 bytes */
     BATCH_INDEX     /* the name is the versions of all indexes, 8 bytes each. The body is one's definition, if any */
@@ -35,7 +35,7 @@ struct batch_record {
     struct iovec name, body;
 };
 
-/* Everything before the body. Gives the end. */
+/* Writes the record's header and name, but not its body. Returns the end of what was written. */
 static inline uint8_t *batch_record_encode(uint8_t *to, const struct batch_record *record)
 {
     const bool has_deadline = record->deadline_ms != KEYSPACE_NO_DEADLINE;

@@ -9,11 +9,11 @@
 #include "store/slots/table.h"
 
 #define HEAD_WORDS 3u
-/* Of one call: keys and segments that it looks at, and bytes of the names and keys that it finds. */
+/* Limits of one call: the keys and segments that it visits, and the bytes of the names and keys that it finds. */
 #define LOOKS_MAX 2048u
 #define NAME_BYTES_MAX ((size_t)32 * 1024)
 #define KEY_BYTES_MAX ((uint64_t)256 * 1024)
-/* Room for the keys that the walk visits after it was told to stop. Any further ones are found by the next walk. */
+/* Spare arguments for keys that the scan visits after it was asked to stop. The next scan finds any further ones. */
 #define SPARE_WORDS 8u
 
 struct search {

@@ -52,7 +52,7 @@ void pages_fini(struct pages *pages)
 void pages_mark(struct pages *pages, size_t at, size_t len)
 {
     if (at >= pages->len) {
-        return; /* what is behind the target's end is sent anyway */
+        return; /* bytes beyond the target's end are sent anyway */
     }
     const size_t end = pages_of(len < pages->len - at ? at + len : pages->len);
     for (size_t page = at / PAGE_BYTES; page < end; page++) {

@@ -20,9 +20,9 @@ struct pages {
 
 /* The target gets a string of `len` zeros. False: out of memory. */
 bool pages_init(struct pages *pages, size_t len);
-/* Leaves all zeros. */
+/* Frees the bitmap, and zeroes the struct. */
 void pages_fini(struct pages *pages);
-/* These bytes of the source's string were written. */
+/* Marks the pages of these bytes as dirty, after a write to the source's string. */
 void pages_mark(struct pages *pages, size_t at, size_t len);
 /* The bytes that the target lacks of a string that has `len` now, which is at least pages.len. */
 size_t pages_left(const struct pages *pages, size_t len);
@@ -30,7 +30,7 @@ size_t pages_left(const struct pages *pages, size_t len);
 struct page_range {
     size_t at, len;
 };
-/* Some of these bytes, which count as sent: at most `bytes_max`, or one page. False: out of memory. */
+/* Picks the next unsent range, of at most `bytes_max` or one page, and marks it as sent. False: out of memory. */
 bool pages_take(struct pages *pages, size_t len, size_t bytes_max, struct page_range *range);
 
 #endif

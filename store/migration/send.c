@@ -1,11 +1,11 @@
 /* The source of a move. A step does the first of these that has work:
  *
- * 1. It encodes loaded scripts, and the definitions of indexes whenever they have changed.
- * 2. It walks the tables in the order of their cursors, and encodes small keys at once. Large ones go to the backlog.
- * 3. It encodes keys of the backlog as they are now: small ones whole, and of large ones a piece at a time.
+ * 1. It encodes loaded scripts, and the definitions of indexes whenever they have changed. 2. It walks the tables in
+ * the order of their cursors, and encodes small keys at once. Large ones go to the backlog. 3. It encodes keys of the
+ * backlog as they are now: small ones whole, and of large ones a chunk at a time.
  *
  * A change to a key behind the walk puts its name into the backlog, so many changes of a key are sent as one. If the
- * backlog is long, 2 and 3 take turns. */
+ * backlog is long, 2 and 3 alternate. */
 #include "store/migration/send.h"
 
 #include <assert.h>
@@ -20,14 +20,14 @@
 #include "store/search/catalog.h"
 #include "store/slots/table.h"
 
-/* The work of a step, in bytes that are copied; and what else counts as such. */
+/* The work of one step, in bytes copied; and what other work counts as in bytes. */
 #define STEP_WORK (256 * 1024)
 #define KEY_WORK 128
 #define PIECE_WORK 8192
-/* Bounds of a piece of a large value, which is half a batch. Longer strings are large values. */
+/* Bounds of a chunk of a large value, which is half a batch. Longer strings are large values. */
 #define PIECE_BYTES_MIN ((size_t)1024)
 #define PIECE_BYTES_MAX ((size_t)128 * 1024)
-/* Of smaller values nothing is remembered: a change sends them again. */
+/* No progress is tracked for values below this size: a change sends them again in full. */
 #define REMEMBERED_BYTES_MIN ((uint64_t)32 * 1024)
 /* The walk leaves every other step to a longer backlog, and all steps to more large values that it has met. */
 #define BACKLOG_BYTES_SHORT ((uint64_t)1024 * 1024)
@@ -66,7 +66,7 @@ struct store_migration {
 
 /* --- Records ------------------------------------------------------------------------------------------------------ */
 
-/* Where the body goes of a record that is added next, with room for its length. NULL: out of memory. */
+/* Reserves space for the next record, and returns where its body is to be written. NULL: out of memory. */
 static uint8_t *body_room(struct store_migration *m, const struct batch_record *record)
 {
     const size_t needed = m->len + BATCH_RECORD_BYTES_MAX + record->name.iov_len + record->body.iov_len;
@@ -83,7 +83,7 @@ static uint8_t *body_room(struct store_migration *m, const struct batch_record *
     return batch_record_encode(m->batch + m->len, record);
 }
 
-/* The body is in its room already. */
+/* Adds a record whose body has been written to the space from body_room. */
 static void add_written(struct store_migration *m, const struct batch_record *record)
 {
     const size_t len = (size_t)(batch_record_encode(m->batch + m->len, record) - m->batch) + record->body.iov_len;
@@ -157,7 +157,7 @@ static uint64_t bytes_left(const struct tracked *tracked, const struct key *key)
                                     : key_value_bytes(key);
 }
 
-/* Something is to be sent of `key`; NULL: its removal. What the walk has met is no change, and hardly counts. */
+/* Queues a key for sending, or its removal if `key` is NULL. Data that the scan has found hardly counts as backlog. */
 static void enqueue(struct store_migration *m, struct tracked *tracked, const struct key *key)
 {
     const uint64_t bytes = tracked->unwalked_bytes == 0 ? bytes_left(tracked, key) : 0;
@@ -165,7 +165,7 @@ static void enqueue(struct store_migration *m, struct tracked *tracked, const st
     backlog_push(&m->backlog, tracked, BATCH_RECORD_BYTES + tracked->name.iov_len + bytes);
 }
 
-/* The two functions below add a piece. True: the target's value is equal then. */
+/* The two functions below add one chunk. They return true if the target's value is then up to date. */
 
 static bool add_of_collection(struct store_migration *m, struct tracked *tracked, const struct key *key)
 {
@@ -231,7 +231,7 @@ static bool add_of_key(struct store_migration *m, struct tracked *tracked, const
         add_whole(m, tracked->database, key);
         return true;
     }
-    if (is_equal && tracked->database != DATABASE_RECEIPTS) { /* a receipt expires by itself */
+    if (is_equal && tracked->database != DATABASE_RECEIPTS) { /* an idempotency record expires by itself */
         record.deadline_ms = key != NULL ? key_deadline_get(key) : KEYSPACE_NO_DEADLINE;
         add(m, &record);
         m->keys += key != NULL;
@@ -272,7 +272,7 @@ static void backlog_step(struct store_migration *m)
     }
 }
 
-/* A receipt goes with the slot of its first key. If it doesn't tell that key, or only its beginning, it always goes. */
+/* An idempotency record moves with the slot of its first key. If it lacks that key's full name, it is always sent. */
 static bool moves(const struct store_migration *m, unsigned database, const struct key *key)
 {
     if (m->choice.wants != NULL) {
@@ -335,7 +335,7 @@ static bool walk_cb(void *ctx, struct key *key)
     return goes_on(m) && m->n_unwalked < UNWALKED_MAX;
 }
 
-/* Receipts are not counted by slot, and are taken to be spread evenly. */
+/* Idempotency records are not counted by slot, and are taken to be spread evenly. */
 static uint64_t keys_to_send(const struct store_migration *m, unsigned database)
 {
     const struct slots *slots = m->store->slots;
@@ -400,8 +400,8 @@ static void scripts_step(struct store_migration *m)
 
 /* --- Indexes ----------------------------------------------------------------------------------------------------- */
 
-/* So the target indexes the keys as they arrive, and their postings count against its memory while the move can still
- * fail. The first shard takes no definitions: it has the catalog. */
+/* Sends the definitions early, so that the target indexes keys as they arrive, and their postings count against its
+ * memory while the move can still fail. The first shard takes no definitions: it has the catalog. */
 static void indexes_step(struct store_migration *m)
 {
     uint64_t versions[SEARCH_INDEXES_MAX];

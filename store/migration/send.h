@@ -1,13 +1,13 @@
-/* Inside store/: what the keyspace tells a migration (store/migration.h), and migrations of chosen keys. */
+/* Inside store/: the keyspace's notifications to a migration (store/migration.h), and migrations of chosen keys. */
 #ifndef LOCKSTEP_STORE_MIGRATION_SEND_H
 #define LOCKSTEP_STORE_MIGRATION_SEND_H
 
 #include "store/migration.h"
 
-/* A mutation of a key of the selected database ends. */
+/* Called at the end of each mutation of a key in the selected database. */
 void migration_changed(struct store_migration *migration, const struct key *key, enum store_event event,
                        bool is_removed);
-/* All keys are about to go, without a mutation for each. */
+/* Called before all keys are removed at once, without a mutation for each. The migration is then broken. */
 void migration_break(struct store_migration *migration);
 
 /* Chooses keys and idempotency records, in place of the slots of a move. */
@@ -19,8 +19,7 @@ struct migration_choice {
 };
 /* As store_migration_begin, without scripts. It is broken if the store has another migration, or begins one. */
 struct store_migration *migration_begin_for(struct store *store, const struct migration_choice *choice);
-/* From now on only time changes the keys, which it will do to their copies, too. So no further key enters the backlog.
- */
+/* Call when only expiry can still change the keys. Their copies expire too, so no further key enters the backlog. */
 void migration_seal(struct store_migration *migration);
 
 #endif

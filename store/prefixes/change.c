@@ -103,7 +103,7 @@ static void search_prepared(struct store *store, struct search *search)
     store_entry_reader_fini(&reader);
 }
 
-/* Does a live key of any database belong to the prefix? Looks at all keys. Receipts go with the prefix. */
+/* True if a live key of any database has the prefix. Scans all keys. Idempotency records don't count. */
 static bool has_keys(struct store *store, struct iovec prefix)
 {
     struct search search = {.prefixes = &store->prefixes, .prefix = prefix};
@@ -122,7 +122,7 @@ static bool has_keys(struct store *store, struct iovec prefix)
     return search.found;
 }
 
-/* With shards only a conversion takes them along: the other group may have their slots in another shard. */
+/* With shards, only a conversion moves idempotency records: the other group may have their slots in another shard. */
 static bool has_receipts(struct store *store, struct iovec prefix)
 {
     struct search search = {.prefixes = &store->prefixes, .prefix = prefix};
@@ -171,7 +171,7 @@ static bool read_counters(struct store_call *call, unsigned at, uint64_t *revisi
     return true;
 }
 
-/* Replies the error if the row can't be. */
+/* Validates the row, and replies with the error if it is malformed. */
 static bool check_row(struct store_call *call, const struct store_prefix *row)
 {
     if (!prefix_is_valid(row)) {
@@ -189,8 +189,8 @@ static struct store_prefix row_of_pair(const struct iovec *pair)
         .prefix = pair[0], .state = here ? STORE_PREFIX_OPEN : STORE_PREFIX_AWAY, .group = pair[1]};
 }
 
-/* Pairs of prefix and group, up to the last argument. Each prefix must begin with `within`. The table needs room for
- * them and `other_rows`. */
+/* Pairs of prefix and group, up to the last argument. Each prefix must begin with `within`. The table needs capacity
+ * for them and `other_rows`. */
 static bool check_pairs(struct store_call *call, unsigned first, struct iovec within, unsigned other_rows)
 {
     if ((call->argc - first) % 2 != 0) {
@@ -214,7 +214,7 @@ static bool check_pairs(struct store_call *call, unsigned first, struct iovec wi
     return true;
 }
 
-/* The prefix is frozen, by the change with the revision that the command gives. */
+/* Finds the prefix's row, if it is frozen by the change whose revision the command names. */
 static bool find_frozen(struct store_call *call, struct store_prefix *row)
 {
     uint64_t revision;
@@ -394,7 +394,7 @@ static void receive(struct store_call *call)
     open_after(call, revision, token, merges ? call->argv[PAIRS + 2] : (struct iovec){0}, PAIRS + 2 + merges);
 }
 
-/* Nobody has the keys: the prefix was given to a group that this cluster does not have, which its leader knows. */
+/* Takes back a prefix whose keys nobody has: its leader knows that the cluster lacks the group that it was given to. */
 static void take(struct store_call *call)
 {
     struct store_prefix row;
@@ -467,8 +467,8 @@ static void all(struct store_call *call)
     reply_ok(call);
 }
 
-/* Has this group taken a later table? Its rows have the revision of that table, unless they were received earlier. The
- * end of a freeze by time has no revision of its own. */
+/* True if this group has taken a later table. Its rows have the revision of that table, unless they were received
+ * earlier. The end of a freeze by time has no revision of its own. */
 static bool is_outdated(const struct prefixes *prefixes, uint64_t revision, bool freezes)
 {
     const uint64_t known = prefixes->oldest;
@@ -500,7 +500,7 @@ static struct store_prefix followed_row(const struct store_call *call, unsigned 
     return row;
 }
 
-/* Each new leader of the first shard sends the table again. Observers hear only of one that differs. */
+/* Each new leader of the first shard sends the table again. Observers are notified only of a table that differs. */
 static void follow(struct store_call *call)
 {
     enum { REVISION = 2, FROZEN = 4, ROWS };
@@ -548,7 +548,7 @@ static void follow(struct store_call *call)
     reply_ok(call);
 }
 
-/* A new cluster was made from the content of one group. */
+/* A new cluster was made from the dataset of one group. */
 static void only(struct store_call *call)
 {
     if (call->store->settings.n_markers > 0 && call->store->merge == NULL) {

@@ -1,4 +1,4 @@
-/* Asks the table of prefixes about the keys that a request names. */
+/* Checks the keys of a request against the table of prefixes. */
 #include "store/command.h"
 #include "store/keyspace/state.h"
 #include "store/plant.h"

@@ -20,7 +20,7 @@ static bool is_given_to(const struct store_prefix *row, struct iovec name)
            (merges ? store_merge_rules_of(row->group) != 0 : is_same(row->group, name));
 }
 
-/* Is the prefix in no hands yet? Here its keys still belong to somebody else. */
+/* True if the receiver has not opened the prefix yet: in its table the keys still belong to another group. */
 static bool is_closed(const struct store *receiver, struct iovec prefix)
 {
     struct store_prefix row;

@@ -27,7 +27,7 @@ static bool follows_first_shard(const struct store *store)
     return store_is_sharded(store) && store_shard(store) != 0 && store->prefixes.n > 0;
 }
 
-/* The rows of a further shard keep the first shard's revision: by its own, all later tables could seem outdated. */
+/* A secondary shard's rows keep the first shard's revision: by its own, all later tables could seem outdated. */
 static bool put(struct store *store, struct store_prefix row)
 {
     struct store_prefix known;
@@ -131,7 +131,7 @@ uint64_t store_succession_revision(uint64_t revision, uint64_t known_ms, uint64_
     return by_clock > lifted ? by_clock : lifted;
 }
 
-/* 0: never, or at an unknown time. */
+/* When the revision was last lifted; 0 if never, or at an unknown time. */
 static uint64_t lifted_ms_of(const struct store *store)
 {
     uint64_t time_ms;
@@ -139,7 +139,7 @@ static uint64_t lifted_ms_of(const struct store *store)
     return store_setting_number(store, LIFTED_SETTING, &time_ms) ? time_ms : 0;
 }
 
-/* Without room, the next lift may add a margin that it does not need. */
+/* If the settings are full, the next lift may add a margin that it does not need. */
 static void note_lift(struct store *store, uint64_t time_ms)
 {
     char text[24];

@@ -1,5 +1,5 @@
-/* Inside store/: the table of prefixes (store/prefixes.h). Owns the rows, and finds the one that decides about a key.
- * Knows nothing of keys in the store, and of commands. */
+/* Inside store/: the table of prefixes (store/prefixes.h). Owns the rows, and finds the longest prefix that matches a
+ * key. Knows nothing of the store's keys or of commands. */
 #ifndef LOCKSTEP_STORE_PREFIXES_TABLE_H
 #define LOCKSTEP_STORE_PREFIXES_TABLE_H
 
@@ -19,7 +19,7 @@ struct prefixes {
     unsigned capacity;
 };
 
-/* Has another group given the prefix? Then the row's revision says when, and the change feed begins there. */
+/* True if another group assigned the prefix to this one. The row's revision is then where its change feed begins. */
 static inline bool prefix_was_received(const struct store_prefix *row)
 {
     return row->state == STORE_PREFIX_OPEN && row->prefix.iov_len > 0;
@@ -30,14 +30,14 @@ void prefixes_fini(struct prefixes *prefixes);
 /* Takes the rows of `other`, which is left empty. */
 void prefixes_replace(struct prefixes *prefixes, struct prefixes *other);
 
-/* May there be such a row? Checks its bounds, the name of the group, and that it has what its state needs. */
+/* True if the row is well-formed: its lengths, its group name, and the fields that its state needs. */
 bool prefix_is_valid(const struct store_prefix *row);
-/* Adds a valid row, or replaces the one of the same prefix. A new one needs room: n < STORE_PREFIXES_MAX. Aborts when
+/* Adds a valid row, or replaces the one of the same prefix. A new one requires n < STORE_PREFIXES_MAX. Aborts when
  * memory is exhausted: a replica that skips an operation has diverged. */
 void prefixes_put(struct prefixes *prefixes, const struct store_prefix *row);
 /* Remove a row that is there. */
 void prefixes_remove(struct prefixes *prefixes, struct iovec prefix);
-/* Remove frozen rows whose time has come. */
+/* Removes the frozen rows whose `until_ms` has been reached. */
 void prefixes_thaw(struct prefixes *prefixes, uint64_t time_ms);
 
 bool prefixes_at(const struct prefixes *prefixes, unsigned i, struct store_prefix *row);

@@ -36,7 +36,7 @@ static int fail(lua_State *lua, const char *text)
 
 /* --- Commands ----------------------------------------------------------------------------------------------------- */
 
-/* As "%.17g" does, which takes long. Gives the length. */
+/* Formats a number as "%.17g" does, which is slow. Returns the length. */
 static size_t write_number(double value, char digits[64])
 {
     const double largest = 1e15;
@@ -62,8 +62,8 @@ static bool read_args(lua_State *lua, struct iovec *argv, int argc)
     return true;
 }
 
-/* From this level on, commands that would wait reply at once, as in a transaction. Below it most of them are refused.
- */
+/* From this feature level on, commands that would wait reply at once, as in a transaction. Below it most of them are
+ * refused. */
 #define LEVEL_BLOCKING 8u
 
 /* BLPOP and its relatives, but for BLMPOP and BZMPOP. */
@@ -94,8 +94,8 @@ static bool has_block_option(const struct store_command *command, const struct i
     return at + 1 < argc;
 }
 
-/* Is it a transfer that was made before? It adds nothing, and its client must hear of it. The ledger is in the overlay
- * if a command of this trial has touched it, and otherwise beneath. */
+/* True if the command repeats an earlier ledger transfer. That adds no data, and its client must learn the outcome. The
+ * ledger is in the overlay if a command of this speculation has touched it, and otherwise in the store beneath. */
 static bool is_repeated(const struct store_scripts *s, const struct store_command *command, const struct iovec *argv,
                         unsigned argc)
 {
@@ -103,7 +103,7 @@ static bool is_repeated(const struct store_scripts *s, const struct store_comman
            ledger_repeats(s->store, s->overlay.origins[s->database], command, argv, argc);
 }
 
-/* Scripts can catch such an error. One that fails after it leaves nothing behind (eval_command). */
+/* Scripts can catch such an error. A script that fails after one has no effects (eval_command). */
 static const char *refuse(lua_State *lua, const char *error)
 {
     interpreter_engine(lua)->refusal = error;
@@ -123,7 +123,7 @@ static const char *check_of_node(const struct store_script_node *node, const str
     return is_allowed ? NULL : "This Redis command is not allowed from script";
 }
 
-/* NULL: it may run. */
+/* Returns the error if the script may not call this command, else NULL. */
 static const char *check(lua_State *lua, const struct store_command *command, const struct iovec *argv, unsigned argc)
 {
     struct store_scripts *s = interpreter_engine(lua);
@@ -187,7 +187,7 @@ static bool run_time(struct store_scripts *s, const struct iovec *argv, unsigned
     return true;
 }
 
-/* Holds for the rest of the script. */
+/* SELECT in a script stays in effect for the rest of the script. */
 static bool run_select(struct store_scripts *s, const struct iovec *argv, unsigned argc, struct store_reply *reply)
 {
     static const char not_integer[] = "ERR value is not an integer or out of range";
@@ -207,7 +207,7 @@ static bool run_select(struct store_scripts *s, const struct iovec *argv, unsign
     return true;
 }
 
-/* Is it TIME or SELECT? The script engine answers them by itself. */
+/* True for TIME and SELECT, which the script engine executes by itself. */
 static bool is_own(const struct iovec *argv, unsigned argc)
 {
     return (argc == 1 && arg_is(argv[0], "time")) || (argc == 2 && arg_is(argv[0], "select"));

@@ -9,7 +9,7 @@
 
 /* Replies of commands are nested less deeply, even those that mirror a JSON document. */
 #define COMMAND_DEPTH_MAX 136u
-/* Tables that a script returns may be. */
+/* The deepest nesting of tables that a script may return. */
 #define RETURN_DEPTH_MAX 1000u
 
 /* --- To Lua ------------------------------------------------------------------------------------------------------- */
@@ -29,7 +29,7 @@ static void push_field(lua_State *lua, const char *name, struct iovec text)
     lua_setfield(lua, -2, name);
 }
 
-/* As a client gets it: in one line. */
+/* Pushes an error as a client would get it: in one line. */
 static void push_error(lua_State *lua, struct iovec text)
 {
     luaL_Buffer line;
@@ -174,7 +174,7 @@ void convert_to_lua(lua_State *lua, const struct reply_record *record, int proto
 
 /* --- From Lua ----------------------------------------------------------------------------------------------------- */
 
-/* A table whose elements are being given. It is on the stack, and above it the last key of a map or set. */
+/* A table that is being written to the reply. It is on the stack, and above it the last key of a map or set. */
 struct giving {
     enum store_aggregate kind;
     int next; /* of an array */
@@ -194,7 +194,7 @@ static bool push_kind(lua_State *lua, const char *name, int type)
     return false;
 }
 
-/* A line can't hold ends of lines. */
+/* A status reply can't contain line breaks. */
 static void give_status(lua_State *lua, struct store_reply *reply)
 {
     luaL_Buffer line;
@@ -209,7 +209,7 @@ static void give_status(lua_State *lua, struct store_reply *reply)
     lua_pop(lua, 1);
 }
 
-/* Is the table on top of the stack one value? Then it is given. */
+/* If the table on top of the stack stands for a single value, replies with it and returns true. */
 static bool give_special(lua_State *lua, struct store_reply *reply)
 {
     size_t len;
@@ -260,7 +260,7 @@ static size_t count_elements(lua_State *lua)
     }
 }
 
-/* The table on top of the stack: give its head. For a map or set, the table inside takes its place. */
+/* Writes the header for the table on top of the stack. For a map or set, the inner table replaces it there. */
 static struct giving begin_table(lua_State *lua, struct store_reply *reply)
 {
     struct giving g = {.kind = STORE_ARRAY, .next = 1};

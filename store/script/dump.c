@@ -32,7 +32,7 @@ void functions_dump(struct store_scripts *s, struct reply_record *reply)
     free(data);
 }
 
-/* False: the error is given. */
+/* False: an error has been replied. */
 static bool restore_one(struct store_scripts *s, struct rdb_reader *reader, bool replaces, struct reply_record *reply)
 {
     const struct library_options options = {.replaces = replaces, .is_restore = true};
@@ -61,7 +61,7 @@ struct restore {
     bool keeps; /* false: the changes are undone in any case */
 };
 
-/* All libraries or none. False: the error is given. */
+/* Restores all libraries or none. False: an error has been replied. */
 static bool restore_all(struct store_scripts *s, struct restore r, struct reply_record *reply)
 {
     struct libraries_before before;

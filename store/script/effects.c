@@ -1,7 +1,9 @@
-/* The effects of a request: commands that repeat in the log what the trial has done, and the checksum of their replies.
+/* The effects of a request: commands that repeat in the log what the speculation has done, and the checksum of their
+ * replies.
  *
- * A trial can't know how far the expiry of its entry will get. So it takes all steps (store/overdue.h) that are due in
- * a key before it uses the key, and logs them. A step that the entry has taken already then does nothing. */
+ * A speculation can't know how far the expiry of its entry will get. So it executes all expiry ops (store/overdue.h)
+ * that are due in a key before it uses the key, and logs them. An op that the entry has executed already then does
+ * nothing. */
 #include <assert.h>
 
 #include "store/arg.h"
@@ -36,7 +38,7 @@ static uint64_t hash_of_ok(void)
     return hash.value;
 }
 
-/* The first effect of a participant, unless its trial has the coordinator's time. */
+/* The first effect of a participant, unless its speculation has the coordinator's time. */
 static void add_origin(struct store_scripts *s)
 {
     const struct iovec argv[] = {arg_of("lockstep.origin"), {&s->overlay.store->origin_ms, sizeof(uint64_t)}};
@@ -84,7 +86,7 @@ static bool is_due(const struct store *store, struct iovec name)
     return key != NULL && value_next_deadline(key) <= store->time_ms;
 }
 
-/* True: the trial has failed, and the host logs the steps in entries of their own. */
+/* True: the speculation has failed, and the host logs the expiry ops in entries of their own. */
 static bool leave_to_host(struct store_scripts *s, struct iovec name)
 {
     const unsigned database = s->overlay.origins[s->overlay.store->selected];
@@ -105,7 +107,7 @@ void effects_settle_cb(void *ctx, const struct key *key, struct iovec name)
     if (STORE_PLANT(STORE_PLANT_TRIAL_UNSETTLED) || STORE_PLANT(STORE_PLANT_TRIAL_UNCHECKED)) {
         return;
     }
-    if (s->runs_plain) { /* its record has no place for steps */
+    if (s->runs_plain) { /* its record can't contain expiry ops */
         s->spoiled = true;
         return;
     }

@@ -1,6 +1,6 @@
 /* Inside store/: the parts of the script engine, and what they share.
  *
- *   trial        runs requests on the overlay
+ *   speculation  runs requests on the overlay
  *   effects      what the log gets of a request
  *   reach        which slots a request may use
  *   eval         the commands of clients: EVAL, EVALSHA, SCRIPT
@@ -24,14 +24,14 @@
 #include "store/script/overlay.h"
 #include "store/script/texts.h"
 
-/* Of one engine: everything that scripts hold at one time, and the compiled ones. */
+/* The memory limit of one engine, for the live data of scripts and for compiled scripts. */
 #define SCRIPT_MEMORY_MAX ((size_t)256 * 1024 * 1024)
-/* The host is asked after so many steps of the interpreter, and more often if there is a longer block of memory than
- * this: one step may compare two strings of that length. */
+/* The host is polled after this many Lua instructions, and more often if a block of memory is longer than
+ * SCRIPT_SHORT_BYTES: one instruction may compare two strings of that length. */
 #define SCRIPT_STEPS_PER_ASK 10000
 #define SCRIPT_SHORT_BYTES ((size_t)4096)
 
-/* The SHA-1 of a text, by another hash. */
+/* A cache entry: the SHA-1 of a script's text, found by a cheaper hash. */
 struct script_sum {
     uint64_t hash;
     char sha[SCRIPT_SHA_BYTES];
@@ -42,27 +42,27 @@ struct store_scripts {
     struct store *store;
     struct store_script_host host;
     struct overlay overlay;
-    /* The trial. */
+    /* State of the current speculation. */
     struct store_trial trial;
-    struct ahead ahead;         /* if the trial has `data` */
-    bool spoiled;               /* the overlay may differ from what the log will make: no script looks at it */
+    struct ahead ahead;         /* if the speculation has `data` */
+    bool spoiled;               /* the overlay may differ from what applying the log will give: no script may use it */
     bool has_used_variables;    /* a function with upvalues was called, whose changes nothing can undo */
     bool runs_plain;            /* the request that runs is logged as it is */
-    bool texts_flushed;         /* the scripts of the store are gone */
-    bool libraries_copied;      /* those of the overlay count, not those of the store */
+    bool texts_flushed;         /* the speculation has flushed the store's scripts */
+    bool libraries_copied;      /* the overlay's libraries are in use, not the store's */
     struct store_batch effects; /* of the request that runs */
-    unsigned n_incidental;      /* among them: steps, the origin, and see overlay.has_only_demanded */
+    unsigned n_incidental;      /* effects that are expiry ops, the origin, or as in overlay.has_only_demanded */
     uint32_t checksum;          /* of their replies */
-    bool effects_lost;          /* they are too many */
+    bool effects_lost;          /* the effects have exceeded their size limit */
     uint64_t overlay_reserved;  /* overlay_bytes when the host was last asked for memory */
     struct store_script_caller caller;
     unsigned slot;                       /* store_request_slot of the request that runs, in a sharded store */
     bool has_written;                    /* the request that runs has executed a write command */
-    bool has_read_time;                  /* ... or TIME */
+    bool has_read_time;                  /* the running request has executed TIME */
     struct script_sum sums[SCRIPT_SUMS]; /* of texts that were evaluated */
     /* The interpreter. */
     lua_State *lua;         /* NULL: made for the next script */
-    size_t lua_bytes, work; /* held; taken and given back since the host was last asked */
+    size_t lua_bytes, work; /* bytes in use; bytes allocated and freed since the host was last polled */
     size_t longest;         /* bytes: no string is longer */
     lua_State *current;     /* the coroutine that runs */
     bool closing;           /* nothing runs, and the host is not asked */
@@ -73,7 +73,7 @@ struct store_scripts {
     /* The script that runs. */
     const struct store_queued *fcall; /* its command, if it is a function; else NULL */
     const char *ended;                /* why the script must end: its error reply. Scripts can't catch this */
-    const char *refusal;              /* the last error that it got for a limit that Redis does not have; NULL: none */
+    const char *refusal;              /* its last error for exceeding a limit that Redis does not have; NULL: none */
     bool read_only;                   /* it may not write */
     unsigned database;                /* selected by the script */
     uint64_t random;                  /* state of math.random */
@@ -84,23 +84,23 @@ struct store_scripts {
     enum store_reach reach;
     unsigned request, n_requests; /* the number of the one that runs, and how many have begun */
     struct store_failure failure;
-    bool writes;              /* a request of the trial has effects, or may get some in another shard */
+    bool writes;              /* a request of the speculation has effects, or may get some in another shard */
     struct cross cross;       /* at the coordinator */
-    bool serves;              /* the trial is a participant's ... */
-    struct slot_set locks;    /* ... and has used these slots */
+    bool serves;              /* the speculation is a participant's */
+    struct slot_set locks;    /* the slots that a participant's speculation has used */
     uint32_t served_checksum; /* of the effects of all its requests */
 };
 
-/* --- trial -------------------------------------------------------------------------------------------------------- */
+/* --- speculation -------------------------------------------------------------------------------------------------- */
 
 /* Execute a command on the overlay, and note its effects. */
 void trial_command(struct store_scripts *s, const struct store_command *command, const struct store_queued *words,
                    struct store_reply *reply);
 
-/* Must a command that adds so many bytes be refused? Never in a request that has written: it would stay half done. */
+/* True if a command that adds `bytes` must be refused. Never once the request has written: it would stay half done. */
 bool trial_is_full(struct store_scripts *s, uint64_t bytes);
 size_t trial_argument_bytes(const struct iovec *argv, unsigned argc);
-/* Forgets why the last request has ended. */
+/* Clears the reason for which the last request was aborted. */
 void trial_resume(struct store_scripts *s);
 extern const char trial_reads_too_much[];
 
@@ -108,10 +108,10 @@ extern const char trial_reads_too_much[];
 
 /* Adds a command to the effects, with the hash of its reply (store/entry/checksum.h). */
 void effects_log(struct store_scripts *s, const struct store_request *command, uint64_t reply_hash);
-/* The same for a command that must reply OK. */
+/* As effects_log, for a command that must reply OK. */
 void effects_log_ok(struct store_scripts *s, const struct store_request *command);
 void effects_clear(struct store_scripts *s);
-/* Adds them to an entry as one record, as store_batch_add_effects does. */
+/* Appends the request's effects to an entry as one record, as store_batch_add_effects does. */
 enum store_status effects_add_to(const struct store_scripts *s, struct store_batch *to,
                                  const struct store_pause *pause);
 /* For overlay.settle; `ctx` is the engine. */
@@ -119,17 +119,17 @@ void effects_settle_cb(void *ctx, const struct key *key, struct iovec name);
 
 /* --- reach -------------------------------------------------------------------------------------------------------- */
 
-/* These end the running request, and the trial. The first failure of the earliest request counts. A refusal has the
- * error in `ended`. */
+/* These abort the running request, and fail the speculation. The first failure of the earliest request counts. For a
+ * refusal, the error is in `ended`. */
 void trial_fail(struct store_scripts *s, enum store_failure_kind kind);
 void trial_fail_at(struct store_scripts *s, enum store_failure_kind kind, unsigned slot);
 void trial_fail_with(struct store_scripts *s, const struct store_failure *failure);
-/* Ends the running request without effects; the earlier ones stand. No other shard has got a part of it. */
+/* Aborts the running request without effects; earlier requests stand. No other shard may have got a part of it. */
 void trial_postpone(struct store_scripts *s);
-/* Is the slot open here, and not locked? Does another shard serve it? If neither, requests must wait. */
+/* Whether the slot is open here and not locked; whether another shard serves it. If neither, requests must wait. */
 bool trial_may_use(const struct store_scripts *s, unsigned slot);
 bool trial_is_foreign(const struct store_scripts *s, unsigned slot);
-/* May the running script call this command? Gives an error that it can catch, or NULL; the trial may have failed. */
+/* Checks a command that the script calls. Returns an error that it can catch, or NULL. May fail the speculation. */
 const char *trial_check_call(struct store_scripts *s, const struct store_request *call);
 
 struct script_run;
@@ -137,11 +137,11 @@ struct script_run;
 /* --- eval --------------------------------------------------------------------------------------------------------- */
 
 void eval_reply_error(struct reply_record *reply, const char *text);
-/* Take numkeys and what follows into `run`. False: the error is given. */
+/* Parses numkeys and the following arguments into `run`. False: an error has been replied. */
 bool eval_read_keys(const struct iovec *argv, unsigned argc, struct script_run *run);
-/* Will the log's entry find room for this text? The table of the overlay holds little, and can't say it. */
+/* True if this text will fit into the script cache when the entry is applied. The overlay can't show that. */
 bool eval_has_room(const struct store_scripts *s, struct iovec name, struct iovec text);
-/* May it run by this command, with the flags of its header? Otherwise the error is given. */
+/* True if the script's shebang flags allow this command to run it. Otherwise an error has been replied. */
 bool eval_may_run(struct store_scripts *s, const struct script_run *run);
 /* Execute a command with the flag COMMAND_SCRIPT. */
 void eval_command(struct store_scripts *s, const struct store_command *command, const struct store_queued *words,
@@ -156,18 +156,18 @@ enum {
     SCRIPT_NO_CLUSTER = 1u << 3,
     SCRIPT_ALLOW_CROSS_SLOT = 1u << 4,
     SCRIPT_FLAGS = 5,
-    SCRIPT_NO_HEADER = 1u << 5 /* there is no such line: older rules hold */
+    SCRIPT_NO_HEADER = 1u << 5 /* the script has no shebang line: the older rules apply */
 };
 struct script_header {
-    struct iovec body; /* from the end of that line on, so that errors name the right lines */
+    struct iovec body; /* from the end of the shebang line on, so that errors name the right lines */
     unsigned flags;
 };
 extern const char *const shebang_flag_names[SCRIPT_FLAGS]; /* by bit */
-/* 0: there is no such flag. */
+/* The bit of the flag with this name, or 0 if there is none. */
 unsigned shebang_flag(const char *name);
-/* The name in "#!lua name=x", the first line of a library. False: the error is given. */
+/* Parses the name from "#!lua name=x", the first line of a library. False: an error has been replied. */
 bool shebang_read_library(struct iovec text, struct iovec *name, struct store_reply *reply);
-/* False: the error is given. */
+/* Parses a script's shebang line, if it has one. False: an error has been replied. */
 bool shebang_read(struct iovec text, struct script_header *header, struct store_reply *reply);
 
 /* --- interpreter -------------------------------------------------------------------------------------------------- */
@@ -182,30 +182,29 @@ struct script_run {
 };
 /* Run a script and give its reply. */
 void interpreter_run(struct store_scripts *s, const struct script_run *run);
-/* Can the text be compiled? Otherwise the error is the reply. */
+/* True if the script compiles. Otherwise the error has been replied. */
 bool interpreter_compiles(struct store_scripts *s, const struct script_run *run);
 void interpreter_close(struct store_scripts *s);
-/* After a command: close the state if it holds too much. Not earlier: a function needs the libraries that were loaded
- * for it. */
+/* Closes the Lua state if it uses too much memory. Call only after a command: a function needs its loaded libraries. */
 void interpreter_tidy(struct store_scripts *s);
-/* Call `main` where errors are caught, the interpreter's own too: such an error is the reply. */
+/* Calls `main` in Lua's protected mode. Any error, also one of the interpreter itself, becomes the reply. */
 void interpreter_call(struct store_scripts *s, lua_CFunction main, void *ctx, struct reply_record *reply);
 /* Push a table of strings. */
 void interpreter_push_strings(lua_State *lua, const struct iovec *strings, unsigned n);
 /* The error function of a lua_pcall: makes of any error a table with the fields `err`, `source` and `line`. */
 int interpreter_explain_error(lua_State *lua);
-/* Give the error that this function has left on top of the stack. `name`: of the script or function. */
+/* Replies with the error that interpreter_explain_error has left on the stack. `name`: of the script or function. */
 void interpreter_give_error(lua_State *lua, struct iovec name, struct store_reply *reply);
-/* Give the value on top of the stack. */
+/* Replies with the value on top of the stack. */
 void interpreter_give_result(lua_State *lua, struct reply_record *reply);
 /* Ask the host whether to go on. If not, `ended` is set. */
 void interpreter_ask(struct store_scripts *s);
-/* `lua` runs from now on: the state, or a coroutine. */
+/* Records that `lua`, the main state or a coroutine, runs from now on. */
 void interpreter_enter(struct store_scripts *s, lua_State *lua);
 /* Long work inside a C function of a library: asks the host about every 0.1 ms, and raises an error if the script must
  * end. */
 void interpreter_step(lua_State *lua);
-/* The same, for loops that ask rarely: after some thousand calls. */
+/* Calls interpreter_step on every 4096th call, for loops with cheap iterations. */
 static inline void interpreter_count(lua_State *lua, unsigned *steps)
 {
     if (++*steps % 4096 == 0) {
@@ -225,30 +224,30 @@ int functions_register(lua_State *lua);
 
 /* The texts of all libraries, as the running request sees them. */
 const struct script_texts *libraries_texts(const struct store_scripts *s);
-/* Load what has changed since. False: the error is given. */
+/* Loads the libraries that have changed since the last call. False: an error has been replied. */
 bool libraries_load(struct store_scripts *s, struct reply_record *reply);
 
 /* --- sandbox ------------------------------------------------------------------------------------------------------ */
 
-/* Opens the libraries, and shuts them off. Raises errors. */
+/* Opens the Lua libraries, and makes them read-only. May raise Lua errors. */
 void sandbox_open(lua_State *lua);
 /* Positions in Lua's registry of what every call needs, so that it neither hashes nor allocates for them. */
 enum {
-    REGISTRY_GLOBALS = 1, /* the real ones, which scripts see through a shield */
+    REGISTRY_GLOBALS = 1, /* the real globals, which scripts see through a read-only proxy */
     REGISTRY_COMPILED,    /* functions by the SHA-1 of their scripts */
     REGISTRY_HANDLER,     /* interpreter_explain_error */
     REGISTRY_KEYS,        /* the string "KEYS" */
     REGISTRY_ARGV
 };
-/* Put another function into the place of one in the table on top of the stack. The old one becomes its upvalue ... */
+/* Replaces a function in the table on top of the stack by `with`. The old function becomes its upvalue. */
 void sandbox_wrap(lua_State *lua, const char *name, lua_CFunction with);
-/* ... which this calls, with the same arguments. */
+/* From within a wrapper of sandbox_wrap, calls the replaced function with the same arguments. */
 int sandbox_call_original(lua_State *lua);
 /* Which globals the code of a library sees. */
 enum sandbox_view {
     SANDBOX_RUNNING,
     SANDBOX_LOADING,        /* nothing but what registers functions */
-    SANDBOX_LOADING_LEVEL7, /* the same on nodes that know no feature level above 7 */
+    SANDBOX_LOADING_LEVEL7, /* as SANDBOX_LOADING, on nodes that know no feature level above 7 */
     SANDBOX_VIEWS
 };
 /* Push the environment of functions, which shows these globals from now on. */
@@ -258,7 +257,7 @@ void sandbox_push_functions(lua_State *lua, enum sandbox_view view);
 
 /* Leaves the table `redis` on the stack. */
 void api_open(lua_State *lua);
-/* The same for libraries that are being loaded. */
+/* As api_open, with the table that a library sees while it is being loaded. */
 void api_open_loading(lua_State *lua, enum sandbox_view view);
 /* Push a table with the field `err`. "-CODE text" gets its code from there, all others ERR. */
 void api_push_error(lua_State *lua, const char *text);
@@ -267,7 +266,7 @@ void api_push_error(lua_State *lua, const char *text);
 
 /* Push the reply as the script gets it. */
 void convert_to_lua(lua_State *lua, const struct reply_record *record, int proto);
-/* Give the value on top of the stack as a reply. False: it is nested too deeply, and the reply is incomplete. */
+/* Replies with the value on top of the stack. False: it is nested too deeply, and the reply is incomplete. */
 bool convert_from_lua(lua_State *lua, struct store_reply *reply);
 
 /* --- string_hash -------------------------------------------------------------------------------------------------- */

@@ -25,8 +25,8 @@ static bool find_text(const struct store_scripts *s, const char *sha, struct scr
            (!s->texts_flushed && script_texts_find(&s->store->scripts, name, text));
 }
 
-/* Is the text known? Gives its SHA-1 in either case. Clients send the same few texts again and again, so the sums of
- * some are kept. A sum holds if the text that is known by it is this one. */
+/* Computes the text's SHA-1, and returns true if the script is cached. Clients send the same few texts again and again,
+ * so some SHA-1s are memoized. A memoized one is valid if the script cached under it has this text. */
 static bool find_same_text(struct store_scripts *s, struct iovec text, char sha[SCRIPT_SHA_BYTES])
 {
     const uint64_t hash = XXH3_64bits(text.iov_base, text.iov_len);
@@ -43,7 +43,7 @@ static bool find_same_text(struct store_scripts *s, struct iovec text, char sha[
     return find_text(s, sha, &known);
 }
 
-/* Change the texts, in the log as well. */
+/* Changes the cached scripts, and logs the change as an effect. */
 static void change_texts(struct store_scripts *s, const char *how, const struct iovec *text, struct reply_record *reply)
 {
     const struct iovec argv[3] = {arg_of(SCRIPT_TEXT_COMMAND), arg_of(how), text != NULL ? *text : (struct iovec){0}};
@@ -92,7 +92,6 @@ bool eval_has_room(const struct store_scripts *s, struct iovec name, struct iove
 
 /* --- EVAL --------------------------------------------------------------------------------------------------------- */
 
-/* False: the error is given. */
 bool eval_read_keys(const struct iovec *argv, unsigned argc, struct script_run *run)
 {
     int64_t n;
@@ -150,7 +149,7 @@ static void run_eval(struct store_scripts *s, const struct iovec *argv, unsigned
     }
 }
 
-/* A client's SHA-1 in lower case. False: the word is none. */
+/* Converts a client's SHA-1 to lower case. False: the argument is not a SHA-1. */
 static bool read_sha(struct iovec word, char sha[SCRIPT_SHA_BYTES])
 {
     for (size_t i = 0; i < SCRIPT_SHA_BYTES && word.iov_len == SCRIPT_SHA_BYTES; i++) {

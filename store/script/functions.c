@@ -121,7 +121,7 @@ void functions_end(struct store_scripts *s, struct libraries_before *before, boo
     script_texts_fini(&before->texts);
 }
 
-/* Change the texts, in the log as well. The overlay gets a copy of all libraries first. */
+/* Changes the libraries, and logs the change as an effect. The overlay gets a copy of all libraries first. */
 static void change_libraries(struct store_scripts *s, const struct iovec *argv, unsigned argc,
                              struct store_reply *reply)
 {
@@ -154,7 +154,7 @@ struct loading {
     bool ok;
 };
 
-/* Does another library have a function of this name? */
+/* True if another library has a function of this name. */
 static bool is_taken(lua_State *lua, struct iovec function, struct iovec library)
 {
     struct iovec owner;
@@ -169,7 +169,7 @@ static bool is_taken(lua_State *lua, struct iovec function, struct iovec library
     return other;
 }
 
-/* Can the library be loaded beside the others? */
+/* Tests whether the library can be loaded together with the others. */
 static int load_main(lua_State *lua)
 {
     struct loading *loading = lua_touserdata(lua, 1);

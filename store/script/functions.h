@@ -9,27 +9,27 @@
     "Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"
 
 bool libraries_name_is_valid(struct iovec name);
-/* Load a library without adding it, and push it: an array of functions. False: the error is given. */
+/* Loads a library without adding it, and pushes the array of its functions. False: an error has been replied. */
 bool libraries_push_new(lua_State *lua, struct iovec code, enum sandbox_view view, struct store_reply *reply);
-/* Push the table of a function: name, callback, flags, description, library. False: there is none, and nil is pushed.
- * libraries_load was before. */
+/* Pushes the table of a function: name, callback, flags, description, library. False: there is none, and nil is pushed.
+ * Call libraries_load first. */
 bool libraries_push_function(lua_State *lua, struct iovec name);
 /* Push the array of a library's functions. */
 bool libraries_push_library(lua_State *lua, struct iovec name);
 
 struct library_options {
-    bool replaces;   /* a library of this name */
-    bool is_restore; /* Redis words an error in another way then */
+    bool replaces;   /* an existing library of the same name may be replaced */
+    bool is_restore; /* for FUNCTION RESTORE, where Redis has another error text */
 };
-/* Add a library, and reply its name. False: the error is given. */
+/* Adds a library, and replies with its name. False: an error has been replied. */
 bool functions_add(struct store_scripts *s, struct iovec code, const struct library_options *options,
                    struct reply_record *reply);
 /* The flags of a function. 0: it has none, or there is no such function. */
 unsigned functions_flags(struct store_scripts *s, struct iovec name, struct reply_record *errors);
-/* The subcommand does not take so many arguments. */
+/* Replies with the error for a wrong number of arguments to the subcommand `word`. */
 void functions_reply_arity(struct iovec word, struct reply_record *reply);
 void functions_flush(struct store_scripts *s, struct store_reply *reply);
-/* Several changes of libraries that take effect together or not at all. */
+/* The state to roll back to, so that several changes of libraries take effect together or not at all. */
 struct libraries_before {
     struct script_texts texts;
     uint32_t checksum;
@@ -38,7 +38,7 @@ struct libraries_before {
     size_t effects_bytes;
 };
 void functions_begin(struct store_scripts *s, struct libraries_before *before);
-/* Keep the changes since functions_begin, or go back. */
+/* Keeps the changes since functions_begin, or rolls them back. */
 void functions_end(struct store_scripts *s, struct libraries_before *before, bool keep);
 void functions_dump(struct store_scripts *s, struct reply_record *reply);
 void functions_restore(struct store_scripts *s, const struct iovec *argv, unsigned argc, struct reply_record *reply);

@@ -1,4 +1,4 @@
-/* What SCRIPT HELP and FUNCTION HELP say: Redis's words. */
+/* The texts of SCRIPT HELP and FUNCTION HELP, as in Redis. */
 #include "store/script/functions.h"
 
 static void give_lines(struct store_reply *reply, const char *const *lines, size_t n)

@@ -6,9 +6,9 @@
 
 #include "store/script/engine.h"
 
-/* Compiled scripts: above this all are forgotten. */
+/* The most compiled scripts that are cached. Above this, all are dropped. */
 #define COMPILED_MAX 1000u
-/* A state that holds more after a script is made anew. */
+/* A Lua state that uses more memory after a script is recreated. */
 #define KEPT_BYTES (SCRIPT_MEMORY_MAX / 4)
 
 static const char memory_error[] = "ERR the script uses too much memory: not executed";
@@ -24,7 +24,7 @@ struct store_scripts *interpreter_engine(lua_State *lua)
 
 static void hook(lua_State *lua, lua_Debug *debug);
 
-/* From now on every step of the script fails, whatever it catches. */
+/* Aborts the script: from now on every instruction fails, whatever errors it catches. */
 static void end_script(struct store_scripts *s, const char *error)
 {
     s->ended = error;
@@ -44,8 +44,8 @@ void interpreter_enter(struct store_scripts *s, lua_State *lua)
     }
 }
 
-/* Lua's own functions, and its collection of garbage, can't be ended, but they can pause: most of their time goes with
- * memory that they take and give back. */
+/* Lua's built-in functions and its garbage collector can't be aborted, but they can pause in the allocator, where they
+ * spend most of their time. */
 #define WORK_BLOCK 100u
 #define WORK_PER_ASK ((size_t)512 * 1024)
 
@@ -89,7 +89,7 @@ static void *allocate(void *ctx, void *block, size_t old_bytes, size_t bytes)
     return made;
 }
 
-/* The host is asked after the end as well, so that it can pause while the state is closed. */
+/* The host is polled even after the script was aborted, so that it can pause while the state is closed. */
 void interpreter_ask(struct store_scripts *s)
 {
     const char *error = !s->closing ? s->host.ask(s->host.ctx) : NULL;

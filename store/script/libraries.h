@@ -8,9 +8,9 @@
 void msgpack_open(lua_State *lua); /* cmsgpack */
 void struct_open(lua_State *lua);  /* struct */
 void json_open(lua_State *lua);    /* cjson */
-/* The functions of `string` that search, into the table on top of the stack. */
+/* Adds the pattern-matching functions of `string` to the table on top of the stack. */
 void search_open(lua_State *lua);
-/* math.random and math.randomseed, the same way. */
+/* Adds math.random and math.randomseed to the table on top of the stack. */
 void random_open(lua_State *lua);
 
 /* Of Lua CJSON and Lua BitOp, whose releases have no headers. */

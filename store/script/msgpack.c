@@ -12,10 +12,10 @@
 
 /* --- Bytes -------------------------------------------------------------------------------------------------------- */
 
-/* The result while it grows. A luaL_Buffer would need the top of the stack for itself. */
+/* A growing output buffer. A luaL_Buffer would need the top of the stack for itself. */
 struct bytes {
     lua_State *lua;
-    int place; /* on the stack, of the memory */
+    int place; /* the index of its memory on Lua's stack */
     char *data;
     size_t len, capacity;
 };
@@ -114,7 +114,7 @@ static void put_number(struct bytes *to, double value)
     }
 }
 
-/* Are the keys of the table on top of the stack 1 to n? */
+/* True if the keys of the table on top of the stack are 1 to n. */
 static bool is_array(lua_State *lua, size_t *n)
 {
     lua_Number max = 0;

@@ -24,7 +24,7 @@
 /* Larger tables are not kept for the next entry. */
 #define NAMES_KEPT 4096u
 #define BYTES_KEPT ((size_t)256 * 1024)
-/* More content than this gives its memory back to the system at once. */
+/* An overlay with more data than this returns its memory to the system at once. */
 #define CONTENT_KEPT ((uint64_t)16 * 1024 * 1024)
 /* Strings of this length are copied page by page. */
 #define PAGED_BYTES ((size_t)32 * 1024)
@@ -39,7 +39,7 @@ struct overlay_pages {
 
 /* --- Touched names ------------------------------------------------------------------------------------------------ */
 
-/* Where the name is, or would be. */
+/* The table slot that has the name, or that would get it. */
 static struct overlay_name *name_place(const struct overlay *o, uint64_t hash, unsigned database, struct iovec name)
 {
     size_t i = hash & (o->names_capacity - 1);
@@ -108,7 +108,7 @@ static struct overlay_name *name_touch(struct overlay *o, unsigned database, str
 
 /* --- Copying in --------------------------------------------------------------------------------------------------- */
 
-/* The one place where content comes from beneath: a key goes into the selected database. */
+/* Copies a key into the selected database. This is the only way in which data comes from the store beneath. */
 static void copy_in(struct overlay *o, const struct key *key, bool is_blank)
 {
     const uint64_t before = store_memory(o->store);
@@ -225,13 +225,13 @@ static void note_lifespan(struct overlay *o, const struct key *key)
     }
 }
 
-/* The command uses state that entries may change without naming a key. */
+/* Call if the command uses state that entries may change without naming a key. */
 static void need_all_entries(struct overlay *o)
 {
     o->conflicts = o->conflicts || o->is_pending != NULL;
 }
 
-/* The command sees whether something beneath with this deadline has expired. */
+/* Call if the command's result depends on whether something beneath with this deadline has expired. */
 static void note_expiry(struct overlay *o, uint64_t deadline_ms)
 {
     o->anticipates = o->anticipates || (deadline_ms <= o->store->time_ms && o->store->time_ms > o->beneath->time_ms);
@@ -256,7 +256,7 @@ static bool can_map(struct overlay *o, const struct key *key)
     return can;
 }
 
-/* From now on the overlay's selected database alone tells whether there is such a key. */
+/* From now on the overlay's selected database alone decides whether such a key exists. */
 static struct overlay_name *take_over(struct overlay *o, struct iovec name)
 {
     bool is_new;
@@ -284,7 +284,7 @@ static struct overlay_name *take_over(struct overlay *o, struct iovec name)
     return touched;
 }
 
-/* Who fills this key, and all others of its bucket. */
+/* Copies in the pending fill (GETFILL) of this key, and all others of its bucket. */
 static void copy_fills(struct overlay *o, unsigned database, struct iovec name)
 {
     const struct tokens *from = &o->beneath->tokens;
@@ -310,8 +310,8 @@ static void touch(const struct touching *t, struct iovec name)
     }
 }
 
-/* For a key that is copied in. A read leaves out the overdue fields of a hash by itself. Once a ledger has changed, the
- * entry's own expiry is over for it, so trimming may stay due. */
+/* Executes the due expiry ops of a key that is copied in. A read skips the overdue fields of a hash by itself. Once a
+ * ledger has changed, the entry's own expiry is over for it, so trimming may stay due. */
 static void settle(struct overlay *o, struct iovec name, bool reads)
 {
     const uint64_t time_ms = o->store->time_ms;
@@ -347,7 +347,7 @@ bool overlay_step(struct overlay *o, const struct store_request *step, struct st
     return o->store->revision != revision;
 }
 
-/* OBJECT REVISION gets the revision beneath, since a trial can't know that of a step. */
+/* OBJECT REVISION gets the revision beneath, since a speculation can't know that of an expiry op. */
 static bool shows_layout(const struct touching *t)
 {
     return (t->command->flags & COMMAND_INSPECTS) != 0 && !arg_is(t->words->argv[1], "revision");
@@ -408,7 +408,7 @@ static void touch_one(struct overlay *o)
     } while (cursor != 0 && o->store->table.n_keys == 0 && keyspace_goes_on(o->store, KEYSPACE_WORK_KEY));
 }
 
-/* A flush asks whether there are keys. */
+/* Copies in some keys, since a flush checks whether there are any. */
 static void touch_some(struct overlay *o)
 {
     const unsigned selected = o->store->selected;
@@ -562,7 +562,7 @@ static void exchange(struct overlay *o, const unsigned databases[COMMAND_DATABAS
     o->origins[databases[1]] = origin;
 }
 
-/* `words` moves to the command behind, whose row is returned; that of the guard, if there is none. */
+/* Advances `words` to the wrapped command, and returns that command; or returns the guard's, if it wraps none. */
 static const struct store_command *touch_guards(struct overlay *o, const struct store_command *command,
                                                 struct store_queued *words)
 {
@@ -702,7 +702,7 @@ void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level)
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
         o->origins[i] = i;
     }
-    /* An earlier trial may have come to nothing, and the cluster's time gone on from before it. */
+    /* An earlier speculation may have come to nothing, and the cluster's time gone on from before it. */
     o->store->time_ms = store_time_ms(o->beneath);
     keyspace_advance(o->store, time_ms, 0);
     o->lifespan = keyspace_lifespan(NULL, o->store->time_ms);

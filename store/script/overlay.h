@@ -1,12 +1,11 @@
 /* Inside store/: a copy-on-write view of a store. Scripts run on it before their effects are logged. Keys are copied in
- * when a command names them, so commands read and change the overlay as if it were the whole content. The store beneath
+ * when a command names them, so commands read and change the overlay as if it were the whole dataset. The store beneath
  * must not change meanwhile. Knows nothing of Lua.
  *
  * A command costs here what it costs in the store itself:
  *
- * - A large collection shares its tree with the store beneath.
- * - Of a long string only the pages are copied that commands use (ranges.h).
- * - Commands on all keys, such as SCAN, look at the store beneath (store/keyspace/beneath.h). */
+ * - A large collection shares its tree with the store beneath. - Of a long string only the pages are copied that
+ * commands use (ranges.h). - Commands on all keys, such as SCAN, read the store beneath (store/keyspace/beneath.h). */
 #ifndef LOCKSTEP_STORE_SCRIPT_OVERLAY_H
 #define LOCKSTEP_STORE_SCRIPT_OVERLAY_H
 
@@ -15,7 +14,7 @@
 #include "store/lifespan.h"
 #include "store/store.h"
 
-/* Smaller steps of growth need no store_script_host.reserve. */
+/* Allocations below this size need no call of store_script_host.reserve. */
 #define SCRIPT_RESERVE_BYTES_MIN ((size_t)1024 * 1024)
 
 struct overlay_pages;
@@ -23,7 +22,7 @@ struct overlay_pages;
 /* A name that was touched. Whether the key exists, and its value, are in the overlay's own store. */
 struct overlay_name {
     uint64_t hash;
-    size_t at; /* in the bytes of all names, plus one; 0: the place is free */
+    size_t at; /* offset in the overlay's `bytes`, plus one; 0: this table slot is free */
     size_t len;
     unsigned database;
     bool changed;                /* by a command, since it was copied in */
@@ -38,33 +37,33 @@ struct overlay {
     uint64_t changes;         /* mutations by commands so far */
     bool has_only_demanded;   /* the last command was a decrement that failed, and asked other regions for units */
     uint64_t copied;          /* bytes of store_memory that came from beneath */
-    uint64_t shared;          /* ... of them in large collections and blank pages, which take no memory here */
-    bool ahead;               /* a guard asked for a revision that the log has not given yet (guard_is_ahead) */
-    bool conflicts;           /* with a missing entry; no further command is executed */
-    bool anticipates;         /* it has found something expired that is not yet by the time of the store beneath */
+    uint64_t shared;          /* the part of `copied` in large collections and blank pages: no memory here */
+    bool ahead;               /* a guard named a revision that the log has not reached yet (guard_is_ahead) */
+    bool conflicts;           /* a command depends on an unapplied entry; no further command is executed */
+    bool anticipates;         /* something has expired here that has not yet by the time of the store beneath */
     struct lifespan lifespan; /* of the keys that were looked up beneath, and of those that were written */
     /* public */
     uint64_t postings; /* bytes that the changes are estimated to add to the indexes beneath */
-    /* Called before a key of the selected database is used in which steps are due (store/overdue.h). `key` is borrowed
+    /* Called before a key of the selected database is used that has expiry ops due (store/overdue.h). `key` is borrowed
      * until the first overlay_step. NULL, as after overlay_begin: keys are used as they are. */
     void (*settle)(void *ctx, const struct key *key, struct iovec name);
     void *settle_ctx;
     /* Asked, with `view.trial`, before much of a long string is copied in. NULL: the command can't be refused. */
     bool (*reserve)(void *trial, uint64_t bytes);
     bool is_refused; /* by `reserve`, so the last overlay_run has not executed its command */
-    /* Asked before a long string is mapped; NULL after overlay_begin. False: the key is left out, so the trial must not
-     * go on. */
+    /* Asked before a long string is mapped; NULL after overlay_begin. False: the key is left out, so the speculation
+     * must not go on. */
     bool (*reserve_mapping)(void *trial, uint64_t bytes);
     /* store_script_host.is_pending. NULL, as after overlay_begin: no entry is missing beneath. */
     bool (*is_pending)(void *ctx, uint64_t hash);
     void *pending_ctx;
     /* private */
-    struct store *beneath; /* only its knowledge of which keys are used changes */
+    struct store *beneath; /* the overlay changes only its record of key accesses */
     struct beneath view;
     struct store_observer observer;
-    bool copying;   /* a mutation is no change now */
-    bool shares;    /* large collections with the store beneath */
-    bool has_pages; /* some name has had */
+    bool copying;   /* a key is being copied in, so mutations don't count as changes */
+    bool shares;    /* the overlay shares large collections with the store beneath */
+    bool has_pages; /* some name has had `pages` */
     bool reads;     /* the command that runs may be given up */
     bool flushes_all;
     /* The number that each database has beneath; SWAPDB exchanges them. The names, and `flushed`, go by that number. */
@@ -73,7 +72,7 @@ struct overlay {
     bool flushed[STORE_DATABASES];
     uint64_t hidden[STORE_DATABASES]; /* keys beneath whose names were touched */
     struct overlay_name *names;
-    /* By bucket: its fills were copied in. Nothing is copied any more once all fills have ended. */
+    /* By bucket: its fills (GETFILL) were copied in. Nothing more is copied once all fills have ended. */
     bool fills_copied[FILL_BUCKETS];
     bool fills_ended;
     size_t n_names, names_capacity; /* a power of two */
@@ -84,25 +83,25 @@ struct overlay {
 /* False: out of memory. */
 bool overlay_init(struct overlay *overlay, struct store *beneath);
 void overlay_fini(struct overlay *overlay);
-/* Begin with the content beneath, as an entry of this feature level will find it at `time_ms`. */
+/* Starts with the dataset of the store beneath, as an entry of this feature level will find it at `time_ms`. */
 void overlay_begin(struct overlay *overlay, uint64_t time_ms, unsigned level);
-/* Forget everything. */
+/* Discards all changes and copied keys. */
 void overlay_end(struct overlay *overlay);
 
 /* Execute a command of the store, whose arity is checked. */
 void overlay_run(struct overlay *overlay, const struct store_command *command, const struct store_queued *words,
                  unsigned level, struct store_reply *reply);
-/* For overlay.settle: executes a step, which does not count in `changes`. False: it has changed nothing. */
+/* For overlay.settle: executes an expiry op, which does not count in `changes`. False: it changed nothing. */
 bool overlay_step(struct overlay *overlay, const struct store_request *step, struct store_reply *reply);
-/* What guards look at (store/guards/guard.h) comes from beneath: the keys of conditions, and the receipt of IDMP. */
+/* Copies in what a guard reads (store/guards/guard.h): the keys of its conditions, and its idempotency record. */
 void overlay_touch_guard(struct overlay *overlay, const struct guard *guard);
-/* Is the key as it was when the client watched it at this revision? */
+/* True if the key has not changed since the client's WATCH. */
 bool overlay_is_unchanged(struct overlay *overlay, const struct store_watch *watch, unsigned level);
-/* What the trial has seen changes at this time, so `lifespan` ends then, or right after the trial's time. */
+/* Data that the speculation has seen expires at this time, so `lifespan` ends then, or right after its own time. */
 void overlay_depends_on(struct overlay *overlay, uint64_t deadline_ms);
 /* key_value_bytes, or 0 if there is no such key. Copies no long value. */
 uint64_t overlay_value_bytes(struct overlay *overlay, unsigned database, struct iovec name);
-/* Bytes that the overlay holds of what came from beneath, about. */
+/* The approximate memory of what the overlay has copied from the store beneath. */
 uint64_t overlay_bytes(const struct overlay *overlay);
 
 #endif

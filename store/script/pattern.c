@@ -7,7 +7,7 @@
 #include "store/script/engine.h"
 
 #define ESCAPE '%'
-/* The host is asked after so many. */
+/* The host is polled after this many steps of matching. */
 #define STEPS_PER_ASK 20000u
 
 static void count(struct pattern_match *m, size_t steps)
@@ -21,7 +21,7 @@ static void count(struct pattern_match *m, size_t steps)
 
 /* --- Classes of characters ---------------------------------------------------------------------------------------- */
 
-/* Behind the item that begins at `p`: a character, a class as %a, or a set. */
+/* Returns the end of the item that begins at `p`: a character, a class such as %a, or a set. */
 static const char *item_end(struct pattern_match *m, const char *p)
 {
     const char first = *p++;
@@ -108,7 +108,7 @@ static bool in_set(int c, const char *p, const char *end)
     return !wanted;
 }
 
-/* Is the character at `at` one of the item? */
+/* True if the character at `at` matches the item. */
 static bool is_in(const struct pattern_match *m, const char *at, const char *item, const char *end)
 {
     if (at >= m->text_end) {
@@ -145,7 +145,7 @@ static void push_choice(struct pattern_match *m, struct pattern_choice choice)
     m->choices[m->n_choices++] = choice;
 }
 
-/* After a failure: take back what came after the newest choice, and choose something else. False: nothing is left. */
+/* Backtracks to the newest choice after a mismatch, and takes its next alternative. False: none is left. */
 static bool choose_again(struct pattern_match *m, const char **at, const char **pattern)
 {
     while (m->n_choices > 0) {
@@ -263,7 +263,7 @@ static const char *match_again(struct pattern_match *m, const char *at, char dig
     return at + len;
 }
 
-/* An item with what is behind it: ?, *, + or -. NULL: it does not match. */
+/* Matches an item with its quantifier: ?, *, + or -. NULL: it does not match. */
 static const char *match_item(struct pattern_match *m, const char *at, const char **p)
 {
     const char *item = *p, *end = item_end(m, item);

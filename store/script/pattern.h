@@ -8,7 +8,7 @@
 #include <stddef.h>
 
 #define PATTERN_CAPTURES_MAX 32
-/* Choices that a match may have open at one time: more are an error. */
+/* The most backtracking points that a match may have at one time. More are an error. */
 #define PATTERN_CHOICES_MAX 200000u
 #define PATTERN_CHOICES_INLINE 64u
 
@@ -16,16 +16,16 @@ enum { PATTERN_CAPTURE_OPEN = -1, PATTERN_CAPTURE_POSITION = -2 };
 
 struct pattern_capture {
     const char *begin;
-    ptrdiff_t len; /* or one of the above */
+    ptrdiff_t len; /* or PATTERN_CAPTURE_OPEN or PATTERN_CAPTURE_POSITION */
 };
 
-/* Where a match goes on if it fails. */
+/* A backtracking point: where matching resumes after a mismatch. */
 struct pattern_choice {
     enum { CHOICE_LESS, CHOICE_MORE, CHOICE_OTHER, CHOICE_REOPEN, CHOICE_DROP } kind;
     int capture;         /* to reopen */
     const char *at;      /* in the text */
     const char *least;   /* a repetition gives back characters down to here */
-    const char *item;    /* a repetition that takes one more character: which ones */
+    const char *item;    /* the character class of a repetition that may take one more character */
     const char *pattern; /* goes on here */
 };
 
@@ -38,7 +38,7 @@ struct pattern_match {
     /* private */
     lua_State *lua;
     const char *pattern_end;
-    int place; /* on Lua's stack, of the memory of `choices` */
+    int place; /* the index on Lua's stack of the memory of `choices` */
     unsigned steps;
     struct pattern_choice *choices;
     unsigned n_choices, choices_capacity;
@@ -48,7 +48,7 @@ struct pattern_match {
 /* Borrows text and pattern, which ends at its first byte 0, as for Lua. Leaves one value on the stack of Lua, which
  * must stay there while the match is used. */
 void pattern_begin(struct pattern_match *match, lua_State *lua, const char *text, size_t len, const char *pattern);
-/* Does the pattern match from `at` on? Gives the end of what it matches, NULL if it does not. Raises errors of Lua. */
+/* Matches the pattern starting at `at`. Returns the end of the match, or NULL. May raise Lua errors. */
 const char *pattern_match(struct pattern_match *match, const char *at, const char *pattern);
 
 #endif

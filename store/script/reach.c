@@ -1,4 +1,4 @@
-/* Which slots a request of a trial may use, and how a trial fails as a whole (store/cross.h). */
+/* Which slots a request of a speculation may use, and how a speculation fails as a whole (store/cross.h). */
 #include "store/command.h"
 #include "store/keyspace/state.h"
 #include "store/prefixes.h"
@@ -46,7 +46,7 @@ void trial_fail_with(struct store_scripts *s, const struct store_failure *failur
     if (s->serves) {
         return;
     }
-    /* Neither kind may make the host repeat a trial forever. */
+    /* Neither kind may make the host repeat a speculation forever. */
     if (failure->kind == STORE_FAILURE_LATER && failure->request == 0) {
         s->failure.kind = STORE_FAILURE_REFUSED;
         s->failure.error = STORE_CROSS_LARGE;

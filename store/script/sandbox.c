@@ -14,7 +14,7 @@ static const char *const readonly_error = "Attempt to modify a readonly table";
 
 /* --- Shields ------------------------------------------------------------------------------------------------------ */
 
-/* The metatable of a shield has this key, and behind it the table that it shows. */
+/* The key under which a shield's metatable has the table that the shield shows. */
 static char shown_key;
 
 /* If the value is a shield, push the table that it shows. */
@@ -75,7 +75,7 @@ static void push_nothing(lua_State *lua)
     lua_rawset(lua, LUA_REGISTRYINDEX);
 }
 
-/* Put a shield into the place of the table on top of the stack. */
+/* Replaces the table on top of the stack by a shield, its read-only proxy. */
 static void shield(lua_State *lua)
 {
     lua_newtable(lua);
@@ -160,7 +160,7 @@ static int changes_table(lua_State *lua)
 
 /* --- Functions that a script could use to go on after its end ----------------------------------------------------- */
 
-/* An error was caught, or may have been: the one that ends the script is raised again. */
+/* Call after an error was or may have been caught: if the script was aborted, this raises that error again. */
 static void check_end(lua_State *lua)
 {
     interpreter_enter(interpreter_engine(lua), lua);
@@ -256,7 +256,7 @@ static int safe_collectgarbage(lua_State *lua)
 
 /* --- Functions whose originals don't survive all arguments -------------------------------------------------------- */
 
-/* Lua's own takes seconds to repeat an empty string often. */
+/* Lua's own string.rep takes seconds to repeat an empty string many times. */
 static int safe_rep(lua_State *lua)
 {
     luaL_Buffer to;
@@ -270,7 +270,7 @@ static int safe_rep(lua_State *lua)
     return 1;
 }
 
-/* In Lua's own the number of results may overflow (CVE-2025-46817). */
+/* In Lua's own unpack, the number of results may overflow (CVE-2025-46817). */
 static int safe_unpack(lua_State *lua)
 {
     luaL_checktype(lua, 1, LUA_TTABLE);
@@ -323,7 +323,7 @@ static int safe_loadstring(lua_State *lua)
     return compiled(lua, luaL_loadbuffer(lua, text, len, name));
 }
 
-/* The function gives pieces of the text, until there are no more. */
+/* The argument is a function that returns chunks of the text, until there are no more. */
 static int safe_load(lua_State *lua)
 {
     luaL_Buffer text;

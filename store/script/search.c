@@ -29,7 +29,7 @@ static void push_capture(lua_State *lua, const struct pattern_match *m, int i, c
     }
 }
 
-/* All captures; `begin` NULL: not the whole match instead of none. */
+/* Pushes all captures. If there are none, pushes the whole match, unless `begin` is NULL. */
 static int push_captures(lua_State *lua, const struct pattern_match *m, const char *begin, const char *end)
 {
     const int n = m->level == 0 && begin != NULL ? 1 : m->level;
@@ -161,7 +161,7 @@ static void add_text(lua_State *lua, const struct pattern_match *m, luaL_Buffer 
     }
 }
 
-/* What takes the place of a match. */
+/* Appends the replacement for one match. */
 static void add_replacement(lua_State *lua, const struct pattern_match *m, luaL_Buffer *to, const char *begin,
                             const char *end)
 {

@@ -49,7 +49,7 @@ static struct word without_quotes(struct word word)
     return quoted ? (struct word){.text = word.text + 1, .len = word.len - 2} : word;
 }
 
-/* The next word of the line; blanks in quotes belong to it. */
+/* The next token of the line; blanks in quotes belong to it. */
 static struct word next_word(const char **at, const char *end)
 {
     char quote = '\0';

@@ -74,7 +74,7 @@ static int compare(struct iovec a, struct iovec b)
     return order != 0 ? order : (a.iov_len > b.iov_len) - (a.iov_len < b.iov_len);
 }
 
-/* Where the text is, or would be. */
+/* The index at which the text is, or would be inserted. */
 static unsigned place_of(const struct script_texts *texts, struct iovec name, bool *found)
 {
     unsigned low = 0, high = texts->n;

@@ -1,4 +1,4 @@
-/* Inside store/: the texts of scripts, which are content: every replica has the same ones, also after a failover. A
+/* Inside store/: the texts of scripts, which are replicated: every replica has the same ones, also after a failover. A
  * text is found by its name: the SHA-1 of a script, or a colon and the name of a library of functions. Owns names and
  * texts; knows nothing of Lua. The definitions of indexes are kept here as well (store/search/catalog.h).
  *
@@ -22,7 +22,7 @@
 #define SCRIPT_TEXT_COMMAND "lockstep.script"
 #define STORE_LEVEL_SCRIPT_USE 8u
 #define SCRIPT_EVALUATED_MAX 500u
-/* Names, texts and 64 bytes for each: SCRIPT LOAD is refused above this. */
+/* SCRIPT LOAD is refused above this size, which counts names, texts and 64 bytes of overhead for each. */
 #define SCRIPT_TEXTS_BYTES_MAX ((size_t)16 * 1024 * 1024)
 #define SCRIPT_TEXTS_FULL "ERR the scripts of the cluster take too much room: SCRIPT FLUSH forgets them"
 #define SCRIPT_SHA_BYTES 40u /* hexadecimal, lower case */
@@ -69,20 +69,20 @@ void script_texts_replace(struct script_texts *texts, struct script_texts *other
 
 bool script_texts_find(const struct script_texts *texts, struct iovec name, struct script_text *text);
 bool script_texts_at(const struct script_texts *texts, unsigned i, struct script_text *text);
-/* Is it a text of EVAL that has come halfway to being forgotten, by the number or the bytes of newer ones? */
+/* True for a text of EVAL that is halfway to eviction, by the number or the bytes of newer texts. */
 bool script_texts_is_aging(const struct script_texts *texts, const struct script_text *text);
 /* What a text adds to texts.bytes. */
 size_t script_text_bytes(const struct script_text *text);
 /* Add a text, or replace the one of the same name. The oldest text of EVAL goes if there are too many. Aborts when
  * memory is exhausted: a replica that skips an operation has diverged. */
 void script_texts_put(struct script_texts *texts, const struct script_text *text);
-/* Forget the text of the same name, then those of EVAL, the oldest first, until there is room for `text`. False: that
- * would not be enough, and none is forgotten. */
+/* Removes the text of the same name, then evicts those of EVAL, oldest first, until `text` fits. False: that would not
+ * be enough, and nothing is removed. */
 bool script_texts_make_room(struct script_texts *texts, const struct script_text *text);
 void script_texts_remove(struct script_texts *texts, struct iovec name);
 /* Remove all scripts, or all libraries. */
 void script_texts_flush(struct script_texts *texts, bool libraries);
-/* May there be such a text? Checks its name and origin. */
+/* True if the text's name and origin are well-formed. */
 bool script_text_is_valid(const struct script_text *text);
 
 /* The name of a script. `sha` is not terminated. */

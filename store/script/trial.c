@@ -22,9 +22,9 @@
 
 /* Commands that are allowed when memory is full, such as EXPIRE, may pass store_trial.memory_max by so much. */
 #define MEMORY_SLACK ((uint64_t)1024 * 1024)
-/* What an early trial may add. More could take long, and hold up the entries in flight. */
+/* The most memory that a pipelined speculation may add. More could take long, and delay the entries in flight. */
 #define EARLY_GROWTH_MAX ((uint64_t)4 * 1024 * 1024)
-/* The reply of one request; and of a whole trial, which ends when it has more. */
+/* The size limit of one request's reply, and of all replies of a speculation, which ends when it has more. */
 #define REPLY_BYTES_MAX SCRIPT_MEMORY_MAX
 #define REPLIES_BYTES_MAX ((size_t)16 * 1024 * 1024)
 
@@ -71,7 +71,7 @@ static bool reserve_cb(void *ctx, uint64_t bytes)
 static bool reserve_mapping_cb(void *ctx, uint64_t bytes)
 {
     struct store_scripts *s = ctx;
-    const bool fits = reserve_cb(s, bytes / 2); /* the host keeps room for a copy, which a mapping does not need */
+    const bool fits = reserve_cb(s, bytes / 2); /* the host reserves memory for a copy, which a mapping does not need */
     s->spoiled = s->spoiled || !fits;
     return fits;
 }
@@ -185,7 +185,7 @@ void trial_command(struct store_scripts *s, const struct store_command *command,
 
 /* --- Requests ----------------------------------------------------------------------------------------------------- */
 
-/* Has nothing changed but by expiry, the texts of scripts, and demands of bounded counters? */
+/* True if nothing has changed except by expiry, in the script cache, or in demands of bounded counters. */
 static bool is_without_effect(const struct store_scripts *s)
 {
     const uint8_t *at = s->effects.data + ENTRY_HEADER_BYTES;
@@ -199,14 +199,14 @@ static bool is_without_effect(const struct store_scripts *s)
     return !s->effects_lost && n_others <= s->n_incidental;
 }
 
-/* The same, in all shards. */
+/* As is_without_effect, over all shards. */
 static bool is_without_effect_anywhere(struct store_scripts *s)
 {
     return is_without_effect(s) &&
            (s->reach != STORE_REACH_CLUSTER || (exchange_flush(s, false) && !s->cross.exchange.has_effects));
 }
 
-/* A script that ends with the error of a short decrement must not invite a retry, unless that would repeat nothing. */
+/* A script that fails because a bounded counter's share is short must not invite a retry, unless it had no effects. */
 static void forbid_retry(struct store_scripts *s, struct reply_record *reply, size_t begin)
 {
     struct reply_reader reader;
@@ -257,8 +257,8 @@ static void run_one(struct store_scripts *s, const struct store_command *command
     }
 }
 
-/* Is the reply an error that IDMP does not remember? That of a script without effects may say that it was not executed:
- * because it is unknown, or because memory is full. After -NOLEDGER the client makes the ledger, and retries. */
+/* True if the reply is an error that IDMP does not record. A script without effects may report that it was not
+ * executed, because it is unknown or memory is full. After -NOLEDGER the client creates the ledger, and retries. */
 static bool is_forgotten(struct store_scripts *s, const struct reply_record *reply, size_t begin)
 {
     struct reply_element first;
@@ -272,7 +272,7 @@ static bool is_forgotten(struct store_scripts *s, const struct reply_record *rep
     return is_without_effect_anywhere(s);
 }
 
-/* The request has been executed, and its reply begins at `begin`. Its effects include the receipt. */
+/* Adds the idempotency record to the effects of an executed request, whose reply begins at `begin`. */
 static void leave_receipt(struct store_scripts *s, const struct receipt *receipt, struct reply_record *reply,
                           size_t begin)
 {
@@ -304,7 +304,7 @@ static void leave_receipt(struct store_scripts *s, const struct receipt *receipt
     }
 }
 
-/* May the request run? Otherwise the refusal, or the reply of its first run, is given. */
+/* True if the request may run. Otherwise it has been answered with a refusal, or with the reply of its first run. */
 static bool admits(struct store_scripts *s, const struct guard *guard, const struct receipt *receipt,
                    struct store_reply *reply)
 {
@@ -378,7 +378,7 @@ static void forget_effects(struct store_scripts *s)
     effects_clear(s);
 }
 
-/* The request leaves nothing behind but this error. */
+/* Discards the request's effects and reply, and replies with this error instead. */
 static void refuse(struct store_scripts *s, struct reply_record *replies, size_t begin, const char *error)
 {
     replies->len = begin;
@@ -396,7 +396,7 @@ static bool is_here(const struct store_scripts *s, const struct store_request *r
            (s->reach == STORE_REACH_CLUSTER || slots_allow(s->store, request));
 }
 
-/* No script of the trial gets to see what such a command does. */
+/* No script of the speculation can observe what such a command does. */
 static bool has_only_pending_key(const struct store_scripts *s, const struct store_request *request)
 {
     const struct store_command *command = request->command;
@@ -430,7 +430,7 @@ static enum store_trial_result run_plain(struct store_scripts *s, const struct s
     }
     s->writes = true;
     if (s->spoiled || s->overlay.conflicts || has_only_pending_key(s, request)) {
-        return STORE_TRIAL_LOGGED; /* no script will look at its result */
+        return STORE_TRIAL_LOGGED; /* no script will read its result */
     }
     if ((request->command->flags & COMMAND_INTERNAL) == 0 && is_here(s, request)) {
         const bool has_run = try_plain(s, request);
@@ -482,7 +482,7 @@ static void run_request(struct store_scripts *s, const struct store_request *req
     }
 }
 
-/* A command on the overlay, or the copy of the effects, takes long. */
+/* Polls the host while a command on the overlay, or the copy of the effects, takes long. */
 static bool ask_cb(void *ctx)
 {
     struct store_scripts *s = ctx;
@@ -491,7 +491,7 @@ static bool ask_cb(void *ctx)
     return s->ended == NULL || !s->overlay.reads;
 }
 
-/* Why the request must leave nothing behind; NULL: it may. */
+/* The error for which the request's effects must be discarded, or NULL. */
 static const char *error_of_run(const struct store_scripts *s, const struct reply_record *replies)
 {
     return s->ended != NULL  ? s->ended
@@ -523,7 +523,7 @@ void trial_resume(struct store_scripts *s)
     s->ended = NULL;
 }
 
-/* Other shards can't undo their parts of a request. So the whole trial fails, unless the request is logged. */
+/* Other shards can't undo their parts of a request. So the whole speculation fails, unless the request is logged. */
 static enum store_trial_result end_across(struct store_scripts *s, struct store_batch *to,
                                           const struct reply_record *replies)
 {
@@ -617,7 +617,7 @@ enum store_trial_result store_trial_measure(struct store_scripts *s, const struc
     if (result != STORE_TRIAL_ANSWERED || s->ended != s->trial.no_memory || s->request == 0) {
         return result;
     }
-    /* There may be room once the requests before it are applied, and keys are evicted for them. */
+    /* Memory may be free once the earlier requests are applied, and keys are evicted for them. */
     store_batch_cut(to, count, len);
     replies->len = begin;
     return STORE_TRIAL_LATER;

@@ -24,7 +24,7 @@ static inline bool analyzer_is_space(char c)
 /* The length of the word with which `text` begins: letters, digits, underscores, non-ASCII bytes, and any byte after a
  * backslash. */
 size_t analyzer_word_bytes(struct iovec text);
-/* Without whitespace at both ends. */
+/* Strips whitespace from both ends. */
 struct iovec analyzer_trim(struct iovec text);
 
 enum analyzer_steps {
@@ -32,11 +32,11 @@ enum analyzer_steps {
     ANALYZER_UNESCAPE = 2,
     ANALYZER_UNESCAPE_MARKS = 4 /* only ASCII punctuation and whitespace, as in PARAMS */
 };
-/* Replaces the content of `to`, and returns it. Bytes that are not UTF-8 stay as they are. */
+/* Normalizes `text` into `to`, replacing what was there, and returns the result. Invalid UTF-8 stays as it is. */
 struct iovec analyzer_normalize(struct buffer *to, struct iovec text, unsigned steps);
 /* Takes the next word from `text`, and normalizes it into `word`. False: there is none. */
 bool analyzer_next_any(struct iovec *text, struct buffer *word);
-/* The same, but skips stop words. */
+/* As analyzer_next_any, but skips stop words. */
 bool analyzer_next(const struct analyzer *analyzer, struct iovec *text, struct buffer *word);
 /* These two take a normalized word. The stem is never empty, and is borrowed until the next call. */
 bool analyzer_is_stop_word(const struct analyzer *analyzer, struct iovec word);

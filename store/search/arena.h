@@ -14,7 +14,7 @@ struct arena {
 
 /* Zeroed, and aligned to 8 bytes. */
 void *arena_alloc(struct arena *arena, size_t bytes);
-/* The same, but NULL if memory is exhausted. */
+/* As arena_alloc, but returns NULL if memory is exhausted. */
 void *arena_try_alloc(struct arena *arena, size_t bytes);
 /* The copy is followed by a zero byte. */
 struct iovec arena_copy(struct arena *arena, struct iovec bytes);

@@ -11,11 +11,11 @@
 
 /* True if a step would do something. */
 bool search_backfill_is_due(const struct store *store, const struct search_index *index);
-/* Does about `work`, in the units of keyspace_goes_on, and never pauses. */
+/* Does about `work` units of backfill (see keyspace_goes_on), and never pauses. */
 void search_backfill_step(struct store *store, struct search_index *index, uint64_t work);
 /* Does all steps, with pauses. Afterwards the index is ready or discarded. False: the read is given up. */
 bool search_backfill_finish(struct store *store, struct search_index *index);
-/* From 0 to 1. */
+/* The fraction of the backfill that is done, from 0 to 1. */
 double search_backfill_progress(const struct search_index *index);
 
 #endif

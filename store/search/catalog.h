@@ -5,30 +5,30 @@
 
 #include "store/search/index/index.h"
 
-/* A store without indexes has none. */
+/* A store without indexes has no catalog. */
 struct search_catalog {
     struct search_index *indexes[SEARCH_INDEXES_MAX]; /* in the order of their names */
     unsigned n;
     uint64_t next_built, next_verified, next_pending;
     struct pending *pending; /* the newest first */
     unsigned n_begun;        /* long queries, since the last pending_step */
-    uint64_t idle_steps;     /* that the verification skips, after a large document */
-    uint64_t graph_bytes;    /* the room that vector graphs were last given */
+    uint64_t idle_steps;     /* calls that the verification skips after a large document */
+    uint64_t graph_bytes;    /* the memory that vector graphs were last allowed */
     struct search_error warning, taken_warning;
 };
 
-/* NULL: there is none of that name or alias. */
+/* Finds an index by name or alias, or returns NULL. */
 struct search_index *search_catalog_find(const struct store *store, struct iovec name);
 /* Executes FT.CREATE: one mutation, or an error. */
 void search_catalog_create(struct store *store, const struct iovec *argv, unsigned argc, struct search_error *error);
 /* Creates the index, or replaces the one of its name. That keeps its postings if only aliases change. At most one
  * mutation, or an error. `wanted` needs only arguments and aliases, which may borrow from the old index. */
 void search_catalog_put(struct store *store, const struct store_index *wanted, struct search_error *error);
-/* One mutation. */
+/* Drops the index, as one mutation. */
 void search_catalog_drop(struct store *store, struct search_index *index);
-/* Drops the indexes of all other versions. */
+/* Drops every index whose version is not among `versions`. */
 void search_catalog_keep(struct store *store, const uint64_t *versions, unsigned n);
-/* Of all definitions; 0: there are none. */
+/* A digest of all index definitions; 0 if there are none. */
 uint64_t search_catalog_digest(const struct store *store);
 
 #endif

@@ -30,7 +30,7 @@ enum search_flag {
 /* Keywords by value, or by bit. Each list ends with NULL. */
 extern const char *const search_type_names[], *const search_metric_names[], *const search_flag_names[];
 
-/* Where a key has a value. */
+/* The location of a field's value within a key. */
 struct search_location {
     struct iovec identifier; /* the field of a hash, or the text of `path` */
     struct json_path path;
@@ -60,7 +60,7 @@ struct search_definition {
     struct search_field fields[SEARCH_FIELDS_MAX];
     unsigned n_fields;
     struct arena arena;
-    struct buffer aliases; /* of `about`. Only they change during its life */
+    struct buffer aliases; /* memory of `about.aliases`, the only part of a definition that changes */
 };
 
 /* Writes the stored form of `argv` and `aliases` to an empty buffer. False: it is too long. */
@@ -75,7 +75,7 @@ void search_definition_set_aliases(struct search_definition *definition, struct 
 
 /* True if the name of a key has one of the prefixes. */
 bool search_definition_covers(const struct search_definition *definition, struct iovec name);
-/* NULL: there is none of that name. */
+/* Finds a field of the schema by name, or returns NULL. */
 const struct search_field *search_definition_field(const struct search_definition *definition, struct iovec name);
 /* Compiles the identifier as a path. The caller calls json_path_fini. */
 void search_location_compile(struct search_location *location, unsigned level, struct search_error *error);

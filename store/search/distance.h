@@ -13,7 +13,7 @@ static inline size_t distance_stride(const struct search_field *field)
     return (field->dimensions + DISTANCE_LANES - 1) / DISTANCE_LANES * DISTANCE_LANES;
 }
 
-/* The estimated time of measuring so many floats. */
+/* The estimated CPU time of a distance computation over `n_floats` components. */
 static inline uint64_t distance_ns(size_t n_floats)
 {
     return 10 + n_floats / 3;

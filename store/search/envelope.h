@@ -4,7 +4,7 @@
 
 #include "store/reply.h"
 
-/* Only RESP3 has it. */
+/* Writes a labelled empty list, in RESP3 only. */
 static inline void envelope_put_empty_list(struct store_reply *to, int proto, const char *label)
 {
     if (proto > 2) {
@@ -13,7 +13,7 @@ static inline void envelope_put_empty_list(struct store_reply *to, int proto, co
     }
 }
 
-/* `n` elements follow. */
+/* Begins a reply. The caller then writes `n` elements. */
 static inline void envelope_open(struct store_reply *to, int proto, uint64_t total, size_t n)
 {
     if (proto > 2) {

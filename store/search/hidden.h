@@ -6,10 +6,10 @@
 #include "store/keyspace/state.h"
 #include "store/search/index/index.h"
 
-/* For search_hides. */
+/* The slow path of search_hides. */
 bool search_slot_is_hidden(struct store *store, const struct search_content *content, uint32_t id);
 
-/* False for a free id. Counts its work towards the next pause. */
+/* True if the document is hidden; false for a free id. Counts its work towards the next pause. */
 static inline bool search_hides(struct store *store, const struct search_content *content, uint32_t id)
 {
     return store->hidden_keys > 0 && search_slot_is_hidden(store, content, id);
@@ -20,13 +20,13 @@ uint64_t search_count_hidden(struct store *store, const struct search_content *c
 
 /* The id of the move by which keys are arriving, for search_index_postpone; 0: there is none. */
 uint64_t search_arrival(const struct store *store);
-/* A large key arrives in many pieces. To index it after each one would take quadratic time. */
+/* True for a large key that arrives in many chunks. Indexing it after each one would take quadratic time. */
 bool search_arrives_in_pieces(const struct store *store, const struct key *key);
 
-/* Is a prefix with keys of the index being copied between groups? Both have its keys then. */
+/* True if a prefix with keys of the index is being copied between groups, so that both have those keys. */
 bool search_meets_copy(const struct store *store, const struct store_index *index);
-/* The next group to which this one has given a prefix with keys of the index; for a merge prefix, the word for its
- * rules. `*cursor` is 0 at first. False: there are no more. */
+/* Iterates over the groups to which this one has assigned prefixes with keys of the index. A merge prefix yields its
+ * rule string. `*cursor` is 0 at first. False: there are no more. */
 bool search_next_gift(const struct store *store, const struct store_index *index, unsigned *cursor,
                       struct iovec *group);
 

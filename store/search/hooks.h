@@ -1,4 +1,4 @@
-/* Inside store/: what the rest of the store tells its indexes, and asks them. All are allowed without any index. */
+/* Inside store/: the calls by which the rest of the store notifies and queries its indexes. They need no index. */
 #ifndef LOCKSTEP_STORE_SEARCH_HOOKS_H
 #define LOCKSTEP_STORE_SEARCH_HOOKS_H
 
@@ -8,19 +8,19 @@
 struct memory;
 struct script_text;
 
-/* A key of the selected database is about to change or to go. */
+/* Call before a key of the selected database is changed or removed. */
 void search_key_will_change(struct store *store, const struct key *key);
-/* A key of the selected database has changed; `key` NULL: it is gone. May pause in an entry. */
+/* Call after a key of the selected database has changed; `key` is NULL if it was removed. May pause in an entry. */
 void search_key_changed(struct store *store, struct iovec name, const struct key *key, enum store_event event);
-/* At the start of an entry, after its expiry: updates some records of expired keys and fields, more than writes can
- * outdate. The backfill does the rest between entries. May pause. */
+/* Call at the start of an entry, after its expiry. Reindexes some expired keys and fields, at a higher rate than writes
+ * can produce them. The backfill does the rest between entries. May pause. */
 void search_follow_expiry(struct store *store);
-/* All keys of database 0 go, without a call for each. */
+/* Call when all keys of database 0 are removed without a call for each. */
 void search_keys_cleared(struct store *store);
-/* The store has another table of slots, in which a key may have another slot. */
+/* Call when the table of slots was replaced, since keys may now map to other slots. */
 void search_slots_replaced(struct store *store);
 
-/* A definition has come into the store's texts from a snapshot or another store. False: it is not valid. */
+/* Creates the index for a definition that came from a snapshot or another store. False: it is not valid. */
 bool search_adopt(struct store *store, const struct script_text *text);
 /* Drops all indexes with their definitions: one mutation, or none. */
 void search_drop_all(struct store *store);
@@ -29,12 +29,11 @@ void search_replace(struct store *store, struct store *loaded);
 
 /* Adds the real memory of indexes: held from the system, and in live blocks. */
 void search_add_footprint(const struct store *store, uint64_t *held_bytes, uint64_t *used_bytes);
-/* Vector graphs count as held, but not as used: they give way to data. */
+/* The memory of vector graphs. It counts as held but not as used, since graphs are dropped when data needs it. */
 uint64_t search_graph_bytes(const struct store *store);
-/* Drops the graphs whose room the data needs, together with a block of `bytes` that is about to be allocated. Allowed
- * at any time. */
+/* Drops vector graphs as needed to fit the data, plus `bytes` that are about to be allocated. Allowed at any time. */
 void search_make_room(struct store *store, uint64_t bytes);
-/* The sum of a figure of memory.h over all indexes. */
+/* The sum of a metric of memory.h over all indexes. */
 uint64_t search_sum_memory(const struct store *store, size_t (*measure)(const struct memory *));
 /* Continues the store's compaction pass in the indexes, with a budget as for nodes_gather. True: all are done. */
 bool search_gather(struct store *store, unsigned budget);

@@ -5,7 +5,7 @@
 
 #include "store/arg.h"
 
-/* For "%.*s": the beginning of a client's word. */
+/* Arguments for "%.*s": the first 64 bytes of a client's argument. */
 #define SEARCH_QUOTED(word) (int)((word).iov_len < 64 ? (word).iov_len : 64), (const char *)(word).iov_base
 
 /* An error reply. All zero: none. */
@@ -36,13 +36,13 @@ static inline bool search_options_left(const struct search_options *options)
 bool search_option_is(struct search_options *options, const char *keyword);
 struct iovec search_option_word(struct search_options *options);
 unsigned search_option_number(struct search_options *options, unsigned min, unsigned max);
-/* From 0 to `max`. */
+/* Parses the next argument as a real number from 0 to `max`. */
 double search_option_real(struct search_options *options, double max);
 /* The position of the next argument among `choices`, which end with NULL. */
 unsigned search_option_choice(struct search_options *options, const char *const *choices);
-/* A count, and that many arguments. */
+/* Takes a count and that many arguments, and returns a reader for them. */
 struct search_options search_option_list(struct search_options *options, unsigned max);
-/* Fails at the next argument. */
+/* Fails with an error that names the next argument as unknown. */
 void search_option_refuse(struct search_options *options);
 
 #endif

@@ -12,8 +12,8 @@ enum part_flags { PART_CONTENT = 1, PART_SCORES = 2, PART_DESCENDING = 4, PART_K
  * if that is missing; and an array of names and values. */
 #define PART_ROW_ITEMS 6u
 
-/* Runs a query, and records its partial result. `is_alone`: there is no other, so rows before the offset need no
- * content. False: see the query's error. */
+/* Runs a query, and records its partial result. `is_alone`: no other group takes part, so rows before the offset need
+ * no fields. False: see the query's error. */
 bool part_of_query(struct query *query, bool is_alone, struct reply_record *to);
 /* Gives the partial result of FT.INFO. May pause. */
 void part_of_info(struct store *store, const struct search_index *index, struct store_reply *to);
@@ -25,14 +25,14 @@ struct part_reader {
     struct iovec error; /* the reply itself, if that is an error */
 };
 #define PART_MALFORMED "ERR a group has sent a malformed search result"
-/* `other` is allowed beside `kind`. */
+/* Reads the next element, which must be of `kind` or of `other`. */
 struct reply_element part_take(struct part_reader *part, enum reply_kind kind, enum reply_kind other);
 void part_take_array(struct part_reader *part, size_t n);
 uint64_t part_take_number(struct part_reader *part);
 struct iovec part_take_text(struct part_reader *part);
 /* Keeps the first error. */
 void part_fail(struct part_reader *part, const char *error);
-/* Passes the reader's error on. True: `error` has none. */
+/* Copies the reader's error, if any, to `error`. Returns true if `error` is still empty. */
 bool part_check(const struct part_reader *part, struct search_error *error);
 
 /* A reply is recorded first, so that a late failure leaves no partial one. */

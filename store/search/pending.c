@@ -166,7 +166,7 @@ static uint64_t hash_of(const struct iovec *argv, unsigned argc)
     return hash;
 }
 
-/* The oldest one that will do, so that later requests don't delay earlier ones. */
+/* Finds the oldest matching query that is recent enough, so that later requests don't delay earlier ones. */
 static struct pending *find(const struct store *store, const struct pending_call *call)
 {
     const uint64_t hash = hash_of(call->argv, call->argc),
@@ -295,7 +295,7 @@ static bool may_run(const struct store *store, const struct pending *p)
     return p->index->state == SEARCH_READY && (p->view != NO_VIEW || !search_backfill_is_due(store, p->index));
 }
 
-/* The oldest query that has yet to begin, if there is room. Otherwise those that run take turns. */
+/* Picks the oldest query that has not begun, if another may run. Otherwise the running ones go round-robin. */
 static struct pending *choose(struct store *store)
 {
     struct pending *running[RUNNING_MAX], *queued = NULL;
@@ -337,7 +337,7 @@ static void catch_up(struct pending *p)
     p->revisions += p->revisions < REVISIONS_MAX;
 }
 
-/* No work is left. May the command deal with the documents that have changed? */
+/* For a query without work left: true if its command may handle the documents that have changed since. */
 static bool is_ready(struct pending *p)
 {
     return p->kind == PENDING_SEARCH ? p->watch.n_changes <= CHANGES_MAX || p->revisions++ == REVISIONS_MAX

@@ -17,13 +17,13 @@ struct pending_call {
     uint64_t since; /* see store_search_prepare */
 };
 
-/* Begins the query, unless an equal one has. */
+/* Starts the query ahead of its command, unless an equal one is running. */
 enum store_readiness pending_prepare(struct store *store, const struct pending_call *call);
-/* One slice of one query. */
+/* Runs one slice of one pending query. */
 enum store_backfill pending_step(struct store *store);
 /* Every 100 ms or so, and not while work is paused: drops queries that nobody asks for. */
 void pending_tick(struct search_catalog *catalog);
-/* Before the index is freed. */
+/* Drops the pending queries of an index. Call before the index is freed. */
 void pending_drop_all(struct search_catalog *catalog, const struct search_index *index);
 
 /* Lends the prepared query, which may have failed. NULL: there is none. */

@@ -52,7 +52,7 @@ static void feed_graphs(struct search_index *index)
     }
 }
 
-/* Graphs are not charged, so they never cost a write its room. They share what is left, and go when that is needed. */
+/* Graphs are not charged, so they never make a write fail. They share the free memory, until data needs it. */
 static uint64_t room_for_graphs(const struct store *store, uint64_t block_bytes)
 {
     const uint64_t charged = store_charged_memory(store) + block_bytes, limit = store->search_limit_bytes;

@@ -1,5 +1,5 @@
-/* Digests don't cover postings, so each replica checks its own. Three cursors go round: every key has its record and
- * postings, every record has its key, and every posting has its record. */
+/* Digests don't cover postings, so each replica checks its own. Three cursors cycle, and check that every key has its
+ * record and postings, every record has its key, and every posting has its record. */
 #include "store/keyspace/pause.h"
 #include "store/search/backfill.h"
 #include "store/search/upkeep.h"

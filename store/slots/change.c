@@ -20,7 +20,7 @@
 #define BUSY "ERR the shard takes part in another move"
 #define LOCKED "TRYAGAIN slots are locked by a transaction across shards"
 
-/* One mutation. Observers hear of it if slots have other states now. */
+/* Commits the change as one mutation. Observers are notified if the state of a slot has changed. */
 static void commit(struct store *store, uint64_t states_before)
 {
     if (store->slots != NULL) {
@@ -54,7 +54,7 @@ static void assign(struct slots *slots, const struct slot_set *set, unsigned own
     }
 }
 
-/* Has each slot of the set this state? NULL: all slots. */
+/* True if each slot of the set has this state. A NULL set means all slots. */
 static bool all_are(const struct slots *slots, const struct slot_set *set, enum store_slot_state state)
 {
     bool are = true;
@@ -78,14 +78,15 @@ static bool is_other_shard(const struct slots *slots, uint64_t shard)
     return shard < STORE_SHARDS_MAX && shard != slots->shard;
 }
 
-/* A frozen prefix was found empty in the slots that the shard has now. */
+/* True while a prefix is frozen: it was found empty only in the slots that the shard has now. */
 static bool gives_prefix(const struct store *store)
 {
     return prefixes_have_frozen(&store->prefixes) && !STORE_PLANT(STORE_PLANT_PREFIX_FROZEN_MOVES);
 }
 
-/* It covers the prefixes that the group has given away: a target that has missed a gift would take writes for them.
- * And those that stay together: with another list it would look for keys in other slots. */
+/* The checksum covers the prefixes that the group has assigned away, since a target that missed an assignment would
+ * accept writes for them. It also covers the prefixes that stay together: another list would map keys to other
+ * slots. */
 static uint64_t checksum_of(const struct store *store)
 {
     const uint64_t gifts = STORE_PLANT(STORE_PLANT_PREFIX_MOVE_UNLIKE) ? 0 : store->prefixes.gifts;
@@ -174,7 +175,7 @@ static bool hint_read(struct hint *hint, const struct iovec *argv)
            hint->epoch <= SLOTS_EPOCH_MAX && slot_set_parse(&hint->slots, argv[2]);
 }
 
-/* Only its own log gives slots to a shard, or takes them away. True: something was new. */
+/* Applies a hint. Only a shard's own log can give it slots or take them away. True: the table has changed. */
 static bool hint_take(struct slots *slots, const struct hint *hint)
 {
     bool is_new = false;
@@ -353,7 +354,7 @@ static void abort_move(struct store *store)
     assert(stage == STORE_MOVE_SENDING || stage == STORE_MOVE_FROZEN);
     store->slots->move.stage = STORE_MOVE_ABORTED;
     if (store->migration != NULL) {
-        migration_break(store->migration); /* a flush may follow, which does not tell it of each key */
+        migration_break(store->migration); /* a flush may follow, which does not notify the migration of each key */
     }
     (void)changed(store);
     slots_unpark(store);
@@ -569,7 +570,7 @@ enum needs {
 
 static const struct row {
     const char *word;
-    int n_arguments; /* behind the word; negative: at least -1 - n_arguments */
+    int n_arguments; /* after the subcommand; negative: at least -1 - n_arguments */
     unsigned n_numbers;
     enum needs needs;
     const char *(*run)(struct change *c);

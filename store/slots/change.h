@@ -19,7 +19,7 @@ struct change {
     bool has_replied;
 };
 
-/* The table has changed: one mutation. */
+/* Records a change of the table of slots as one mutation. */
 void slots_commit(struct store *store);
 /* Ends a move that is sending, frozen or expected. Does nothing otherwise. */
 void slots_abandon(struct store *store);

@@ -1,4 +1,4 @@
-/* Asks the table of slots about the keys that a request names. */
+/* Checks the keys of a request against the table of slots. */
 #include <string.h>
 
 #include "store/arg.h"

@@ -48,7 +48,7 @@ static void own_tree(const struct taking *t, struct key *key)
     large_drop(&t->from->nodes, shared);
 }
 
-/* A receipt that doesn't tell its first key, or only its beginning, goes to all shards. */
+/* An idempotency record that lacks the full name of its first key is copied to all shards. */
 static void take_receipt(void *ctx, struct key *key)
 {
     const struct taking *t = ctx;
@@ -79,7 +79,7 @@ static void take_key(void *ctx, struct key *key)
     }
 }
 
-/* Scripts for which there is no room are left out: their clients get -NOSCRIPT, and send them again. */
+/* Scripts that don't fit are left out: their clients get -NOSCRIPT, and send them again. */
 static void take_scripts(struct store *to, const struct store *from, enum script_origin origin)
 {
     struct script_text text, known;

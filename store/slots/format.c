@@ -1,4 +1,4 @@
-/* The content of the table as bytes, for snapshots and the digest. Words have 8 bytes.
+/* The replicated part of the table as bytes, for snapshots and the digest. Words have 8 bytes.
  *
  *   words    shard, begun, given; ended and opened of each source. No shard is its own source, so those two
  *            words hold the ballot, and 1 if it recovers

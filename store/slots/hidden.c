@@ -1,4 +1,4 @@
-/* Keys of slots that are not open: who must not see them, and that time does not change them. */
+/* Keys of slots that are not open: hides them, and keeps them from expiring. */
 #include "store/keyspace/parking.h"
 #include "store/keyspace/state.h"
 #include "store/plant.h"

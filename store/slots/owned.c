@@ -4,7 +4,7 @@
 #include "store/slots.h"
 
 /* The sum differs if a slot has left and come back. A store without a table has all slots. During a conversion, a third
- * element shows whether this shard has seen the gift. */
+ * element shows whether this shard has seen the prefix's assignment. */
 void cmd_owned(struct store_call *call)
 {
     struct slot_set owned = {{0}};

@@ -26,7 +26,7 @@ bool store_is_recovering(const struct store *store)
 /* --- Before the group exists -------------------------------------------------------------------------------------- */
 
 /* Versions are revisions of the first shard. So the other shards' copies that are newer than this store have higher
- * ones. Without room the version is 0, and any copy counts as newer. */
+ * ones. If the settings are full, the version is 0, and any copy counts as newer. */
 static void date_shared_state(struct store *store)
 {
     char text[24];

@@ -4,14 +4,14 @@
 
 #include "store/slots/table.h"
 
-/* Are the `n` slots after `slot` in its run? */
+/* True if the `n` slots after `slot` are in its run. */
 static inline bool runs_go_on(const struct slots *slots, unsigned slot, unsigned n)
 {
     return slot + n < KEY_SLOTS && memcmp(slots->owners + slot, slots->owners + slot + 1, n) == 0 &&
            memcmp(slots->epochs + slot, slots->epochs + slot + 1, n * sizeof *slots->epochs) == 0;
 }
 
-/* The first slot of the next run, or KEY_SLOTS. Uses only the content, nothing that is derived. */
+/* The first slot of the next run, or KEY_SLOTS. Uses only replicated fields, no derived ones. */
 static inline unsigned runs_end(const struct slots *slots, unsigned slot)
 {
     enum { STRIDE = 128 };

@@ -1,7 +1,7 @@
 /* Inside store/: the table of hash slots, and the state of a move (store/slots.h). Owns them and the counters of each
  * slot. Knows nothing of batches.
  *
- * Whoever changes the content below calls slots_refresh, which derives the rest. */
+ * After a change of the replicated fields, call slots_refresh, which derives the rest. */
 #ifndef LOCKSTEP_STORE_SLOTS_TABLE_H
 #define LOCKSTEP_STORE_SLOTS_TABLE_H
 
@@ -11,7 +11,7 @@
 #include "store/slots.h"
 #include "store/together.h"
 
-/* Bounds of numbers that come from other shards. They leave room for all that can follow. */
+/* Limits for numbers that come from other shards, low enough that later increments can't overflow. */
 #define SLOTS_EPOCH_MAX (UINT64_C(1) << 62)
 #define SLOTS_TOKEN_MAX (UINT64_C(1) << 62)
 #define SLOTS_REVISION_MAX (UINT64_C(1) << 47)
@@ -20,53 +20,53 @@
 /* Keys of the databases below this one are counted by slot, except for idempotency records. */
 #define SLOTS_DATABASES (DATABASE_CELLS + 1)
 
-/* Of some keys of one database. */
+/* Totals over some keys of one database. */
 struct tally {
     uint64_t bytes, checksum;
     uint32_t keys, with_deadline, protected;
 };
 
 struct slots {
-    /* Content */
+    /* Replicated */
     unsigned shard;
     struct together together; /* never changes */
     uint8_t owners[KEY_SLOTS];
     uint64_t epochs[KEY_SLOTS];
     struct store_move move;
-    uint64_t begun, given;                                      /* epochs of the last such moves from this shard */
-    uint64_t ended[STORE_SHARDS_MAX], opened[STORE_SHARDS_MAX]; /* the same of moves to this shard, by source */
+    uint64_t begun, given;                                      /* epochs of the last begun and given moves from here */
+    uint64_t ended[STORE_SHARDS_MAX], opened[STORE_SHARDS_MAX]; /* epochs of the last moves to this shard, by source */
     bool is_recovering; /* store/recovery.h. Owners, epochs and the move are then those of the copy */
-    uint64_t ballot;    /* of the last fence; 0: that round has ended */
+    uint64_t ballot;    /* of the last `lockstep.slots fence`; 0: that round has ended */
     /* Derived */
     uint8_t states[KEY_SLOTS];  /* enum store_slot_state */
-    struct slot_set run_starts; /* their state, owner or epoch is not that of the slot before */
-    uint64_t digest;            /* of the content, without move.batches */
+    struct slot_set run_starts; /* slots whose state, owner or epoch differs from the previous slot's */
+    uint64_t digest;            /* of the replicated fields, without move.batches */
     uint64_t states_digest;
     struct slot_set served;                 /* open or frozen */
     uint64_t served_digest;                 /* of these slots and their epochs; never 0 */
     struct tally *tallies[SLOTS_DATABASES]; /* by slot; NULL: the database has had no keys */
     struct slot_set tallied;                /* the tallies of all other slots are zeros */
     unsigned tallies_end;                   /* those from this database on are NULL */
-    bool is_counting;                       /* the tallies have only the keys below ... */
-    uint64_t counted;                       /* ... this position: a database, above a cursor in it */
+    bool is_counting;                       /* the tallies include only the keys before `counted` */
+    uint64_t counted;                       /* a database in the high bits, and a cursor in it */
     struct tally hidden[SLOTS_DATABASES];
     uint64_t leftover_keys;
     bool has_parked; /* see slots_park */
-    /* Only while observers hear of a change that has one */
+    /* Set only while observers are notified of a change that has such an effect */
     const struct store_slots_effect *announced;
-    struct prepared prepared; /* content with a format of its own */
+    struct prepared prepared; /* replicated, in a format of its own */
 };
 
 /* --- table.c ------------------------------------------------------------------------------------------------------ */
 
-/* Without slots. Aborts when memory is exhausted: a replica that skips an operation has diverged. */
+/* Creates a table that owns no slots. Aborts when memory is exhausted: a replica that skips an operation diverges. */
 struct slots *slots_new(unsigned shard);
 void slots_free(struct slots *slots);
 /* The store takes `slots`, and frees the table that it had. NULL: it has none from now on. */
 void slots_attach(struct store *store, struct slots *slots);
-/* The content of the store's table has changed. */
+/* Recomputes the derived fields. Call after changing the replicated fields of the store's table. */
 void slots_refresh(struct store *store);
-/* The same, if only move.batches or `prepared` has. */
+/* As slots_refresh, if only move.batches or `prepared` has changed. */
 void slots_refresh_batches(struct store *store);
 
 static inline bool slots_state_hides(unsigned state)
@@ -86,7 +86,7 @@ static inline enum store_slot_state slots_state_of(const struct slots *slots, st
     return (enum store_slot_state)slots->states[slots_key_slot(slots, name)];
 }
 
-/* May requests, time and eviction change the keys of the slot? */
+/* True if requests, expiry and eviction may change the keys of the slot. */
 static inline bool slots_is_usable(const struct slots *slots, unsigned slot)
 {
     return slots->states[slot] == STORE_SLOT_OPEN && !slot_set_has(&slots->prepared.batch.locks, slot);
@@ -98,13 +98,13 @@ static inline unsigned slots_partner(const struct slots *slots)
     return slots->move.source == slots->shard ? slots->move.target : slots->move.source;
 }
 
-/* Has the store all keys of its move, without owning them? */
+/* True if the store has all keys of the moving slots, but does not own them. */
 static inline bool slots_move_is_complete(const struct slots *slots)
 {
     return slots->move.stage == STORE_MOVE_GIVEN || slots->move.stage == STORE_MOVE_READY;
 }
 
-/* Has it all keys of the slot? */
+/* True if the store has all keys of the slot. */
 static inline bool slots_holds(const struct slots *slots, unsigned slot)
 {
     return (slots->owners[slot] == slots->shard && slots->epochs[slot] > 0) ||
@@ -117,31 +117,31 @@ static inline bool slots_holds(const struct slots *slots, unsigned slot)
 /* The reply to `fence` has the store's revision, token and time, and the ids of batches, before the table. */
 #define SLOTS_REPORT_IDS_AT 24u
 #define SLOTS_REPORT_HEAD_BYTES (SLOTS_REPORT_IDS_AT + sizeof(struct batch_ids))
-/* `to` has room for SLOTS_BYTES_MAX. Returns the length. */
+/* Encodes the table into `to`, which has space for SLOTS_BYTES_MAX. Returns the length. */
 size_t slots_encode(uint8_t *to, const struct slots *slots);
-/* Only the content. NULL: the bytes are not valid. */
+/* Decodes the replicated fields only. NULL: the bytes are not valid. */
 struct slots *slots_decode(const uint8_t *from, size_t len);
 
 /* --- tally.c: for a store with a table. Keys are of the selected database ----------------------------------------- */
 
 /* The slot of a key in any database. Cells have that of their client's key. STORE_NO_SLOT: it belongs to none. */
 unsigned slots_slot_in(const struct slots *slots, unsigned database, struct iovec name);
-/* Is the key in a slot with this state? */
+/* True if the key is in a slot with this state. */
 bool slots_key_is(const struct slots *slots, unsigned database, struct iovec name, enum store_slot_state state);
-/* A key comes (`by` 1) or goes (`by` -1), with the checksum that digest_checksum gives. */
+/* Counts a key that is added (`by` 1) or removed (`by` -1), with the checksum from digest_checksum. */
 void slots_count(struct store *store, const struct key *key, uint64_t checksum, uint64_t by);
-/* The checksum of a key that was counted is to be corrected by so much. */
+/* Adjusts the checksum of an already counted key by `checksum`. */
 void slots_correct(struct store *store, const struct key *key, uint64_t checksum);
-/* While slots->is_counting, these two add the keys that the store had before it got the table. That need not be
- * attached yet; if it is, no slot may be hidden. Replicas count at their own pace, so an entry that depends on the
- * counters first counts the rest. That pauses. */
+/* While slots->is_counting, these two count the keys that the store had before it got the table. The table need not be
+ * attached yet; if it is, no slot may be hidden. Replicas count at different speeds, so an entry that depends on the
+ * counters first calls slots_count_rest, which may pause. */
 void slots_count_step(const struct store *store, struct slots *slots);
 void slots_count_rest(struct store *store, struct slots *slots);
-/* The store has no keys any more. */
+/* Resets the counters, after all keys were removed. */
 void slots_count_none(struct store *store);
 /* Sums up the counters of hidden slots. */
 void slots_count_hidden(struct store *store);
-/* Over all databases, with cells. */
+/* The totals of a slot over all databases, CRDT cells included. */
 struct tally slots_tally(const struct slots *slots, unsigned slot);
 uint64_t slots_checksum(const struct slots *slots, const struct slot_set *set);
 
@@ -149,13 +149,13 @@ uint64_t slots_checksum(const struct slots *slots, const struct slot_set *set);
 
 /* The store's table, or that of the store beneath an overlay. NULL: there is none. */
 const struct slots *slots_of(const struct store *store);
-/* Of the selected database. Receipts are never hidden. */
+/* True if a key of the selected database is in a hidden slot. Idempotency records are never hidden. */
 bool slots_hide(const struct store *store, struct iovec name);
 /* The hidden keys of a database; zeros without a table. */
 struct tally slots_hidden(const struct store *store, unsigned database);
 
-/* Time changes only keys of usable slots. Any other key that is due is *parked*: it keeps its place in the queue of
- * deadlines, with a time that never comes. Replicas need not agree on which keys are parked. */
+/* Keys expire only in usable slots. Any other key that is due is *parked*: it stays in the queue of deadlines, with a
+ * time that never comes. Replicas need not agree on which keys are parked. */
 #define SLOTS_PARKED_MS (KEYSPACE_NO_DEADLINE - 1)
 bool slots_stop_time(const struct store *store, const struct key *key);
 void slots_park(struct store *store, struct key *key);
@@ -166,22 +166,22 @@ void slots_unpark(struct store *store);
 
 /* Aborts the move if it is frozen, and the store's time has reached its deadline. */
 void slots_thaw(struct store *store);
-/* A prepared batch was applied, and may have changed keys of a frozen move. */
+/* Recomputes the checksum of a frozen move, after a prepared batch that may have changed its keys. */
 void slots_renew_checksum(struct store *store);
-/* Later revisions and tokens are above these of another shard, which are within the bounds above. */
+/* Makes later revisions and tokens exceed these of another shard, which must be within the SLOTS_*_MAX limits. */
 void slots_raise(struct store *store, uint64_t revision, uint64_t token);
 /* Ends a move that is sending or expected. Does nothing otherwise, also without a table. */
 void slots_interrupt(struct store *store);
 
 /* --- check.c ------------------------------------------------------------------------------------------------------ */
 
-/* May an entry execute the request? True without a table. */
+/* True if an entry may execute the request, given the states of its slots. Always true without a table. */
 bool slots_allow(const struct store *store, const struct store_request *request);
-/* May a script execute this command? `slot` is store_request_slot of the client's request. */
+/* True if a script may execute this command. `slot` is store_request_slot of the client's request. */
 bool slots_allow_call(const struct store *store, const struct store_request *call, unsigned slot);
-/* NULL is allowed. */
+/* True if the command flushes keys. `command` may be NULL. */
 bool slots_command_flushes(const struct store_command *command);
-/* Is this a command of the nodes that changes the state of no slot, and no key that clients can see? */
+/* True for an internal command that changes no slot's state, and no key that clients can see. */
 bool slots_command_is_quiet(const struct store_command *command, const struct iovec *argv);
 
 #endif

@@ -64,7 +64,7 @@ bool slots_key_is(const struct slots *slots, unsigned database, struct iovec nam
     return slot != STORE_NO_SLOT && slots->states[slot] == state;
 }
 
-/* Is the key left to the walk, which counts it as it is then? */
+/* True if the scan has not reached the key yet, and so will count it in its later state. */
 static bool is_uncounted(const struct store *store, const struct key *key)
 {
     return store->slots->is_counting &&

@@ -13,12 +13,12 @@
 #include "store/slots/table.h"
 #include "store/succession.h"
 
-/* Above what the lost shards may have used unseen. Epochs follow the cluster time, in ms. */
+/* Exceeds any epoch that the lost shards may have used unnoticed. Epochs follow the cluster time, in ms. */
 #define EPOCH_MARGIN 1000u
 
 struct store_verdict {
     struct store_verdict_round round;
-    uint64_t heard; /* a bit for each shard */
+    uint64_t heard; /* a bit for each shard that has reported */
     uint64_t epoch, revision, token, time_ms;
     uint64_t living_revision;   /* the highest of a living shard; those of the others are lifted already */
     struct slots table;         /* only owners and epochs */

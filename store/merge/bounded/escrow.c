@@ -15,7 +15,7 @@ void cmd_frozen(struct store_call *call);
 
 /* --- Units -------------------------------------------------------------------------------------------------------- */
 
-/* The units of an owner. 0: of all. */
+/* The units that `owner` may spend; with `owner` 0, those of all origins. */
 static int128 units_of(const struct cell *head, uint32_t owner)
 {
     int128 units = 0;
@@ -59,7 +59,7 @@ static int128 reachable_units(const struct merge *merge, const struct cell *head
 
 /* --- Demands ------------------------------------------------------------------------------------------------------ */
 
-/* NULL: it has none. */
+/* The origin's demand for units, or NULL if it has none. */
 static struct version *demand_of(const struct cell *head, uint32_t origin)
 {
     for (unsigned i = 0; i < head->n; i++) {
@@ -70,7 +70,7 @@ static struct version *demand_of(const struct cell *head, uint32_t origin)
     return NULL;
 }
 
-/* Only the origin of a demand can tell its age. */
+/* Only the origin of a demand can know its age. */
 static bool is_older(const struct merge *merge, const struct version *demand, uint64_t ms)
 {
     return (demand->dot.stamp >> STORE_MERGE_STAMP_SHIFT) + ms <= merge->store->time_ms;
@@ -82,7 +82,7 @@ static bool is_ended_demand(const struct merge *merge, const struct version *v)
                                                                         : merge_is_retired(merge, v->dot.origin));
 }
 
-/* NULL: the group has none, or it has ended. */
+/* This group's demand, or NULL if it has none or it has lapsed. */
 static const struct version *own_demand(const struct merge *merge, const struct cell *head)
 {
     const struct version *v = demand_of(head, merge->origin);
@@ -102,7 +102,7 @@ static bool changes_demand(const struct merge *merge, const struct cell *head, i
                            : asked > reachable;
 }
 
-/* The beginning is a stamp without its counter. A script's overlay has other counters than its entry will have, and
+/* The beginning is a timestamp without its counter. A script's overlay has other counters than its entry will have, and
  * must come to the same plan. */
 static void demand(struct merge *merge, struct cell *head, int128 units)
 {
@@ -159,8 +159,8 @@ void escrow_add(struct merge *merge, struct cell *head, int64_t by)
 
 enum fate { FATE_STAYS, FATE_FROZEN, FATE_INHERITED, FATE_ENDS };
 
-/* If the heir is lost, too, its own heir takes its place. That waits until both are sealed: only then it is known what
- * the first heir has taken. */
+/* If the recipient of a lost origin's shares is lost too, its own recipient follows. That waits until both are sealed:
+ * only then is it known what the first recipient has taken. */
 static enum fate fate_of_units(const struct merge *merge, uint32_t owner)
 {
     for (unsigned i = 0; i < merge->n_origins; i++) {
@@ -226,7 +226,7 @@ struct plan {
     unsigned n;
 };
 
-/* False: the group gives nothing. */
+/* Plans transfers to other regions. False: this group transfers nothing. */
 static bool make_plan(const struct merge *merge, const struct cell *head, struct plan *plan)
 {
     uint64_t room = INT64_MAX;

@@ -6,31 +6,31 @@
 
 #include "store/merge/state.h"
 
-/* An origin is reachable for so long after its last step was merged. Each group makes a step every second. */
+/* An origin counts as reachable for this long after its last delta was merged. Each group makes a delta a second. */
 #define ESCROW_REACH_MS 3000u
-/* A demand ends so long after it was written. A refused decrement renews it in the second half of that time. */
+/* A demand for units lapses this long after it was written. A refused decrement renews it in the second half. */
 #define ESCROW_DEMAND_MS 2000u
 
-/* NULL, or why the group may not add `by`. The head is empty for a key that is absent or hidden. `*has_changed`: the
- * head has a new demand, which is a write. */
+/* Returns the error if this group may not add `by` to the counter, else NULL. `head` is empty for an absent or hidden
+ * key. Sets `*has_changed` if the head got a new demand for units, which counts as a write. */
 const char *escrow_refusal(struct merge *merge, struct cell *head, int64_t by, bool *has_changed);
 /* Adds to the group's share. */
 void escrow_add(struct merge *merge, struct cell *head, int64_t by);
 
-/* After each change of a head with shares, transfers or demands: the group ends old demands, and gives to other
- * regions. The sum stays as it is. True: it has changed the head, which is a write. */
+/* Call after each change of a head with shares, transfers or demands. Drops this group's old demands, and transfers
+ * units to other regions; the sum stays the same. Returns true if the head changed, which counts as a write. */
 bool escrow_tidy(struct merge *merge, struct cell *head);
-/* Takes the units that the group has inherited, and drops those that are written off, which lowers the sum. True: as
- * above. */
+/* Takes the units that this group has inherited, and drops those that are written off, which lowers the sum. Returns
+ * true if the head changed, which counts as a write. */
 bool escrow_inherit(struct merge *merge, struct cell *head);
-/* Would either change it? The sweep asks this for each key. */
+/* True if escrow_tidy or escrow_inherit would change the head. The sweep checks this for each key. */
 bool escrow_needs_tidy(const struct merge *merge, const struct cell *head);
-/* Has the group a demand here, which a later sweep may have to end? */
+/* True if this group has a demand in the head, which a later sweep may have to drop. */
 bool escrow_has_demand(const struct merge *merge, const struct cell *head);
-/* The units of retired origins that no living one can take. */
+/* The units of retired origins that no live origin can take over. */
 uint64_t escrow_frozen(const struct merge *merge, const struct cell *head);
 
-/* Of `merge->origins`, those that take part in rebalancing: a bit for each. */
+/* A bitmap over `merge->origins` of the origins that take part in rebalancing. */
 uint64_t escrow_reachable(const struct merge *merge);
 
 #endif

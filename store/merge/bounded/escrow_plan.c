@@ -22,7 +22,7 @@ static void sort(struct escrow_region *regions, unsigned n)
     }
 }
 
-/* Returns the rest. A demand that can't be met gets nothing, so that it keeps no units from smaller ones. */
+/* Grants demands, and returns the units left. One that can't be met gets nothing, so as not to starve smaller ones. */
 static uint64_t grant(struct escrow_region *regions, unsigned n)
 {
     uint64_t rest = 0;

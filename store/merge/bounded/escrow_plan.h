@@ -16,9 +16,9 @@
 /* A reachable region. */
 struct escrow_region {
     uint32_t origin;
-    uint64_t units;  /* with those on their way to it. Of all regions together at most INT64_MAX */
+    uint64_t units;  /* includes units in transit to it. The sum over all regions is at most INT64_MAX */
     uint64_t demand; /* 0: none */
-    uint64_t since;  /* the stamp at which the demand began */
+    uint64_t since;  /* the timestamp at which the demand began */
     /* results */
     uint64_t granted, gift;
 };

@@ -11,7 +11,7 @@ uint64_t lots_name(struct dot dot)
     return 1 + (dot.stamp + dot.origin * UINT64_C(0x9e3779b97f4a7c15)) % (UINT64_C(1) << 62);
 }
 
-/* NULL: the lot was deleted. */
+/* The anchor of a lot, or NULL if the lot was deleted. */
 static const struct version *anchor_of(const struct cell *head, uint64_t lot)
 {
     for (unsigned i = 0; i < head->n; i++) {
@@ -44,7 +44,8 @@ static void drop_unused_anchors(struct cell *head)
     }
 }
 
-/* `to` 0: to the group's share. Only a version of the running step grows: an earlier one may have been taken. */
+/* Adds units to a transfer to `to`, or to the group's share if `to` is 0. Only a version of the current delta grows: an
+ * earlier one may have been taken by its receiver. */
 static void add(struct cell *head, struct dot dot, uint32_t to, uint64_t lot, int128 units)
 {
     const struct version empty = {
@@ -79,7 +80,7 @@ void lots_take(struct cell *head, struct dot dot, unsigned i, int128 units)
     add(head, dot, 0, lot, units);
 }
 
-/* Of the owner's lots from the same origin as `lot`. A delete that has seen it has seen `lot`, too. */
+/* The owner's newest lot from the same origin as `lot`. A delete that has seen that lot has seen `lot` too. */
 static uint64_t newest_lot(const struct cell *head, uint32_t owner, uint64_t lot)
 {
     const struct version *newest = lot != 0 ? anchor_of(head, lot) : NULL;
@@ -114,7 +115,7 @@ void lots_fold(struct cell *head, struct dot dot)
     drop_unused_anchors(head);
 }
 
-/* NULL: the owner has no units. */
+/* The owner's smallest share or transfer, or NULL if it has no units. */
 static struct version *smallest_of(struct cell *head, uint32_t owner)
 {
     struct version *smallest = NULL;

@@ -8,7 +8,7 @@
  * Writes below LOTS_LEVEL make lot 0, for which any life with an `amount` of 0 is the anchor. On a head without other
  * lots, these functions must yield the same bytes as version 0.3.0.
  *
- * `dot` is always that of the running step, and its origin is the group that acts. */
+ * `dot` is always that of the running delta, and its origin is the group that acts. */
 #ifndef LOCKSTEP_STORE_MERGE_BOUNDED_LOTS_H
 #define LOCKSTEP_STORE_MERGE_BOUNDED_LOTS_H
 
@@ -21,7 +21,7 @@ static inline bool lots_is_anchor(const struct version *v)
     return v->kind == VERSION_TRANSFER && v->about == v->dot.origin;
 }
 
-/* Who may spend the units of a share or transfer. 0: it is another version. */
+/* The origin that may spend the units of a share or transfer; 0 for other versions. */
 static inline uint32_t lots_owner(const struct version *v)
 {
     return v->kind == VERSION_SHARE ? v->dot.origin : v->kind == VERSION_TRANSFER && !lots_is_anchor(v) ? v->about : 0;
@@ -29,7 +29,7 @@ static inline uint32_t lots_owner(const struct version *v)
 
 /* The lot whose anchor has this dot. */
 uint64_t lots_name(struct dot dot);
-/* A client's write at this feature level: `units` replace all that the group owns. */
+/* Records a client's write at feature level `level`: `units` replace all units that the group owns. */
 void lots_begin(struct cell *head, struct dot dot, int128 units, unsigned level);
 /* The `amount` of a life that is written now, for any head. */
 int128 lots_life_amount(const struct cell *head);
@@ -40,7 +40,7 @@ void lots_take(struct cell *head, struct dot dot, unsigned i, int128 units);
 void lots_fold(struct cell *head, struct dot dot);
 /* Transfers units, which the group owns, to another origin. */
 void lots_give(struct cell *head, struct dot dot, uint32_t to, int128 units);
-/* After a join: removes the units whose anchor was deleted. True: there were some, and this is a write. */
+/* Call after a join. Removes the units whose anchor was deleted. True if there were any, which counts as a write. */
 bool lots_drop_deleted(struct cell *head);
 
 #endif

@@ -10,7 +10,7 @@
 /* The first byte of a version: its kind, and which fields follow. */
 enum { KIND_MASK = 7, SAME_DOT = 8, HAS_NUMBER = 16, HAS_INTEGER = 32, HAS_REAL = 64, HAS_BYTES = 128 };
 
-/* Of frexpl, for the finite numbers of 80 bits. */
+/* The range of frexpl's exponents for finite 80-bit numbers. */
 #define EXPONENT_MIN (-16444)
 #define EXPONENT_MAX 16384
 
@@ -251,7 +251,7 @@ unsigned cell_join(struct cell *to, struct cell_side mine, struct cell_side thei
 
 /* --- Markers ------------------------------------------------------------------------------------------------------ */
 
-/* Of all markers about an origin, the one that saw the most. */
+/* Of all reset markers about an origin, the one that has seen the most. */
 static const struct version *newest_marker(const struct cell *cell, uint32_t about)
 {
     const struct version *newest = NULL;

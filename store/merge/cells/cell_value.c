@@ -7,7 +7,7 @@
 #include "store/commands/real.h"
 
 #define LEVEL STORE_LEVEL_MERGE
-/* Of all assignments of a cell but one. A head is a string, and so has a bound. */
+/* The most bytes of a cell's losing assignments. A head is stored as a string, whose size is limited. */
 #define LOSERS_BYTES_MAX ((size_t)STORE_VALUE_BYTES_MAX / 2)
 
 double score_of(struct iovec bytes)
@@ -32,7 +32,7 @@ void cell_resolve(struct cell *cell, struct iovec body)
     }
 }
 
-/* `a` has the higher origin, or the same. */
+/* True if assignment `a` wins against `b`. The origin of `a` must be at least that of `b`. */
 static bool wins(const struct version *a, const struct version *b, uint64_t order)
 {
     if (order != ORDER_LAST && score_of(a->bytes) != score_of(b->bytes)) {
@@ -44,7 +44,7 @@ static bool wins(const struct version *a, const struct version *b, uint64_t orde
     return a->dot.stamp >= b->dot.stamp;
 }
 
-/* NULL: there is no assignment. */
+/* The winning assignment, or NULL if the cell has no assignment. */
 static struct version *winner_of(struct cell *cell)
 {
     struct version *winner = NULL;
@@ -151,7 +151,7 @@ static struct iovec amount_format(struct amount amount, enum keyspace_type type,
     return value;
 }
 
-/* What a marker takes from the version. */
+/* The amount that a reset marker subtracts from the version. */
 static struct amount reset_of(const struct cell *cell, const struct version *v)
 {
     const struct version *marker = v->kind == VERSION_TOTAL ? cell_marker_of(cell, v) : NULL;
@@ -178,7 +178,7 @@ static struct amount sum_of(const struct cell *cell, struct amount sum)
     return sum;
 }
 
-/* Of all that the cell's value depends on, but for this total. Markers that don't count may come and go. */
+/* A hash of all that the cell's value depends on, except this total. It ignores markers that have no effect. */
 static uint64_t hash_of_others(const struct cell *cell, const struct version *total)
 {
     uint64_t hash = 0;
@@ -219,7 +219,7 @@ struct iovec cell_show(struct cell *cell, enum keyspace_type type, struct cell_t
     return hint_of(cell, &value) ? value : amount_format(sum_of(cell, base), type, text);
 }
 
-/* False: it is not finite. */
+/* Computes the origin's total after the increment. False: it is not finite. */
 static bool total_after(const struct cell_increment *increment, struct amount *total)
 {
     struct amount old = {0}, new;
@@ -303,7 +303,7 @@ static bool add_lost(const struct cell *cell, const struct cell_loss *loss, stru
     return has_lost;
 }
 
-/* Has the joined cell this assignment, or one that takes its place? Those of ZADD GT or LT compete by their scores. */
+/* True if the joined cell has this assignment, or one that replaces it. Those of ZADD GT or LT compete by score. */
 static bool is_assigned(const struct cell *cell, const struct version *old)
 {
     for (unsigned i = 0; i < cell->n; i++) {
@@ -332,6 +332,6 @@ bool cell_keep(struct cell *cell, const struct cell_loss *loss, struct dot dot, 
     kept->amount.integer = 1;
     kept->number = counts ? ORDER_LAST : winner->number;
     kept->bytes = counts ? amount_format(sum, loss->type, text) : winner->bytes;
-    kept->has_bytes = kept->bytes.iov_base != loss->body.iov_base; /* the body may move to the shelf */
+    kept->has_bytes = kept->bytes.iov_base != loss->body.iov_base; /* the body may expire and move */
     return true;
 }

@@ -7,20 +7,20 @@
 #include "store/keyspace/keyspace.h"
 #include "store/merge/cells/cell.h"
 
-/* Room for a value that is computed. */
+/* A buffer for a computed value. */
 struct cell_text {
     uint8_t bytes[sizeof(uint64_t) + NUMBER_TEXT_BYTES_MAX];
 };
 
-/* 0 if the bytes are no score. */
+/* Decodes a sorted set's score. Returns 0 if the bytes are not a score. */
 double score_of(struct iovec bytes);
 
-/* The assignments that lack their bytes get these, which the body has. */
+/* An assignment omits its bytes while the key's body has them. This fills them in from `body`. */
 void cell_resolve(struct cell *cell, struct iovec body);
-/* The value of a live cell that is resolved. It is borrowed from `text`, or from a version. If that is an assignment,
- * it loses its bytes, since the body is going to have them. */
+/* Returns the value of a live cell, after cell_resolve. The result is borrowed from `text` or from a version. A winning
+ * assignment loses its bytes, since the body is going to have them. */
 struct iovec cell_show(struct cell *cell, enum keyspace_type type, struct cell_text *text);
-/* Drops the assignments that have lost, if they are too long for one cell. True: it has, which is a write. */
+/* Drops the losing assignments if they make the cell too long. Returns true if it did, which counts as a write. */
 bool cell_trim(struct cell *cell);
 
 /* A command has changed a number in the body. */
@@ -34,15 +34,15 @@ struct cell_increment {
  * *hint*: a hash of the cell's other versions, and `new`. The hint is the value as long as the hash fits. The cell
  * borrows from `hint` and `old`. */
 void cell_add(struct cell *cell, const struct cell_increment *increment, struct cell_text *hint);
-/* Replaces the cell's value by the one that the body has. */
+/* Records an assignment of the body's current value, which replaces the cell's value. */
 void cell_assign(struct cell *cell, struct dot dot, enum version_order order);
 
 /* A join has removed versions because the key had expired elsewhere (incarnation.h). */
 struct cell_loss {
-    struct cell *before; /* the own cell; it gets resolved */
-    struct iovec body;   /* its value */
+    struct cell *before; /* this group's cell before the join; cell_keep resolves it */
+    struct iovec body;   /* the value of `before` */
     enum keyspace_type type;
-    uint64_t stamp; /* of the removal: later versions went for another reason */
+    uint64_t stamp; /* of the removal: later versions were removed for another reason */
 };
 /* Assigns what the joined cell has lost, unless it has an assignment. Increments that it still has count on top, and
  * any client's concurrent assignment wins. The cell may borrow from `text`. True: it has changed, which is a write. */

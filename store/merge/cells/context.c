@@ -2,7 +2,7 @@
 
 #include "store/keyspace/databases/table.h"
 
-/* Added to a position that is written down. */
+/* A flag that is added to an encoded position if the context has slots. */
 #define HAS_SLOTS (2 * TABLE_CURSOR_END)
 
 static void context_copy(struct context *to, const struct context *from)
@@ -46,14 +46,14 @@ void contexts_apply(const struct contexts *contexts, uint64_t position, struct i
     }
 }
 
-/* Does `outer` apply to all keys of `inner`? */
+/* True if `outer` applies to all keys of `inner`. */
 static bool spans(const struct context *outer, const struct context *inner)
 {
     return outer->position >= inner->position &&
            (!outer->has_slots || (inner->has_slots && slot_set_includes(&outer->slots, &inner->slots)));
 }
 
-/* Drops those that `seen` covers: all of them if `within` is NULL, or else those that it spans. */
+/* Drops the contexts that `seen` covers: all of them if `within` is NULL, or else those that it spans. */
 static void drop_covered(struct contexts *contexts, const struct context *within, const struct vector *seen)
 {
     unsigned n = 0;

@@ -1,5 +1,5 @@
-/* Inside store/merge/: contexts, which say what some keys have seen beyond the group's version vector. Comparisons
- * leave them (docs/internals/MERGE.md), and so do moves of slots (docs/internals/MERGE_MOVES.md). Pure. */
+/* Inside store/merge/: *contexts*, which record dots that some keys have seen beyond the group's version vector. They
+ * result from comparisons (docs/internals/MERGE.md) and moves of slots (docs/internals/MERGE_MOVES.md). Pure. */
 #ifndef LOCKSTEP_STORE_MERGE_CELLS_CONTEXT_H
 #define LOCKSTEP_STORE_MERGE_CELLS_CONTEXT_H
 
@@ -15,13 +15,13 @@
 struct context {
     uint64_t position;
     struct vector vector;
-    bool has_slots; /* only the keys in `slots` do */
+    bool has_slots; /* the context applies only to the keys in `slots` */
     struct slot_set slots;
 };
 
 struct contexts {
     unsigned n;
-    struct together together; /* for those with slots, which may outlast the table of slots */
+    struct together together; /* defines the contexts' slots, which may outlast the table of slots */
     struct context at[CONTEXTS_MAX];
 };
 
@@ -29,11 +29,11 @@ void contexts_copy(struct contexts *to, const struct contexts *from);
 bool contexts_have_slots(const struct contexts *contexts);
 /* Raises `vector` by the contexts of the client's key `name` at this position. */
 void contexts_apply(const struct contexts *contexts, uint64_t position, struct iovec name, struct vector *vector);
-/* Adds one, unless it tells nothing new to a group with the vector `own`, and drops those that it makes needless.
- * `together` defines its slots. False: there is no room, or the slots of others are defined differently. */
+/* Adds a context, unless the group's vector `own` covers it, and drops the contexts that it makes redundant. `together`
+ * defines its slots. False: the list is full, or other contexts define slots differently. */
 bool contexts_add(struct contexts *contexts, const struct context *context, const struct together *together,
                   const struct vector *own);
-/* Drops those that `own` covers. */
+/* Drops the contexts that the group's vector `own` covers. */
 void contexts_prune(struct contexts *contexts, const struct vector *own);
 
 void contexts_write(struct buffer *to, const struct contexts *contexts);

@@ -2,7 +2,7 @@
 
 #include "store/merge.h"
 
-/* A deadline's amount holds two differences of stamps. They wrap around, since clocks differ. */
+/* A deadline's amount holds two differences of timestamps. They wrap around, since clocks differ. */
 #define STAMP_BITS (8 * STAMP_BYTES)
 
 static uint64_t stamp_less(uint64_t stamp, uint64_t taken)

@@ -9,15 +9,15 @@
 #define INCARNATION_LEVEL 9u
 
 struct incarnation {
-    uint64_t birth;   /* the stamp that created the key; 0: the running step does */
+    uint64_t birth;   /* the timestamp of the key's creation; 0: the current delta creates it */
     uint64_t expired; /* the birth of the hidden key that it replaced; 0: none */
 };
 
 /* What a new deadline of `origin` inherits from the head. The oldest of concurrent incarnations counts. */
 struct incarnation incarnation_of(const struct cell *head, uint32_t origin);
 void incarnation_record(struct version *deadline, struct incarnation incarnation);
-/* Has a join brought a new incarnation in place of one that `own` had extended in time? Gives its birth, or 0. `joined`
- * has the head after the join, and what the group had seen before. */
+/* Detects that a join replaced an incarnation whose deadline `own` had extended in time. Returns the birth of the new
+ * incarnation, or 0. `joined` has the head after the join, and what the group had seen before. */
 uint64_t incarnation_find_premature(struct cell_side joined, uint32_t own);
 
 #endif

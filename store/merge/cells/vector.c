@@ -3,7 +3,7 @@
 bool vector_covers(const struct vector *vector, const struct vector *other)
 {
     for (unsigned i = 0; i < other->n; i++) {
-        const bool is_aligned = i < vector->n && vector->at[i].origin == other->at[i].origin; /* as a rule */
+        const bool is_aligned = i < vector->n && vector->at[i].origin == other->at[i].origin; /* the common case */
         if (is_aligned ? vector->at[i].stamp < other->at[i].stamp : !vector_has_seen(vector, other->at[i])) {
             return false;
         }
@@ -34,7 +34,7 @@ bool vector_join(struct vector *vector, const struct vector *other)
 {
     bool fits = true;
     for (unsigned i = 0; i < other->n; i++) {
-        if (i < vector->n && vector->at[i].origin == other->at[i].origin) { /* as a rule */
+        if (i < vector->n && vector->at[i].origin == other->at[i].origin) { /* the common case */
             vector->at[i].stamp = other->at[i].stamp > vector->at[i].stamp ? other->at[i].stamp : vector->at[i].stamp;
         } else if (other->at[i].stamp != 0) {
             fits = vector_raise(vector, other->at[i]) && fits;

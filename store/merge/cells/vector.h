@@ -10,14 +10,14 @@ struct dot {
     uint64_t stamp;
 };
 
-/* The highest stamp that was seen of each origin, in the order of origins. No stamp is 0. Only the first `n` count, so
- * use vector_copy instead of an assignment. */
+/* The highest timestamp that was seen of each origin, in the order of origins. No timestamp is 0. Only the first `n`
+ * count, so use vector_copy instead of an assignment. */
 struct vector {
     unsigned n;
     struct dot at[STORE_MERGE_ORIGINS_MAX];
 };
 
-/* 0: nothing of the origin was seen. */
+/* The highest timestamp seen from `origin`, or 0 if none. */
 static inline uint64_t vector_get(const struct vector *vector, uint32_t origin)
 {
     for (unsigned i = 0; i < vector->n; i++) {
@@ -39,9 +39,9 @@ static inline void vector_copy(struct vector *to, const struct vector *from)
     memcpy(to->at, from->at, from->n * sizeof *from->at);
 }
 
-/* Has `vector` seen all that `other` has? */
+/* True if `vector` has seen every dot that `other` has. */
 bool vector_covers(const struct vector *vector, const struct vector *other);
-/* False: there is no room for another origin, which is left out. */
+/* Both raise `vector` to include the argument. False: the vector is full, and a new origin was left out. */
 bool vector_raise(struct vector *vector, struct dot dot);
 bool vector_join(struct vector *vector, const struct vector *other);
 

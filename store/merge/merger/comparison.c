@@ -64,8 +64,8 @@ static void look_at(struct comparison *c, struct iovec name, uint64_t position)
     contexts_apply(&source->contexts, position, without_tag(name), &c->their_seen);
 }
 
-/* Would a join change the own cell? If not, no later write of this group can alter that. So whatever this group has
- * written while the source was cut off stays out of the log. */
+/* True if a join would change this group's cell. If not, no later write of this group can alter that. So whatever this
+ * group has written while the source was partitioned stays out of the log. */
 static bool cell_differs(struct comparison *c, struct iovec own, struct iovec theirs)
 {
     if (arg_equal(own, theirs)) {
@@ -77,7 +77,7 @@ static bool cell_differs(struct comparison *c, struct iovec own, struct iovec th
                      (struct cell_side){&c->cells[1], &c->their_seen}) != 0;
 }
 
-/* Large ones are looked at later, in slices. */
+/* Compares the elements of two collections. Large ones are compared later, in slices. */
 static bool elements_differ(struct comparison *c, const struct key *own_key, const struct key *their_key)
 {
     struct value own, theirs;
@@ -141,7 +141,7 @@ static struct difference difference_at(const struct comparison *c, size_t i)
     return difference;
 }
 
-/* Lists those of the next few hundred keys. */
+/* Lists the differing keys among the next few hundred. */
 static void list_differences(struct store_merger *merger)
 {
     struct comparison *c = &merger->comparison;
@@ -197,7 +197,7 @@ static size_t work_of(size_t bytes)
     return 1 + bytes / 512;
 }
 
-/* False: it has to go on in the next call. */
+/* Adds the source's differing cells to the record. False: the next call has to continue. */
 static bool write_their_cells(struct comparison *c, struct sides *sides)
 {
     struct place place;
@@ -214,7 +214,7 @@ static bool write_their_cells(struct comparison *c, struct sides *sides)
     return !more;
 }
 
-/* Those that the source lacks. Only a large hash has an order by which to go on; a small one is done at once. */
+/* Adds the cells that the source lacks. Only a large hash has an order to resume by; a small one is done at once. */
 static bool write_own_cells(struct comparison *c, struct sides *sides)
 {
     const bool is_large = sides->own.large != NULL;
@@ -260,7 +260,7 @@ static bool open_key(struct store_merger *merger, struct sides *sides)
     return elements_are_equal(own, theirs);
 }
 
-/* False: it has to go on in the next call. */
+/* False: the key is unfinished, and the next call has to continue. */
 static bool finish_key(struct comparison *c, struct sides *sides)
 {
     if (c->key_stage == KEY_THEIR_CELLS && write_their_cells(c, sides)) {
@@ -304,7 +304,7 @@ static size_t batch_bytes(const struct store_merger *merger)
     return follows_move ? merger->config.queue_bytes_max : merger_payload_max(merger) / 2;
 }
 
-/* Memory is highest after a key is joined, or when the last piece of a batch is staged. */
+/* Memory is highest after a key is joined, or when the last chunk of a batch is staged. */
 static void measure_peak(struct store_merger *merger)
 {
     struct comparison *c = &merger->comparison;
@@ -399,7 +399,7 @@ static void walk_begin(struct store_merger *merger)
         (struct record_writer){.to = &c->batch, .seen = &c->seen, .cell = &merger->cell, .encoded = &merger->encoded};
 }
 
-/* Queued steps come first after a comparison, whatever its outcome: they may close the other gaps. */
+/* Queued deltas come first after a comparison, whatever its outcome: they may close the other gaps. */
 static enum store_merger_next finish(struct store_merger *merger)
 {
     comparison_fini(&merger->comparison);
@@ -439,7 +439,7 @@ static enum store_merger_next measure(struct store_merger *merger)
         } else if (room_admit_comparison(merger)) {
             return walk_admitted(merger);
         } else {
-            comparison_fini(c); /* the gaps stay open, so that the other copies get their turn */
+            comparison_fini(c); /* the gaps stay open, so that the other copies are served too */
             break;
         }
     }
@@ -456,7 +456,7 @@ enum store_merger_next comparison_job(struct store_merger *merger)
     if (c->stage == COMPARISON_ENDING) {
         merger->stats.comparisons++;
         if (c->source->store->revision == c->source_revision) {
-            /* Its steps are merged now. A move may have lowered its vector below theirs, and they would hold it. */
+            /* Its deltas are merged now. A move may have lowered its vector below theirs, and they would hold it. */
             step_queue_fini(&c->source->queue);
         }
         c->source->compared_retired = c->source->origin == c->origin ? c->n_retired : 0;

@@ -29,7 +29,7 @@ void estimate_open(struct estimate *e, const struct merge *own, unsigned databas
     merged_apply_contexts(&e->key, &own->contexts, &e->seen);
 }
 
-/* Of a resolved cell with its part of the body. The cell loses its values, so that they are not copied. */
+/* The size of a resolved cell with its part of the body. The cell loses its values, so that they are not copied. */
 static int64_t bytes_of(struct estimate *e, struct cell *cell, struct iovec label)
 {
     if (cell->n == 0) {
@@ -59,7 +59,7 @@ static struct iovec own_cell(struct estimate *e, struct iovec label)
     return elements_find(&elements, label);
 }
 
-/* Of the source's resolved cell: the values that the own group has not seen. Only these travel. */
+/* The size of the values in the source's resolved cell that this group has not seen. Only these are sent. */
 static uint64_t unseen_bytes(const struct estimate *e)
 {
     const struct cell *theirs = &e->cells[THEIRS];

@@ -1,4 +1,4 @@
-/* The merger's life, the order of its jobs, and their payloads as commands. */
+/* The merger's life cycle, the scheduling of its jobs, and the commands that carry their payloads. */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -12,7 +12,7 @@
 #define BACKOFF_MS 100u
 /* A copy that never catches up is compared when its gap has lasted for so many heartbeats. */
 #define CATCH_UP_BEATS_MAX 5u
-/* Of a command beside its payload, at most. */
+/* The most bytes that a command has besides its payload. */
 #define WORDS_BYTES 64u
 
 struct store_merger *store_merger_new(const struct store_merger_config *config)
@@ -88,7 +88,7 @@ static struct iovec word_of(struct store_merger *merger, unsigned i, uint64_t nu
     return arg_of(merger->numbers[i]);
 }
 
-/* The words from the third on are in `argv`. */
+/* Proposes a command. The caller has put the arguments from the third on into `merger->argv`. */
 static enum store_merger_next propose(struct store_merger *merger, const char *form, unsigned argc,
                                       struct store_merger_command *command)
 {
@@ -102,7 +102,7 @@ static enum store_merger_next propose(struct store_merger *merger, const char *f
     return STORE_MERGER_PROPOSE;
 }
 
-/* The third word is in `argv`. */
+/* As propose, but appends the scope. The caller has put the third argument into `merger->argv`. */
 static enum store_merger_next propose_in_scope(struct store_merger *merger, const char *form,
                                                struct store_merger_command *command)
 {
@@ -113,7 +113,7 @@ static enum store_merger_next propose_in_scope(struct store_merger *merger, cons
     return propose(merger, form, 4, command);
 }
 
-/* The payload, or its next piece. */
+/* Proposes the payload, or its next chunk. */
 static enum store_merger_next propose_payload(struct store_merger *merger, struct store_merger_command *command)
 {
     const struct iovec payload = buffer_bytes(&merger->payload);
@@ -135,7 +135,7 @@ static enum store_merger_next propose_payload(struct store_merger *merger, struc
     return propose(merger, "stage", 4, command);
 }
 
-/* False: there is none to be retired. */
+/* False: no origin is due to be retired. */
 static bool propose_retirements(struct store_merger *merger, struct store_merger_command *command)
 {
     uint32_t origins[STORE_MERGE_ORIGINS_MAX];
@@ -149,7 +149,7 @@ static bool propose_retirements(struct store_merger *merger, struct store_merger
 
 /* --- What comes next ---------------------------------------------------------------------------------------------- */
 
-/* Whatever built on the commands on their way begins again when those have ended. */
+/* Call when the outcome of commands in flight is uncertain. Work that relied on them restarts once they have ended. */
 static void lose_track(struct store_merger *merger)
 {
     merger->is_unsure = true;
@@ -172,7 +172,7 @@ void store_merger_ended(struct store_merger *merger, bool is_ok)
     }
 }
 
-/* False: a queue has more steps to be forgotten. */
+/* Copies the node's view into the merger. False: a queue has more deltas to drop. */
 static bool take_view(struct store_merger *merger, const struct store_merger_view *view)
 {
     bool is_trimmed = true;
@@ -238,7 +238,7 @@ static bool catches_up(const struct merger_copy *copy)
            !STORE_PLANT(STORE_PLANT_MERGE_COMPARES_BACKLOG);
 }
 
-/* These jobs take turns, so that none starves while the log is the bottleneck. */
+/* These jobs run round-robin, so that none starves while the log is the bottleneck. */
 static enum store_merger_next run_in_turn(struct store_merger *merger)
 {
     static enum store_merger_next (*const jobs[])(struct store_merger * merger) = {steps_job, purge_job, sweep_job};
@@ -315,8 +315,8 @@ static bool is_compared(const struct store_merger *merger, unsigned i)
     return merger->comparison.source == &merger->copies[i];
 }
 
-/* A copy whose changes don't fit goes on: its next entries may be the deletes that make them fit. So does one that
- * lacks slots of the group. */
+/* A copy whose changes don't fit into memory is not pinned: its next entries may be the deletes that make them fit. Nor
+ * is a copy that lacks some of this group's slots. */
 bool store_merger_holds(const struct store_merger *merger, unsigned i)
 {
     const struct merger_copy *copy = &merger->copies[i];

@@ -1,18 +1,18 @@
-/* Which hidden keys may go for good (docs/internals/MERGE.md, section Expiry). The leader passes over the
- * shelf again and again, by the places in its queue of deadlines. A key that a pass misses is found by the next. */
+/* Decides which expired keys may be removed for good (docs/internals/MERGE.md, section Expiry). The leader scans the
+ * expired bodies repeatedly, by position in the queue of deadlines. A key that a pass misses is found by the next. */
 #include "store/merge/merger/state.h"
 #include "store/plant.h"
 
-/* Keys that have to wait cost a pass some 0.3 us each. So many of them put off the next pass by a millisecond. */
+/* A key that has to wait costs a pass about 0.3 us. The next pass is delayed by 1 ms for this many of them. */
 #define KEPT_PER_MS 200u
 
-/* How far the steps of the other regions have come. Steps that wait for memory may need the room of expired keys, so
- * their region's copy stands in for them. */
+/* The time up to which the other regions' deltas have been merged. Deltas that wait for memory may need that of expired
+ * keys, so for their region the progress of its copy counts instead. */
 struct horizon {
-    uint64_t passed_ms; /* by all that are not silent */
+    uint64_t passed_ms; /* the time that all regions have passed, except silent ones */
     struct {
         const struct merger_copy *copy;
-        uint64_t merged_ms, passed_ms; /* the second is later if the copy stands in */
+        uint64_t merged_ms, passed_ms; /* the second is later if the copy's progress counts */
         bool is_silent;
     } regions[STORE_MERGER_COPIES_MAX];
     unsigned n;
@@ -23,7 +23,7 @@ static uint64_t last_step_ms(const struct merge *merge, uint32_t origin)
     return vector_get(&merge->vector, origin) >> STORE_MERGE_STAMP_SHIFT;
 }
 
-/* Of the region's last step that waits for memory. 0: there is none. */
+/* The time of the region's last delta that waits for memory, or 0 if there is none. */
 static uint64_t last_waiting_ms(const struct merger_copy *copy)
 {
     const bool waits = copy->shortage.step_bytes != 0 || copy->shortage.missing_bytes != 0;
@@ -87,7 +87,7 @@ static uint64_t extended_ms(struct store_merger *merger, const struct horizon *h
     return deadline_ms;
 }
 
-/* Two regions that purge one key do no harm, but twice the work. */
+/* True if this region is the one to purge the key. Two regions that purge it do no harm, but twice the work. */
 static bool is_ours(struct store_merger *merger, const struct horizon *horizon, const struct merged *key)
 {
     uint32_t setter = 0;

@@ -1,6 +1,6 @@
 #include "store/merge/merger/queue.h"
 
-/* Gives the offset of the step behind. */
+/* Reads the delta at offset `at`, and returns the offset of the next one. */
 static size_t step_at(const struct step_queue *queue, size_t at, struct iovec *step)
 {
     return (size_t)(packed_read(queue->bytes.data + at, step) - queue->bytes.data);

@@ -3,7 +3,7 @@
 #include "store/merge/merger/state.h"
 #include "store/plant.h"
 
-/* A region is cut off after so many heartbeats without a merge in one of the two directions, or with a full window. */
+/* A region is partitioned after this many heartbeats without a merge in one direction, or with a full window. */
 #define LINK_BEATS 2u
 
 static uint64_t less(uint64_t bytes, uint64_t taken)
@@ -27,7 +27,7 @@ static bool stays_linked(const struct merger_copy *copy)
            is_recent(copy->merger, known->heard_ms);
 }
 
-/* After a cut, only a quick round links the region again: clients should not wait while the backlog is merged. */
+/* After a partition, only a quick round links the region again: clients should not wait while the backlog is merged. */
 static void follow_link(struct merger_copy *copy, const struct merge *own, const struct merge *theirs)
 {
     const struct store_merger *merger = copy->merger;
@@ -71,7 +71,7 @@ static bool has_share(const struct merger_copy *copy)
            !STORE_PLANT(STORE_PLANT_MERGE_RESERVES_NOTHING);
 }
 
-/* Of the data that both have. Rounds move in leaps, and `merged_bytes` lacks the own idempotency records. */
+/* The size of the data that both groups have. Rounds advance in jumps; `merged_bytes` lacks our idempotency records. */
 static uint64_t common_bytes(const struct merger_copy *copy)
 {
     return copy->link.acked_bytes > copy->merged_bytes ? copy->link.acked_bytes : copy->merged_bytes;

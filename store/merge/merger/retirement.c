@@ -6,7 +6,7 @@
 #include "store/prefixes.h"
 #include "store/value/hash.h"
 
-/* Between sweeps that can wait: so long, and so many times what the last one took. */
+/* The pause between sweeps that are not urgent: a fixed time, and a multiple of what the last one took. */
 #define SWEEP_PAUSE_MS 10000u
 #define SWEEP_PAUSE_TIMES 20u
 
@@ -104,7 +104,7 @@ enum store_merger_next seal_job(struct store_merger *merger)
 
 /* --- The sweep ---------------------------------------------------------------------------------------------------- */
 
-/* Looking through a large collection is left to the entry, which can pause. */
+/* Scanning a large collection is left to the entry, which can pause. */
 static bool elements_need_tidy(struct store_merger *merger, const struct key *found)
 {
     const struct merge *own = merger_own(merger);

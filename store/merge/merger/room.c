@@ -2,11 +2,11 @@
 #include "store/merge/merger/state.h"
 #include "store/plant.h"
 
-/* No step adds more than so many times its length. One that fits even then needs no estimate. */
+/* No delta adds more memory than this multiple of its length. A delta that fits even then needs no estimate. */
 #define STEP_GROWTH_TIMES 8u
-/* A comparison that does not fit is measured again after a heartbeat, and so many times what measuring took. */
+/* A comparison that does not fit is measured again after a heartbeat plus this multiple of what measuring took. */
 #define RETRY_TIMES 4u
-/* This part of the limit is evicted beyond the need. */
+/* Eviction frees 1/MARGIN_PART of the limit more than is needed. */
 #define MARGIN_PART 32u
 
 static uint64_t less(uint64_t bytes, uint64_t taken)
@@ -20,7 +20,7 @@ static uint64_t room_of(const struct store_merger *merger)
                                                          : less(merger->memory_max, store_memory(merger->config.own));
 }
 
-/* A merge that mostly deletes is what makes room, so it can't wait for any. The source's copy has shrunk already. */
+/* A merge that mostly deletes is what frees memory, so it can't wait for any. The source's copy has shrunk already. */
 uint64_t room_for_staging(const struct store_merger *merger, uint64_t payload_bytes, int64_t growth)
 {
     const bool is_staged = payload_bytes > merger_payload_max(merger),
@@ -28,7 +28,7 @@ uint64_t room_for_staging(const struct store_merger *merger, uint64_t payload_by
     return is_staged && !deletes && !STORE_PLANT(STORE_PLANT_MERGE_STAGES_FREELY) ? payload_bytes : 0;
 }
 
-/* Of the steps that are planned and not applied. */
+/* The memory that the planned but unapplied deltas may add. */
 static uint64_t growth_in_flight(const struct store_merger *merger)
 {
     uint64_t bytes = merger->payload_growth;
@@ -38,7 +38,7 @@ static uint64_t growth_in_flight(const struct store_merger *merger)
     return bytes;
 }
 
-/* The room that a merge needs: its result must fit `memory_max`, and its peak `peak_max`. */
+/* The free memory that a merge needs: its result must fit `memory_max`, and its peak `peak_max`. */
 static uint64_t room_needed(const struct store_merger *merger, int64_t growth, uint64_t peak_growth)
 {
     const uint64_t peak = less(peak_growth, less(merger->peak_max, merger->memory_max));
@@ -81,8 +81,8 @@ static bool makes_room_for_another(const struct merger_copy *source)
     return makes;
 }
 
-/* The source lacks room for this group's changes too, as a rule. So each side evicts half of what is missing, for one
- * source at a time. Nothing is evicted for what would never fit. */
+/* Usually the source lacks memory for this group's changes too. So each side evicts half of what is missing, for one
+ * source at a time. Nothing is evicted for a merge that would never fit. */
 bool room_admit_comparison(struct store_merger *merger)
 {
     struct comparison *c = &merger->comparison;
@@ -99,7 +99,7 @@ bool room_admit_comparison(struct store_merger *merger)
     return false;
 }
 
-/* `other` 0: there is none. */
+/* The lower of two limits. An `other` of 0 is no limit. */
 static uint64_t lower_limit(uint64_t limit, uint64_t other)
 {
     return other != 0 && other < limit ? other : limit;

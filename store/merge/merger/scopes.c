@@ -1,4 +1,4 @@
-/* From which copies the group may merge, by the slots that they serve (docs/internals/MERGE_MOVES.md). */
+/* Decides from which copies the group may merge, by the slots that they serve (docs/internals/MERGE_MOVES.md). */
 #include "store/merge/merger/state.h"
 #include "store/plant.h"
 

@@ -1,6 +1,6 @@
-/* Inside store/merge/merger/: declares `struct store_merger`, and its *jobs*. merger.c calls a job only at the leader,
- * between entries of the own store, which merges. A job works for about a millisecond, and may leave a payload
- * (store/merge/payload.h) in `payload`: then it returns STORE_MERGER_PROPOSE. */
+/* Inside store/merge/merger/: declares `struct store_merger` and its *jobs*. A *copy* is this node's replica of another
+ * region's merge group. merger.c calls a job only on the leader, between entries, if the store merges. A job works for
+ * about 1 ms. If it leaves a payload (store/merge/payload.h) in `payload`, it returns STORE_MERGER_PROPOSE. */
 #ifndef LOCKSTEP_STORE_MERGE_MERGER_STATE_H
 #define LOCKSTEP_STORE_MERGE_MERGER_STATE_H
 
@@ -13,24 +13,24 @@
 #include "store/merge/step.h"
 #include "store/merger.h"
 
-/* Keys, cells or steps that a job looks at in one call. */
+/* The most keys, cells or deltas that a job examines in one call. */
 #define MERGER_WORK_MAX 2048u
-/* Commands on their way. */
+/* The most proposed commands in flight. */
 #define MERGER_PROPOSED_MAX 16u
 
-/* A copy has seen what the own group has not, and no step of that copy leads there. */
+/* A copy has seen writes that this group has not, and none of its queued deltas brings them. */
 struct gap {
     bool is_open;
     struct vector wanted;
     uint64_t distance; /* of the planned vector from `wanted` */
-    uint64_t since_ms; /* when that last became less */
+    uint64_t since_ms; /* when `distance` last shrank */
     bool is_due;       /* the last result of steps_have_gap */
 };
 
-/* The next changes of a copy don't fit into memory. All zero: they do. */
+/* State while a copy's next changes don't fit into memory. All zero if they fit. */
 struct shortage {
-    uint64_t step_bytes; /* what its next step would add */
-    /* A comparison would not fit either: */
+    uint64_t step_bytes; /* the memory that the copy's next delta would add */
+    /* Set if a comparison would not fit either: */
     uint64_t missing_bytes;
     uint64_t write_limit; /* for clients and evictions until the next try; 0: none */
     uint64_t retry_ms;
@@ -39,34 +39,34 @@ struct shortage {
 /* How the own group and a copy keep up with each other. In a *round* the copy merges all that the own group had at its
  * beginning, and then the own group merges all that the copy had by that time. */
 struct merger_link {
-    uint64_t acked_stamp, acked_ms; /* the last own step that the copy has merged, and when this node saw that */
+    uint64_t acked_stamp, acked_ms; /* our last delta that the copy has merged, and when this node saw that */
     uint64_t acked_bytes;           /* `bytes` of the last complete round */
     bool is_awaited;                /* the window was full at the last store_merger_reserve */
     bool is_up;                     /* false: the region counts as cut off */
     struct {
-        uint64_t began_ms, bytes; /* the own store_memory at that time */
-        bool is_returning;        /* it is in its second half */
-        struct vector wanted;     /* that ends this half */
+        uint64_t began_ms, bytes; /* this group's store_memory at `began_ms` */
+        bool is_returning;        /* the round is in its second half */
+        struct vector wanted;     /* the vector that ends the current half */
     } round;
 };
 
 struct merger_copy {
     struct store_merger *merger;
     struct store *store;
-    enum store_copy_state state; /* at the last call */
-    bool has_backlog;            /* likewise */
-    uint32_t origin;             /* the last that it had; 0: none so far */
+    enum store_copy_state state; /* at the last store_merger_next */
+    bool has_backlog;            /* at the last store_merger_next */
+    uint32_t origin;             /* the copy's last known origin; 0: none so far */
     struct merge_sink sink;
-    struct step_queue queue; /* of that origin */
+    struct step_queue queue; /* deltas of `origin` */
     struct gap gap;
     struct shortage shortage;
     struct merger_link link;
     uint64_t merged_bytes; /* its store_memory, as far as the own group has merged it; 0: unknown */
-    /* The own group had retired so many origins, and the copy all of those, when it was last compared. */
+    /* How many origins this group had retired at the last comparison, if the copy had retired them all too. */
     unsigned compared_retired;
     uint64_t scope_digest;
-    bool has_own_slots; /* its scope includes that of the own group */
-    struct scope scope; /* for which all queued steps hold */
+    bool has_own_slots; /* the copy serves all slots that this group serves */
+    struct scope scope; /* the slots that all queued deltas cover */
 };
 
 enum comparison_stage {
@@ -84,22 +84,22 @@ struct comparison {
     struct merger_copy *source;
     uint32_t origin;
     uint64_t id;
-    uint64_t source_revision; /* it must not change */
+    uint64_t source_revision; /* must not change during the comparison */
     unsigned n_retired;       /* for `compared_retired` */
-    struct vector seen;       /* by the own group at the beginning */
-    struct vector their_seen; /* by the source, of the key that is looked at */
-    struct cell cells[3];     /* memory to work in */
+    struct vector seen;       /* this group's vector at the beginning */
+    struct vector their_seen; /* what the source has seen of the current key */
+    struct cell cells[3];     /* scratch */
     size_t work;              /* of this call */
     /* Memory */
     uint64_t began_ms;
-    int64_t growth, peak_growth; /* of the keys that were measured: of all, and the highest sum on the way */
-    int64_t batch_growth;        /* `growth` before the batch that the measured keys would fill ... */
-    uint64_t batch_bytes;        /* ... and its length so far */
+    int64_t growth, peak_growth; /* net growth of the keys measured so far, and its highest value */
+    int64_t batch_growth;        /* `growth` before the batch that the measured keys would fill */
+    uint64_t batch_bytes;        /* the length of that batch so far */
     /* The walk has listed the keys that differ up to `listed_to`. */
     uint64_t listed_to;
     struct buffer differences, names, heads;
-    size_t next; /* of the differences */
-    /* Within that key */
+    size_t next; /* the next one of `differences` */
+    /* Progress within the current key */
     enum key_stage key_stage;
     uint64_t rank;
     struct buffer label;
@@ -118,21 +118,21 @@ struct store_merger {
 
     uint64_t leads, leads_since_ms;
     unsigned n_proposed;   /* commands that have not ended */
-    bool is_unsure;        /* of what they will do: nothing is proposed until all have ended */
-    uint64_t resume_ms;    /* nothing is proposed before */
-    struct vector planned; /* the own vector once they are applied */
+    bool is_unsure;        /* the outcome of proposed commands is unknown: propose nothing until all have ended */
+    uint64_t resume_ms;    /* nothing is proposed before this time */
+    struct vector planned; /* this group's vector once the proposed commands are applied */
     unsigned turn, next_copy;
     uint64_t beat_ms, chore_ms; /* when the next heartbeat is due; and the next retirement or seal, at the earliest */
 
-    /* Of the own group, at the last call */
+    /* This group's scope, at the last store_merger_next */
     uint64_t scope_digest;
     bool is_undecided;
     struct scope scope;
 
     /* Memory */
     uint64_t memory_max, peak_max;         /* UINT64_MAX: no limit */
-    uint64_t payload_growth;               /* what the steps in `payload` may add */
-    uint64_t growths[MERGER_PROPOSED_MAX]; /* the same of the last commands, by their number */
+    uint64_t payload_growth;               /* what the deltas in `payload` may add */
+    uint64_t growths[MERGER_PROPOSED_MAX]; /* `payload_growth` of the last commands, by their number */
     uint64_t n_commands;
     uint64_t unpaused_ms; /* when clients last did not have to wait for a linked region */
     struct estimate estimate;
@@ -140,25 +140,25 @@ struct store_merger {
     /* The command that is proposed */
     struct buffer payload;
     bool is_staging;
-    size_t n_pieces; /* that were proposed */
+    size_t n_pieces; /* chunks proposed so far */
     struct iovec argv[2 + STORE_MERGE_ORIGINS_MAX];
     char numbers[STORE_MERGE_ORIGINS_MAX][24];
 
     struct comparison comparison;
     struct {
-        uint32_t left, n_kept; /* places of the shelf in this pass; keys that it has left there */
+        uint32_t left, n_kept; /* expired bodies still to visit in this pass; those that it has kept */
         uint64_t next_ms;
     } purge;
     struct {
         bool is_running, has_run;
         uint64_t id, position, frozen_units;
         /* For bounded counters */
-        uint64_t reachable, share_short; /* when it began */
+        uint64_t reachable, share_short; /* their values when the sweep began */
         bool has_seen_demand;
         uint64_t began_ms, again_ms;
     } sweep;
 
-    /* Memory that is used again and again */
+    /* Reusable scratch memory */
     struct merged own_key, their_key;
     struct cell cell;
     struct buffer encoded;
@@ -169,20 +169,20 @@ static inline const struct merge *merger_own(const struct store_merger *merger)
     return merger->config.own->merge;
 }
 
-/* Does the own group take changes from this copy? */
+/* True if this group merges changes from the copy. */
 bool merger_copy_is_source(const struct merger_copy *copy);
-/* Room in a command for a payload. */
+/* The largest payload that fits into one command. */
 size_t merger_payload_max(const struct store_merger *merger);
 /* Begins the payload. */
 struct buffer *merger_payload(struct store_merger *merger, enum payload_kind kind);
 
 /* steps.c */
 void steps_listen(struct merger_copy *copy);
-/* On every node: forgets the steps that the own group covers. False: there are more. */
+/* Called on every node. Drops queued deltas that this group's vector covers. False: there are more to drop. */
 bool steps_trim(struct merger_copy *copy);
-/* Do the queued steps begin at the own vector? */
+/* True if the queued deltas continue from this group's vector without a gap. */
 bool steps_are_connected(const struct merger_copy *copy);
-/* Is it time to compare? */
+/* True if deltas can't close the copy's gap, so that a full comparison is due. */
 bool steps_have_gap(struct merger_copy *copy);
 enum store_merger_next steps_job(struct store_merger *merger);
 
@@ -190,13 +190,13 @@ enum store_merger_next steps_job(struct store_merger *merger);
 bool comparison_is_possible(const struct merger_copy *copy);
 enum store_merger_next comparison_begin(struct merger_copy *source);
 enum store_merger_next comparison_job(struct store_merger *merger);
-/* Ends it, wherever it is. */
+/* Ends the comparison, in whatever stage it is. */
 void comparison_fini(struct comparison *comparison);
 
 /* scopes.c: on every node */
 void scopes_init(struct store_merger *merger);
 void scopes_follow_copy(struct merger_copy *copy);
-/* True: the own slots have changed, and perhaps the own vector has fallen. */
+/* Returns true if this group's slots have changed; its version vector may then have gone back. */
 bool scopes_follow_own(struct store_merger *merger);
 
 /* reserve.c */
@@ -208,13 +208,13 @@ void reserve_follow(struct merger_copy *copy);
 void victims_follow(struct store_merger *merger, const struct store_merger_view *view);
 
 /* room.c */
-/* A large payload is put together in the store. Returns the room that it needs for that, if it adds `growth` bytes. */
+/* The free memory needed to assemble a large payload in the store, if applying it adds `growth` bytes. */
 uint64_t room_for_staging(const struct store_merger *merger, uint64_t payload_bytes, int64_t growth);
-/* Does the copy's next step fit into memory? Then it counts as a part of the payload. */
+/* True if the copy's next delta fits into memory. Its growth is then counted as part of the payload's. */
 bool room_admit_step(struct merger_copy *copy, struct iovec step);
-/* Does a comparison with the copy fit, whatever their keys are? */
+/* True if a comparison with the copy fits into memory whatever the keys are, so that it need not be measured. */
 bool room_is_ample(const struct merger_copy *copy);
-/* Does the comparison fit that has been measured? Otherwise its source has a shortage. */
+/* True if the measured comparison fits into memory. Otherwise records a shortage for its source. */
 bool room_admit_comparison(struct store_merger *merger);
 
 /* retirement.c */
@@ -222,7 +222,7 @@ bool room_admit_comparison(struct store_merger *merger);
 unsigned retirement_due(const struct store_merger *merger, uint32_t origins[STORE_MERGE_ORIGINS_MAX]);
 /* How many origins the own group has retired, if the copy has retired them all. Otherwise 0. */
 unsigned retirement_shared(const struct merger_copy *copy);
-/* Does a seal wait for a comparison with this copy? */
+/* True if a retired origin can't be sealed until this group has compared with the copy. */
 bool retirement_wants_comparison(const struct merger_copy *copy);
 enum store_merger_next seal_job(struct store_merger *merger);
 enum store_merger_next sweep_job(struct store_merger *merger);

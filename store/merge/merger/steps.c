@@ -1,11 +1,11 @@
-/* The steps of the copies: queued, judged against the vector that the group is going to have, and proposed. */
+/* Queues the deltas of the copies, checks them against the vector that this group will have, and proposes them. */
 #include "store/merge/merger/state.h"
 
-/* A leader holds a copy back when its queue is full, but only from the next entry on. That entry may add as
- * much again, and two steps of any size. */
+/* A leader holds a copy back when its queue is full, but only from the next entry on. That entry may add as much again,
+ * and two deltas of any size. */
 #define LEADER_QUEUE_TIMES 2u
 
-/* Returns the records. */
+/* Reads a delta's header, and returns a reader for its records. */
 static struct reader header_of(struct iovec step, struct step_header *header)
 {
     struct reader r = reader_of(step);
@@ -59,7 +59,7 @@ void steps_listen(struct merger_copy *copy)
                                      .entry_bytes_max = copy->merger->config.queue_bytes_max};
     copy->store->merge_sink = &copy->sink;
     if (copy->store->applying && copy->store->merge != NULL) {
-        copy->store->merge->touched_too_much = true; /* nobody has noted what the running step has touched so far */
+        copy->store->merge->touched_too_much = true; /* nobody has noted what the running delta has touched so far */
     }
 }
 
@@ -81,7 +81,7 @@ bool steps_trim(struct merger_copy *copy)
             return false;
         }
         step_queue_pop(&copy->queue);
-        copy->shortage.step_bytes = 0; /* it may have been this step */
+        copy->shortage.step_bytes = 0; /* it may have been this delta */
     }
     return true;
 }
@@ -108,8 +108,8 @@ bool steps_are_connected(const struct merger_copy *copy)
     return step_is_mergeable(&header, records, &own->vector, &own->contexts);
 }
 
-/* What the group must have seen before steps of the copy are of use. NULL: it has. A step that does not fit into memory
- * is a gap, too: a comparison skips what has been deleted since. */
+/* The vector that this group must cover before it can merge the copy's deltas, or NULL if it does. A delta that does
+ * not fit into memory is a gap too: a comparison skips what has been deleted since. */
 static const struct vector *wanted_by(const struct merger_copy *copy, struct step_header *header)
 {
     const struct vector *planned = &copy->merger->planned;
@@ -124,7 +124,7 @@ static const struct vector *wanted_by(const struct merger_copy *copy, struct ste
                                                          : NULL;
     }
     if (copy->state == STORE_COPY_BUSY && !copy->gap.is_open) {
-        return NULL; /* the step that has raised its vector may not be written down yet */
+        return NULL; /* the delta that has raised its vector may not be written down yet */
     }
     return copy->store->merge == NULL || vector_covers(planned, &copy->store->merge->vector)
                ? NULL
@@ -141,7 +141,7 @@ static uint64_t distance_of(const struct vector *from, const struct vector *to)
     return distance;
 }
 
-/* The steps of other copies may close a gap, and are cheaper than a comparison. So it is left to them for as long as
+/* The deltas of other copies may close a gap, and are cheaper than a comparison. So it is left to them for as long as
  * they come closer. */
 bool steps_have_gap(struct merger_copy *copy)
 {

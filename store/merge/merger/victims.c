@@ -16,7 +16,7 @@ void store_merge_share_uses(struct store *store, struct iovec uses)
     }
 }
 
-/* As if the keys had been read there. All merge groups have one hash seed. */
+/* Records the accesses as if the keys had been read in the copy. All merge groups share one hash seed. */
 static void offer_uses(struct store *copy, struct iovec uses)
 {
     for (struct reader r = reader_of(uses); copy->uses != NULL && reader_has_more(&r);) {

@@ -80,7 +80,7 @@ static void rename_elements(struct merge *merge, const struct store_merge_aliase
     change_elements_end(&elements);
 }
 
-/* The body is computed anew, because the hints of floats depend on origins. */
+/* Replaces origins by aliases in one key. Recomputes the body, since floats' rounding hints hash origins. */
 static void rename_key(struct merge *merge, const struct store_merge_aliases *aliases, struct iovec head_name)
 {
     struct merged *key = &merge->key;

@@ -21,7 +21,7 @@ struct handover {
     struct contexts after;
 };
 
-/* With a source that has seen nothing, and a group that keeps all other slots. */
+/* Starts with a source that has seen nothing, and a group that keeps all other slots. */
 static struct handover *handover_new(const struct slot_set *gained, const struct together *together)
 {
     struct handover *h = calloc(1, sizeof *h);
@@ -75,7 +75,7 @@ static void origins_take(struct merge *merge, const struct merge *source)
 
 /* --- Vectors ------------------------------------------------------------------------------------------------------ */
 
-/* What all slots have seen. */
+/* Computes the version vector that all slots have seen. */
 static void find_common(const struct merge *merge, const struct handover *h, struct vector *common)
 {
     const struct vector *mine = &merge->vector, *theirs = &h->source.vector;
@@ -100,7 +100,7 @@ static void find_common(const struct merge *merge, const struct handover *h, str
     }
 }
 
-/* Adds to `h->after` what these slots have seen in the group `side`. False: there is no room. */
+/* Adds to `h->after` what these slots have seen in the group `side`. False: the list of contexts is full. */
 static bool keep_seen(struct handover *h, const struct merge *side, const struct slot_set *slots,
                       const struct vector *common)
 {
@@ -185,7 +185,7 @@ const char *handover_empty(struct store *store, const struct slot_set *slots)
     return error;
 }
 
-/* The old shards went on writing after their backups, each with its own stamps. So no origin continues. */
+/* The old shards went on writing after their backups, each with its own timestamps. So no origin continues. */
 const char *handover_divide(struct store *to, const struct store *from, const struct slot_set *slots, bool is_first)
 {
     if ((to->merge == NULL && from->merge == NULL) || (!is_first && slot_set_count(slots) == 0)) {

@@ -9,11 +9,11 @@
 
 struct key;
 
-/* Before the table of slots changes, so that no step spans two scopes. */
+/* Ends the current delta. Call before the table of slots changes, so that no delta spans two scopes. */
 void handover_end_step(struct store *store);
 /* The target of a move becomes ready. `state` is the source's store_merge_state. */
 const char *handover_arrive(struct store *store, struct iovec state);
-/* At `give`: the cluster time from which the target's stamps are above all of the source's. */
+/* Call at `give`. Returns the cluster time from which the target's timestamps are above all of the source's. */
 uint64_t handover_time_ms(const struct store *store);
 /* A recovery gives the store these slots without their keys. Other regions then fill them. */
 const char *handover_empty(struct store *store, const struct slot_set *slots);
@@ -21,10 +21,10 @@ const char *handover_empty(struct store *store, const struct slot_set *slots);
 const char *handover_divide(struct store *to, const struct store *from, const struct slot_set *slots, bool is_first);
 
 /* These keep the count of reset markers when a key of the selected database, or an element of HIDDEN_ELEMENTS, comes
- * (`by` 1) or goes (`by` -1) without a step. `key` may be NULL. */
+ * (`by` 1) or goes (`by` -1) without a delta. `key` may be NULL. */
 void handover_count_key(struct store *store, const struct key *key, uint64_t by);
 void handover_count_field(struct store *store, struct iovec element, uint64_t by);
-/* Is this key of the selected database one of HIDDEN_ELEMENTS? */
+/* True if this key of the selected database is of the kind HIDDEN_ELEMENTS. */
 bool handover_names_elements(const struct store *store, struct iovec name);
 
 #endif

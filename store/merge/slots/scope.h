@@ -1,4 +1,4 @@
-/* Inside store/: the *scope* of a merge group, which is the slots that it serves. Its version vector and its steps say
+/* Inside store/: the *scope* of a merge group, which is the slots that it serves. Its version vector and its deltas say
  * nothing about other slots (docs/internals/MERGE_MOVES.md). A store without a table counts as the first shard, with
  * all slots. */
 #ifndef LOCKSTEP_STORE_MERGE_SLOTS_SCOPE_H
@@ -22,14 +22,13 @@ static inline uint64_t scope_digest(const struct store *store)
     return store->slots != NULL ? store->slots->served_digest : 0;
 }
 
-/* `name` is a client's key. */
+/* True if the store serves the slot of the client's key `name`. */
 static inline bool scope_has(const struct store *store, struct iovec name)
 {
     return store->slots == NULL || !slots_state_hides(slots_state_of(store->slots, name));
 }
 
-/* Does the store hold slots that it may serve later, with the version vector that it has now? Then it merges nothing.
- */
+/* True if the store has slots that it may serve later with its current version vector. It merges nothing meanwhile. */
 bool scope_is_undecided(const struct store *store);
 
 #endif

@@ -33,7 +33,7 @@ static bool read_marker(const struct store_call *call, struct store_marker *mark
 
 /* --- Batches ------------------------------------------------------------------------------------------------------ */
 
-/* NULL: a batch can't have this command. Each of these writes only its first argument. */
+/* Finds a staged command; NULL if a batch may not have it. Each allowed one writes only its first argument. */
 static const struct store_command *command_of(const struct staged *s, bool only_deletes)
 {
     static const char *const words[] = {"set",
@@ -88,7 +88,7 @@ static const char *set_complete(struct store *store, const struct store_marker *
     }
     if (known.is_complete || is_complete) {
         known.is_complete = is_complete;
-        (void)marker_put(store, &known); /* it needs no room */
+        (void)marker_put(store, &known); /* replacing a marker can't fail */
     }
     return NULL;
 }
@@ -122,7 +122,7 @@ static const char *execute(const struct store_call *outer, const struct store_co
         s->argv[i] = (struct iovec){scores[i / 2], number_format_double(score, scores[i / 2])};
     }
     call_execute(&call);
-    s->argc = 0; /* its words may be in `scores` */
+    s->argc = 0; /* its arguments may point into `scores` */
     return call.has_failed ? "TRYAGAIN a client has used a command that a merge prefix refuses" : NULL;
 }
 
@@ -161,7 +161,7 @@ static const char *check_record_cb(const void *ctx, struct batch_record *r)
     return check_key(call, r->name);
 }
 
-/* The clean-up after the gift of a shorter prefix would drop these keys. */
+/* The clean-up after the assignment of a shorter prefix would drop these keys. */
 static const char *run_records(struct store_call *call)
 {
     struct store_marker marker, other;

@@ -7,18 +7,18 @@
 #include "store/keyspace/state.h"
 
 bool marker_find(const struct store *store, struct iovec prefix, struct store_marker *marker);
-/* One mutation. False: the settings are full. */
+/* Adds or replaces a marker, as one mutation. False: the settings are full. */
 bool marker_put(struct store *store, const struct store_marker *marker);
 void marker_remove(struct store *store, struct iovec prefix);
-/* Is there a marker of this prefix, of a part of it, or of a shorter one? */
+/* True if a marker's prefix equals this one, extends it, or is a prefix of it. */
 bool marker_overlaps(const struct store *store, struct iovec prefix);
-/* Does the name begin with the prefix of a marker that is complete? */
+/* True if the name begins with the prefix of a complete marker. */
 bool marker_is_complete(const struct store *store, struct iovec name);
-/* A flush takes one group after the other. So it would miss keys that pass between two, or damage their copy. */
+/* True if a conversion forbids a flush: that visits the groups in order, and would miss or damage keys in transit. */
 bool marker_forbids_flush(const struct store *store);
-/* The prefixes may have changed, and with them the keys that are hidden. */
+/* Recomputes which keys are hidden. Call when the prefix table may have changed. */
 void marker_review(struct store *store);
-/* Does the name have a prefix that is away? */
+/* True if the name has a prefix that is assigned to another group. */
 bool marker_is_away(const struct store *store, struct iovec name);
 
 /* A hidden key is a copy of one that another group serves. Scans, observers and eviction leave it out. */
@@ -27,7 +27,7 @@ static inline bool marker_hides(const struct store *store, const struct key *key
     return store->settings.n_markers > 0 && marker_is_away(store, key_name(key));
 }
 
-/* Of the selected database. A large value arrives as differences, which fit only a copy that time has not changed. */
+/* True if a key of the selected database must not expire: large values arrive as diffs to an unchanged copy. */
 static inline bool marker_stops_time(const struct store *store, const struct key *key)
 {
     return marker_hides(store, key) && store->merge == NULL && !database_is_internal(store->selected);

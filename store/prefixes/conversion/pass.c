@@ -186,7 +186,7 @@ static void take_key(struct store_pass *p, unsigned database, const struct key *
     }
 }
 
-/* Goes on with a large collection. True: none is left, and the queue has room for further keys. */
+/* Continues staging a large collection. True: none is left, and the queue can take further keys. */
 static bool make_room(struct store_pass *p)
 {
     while (p->bulk.large != NULL && queued_bytes(p) < batch_bytes(p)) {
@@ -301,7 +301,7 @@ static void next_commands(struct store_pass *p)
     p->has_caught_up = p->has_caught_up || is_drained(p) || p->rounds > ROUNDS_MAX;
 }
 
-/* Records go to all regions, which is slow. So they begin when the commands have caught up, and then take turns. */
+/* Records go to all regions, which is slow. So they start once the commands have caught up; then both alternate. */
 struct iovec store_pass_next(struct store_pass *p)
 {
     buffer_clear(&p->batch);

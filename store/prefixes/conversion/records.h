@@ -7,9 +7,9 @@
 #include "store/conversion.h"
 #include "store/merge/buffer.h"
 
-/* Does the name belong to the prefix, and not to a longer one? */
+/* True if the name has the pass's prefix, and no longer prefix with a row of its own. */
 bool pass_has_name(const struct store_pass_config *config, struct iovec name);
-/* The same, and the key is no leftover of a move. */
+/* As pass_has_name, but false for a key that a move of slots has left behind. */
 bool pass_has_key(const struct store_pass_config *config, struct iovec name);
 
 /* All zero: there is nothing to send. */
@@ -23,7 +23,7 @@ struct records {
 bool records_init(struct records *records, const struct store_pass_config *config);
 void records_fini(struct records *records);
 
-/* These do as their namesakes for passes, and append to `to`. records_next needs something to send. */
+/* As store_pass_next and its siblings, but these append to `to`. Call records_next only if there is data to send. */
 void records_next(struct records *records, struct buffer *to);
 void records_select(struct iovec batch, bool (*wants)(void *ctx, struct iovec key), void *ctx, struct buffer *to);
 void records_seal(struct records *records);

@@ -17,7 +17,7 @@
 
 /* A command takes no further element once it has so many bytes. */
 #define CHUNK_BYTES 4096u
-/* Of an entry: the most that it has beside a name and the last value. */
+/* The most bytes that an entry has besides a name and the last value. */
 #define OVERHEAD_BYTES ((size_t)CHUNK_BYTES + 4096)
 
 void staged_write(struct buffer *out, const struct staged *command)

@@ -14,7 +14,7 @@ enum staged_flag {
     STAGED_SCORES = 1u << 1 /* of ZADD: the scores are doubles of 8 bytes, since formatting them takes long */
 };
 
-/* The words are borrowed. */
+/* A decoded staged command. The arguments are borrowed. */
 struct staged {
     unsigned database, flags, argc;
     struct iovec argv[STAGED_WORDS_MAX];
@@ -27,12 +27,11 @@ bool staged_read(struct reader *r, struct staged *command);
 /* Why a merge prefix with these rules can't have the key, in a word or two. NULL: it can, unless an element is too
  * long. */
 const char *staged_obstacle(const struct key *key, unsigned rules, size_t entry_bytes_max);
-/* The commands that make an equal key, whatever was there before. The key has no obstacle, and is not large. */
+/* Writes the commands that recreate the key, replacing any old one. The key must be mergeable, and not large. */
 void staged_write_key(struct buffer *out, unsigned database, const struct key *key, unsigned rules);
 void staged_write_delete(struct buffer *out, unsigned database, struct iovec name);
 
-/* The same for a large collection, a part at a time. It shares the value as it was at the beginning. Starts as zeros.
- */
+/* State for staging a large collection chunk by chunk. It shares the value as it was at the start. Starts as zeros. */
 struct staged_bulk {
     /* public, read only */
     struct large *large; /* NULL: none is under way */
@@ -44,7 +43,7 @@ struct staged_bulk {
 };
 void staged_bulk_begin(struct staged_bulk *bulk, const struct store *store, unsigned database, const struct key *key);
 enum staged_part { STAGED_MORE, STAGED_LAST, STAGED_TOO_LONG };
-/* Not after a flush of the store. */
+/* Writes the commands for the next chunk of the collection. Must not be called after a flush of the store. */
 enum staged_part staged_bulk_next(struct staged_bulk *bulk, struct buffer *out, size_t entry_bytes_max);
 /* Allowed at any time before the store is freed. */
 void staged_bulk_end(struct staged_bulk *bulk, struct store *store);

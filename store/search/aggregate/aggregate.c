@@ -77,7 +77,7 @@ static void write_cb(void *ctx, struct store_reply *to, int proto)
     envelope_close(to, proto, r->total);
 }
 
-/* The table has all input of the first stage, and becomes that of the last. */
+/* Runs the remaining stages. `table` has all input of the first stage, and ends as the table of the last. */
 static void finish(const struct agg_pipeline *pipeline, struct agg_table *table, struct reply_record *to)
 {
     struct result result = {.columns = &pipeline->columns, .table = table};

@@ -4,7 +4,7 @@
 
 #include "store/search/aggregate/load.h"
 
-/* What the node that merges partial results may spend. Other merges wait meanwhile. */
+/* The CPU time that a node may spend merging partial results. Other merges wait meanwhile. */
 #define AGG_MERGE_BUDGET_NS INT64_C(100000000)
 
 /* Lives in the memory of its query, whose `aggregation` it is, and whose error it shares. */
@@ -20,13 +20,13 @@ struct aggregation {
 
 /* As query_read, for the arguments of FT.AGGREGATE. */
 bool agg_read(struct query *query, const struct iovec *argv, unsigned argc, bool is_alone);
-/* The first call comes when the query has found the present matches. Does all other work, or a slice of it if the query
- * is sliced. Between slices the store may change: see agg_loader_save. True: none is left. */
+/* Does the aggregation's remaining work, or one slice if the query is sliced. Call it once the query has found its
+ * current matches. The store may change between slices: see agg_loader_save. True: no work is left. */
 bool agg_step(struct aggregation *aggregation);
-/* At any time, before query_fini. NULL is fine. */
+/* Frees the aggregation, which may be NULL or unfinished. Call it before query_fini. */
 void agg_fini(struct aggregation *aggregation);
 
-/* Records a reply as above. Of the query it needs only the store and the index, which is ready. May pause. */
+/* Records FT.TAGVALS' reply, partial unless `is_alone`. Uses only the query's store and ready index. May pause. */
 void agg_list_tags(struct query *query, struct iovec field_name, bool is_alone, struct reply_record *to);
 
 #endif

@@ -1,4 +1,4 @@
-/* Inside store/search/: gives each property of an aggregation its place in the rows. Knows nothing of the schema: a
+/* Inside store/search/: gives each property of an aggregation its column in the rows. Knows nothing of the schema: a
  * name that no step has defined is taken to come from the documents. */
 #ifndef LOCKSTEP_STORE_SEARCH_AGGREGATE_COLUMNS_H
 #define LOCKSTEP_STORE_SEARCH_AGGREGATE_COLUMNS_H
@@ -34,7 +34,7 @@ struct agg_columns {
 unsigned agg_columns_find(const struct agg_columns *columns, struct iovec name);
 /* Adds the column, unless there is one of that name. */
 unsigned agg_columns_add(struct agg_columns *columns, struct agg_column column);
-/* For a step that reads the property. */
+/* For a step that reads a property: adds it as a column from the documents, unless it exists. */
 unsigned agg_columns_use(struct agg_columns *columns, struct iovec name);
 
 #endif

@@ -10,7 +10,7 @@
 enum opcode {
     PUSH_CONSTANT,
     PUSH_COLUMN,   /* fails if the row has no value */
-    PROBE_COLUMN,  /* doesn't */
+    PROBE_COLUMN,  /* does not fail if the row has no value */
     SHORT_CIRCUIT, /* if the top's truth is `constant`, that is the result of the call at `target` */
     CALL
 };

@@ -19,10 +19,10 @@ struct agg_function {
     int variant;         /* for `run` */
     double (*math)(double);
 };
-/* That of `!`, `&&` and `||`. */
+/* The precedence of `!`, `&&` and `||`. */
 #define AGG_LOGICAL 1u
 
-/* NULL: there is none of that name. */
+/* Finds an operator or function by name, or returns NULL. */
 const struct agg_function *agg_function_find(struct iovec name);
 
 #endif

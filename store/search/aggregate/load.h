@@ -7,11 +7,11 @@
 
 struct loader;
 
-/* Before the query's first select_step. A failure is the query's. */
+/* Call before the query's first select_step. A failure is reported as the query's error. */
 struct loader *agg_loader_new(struct query *query, const struct agg_pipeline *pipeline);
 /* Call it when the query's matches are complete and current. All rows show the documents as they are now. */
 void agg_loader_begin(struct loader *loader);
-/* From then on, before a document or its record changes: reads its row, if that is still to do. `key` may be NULL. */
+/* After agg_loader_begin, call before a document or its record changes: loads its row if needed. `key` may be NULL. */
 void agg_loader_save(struct loader *loader, uint32_t id, const struct key *key);
 /* Gives a list of some rows, in any order, and the pool that holds them. Empty: there are no more. */
 struct cell agg_loader_next(struct loader *loader, struct agg_pool *pool);

@@ -144,7 +144,7 @@ void reducer_merge(struct agg_work *w, struct agg_pool *pool, const struct reduc
     }
 }
 
-/* Of a sample. */
+/* The sample standard deviation. */
 static double deviation(struct cell sorted)
 {
     double sum = 0, squares = 0;

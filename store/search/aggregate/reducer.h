@@ -33,12 +33,12 @@ struct reducer {
     struct iovec name; /* of its result */
 };
 
-/* The state of one row, which borrows from it. */
+/* Initializes `state` from one row, from which it borrows. */
 void reducer_seed(struct agg_work *work, const struct reducer *reducer, const struct cell *row, struct cell *state);
 /* `state` begins as zeros, and lives in the pool. `other` may be any cells. */
 void reducer_merge(struct agg_work *work, struct agg_pool *pool, const struct reducer *reducer, struct cell *state,
                    const struct cell *other);
-/* Borrows from the state. */
+/* Returns the reducer's result, which borrows from `state`. */
 struct cell reducer_finish(struct agg_work *work, const struct reducer *reducer, struct cell *state);
 
 #endif

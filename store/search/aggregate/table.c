@@ -110,7 +110,7 @@ static uint32_t *find_bucket(struct agg_table *t, struct cell entry)
     }
 }
 
-/* False: the aggregation has failed. */
+/* Grows the hash table if needed. False: the aggregation has failed. */
 static bool make_room(struct agg_table *t)
 {
     if (2 * t->entries.len >= t->n_buckets) {

@@ -10,7 +10,7 @@ struct agg_table {
     /* public */
     struct agg_work *work;
     const struct agg_step *step; /* the one that collects */
-    uint64_t n_rows;             /* that have reached it */
+    uint64_t n_rows;             /* rows that have reached `step` */
     struct cell entries;         /* a list of lists */
     unsigned width;              /* of an entry */
     /* private */
@@ -21,7 +21,7 @@ struct agg_table {
     uint32_t *buckets, n_buckets; /* of groups, by hash: 1 + the number of the entry, or 0 */
 };
 
-/* The stage that begins with the step `first`. */
+/* Initializes the stage that begins with the step `first`. */
 void agg_table_init(struct agg_table *table, struct agg_work *work, const struct agg_pipeline *pipeline,
                     const struct agg_step *first);
 void agg_table_fini(struct agg_table *table);
@@ -31,7 +31,7 @@ void agg_table_add_row(struct agg_table *table, struct cell *row);
 void agg_table_add_entry(struct agg_table *table, struct cell entry);
 /* After the last input: sorts the entries, and drops those after the limit. */
 void agg_table_sort(struct agg_table *table);
-/* After that: gives its output to the next stage. */
+/* After agg_table_sort: feeds the table's output to the next stage. */
 void agg_table_pour(struct agg_table *table, struct agg_table *next);
 
 #endif

@@ -20,7 +20,7 @@ struct agg_work {
     bool has_no_ceiling;     /* only the node's memory limits its pools */
 };
 
-/* Counts work by its estimated time. False: the aggregation has failed, now or before. */
+/* Charges `ns` of estimated CPU time to the budget. False: the aggregation has failed, now or before. */
 bool agg_spend(struct agg_work *work, uint64_t ns);
 /* Zeroed memory, until agg_pool_clear. NULL: the aggregation has failed. */
 void *agg_alloc(struct agg_work *work, struct agg_pool *pool, size_t bytes);

@@ -1,5 +1,5 @@
 /* Inside store/search/: an HNSW graph that other threads build, one batch at a time, while the store's thread searches
- * it. A search goes before the next insertion. All functions are for the store's thread. */
+ * it. A search has priority over the next insertion. All functions are for the store's thread. */
 #ifndef LOCKSTEP_STORE_SEARCH_GRAPH_BUILDER_H
 #define LOCKSTEP_STORE_SEARCH_GRAPH_BUILDER_H
 
@@ -17,7 +17,7 @@ struct builder_batch {
 
 /* NULL: out of memory. */
 struct builder *builder_new(const struct hnsw_config *config, store_search_spawn *spawn);
-/* Waits for at most one insertion. Only builder_close may follow. */
+/* Frees the graph now, waiting for at most one insertion. Only builder_close may follow. */
 void builder_free_graph(struct builder *builder);
 /* Does not wait: another thread frees the graph. */
 void builder_close(struct builder *builder);
@@ -25,12 +25,12 @@ void builder_close(struct builder *builder);
 /* Lends the last batch, which is in the graph now, to be filled again. NULL: it is still being inserted. */
 struct builder_batch *builder_idle_batch(struct builder *builder);
 void builder_start(struct builder *builder);
-/* Memory or threads were exhausted. Searches then find nothing. */
+/* True if the builder ran out of memory or threads. Searches then find nothing. */
 bool builder_has_failed(const struct builder *builder);
 
-/* False, only without `waits`: a vector is being inserted. No further one is, until builder_unlock. */
+/* Blocks further insertions until builder_unlock. Without `waits`, returns false if one is still running. */
 bool builder_lock(struct builder *builder, bool waits);
-/* While it is locked. As hnsw_search. */
+/* As hnsw_search. The builder must be locked. */
 size_t builder_search(const struct builder *builder, const float *vector, size_t n, uint32_t *ids);
 void builder_unlock(struct builder *builder);
 

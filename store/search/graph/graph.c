@@ -137,7 +137,7 @@ static void begin(struct graph_build *b, const struct id_set *present, const str
 }
 
 /* Moving a node costs ten insertions or more, so a new graph is ready much sooner than a quarter of the nodes is moved.
- * Insertions whose turn has come go first. */
+ * Insertions that are due go first. */
 static bool has_many_to_move(const struct graph *g)
 {
     const struct graph_build *b = &g->searched;
@@ -172,7 +172,7 @@ bool graph_fit(const struct graph *g, struct graph_build *b, const struct search
     return true;
 }
 
-/* Returns the room that is left. */
+/* Returns the memory that is left for other graphs. */
 static uint64_t end_tick(const struct graph *g, struct graph_build *b, const struct search_field *field,
                          uint64_t room_bytes)
 {

@@ -1,5 +1,5 @@
 /* Inside store/search/: which vectors of an HNSW field its graph has. The graph is an optional accelerator: it lags
- * behind the writes, keeps deleted vectors, and exists only while it pays and memory is to spare. */
+ * behind the writes, keeps deleted vectors, and exists only while it saves time and memory is free. */
 #ifndef LOCKSTEP_STORE_SEARCH_GRAPH_GRAPH_H
 #define LOCKSTEP_STORE_SEARCH_GRAPH_GRAPH_H
 
@@ -14,7 +14,7 @@ struct graph_build {
     uint32_t n_nodes;
     /* private */
     struct id_set unsent, nodes;
-    uint32_t next_id;    /* to send: ids take turns, however often some of them change */
+    uint32_t next_id;    /* the next id to send: round-robin, however often some ids change */
     unsigned rest_ticks; /* after a failure */
 };
 
@@ -32,22 +32,21 @@ struct graph_room {
     bool is_urgent; /* a graph that doesn't fit is freed at once, not by another thread */
 };
 
-/* The vectors of a document have changed. */
+/* Report that the vectors of a document have changed. */
 void graph_note(struct graph *graph, uint32_t id, bool has_vector);
 /* Hands the next vectors of the field's column to the builder, if that is idle. */
 void graph_feed(struct graph *graph, const struct search_field *field, const struct iovec *column);
-/* Every 100 ms or so: begins or drops the graph. An exact scan may take `budget_ns`, and a new graph `room_bytes`.
- * Returns the room that is left. */
+/* Call about every 100 ms to start or drop the graph. An exact scan may take `budget_ns`, and a new graph `room_bytes`.
+ * Returns the bytes that are left. */
 uint64_t graph_tick(struct graph *graph, const struct search_field *field, uint64_t budget_ns, uint64_t room_bytes,
                     store_search_spawn *spawn);
-/* The same for the successor, with the room that the searched graphs of all fields have left. */
+/* As graph_tick, for the successor, with the memory that the searched graphs of all fields have left over. */
 uint64_t graph_tick_successor(struct graph *graph, const struct search_field *field, uint64_t room_bytes,
                               store_search_spawn *spawn);
-/* Takes the final size of one of the graph's builds from the room. False: it had failed or did not fit, and is dropped.
- */
+/* Subtracts the final size of a build from `room`. False: the build had failed or did not fit, and is dropped. */
 bool graph_fit(const struct graph *graph, struct graph_build *build, const struct search_field *field,
                struct graph_room *room);
-/* An estimate. */
+/* An estimate of the graph's memory. */
 uint64_t graph_bytes(const struct graph *graph, const struct search_field *field);
 /* The links of a node, on its upper layers. */
 unsigned graph_links(const struct search_field *field);

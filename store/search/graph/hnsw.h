@@ -25,7 +25,7 @@ enum hnsw_result {
     HNSW_LEFT_OUT, /* the graph has this vector several times already */
     HNSW_FAILED    /* out of memory, and the graph can only be freed */
 };
-/* Adds a copy of the vector, in place of any that has this id. */
+/* Adds a copy of the vector, replacing any vector with this id. */
 enum hnsw_result hnsw_put(struct hnsw *hnsw, uint32_t id, const float *vector);
 /* Writes the ids of up to `n` near vectors, the nearest first, and returns their number. `n` is the search's ef. */
 size_t hnsw_search(const struct hnsw *hnsw, const float *vector, size_t n, uint32_t *ids);

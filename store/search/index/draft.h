@@ -9,7 +9,7 @@
 
 /* A key with more in its indexed fields is not indexed: these limits bound the time that a write takes. */
 #define DRAFT_BYTES_MAX ((size_t)4 * 1024 * 1024)
-#define DRAFT_TERMS_MAX 262144u /* words, and as many other values */
+#define DRAFT_TERMS_MAX 262144u /* the limit for words, and separately for other values */
 
 /* Starts as zeros, except for the first three members. */
 struct search_draft {
@@ -19,7 +19,7 @@ struct search_draft {
     /* Results, until the next call */
     const struct search_record *record;
     bool has_new_words;
-    struct buffer words; /* then their terms, each with its length in front. An empty one ends a value */
+    struct buffer words; /* if `has_new_words`: their terms, length-prefixed. An empty one ends a value */
     struct iovec vectors[SEARCH_FIELDS_MAX]; /* by field; prepared as in distance.h */
     struct search_error failure;             /* why the record has failed */
     uint64_t work;                           /* in the units of keyspace_goes_on */
@@ -34,7 +34,7 @@ struct search_draft {
  * has expired, or is of another type. */
 bool search_draft_make(struct search_draft *draft, const struct key *key, uint64_t time_ms,
                        const struct search_record *old);
-/* Ends the results, and keeps only a little memory. */
+/* Invalidates the results, and frees most of the draft's memory. */
 void search_draft_trim(struct search_draft *draft);
 void search_draft_fini(struct search_draft *draft);
 

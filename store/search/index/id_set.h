@@ -38,7 +38,7 @@ static inline uint64_t *id_page_word(struct id_page *page, uint32_t id)
     return &page->bits[id / 64 % ID_PAGE_WORDS];
 }
 
-/* The bits of the 64 ids among which this one is. */
+/* The 64-bit word of the bitmap that contains `id`. */
 static inline uint64_t id_set_word(const struct id_set *set, uint32_t id)
 {
     struct id_page *page = id_set_page(set, id);
@@ -60,7 +60,7 @@ static inline struct id_page *id_set_put(struct id_set *set, uint32_t id, bool i
 
 /* The lowest id from `from` on, or ID_NONE. */
 uint32_t id_set_next(const struct id_set *set, uint32_t from);
-/* Makes it all zero. */
+/* Frees the pages, and zeroes the set. */
 void id_set_fini(struct id_set *set);
 
 /* The lowest set bit from `from` on; `64 * n_words` if there is none. */

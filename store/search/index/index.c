@@ -192,7 +192,7 @@ const struct search_record *search_index_postponed(const struct search_index *in
 
 /* --- Sizes -------------------------------------------------------------------------------------------------------- */
 
-/* The postings of a record take about as much as the record. */
+/* The postings of a record take about as much memory as the record. */
 uint64_t search_index_charge(const struct search_index *index, uint32_t id)
 {
     const struct search_content *c = &index->content;

@@ -19,7 +19,7 @@ enum search_state {
     SEARCH_UNBUILT,  /* empty, and ignores changes */
     SEARCH_BUILDING, /* has all keys before the cursor, and all that have changed since the backfill began */
     SEARCH_READY,
-    SEARCH_DISCARDED /* as SEARCH_UNBUILT, until there is room */
+    SEARCH_DISCARDED /* as SEARCH_UNBUILT, until enough memory is free */
 };
 
 /* All zero: empty. */
@@ -62,7 +62,7 @@ struct search_index {
     uint64_t cursor;       /* in the table of keys: of the backfill, and then of the verification */
     uint64_t needed_bytes; /* of a discarded index: an estimate of its full size */
     uint64_t written_work; /* of updates by writes, since search_follow_expiry */
-    uint64_t n_updates;    /* since a long query has last had its turn */
+    uint64_t n_updates;    /* updates since a long query last ran a slice */
     uint64_t verified_id, verified_rank, verified_word;
     bool is_new;        /* a command has created it, and it has never been ready */
     unsigned n_readers; /* queries that are paused, and may point into postings */
@@ -73,7 +73,7 @@ struct search_index {
 
 /* NULL: the stored definition is not valid. */
 struct search_index *search_index_new(struct iovec stored, uint64_t secret_seed, struct search_error *error);
-/* Makes it SEARCH_UNBUILT. `heir` gives its memory back step by step. */
+/* Resets the index to SEARCH_UNBUILT. Its memory passes to `heir`, which frees it incrementally. */
 void search_index_clear(struct search_index *index, struct memory *heir);
 void search_index_free(struct search_index *index, struct memory *heir);
 
@@ -82,20 +82,20 @@ static inline struct iovec search_index_name(const struct search_index *index)
     return index->definition.about.argv[1];
 }
 
-/* Makes the index agree with a key that it covers, as that is at this time. `key` NULL: it is gone. `name` may be the
- * record's own. Returns the work, in the units of keyspace_goes_on. */
+/* Updates the index for a key that it covers, as of `time_ms`. `key` is NULL if it was removed. `name` may point into
+ * the record. Returns the work, in the units of keyspace_goes_on. */
 uint64_t search_index_update(struct search_index *index, struct iovec name, const struct key *key, uint64_t time_ms);
-/* Does a part of that in advance, if a large record loses terms. The update must follow before a query or verification.
- * Returns the work; 0: the update comes next. */
+/* Does part of search_index_update in advance, if a large record loses terms. The update must follow before a query or
+ * verification. Returns the work; 0: call the update now. */
 uint64_t search_index_strip(struct search_index *index, struct iovec name, const struct key *key, uint64_t time_ms);
 /* Removes postings of deleted documents, for about `work`. Nobody may be reading the index. */
 void search_index_sweep(struct search_index *index, uint64_t work);
 /* Borrows the watch until search_index_unwatch. */
 void search_index_watch(struct search_index *index, struct search_watch *watch);
 void search_index_unwatch(struct search_index *index, struct search_watch *watch);
-/* Tells the watchers that this key, or its record, is about to change. `key` NULL: they have to look it up. */
+/* Notifies the watchers that this key, or its record, is about to change. `key` NULL: they must look it up. */
 void search_index_announce(struct search_index *index, struct iovec name, const struct key *key);
-/* The index covers this name. */
+/* Finds the document id of a key, whose name the index must cover. */
 bool search_index_find(const struct search_index *index, struct iovec name, uint32_t *id);
 /* A record that expiry may have outdated by this time. NULL: there is none. */
 const struct search_record *search_index_first_due(const struct search_index *index, uint64_t time_ms);
@@ -103,11 +103,11 @@ const struct search_record *search_index_first_due(const struct search_index *in
 uint64_t search_index_outdate(struct search_index *index, struct iovec name);
 /* Leaves a key's record outdated during the move of slots with this id, which is below 2^62. False: it has none. */
 bool search_index_postpone(struct search_index *index, struct iovec name, uint64_t move);
-/* A record that was left outdated during another move than this one; 0 is none's id. NULL: there is none. */
+/* A record that was postponed during a move other than `move` (0: no move), or NULL if there is none. */
 const struct search_record *search_index_postponed(const struct search_index *index, uint64_t move);
 /* What a key counts against maxmemory: near its real cost, but a function of the key alone. */
 uint64_t search_index_charge(const struct search_index *index, uint32_t id);
-/* The same for all keys, and for the dictionary. */
+/* The sum of search_index_charge over all keys, plus the charge for the dictionary. */
 static inline uint64_t search_index_charged_bytes(const struct search_index *index)
 {
     return index->content.charged_bytes + index->content.texts.charged_bytes;

@@ -18,10 +18,10 @@ static inline uint32_t posting_id(const struct place *place)
     return id;
 }
 
-/* Adds or removes a pair, unless the set is like that already. */
+/* Adds or removes a pair. Does nothing if it is already present, or absent. */
 void postings_set(struct nodes *nodes, struct tree *tree, struct iovec term, uint32_t id, bool is_member);
 bool postings_contain(const struct tree *tree, struct iovec term, uint32_t id);
-/* Puts `place` on the first pair that is not below this one. False: there is none, and the place is the end. */
+/* Moves the cursor to the first pair that is not below this one. False: there is none, and the cursor is at the end. */
 bool postings_seek(const struct tree *tree, struct iovec term, uint32_t id, struct place *place);
 /* The number of pairs with a lower string. */
 uint64_t postings_rank(const struct tree *tree, struct iovec term);

@@ -13,7 +13,7 @@ struct search_record {
     uint32_t n_words; /* in all TEXT fields, with stop words */
     uint32_t name_len : 31;
     uint32_t has_failed : 1; /* the key can't be indexed: it has no terms, and no query finds it */
-    /* Then the name, n_terms of struct search_record_term, and the bytes of the terms. */
+    /* Followed in memory by the name, n_terms of struct search_record_term, and the bytes of the terms. */
 };
 
 struct search_record_term {

@@ -1,4 +1,4 @@
-/* Inside store/search/: the best rows of a query so far. It copies what orders them, so the index may change meanwhile.
+/* Inside store/search/: the best rows of a query so far. It copies their sort keys, so the index may change meanwhile.
  * Its work counts against the query's budget. */
 #ifndef LOCKSTEP_STORE_SEARCH_QUERY_BEST_H
 #define LOCKSTEP_STORE_SEARCH_QUERY_BEST_H
@@ -17,16 +17,16 @@ struct selected {
 struct best {
     struct query *query;
     bool is_descending;
-    uint32_t capacity; /* all rows that it has dropped are worse than the best so many */
+    uint32_t capacity; /* the best `capacity` rows are better than all dropped ones */
     /* read only */
     struct selected *rows; /* a heap with the worst one on top */
     uint32_t n, allocated;
 };
 
-/* For best_offer. */
+/* The slow path of best_offer. */
 void best_insert(struct best *best, struct selected row);
 
-/* The row needs no name. */
+/* Keeps the row if it is among the best so far. `row->name` need not be set. */
 static inline void best_offer(struct best *best, const struct selected *row)
 {
     if (best->n < best->capacity ||
@@ -37,7 +37,7 @@ static inline void best_offer(struct best *best, const struct selected *row)
 
 /* Drops the rows of these documents. If it was full, the capacity shrinks with them. */
 void best_remove(struct best *best, const struct id_set *ids);
-/* Gives the rows in order (free), which borrow their texts. NULL: the query has failed. */
+/* Returns the rows in order; the caller frees the array. Rows borrow their texts. NULL: the query has failed. */
 struct selected *best_sorted(const struct best *best);
 /* Drops all rows, and frees their memory. */
 void best_clear(struct best *best);

@@ -2,9 +2,9 @@
 
 #include "store/search/query/wildcard.h"
 
-/* With the two searches of its plan. */
+/* The cost of a clause, including the two searches of its plan. */
 #define CLAUSE_NS 500u
-/* Of words with the same stem, so that the word as it was written ranks first. */
+/* The weight of other words with the same stem, so that the word as it was written ranks first. */
 #define OTHER_FORMS_WEIGHT 0.5
 
 static struct clause *clause_new(struct query *q, enum clause_kind kind, const struct search_field *field)

@@ -7,7 +7,7 @@
 
 /* Both return false if the slice is over; call them again. They may give up, and then the sink is not collected. */
 bool collect_pairs(struct query *query, struct clause *clause);
-/* Also adds the postings to the estimate, and gives up above `postings_max`. */
+/* As collect_pairs, for words. Also adds the postings to the estimate, and gives up above `postings_max`. */
 bool collect_words(struct query *query, struct clause *clause, uint64_t postings_max);
 
 #endif

@@ -7,7 +7,7 @@
 
 /* True if a clause accepts this term from its range. */
 bool match_term(struct query *query, const struct clause *clause, struct iovec term);
-/* The same for a fuzzy word. No term that begins with its first `*hopeless` bytes matches, unless that is 0. */
+/* As match_term, for a fuzzy word. Unless `*hopeless` is 0, no term with the same first `*hopeless` bytes matches. */
 bool match_fuzzy(struct query *query, const struct clause *clause, struct iovec term, size_t *hopeless);
 /* Looks the term up again if the dictionary has changed. NULL: it is not there. */
 const struct word *match_resolve(const struct query *query, struct word_ref *ref, struct iovec term);
@@ -15,7 +15,7 @@ const struct word *match_resolve(const struct query *query, struct word_ref *ref
 bool match_distance(struct query *query, const struct clause *clause, uint32_t id, uint32_t ahead_id, float *distance);
 /* 0: no match. For words, how often they occur, without those that only share a stem. */
 uint32_t match_leaf(struct query *query, struct clause *clause, uint32_t id, uint32_t ahead_id);
-/* Fetches ahead what that will read. */
+/* Prefetches the memory that match_leaf will read. */
 void match_prefetch(const struct query *query, const struct clause *clause, uint32_t id);
 
 #endif

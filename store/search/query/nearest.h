@@ -9,7 +9,7 @@
 const struct graph *nearest_graph(const struct query *query);
 
 enum nearest { NEAREST_PROPOSED, NEAREST_SCAN /* all matches must be measured */, NEAREST_BUSY /* try again later */ };
-/* `to` is empty, and gets at least the `wanted` nearest of the graph. */
+/* Adds at least the graph's `wanted` nearest matches to the empty set `to`. */
 enum nearest nearest_propose(struct query *query, const struct id_set *matches, uint32_t wanted, struct id_set *to);
 
 #endif

@@ -5,7 +5,7 @@
 #include "store/search/term.h"
 
 struct order_key {
-    bool is_missing; /* then it comes last, in both directions */
+    bool is_missing; /* a missing key sorts last, in both directions */
     uint64_t rank;   /* of a number */
     struct iovec text;
 };

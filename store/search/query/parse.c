@@ -36,7 +36,7 @@ struct parser {
     struct scanner scanner;
     uint64_t fields;        /* where words are looked for */
     struct clause *operand; /* the last one, or what operators have made of it */
-    bool is_word;           /* ... and whether it was a plain word */
+    bool is_word;           /* the last operand was a plain word */
     unsigned depth;
     struct pending {
         enum operation operation;

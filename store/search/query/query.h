@@ -12,9 +12,9 @@
 #define QUERY_TOO_MANY_ROWS "ERR offset + LIMIT exceeds the maximum of 100000: page by a range of a field instead"
 #define QUERY_CLAUSES_MAX 32768u
 #define QUERY_YIELDS_MAX 8u
-/* Sorting and loading the selected rows may take so many budgets: libraries routinely ask for 10,000 documents. */
+/* Sorting and loading the selected rows may take this many times the budget: clients often ask for 10,000 documents. */
 #define QUERY_REPLY_BUDGETS 25
-/* A query that runs between log entries holds up no writes, and may take so many. */
+/* A query that runs between log entries delays no writes, and may take this many times the budget. */
 #define QUERY_SLICED_BUDGETS 100
 #define QUERY_SLICE_NS 250000
 #define QUERY_WORK_PER_NS 8u
@@ -34,7 +34,7 @@ enum clause_kind {
     /* The others match terms from `low` up to, but without, `high`: */
     CLAUSE_TERM, /* only `low` is in that range */
     CLAUSE_RANGE,
-    /* ... and these only some of them: */
+    /* These match only some of the terms in that range: */
     CLAUSE_SUFFIX,
     CLAUSE_INFIX,
     CLAUSE_WILDCARD,
@@ -72,7 +72,7 @@ struct clause {
     bool has_score;
     double weight;
     /* The plan */
-    uint64_t estimate;   /* the postings to read for all its matches. Above any real count: it has to scan */
+    uint64_t estimate;   /* the postings to read for all matches; above any real count if it needs a scan */
     uint64_t reach;      /* at most so many documents are checked against it */
     bool is_scored;      /* the result needs its score */
     bool is_of_pairs;    /* its matches are a union of postings, none of them of words */
@@ -82,10 +82,10 @@ struct clause {
     double idf;
     /* Of the current window */
     const uint64_t *wanted;
-    uint32_t next; /* between that window and this id it has no match */
+    uint32_t next; /* the clause has no match between the window and this id */
 };
 
-/* For a clause that matches terms: are they in the dictionary? */
+/* True if the terms that the clause matches are text words, which the dictionary has. */
 static inline bool clause_is_word(const struct clause *clause)
 {
     return clause->kind >= CLAUSE_TERM && clause->field->type == SEARCH_TEXT && clause->pattern.iov_len > 0;
@@ -105,28 +105,28 @@ struct query_plan {
 /* A value that results are sorted by, or contain. */
 struct query_column {
     struct iovec name;
-    const struct clause *distance;    /* to this vector; or else ... */
-    const struct search_field *field; /* ... of the schema; or else ... */
-    struct search_location location;  /* ... anywhere in the key. Without an identifier: nowhere */
+    const struct clause *distance;    /* if set, the value is the distance to this vector */
+    const struct search_field *field; /* else, if set, it is this field of the schema */
+    struct search_location location;  /* else it is here in the key; without an identifier, nowhere */
 };
 
 struct query {
     struct store *store;
     struct search_index *index;
     bool is_sliced;      /* it runs ahead of its command (pending.h), and never pauses */
-    uint32_t spare_rows; /* then it keeps so many more than it needs */
+    uint32_t spare_rows; /* if sliced, it keeps this many more rows than it needs */
     struct search_error error;
     int64_t budget_ns; /* what is left */
     /* Options */
     unsigned dialect, offset, limit;
     bool has_content, has_scores, is_verbatim, is_descending;
-    uint64_t text_fields; /* bits: where words without a field are looked for */
+    uint64_t text_fields; /* a mask of the fields in which words without a field are searched */
     struct search_options parameters;
     struct query_column *sort;    /* NULL: by distance or score */
     struct query_column *columns; /* NULL: the whole document */
     unsigned n_columns;
     struct clause *filter; /* of FILTER and GEOFILTER; it becomes part of the tree */
-    bool ignores_length;   /* of documents, in scores */
+    bool ignores_length;   /* scores ignore the length of documents */
     bool lists_matches;    /* select_take_matches will be called */
     /* The query string */
     struct clause *root;
@@ -149,7 +149,7 @@ struct query {
 /* Parses the arguments of FT.SEARCH. False: see `error`. Call query_fini in both cases. */
 bool query_init(struct query *query, struct store *store, struct search_index *index, const struct iovec *argv,
                 unsigned argc);
-/* The same for a query that is all zero, except for its first four members. */
+/* As query_init, for a query that is all zero except for its first four members. */
 bool query_read(struct query *query, const struct iovec *argv, unsigned argc);
 void query_fini(struct query *query);
 /* Finds what the identifier of one of the query's `columns` stands for. */
@@ -157,10 +157,10 @@ void query_resolve_column(struct query *query, struct query_column *column);
 
 /* The whole budget of a query in this store. */
 int64_t query_budget_ns(const struct store *store);
-/* For query_spend. */
+/* The slow path of query_spend: fails the query if its budget is spent, or pauses. */
 void query_interrupt(struct query *query);
 
-/* Counts work by its estimated time, and may pause. False: the query has failed, now or before. */
+/* Charges `ns` of estimated CPU time to the budget, and may pause. False: the query has failed, now or before. */
 static inline bool query_spend(struct query *q, uint64_t ns)
 {
     q->budget_ns -= (int64_t)ns;
@@ -179,9 +179,9 @@ static inline bool query_goes_on(const struct query *q)
 
 /* Opens `source` on the key of a record. False: the query has failed. */
 bool query_open(struct query *query, const struct search_record *record);
-/* The same for a key as it was at this time. NULL fails. */
+/* As query_open, for a key as it was at `time_ms`. Fails if `key` is NULL. */
 bool query_open_key(struct query *query, const struct key *key, uint64_t time_ms);
-/* Accounts for what was read since then, and fails the query if a path did. */
+/* Charges what was read since query_open to the budget, and fails the query if a JSON path failed. */
 void query_close(struct query *query);
 
 #endif

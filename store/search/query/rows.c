@@ -1,4 +1,4 @@
-/* Writes the selected rows of a query, with their content, as a partial result. */
+/* Writes the selected rows of a query, with their fields, as a partial result. */
 #include <stdio.h>
 #include <stdlib.h>
 

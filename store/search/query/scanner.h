@@ -11,15 +11,15 @@ struct scanner {
     const char *plain_end; /* no compound begins before it, so long runs are scanned once */
 };
 
-/* A syntax error at the current position. */
+/* Fails the query with a syntax error at the current position. */
 void scanner_fail(struct scanner *scanner, const char *reason);
 /* The next byte; -1 at the end, or after an error. */
 int scanner_peek(struct scanner *scanner);
 /* Takes these bytes if they come next. */
 bool scanner_take(struct scanner *scanner, const char *text);
-/* The same for one byte, without skipping whitespace. */
+/* As scanner_take, for one byte, without skipping whitespace. */
 bool scanner_take_adjacent(struct scanner *scanner, char c);
-/* The same for a whole word, in any case. */
+/* As scanner_take, for a whole word, ignoring case. */
 bool scanner_take_keyword(struct scanner *scanner, const char *keyword);
 void scanner_expect(struct scanner *scanner, const char *text);
 
@@ -37,12 +37,12 @@ void scanner_refuse_dash(struct scanner *scanner, bool is_in_filter);
 struct iovec scanner_parameter(struct scanner *scanner);
 /* True if a quoted string comes next. */
 bool scanner_at_quote(struct scanner *scanner);
-/* That string, with its escapes but without the quotes. */
+/* Takes a quoted string, and returns it with its escapes but without the quotes. */
 struct iovec scanner_quoted(struct scanner *scanner);
 /* A parameter, or the bytes up to the next delimiter. */
 struct iovec scanner_value(struct scanner *scanner);
 double scanner_number(struct scanner *scanner);
-/* After `@`. NULL: the query has failed. */
+/* Takes the name after `@`, and returns that field. NULL: the query has failed. */
 const struct search_field *scanner_field(struct scanner *scanner);
 
 #endif

@@ -11,23 +11,23 @@ struct selection {
     uint32_t n;
 };
 
-/* Does all work that is left. Gives `rows`, also after a failure: free(). */
+/* Does all remaining work. The caller frees `rows` with free(), also after a failure. */
 struct selection select_rows(struct query *query);
-/* Instead of that, when no work is left. Gives all matches of a query without KNN: id_set_fini. */
+/* Instead of select_rows, when no work is left: all matches of a query without KNN. Free them with id_set_fini. */
 struct id_set select_take_matches(struct query *query);
-/* Likewise lends the selected rows, in any order and perhaps with some more. */
+/* Instead of select_rows, when no work is left: lends the selected rows, unsorted and perhaps with some more. */
 struct selection select_unsorted_rows(const struct query *query);
 /* A document's key for the query's SORTBY. Its text is borrowed until the query's scratch is used again. */
 struct order_key select_sort_key(struct query *query, uint32_t id);
 
-/* Does a slice of that work. True: none is left, or the query has failed. Between slices the index may change; what was
- * found for the changed documents is then wrong, until select_revise has got them. */
+/* Does a slice of the selection's work. True: none is left, or the query has failed. Between slices the index may
+ * change; what was found for the changed documents is then wrong, until select_revise has got them. */
 bool select_step(struct query *query);
-/* No work is left. False: without these documents too few rows would be, so the query has to start over. */
+/* Call when no work is left. False: too few rows would remain without these documents, so the query must restart. */
 bool select_can_revise(const struct query *query, const struct id_set *changed);
-/* The same. Otherwise it takes the ids, and adds the work of checking them again. */
+/* Returns as select_can_revise. If true, it takes the ids, and schedules checking those documents again. */
 bool select_revise(struct query *query, struct id_set *changed);
-/* For query_fini. */
+/* Frees the query's selector. Called by query_fini. */
 void select_fini(struct query *query);
 
 #endif

@@ -5,7 +5,7 @@
 
 #include "store/search/query/query.h"
 
-/* The length of the beginning that stands for itself. */
+/* The length of the pattern's literal prefix. */
 size_t wildcard_prefix_bytes(struct iovec pattern);
 /* True if the clause's pattern matches the whole value. The work counts against the query's budget. */
 bool wildcard_matches(struct query *query, const struct clause *clause, struct iovec value);

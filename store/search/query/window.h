@@ -12,7 +12,7 @@ struct window {
     uint32_t n_words;
 };
 
-/* Both by id minus base. */
+/* Both arrays are indexed by id minus the window's base. */
 struct window_result {
     uint64_t bits[ID_PAGE_WORDS];
     double scores[ID_PAGE_IDS]; /* of the matches, if the clause `is_scored` */
@@ -23,13 +23,13 @@ static inline uint32_t window_ids(struct window window)
     return 64 * window.n_words;
 }
 
-/* Its body must not `break`. */
+/* Loops over the offsets of the set bits. The loop's body must not `break`. */
 #define WINDOW_EACH(at, window, bits)                                                                                  \
     for (uint64_t word_ = 0, left_; word_ < (window).n_words && (left_ = (bits)[word_], true); word_++)                \
         for (uint32_t(at); left_ != 0 && ((at) = (uint32_t)(64 * word_) + (uint32_t)__builtin_ctzll(left_), true);     \
              left_ &= left_ - 1)
 
-/* Returns their number. A loop over the list has no mispredicted branches between its cache misses. */
+/* Lists the offsets of the set bits, and returns their number. Looping over a list avoids mispredicted branches. */
 static inline uint32_t window_list(struct window window, const uint64_t *bits, uint16_t offsets[ID_PAGE_IDS])
 {
     uint32_t n = 0;

@@ -8,10 +8,10 @@
 #include "store/search/text/word_list.h"
 
 struct word {
-    struct word_list list; /* also of deleted documents, until they are swept. Empty for a stop word */
-    uint32_t n_documents;  /* that have it, and are not deleted */
+    struct word_list list; /* includes deleted documents until they are swept. Empty for a stop word */
+    uint32_t n_documents;  /* live documents that contain the word */
     uint32_t references;   /* by documents, and by words with this stem */
-    uint32_t stem;         /* 0: it is its own */
+    uint32_t stem;         /* the number of its stem; 0: the word is its own stem */
     uint32_t tally;        /* scratch of texts.c */
     uint32_t len : 31, is_stop : 1;
     uint8_t bytes[];
@@ -27,7 +27,7 @@ struct dictionary {
     struct buffer cache; /* numbers by a hash of the term. A miss costs a search of the tree */
 };
 
-/* Numbers are below this. */
+/* All word numbers are below the result. */
 static inline uint32_t dictionary_end(const struct dictionary *d)
 {
     return (uint32_t)(d->words.len / sizeof(struct word *)) + 1;
@@ -49,11 +49,11 @@ uint32_t dictionary_find(const struct dictionary *dictionary, struct iovec term)
 /* Finds or adds a word. The caller gives a new one its first reference. */
 uint32_t dictionary_intern(struct dictionary *dictionary, struct nodes *nodes, const struct analyzer *analyzer,
                            struct iovec term);
-/* Takes a reference away. The word goes with its last one. */
+/* Drops a reference to a word, and removes the word with its last one. */
 void dictionary_release(struct dictionary *dictionary, struct nodes *nodes, uint32_t number);
 /* As word_list_gather, for one number. */
 unsigned dictionary_gather(struct dictionary *dictionary, struct memory *memory, uint32_t number, memory_move *move);
-/* What it holds outside the memory of `nodes`. Only that is freed by dictionary_fini. */
+/* The dictionary's memory outside `nodes`. dictionary_fini frees only that. */
 size_t dictionary_array_bytes(const struct dictionary *dictionary);
 void dictionary_fini(struct dictionary *dictionary);
 

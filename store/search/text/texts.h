@@ -20,7 +20,7 @@ struct texts {
     /* public, read only. The sums leave deleted documents out */
     struct dictionary dictionary;
     struct text *of;                           /* by id. The owner allocates it, and zeroes new ones */
-    uint8_t *lengths;                          /* likewise: `n_words` up to 255, which fit into the CPU cache */
+    uint8_t *lengths;                          /* by id: `n_words` capped at 255, to fit the CPU cache */
     uint64_t n_words, n_postings, n_unswept;   /* the last two count postings */
     uint64_t word_postings[SEARCH_FIELDS_MAX]; /* by field, without those of stems */
     uint64_t charged_bytes;                    /* for the dictionary */
@@ -32,7 +32,7 @@ struct texts {
 /* `words` are as in search_draft. Changes only the postings that differ, and returns the work. */
 uint64_t texts_set(struct texts *texts, struct nodes *nodes, const struct analyzer *analyzer, uint32_t id,
                    struct iovec words);
-/* For a document that has tokens. Returns the work. */
+/* Marks a document that has tokens as deleted. Returns the work. */
 uint64_t texts_delete(struct texts *texts, struct nodes *nodes, uint32_t id);
 
 static inline uint32_t texts_length(const struct texts *texts, uint32_t id)

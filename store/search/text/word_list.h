@@ -40,7 +40,7 @@ struct word_reader {
 /* Opens the first block with an id of at least `id`. False: there is none. */
 bool word_list_seek(const struct word_list *list, uint32_t id, struct word_reader *reader);
 
-/* Of a varint that this process has written. */
+/* Decodes a varint that this process has written, so it checks no bounds. */
 static inline uint32_t word_take_varint(const uint8_t **at)
 {
     uint32_t number = *(*at)++;
