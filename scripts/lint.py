@@ -35,14 +35,15 @@ LAYERS = {
               IMPURE),
     "consensus": ({"consensus"}, {"xxhash", "xxh_x86dispatch", "lz4frame"}, IMPURE),
     "net/tls": ({"net/tls"}, {"openssl/*"}, set()),
-    "net": ({"net", "net/tls"}, {"uv", "xxhash", "xxh_x86dispatch"}, set()),
+    "net/scan": ({"net/scan"}, set(), set()),
+    "net": ({"net", "net/tls", "net/scan"}, {"uv", "xxhash", "xxh_x86dispatch"}, set()),
     "cmd/files": ({"cmd/files", "consensus", "store"}, {"xxhash"}, set()),
     "cmd/topology": ({"cmd/topology", "cmd/files", "consensus", "store"}, {"jansson", "xxhash"}, IMPURE),
-    "cmd/lockstepd": ({"cmd/lockstepd", "cmd/topology", "cmd/files", "net", "net/tls", "consensus", "store"},
+    "cmd/lockstepd": ({"cmd/lockstepd", "cmd/topology", "cmd/files", "net", "net/tls", "net/scan", "consensus", "store"},
                       {"uv", "xxhash", "xxh_x86dispatch"}, set()),
-    "cmd/lockstep": ({"cmd/lockstep", "cmd/topology", "cmd/files", "net/tls", "consensus", "store"},
+    "cmd/lockstep": ({"cmd/lockstep", "cmd/topology", "cmd/files", "net/tls", "net/scan", "consensus", "store"},
                      {"uv", "hiredis/*", "editline/*", "histedit", "jansson", "xxhash"}, set()),
-    "cmd/sync": ({"cmd/sync", "cmd/lockstep", "net", "net/tls"}, {"uv", "jansson", "xxhash"}, set()),
+    "cmd/sync": ({"cmd/sync", "cmd/lockstep", "net", "net/tls", "net/scan"}, {"uv", "jansson", "xxhash"}, set()),
 }
 # (file pattern, additional libraries, is libc unrestricted)
 EXCEPTIONS = [

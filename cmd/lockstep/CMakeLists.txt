@@ -9,7 +9,7 @@ file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.c)
 list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/main.c)
 add_library(lockstep_cli STATIC ${sources})
 target_link_libraries(lockstep_cli PRIVATE lockstep_flags PkgConfig::EXPAT PkgConfig::SODIUM
-    PUBLIC lockstep_tls lockstep_topology lockstep_files lockstep_consensus lockstep_store PkgConfig::XXHASH
+    PUBLIC lockstep_tls lockstep_scan lockstep_topology lockstep_files lockstep_consensus lockstep_store PkgConfig::XXHASH
     PkgConfig::HIREDIS PkgConfig::LIBEDIT PkgConfig::JANSSON PkgConfig::LIBCURL Threads::Threads m)
 
 add_executable(lockstep main.c)

@@ -69,7 +69,7 @@ static void read_replies(uint8_t *at, size_t size)
 static uint64_t split_replies(uint8_t *bytes, size_t size, size_t piece)
 {
     struct forward_reply reply;
-    struct resp_bounds reader = {0};
+    struct resp_scan reader = {0};
     size_t begin = 0, end = 0;
     uint64_t digest = 1;
 
@@ -87,6 +87,24 @@ static uint64_t split_replies(uint8_t *bytes, size_t size, size_t piece)
             end += piece < size - end ? piece : size - end;
         }
     }
+}
+
+/* A digest of the replies as the stream scanner finds them, in chunks of `chunk` bytes. */
+static uint64_t stream_replies(const uint8_t *bytes, size_t size, size_t chunk)
+{
+    enum resp_scan_result result = RESP_SCAN_MORE;
+    struct resp_scan_stream stream;
+    uint64_t digest = 1;
+
+    resp_scan_init(&stream);
+    for (size_t at = 0; at < size && result != RESP_SCAN_BAD;) {
+        const size_t len = chunk < size - at ? chunk : size - at;
+        const size_t taken = resp_scan_feed(&stream, (const char *)bytes + at, len, &result);
+        check(taken > 0 && taken <= len);
+        at += taken;
+        digest = result == RESP_SCAN_DONE ? digest * 1000003 + at : digest;
+    }
+    return digest;
 }
 
 static void read_report(uint8_t *bytes, size_t size)
@@ -117,6 +135,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     read_replies(bytes, size);
     read_report(bytes, size);
     check(split_replies(bytes, size, size) == split_replies(bytes, size, 1u + data[0]));
+    check(size > RESP_SCAN_TEXT_MAX || stream_replies(bytes, size, 3) == stream_replies(bytes, size, size));
+    (void)stream_replies(bytes, size, 100); /* long lines are truncated, so the digest may differ */
     free(bytes);
     return 0;
 }

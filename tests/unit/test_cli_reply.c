@@ -8,7 +8,7 @@
 #include "cmd/lockstep/cluster/view/node_status.h"
 #include "cmd/lockstep/options.h"
 #include "cmd/lockstep/client/reply.h"
-#include "cmd/lockstep/client/reply_skip.h"
+#include "net/scan/resp_scan.h"
 #include "cmd/lockstep/client/words.h"
 #include "tests/unit/suite.h"
 
@@ -42,17 +42,17 @@ START_TEST(replies_end_where_they_end_however_they_are_cut)
     }
     len = strlen(stream);
     for (size_t piece = 1; piece <= len; piece++) {
-        struct reply_skip skip;
+        struct resp_scan_stream skip;
         size_t found = 0, at = 0;
-        reply_skip_init(&skip);
+        resp_scan_init(&skip);
         while (at < len) {
             size_t n = len - at < piece ? len - at : piece;
             size_t done = 0;
             while (done < n) {
-                enum reply_skip_event event;
-                done += reply_skip_feed(&skip, stream + at + done, n - done, &event);
-                ck_assert_int_ne(event, REPLY_SKIP_BAD);
-                if (event == REPLY_SKIP_DONE) {
+                enum resp_scan_result event;
+                done += resp_scan_feed(&skip, stream + at + done, n - done, &event);
+                ck_assert_int_ne(event, RESP_SCAN_BAD);
+                if (event == RESP_SCAN_DONE) {
                     ck_assert_uint_lt(found, N_REPLIES);
                     ck_assert_uint_eq(at + done, ends[found]);
                     found++;
@@ -65,18 +65,18 @@ START_TEST(replies_end_where_they_end_however_they_are_cut)
 }
 END_TEST
 
-static struct reply_skip skip_one(const char *reply, enum reply_skip_event *event)
+static struct resp_scan_stream skip_one(const char *reply, enum resp_scan_result *event)
 {
-    struct reply_skip skip;
-    reply_skip_init(&skip);
-    reply_skip_feed(&skip, reply, strlen(reply), event);
+    struct resp_scan_stream skip;
+    resp_scan_init(&skip);
+    resp_scan_feed(&skip, reply, strlen(reply), event);
     return skip;
 }
 
 START_TEST(the_outermost_item_is_reported)
 {
-    enum reply_skip_event event;
-    struct reply_skip skip = skip_one("-MOVED 1 h:2\r\n", &event);
+    enum resp_scan_result event;
+    struct resp_scan_stream skip = skip_one("-MOVED 1 h:2\r\n", &event);
     ck_assert_int_eq(skip.type, '-');
     ck_assert_str_eq(skip.text, "MOVED 1 h:2");
     skip = skip_one(":42\r\n", &event);
@@ -93,9 +93,9 @@ START_TEST(what_is_not_resp_is_refused)
     static const char *const bad[] = {
         "hello\r\n", "\r\n", ":x\r\n", "$x\r\n", "$-2\r\n", "*-2\r\n", "*99999999999999999999\r\n", "$\r\n", ":\r\n"};
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
-        enum reply_skip_event event;
+        enum resp_scan_result event;
         skip_one(bad[i], &event);
-        ck_assert_msg(event == REPLY_SKIP_BAD, "accepted: %s", bad[i]);
+        ck_assert_msg(event == RESP_SCAN_BAD, "accepted: %s", bad[i]);
     }
 }
 END_TEST
@@ -103,17 +103,17 @@ END_TEST
 START_TEST(an_endless_line_is_cut_not_kept)
 {
     static char line[4096];
-    struct reply_skip skip;
-    enum reply_skip_event event;
+    struct resp_scan_stream skip;
+    enum resp_scan_result event;
     memset(line, 'x', sizeof(line));
     line[0] = '-';
-    reply_skip_init(&skip);
+    resp_scan_init(&skip);
     for (size_t i = 0; i < sizeof(line); i += 64) {
-        reply_skip_feed(&skip, line + i, 64, &event);
-        ck_assert_int_eq(event, REPLY_SKIP_MORE);
+        resp_scan_feed(&skip, line + i, 64, &event);
+        ck_assert_int_eq(event, RESP_SCAN_MORE);
     }
-    reply_skip_feed(&skip, "\r\n", 2, &event);
-    ck_assert_int_eq(event, REPLY_SKIP_DONE);
+    resp_scan_feed(&skip, "\r\n", 2, &event);
+    ck_assert_int_eq(event, RESP_SCAN_DONE);
     ck_assert_uint_lt(strlen(skip.text), sizeof(skip.text));
 }
 END_TEST

@@ -25,7 +25,7 @@ START_TEST(a_reply_is_whole_with_its_last_byte)
 {
     const size_t whole = strlen(replies[_i]);
     struct forward_reply reply;
-    struct resp_bounds in_pieces = {0}, at_once = {0};
+    struct resp_scan in_pieces = {0}, at_once = {0};
     char bytes[128];
     size_t len = 0;
 
@@ -49,7 +49,7 @@ static const char *const malformed[] = {"\r\n",    "+OK\n",   "?1\r\n",         
 START_TEST(a_malformed_reply_is_refused)
 {
     struct forward_reply reply;
-    struct resp_bounds reader = {0};
+    struct resp_scan reader = {0};
     size_t len;
 
     ck_assert_int_eq(legacy_reply_read(&reader, arg_of(malformed[_i]), &reply, &len), FORWARD_MALFORMED);

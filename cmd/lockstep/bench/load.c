@@ -30,7 +30,7 @@
 #include "cmd/lockstep/client/connection.h"
 #include "cmd/lockstep/client/request.h"
 #include "cmd/lockstep/bench/bench.h"
-#include "cmd/lockstep/client/reply_skip.h"
+#include "net/scan/resp_scan.h"
 #include "net/tls/tls.h"
 
 #define READ_BYTES (256u << 10)
@@ -66,7 +66,7 @@ struct load_conn {
     bool greets;     /* the next reply is that to AUTH */
     uint64_t opened_ns;
     uint64_t retry_ns;
-    struct reply_skip reply;
+    struct resp_scan_stream reply;
     char *out;
     size_t out_len, out_sent, out_capacity;
     struct flight *ring;
@@ -189,7 +189,7 @@ static void conn_opened(struct bench_load *load, struct load_conn *conn)
     conn->refused = false;
     conn->opened_ns = bench_now_ns();
     conn_watch(load, conn, EPOLL_CTL_MOD, false);
-    reply_skip_init(&conn->reply);
+    resp_scan_init(&conn->reply);
     conn->out_len = conn->out_sent = 0;
     if (load->auth.len > 0) {
         memcpy(conn->out, load->auth.data, load->auth.len);
@@ -365,7 +365,7 @@ static void load_record(struct bench_load *load, const struct flight *flight, ui
 
 static void load_answer_wait(struct bench_load *load, struct load_conn *conn, uint64_t now_ns)
 {
-    const struct reply_skip *reply = &conn->reply;
+    const struct resp_scan_stream *reply = &conn->reply;
     bool enough = reply->type == ':' && reply->integer >= (int64_t)load->options->wait;
     const char *why = reply->type == '-' ? reply->text : "WAIT: too few replicas have it";
     for (; conn->recorded != conn->answered; conn->recorded++) {
@@ -383,7 +383,7 @@ static void load_answer_wait(struct bench_load *load, struct load_conn *conn, ui
 
 /* True if the server did not execute the command and another server may: this one is stopping, was removed, or knows no
  * leader. */
-static bool is_refusal(const struct reply_skip *reply)
+static bool is_refusal(const struct resp_scan_stream *reply)
 {
     return reply->type == '-' && (strncmp(reply->text, "CLUSTERDOWN", 11) == 0 ||
                                   strncmp(reply->text, "TRYAGAIN", 8) == 0 || strncmp(reply->text, "SKIPPED", 7) == 0);
@@ -402,7 +402,7 @@ static void load_repeat(struct bench_load *load, const struct flight *flight)
 
 static void load_answer(struct bench_load *load, struct load_conn *conn, uint64_t now_ns)
 {
-    const struct reply_skip *reply = &conn->reply;
+    const struct resp_scan_stream *reply = &conn->reply;
     struct flight *flight = &conn->ring[conn->answered & load->ring_mask];
     conn->answered++;
     load->last_reply_ns = now_ns;
@@ -431,29 +431,29 @@ static bool conn_take(struct bench_load *load, struct load_conn *conn, const cha
 {
     uint64_t now_ns = bench_now_ns();
     while (len > 0) {
-        enum reply_skip_event event;
-        size_t taken = reply_skip_feed(&conn->reply, data, len, &event);
+        enum resp_scan_result event;
+        size_t taken = resp_scan_feed(&conn->reply, data, len, &event);
         data += taken;
         len -= taken;
-        if (event == REPLY_SKIP_DONE && conn->greets && conn->reply.type != '-') {
+        if (event == RESP_SCAN_DONE && conn->greets && conn->reply.type != '-') {
             conn->greets = false;
             continue;
         }
-        if (event == REPLY_SKIP_DONE && conn->greets) {
+        if (event == RESP_SCAN_DONE && conn->greets) {
             char why[CONNECTION_ERROR_MAX];
             connection_login_failure(conn->reply.text, strlen(conn->reply.text), why);
             worker_fail(load->worker, "%s", why);
             conn_lost(load, conn, load->worker->failure);
             return false;
         }
-        if (event == REPLY_SKIP_BAD || (event == REPLY_SKIP_DONE && conn->answered == conn->sent)) {
+        if (event == RESP_SCAN_BAD || (event == RESP_SCAN_DONE && conn->answered == conn->sent)) {
             worker_fail(load->worker, "%s",
-                        event == REPLY_SKIP_BAD ? "the server's reply is not RESP"
-                                                : "the server sent more replies than requests");
+                        event == RESP_SCAN_BAD ? "the server's reply is not RESP"
+                                               : "the server sent more replies than requests");
             conn_lost(load, conn, load->worker->failure);
             return false;
         }
-        if (event == REPLY_SKIP_DONE) {
+        if (event == RESP_SCAN_DONE) {
             load_answer(load, conn, now_ns);
         }
     }

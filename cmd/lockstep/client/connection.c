@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "cmd/lockstep/client/reply_skip.h"
+#include "net/scan/resp_scan.h"
 #include "cmd/lockstep/clock.h"
 #include "net/tls/client.h"
 #include "cmd/files/saved_text.h"
@@ -21,7 +21,7 @@ struct connection {
     redisContext *redis;
     struct tls_keys *keys; /* NULL, as is `tls`: without TLS */
     struct tls_client *tls;
-    struct reply_skip skip;
+    struct resp_scan_stream skip;
     char *data; /* bytes received; those from reply_end on are not looked at yet */
     size_t capacity, received, reply_end;
     unsigned answer_ms; /* 0: no limits */
@@ -170,7 +170,7 @@ static struct connection *connect_to(const struct address *address, unsigned tim
         return NULL;
     }
     redisEnableKeepAlive(connection->redis);
-    reply_skip_init(&connection->skip);
+    resp_scan_init(&connection->skip);
     return connection;
 }
 
@@ -386,13 +386,13 @@ bool connection_read(struct connection *connection, const char **data, size_t *l
     size_t seen = 0;
     for (;;) {
         if (seen < connection->received) {
-            enum reply_skip_event event;
-            seen += reply_skip_feed(&connection->skip, connection->data + seen, connection->received - seen, &event);
-            if (event == REPLY_SKIP_BAD) {
+            enum resp_scan_result event;
+            seen += resp_scan_feed(&connection->skip, connection->data + seen, connection->received - seen, &event);
+            if (event == RESP_SCAN_BAD) {
                 snprintf(connection->error, sizeof(connection->error), "the server's reply is not RESP");
                 return false;
             }
-            if (event == REPLY_SKIP_DONE) {
+            if (event == RESP_SCAN_DONE) {
                 connection->reply_end = seen;
                 *data = connection->data;
                 *len = seen;

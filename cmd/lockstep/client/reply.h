@@ -1,5 +1,5 @@
 /* Walks through a complete RESP2 or RESP3 reply, and prints it as redis-cli does. The caller owns the bytes. They hold
- * exactly one reply, whose end reply_skip finds. */
+ * exactly one reply, whose end resp_scan.h finds. */
 #ifndef LOCKSTEP_LOCKSTEP_CLIENT_REPLY_H
 #define LOCKSTEP_LOCKSTEP_CLIENT_REPLY_H
 

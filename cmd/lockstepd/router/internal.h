@@ -95,7 +95,7 @@ struct upstream {
     uint64_t identity;    /* shards_identity, when it was opened */
     struct store_tag tag; /* of the last write */
     uint8_t protocol;
-    struct resp_bounds legacy;
+    struct resp_scan legacy;
     struct list traces;           /* that await FORWARD_PHASES */
     uint64_t n_timed;             /* requests that were sent with FORWARD_TIMED */
     uint64_t received, silent_ms; /* tunnel.received at the last tick, and for how long a reply has been awaited */

@@ -58,13 +58,13 @@ enum exec_outcome legacy_error_outcome(enum exec_outcome outcome, struct iovec e
     return outcome;
 }
 
-enum forward_parsed legacy_reply_read(struct resp_bounds *reader, struct iovec input, struct forward_reply *reply,
+enum forward_parsed legacy_reply_read(struct resp_scan *reader, struct iovec input, struct forward_reply *reply,
                                       size_t *len)
 {
-    const enum forward_parsed parsed = resp_bounds_find(reader, input, len);
+    const enum resp_scan_result result = resp_scan_find(reader, input, len);
 
-    if (parsed != FORWARD_WHOLE) {
-        return parsed;
+    if (result != RESP_SCAN_DONE) {
+        return result == RESP_SCAN_MORE ? FORWARD_PARTIAL : FORWARD_MALFORMED;
     }
     *reply = (struct forward_reply){FORWARD_REPLY, EXEC_EXECUTED, {input.iov_base, *len}};
     if (arg_begins_with(reply->resp, arg_of(invalidate))) {

@@ -3,7 +3,8 @@
 #ifndef LOCKSTEP_LOCKSTEPD_ROUTER_LEGACY_H
 #define LOCKSTEP_LOCKSTEPD_ROUTER_LEGACY_H
 
-#include "cmd/lockstepd/router/resp_bounds.h"
+#include "cmd/lockstepd/router/wire.h"
+#include "net/scan/resp_scan.h"
 
 struct group;
 struct node;
@@ -13,7 +14,7 @@ void legacy_name_group(struct node *node, struct group *group, struct forward_he
 struct group *legacy_group_of(struct node *node, const struct forward_head *head);
 
 /* As forward_reply_read. After FORWARD_PARTIAL, the next input begins with the same bytes. */
-enum forward_parsed legacy_reply_read(struct resp_bounds *reader, struct iovec input, struct forward_reply *reply,
+enum forward_parsed legacy_reply_read(struct resp_scan *reader, struct iovec input, struct forward_reply *reply,
                                       size_t *len);
 /* As forward_reply_write. Declined replies stay in `held`, unless a later request turns out to be executed. */
 void legacy_reply_write(struct resp_buffer *out, struct resp_buffer *held, const struct forward_reply *reply);

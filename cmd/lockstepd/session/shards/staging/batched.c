@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "cmd/lockstepd/router/resp_bounds.h"
+#include "net/scan/resp_scan.h"
 #include "store/merge.h"
 
 /* These commands mean something else in a transaction, or can abort it. */
@@ -34,10 +34,10 @@ static void take_cb(struct router_operation *operation, enum exec_outcome outcom
         staging_fall_back(st);
         return;
     }
-    const bool is_array = resp_bounds_enter(&elements, st->n_running);
+    const bool is_array = resp_scan_enter(&elements, st->n_running);
     router_stats(staging_router(st))->coordinated += is_array ? st->n_running - 1 : 0; /* the router counts one */
     while (st->n_running > 0) {
-        staging_answer(st, outcome, is_array ? resp_bounds_take(&elements) : reply);
+        staging_answer(st, outcome, is_array ? resp_scan_take(&elements) : reply);
     }
 }
 

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/node/shards/shards.h"
-#include "cmd/lockstepd/router/resp_bounds.h"
+#include "net/scan/resp_scan.h"
 #include "cmd/lockstepd/util/array.h"
 #include "consensus/plant.h"
 #include "store/cross.h"
@@ -188,12 +188,12 @@ static bool record_part(struct reply_record *to, const struct read *read, struct
     if (!is_xread(&read->in) || arg_begins_with(reply, arg_of("-"))) {
         return render_read(to, reply.iov_base, reply.iov_len);
     }
-    (void)resp_bounds_enter(&reply, 1);
-    if (!resp_bounds_enter(&reply, 2)) {
+    (void)resp_scan_enter(&reply, 1);
+    if (!resp_scan_enter(&reply, 2)) {
         to->reply.ops->null_array(&to->reply);
         return !to->failed;
     }
-    const struct iovec name = resp_bounds_take(&reply);
+    const struct iovec name = resp_scan_take(&reply);
     to->reply.ops->aggregate(&to->reply, STORE_TABLE, 1);
     to->reply.ops->aggregate(&to->reply, STORE_ROW, 2);
     return render_read(to, name.iov_base, name.iov_len) && render_read(to, reply.iov_base, reply.iov_len);
