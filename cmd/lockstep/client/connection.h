@@ -16,13 +16,13 @@
 /* The user whose password it is; not set: `default`. */
 #define CONNECTION_USER_VARIABLE "LOCKSTEP_USER"
 const char *connection_user(void);
-/* Why a refused password may not be the one that was meant, in words that follow "has". NULL: nothing suggests that. */
+/* A reason why a rejected password may be mistyped, as a phrase that follows "has". NULL: none is apparent. */
 const char *connection_password_flaw(const char *password);
-/* Explains the server's error reply to AUTH. Unless the password is wrong, the text begins with these words: */
+/* Explains the server's error reply to AUTH. Unless the password is wrong, the explanation has this prefix. */
 #define CONNECTION_LOGIN_FAILED "can't log in"
 void connection_login_failure(const char *reply, size_t len, char error[CONNECTION_ERROR_MAX]);
-/* "yes" or "no": TLS for all connections to nodes. The names of files in PEM format: without "yes" or "no", they mean
- * TLS. The options --tls, --cacert, --cert and --key set these variables. */
+/* LOCKSTEP_TLS is "yes" or "no", for all connections to nodes. The others name PEM files, and imply TLS if it is unset.
+ * The options --tls, --cacert, --cert and --key set these variables. */
 #define CONNECTION_TLS_VARIABLE "LOCKSTEP_TLS"
 #define CONNECTION_CACERT_VARIABLE "LOCKSTEP_CACERT"
 #define CONNECTION_CERT_VARIABLE "LOCKSTEP_CERT"
@@ -32,8 +32,8 @@ struct connection_login {
     const char *user, *password;    /* NULL: `default`, and none */
     const struct tls_settings *tls; /* NULL: without TLS */
 };
-/* For the nodes of a second cluster: connection_open uses this instead of the variables, until a call with NULL.
- * Borrows what the fields point to. Only while no other thread connects to nodes. */
+/* Makes connection_open log in with `login` (to a second cluster) instead of the environment variables, until a call
+ * with NULL. Borrows what the fields point to. No other thread may be connecting to nodes meanwhile. */
 void connection_use(const struct connection_login *login);
 
 struct connection; /* opaque */
@@ -42,7 +42,7 @@ struct connection; /* opaque */
  * with the reason in `error`. Free with connection_close. */
 struct connection *connection_open(const struct address *address, unsigned timeout_ms, bool reads_too,
                                    char error[CONNECTION_ERROR_MAX]);
-/* Does the node answer the login with -LOADING? Then it runs, and knows no passwords yet. */
+/* True if the node answers AUTH with -LOADING: it is running, but has not loaded its users yet. */
 bool connection_is_loading(const struct address *address, unsigned timeout_ms);
 /* As connection_open, to a server that is no node of the cluster. It is not given the cluster's password, and `tls`
  * says how to speak TLS with it; NULL: not at all. */
@@ -57,16 +57,16 @@ struct tls_keys *connection_tls_keys(char error[TLS_ERROR_MAX]);
  * answers get more time, since the network may be slow: a second for each 64 KiB that have arrived. A new connection
  * has CONNECTION_ANSWER_BYTES. answer_ms 0: no limits. */
 void connection_limit(struct connection *connection, unsigned answer_ms, size_t bytes_max);
-/* Waits for the beginning of an answer, for at most `ms`. */
+/* Waits at most `ms` for the first bytes of a reply. */
 bool connection_has_answer(struct connection *connection, unsigned ms);
 
 /* Sends one command. False: connection_error says why, and the connection can't be used any more. */
 bool connection_send(struct connection *connection, int argc, const char *const *argv, const size_t *lens);
 /* Sends bytes that are complete commands already. */
 bool connection_write(struct connection *connection, const char *data, size_t len);
-/* Reads one reply. Its bytes are borrowed until the next call. False: as above. */
+/* Reads one reply, whose bytes are borrowed until the next call. False: as for connection_send. */
 bool connection_read(struct connection *connection, const char **data, size_t *len);
-/* Reads whatever has arrived, for what is not RESP. The bytes are borrowed until the next call. False: as above. */
+/* Reads any bytes that have arrived, RESP or not; borrowed until the next call. False: as for connection_send. */
 bool connection_read_bytes(struct connection *connection, const char **data, size_t *len);
 /* Sends one command and reads the first item of its reply. The text of the item is borrowed until the next call. */
 bool connection_call(struct connection *connection, int argc, const char *const *argv, struct reply_item *item);

@@ -14,7 +14,7 @@ struct reply_item {
     char type; /* first byte of the item: + - : $ * _ # , ( ! = % ~ > | */
     bool is_null;
     int64_t integer; /* of ':'; of an aggregate: how many items follow inside it (a map's keys and values each count) */
-    const char *text; /* of everything else; borrowed, not terminated */
+    const char *text; /* of any other type; borrowed, not terminated */
     size_t len;
 };
 
@@ -29,7 +29,7 @@ bool reply_read(struct reply_cursor *cursor, struct reply_item *item);
 bool reply_pass(struct reply_cursor *cursor, const struct reply_item *item);
 bool reply_is_aggregate(const struct reply_item *item);
 bool reply_is_error(const struct reply_item *item);
-/* Is it an error whose first word is `code`? */
+/* True if the item is an error whose first word is `code`. */
 bool reply_has_code(const struct reply_item *item, const char *code);
 
 /* Prints as redis-cli does on a terminal: (integer) 1, "quoted", 1) ..., 1# "key" => ..., (nil). False: the bytes are

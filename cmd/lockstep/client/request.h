@@ -1,4 +1,4 @@
-/* Commands as they are sent to a server, side by side in memory, so that many go out at once. */
+/* A buffer of RESP-encoded commands, so that many can be pipelined in one write. */
 #ifndef LOCKSTEP_LOCKSTEP_CLIENT_REQUEST_H
 #define LOCKSTEP_LOCKSTEP_CLIENT_REQUEST_H
 
@@ -13,7 +13,7 @@ struct requests {
 };
 /* Add a command. False: not enough memory. */
 bool requests_add(struct requests *requests, const struct iovec *argv, unsigned argc);
-/* An argument from a text that ends with a zero. */
+/* Makes an argument of a NUL-terminated string. */
 struct iovec request_word(const char *text);
 
 #endif

@@ -5,8 +5,8 @@
 
 #include "cmd/lockstep/options.h"
 
-/* Sets what the URL names, and overwrites the text. User, password and TLS go to the variables of connection.h. False:
- * a message was printed. */
+/* Parses the URL in place into `address` and `database`. User, password and TLS go to the environment variables of
+ * connection.h. False: an error message was printed. */
 bool url_take(char *text, struct address *address, uint32_t *database);
 
 #endif

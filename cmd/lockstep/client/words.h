@@ -1,4 +1,4 @@
-/* Splits a line into words as redis-cli does. Spaces separate words. "..." accepts the escapes \n \r \t \a \b \\ \"
+/* Splits a line into arguments as redis-cli does. Spaces separate them. "..." accepts the escapes \n \r \t \a \b \\ \"
  * \xHH, and '...' only \'. */
 #ifndef LOCKSTEP_LOCKSTEP_CLIENT_WORDS_H
 #define LOCKSTEP_LOCKSTEP_CLIENT_WORDS_H
@@ -15,8 +15,8 @@ struct words {
 
 enum words_status {
     WORDS_OK,
-    WORDS_UNBALANCED, /* a quote isn't closed, or something follows one directly */
-    WORDS_TOO_MANY,   /* or not enough memory */
+    WORDS_UNBALANCED, /* a quote isn't closed, or no space follows the closing quote */
+    WORDS_TOO_MANY,   /* too many arguments, or out of memory */
 };
 
 enum words_status words_split(const char *line, struct words *words) __attribute__((warn_unused_result));

@@ -35,7 +35,7 @@ static const struct shard *shard_in(const struct router *router, const struct gr
     return shards_get(shards_of(router->shards, group), number);
 }
 
-/* NULL: it is no member of a listed shard. */
+/* The health record of a node. NULL: the node is no member of a listed shard. */
 static struct node_health *health_of(const struct router *router, const struct group *group, struct shard_peer peer)
 {
     const struct shard *shard = router->maps != NULL ? shard_in(router, group, peer.shard) : NULL;
@@ -60,7 +60,7 @@ static bool has_stalled(const struct node_health *health, struct group *group)
 
 static bool send_probe(struct router *router, struct group *group, struct shard_peer to, uint8_t kind)
 {
-    const bool is_working = executor_uses_store(group_executor(group)); /* a long command would stall any node */
+    const bool is_working = executor_uses_store(group_executor(group)); /* then a long command is no stall */
     struct wire_probe probe = {TUNNEL_FRAME, is_working ? group_now_us(group) : replica_fresh_us(group_replica(group))};
 
     probe.head.probe = kind;
@@ -87,7 +87,7 @@ bool choice_receive(struct router *router, struct group *group, struct shard_pee
     return true;
 }
 
-/* The last probe was sent `elapsed_ms` ago; 0: there was none. Nodes of protocol 0 take none, and never stall. */
+/* Probes a shard, `elapsed_ms` after the last probe (0: none). Nodes of protocol 0 get none, and never stall. */
 static void probe_shard(struct router *router, struct group *group, unsigned number, uint32_t elapsed_ms)
 {
     const struct shard *shard = shard_in(router, group, number);
@@ -107,7 +107,7 @@ static void probe_shard(struct router *router, struct group *group, unsigned num
             health->stalled_ms += elapsed_ms;
         }
         health->has_advanced = false;
-        map->awaited |= (uint64_t)(health->stalled_ms > 0) << number; /* until it recovers */
+        map->awaited |= (uint64_t)(health->stalled_ms > 0) << number; /* keep probing until it recovers */
     }
     map->probed |= (uint64_t)1 << number;
 }
@@ -185,8 +185,7 @@ static const char *own_region(const struct router *router)
     return "";
 }
 
-/* The first group's directory has the links and regions. That of another group shows only nodes that have it as linked.
- */
+/* Links and regions are in the first group's directory. Another group's marks only the nodes that run it as linked. */
 bool choice_make(struct router *router, const struct destination *to, uint64_t spread, struct shard_peer *peer)
 {
     struct shard_peer best[REPLICA_SERVERS_MAX + 1];

@@ -6,7 +6,7 @@
 #define RUNS_FIRST 4u
 #define RUNS_MAX 64u
 
-/* CROSSINGS_MAX: the script is unknown. */
+/* The row of a script, or CROSSINGS_MAX if it has none. */
 static unsigned find(const struct crossings *c, uint32_t script)
 {
     unsigned i = 0;

@@ -16,7 +16,7 @@ struct crossings {
     /* private */
     struct crossing {
         uint32_t script;
-        uint16_t runs_left, runs_next; /* at the coordinator: now, and after the next decline */
+        uint16_t runs_left, runs_next; /* runs sent to the coordinator: now, and after the next decline */
     } rows[CROSSINGS_MAX];
 };
 
@@ -24,9 +24,9 @@ struct crossings {
 bool crossings_has(const struct crossings *crossings, uint32_t script);
 /* True if the script should go to the coordinator. */
 bool crossings_expect(const struct crossings *crossings, uint32_t script);
-/* Its shard has declined it. */
+/* Records that the script's shard has declined it for using keys of other shards. */
 void crossings_declined(struct crossings *crossings, uint32_t script);
-/* It was executed without a decline. */
+/* Records that the script was executed without being declined. */
 void crossings_executed(struct crossings *crossings, uint32_t script, bool at_coordinator);
 
 #endif

@@ -7,23 +7,23 @@
 #include "store/slots.h"
 
 struct destination {
-    struct group *group; /* this node's group of that name */
-    unsigned slot;       /* as store_request_slot gives it. The request follows its slot. With STORE_NO_SLOT ... */
-    unsigned shard;      /* ... it goes to this shard ... */
-    uint64_t identity;   /* ... and to no later one with the same number: shards_identity. 0: to any */
+    struct group *group; /* this node's replica of the group with that name */
+    unsigned slot;       /* from store_request_slot; the request goes to the slot's owner */
+    unsigned shard;      /* the target if `slot` is STORE_NO_SLOT */
+    uint64_t identity;   /* shards_identity of `shard`, since numbers are reused; 0: any */
 };
 
-/* Where some keys belong. Starts with the first two members, and else zeros. */
+/* Collects the group of a set of keys. Set `node` and `wants_rules`, and zero the rest. */
 struct destination_keys {
     struct node *node;
-    bool wants_rules;    /* of merge prefixes: the last two members */
+    bool wants_rules;    /* also compute `merge` and `lack_regional` */
     struct group *group; /* NULL: there is no key */
-    bool are_spread;     /* over several groups */
-    bool merge;          /* a key has a merge prefix ... */
-    bool lack_regional;  /* ... without the option regional */
+    bool are_spread;     /* the keys are in several groups */
+    bool merge;          /* some key has a merge prefix */
+    bool lack_regional;  /* some key has a merge prefix without the option regional */
 };
 void destination_add_key(struct destination_keys *keys, struct iovec key);
-/* A command or a transaction, without its watched keys. Arities are checked. */
+/* Adds the keys of a command or a transaction, except watched keys. The caller has checked the arities. */
 void destination_add_request(struct destination_keys *keys, const struct store_request *request);
 /* The error for keys of several groups. Until this region's merge group has caught up after a start, the node may know
  * only some of the merge prefixes: then the client is told to retry. */

@@ -1,11 +1,11 @@
 /* If a tunnel is lost with a write in flight, its requests are in doubt. A *fence* enters the queue before them. It
- * goes to the same shard and group, whoever owns the slots by then, and its reply tells which writes were executed
+ * goes to the same shard and group, whoever owns the slots by then, and its reply reports which writes were executed
  * (executor/remote/settlement.h). */
 #include "cmd/lockstepd/router/internal.h"
 
 #include "cmd/lockstepd/executor/remote/settlement.h"
 
-#define DRIFT_PART 4u /* clocks of two nodes differ in rate by less than this part */
+#define DRIFT_PART 4u /* two nodes' clock rates differ by less than 1/DRIFT_PART */
 
 struct routed *fence_next(const struct routed *fence, const struct routed *r)
 {
@@ -18,7 +18,7 @@ struct routed *fence_next(const struct routed *fence, const struct routed *r)
     return NULL;
 }
 
-/* It goes before the upstream's oldest request. NULL: no write has left, or memory is exhausted. */
+/* Queues a fence before the upstream's oldest request. NULL: no write was sent, or memory is exhausted. */
 static struct routed *add_fence(const struct upstream *u, uint64_t sent)
 {
     struct router_queue *q = u->queue;
@@ -75,7 +75,7 @@ void fence_take_back(struct upstream *u, uint64_t sent, enum tunnel_reason reaso
     }
 }
 
-/* Has this try of a command that may wait found nothing to take? GETFILL says so by an array that begins with nil. */
+/* True if this try of a blocking command has found nothing. GETFILL says so by an array that begins with nil. */
 static bool is_idle_try(struct iovec reply)
 {
     struct reply_reader reader;
@@ -94,9 +94,8 @@ static bool is_idle_try(struct iovec reply)
     return element.kind == REPLY_NULL || element.kind == REPLY_NULL_ARRAY || element.kind == REPLY_ERROR;
 }
 
-/* A write that the report lacks was not executed, if it was sent after all that the shard's node has forgotten. One
- * whose remote session has reported an unknown outcome is never sent again. False: it was not executed, and stays in
- * doubt. */
+/* Resolves a write in doubt. One that the report lacks was not executed, if the report reaches back to when it was
+ * sent. One already reported as unknown is never sent again. False: it was not executed, and keeps its state. */
 static bool settle_write(struct routed *r, struct settlement_report *report)
 {
     const uint64_t age_us = router_now_us(r->queue->router) - r->sent_us;
@@ -122,7 +121,7 @@ static bool settle_write(struct routed *r, struct settlement_report *report)
     return true;
 }
 
-/* What was not executed is sent again, unless a later write was: it would come too late, and a read would see that. */
+/* Resends the requests that were not executed. Those before an executed write fail instead: they would be reordered. */
 static void settle(struct routed *fence, struct settlement_report *report)
 {
     unsigned n_left = 0, n_overtaken = 0, i = 0;
@@ -143,7 +142,7 @@ static void settle(struct routed *fence, struct settlement_report *report)
     }
 }
 
-/* A fence may be repeated, whatever the error was. A later shard with the same number knows nothing of the writes. */
+/* After any error the fence is retried. It fails if a new shard has the number, since that knows none of the writes. */
 void fence_replied(struct routed *fence, struct iovec reply)
 {
     struct router *router = fence->queue->router;

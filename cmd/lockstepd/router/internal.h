@@ -11,20 +11,20 @@
 #define ROUTER_TICK_MS 100u
 #define ROUTER_TIMEOUT_MS_MIN 2000u
 
-/* How one node does in one group: choice.c. */
+/* The health of one node in one group, as the probes of choice.c show it. */
 struct node_health {
     uint64_t id;
-    uint64_t progress; /* as it has answered last */
+    uint64_t progress; /* the value in its last answer to a probe */
     uint64_t avoid_until_ms;
     uint32_t stalled_ms;
     bool has_advanced; /* since the last probe */
 };
 
-/* Of the groups of one name. */
+/* Slot owners and node health for the groups of one name. */
 struct router_map {
-    uint8_t owners[KEY_SLOTS]; /* as shards_owner has said */
-    uint64_t used;             /* a bit for each shard that has slots ... */
-    uint64_t awaited, probed;  /* ... whose nodes get the next probe, and have got the last one */
+    uint8_t owners[KEY_SLOTS]; /* from shards_owner */
+    uint64_t used;             /* a bit for each shard that has slots */
+    uint64_t awaited, probed;  /* a bit for each shard that gets the next probe, and that got the last one */
     struct node_health health[STORE_SHARDS_MAX][REPLICA_SERVERS_MAX]; /* in the order of the members */
 };
 
@@ -39,7 +39,7 @@ struct router {
     struct tunnels *tunnels;
     struct list queues;
     struct router_map *maps;                /* by node_number_of; NULL: shards never were on */
-    uint64_t version;                       /* of all `owners`; from 1 on */
+    uint64_t version;                       /* rises when any slot changes its owner; starts at 1 */
     uint64_t unlinked_ms[STORE_SHARDS_MAX]; /* for how long no node of the shard could be used */
     uint64_t last_fenced;                   /* the highest store_tag.opened that a shard has reported as fenced */
     uint64_t ticks;
@@ -62,15 +62,15 @@ struct routed {
     struct router_input input;
     uint8_t *body; /* of its message. NULL while this node's executor has the request */
     bool may_change;
-    uint32_t script;     /* by which its destination was guessed (crossings.h); 0: none */
+    uint32_t script;     /* hash by which its destination was guessed (crossings.h); 0: none */
     uint64_t expires_us; /* as exec_request.expires_us */
-    uint64_t refused_ms; /* when it first found no node, or came back; 0: never */
-    uint64_t at_ms;      /* queued: not before then to the same destination. Sent: when */
+    uint64_t refused_ms; /* when it was first declined or found no node; 0: never */
+    uint64_t at_ms;      /* queued: the end of its backoff. Sent: when it was sent */
     /* Sent */
     struct upstream *upstream; /* NULL: to this node's executor */
     struct list lane_link;
     uint64_t offset;  /* in the tunnel */
-    uint64_t sent_us; /* of a write in a tunnel */
+    uint64_t sent_us; /* when a write was put into a tunnel */
     bool is_streamed; /* the executor gives the reply straight to the owner */
     /* In doubt */
     const struct routed *fence;
@@ -78,10 +78,10 @@ struct routed {
     enum exec_outcome outcome;
     const char *error; /* static; instead of `reply` */
     struct resp_buffer reply;
-    /* The command that its first word names, if it runs here as another (store_command_as_read); or NULL. */
+    /* The command that argv[0] names, if a read-only variant runs instead (store_command_as_read); or NULL. */
     const struct store_command *named;
-    bool is_settled;           /* by a fence, so no remote session tracks what it has read */
-    struct exec_request local; /* last: it is not cleared */
+    bool is_settled;           /* resolved by a fence, so no remote session tracks its reads */
+    struct exec_request local; /* must be last: router_submit does not zero it */
 };
 
 /* The opener's end of a tunnel. A queue has at most one for each shard. */
@@ -97,7 +97,7 @@ struct upstream {
     uint8_t protocol;
     struct resp_scan legacy;
     struct list traces;           /* that await FORWARD_PHASES */
-    uint64_t n_timed;             /* requests that were sent with FORWARD_TIMED */
+    uint64_t n_timed;             /* counts the requests sent with FORWARD_TIMED */
     uint64_t received, silent_ms; /* tunnel.received at the last tick, and for how long a reply has been awaited */
     bool tracks;                  /* the client relies on its invalidations */
     bool reports;                 /* FORWARD_REPORTS */
@@ -134,7 +134,7 @@ static inline bool lane_is_empty(const struct router_lane *lane)
     return list_empty(&lane->sent) && list_empty(&lane->declined);
 }
 
-/* NULL: it is not sampled. */
+/* The request's latency trace. NULL: the request is not sampled. */
 static inline struct trace *routed_trace(const struct routed *r)
 {
     return r->request != NULL ? r->request->trace : NULL;
@@ -150,30 +150,30 @@ static inline struct routed *routed_oldest(const struct router_queue *q)
 
 /* True if this node's shard is not in the list of shards any more. Then no node can be chosen. */
 bool router_is_retired(const struct router *router);
-/* A remote session has named the owner of a slot. */
+/* Updates the owner of a slot from the TUNNEL_MOVED with which a remote session has closed its tunnel. */
 void router_learn(struct router *router, struct group *group, const struct tunnel_end *end);
 
 /* --- queue.c ------------------------------------------------------------------------------------------------------ */
 
 /* The one function that changes the state. */
 void routed_set_state(struct routed *r, enum routed_state state);
-/* It is done, with this error, or else with its `reply`. */
+/* Completes the request with `error`, or if that is NULL, with its `reply`. */
 void routed_finish(struct routed *r, enum exec_outcome outcome, const char *error);
-/* It was not executed, and is queued again. If its time is over, it fails with `error`. */
+/* Queues a request again that was not executed. If its deadline has passed, it fails with `error` instead. */
 void routed_retry(struct routed *r, const char *error);
-/* The reply to the oldest request of a lane. It has no bytes if the transport has stored or streamed them. */
+/* Takes the reply to a lane's oldest request. The reply is empty if the transport has stored or streamed it. */
 void lane_reply(struct router_lane *lane, const struct forward_reply *reply);
-/* Give the replies that are due. */
+/* Passes the replies of completed requests to the queue's owner, in request order. */
 void router_deliver(struct router_queue *q);
-/* The same, and send what may be sent. Not from a callback of an executor. */
+/* Sends the requests that may be sent, and calls router_deliver. Not from a callback of an executor. */
 void router_advance(struct router_queue *q);
-/* router_advance in the next loop iteration. */
+/* Schedules router_advance for the next loop iteration. */
 void router_wake(struct router_queue *q);
 
 /* --- reach.c ------------------------------------------------------------------------------------------------------ */
 
-/* Sets `to.shard` and `head.reach` by the present owners. Returns NULL, or an error. The one for ROUTER_ONE_SHARD also
- * sets `outcome`. */
+/* Sets `to.shard` and `head.reach` from the current slot owners. Returns NULL, or an error. If a request with
+ * ROUTER_ONE_SHARD spans shards, it also sets `outcome`. */
 const char *reach_resolve(struct routed *r);
 /* A script of the request needs keys of other shards. The request goes to the coordinator. */
 void reach_widen(struct routed *r);
@@ -183,7 +183,7 @@ void reach_widen(struct routed *r);
 /* Copy the request into `body`. Returns NULL, or an error. */
 const char *routed_keep(struct routed *r, const struct store_request *in);
 void routed_drop_body(struct routed *r);
-/* `*in` borrows the request until the next call. Gives `*words`, for free(). False: out of memory. */
+/* Decodes the request; `*in` is borrowed until the next call. Gives `*words`, for free(). False: out of memory. */
 bool routed_read(const struct routed *r, struct store_request *in, struct iovec **words);
 
 /* --- local.c, upstream.c, fence.c --------------------------------------------------------------------------------- */
@@ -195,9 +195,9 @@ const char *upstream_send(struct upstream *u, struct routed *r);
 struct upstream *upstream_find(const struct router_queue *q, unsigned shard);
 /* `is_first`: the client has just turned BCAST on, and has missed no change. NULL: out of memory. */
 struct upstream *upstream_open(struct router_queue *q, struct group *group, struct shard_peer peer, bool is_first);
-/* Leave the nodes that have stalled. */
+/* Gives up the queue's tunnels to nodes that have stalled. */
 void upstreams_tick(struct router_queue *q);
-/* The upstream has ended, after `sent` bytes had left. Its requests are queued again, are in doubt, or fail. */
+/* Takes back the requests of a tunnel that ended after `sent` bytes: each is retried, is in doubt, or fails. */
 void fence_take_back(struct upstream *u, uint64_t sent, enum tunnel_reason reason);
 void fence_replied(struct routed *fence, struct iovec reply);
 /* The next request after `r` that waits for this fence. NULL: there is none. */
@@ -208,14 +208,14 @@ struct routed *fence_next(const struct routed *fence, const struct routed *r);
 /* The best node of a shard: this one, else one in this node's region, else any, else one that is stalled or avoided.
  * Followers come before the leader. `spread` chooses among equals. False: none is linked. */
 bool choice_make(struct router *router, const struct destination *to, uint64_t spread, struct shard_peer *peer);
-/* Does a reply with this outcome suggest that another node of the shard would do better? */
+/* True if a reply with this outcome suggests that another node of the shard would do better. */
 bool choice_blames_node(enum exec_outcome outcome);
 /* Prefer other nodes for a second. */
 void choice_avoid(struct router *router, struct group *group, struct shard_peer peer);
-/* Somebody waits for this node: call it at each tick. True: it has stalled, and another node of its shard has not. */
+/* Call at each tick while a request waits for `peer`. True: it has stalled, and another node of its shard has not. */
 bool choice_await(struct router *router, struct group *group, struct shard_peer peer);
 void choice_tick(struct router *router, struct group *group);
-/* A frame with tunnel_frame.probe. False: it is malformed. */
+/* Handles a health probe or its answer (tunnel_frame.probe). False: the frame is malformed. */
 bool choice_receive(struct router *router, struct group *group, struct shard_peer from, const uint8_t *frame,
                     size_t len);
 

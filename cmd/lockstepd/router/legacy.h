@@ -10,7 +10,7 @@ struct group;
 struct node;
 
 void legacy_name_group(struct node *node, struct group *group, struct forward_head *head);
-/* NULL: the sender has other groups than this node. */
+/* The group that a message names by position. NULL: the sender has other groups than this node. */
 struct group *legacy_group_of(struct node *node, const struct forward_head *head);
 
 /* As forward_reply_read. After FORWARD_PARTIAL, the next input begins with the same bytes. */
@@ -22,8 +22,8 @@ void legacy_reply_write(struct resp_buffer *out, struct resp_buffer *held, const
 /* Frames between a leader and its followers keep the format of 0.3.0, in which a fenced write is EXEC_REFUSED. Returns
  * the exact outcome of such a refusal. */
 enum exec_outcome legacy_refusal_outcome(struct iovec resp);
-/* The same for any error that is not a script's. These frames carry most refusals as EXEC_REFUSED, or below feature
- * level 8 as EXEC_EXECUTED; so does queue_refuse. Afterwards EXEC_REFUSED means that a retry is useless. */
+/* Derives the exact outcome from any error that is not a script's. Frames from the leader, and queue_refuse, report
+ * most refusals as EXEC_REFUSED, or below feature level 8 as EXEC_EXECUTED. A result of EXEC_REFUSED is final. */
 enum exec_outcome legacy_error_outcome(enum exec_outcome outcome, struct iovec error);
 
 #endif

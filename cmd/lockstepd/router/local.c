@@ -63,7 +63,7 @@ static bool go_on_cb(struct exec_request *local)
     return r->is_streamed ? r->request->ops->go_on(r->request) : !r->queue->is_closed && !r->reply.failed;
 }
 
-/* A record has the name of the command that would have run. Another node must get the one that the client has sent. */
+/* Copies a declined request under the command name that the client sent: its record may name a read-only variant. */
 static void keep_as_sent(struct routed *r, const struct store_request *in)
 {
     struct store_request sent = *in;
@@ -87,11 +87,11 @@ static void declined_cb(struct exec_request *local, const struct store_request *
 
     r->error = exec_outcome_error((enum exec_outcome)local->outcome);
     if (!r->queue->is_closed) {
-        keep_as_sent(r, in); /* without a body it fails */
+        keep_as_sent(r, in); /* if the copy fails, so does the request */
     }
 }
 
-/* A write with an unknown outcome has no tag to fence, and later requests to other nodes could overtake it. */
+/* A local write of unknown outcome breaks the queue: it has no tag to fence, and later requests could overtake it. */
 static void note_outcome(const struct routed *r, enum exec_outcome outcome)
 {
     struct router_queue *q = r->queue;
@@ -174,9 +174,9 @@ static const char *submit(struct routed *r, struct exec_session *exec, const str
     exec->stale_max_us = r->input.stale_max_us;
     executor_submit_as(exec, &r->local, *user, r->input.mode, in);
     exec->stale_max_us = stale_max_us;
-    r->local.expires_us = r->expires_us; /* it keeps its age */
+    r->local.expires_us = r->expires_us; /* a resubmitted request keeps its expiry */
     routed_drop_body(r);
-    if (r->queue->is_replying) { /* perhaps for another group, and this one may have ended its loop iteration */
+    if (r->queue->is_replying) { /* the reply may be another group's, and this executor may be done for the iteration */
         executor_turn_again(group_executor(r->input.to.group));
     }
     return NULL;

@@ -7,7 +7,7 @@
 
 struct subrequest {
     struct exec_request request;        /* first */
-    struct router_operation *operation; /* NULL: it has ended */
+    struct router_operation *operation; /* NULL: the operation has ended */
     struct list link;
     struct render render;
     struct resp_buffer reply;

@@ -8,7 +8,7 @@
 
 #include "cmd/lockstepd/router/queue.h"
 
-/* Of one round. */
+/* Limits for one round. */
 #define ROUTER_SUBREQUESTS_MAX 4096u
 #define ROUTER_ROUND_BYTES_MAX (2 * FORWARD_MESSAGE_BYTES_MAX)
 
@@ -28,7 +28,7 @@ struct router_operation {
 };
 
 void router_operation_begin(struct router_operation *operation, struct router_queue *queue);
-/* False: out of memory. */
+/* Begins an operation on a queue of its own. False: out of memory. */
 bool router_operation_detach(struct router_operation *operation, struct router *router);
 /* `is_counted`: in INFO commandstats, if it is executed for a client at this node. The reply never comes inside this
  * call. False: the round is full, memory is exhausted or the node stops, and there will be none. */
@@ -36,7 +36,7 @@ bool router_operation_add(struct router_operation *operation, const struct route
 /* The operation serves a request with this trace, or with NULL. The trace gets the phases of the next subrequest, and
  * the rest of the operation counts as forwarding. */
 void router_operation_trace(struct router_operation *operation, struct trace *trace);
-/* `take` is not called any more. Pending subrequests may still be executed. Does nothing if it is not running. */
+/* Ends the operation, if it is running: `take` is not called again. Pending subrequests may still be executed. */
 void router_operation_end(struct router_operation *operation);
 
 #endif

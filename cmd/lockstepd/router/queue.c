@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Above it, only the tunnel that has the oldest request gets a new window. */
+/* Above this many bytes of held replies, only the tunnel that has the oldest request gets a new window. */
 #define REPLY_BYTES_MAX ((size_t)1024 * 1024)
 #define RETRY_MS_MAX 50u
 #define ERROR_BYTES_MAX 256u
@@ -59,7 +59,7 @@ void routed_set_state(struct routed *r, enum routed_state state)
         q->reply_bytes += r->reply.len;
         trace_enter(routed_trace(r), PHASE_QUEUE);
     } else {
-        resp_buffer_fini(&r->reply); /* with which it was declined */
+        resp_buffer_fini(&r->reply); /* the reply with which it was declined */
         r->error = NULL;
         q->next = q->requests.next;
         router_wake(q);
@@ -73,7 +73,7 @@ static void set_done(struct routed *r, enum exec_outcome outcome, const char *er
     routed_set_state(r, ROUTED_DONE);
 }
 
-/* A fence that has succeeded leaves no request in doubt. */
+/* If a fence ends with requests still in doubt, it has failed: they fail too, and the queue is broken. */
 void routed_finish(struct routed *r, enum exec_outcome outcome, const char *error)
 {
     set_done(r, outcome, error);
@@ -85,7 +85,7 @@ void routed_finish(struct routed *r, enum exec_outcome outcome, const char *erro
     router_wake(r->queue);
 }
 
-/* The longer it has waited, the longer it backs off. */
+/* The backoff grows with the time for which the request has been retried. */
 void routed_retry(struct routed *r, const char *error)
 {
     const struct router *router = r->queue->router;
@@ -109,7 +109,7 @@ void routed_retry(struct routed *r, const char *error)
 
 /* --- Replies ------------------------------------------------------------------------------------------------------ */
 
-/* The request is the oldest one, and is done. A closed queue may outlive the router. */
+/* Passes the reply of the oldest request, which is done, to its owner. A closed queue may outlive the router. */
 static void give(struct routed *r, struct iovec reply)
 {
     struct router_queue *q = r->queue;
@@ -160,7 +160,7 @@ void router_deliver(struct router_queue *q)
     }
 }
 
-/* A declined request must not take effect after a later one. So it keeps its error, and fails with that if need be. */
+/* A declined request must not take effect after a later one. So it keeps its error, and fails if a later one ran. */
 void lane_reply(struct router_lane *lane, const struct forward_reply *reply)
 {
     struct routed *r = LIST_OWNER(lane->sent.next, struct routed, lane_link);
@@ -196,7 +196,7 @@ size_t router_queue_backlog(const struct router_queue *q)
     return oldest != NULL && oldest->state == ROUTED_SENT && oldest->upstream != NULL ? q->reply_bytes : 0;
 }
 
-/* Nothing reports when a client has taken its replies, so that is polled. */
+/* Applies backpressure to the tunnels. No event reports when a client has read its replies, so that is polled. */
 static void limit_replies(struct router_queue *q, size_t client_backlog)
 {
     const struct routed *oldest = routed_oldest(q);
@@ -224,7 +224,7 @@ static void limit_replies(struct router_queue *q, size_t client_backlog)
 
 /* --- Sending ------------------------------------------------------------------------------------------------------ */
 
-/* The request has waited, and its prefix may have been given away. Returns NULL, or an error. */
+/* Updates the group of a request that has waited, as its prefix may have moved. Returns NULL, or an error. */
 static const char *follow_prefix(struct routed *r)
 {
     struct router_queue *q = r->queue;
@@ -232,7 +232,7 @@ static const char *follow_prefix(struct routed *r)
     struct store_request in;
     struct iovec *words;
 
-    if (routed_read(r, &in, &words) && in.n_watches == 0) { /* revisions are those of one group */
+    if (routed_read(r, &in, &words) && in.n_watches == 0) { /* watched revisions tie it to its group */
         destination_add_request(&keys, &in);
     }
     free(words);
@@ -292,7 +292,7 @@ static bool might_overtake(const struct routed *r)
            (q->may_cross && r->input.to.shard != q->last.shard);
 }
 
-/* Only waits count that another pipeline order would spare. */
+/* Times a wait at a change of shard, but only one that ROUTER_SLOT_ORDER would have avoided. */
 static void begin_order_wait(const struct routed *r)
 {
     struct router_queue *q = r->queue;
@@ -312,7 +312,7 @@ static void end_order_wait(struct router_queue *q)
     }
 }
 
-/* All requests in flight to one shard take one transport. Returns an error, or NULL if it is sent or stays queued. */
+/* All requests in flight to one shard share a transport. Returns an error, or NULL if `r` is sent or stays queued. */
 static const char *send_to_shard(struct routed *r)
 {
     struct router_queue *q = r->queue;
@@ -328,7 +328,7 @@ static const char *send_to_shard(struct routed *r)
     const bool has_node = choice_make(router, to, q->id, &peer);
     if (has_node && (r->input.flags & ROUTER_NEEDS_SESSION) == 0 && router_is_self(router, peer) &&
         router->config.is_fit(router->config.ctx, to->group)) {
-        return q->poll_ms == 0 ? local_send(r) : NULL; /* it has no window that limit_replies could close */
+        return q->poll_ms == 0 ? local_send(r) : NULL; /* the local transport has no window for backpressure */
     }
     if (is_own && !lane_is_empty(&q->local)) {
         return NULL;
@@ -356,7 +356,7 @@ static void try_to_send(struct routed *r)
     }
     end_order_wait(q);
     if (error == NULL && (r->input.flags & ROUTER_HERE) != 0) {
-        error = local_send(r); /* the executor judges by the same prefixes, so it needs no backoff */
+        error = local_send(r); /* the executor checks the same prefixes, so no backoff is needed */
     } else if (error == NULL && r->at_ms > router_now_ms(q->router)) {
         wake_at(q, r->at_ms);
     } else if (error == NULL) {
@@ -420,7 +420,7 @@ void router_submit(struct router_queue *q, struct exec_request *request, const s
             (input->held_since_us != 0 ? input->held_since_us : router_now_us(q->router)) + keep_ms * 1000 / 2;
     }
     request->command = in != NULL ? in->command : NULL;
-    request->clears = 0; /* a remote session's audit log has them */
+    request->clears = 0; /* a remote session audits its own flushes */
     list_push(&q->requests, &r->link);
     q->n_requests++;
     if (input->refusal != NULL) {
@@ -464,7 +464,7 @@ void router_queue_init(struct router_queue *q, struct router *router, const stru
     list_push(&router->queues, &q->link);
 }
 
-/* The requests that this node's executor has must be waited for. */
+/* Requests that this node's executor has can't be cancelled, so `closed` is called after they have ended. */
 void router_queue_close(struct router_queue *q)
 {
     assert(!q->is_closed);

@@ -22,10 +22,10 @@
 struct router_queue;
 
 enum router_flags {
-    ROUTER_HERE = 1u << 0,          /* only this node's executors may get it: it follows its prefix, not its slot */
+    ROUTER_HERE = 1u << 0,          /* for this node's executors only: routed by prefix, not by slot */
     ROUTER_SLOT_ORDER = 1u << 1,    /* it need not wait for requests to other shards */
-    ROUTER_NEEDS_SESSION = 1u << 2, /* an executor alone can't serve it, so it takes a tunnel even to this node */
-    ROUTER_BLOCKS = 1u << 3,        /* it may wait for keys; with ROUTER_NEEDS_SESSION. Implies the next one */
+    ROUTER_NEEDS_SESSION = 1u << 2, /* it needs a session, so it takes a tunnel even to this node */
+    ROUTER_BLOCKS = 1u << 3,        /* it may block. Use with ROUTER_NEEDS_SESSION; implies ROUTER_ONE_SHARD */
     ROUTER_ONE_SHARD = 1u << 4,     /* if its keys are in several shards, it ends with EXEC_SEVERAL_SLOTS */
     ROUTER_COORDINATED = 1u << 5    /* it goes to the coordinator, wherever its keys are */
 };
@@ -35,16 +35,16 @@ struct router_input {
     const struct store_request *in; /* NULL with FORWARD_PING */
     struct destination to;
     unsigned flags;
-    const char *refusal;      /* static: it only gets this error, in its turn. NULL: none */
-    uint64_t held_since_us;   /* its owner has held it back since then, by group_now_us. 0: it is new */
+    const char *refusal;      /* static error to reply in order, instead of executing; or NULL */
+    uint64_t held_since_us;   /* group_now_us since which the owner has delayed it; 0: it is new */
     uint64_t deadline_ms;     /* of its retries, on the scale of uv_now. 0: router_timeout_ms after the first one */
     struct forward_head head; /* for a remote session: the kind, the flags and the settings */
-    struct exec_user user;    /* for this node's executor, as the next two */
+    struct exec_user user;    /* `user`, `mode` and `stale_max_us` are for this node's executor */
     enum exec_read_mode mode;
     uint64_t stale_max_us;
 };
 
-/* What a new remote session is told of the client: FORWARD_OPEN. Borrowed. */
+/* The client's settings that FORWARD_OPEN passes to a new remote session. Borrowed. */
 struct router_client {
     const char *address;
     uint8_t flags;
@@ -57,21 +57,21 @@ struct router_queue_ops {
     struct exec_session *(*local)(struct router_queue *queue, struct group *group);
     /* After router_queue_close, perhaps inside it: all requests have ended, and the memory is the owner's again. */
     void (*closed)(struct router_queue *queue);
-    /* The rest is NULL without a client. Such a queue is closed when the node stops. */
+    /* The remaining callbacks are NULL for a queue without a client, which is closed when the node stops. */
     struct router_client (*describe)(struct router_queue *queue);
     /* Keys that a remote session has tracked have changed: FORWARD_INVALIDATION. Empty: any key may have. */
     void (*invalidate)(struct router_queue *queue, struct iovec keys);
-    /* The newest request has followed its prefix to this group. */
+    /* The newest request was rerouted to this group, because its prefix has moved there. */
     void (*rerouted)(struct router_queue *queue, struct group *group);
-    /* The read-only members may have changed. Returns the bytes of replies that the client has not taken yet. */
+    /* The queue's read-only members may have changed. Returns the bytes of replies not yet sent to the client. */
     size_t (*advanced)(struct router_queue *queue);
     /* A remote session of another node has answered this request of a tracking client. */
     void (*tracked)(struct router_queue *queue, const struct store_request *request, bool is_tracked);
-    /* The request with ROUTER_BLOCKS waits for its keys. */
+    /* The request with ROUTER_BLOCKS has begun to block. */
     void (*blocked)(struct router_queue *queue);
 };
 
-/* The requests that one transport has, oldest first. */
+/* The requests in flight on one transport (the local executor, or one tunnel), oldest first. */
 struct router_lane {
     struct list sent, declined;
 };
@@ -83,7 +83,7 @@ struct router_queue {
     bool input_ended; /* the client can send nothing more */
     /* public, read only */
     unsigned n_requests;
-    size_t request_bytes; /* of the copies that it keeps */
+    size_t request_bytes; /* of the queue's copies of requests */
     bool is_broken;
     bool has_overflowed; /* replies exceed the client's output limit: close the queue */
     /* private */
@@ -99,11 +99,11 @@ struct router_queue {
     struct step step;
     struct timeout retry;
     uint64_t retry_ms;       /* 0: `retry` is not set */
-    unsigned n_sent;         /* in flight ... */
-    struct destination last; /* ... the newest of them to here ... */
-    bool is_coordinated;     /* ... all or none of them for the coordinator ... */
-    bool may_cross;          /* ... perhaps with a script that has used undeclared slots before ... */
-    uint64_t version;        /* ... and all by this router.version; 0 with ROUTER_HERE */
+    unsigned n_sent;         /* requests in flight */
+    struct destination last; /* destination of the newest request in flight */
+    bool is_coordinated;     /* the requests in flight are for the coordinator (all or none are) */
+    bool may_cross;          /* one in flight has a script that has used undeclared slots before */
+    uint64_t version;        /* router.version when they were sent; 0 with ROUTER_HERE */
     uint64_t change_us;      /* since when the next request waits at a change of shard; 0: it does not */
     unsigned n_abandoned;    /* tunnels that were given up as stalled since the last reply */
     size_t reply_bytes;
@@ -112,14 +112,14 @@ struct router_queue {
 };
 
 void router_queue_init(struct router_queue *queue, struct router *router, const struct router_queue_ops *ops);
-/* Requests end without replies. Those in flight may still be executed. Not from a callback of the queue. */
+/* Ends all requests without replies; those in flight may still be executed. Not from a callback of the queue. */
 void router_queue_close(struct router_queue *queue);
 
 /* Get the memory for the next router_submit to any queue. False: there is none. */
 bool router_reserve(struct router *router);
 /* As executor_submit_as, but any reply may come through `raw`. At its end the request has its `outcome`. */
 void router_submit(struct router_queue *queue, struct exec_request *request, const struct router_input *input);
-/* A request with ROUTER_HERE was taken back from its executor, which knew it as `local`. It keeps its position. */
+/* Queues a ROUTER_HERE request again, in its old position. It was taken back from the executor as `local`. */
 void router_resubmit(struct exec_request *local, const struct router_input *input);
 /* Send a message without a reply to the remote session at which the oldest request blocks, if there is one. */
 void router_signal(struct router_queue *queue, enum forward_kind kind, uint8_t flags);
@@ -128,7 +128,7 @@ static inline bool router_queue_waits(const struct router_queue *queue)
 {
     return queue->next != &queue->requests;
 }
-/* Bytes of replies that wait for one from a tunnel. */
+/* Bytes of replies that are held back behind an earlier reply that a tunnel has yet to deliver. */
 size_t router_queue_backlog(const struct router_queue *queue);
 /* Memory for requests, replies and tunnels, in bytes. */
 size_t router_queue_bytes(const struct router_queue *queue);
@@ -136,7 +136,7 @@ size_t router_queue_bytes(const struct router_queue *queue);
 /* Open a tunnel to each shard that has slots. For a client with BCAST, a new tunnel invalidates all keys, unless the
  * client has just turned it on (`is_first`). False: a shard can't be reached. */
 bool router_open_tunnels(struct router_queue *queue, bool is_first);
-/* No request is in a tunnel. True: some have tracked keys. */
+/* Closes all tunnels, which must have no request in flight. True: some of them were tracking keys. */
 bool router_close_tunnels(struct router_queue *queue);
 
 #endif

@@ -89,7 +89,7 @@ struct iovec router_script_of(const struct store_request *one)
     return runs ? argv[1] : (struct iovec){.iov_len = 0};
 }
 
-/* Of all scripts of the request; 0: it has none. */
+/* A hash of all scripts of the request; 0: it has none. */
 static uint32_t hash_scripts(const struct store_request *in)
 {
     uint32_t hash = 0;
@@ -118,7 +118,7 @@ void reach_widen(struct routed *r)
 
 /* --- Resolving ---------------------------------------------------------------------------------------------------- */
 
-/* For requests whose slot does not decide. Returns NULL, or an error. */
+/* Finds the shard of a request with several slots, or with a script that may cross. Returns NULL, or an error. */
 static const char *inspect(struct routed *r, unsigned *shard)
 {
     struct store_request in;

@@ -20,7 +20,7 @@ struct router_stats *router_stats(struct router *router)
     return &router->stats;
 }
 
-/* Without a number of its own, this node would take itself for a node of the first shard, and answer in its place. */
+/* A node whose shard has lost its number would take itself for a node of the first shard, and answer for that. */
 bool router_is_retired(const struct router *router)
 {
     return shards_own(router->shards) == 0 && shards_is_outside(router->shards) && !PLANT(PLANT_RETIRED_DENIES);
@@ -28,7 +28,7 @@ bool router_is_retired(const struct router *router)
 
 /* --- Owners ------------------------------------------------------------------------------------------------------- */
 
-/* Requests that back off need not wait for their timers. */
+/* Ends the backoff of waiting requests, after slot owners or links have changed. */
 static void wake_retries(struct router *router)
 {
     for (struct list *l = router->queues.next; l != &router->queues; l = l->next) {
@@ -130,7 +130,7 @@ static void introduce(struct router *router, struct shard_peer to)
     struct tunnel_frame frame = TUNNEL_FRAME;
 
     frame.is_leaving = router->has_left;
-    (void)send_cb(router, to, (struct iovec){&frame, sizeof frame}); /* else the link is down */
+    (void)send_cb(router, to, (struct iovec){&frame, sizeof frame}); /* fails only if the link is down */
 }
 
 /* --- The module --------------------------------------------------------------------------------------------------- */
@@ -149,7 +149,7 @@ static bool frame_cb(void *ctx, struct shard_peer from, const uint8_t *frame, si
         return choice_receive(m->router, m->group, from, frame, len);
     }
     const bool is_taken = tunnels_receive(m->router->tunnels, from, frame, len);
-    if (!is_taken && router_is_self(m->router, from)) { /* there is no link that would break */
+    if (!is_taken && router_is_self(m->router, from)) { /* a tunnel to this node has no link to close */
         tunnels_unlinked(m->router->tunnels, from);
     }
     return is_taken;
@@ -208,7 +208,7 @@ static void tick_cb(void *ctx)
     }
 }
 
-/* Blocked clients may wait for ever, and are not waited for. */
+/* True while shutdown must wait for the router. It does not wait for blocked clients, which may wait for ever. */
 static bool is_busy_cb(void *ctx)
 {
     const struct router *router = router_of(ctx);

@@ -25,23 +25,23 @@ struct router_config {
     struct steps *steps;
     struct timeouts *timeouts;
     bool (*accept)(void *ctx, struct tunnel *tunnel); /* as in tunnels_config */
-    bool (*is_fit)(void *ctx, struct group *group);   /* may this node execute requests in that group now? */
+    bool (*is_fit)(void *ctx, struct group *group);   /* true if this node can serve the group now */
     void *ctx;
 };
 
-/* Of this node's plain clients, while there are several shards. */
+/* Counts requests of this node's non-cluster clients, while there are several shards. */
 struct router_stats {
     uint64_t requests;
-    uint64_t coordinated; /* of these, executed by the coordinator */
-    uint64_t validated;   /* ... or answered by a validated read */
+    uint64_t coordinated; /* requests that the coordinator has executed */
+    uint64_t validated;   /* requests that a validated read has answered */
     uint64_t conflicts;   /* validated reads that have failed */
     /* Waits at a change of shard, which ROUTER_SLOT_ORDER would have spared. */
     uint64_t pipeline_waits, pipeline_wait_us;
 };
 
-/* The node's shards stop and free it. All queues are closed before it is freed. NULL: out of memory. */
+/* Creates the router. The node's shards module stops and frees it, after all queues have closed. NULL: no memory. */
 struct router *router_attach(const struct router_config *config);
-/* Read the owners of all slots. Without `is_sharded`, they are this node's. False: out of memory; call it again. */
+/* Reloads the owners of all slots; without `is_sharded`, this node owns all. False: out of memory, so retry. */
 bool router_follow_owners(struct router *router, bool is_sharded);
 /* True if this node's shard owns the slot, as far as the router knows. */
 bool router_owns(const struct router *router, const struct group *group, unsigned slot);
@@ -49,15 +49,15 @@ unsigned router_owner(const struct router *router, const struct group *group, un
 unsigned router_owner_of_key(const struct router *router, const struct group *group, struct iovec key);
 /* The shard of the keys that a request names, or ROUTER_SEVERAL_SHARDS. */
 unsigned router_shard_of(const struct router *router, const struct destination *to, const struct store_request *in);
-/* May requests use several slots? That depends on the feature levels of all shards. */
+/* True if a request may use several slots, which depends on the feature levels of all shards. */
 bool router_spans(const struct router *router, const struct group *group);
 /* False if the first shard has no leader that this node knows of. */
 bool router_has_coordinator(const struct router *router, const struct group *group);
 /* The text, SHA-1 or name of the script that a command runs, also inside IDMP or CHECK. Empty: it runs none. */
 struct iovec router_script_of(const struct store_request *command);
-/* Sessions add to them. */
+/* The counters are writable, since sessions update them too. */
 struct router_stats *router_stats(struct router *router);
-/* A bit for each shard that has slots in the groups of this name. NULL: in any group. */
+/* A bit for each shard that has slots in the groups of this name, or in any group if `group` is NULL. */
 uint64_t router_shards_of(const struct router *router, const struct group *group);
 /* For how long a request waits for a node of its shard. */
 uint64_t router_timeout_ms(const struct router *router);

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #define WINDOW_BYTES ((uint64_t)512 * 1024)
-#define PIECE_BYTES_MAX ((size_t)64 * 1024) /* of one tunnel, before the next one has its turn */
-#define FRAME_BYTES ((size_t)256 * 1024)    /* a frame ends with the piece that exceeds this */
+#define PIECE_BYTES_MAX ((size_t)64 * 1024) /* of one tunnel, before the next one may send */
+#define FRAME_BYTES ((size_t)256 * 1024)    /* a frame ends with the chunk that exceeds this */
 #define ROUNDS_MAX 4u                       /* in one loop iteration */
 
 enum item_kind { ITEM_DATA = 1, ITEM_WINDOW, ITEM_CLOSE };
@@ -178,7 +178,7 @@ static void tell_end(struct tunnel *t, const struct tunnel_end *end)
     }
 }
 
-/* Owners may open tunnels to the same node meanwhile: those stay. */
+/* Ends the tunnels to a peer. Those that their owners open to it from the callbacks stay. */
 static void end_all(struct tunnel_peer *peer, bool opened_only, enum tunnel_reason reason)
 {
     struct list old;
@@ -196,7 +196,7 @@ static void end_all(struct tunnel_peer *peer, bool opened_only, enum tunnel_reas
 
 static void peer_lose(struct tunnels *all, struct tunnel_peer *peer)
 {
-    peer->heard.is_leaving = true; /* so nobody chooses it meanwhile */
+    peer->heard.is_leaving = true; /* so that it is not chosen while its tunnels end */
     end_all(peer, false, TUNNEL_LOST);
     assert(list_empty(&peer->tunnels));
     buckets_remove(&all->by_name, &peer->by_name);
@@ -254,7 +254,7 @@ static bool take_close(struct tunnel *t, const struct wire_item *item, const uin
     return true;
 }
 
-/* False: it is malformed, or memory is exhausted. */
+/* Handles one item of a frame. False: the item is malformed, or memory is exhausted. */
 static bool take_item(struct tunnels *all, struct tunnel_peer *peer, const struct wire_item *item, const uint8_t *data)
 {
     struct tunnel *t = tunnel_find(all, peer, item->id, !item->is_from_opener);
@@ -269,7 +269,7 @@ static bool take_item(struct tunnels *all, struct tunnel_peer *peer, const struc
         }
     }
     if (t == NULL) {
-        return true; /* this end has closed it */
+        return true; /* this end has already closed the tunnel */
     }
     switch (item->kind) {
     case ITEM_DATA:
@@ -344,7 +344,7 @@ static void put_item(struct tunnel *t, enum item_kind kind, uint64_t offset, str
     resp_buffer_append(&t->peer->frame, data.iov_base, data.iov_len);
 }
 
-/* The frame has room for all of it. May free the tunnel. */
+/* Adds a tunnel's pending items to the frame, which has space reserved for them. May free the tunnel. */
 static void put_tunnel(struct tunnel *t)
 {
     const size_t len = sendable(t) < PIECE_BYTES_MAX ? sendable(t) : PIECE_BYTES_MAX;
@@ -381,7 +381,7 @@ static bool make_frame(struct tunnel_peer *peer)
         struct tunnel *t = LIST_OWNER(peer->ready.next, struct tunnel, ready);
         const size_t data = sendable(t) < PIECE_BYTES_MAX ? sendable(t) : PIECE_BYTES_MAX;
         if (resp_buffer_reserve(frame, sizeof head + 3 * sizeof(struct wire_item) + sizeof t->end + data) == NULL) {
-            frame->failed = false; /* what it has is whole */
+            frame->failed = false; /* the items already in it are complete */
             break;
         }
         if (frame->len == 0) {
@@ -392,7 +392,7 @@ static bool make_frame(struct tunnel_peer *peer)
     return frame->len > 0;
 }
 
-/* False: something is left for later. */
+/* Sends the pending output for a peer. False: some is left for a retry. */
 static bool flush(struct tunnels *all, struct tunnel_peer *peer)
 {
     const struct tunnels_config *links = &all->config;
@@ -480,7 +480,7 @@ void tunnels_unlinked(struct tunnels *all, struct shard_peer name)
     }
 }
 
-/* A node that has left the directory gets no report of its link. */
+/* Polls the links, since no event reports the link of a node that has left the directory. */
 void tunnels_tick(struct tunnels *all)
 {
     for (struct list *l = all->peers.next, *next; l != &all->peers; l = next) {

@@ -25,10 +25,10 @@ struct tunnel_frame {
 #define TUNNEL_FRAME                                                                                                   \
     ((struct tunnel_frame){.channel = SHARD_CHANNEL_FORWARD, .version = 1, .protocol = FORWARD_PROTOCOL})
 
-/* Part of the format. From TUNNEL_CLOSED on, all that the other end has written has arrived. */
+/* Why a tunnel ended; part of the wire format. From TUNNEL_CLOSED on, all of the other end's output has arrived. */
 enum tunnel_reason {
     TUNNEL_LOST,     /* bytes may be missing in both directions */
-    TUNNEL_OVERFLOW, /* the same, since the other end had too much to send */
+    TUNNEL_OVERFLOW, /* as TUNNEL_LOST, because the other end had too much to send */
     TUNNEL_CLOSED,
     TUNNEL_UNFIT, /* another node of the shard should be tried */
     TUNNEL_MOVED, /* in `group` (destination_position_of), `slot` belongs to `owner` since `epoch` */
@@ -43,9 +43,9 @@ struct tunnel_end {
 
 /* None is called from inside tunnel_open, tunnel_wake or tunnel_close. */
 struct tunnel_ops {
-    /* Input has come, much output has left, or tunnel_wake was called. True: call it again soon. */
+    /* Input has arrived, much output was sent, or tunnel_wake was called. True: call it again soon. */
     bool (*work)(void *owner);
-    /* Not after tunnel_close. The input may still have bytes. The tunnel is freed on return. */
+    /* The tunnel has ended, perhaps with unread input, and is freed on return. Not called after tunnel_close. */
     void (*ended)(void *owner, const struct tunnel_end *end);
 };
 
@@ -65,7 +65,7 @@ struct tunnel {
     uint64_t id;
     uint64_t may_send, may_receive; /* until these offsets */
     struct resp_buffer in;
-    size_t in_at, out_at; /* bytes of the buffers that are done with */
+    size_t in_at, out_at; /* bytes of `in` already consumed, and of `out` already sent */
     bool is_opener;
     struct tunnel_end end; /* once `ops` is NULL */
 };
@@ -84,29 +84,29 @@ struct tunnels_config {
 
 /* NULL: out of memory. */
 struct tunnels *tunnels_new(const struct tunnels_config *config);
-/* All tunnels are lost, and no new ones open. */
+/* Ends all tunnels with TUNNEL_LOST, and refuses new ones. */
 void tunnels_stop(struct tunnels *tunnels);
 void tunnels_free(struct tunnels *tunnels);
-/* As in shards_module. */
+/* The handlers for `frame`, `linked` and `tick` of struct shards_module. */
 bool tunnels_receive(struct tunnels *tunnels, struct shard_peer from, const uint8_t *frame, size_t len);
 void tunnels_unlinked(struct tunnels *tunnels, struct shard_peer peer);
 void tunnels_tick(struct tunnels *tunnels);
-/* This node accepts no more tunnels. True: the accepted ones have closed, and all is sent. A frame with `is_leaving`
- * then tells a node that nothing of its other tunnels was read, whenever the link ends. May be repeated. */
+/* Stops accepting tunnels; may be repeated. True once the accepted ones have closed and all output is sent. A frame
+ * with `is_leaving` then proves to a peer that nothing was read from its other tunnels, even if the link fails. */
 bool tunnels_leave(struct tunnels *tunnels);
-/* What a node has said of itself since its link came up; zeros: nothing. */
+/* What the peer has announced about itself (`is_leaving`) since its link came up; zeros: nothing. */
 struct tunnel_frame tunnels_heard(const struct tunnels *tunnels, struct shard_peer peer);
 
 /* The caller sets `ops` and `owner`. No earlier process of this node has used the id. NULL: out of memory, or the node
  * stops. */
 struct tunnel *tunnel_open(struct tunnels *tunnels, struct shard_peer to, uint64_t id);
-/* Gives the tunnel up. The accepting end sends its output first, unless the reason says that bytes are missing. */
+/* Closes the tunnel. The accepting end sends its output first, unless the reason says that bytes are missing. */
 void tunnel_close(struct tunnel *tunnel, struct tunnel_end end);
 void tunnel_wake(struct tunnel *tunnel);
 /* Frees the unsent output. Only tunnel_close may follow, with a reason that says that bytes are missing. */
 void tunnel_discard(struct tunnel *tunnel);
 
-/* What has come, and was not consumed. Borrowed until the owner's callback returns. */
+/* The received bytes that have not been consumed. Borrowed until the owner's callback returns. */
 static inline struct iovec tunnel_input(const struct tunnel *tunnel)
 {
     return (struct iovec){tunnel->in.len > 0 ? tunnel->in.data + tunnel->in_at : NULL, tunnel->in.len - tunnel->in_at};
@@ -128,7 +128,7 @@ static inline bool tunnel_awaits_window(const struct tunnel *tunnel)
     return tunnel_unsent(tunnel) > tunnel->may_send - tunnel->sent;
 }
 
-/* Its memory, in bytes. */
+/* The memory that the tunnel uses, in bytes. */
 static inline size_t tunnel_bytes(const struct tunnel *tunnel)
 {
     return sizeof *tunnel + tunnel->in.capacity + tunnel->out.capacity;

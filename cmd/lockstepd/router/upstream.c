@@ -1,4 +1,4 @@
-/* The transport to remote sessions. When a tunnel ends, a tracking client is told to drop all keys. */
+/* The transport to remote sessions. When a tunnel ends, a tracking client gets an invalidation of all keys. */
 #include "cmd/lockstepd/router/upstream.h"
 
 #include <assert.h>
@@ -14,7 +14,7 @@ static_assert(CONFIG_REGION_MAX <= sizeof((struct forward_head *)NULL)->group, "
 
 /* --- Replies ------------------------------------------------------------------------------------------------------ */
 
-/* Commands and tracked keys count at the client's node. */
+/* Counts a forwarded command and its tracked keys in the statistics of the client's node. */
 static void account_for(const struct upstream *u, const struct routed *r, const struct forward_reply *reply)
 {
     struct router_queue *q = u->queue;
@@ -60,7 +60,7 @@ static bool take_reply(struct upstream *u, const struct forward_reply *reply)
     return true;
 }
 
-/* False: the same, also if the message is malformed. */
+/* False: the tunnel must be given up as lost, also if the message is malformed. */
 static bool take_message(struct upstream *u, const struct forward_reply *message)
 {
     struct router_queue *q = u->queue;
@@ -81,7 +81,7 @@ static bool take_message(struct upstream *u, const struct forward_reply *message
     return message->kind >= FORWARD_INVALIDATION || (!list_empty(&u->lane.sent) && take_reply(u, message));
 }
 
-/* False: the same. */
+/* Handles all whole messages in the input. False: the tunnel must be given up as lost. */
 static bool take_input(struct upstream *u)
 {
     struct router_queue *q = u->queue;
@@ -152,7 +152,8 @@ static void ended_cb(void *ctx, const struct tunnel_end *how)
     struct router *router = u->queue->router;
     const bool is_whole = take_input(u) && tunnel_input(u->tunnel).iov_len == 0;
 
-    if (how->group == destination_position_of(router->config.node, u->group)) { /* a later request may have another */
+    if (how->group ==
+        destination_position_of(router->config.node, u->group)) { /* a later request may have another group */
         router_learn(router, u->group, how);
     }
     if (how->reason == TUNNEL_UNFIT) {
@@ -161,8 +162,8 @@ static void ended_cb(void *ctx, const struct tunnel_end *how)
     end(u, is_whole || how->reason < TUNNEL_CLOSED ? (enum tunnel_reason)how->reason : TUNNEL_LOST);
 }
 
-/* A stalled node is left at once if that puts no request in doubt, and otherwise when its replies stop. The request may
- * itself be what stalls nodes, so each further node gets twice the time. */
+/* Abandons a stalled node: at once if no request is in flight, or else when its replies stop. The request may itself be
+ * what stalls nodes, so each further node gets twice the time. */
 static void upstream_tick(struct upstream *u)
 {
     struct router_queue *q = u->queue;
@@ -197,7 +198,7 @@ void upstreams_tick(struct router_queue *q)
 
 static void send_head(struct upstream *u, struct forward_head head)
 {
-    /* The first group has no name here, since shards take its name one after the other (control/regions/naming.h). */
+    /* The first group is unnamed here: shards adopt its name at different times (control/regions/naming.h). */
     const char *name = u->group != node_first_group(u->queue->router->config.node) ? group_name(u->group) : "";
 
     head.protocol = u->protocol;
@@ -248,7 +249,7 @@ const char *upstream_send(struct upstream *u, struct routed *r)
         send_head(u, (struct forward_head){.kind = FORWARD_INPUT_ENDED});
     }
     if ((r->input.flags & ROUTER_BLOCKS) != 0 && u->protocol == 0 && u->queue->ops->blocked != NULL) {
-        u->queue->ops->blocked(u->queue); /* that node won't say so */
+        u->queue->ops->blocked(u->queue); /* protocol 0 has no FORWARD_BLOCKED */
     }
     return NULL;
 }
@@ -301,7 +302,7 @@ struct upstream *upstream_find(const struct router_queue *q, unsigned shard)
     return NULL;
 }
 
-/* A shard that has forgotten fences refuses all tunnels that were opened before those that it remembers. */
+/* A shard refuses tunnels opened before the last fence that it has forgotten. So `opened` must exceed `last_fenced`. */
 static struct store_tag new_tag(const struct router *router)
 {
     struct env *env = group_env(router->modules[0].group);

@@ -16,7 +16,7 @@ struct wire_reply_head {
 };
 static_assert(sizeof(struct wire_reply_head) == 8, "wire format");
 
-/* By their numbers in the format. All others are sent as the first one. */
+/* The outcomes by their numbers on the wire. Any other outcome is sent as the first one. */
 static const enum exec_outcome outcomes[] = {EXEC_REFUSED,     EXEC_EXECUTED,    EXEC_UNDECIDED,     EXEC_NOT_KNOWN,
                                              EXEC_FENCED,      EXEC_NO_LEADER,   EXEC_DISPUTED,      EXEC_NO_GROUP,
                                              EXEC_OTHER_SHARD, EXEC_OTHER_GROUP, EXEC_SEVERAL_SHARDS};

@@ -13,10 +13,10 @@
 
 /* Those from FORWARD_COMMAND on are requests: each gets exactly one reply. */
 enum forward_kind {
-    FORWARD_OPEN = 1,    /* the first message. Its words are the client's address, and the prefixes of BCAST */
+    FORWARD_OPEN = 1,    /* the first message: the client's address, and the prefixes of BCAST */
     FORWARD_UNBLOCK,     /* as CLIENT UNBLOCK */
     FORWARD_INPUT_ENDED, /* the client can send nothing more */
-    FORWARD_COMMAND,     /* words, as the client has sent them */
+    FORWARD_COMMAND,     /* the arguments, as the client has sent them */
     FORWARD_RECORD,      /* a struct store_record's bytes: a transaction, or a command that the node has made */
     FORWARD_PING,        /* replies OK */
     FORWARD_KINDS
@@ -24,17 +24,17 @@ enum forward_kind {
 
 enum forward_flags {
     FORWARD_TRACKS = 1u << 0,      /* open: with CLIENT TRACKING. A request: its keys are tracked */
-    FORWARD_BCAST = 1u << 1,       /* open */
+    FORWARD_BCAST = 1u << 1,       /* open: CLIENT TRACKING with BCAST */
     FORWARD_LOOK = 1u << 1,        /* a record: exec_request.is_look */
-    FORWARD_NOLOOP = 1u << 2,      /* open */
+    FORWARD_NOLOOP = 1u << 2,      /* open: CLIENT TRACKING with NOLOOP */
     FORWARD_INVALIDATES = 1u << 3, /* open: changes were missed, so begin with an invalidation of all keys */
     FORWARD_MODE_CHOSEN = 1u << 4, /* a request: session.read_mode_is_chosen */
-    FORWARD_WITH_ERROR = 1u << 5,  /* unblock */
+    FORWARD_WITH_ERROR = 1u << 5,  /* unblock: CLIENT UNBLOCK ... ERROR */
     FORWARD_DOUBTFUL = 1u << 6,    /* a request: session.is_doubtful, with its password_mark */
     FORWARD_NO_EVICT = 1u << 7     /* a request: CLIENT NO-EVICT */
 };
 
-/* Of a request in protocol 1. */
+/* The bits of forward_head.options, for a request in protocol 1. */
 enum forward_options {
     FORWARD_WANTS = 3u,          /* these bits are enum wire_wants */
     FORWARD_REPORTS = 1u << 2,   /* the client's node counts the calls and the tracked keys */
@@ -42,12 +42,12 @@ enum forward_options {
     FORWARD_TIMED = 1u << 4      /* it is sampled, and asks for FORWARD_PHASES. Lockstep 0.4.0 ignores that */
 };
 
-/* The body follows. Each word in it has its length before it, in 4 bytes. */
+/* The header of a message. The body follows; each argument in it is preceded by its length, in 4 bytes. */
 struct forward_head {
     uint32_t len; /* of the body */
     uint32_t n_words;
     uint8_t kind, flags;
-    uint8_t proto, database, read_mode; /* of requests, as the rest */
+    uint8_t proto, database, read_mode; /* these and the later fields are for requests */
     union {
         struct {
             uint8_t reach; /* enum exec_reach */
@@ -70,17 +70,17 @@ enum forward_parsed { FORWARD_WHOLE, FORWARD_PARTIAL, FORWARD_MALFORMED };
 
 size_t forward_words_bytes(const struct iovec *words, unsigned n);
 void forward_words_write(uint8_t *to, const struct iovec *words, unsigned n);
-/* Does the input begin with a whole message? Checks the head. */
+/* Reads and validates the header, and says whether the input has the whole message. */
 enum forward_parsed forward_head_read(struct iovec input, struct forward_head *head);
-/* The words point into the body. False: it does not consist of `n` words. */
+/* Splits the body into arguments, which point into it. False: it does not consist of `n` arguments. */
 bool forward_words_read(struct iovec body, struct iovec *words, unsigned n);
 
 enum forward_reply_kind {
     FORWARD_REPLY = 1,
-    FORWARD_DECLINED,     /* a reply, too. The request was not executed, and the tunnel is about to close */
+    FORWARD_DECLINED,     /* a reply whose request was not executed; the tunnel is about to close */
     FORWARD_INVALIDATION, /* an array of keys, or null, as RESP3 */
     FORWARD_CALL,         /* a report of executor/remote/calls.h. Only with FORWARD_REPORTS */
-    FORWARD_BLOCKED,      /* the oldest request has found nothing, and waits. Its one byte means nothing */
+    FORWARD_BLOCKED,      /* the oldest request has begun to block. The one byte of payload is unused */
     FORWARD_PHASES        /* a struct forward_phases, before or after the reply */
 };
 

@@ -2,26 +2,26 @@
  * groups. The session asks one group after the other, and makes one reply of theirs (reducers.h). In each Raft group
  * the command is atomic. Loop thread only.
  *
- * For a plain client it asks all shards of a group at once. Each also names its slots, before and after. Unless that
- * shows every slot exactly once, a read is repeated, and a flush fails. */
+ * For a non-cluster client it asks all shards of a group at once. Each shard reports its slots, before and after.
+ * Unless that shows every slot exactly once, a read is repeated, and a flush fails. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_GATHER_GATHER_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_GATHER_GATHER_H
 
 #include "cmd/lockstepd/session/dispatch.h"
 #include "store/store.h"
 
-/* Is this a command over all keys, and are there several groups? A remote session is told the group. */
+/* True if the command covers all keys, and there are several groups. Not for a remote session: it is given a group. */
 bool gather_spans_groups(const struct session *session, const struct store_command *command);
-/* Does a plain client's command go to all shards in this way? */
+/* True if a non-cluster client's command is scattered to all shards. */
 bool gather_spans_shards(const struct store_command *command);
 /* True if the request needs all groups, and would miss one that was added while the client's node was down. */
 bool gather_misses_group(const struct session *session, const struct store_request *request);
-/* For a plain client. NULL, or the error for SWAPDB, and for such a command in IDMP, CHECK or a transaction if no
- * coordinator has all keys. */
+/* The error for a non-cluster client's SWAPDB, or for its command over all keys inside IDMP, CHECK or a transaction if
+ * no coordinator has all keys. Otherwise NULL. */
 const char *gather_shards_refusal(const struct session *session, const struct store_request *command);
-/* Does the request have such a command in IDMP, CHECK or a transaction? */
+/* True if the request has a command over all keys inside IDMP, CHECK or a transaction. */
 bool gather_needs_coordinator(const struct store_request *request);
-/* Its arity is checked. An error is written to `out`; the reply comes later. */
+/* Starts a command whose arity has been checked. An error is written to `out`; any other reply comes later. */
 void gather_start(struct session *session, const struct client_request *request, struct resp_buffer *out);
 
 #endif

@@ -1,4 +1,4 @@
-/* What each command of gather.h makes of the replies of its destinations. Loop thread only. */
+/* Reducers combine the replies of all destinations to a scatter-gather command (gather.h). Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_GATHER_REDUCERS_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_GATHER_REDUCERS_H
 
@@ -7,7 +7,7 @@
 /* One pass over all destinations. */
 struct reduction {
     /* set by gather.c */
-    const struct wait *wait; /* has the command's words */
+    const struct wait *wait; /* has the command's arguments */
     bool spans_shards;
     unsigned n_groups;
     unsigned position; /* of the group that is asked: destination_position_of */
@@ -18,20 +18,20 @@ struct reduction {
     enum { LISTS_NO_KEYS, LISTS_MERGE_KEYS, LISTS_ANY_KEYS } lists; /* see gifts.h */
     uint8_t gifts;                                                  /* SCAN: the low byte of the next cursor */
     uint64_t n;
-    uint64_t from, cursor;                      /* SCAN: positions in the group ... */
-    char cursor_text[sizeof "281474976710655"]; /* ... and what replaces the first argument; "": nothing */
+    uint64_t from, cursor;                      /* SCAN: positions within the group */
+    char cursor_text[sizeof "281474976710655"]; /* SCAN: replaces the first argument, unless empty */
     struct resp_buffer bytes;
-    struct resp_buffer excuse; /* the reply if all destinations are excused */
+    struct resp_buffer excuse; /* the reply if all destinations gave tolerated errors */
 };
 
 struct reducer {
     const char *name, *subcommand;
     /* Optional: choose the first `position`. */
     void (*begin)(struct reduction *reduction);
-    /* A reply that is no error. False: it makes no sense. NULL: the client gets the first reply. */
+    /* Takes a reply other than an error. False: it is malformed. If NULL, the client gets the first reply. */
     bool (*take)(struct reduction *reduction, struct reply_view *reply);
     void (*finish)(const struct reduction *reduction, struct resp_buffer *out);
-    /* Optional: are the other destinations asked in spite of this error? */
+    /* Optional. True if this error is tolerated, so that the other destinations are still asked. */
     bool (*excuses)(struct reduction *reduction, struct iovec error);
 };
 

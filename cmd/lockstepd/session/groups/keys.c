@@ -22,7 +22,7 @@ struct destination_keys keys_locate(const struct session *s, const struct store_
     return keys;
 }
 
-/* The store refuses commands when it applies them. That is too late for those that first wait, watch, or are queued. */
+/* Refuses what merge keys don't support. The store's check is too late for commands that block, watch or queue. */
 static const char *merge_refusal(const struct session *s, const struct client_request *r,
                                  const struct destination_keys *keys)
 {
@@ -38,7 +38,7 @@ static const char *merge_refusal(const struct session *s, const struct client_re
         return NULL;
     }
     if (!s->in_multi && !exec_is_write(command) && block_is_wanted(command, r->argv, r->argc)) {
-        return follow_is_wanted(r->entry, r->argv, r->argc) ? NULL : ERROR_NOMERGE; /* for a stream that can't come */
+        return follow_is_wanted(r->entry, r->argv, r->argc) ? NULL : ERROR_NOMERGE; /* a merge key is never a stream */
     }
     const struct store_request request = {.command = command, .argv = r->argv, .argc = r->argc};
     const struct store *store = group_store(keys->group);
@@ -76,14 +76,14 @@ struct choice {
     bool is_movable;     /* the region's merge group could execute it instead */
 };
 
-/* For a command of the store that names no key. The record of IDMP stays in its group. */
+/* True if a keyless store command may run in another group. IDMP may not: its record stays in one group. */
 static bool is_movable(const struct store_command *command)
 {
     return (command->flags & (COMMAND_GUARD | COMMAND_ALL_KEYS)) == 0 &&
            ((command->flags & COMMAND_SCRIPT) != 0 || (command->flags & (COMMAND_READ | COMMAND_WRITE)) == 0);
 }
 
-/* multi_group does not tell a transaction without keys from one in the first group. */
+/* multi_group does not distinguish a transaction without keys from one in the first group, so check the commands. */
 static struct choice choose_for_exec(struct session *s, const struct client_request *exec)
 {
     struct choice choice = {.group = multi_group(s)};
@@ -140,7 +140,7 @@ static bool has_leader_cb(const struct wait *wait)
     return executor_has_leader(wait->session->at->executor);
 }
 
-/* An ordinary election moves no request: that could reorder messages. False: out of memory. */
+/* Defers the request during an ordinary election: another group could reorder messages. False: out of memory. */
 static bool await_election(struct session *s, struct client_request *request)
 {
     if (!dispatch_later(s, request, dispatch_again)) {
@@ -152,13 +152,13 @@ static bool await_election(struct session *s, struct client_request *request)
     return true;
 }
 
-/* As keys_select_group. */
+/* Switches the session to `group`. Returns as keys_select_group does. */
 static bool enter(struct session *s, struct client_request *request, struct group *group)
 {
     if (group == NULL || group == s->at->group || request->refusal != NULL) {
         return true;
     }
-    if (PLANT(PLANT_CROSS_ORDER) && s->replies.n_pending > 0 && request->entry->stored) { /* now, and once more later */
+    if (PLANT(PLANT_CROSS_ORDER) && s->replies.n_pending > 0 && request->entry->stored) { /* planted bug: runs twice */
         (void)executor_command(group_executor(group), request->argv, request->argc, EXECUTOR_FOLLOW);
     }
     if (s->replies.n_pending > 0 && !session_forwards(s)) {

@@ -6,14 +6,14 @@
 #include "cmd/lockstepd/session/dispatch.h"
 
 struct destination_keys keys_locate(const struct session *session, const struct store_request *request);
-/* For a request that is about to be executed or queued; `*group` is NULL if it names no key. Returns NULL, or the error
- * for which it must be refused at once. */
+/* Finds the group of a request that is about to be executed or queued; `*group` is NULL if it names no key. Returns
+ * NULL, or the error with which the request must be refused at once. */
 const char *keys_check(struct session *session, const struct client_request *request, struct group **group);
 /* The merge group of this region, if the request publishes to a channel with a merge prefix; else NULL. */
 struct group *keys_channel_group(struct session *session, const struct client_request *request);
-/* Sets session.at to the group of a valid request, if it has one, or else `request->refusal`. False: the request is
- * kept, and comes again after the earlier ones, which are in another group, or after an election. Only then is it
- * admitted: CLIENT PAUSE applies, and the lifetime of IDMP begins. */
+/* Sets session.at to the group of a valid request, if it has one, or else sets `request->refusal`. False: the request
+ * is deferred until earlier ones in another group, or an election, have ended. Only when it is dispatched again does
+ * CLIENT PAUSE apply, and the lifetime of IDMP begin. */
 bool keys_select_group(struct session *session, struct client_request *request);
 
 #endif

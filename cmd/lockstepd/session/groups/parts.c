@@ -41,7 +41,7 @@ static bool find_shard_cb(struct exec_session *exec, unsigned slot, char error[E
     const struct session_part *part = (struct session_part *)exec;
     const struct shards *shards = part->session->owner->shards;
 
-    if (exec->declines_later) { /* it needs no address. If this shard is the owner, this node's copy lags */
+    if (exec->declines_later) { /* a decline needs no address. If this shard is the owner, this replica lags */
         return shards_owner(shards_of(shards, part->group), slot, NULL) != shards_own(shards);
     }
     return !strays_keep(part) && redirect_find_shard(part->session, part->group, slot, error);
@@ -165,8 +165,8 @@ static void present(struct session_part *part, uint64_t revision)
     exec_session_saw(&part->exec, revision);
 }
 
-/* A group that this node does not know may have been replaced by one that the token does not name. So reads in such
- * groups stay linearizable: they see everything. */
+/* If the token names a group that this node does not know, one that it does not name may have replaced that group. So
+ * reads in unnamed groups stay linearizable, and miss nothing. */
 static bool take_token(struct session *s, struct iovec token)
 {
     struct node *node = s->owner->node;
@@ -191,7 +191,7 @@ static bool take_token(struct session *s, struct iovec token)
     return true;
 }
 
-/* Do this node's copies have all that the client has seen at other nodes? */
+/* True if this node's replicas have applied every revision that the client has seen at other nodes. */
 static bool copies_have_presented(struct session *s)
 {
     bool all = true;

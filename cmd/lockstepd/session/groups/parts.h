@@ -1,5 +1,5 @@
-/* A session's part in each group of the node. Requests of a session in one group take effect in order; that is the
- * business of that group's executor. The order across groups is kept by the router. Loop thread only. */
+/* A session has one *part* in each group of the node: its state at that group's executor. The executor keeps the order
+ * of the session's requests within the group, and the router keeps it across groups. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_GROUPS_PARTS_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_GROUPS_PARTS_H
 
@@ -15,10 +15,10 @@ struct session_part {
     struct group *group;
     struct executor *executor; /* of the group */
     uint64_t flushed_lock;     /* lock_age.number: the client has cached no key of that lock since its last flush */
-    bool has_copies;           /* CLIENT TRACKING: the client may keep keys of the group (cut_off.h) */
+    bool has_copies;           /* CLIENT TRACKING: the client may cache keys of the group (cut_off.h) */
     /* From READMODE session */
     bool is_unnamed;           /* the client's token does not name the group: reads in it stay linearizable */
-    uint64_t presented;        /* the revision that the client brought, until this node's copy has it; 0: none */
+    uint64_t presented;        /* the revision in the client's token, until this replica has it; 0: none */
     struct session_part *next; /* of the same session; NULL: the last */
 };
 
@@ -26,9 +26,9 @@ struct session_part {
 void parts_init(struct session *session);
 /* The session's part in a group, made when it is first asked for. NULL: out of memory. */
 struct session_part *parts_get(struct session *session, struct group *group);
-/* The connection has closed. */
+/* Detaches all parts from their executors, when the connection has closed. */
 void parts_detach(struct session *session);
-/* All requests have ended. */
+/* Frees the parts, after all requests have ended. */
 void parts_free(struct session *session);
 
 /* Commands that are submitted from now on follow the session's settings, in all groups. Call it after a change of:
@@ -43,10 +43,10 @@ bool parts_set_read_mode(struct session *session, const struct read_mode *mode);
 /* A command is about to be submitted to the group of session.at. A read may need another mode than the session has:
  *
  *   - the one of its keys, with the option prefix-read-modes, if the client has chosen none
- *   - linearizable instead of session, while this node's copy of some group lacks what the client has seen there at
- *     another node. The keys may have been given to that group meanwhile, which the copies here don't say yet
+ *   - linearizable instead of session, while this node's replica of some group lacks what the client has seen there at
+ *     another node. The keys may have moved to that group meanwhile, which the replicas here don't show yet
  *
- * True: call parts_update when it is submitted. */
+ * True: call parts_update after submitting the command. */
 bool parts_adapt_read_mode(struct session *session, const struct store_command *command, const struct iovec *argv,
                            unsigned argc);
 

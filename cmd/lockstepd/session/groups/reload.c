@@ -5,8 +5,8 @@
 #include "cmd/lockstepd/session/session.h"
 #include "store/libraries.h"
 
-/* If a replica lacks the library, an earlier command has failed half-way, and its retry must not succeed. A replica
- * that has had no leader since the start has not applied its log, and proves nothing. */
+/* True if some group has no leader and all replicas have the library. If one lacks it, an earlier load failed half-way
+ * and its retry must not succeed. A replica that has had no leader since the start proves nothing. */
 static bool is_redundant_in_cut(struct node *node, struct iovec text)
 {
     bool is_cut_off = false;

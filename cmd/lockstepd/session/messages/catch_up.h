@@ -1,7 +1,8 @@
-/* In Redis, a client hears of a change before the reply to any request that it sends after the change was acknowledged.
- * A follower applies an entry a moment after that. So a request of a client that subscribes or tracks keys waits until
- * the follower has applied what may have been acknowledged: the entries that it has received under its read grant, and
- * all that the client has seen. So does INFO, which is to show the client's own writes. Loop thread only. */
+/* In Redis, a client gets a push message before the reply to any request that it sends after the change was
+ * acknowledged. A follower applies an entry a moment after that. So a request of a client that subscribes or tracks
+ * keys waits until the follower has applied what may have been acknowledged: the entries that it has received under its
+ * read grant, and all that the client has seen. So does INFO, which is to show the client's own writes. Loop thread
+ * only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_MESSAGES_CATCH_UP_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_MESSAGES_CATCH_UP_H
 
@@ -14,17 +15,16 @@ struct session;
 struct wait;
 struct reply_view;
 
-/* Of one session. */
+/* The state of one session's wait for its follower to catch up. */
 struct catch_up {
-    struct group *group; /* for which the session waits, or has waited in vain; NULL: none */
+    struct group *group; /* that the session waits for, or has timed out on; NULL: none */
     uint64_t index, revision;
     bool is_covered; /* the next request had arrived with the last one, and needs no wait of its own */
 };
 
-/* True: the request comes again later. */
+/* True: the request is deferred until the follower has caught up, and is then dispatched again. */
 bool catch_up_takes(struct session *session, struct client_request *request);
-/* As wait_pass_on, for a command that has blocked: the client is first told of the changes up to the one that woke it.
- */
+/* As wait_pass_on, for a command that has blocked: notifications up to the change that woke it are sent first. */
 void catch_up_pass_on(struct wait *wait, struct reply_view *reply);
 
 #endif

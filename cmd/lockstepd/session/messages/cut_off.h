@@ -1,9 +1,9 @@
-/* Clients rely on this node to hear of changes. It may hear of none itself:
+/* Protects clients that rely on this node's notifications when the node itself may miss changes:
  *
- *   it is cut off, or far behind     each second, clients are told to throw their copies away (tracking.h)
+ *   it is partitioned, or lagging    each second, clients must flush their caches (tracking.h)
  *   slots stay locked (lock_age.h)   the same, for clients that may cache keys of those slots
  *   it has missed a new group        the same, for clients with BCAST
- *   it or its shard was removed      the connections of clients that listen or wait are closed
+ *   it or its shard was removed      the connections of clients that subscribe or block are closed
  *
  * Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_MESSAGES_CUT_OFF_H
@@ -13,9 +13,9 @@
 
 struct sessions;
 
-/* Every second. */
+/* Call once a second. */
 void cut_off_tick(struct sessions *sessions);
-/* Was the node removed from one of its groups, or is its shard outside the cluster? Then it misses changes. */
+/* True if the node misses changes for good: it was removed from a group, or its shard is outside the cluster. */
 bool cut_off_for_good(const struct sessions *sessions);
 
 #endif

@@ -1,4 +1,4 @@
-/* Hears of the changes in all groups of a node, while somebody wants to. Loop thread only. */
+/* Observes the changes in all groups of a node, as long as there is at least one listener. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_MESSAGES_LISTEN_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_MESSAGES_LISTEN_H
 
@@ -22,8 +22,8 @@ struct listening {
     void (*changed)(void *ctx, struct group *group, const struct store_change *change);
     void (*settled)(void *ctx, struct group *group); /* as that of struct store_observer; may be NULL */
     executor_added_cb *added; /* optional, and for one listening of a node only: see executor_on_added */
-    bool wants_messages;      /* of PUBLISH in other regions' merge groups, and their loss */
-    bool wants_all;           /* changes of those groups, too */
+    bool wants_messages;      /* also get PUBLISH in other regions' merge groups, and lost messages */
+    bool wants_all;           /* also get the changes of other regions' merge groups */
     void *ctx;
     /* private */
     struct node *node;
@@ -31,7 +31,7 @@ struct listening {
     struct listening_group groups[CONFIG_GROUPS_MAX];
 };
 
-/* One more wants to hear, or one less. */
+/* Add or remove one listener. The stores are observed while the count is above zero. */
 void listen_begin(struct listening *listening, struct node *node);
 void listen_end(struct listening *listening, struct node *node);
 

@@ -9,9 +9,9 @@ struct session;
 struct sessions;
 struct store_script_call;
 
-/* A valid request has come, and owner->monitors is not empty. */
+/* Shows a valid request to the MONITOR clients. Call only if owner->monitors is not empty. */
 void monitor_show(struct session *session, const struct command_entry *entry, const struct iovec *argv, unsigned argc);
-/* The same for a command that a script has executed on this node. */
+/* As monitor_show, for a command that a script has executed on this node. */
 void monitor_show_scripted(struct sessions *owner, const struct store_script_call *call);
 
 #endif

@@ -1,15 +1,15 @@
-/* Keyspace notifications: changes of keys as messages to channels. Each node makes them of what it applies, so
- * nothing of them is in the log. Pure. */
+/* Keyspace notifications: turns changes of keys into pub/sub messages. Each node derives them from the entries that it
+ * applies, so they are not in the log. Pure. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_MESSAGES_NOTIFY_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_MESSAGES_NOTIFY_H
 
 #include "store/store.h"
 
-/* A change makes at most so many messages. */
+/* The most messages that one change produces. */
 #define NOTIFY_PLACES 12u
 
-/* `place` is below NOTIFY_PLACES, and rises among the messages of one change. It does not depend on which of them are
- * wanted. All is borrowed until return. */
+/* `place` numbers the messages of one change in rising order, below NOTIFY_PLACES, whichever events are enabled. All
+ * arguments are borrowed until return. */
 typedef void notify_cb(void *ctx, unsigned place, struct iovec channel, struct iovec message);
 
 /* `events`: config.keyspace_events. */

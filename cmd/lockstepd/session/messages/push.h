@@ -1,6 +1,6 @@
-/* The one way in which a client is told something without asking. A message is a small head, which depends on the
- * client, and a body, which all its clients share. It comes behind the replies to all requests that the client has
- * sent. Loop thread only. */
+/* Sends push messages, the only output that a client has not requested. A message is a small head, which depends on the
+ * client, and a body that all receivers share. It is sent after the replies to all requests that the client has sent so
+ * far. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_MESSAGES_PUSH_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_MESSAGES_PUSH_H
 
@@ -15,9 +15,9 @@ struct push_head {
     struct iovec second;
 };
 
-/* The version of RESP in which the session gets messages. Those of a remote session must differ from its replies. */
+/* The RESP version of the session's push messages. A remote session's must be distinguishable from its replies. */
 int push_proto(const struct session *to);
-/* For writing a body, which is made if `*body` is NULL. The caller calls shared_release when all clients have it. */
+/* The buffer for writing a body, created if `*body` is NULL. Call shared_release after the last push_send. */
 struct resp_buffer *push_body(struct shared **body);
 /* `head` NULL: the body is the whole message. If there was no memory for the body, the connection is closed. */
 void push_send(struct session *to, const struct push_head *head, struct shared *body);

@@ -23,13 +23,13 @@ struct subscriptions;
 
 /* NULL: out of memory. */
 struct subscriptions *subscriptions_new(struct sessions *sessions);
-/* Nobody listens any more. */
+/* Call after the last subscription has ended. */
 void subscriptions_free(struct subscriptions *subscriptions);
-/* Different channels or patterns that clients of this node listen to. */
+/* The number of distinct channels or patterns to which clients of this node subscribe. */
 unsigned subscriptions_count(const struct subscriptions *subscriptions, enum subscription_kind kind);
 
-/* For the counts of the whole cluster (node/census.h): a frame, which is malformed if the result is false; a link of
- * the first group; every second. */
+/* Events for the cluster-wide subscriber counts (node/census.h): a frame has arrived (false: it is malformed); a link
+ * of the first group came up or went down; a second has passed. */
 bool subscriptions_receive(struct subscriptions *subscriptions, uint64_t peer, const void *frame, size_t len);
 void subscriptions_linked(struct subscriptions *subscriptions, uint64_t peer, bool connected);
 void subscriptions_tick(struct subscriptions *subscriptions);
@@ -41,31 +41,31 @@ void subscriptions_publish(struct subscriptions *subscriptions, struct iovec cha
 
 /* --- For the relay ------------------------------------------------------------------------------------------------ */
 
-/* Set in the ids by which the census knows the nodes of other shards. No node id has it. */
+/* Marks the ids of other shards' nodes in the subscriber counts. No node id has this bit. */
 #define SUBSCRIPTIONS_FAR_PEER ((uint64_t)1 << 63)
 
 /* Part of the relay's format. Clients of redirect-port get only the first kind from other shards. */
 enum message_kind { MESSAGE_PUBLISHED, MESSAGE_NOTIFICATION, MESSAGE_OF_SHARD_CHANNEL, MESSAGE_KINDS };
 
 struct subscriptions_relay {
-    /* A frame of the census for a node of another shard. */
+    /* Sends a frame of subscriber counts to a node of another shard. */
     bool (*send)(void *ctx, uint64_t peer, struct iovec frame);
-    /* Ask the other shards to send the messages of all topics in the census. Returns the number of the question. */
+    /* Asks the other shards to relay the messages of all subscribed topics. Returns the number of this request. */
     uint64_t (*ask)(void *ctx);
-    /* Is it useless to wait any longer for their answers? */
+    /* True if there is no point in waiting any longer for answers to that request. */
     bool (*is_answered)(void *ctx, uint64_t question);
-    /* A subscription that was in the census before that question is acknowledged now. */
+    /* Reports that a subscription from before that request is now being acknowledged to its client. */
     void (*rely)(void *ctx, uint64_t question);
     void *ctx;
 };
 /* Borrows `relay`. NULL: there is none any more. */
 void subscriptions_set_relay(struct subscriptions *subscriptions, const struct subscriptions_relay *relay);
-/* After all that is due has been sent. */
+/* The subscriber counts, after sending all pending updates of them. */
 struct census *subscriptions_census(struct subscriptions *subscriptions);
-/* Visit the topics of the census whose subscribers get such a message. */
+/* Visits the topics in the subscriber counts that match a message of this kind and channel. */
 void subscriptions_match(const struct subscriptions *subscriptions, enum message_kind kind, struct iovec channel,
                          void (*visit)(void *ctx, const struct topic *topic), void *ctx);
-/* Does a client expect messages of other shards? Or with `or_soon`: does one wait to subscribe to such? */
+/* True if a client expects messages of other shards, or with `or_soon`, is waiting to subscribe to some. */
 bool subscriptions_need_relay(const struct subscriptions *subscriptions, bool or_soon);
 /* Deliver a message of another shard. */
 void subscriptions_relayed(struct subscriptions *subscriptions, enum message_kind kind, struct iovec channel,
@@ -77,12 +77,12 @@ void subscriptions_follow_slots(struct subscriptions *subscriptions);
 
 /* --- One client --------------------------------------------------------------------------------------------------- */
 
-/* The client listens to nothing any more. It is told nothing. */
+/* Ends all subscriptions of the client, without sending it any message. */
 void subscribe_reset(struct session *session);
-/* May the client's user use all channels and patterns to which the client listens? */
+/* True if the client's user may access all channels and patterns to which the client subscribes. */
 bool subscribe_is_allowed(const struct session *session);
-/* In RESP2 a client that listens can only subscribe, and a few other things: other commands get an error, and PING
- * another reply. True: the reply is written. */
+/* In RESP2 a subscribed client may use only a few commands: the others get an error, and PING a different reply. True:
+ * this function has written the reply. */
 bool subscribe_answers(struct session *session, const struct command_entry *entry, const struct iovec *argv,
                        unsigned argc, struct resp_buffer *out);
 

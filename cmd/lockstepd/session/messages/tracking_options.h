@@ -11,17 +11,17 @@ struct session;
 #define TRACKING_PREFIXES_MAX 500u /* of one client: each is compared with all others */
 
 enum tracking_mode {
-    TRACKING_ALL,    /* the client is told of all keys that it reads ... */
-    TRACKING_OPTIN,  /* ... of those only that it reads right behind CLIENT CACHING YES ... */
-    TRACKING_OPTOUT, /* ... or of all but those behind CLIENT CACHING NO */
-    TRACKING_BCAST   /* of all keys under its prefixes */
+    TRACKING_ALL,    /* track all keys that the client reads */
+    TRACKING_OPTIN,  /* track only the keys read right after CLIENT CACHING YES */
+    TRACKING_OPTOUT, /* track all keys but those read right after CLIENT CACHING NO */
+    TRACKING_BCAST   /* track all keys under the client's prefixes */
 };
 
-/* Of which keys a client is told. */
+/* The keys for which a client gets invalidations. */
 struct tracking_scope {
     enum tracking_mode mode;
     unsigned n_prefixes;
-    struct iovec *prefixes; /* of BCAST. One that is empty fits all keys */
+    struct iovec *prefixes; /* of BCAST. An empty prefix matches all keys */
 };
 bool tracking_has_prefix(const struct tracking_scope *scope, struct iovec prefix);
 
@@ -36,7 +36,7 @@ struct tracking_options {
 };
 /* False: an error was written to call->out. */
 bool tracking_options_parse(struct call *call, struct tracking_options *options);
-/* Do the options fit together, and to what is in force (NULL: nothing)? False: an error was written to call->out. */
+/* Checks the options against each other and the scope in force, if any. False: an error was written to call->out. */
 bool tracking_options_check(struct call *call, const struct tracking_options *options,
                             const struct tracking_scope *now);
 

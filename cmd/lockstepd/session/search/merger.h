@@ -8,10 +8,10 @@
 struct merger;
 struct wait;
 
-/* Copies the parts and the wait's words. The wait's `run` is called when the reply is there. NULL: out of memory. */
+/* Starts a merge of copies of `parts` and the arguments. Calls the wait's `run` when done. NULL: out of memory. */
 struct merger *merger_start(struct wait *wait, const struct reply_reader *parts, unsigned n, bool is_aggregation);
 const struct reply_record *merger_reply(const struct merger *merger);
-/* At any time, also with NULL. The wait is not used afterwards. */
+/* Frees or cancels a merge at any time; accepts NULL. The wait is not used afterwards. */
 void merger_close(struct merger *merger);
 
 #endif

@@ -29,7 +29,7 @@ struct search_round {
     unsigned n_taken;
 };
 
-/* The wait's `run` is called when the round has ended. The words may be borrowed from the replies of the last round. */
+/* Begins a round, and calls the wait's `run` at its end. `argv` may point into the replies of the last round. */
 void search_round_begin(struct search_round *round, struct wait *wait, enum search_scope scope,
                         const struct iovec *argv, unsigned argc);
 /* Takes the SLOTS from each reply. NULL if each group that has keys of the index has covered every slot exactly once.

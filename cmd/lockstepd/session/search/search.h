@@ -13,8 +13,8 @@ static inline bool search_may_concern(const struct store_command *command)
 {
     return (command->categories & CATEGORY_SEARCH) != 0 || (command->flags & COMMAND_GUARD) != 0;
 }
-/* For a valid request of such a command, also in a transaction. True: an error is written to `out`, or the reply comes
- * later. False: it takes the ordinary path. */
+/* Call for a valid request if search_may_concern holds, also in a transaction. True: the request is handled here, with
+ * an error in `out` or a later reply. False: it takes the ordinary path. */
 bool search_takes(struct session *session, const struct client_request *request, struct resp_buffer *out);
 
 #endif

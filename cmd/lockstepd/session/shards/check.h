@@ -23,13 +23,13 @@ struct shard_check_row {
 };
 
 struct shard_check_findings {
-    uint64_t count; /* of requests, also if there was no row left */
+    uint64_t count; /* of requests, including those for which no row was left */
     struct shard_check_row rows[SHARD_CHECK_ROWS_MAX];
     unsigned n_rows;
 };
 
 struct shard_check {
-    /* public, read only. The figures stay until the next check starts */
+    /* public, read only. The results stay until the next check starts */
     bool is_running;
     uint64_t began_ms, end_ms; /* scale of uv_now */
     uint64_t requests;         /* all that were checked */
@@ -39,7 +39,7 @@ struct shard_check {
     struct sessions *sessions;
 };
 
-/* Start from zero, also if a check is running. It ends by itself after `seconds`, at most SHARD_CHECK_SECONDS_MAX. */
+/* Starts or restarts a check. It ends by itself after `seconds`, at most SHARD_CHECK_SECONDS_MAX. */
 void shard_check_start(struct sessions *sessions, unsigned seconds);
 void shard_check_stop(struct sessions *sessions);
 /* Borrowed. All zeros if there never was a check. */

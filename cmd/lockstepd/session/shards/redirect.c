@@ -64,7 +64,7 @@ bool redirect_find_shard(const struct session *s, const struct group *group, uns
 {
     const struct shards *shards = shards_of(s->owner->shards, group);
 
-    if (!s->is_routed) { /* it sent the request before there were several shards, and knows no redirects */
+    if (!s->is_routed) { /* a non-cluster client, whose request is from before there were several shards */
         (void)snprintf(error, EXEC_MOVED_BYTES, "%s", ERROR_SLOT_MOVING);
         return true;
     }
@@ -97,7 +97,7 @@ unsigned redirect_port_here(const struct session *s, const struct member *member
 
 /* --- Refusing ----------------------------------------------------------------------------------------------------- */
 
-/* A node that forwards takes only the executor's word for it, and a plain client none. */
+/* True if -MOVED may be sent before the executor has decided. Not to a remote session, nor to a non-cluster client. */
 static bool takes_early_redirects(const struct session *s)
 {
     return s->is_routed && s->remote == NULL;
@@ -131,7 +131,7 @@ bool redirect_refuses_outside(const struct session *s, const struct store_reques
     return true;
 }
 
-/* EXEC is judged again, as a whole. */
+/* Checks the slots of a command that MULTI queues. EXEC checks the whole transaction again. */
 static bool refuses_to_queue(const struct session *s, const struct store_request *request, struct resp_buffer *out)
 {
     const unsigned slot = store_request_slot(group_store(s->owner->first_group), request);
@@ -154,7 +154,7 @@ static void take_first_key(void *ctx, struct iovec key, unsigned use)
     }
 }
 
-/* With `redirect yes`. */
+/* With `redirect yes`: writes -MOVED and returns true if the command should go to the leader. */
 static bool sends_to_leader(const struct session *s, const struct store_request *request, struct resp_buffer *out)
 {
     const struct store *store = group_store(s->owner->first_group);
@@ -172,7 +172,7 @@ static bool sends_to_leader(const struct session *s, const struct store_request 
     struct group *group = node_group_of_key(s->owner->node, key);
     if (primary_state_of(group) != PRIMARY_UP ||
         !member_find(s->owner->node, replica_leader(group_replica(group)), &member) || member.self) {
-        return false; /* without a living leader it waits for one, as any request does */
+        return false; /* without a live leader the request waits for one, as any does */
     }
     const unsigned slot = store_key_slot(store, key);
     if (store_is_sharded(store) && (!takes_early_redirects(s) || store_slot_state(store, slot) != STORE_SLOT_OPEN)) {
@@ -259,7 +259,7 @@ static void changed_cb(void *ctx)
     if (slots != r->slots) {
         r->slots = slots;
         blocks_slots_changed(sessions->blocks);
-        fillers_wake_all(sessions->fillers); /* a shard that gives slots away ends all its fills */
+        fillers_wake_all(sessions->fillers); /* a shard that hands slots over ends all its fills */
     }
 }
 

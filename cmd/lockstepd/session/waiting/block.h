@@ -1,15 +1,15 @@
-/* Commands that wait until there is something to take, such as BLPOP (store/blocking.h).
+/* Blocking commands, such as BLPOP (store/blocking.h).
  *
- *   the keys don't exist, says a read      the client waits, and nothing comes into the log
+ *   a read finds none of the keys          the client waits, and nothing comes into the log
  *   one of them exists                     the command is executed, as any write
- *   it found nothing: others were faster   the client waits again, in its old place
+ *   it found nothing: others were faster   the client waits again, in its old position
  *   a key changes, or is about to          the client that has waited for longest is next (turns.c)
  *
- * A plain client whose keys are in several slots does the same through the router, and has stand-ins in the queues of
- * their shards (shards/registrations.h).
+ * A non-cluster client whose keys are in several slots does the same through the router, and has proxy waiters in the
+ * queues of their shards (shards/registrations.h).
  *
- * Clients are served in the order in which they came. The leader keeps the line of the whole cluster
- * (remote_waiters.h), but who waits needs nothing of it, and so survives its loss. Loop thread only. */
+ * Clients are served in the order in which they came. The leader keeps the queue of the whole cluster
+ * (remote_waiters.h), but a blocked client does not depend on it, and so survives a failover. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_WAITING_BLOCK_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_WAITING_BLOCK_H
 
@@ -20,7 +20,7 @@ struct call;
 struct sessions;
 struct store_command;
 
-/* Commands that wait, and were asked to. */
+/* Executes a blocking command for which block_is_wanted holds. */
 void run_blocking(struct call *call);
 
 /* All clients of a node that wait for keys. */
@@ -28,12 +28,12 @@ struct blocks;
 
 /* NULL: out of memory. */
 struct blocks *blocks_new(struct sessions *sessions);
-/* Nobody waits any more. */
+/* Call after the last blocked client has left. */
 void blocks_free(struct blocks *blocks);
-/* The states of slots have changed. Clients whose keys have left try again, and so are told where they are. */
+/* Call when the states of slots have changed. Clients whose keys have left retry, and so are redirected. */
 void blocks_slots_changed(struct blocks *blocks);
 
-/* Does this call wait if there is nothing? False if it names no valid time: the store says so. */
+/* True if this command blocks when it finds no data. False if its timeout is invalid: the store reports that. */
 bool block_is_wanted(const struct store_command *command, const struct iovec *argv, unsigned argc);
 
 #endif

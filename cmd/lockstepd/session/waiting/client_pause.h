@@ -13,11 +13,11 @@ struct client_pause {
     uint64_t end_ms; /* scale of uv_now; 0: there is no pause */
     /* private */
     bool all;                     /* not only writes */
-    const struct session *passes; /* whose request is being routed, and has only scripts that do not write */
+    const struct session *passes; /* exempt while its request, with read-only scripts, is dispatched */
     struct timeout timeout;
 };
 
-/* True: the request waits, and is routed again after the pause. */
+/* True: the request is deferred, and is dispatched again after the pause. */
 bool client_pause_takes(struct session *session, struct client_request *request);
 
 #endif

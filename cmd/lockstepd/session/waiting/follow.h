@@ -4,7 +4,7 @@
  *   they are only in files                     another thread reads and searches them
  *   there are none, and the client waits       it is woken by the next change of any key, and searches again
  *   the time is over                           if keys outside of the prefix have changed, the client gets their
- *                                              revision, so that its place in the feed does not grow old
+ *                                              revision, so that its position in the feed does not grow old
  *
  * Each node answers from its own feed. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_WAITING_FOLLOW_H
@@ -16,9 +16,9 @@
 struct call;
 struct command_entry;
 
-/* Does XREAD name such a stream? */
+/* True if the command is an XREAD that names a `__feed__:` stream. */
 bool follow_is_wanted(const struct command_entry *entry, const struct iovec *argv, unsigned argc);
-/* XREAD: of a feed, or with BLOCK. */
+/* Executes an XREAD that reads a feed, or has BLOCK. */
 void run_xread(struct call *call);
 
 #endif

@@ -1,6 +1,6 @@
-/* Clients that wait for keys at other nodes than the leader. Their node tells the leader about them, so that one line
- * has all clients of the cluster, in the order in which they came. When it is the turn of one, the leader calls its
- * node, and the client tries to take something, as any client does.
+/* Clients that wait for keys at other nodes than the leader. Their node reports them to the leader, so that one queue
+ * has all clients of the cluster, in the order in which they came. When one is next, the leader sends its node a
+ * wake-up, and the client tries to take something, as any client does.
  *
  * All this only decides who tries next. The log decides who gets an element. So nothing is lost or taken twice if a
  * message is lost, or if two nodes think that they lead. Messages: waiter_message.h. Loop thread only. */
@@ -20,7 +20,7 @@ struct waiter;
 
 struct remote_waiters {
     /* private, but released by blocks_free */
-    struct buckets by_ticket; /* those of this node whom a leader knows, and those of other nodes whom this one calls */
+    struct buckets by_ticket; /* this node's waiters that a leader knows, and other nodes' that it wakes */
     size_t bytes;             /* of the clients of other nodes */
     bool stopped;
     struct {
@@ -33,14 +33,14 @@ void remote_waiters_stop(struct blocks *blocks);
 
 /* --- For clients of this node ------------------------------------------------------------------------------------- */
 
-/* The client has found nothing, and waits. Another node may lead: tell it. */
+/* Registers a client that has begun to block with the leader, if another node leads. */
 void remote_waiters_tell(struct waiter *waiter);
-/* A key has changed for which the client waits. True: the leader will say whose turn it is. */
+/* Call when a key changes for which the client waits. True: the leader decides who is next, so await its wake-up. */
 bool remote_waiters_expect_call(struct waiter *waiter);
-/* The client waits no longer. The leader is told whether it has got something (waiter.took). */
+/* Unregisters the client, and reports to the leader whether it has got an element (waiter.took). */
 void remote_waiters_leave(struct waiter *waiter);
 
-/* For how long a client that was called keeps its turn without an answer. */
+/* How long the leader waits for a node to answer a wake-up. */
 uint64_t remote_waiters_answer_ms(const struct waiter *waiter);
 
 /* --- Events ------------------------------------------------------------------------------------------------------- */
@@ -49,7 +49,7 @@ uint64_t remote_waiters_answer_ms(const struct waiter *waiter);
 bool remote_waiters_receive(struct blocks *blocks, struct group *group, uint64_t from, const void *frame, size_t len);
 /* The group's link to a node came up or went down. */
 void remote_waiters_linked(struct blocks *blocks, struct group *group, uint64_t node, bool connected);
-/* The leader or the term of some group may be another. */
+/* Call when the leader or the term of some group may have changed. */
 void remote_waiters_leaders_changed(struct blocks *blocks);
 
 #endif

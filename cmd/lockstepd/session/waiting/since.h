@@ -1,11 +1,11 @@
-/* CLIENT TRACKING ON ... SINCE: a client that comes back, perhaps to another node, continues its copies of keys.
+/* CLIENT TRACKING ON ... SINCE: a client that reconnects, perhaps to another node, keeps its cache.
  *
- *   SINCE POSITION   the client is told which keys have changed since, then gets its new position
- *   SINCE $          it has no copies yet, or was told of all changes on this connection: it gets the position of now
+ *   SINCE POSITION   the client gets invalidations for the changes since, then gets its new position
+ *   SINCE $          its cache is empty, or this connection has kept it current: it gets the current position
  *
- * The position comes when the node has told of everything that was acknowledged before the command. If the node lacks
- * older changes, the client is told that all keys may have changed. A position names the group that counted it, so the
- * ones from before a restore, or of a region that has given the keys away, are noticed. Loop thread only. */
+ * The position follows the invalidations for everything that was acknowledged before the command. If the node lacks
+ * older changes, it invalidates all keys. A position names the group that counted it, so the
+ * ones from before a restore, or of a region that has handed the keys over, are noticed. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_WAITING_SINCE_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_WAITING_SINCE_H
 
@@ -22,8 +22,7 @@ struct since_position {
 };
 /* "$", "REVISION" or "REVISION@GROUP". */
 bool since_parse(struct iovec text, struct since_position *position);
-/* Answer the command. The client has been told of all changes since it began. It wants to hear of keys with these
- * prefixes. */
+/* Answers the command, for the keys with these prefixes. Changes since the command began are already being sent. */
 void since_begin(struct call *call, const struct since_position *position, const struct iovec *prefixes, unsigned n);
 
 #endif

@@ -1,4 +1,4 @@
-/* Which group's feed has the changes under a prefix, and whether a client's place in it can be trusted. Loop thread
+/* Which group's feed has the changes under a prefix, and whether a client's position in it is valid. Loop thread
  * only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_WAITING_SOURCE_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_WAITING_SOURCE_H
@@ -10,13 +10,13 @@
 struct group;
 struct node;
 
-/* Do some keys of the prefix belong to another group? Each has revisions of its own. */
+/* True if some keys of the prefix belong to another group, which counts its own revisions. */
 bool source_is_divided(struct node *node, const struct group *group, struct iovec prefix);
 /* When the prefix came to the group, as a revision. Earlier changes are in the feed of the group that had it. */
 uint64_t source_came_at(struct group *group, struct iovec prefix);
-/* The node has started, and its copy may be old: it may not know yet that there is a feed, or who has the prefix. */
+/* True if the replica may lag after a start: it may not know yet that there is a feed, or who has the prefix. */
 bool source_is_loading(struct group *group);
-/* The place is from before the cluster was restored from a backup. `end` is the newest revision here. */
+/* True if the position is from before the cluster was restored from a backup. `end` is the newest revision here. */
 bool source_is_older(struct group *group, uint64_t place, uint64_t end);
 
 #endif

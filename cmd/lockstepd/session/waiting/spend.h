@@ -3,7 +3,7 @@
  *   the region's share is ample         the command is pipelined like any write, and never waits
  *   else                                it is executed alone, so that no later command can overtake a retry
  *   the share was too small             that try has recorded a demand, and the client waits
- *   this node's copy has the units      it tries again; also if the sum is too small now, or to renew the demand
+ *   this replica has     the units      it tries again; also if the sum is too small now, or to renew the demand
  *   the time is over                    it gets the reply of one last try
  *
  * Loop thread only. */
@@ -15,9 +15,9 @@
 struct client_request;
 struct session;
 
-/* Is it a decrement of a bounded counter, in the group of session.at? */
+/* True if the request decrements a bounded counter, in the group of session.at. */
 bool spend_may_wait(const struct session *session, const struct client_request *request);
-/* The request is about to be submitted to the group of session.at. True: it is answered later instead. */
+/* Call before submitting to the group of session.at. True: this module takes the request over, and answers later. */
 bool spend_takes(struct session *session, const struct client_request *request);
 
 #endif

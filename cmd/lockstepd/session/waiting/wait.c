@@ -126,8 +126,8 @@ void wait_input_ended(struct wait *wait)
     }
 }
 
-/* True: the connection closes when the client has read its earlier replies. Nothing must be taken for it. The socket is
- * polled, because one I/O thread may report a push before another reports an earlier hang-up. */
+/* True if a blocked client has hung up: nothing may be popped for it, and its connection closes after earlier replies.
+ * The socket is polled, because one I/O thread may report a push before another reports an earlier hang-up. */
 static bool close_if_left(struct wait *wait)
 {
     const bool is_left = wait->endless && is_between_tries(wait) &&
@@ -247,7 +247,7 @@ static bool has_moved(const struct wait *wait)
  * like a new one, and its time begins again. */
 static void forward_again(struct wait *wait)
 {
-    struct iovec *old = wait->argv, *argv = args_copy(old, wait->argc); /* some words may go with the wait */
+    struct iovec *old = wait->argv, *argv = args_copy(old, wait->argc); /* some arguments may be freed with the wait */
 
     if (argv == NULL) {
         wait_fail(wait, ERROR_NO_MEMORY);
@@ -255,7 +255,7 @@ static void forward_again(struct wait *wait)
     }
     wait->argv = argv;
     dispatch_again(wait);
-    free(old); /* `release` needs the names of the keys */
+    free(old); /* only now: `release` needs the names of the keys */
 }
 
 static void step_cb(struct step *step)
@@ -324,7 +324,7 @@ static void read_reply(struct session *s, struct reply_view *reply, void *reques
         s->wait->outcome =
             reply->first.kind == REPLY_ERROR ? legacy_error_outcome(outcome, reply->first.text) : EXEC_EXECUTED;
         if (outcome == EXEC_OTHER_SHARD && (!s->is_routed || s->remote != NULL)) {
-            s->wait->outcome = EXEC_SLOT_MOVES; /* this client takes no -MOVED */
+            s->wait->outcome = EXEC_SLOT_MOVES; /* this client can't follow -MOVED */
         }
         if (wait_refusal(s->wait->outcome) != NULL && s->wait->is_blocking &&
             uv_now(s->owner->loop) >= s->wait->deadline_ms) {
@@ -480,7 +480,7 @@ void wait_begin(struct wait *wait)
     if (wait->begin != NULL) {
         wait->begin(wait);
     }
-    if (s->wait != NULL && wait->answer != NULL) { /* else it may have ended */
+    if (s->wait != NULL && wait->answer != NULL) { /* `begin` may have ended the wait */
         try_answer(wait);
     }
 }

@@ -27,16 +27,16 @@ struct wait;
 enum wait_state {
     WAIT_QUEUED, /* after earlier requests of the session */
     WAIT_READY,  /* the first try, or the next step of a try, is scheduled */
-    WAIT_BUSY,   /* a try is under way. It may take something, so the connection stays open for the reply */
-    WAIT_PARKED, /* there was nothing */
+    WAIT_BUSY,   /* a try is in progress. It may pop data, so the connection stays open for the reply */
+    WAIT_PARKED, /* the last try found nothing; an event or the deadline starts the next */
     WAIT_DUE     /* another try is scheduled. It is dropped if the client has hung up */
 };
 
 /* What has happened since the try was scheduled. */
 enum wait_event {
     WAIT_NOTHING,
-    WAIT_EXPIRED, /* nothing, and the try comes only because the time is over */
-    WAIT_CHANGED  /* wait_wake: the try may have missed something */
+    WAIT_EXPIRED, /* no event: the try runs only because the deadline has passed */
+    WAIT_CHANGED  /* wait_wake was called: the try may have missed a change */
 };
 
 /* Gets the reply to wait_ask, borrowed until it returns. */
@@ -45,35 +45,35 @@ typedef void wait_reader(struct wait *wait, struct reply_view *reply);
 struct wait {
     /* public: set before session_wait; the deadline may change until `begin` returns. Each callback is optional. A
      * command without `begin`, `run` and `answer` does not wait for earlier requests. */
-    /* All earlier requests of the session have been answered, perhaps just now inside their group. May end the wait. */
+    /* Called once all earlier requests have been answered, perhaps from inside their group. May end the wait. */
     void (*begin)(struct wait *wait);
-    /* One try. It ends the wait, parks it, or starts something whose end does. */
+    /* Makes one try. It ends the wait, parks it, or starts a request whose completion does so. */
     void (*run)(struct wait *wait);
-    /* Holds `run` back until it returns true or the time is over. Asked after any event (watchers.h). */
+    /* Holds `run` back until it returns true or the deadline passes. Called after any event (watchers.h). */
     bool (*is_ready)(const struct wait *wait);
     /* Instead of `run`, if any event may bring the answer (watchers.h): write it and return true, or return false if
      * there is none yet. With `late` there must be one. */
     bool (*answer)(struct wait *wait, bool late);
     /* Called last, once: release everything that was begun, and the memory. */
     void (*release)(struct wait *wait);
-    /* The client's command, if it has no keys and its requests have other words. Its permission is checked again before
-     * `begin`, and when a request has waited. NULL: none. */
+    /* The client's command, if it has no keys and the wait submits other commands for it. Its permission is checked
+     * again before `begin`, and when a request has waited. NULL: none. */
     const char *command, *subcommand;
     uint64_t deadline_ms; /* scale of uv_now; WAIT_NO_DEADLINE */
     size_t bytes;         /* that count for the client's memory */
-    /* There may never be an answer. So the connection closes if the client can send nothing more: it may have gone. */
+    /* The wait may never end. So the connection is closed when its input ends, since the client may have gone. */
     bool endless;
     bool is_blocking; /* CLIENT UNBLOCK can end it */
-    /* The command still checks whether the client has to wait at all. So the client does not count as blocked yet. */
+    /* The client does not count as blocked: the wait is internal, or it is not known yet whether it must block. */
     bool looks;
     /* public */
     enum wait_event event;
     bool spans_shards; /* wait_ask goes to whichever shards own the keys, and is linearizable */
-    const char *error; /* the command is to end with it instead of another try: CLIENT UNBLOCK ERROR */
+    const char *error; /* replaces the next try, and ends the command: CLIENT UNBLOCK ERROR */
     /* public, read only */
     enum wait_state state;
     enum exec_outcome outcome; /* of the last wait_ask */
-    bool late;                 /* the time is over: this try is the last one */
+    bool late;                 /* the deadline has passed: this try is the last one */
     struct session *session;   /* NULL: see wait_init */
     struct iovec *argv;        /* see wait_new */
     unsigned argc;
@@ -85,7 +85,7 @@ struct wait {
     wait_reader *reader;
     size_t reply_begin;    /* in the output: set by wait_call; SIZE_MAX: nothing has been written */
     bool mute;             /* CLIENT REPLY OFF or SKIP */
-    const char *no_memory; /* the error for that, which depends on whether a question was a write */
+    const char *no_memory; /* the error if memory runs out: -UNKNOWN once a write was submitted */
 };
 
 static inline bool wait_has_begun(const struct wait *wait)
@@ -98,43 +98,42 @@ static inline bool wait_is_scheduled(const struct wait *wait)
     return wait->state == WAIT_READY || wait->state == WAIT_DUE;
 }
 
-/* Gives `size` zeroed bytes that begin with a wait. It has a copy of the words and no deadline, and its `release` is
- * wait_free. NULL: out of memory. */
+/* Gives `size` zeroed bytes that begin with a wait. It has a copy of the arguments and no deadline, and its `release`
+ * is wait_free. NULL: out of memory. */
 void *wait_new(struct session *session, size_t size, const struct iovec *argv, unsigned argc);
 void wait_free(struct wait *wait);
-/* The same for the command that is running. NULL: the error has been replied. */
+/* As wait_new, for the command that is running. NULL: the error has been replied. */
 void *wait_new_for(struct call *call, size_t size);
-/* Make it a command that is tried until there is something, for as long as its words say (store_block_time). If they
- * ask for no waiting, the client gets the reply of the first try that is not refused. So it does if they name no valid
- * time: then the result is the text of that error, else NULL. */
+/* Makes the wait a blocking command with the timeout in its arguments (store_block_time). If they ask for no blocking,
+ * or the timeout is invalid, the client gets the reply of the first try that is not refused. Returns the error text for
+ * an invalid timeout, else NULL. */
 const char *wait_as_asked(struct wait *wait, const struct store_command *command);
 /* Take over the answer of the command that is running: it writes nothing to call->out. Borrows `wait` until `release`.
  */
 void session_wait(struct session *session, struct wait *wait);
-/* For a client of another node, who has no session here: it begins parked, and only `run` is called. */
+/* Sets up a wait without a session, for a client of another node. It begins parked, and only `run` is called. */
 void wait_init(struct wait *wait, struct sessions *sessions);
-/* No try is due any more. */
+/* Cancels the wait's scheduled try, its timer and its watcher. */
 void wait_stop(struct wait *wait);
 
-/* Does the session's user still have the permission for wait.command, if there is one? True until the wait has begun.
- */
+/* True if the user still has the permission for wait.command, if there is none, or if the wait has not begun. */
 bool wait_is_permitted(const struct wait *wait);
 
 /* --- Tries -------------------------------------------------------------------------------------------------------- */
 
 /* Try in the next loop iteration. */
 void wait_go(struct wait *wait);
-/* If a try is due, it comes now: before what other clients send in this iteration. */
+/* Runs a scheduled try at once, before the requests that other clients send in this loop iteration. */
 void wait_go_now(struct wait *wait);
-/* Something has changed: try, or note it for the try that is under way. */
+/* Reports a change: schedules a try if the wait is parked, or else sets WAIT_CHANGED for the current try. */
 void wait_wake(struct wait *wait);
-/* There was nothing. Try again at once (`again`), or else when woken or at the deadline. */
+/* Parks the wait after a try has found nothing. It retries at once (`again`), or when woken or at the deadline. */
 void wait_park(struct wait *wait, bool again);
-/* The same, but try again after `ms` in any case. */
+/* As wait_park, but the wait retries after `ms` at the latest. */
 void wait_park_for(struct wait *wait, uint64_t ms, bool again);
-/* There was nothing, and nothing was missed: park without a deadline. */
+/* Parks the wait without setting a timer, after a try that has found nothing and missed no change. */
 void wait_rest(struct wait *wait);
-/* The request was refused, so nobody knows whether there is something. Park, but try again soon in any case. */
+/* Parks the wait after its request was refused. Whether there is data is unknown, so it retries soon in any case. */
 void wait_retry(struct wait *wait, bool again);
 
 /* A request that the session makes for the command, in the group `session.at`. */
@@ -147,38 +146,38 @@ struct wait_question {
     bool is_linearizable;                /* whatever the session's read mode is */
     struct exec_user user;               /* with an id: instead of the session's */
 };
-/* If memory is exhausted, now or for the reply, the wait ends with an error instead. */
+/* Submits a request for the command. If memory runs out, now or for the reply, the wait ends with an error. */
 void wait_ask(struct wait *wait, const struct wait_question *question);
-/* Is the reply an error that begins so? For errors of commands, such as WRONGTYPE; refusals are in wait.outcome. */
+/* True if the reply is an error with this prefix. For errors such as WRONGTYPE; refusals are in wait.outcome. */
 bool wait_reply_is(const struct reply_view *reply, const char *error);
-/* NULL, or a static text if the request was not executed, and may be later. */
+/* The static error text if the outcome means that the request was not executed, but a retry may succeed; else NULL. */
 const char *wait_refusal(enum exec_outcome outcome);
 
 /* --- Ends --------------------------------------------------------------------------------------------------------- */
 
-/* For writing the answer, in a callback or before wait_end. Borrowed until the next of these. */
+/* A call for writing the answer, in a callback or before wait_end. Borrowed until the next wait_call. */
 struct call wait_call(struct wait *wait);
 /* The answer has been written: releases the wait, and the session takes requests again. */
 void wait_end(struct wait *wait);
-/* The same with this answer. */
+/* As wait_end, after writing this error or reply as the answer. */
 void wait_fail(struct wait *wait, const char *error);
 void wait_pass_on(struct wait *wait, struct reply_view *reply);
-/* Have the node's command whose words the wait has write the answer, with call.is_last_try. */
+/* Runs the node command in wait.argv again, with call.is_last_try, so that it writes the answer. */
 void wait_run_again(struct wait *wait);
 
 /* CLIENT UNBLOCK: the command ends soon, as if its time were over or with an error. False: the client is not blocked.
  */
 bool session_unblock(struct session *session, bool with_error);
-/* Does the session wait for an answer? For INFO and CLIENT LIST. */
+/* True if the session counts as blocked, for INFO and CLIENT LIST. */
 bool session_is_blocked(const struct session *session);
 
 /* --- For session.c ------------------------------------------------------------------------------------------------ */
 
-/* The session's earlier requests have been answered. */
+/* Call when the session's earlier requests have been answered. */
 void wait_begin(struct wait *wait);
-/* The client can send nothing more. */
+/* Call when the client has closed its sending side. */
 void wait_input_ended(struct wait *wait);
-/* The connection closes. */
+/* Releases the wait without an answer, when the connection closes. */
 void wait_cancel(struct wait *wait);
 
 #endif

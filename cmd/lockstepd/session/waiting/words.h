@@ -1,4 +1,4 @@
-/* The syntax of blocking commands. The words are those of the waiter's wait. Pure. */
+/* Parses the arguments of blocking commands, which are in the waiter's wait. Pure. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_WAITING_WORDS_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_WAITING_WORDS_H
 
@@ -6,13 +6,13 @@
 
 /* Sets what the waiter waits for: its kind, its consumer group and CLAIM. */
 void words_find_kind(struct waiter *w, const struct store_command *command);
-/* A misspelt LEFT or COUNT is an error at once, so the first try is the command itself. Across shards that
- * would cost an idle worker a transaction, so the words are checked here. Most locks are free. */
+/* True if the first try must be the command itself, so that a misspelt LEFT or COUNT fails at once; also for locks,
+ * which are mostly free. Across shards that would cost a transaction, so the syntax is checked here instead. */
 bool words_need_first_try(const struct waiter *w, const struct store_command *command);
 
-/* A command with those keys alone that have the right type. */
+/* A blocking command, reduced to the keys that have the right type. */
 struct picked_words {
-    struct iovec *argv; /* the caller's, with room for wait.argc + waiter.n_keys words */
+    struct iovec *argv; /* the caller's, with capacity for wait.argc + waiter.n_keys arguments */
     unsigned argc;
     char n_keys[12];
 };

@@ -11,7 +11,7 @@
 #include "cmd/lockstepd/session/waiting/block.h"
 #include "consensus/plant.h"
 
-/* The signal is lost if the command is on its way to another node just then. */
+/* FORWARD_UNBLOCK is repeated at this interval, since it is lost while the command moves to another node. */
 #define UNBLOCK_AGAIN_MS 20u
 
 struct far_wait {
@@ -77,7 +77,7 @@ static bool send_words(struct far_wait *w, const struct store_request *in)
     return router_operation_add(&w->operation, &input, w->stage == FAR_SENT);
 }
 
-/* Until the reply, the client does not count as blocked. */
+/* Sends the probe that pins the ids of XREAD (positions.h). Until its reply, the client does not count as blocked. */
 static void send_probe(struct far_wait *w)
 {
     const struct store_request in = command_of(w);
@@ -100,7 +100,7 @@ static bool send_command(struct far_wait *w)
     return send_words(w, &in);
 }
 
-/* Only the remote session knows whether the command has taken something. So it ends the command in every case. */
+/* Only the remote session knows whether the command has taken an element, so even a timeout is left to it. */
 static void try_cb(struct wait *wait)
 {
     struct far_wait *w = (struct far_wait *)wait;
@@ -159,8 +159,8 @@ void forward_block_start(struct session *s, const struct store_request *in, stru
     w->command = in->command;
     w->stage = positions_count(in) > 0 && !PLANT(PLANT_DOLLAR_RESENT) ? FAR_UNPINNED : FAR_UNSENT;
     w->is_tracked = tracking_takes_next(s);
-    (void)wait_as_asked(&w->wait, in->command); /* valid: block_is_wanted */
-    w->wait.endless = false;                    /* forward_input_ended */
+    (void)wait_as_asked(&w->wait, in->command); /* block_is_wanted has validated the timeout */
+    w->wait.endless = false;                    /* forward_input_ended handles a client that has gone */
     w->wait.run = try_cb;
     w->operation.take = take_cb;
     session_wait(s, &w->wait);
@@ -205,7 +205,7 @@ void forward_block_for_tracking(struct call *call)
         conn_close(call->session->conn, "out of memory");
         return;
     }
-    (void)router_open_tunnels(&call->session->routing->queue, true); /* now: the next tick would take them for lost */
+    (void)router_open_tunnels(&call->session->routing->queue, true); /* now, or the next tick treats them as lost */
     w->operation.take = pinged_cb;
     w->wait.run = ping_cb;
     w->wait.looks = true;

@@ -25,7 +25,7 @@ static bool is_named(const struct client_request *r, const char *name)
     return strcmp(r->entry->name, name) == 0;
 }
 
-/* Does it leave the executor alone, and the remote sessions as they are? */
+/* True if the command uses no executor and changes no remote session, so it need not wait for earlier requests. */
 static bool needs_no_order(const struct session *s, const struct client_request *r)
 {
     static const char *const names[] = {"multi", "discard", "unwatch", "select", "ping", "echo"};
@@ -47,7 +47,7 @@ unsigned forward_slot_of(const struct session *s, const struct store_request *in
     return slot != STORE_NO_SLOT ? slot : seal_slot_for(s->at->executor, in);
 }
 
-/* A command of the store, outside of a transaction. */
+/* Sets `slot`, `is_forwarded` and `refusal` for a command of the store outside a transaction. */
 static void find_way(const struct session *s, struct client_request *r)
 {
     const struct store_request in = {.command = r->entry->row, .argv = r->argv, .argc = r->argc};
@@ -76,7 +76,7 @@ void forward_classify(const struct session *s, struct client_request *r)
     }
 }
 
-/* Requests from before the second shard have bypassed the router. So do the node's own commands. */
+/* The router can't order what bypasses it: requests from before the second shard, and the node's own commands. */
 bool forward_must_wait(const struct session *s, const struct client_request *r)
 {
     const unsigned n_routed = submit_count_routed(s);
@@ -163,7 +163,7 @@ static void client_tick(const struct forwarding *all, struct session *s)
 
 /* --- The module --------------------------------------------------------------------------------------------------- */
 
-/* Keys leave without events, and later changes of them are not in this node's copy. */
+/* When slots leave this shard, invalidates all tracked keys: they leave without events, and change elsewhere later. */
 static void follow_own_slots(struct forwarding *all, const struct store *store, struct slot_set *away)
 {
     const bool has_table = store_is_sharded(store);
@@ -180,7 +180,7 @@ static void follow_own_slots(struct forwarding *all, const struct store *store, 
     }
 }
 
-/* Only a group with slots can be sure that its shard has not been retired. */
+/* A group without slots needs a lease, since only one with slots can be sure that its shard has not been retired. */
 static void renew_leases(struct forwarding *all)
 {
     struct shards *shards = all->sessions->shards;
@@ -221,7 +221,7 @@ static void changed_cb(void *ctx)
         follow_maps(all);
     }
     for (struct session *s = is_on != was_on ? sessions_first(sessions) : NULL; s != NULL; s = sessions_next(s)) {
-        if (s->tracking != NULL && !s->is_routed) { /* it hears of changes in another way from now on */
+        if (s->tracking != NULL && !s->is_routed) { /* its invalidations have another source from now on */
             tracking_tell_all(s);
         }
         if (is_on && tracking_is_bcast(s) && !s->is_routed && submit_queue(s) == NULL) {

@@ -1,6 +1,6 @@
-/* Plain clients of a sharded cluster: those of `port`. The router takes each request to the shard of its keys. The
- * client's session keeps all state: its user and settings, queued commands, and watched revisions. So a remote session
- * can be replaced at any time. Loop thread only.
+/* Serves the non-cluster clients (`port`) of a sharded cluster. The router takes each request to the shard of its keys.
+ * The client's session keeps all state: its user and settings, queued commands, and watched revisions. So a remote
+ * session can be replaced at any time. Loop thread only.
  *
  *   forward    which requests are forwarded; how the sessions follow the shards
  *   block      commands that may wait for keys, or for remote sessions
@@ -16,7 +16,7 @@
 
 struct sessions;
 
-/* Of one node. */
+/* The forwarding state of one node. */
 struct forwarding {
     /* public, read only */
     struct router *router;
@@ -27,32 +27,31 @@ struct forwarding {
     struct sessions *sessions;
     struct shards_module modules[CONFIG_GROUPS_MAX];
     uint64_t ticks;
-    bool lacks_owners;      /* the router had no memory for them */
-    struct slot_set away[]; /* by node_number_of: slots that this node's copy does not own */
+    bool lacks_owners;      /* router_follow_owners ran out of memory, and must be retried */
+    struct slot_set away[]; /* by node_number_of: slots that this node's replica does not own */
 };
 
-/* Sets sessions.forwarding, which the shards free. False: out of memory. */
+/* Sets sessions.forwarding, which the node's shards module frees. False: out of memory. */
 bool forward_attach(struct sessions *sessions);
 
-/* Is this a plain client of several shards, whose requests may use any slots? */
+/* True if this is a non-cluster client of several shards, and one request may use several slots. */
 bool forward_spans(const struct session *session);
 /* For a valid request, if session_forwards holds or session.routing is set. Sets `is_forwarded`, `slot` and `refusal`.
  */
 void forward_classify(const struct session *session, struct client_request *request);
-/* Afterwards: must the request wait until the earlier ones have ended? The router orders only what passes through it.
- */
+/* After forward_classify: true if the request must wait for earlier ones, since the router can't order them. */
 bool forward_must_wait(const struct session *session, const struct client_request *request);
-/* store_request_slot. Messages leave through another shard from the start of this shard's removal. */
+/* As store_request_slot. A request that may publish gets another shard's slot while this one is being removed. */
 unsigned forward_slot_of(const struct session *session, const struct store_request *request);
 /* Execute a request with `is_forwarded`. An error is written to `out`; the reply comes later. */
 void forward_command(struct session *session, const struct client_request *request, bool needs_session,
                      struct resp_buffer *out);
 
-/* The options of CLIENT TRACKING are others now. The session has no request in a tunnel. */
+/* Call after the options of CLIENT TRACKING have changed. The session must have no request in a tunnel. */
 void forward_tracking_changed(struct session *session);
-/* CLIENT TRACKING ON has set its options, which the remote sessions need. */
+/* Passes the options of CLIENT TRACKING ON to the client's remote sessions. */
 void forward_tracking_on(struct session *session, bool was_on);
-/* The client can send nothing more. */
+/* Notifies a blocked remote session that the client has closed its sending side. */
 void forward_input_ended(struct session *session);
 
 #endif

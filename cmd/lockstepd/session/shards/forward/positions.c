@@ -50,7 +50,7 @@ struct iovec *positions_probe(const struct store_request *in, unsigned *argc)
 struct tails {
     struct reply_reader reader;
     bool is_map; /* RESP3 */
-    size_t left; /* with the current one */
+    size_t left; /* streams left, including the current one */
     struct iovec key, id;
 };
 
@@ -89,7 +89,7 @@ static bool take_tail(struct tails *t)
     return true;
 }
 
-/* All later entries of an empty stream are new. With an entry, `+` stays: the command won't block. */
+/* Replaces `$` by the stream's last id, and `$` or `+` of an empty stream by 0-0. Any other `+` won't block. */
 static bool pin(struct iovec *argv, unsigned argc, const struct reply_record *record)
 {
     unsigned n_keys = 0;
@@ -122,7 +122,7 @@ struct iovec *positions_pin(const struct store_request *in, struct iovec reply)
 
     reply_record_init(&record);
     if (argv != NULL && render_read(&record, reply.iov_base, reply.iov_len) && pin(argv, in->argc, &record)) {
-        pinned = args_copy(argv, in->argc); /* the ids are in the record */
+        pinned = args_copy(argv, in->argc); /* the ids point into the record */
     }
     reply_record_fini(&record);
     free(argv);

@@ -1,5 +1,5 @@
 /* The ids `$` and `+` of a blocking XREAD mean something else each time that the command is sent. So the client's node
- * pins them first: a *probe* reads the last entry of these streams, and ids take their places. The probe is an XREAD,
+ * pins them first: a *probe* reads the last entry of these streams, and ids replace them. The probe is an XREAD,
  * too, so it needs no further permission. Pure. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_SHARDS_FORWARD_POSITIONS_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_SHARDS_FORWARD_POSITIONS_H
@@ -8,10 +8,10 @@
 
 /* The number of such ids in a command; 0 unless it is XREAD. */
 unsigned positions_count(const struct store_request *command);
-/* Gives the probe's words, for free(). They borrow the command's. NULL: out of memory. */
+/* Gives the probe's arguments, for free(). They borrow the command's. NULL: out of memory. */
 struct iovec *positions_probe(const struct store_request *command, unsigned *argc);
-/* Gives a copy of the command's words with pinned ids, for free(). `reply` is that of the probe, as RESP. NULL: it is
- * malformed, or memory is exhausted. */
+/* Gives a copy of the command's arguments with pinned ids, for free(). `reply` is that of the probe, as RESP. NULL: it
+ * is malformed, or memory is exhausted. */
 struct iovec *positions_pin(const struct store_request *command, struct iovec reply);
 
 #endif

@@ -25,7 +25,7 @@
 
 #define REMOTES_MAX ((size_t)256 * 1024)
 #define MESSAGES_AT_ONCE 128u
-#define REPORTS_PART 16u /* of the client's output limit */
+#define REPORTS_PART 16u /* reports may fill 1/REPORTS_PART of the client's output limit */
 #define FEW_WORDS 16u
 
 struct remote {
@@ -35,13 +35,13 @@ struct remote {
     struct session *session; /* NULL before FORWARD_OPEN */
     struct stand_in *stand_in;
     struct store_tag tag;
-    struct list link;      /* in all->ending: it takes no further request ... */
-    struct tunnel_end end; /* ... and this is why */
+    struct list link;      /* in all->ending, once it accepts no further request */
+    struct tunnel_end end; /* why it is ending */
     uint8_t protocol, reach;
     enum exec_outcome outcome; /* for the next reply in the connection's output */
     bool is_declining;         /* it has declined the last request */
-    struct resp_buffer own;    /* remote_place */
-    struct resp_buffer held;   /* legacy_reply_write */
+    struct resp_buffer own;    /* the buffer of remote_place */
+    struct resp_buffer held;   /* declined replies that legacy_reply_write holds back */
     struct phase_reports phases;
 };
 
@@ -56,7 +56,7 @@ static bool is_dropped(const struct remote *r)
     return is_ending(r) && r->end.reason < TUNNEL_CLOSED;
 }
 
-/* The first reason stands, unless bytes are lost. */
+/* Marks the session as ending. The first reason is kept, unless a later one says that bytes are lost. */
 static void end_soon(struct remote *r, enum tunnel_reason reason)
 {
     if (!is_ending(r) || (reason < TUNNEL_CLOSED && r->end.reason >= TUNNEL_CLOSED)) {
@@ -116,7 +116,7 @@ void remote_flush(struct remote *r)
     }
 }
 
-/* Reads from memory and commands that have waited reply without a request. With one, the output may be half written. */
+/* Flushes replies made without an executor request, as of reads from memory. A pending one may be half written. */
 static void flush_if_idle(struct remote *r)
 {
     if (r->session != NULL && (r->session->replies.n_pending == 0 || r->carrier.output.failed)) {
@@ -211,7 +211,7 @@ bool remote_has_stand_in(const struct remote *r)
     return r->stand_in != NULL;
 }
 
-/* Merge keys are served without the first group, whose log may be replayed only when a cut heals. */
+/* True if this node can serve tunnels. Merge keys don't need the first group, which may load only after a partition. */
 static bool is_fit(const struct sessions *owner)
 {
     return !executor_is_draining(owner->executor) &&
@@ -230,7 +230,7 @@ bool remotes_are_fit(void *all, struct group *group)
     return is_fit(((struct remotes *)all)->sessions) && is_served(group);
 }
 
-/* Without a name it is the first one. NULL: this node does not have it. */
+/* The group that a request names; an empty name means the first group. NULL: this node does not have it. */
 static struct group *group_named(struct node *node, const struct forward_head *head)
 {
     for (unsigned i = 0; i < node_groups(node); i++) {
@@ -260,8 +260,8 @@ static bool enter_group(struct remote *r, const struct forward_head *head)
     return part != NULL;
 }
 
-/* The client's node has checked the password, but perhaps by old users. False: there is no such user here, or the
- * password is not the user's. */
+/* Applies the request's user and settings. The client's node may have checked the password against outdated users.
+ * False: there is no such user here, or the password is not the user's. */
 static bool take_settings(struct session *s, const struct forward_head *head)
 {
     if (s->user->id != head->user || !s->is_trusted) {
@@ -293,7 +293,7 @@ static bool take_settings(struct session *s, const struct forward_head *head)
     return true;
 }
 
-/* Commands that the client's node has made are checked as those that the client has sent. */
+/* Checks the ACL. Internal commands that the client's node has made count as the client command that they serve. */
 static bool is_allowed(const struct session *s, const struct iovec *argv, unsigned argc)
 {
     if (s->user->allows_all) {
@@ -307,7 +307,7 @@ static bool is_allowed(const struct session *s, const struct iovec *argv, unsign
            rights_allow(s, entry, argv, argc);
 }
 
-/* The client's node has allowed the request, so one of the two has old users. A follower leaves it to the leader. */
+/* Denies a request that the client's node allowed: one of them has old users. A follower leaves it to the leader. */
 static void forbid(struct remote *r)
 {
     if (replica_is_leader(group_replica(r->session->first.group))) {
@@ -317,7 +317,7 @@ static void forbid(struct remote *r)
     }
 }
 
-/* This node's copy won't show changes of other shards' keys. So the client must not keep what the coordinator reads. */
+/* Invalidates what the coordinator reads for a tracking client: this replica won't see other shards' changes. */
 static void disown_reads(const struct remote *r, const struct forward_head *head, const struct store_request *in)
 {
     if (r->reach == EXEC_REACH_CLUSTER && (head->flags & FORWARD_TRACKS) != 0 && !PLANT(PLANT_BATCH_UNTRACKED)) {
@@ -498,7 +498,7 @@ static bool takes_requests(const struct remote *r)
     return r->session == NULL || (r->session->paused == 0 && conn_backlog(r->session->conn) <= EXEC_BACKLOG_BYTES);
 }
 
-/* True: more is left. */
+/* Handles a limited number of messages. True: more are waiting. */
 static bool take_messages(struct remote *r)
 {
     for (unsigned n = 0; !is_ending(r); n++) {
@@ -541,7 +541,7 @@ static void remote_free(struct remote *r)
     free(r);
 }
 
-/* A blocked client without a request under way has taken nothing. */
+/* True if closing the session loses no reply. A blocked client without a request in progress has taken nothing. */
 static bool is_quiet(const struct remote *r)
 {
     const struct session *s = r->session;
@@ -549,7 +549,7 @@ static bool is_quiet(const struct remote *r)
     return s == NULL || (s->replies.n_pending == 0 && (s->wait == NULL || s->wait->endless));
 }
 
-/* May evict this session, or others. */
+/* Updates the session's share of client memory. May evict this session, or others. */
 static void count_memory(struct remote *r)
 {
     if (r->session != NULL && !PLANT(PLANT_REMOTE_UNCOUNTED)) {
@@ -576,7 +576,7 @@ static bool work_cb(void *ctx)
     if (!is_fit(r->all->sessions)) {
         end_soon(r, TUNNEL_UNFIT);
     }
-    if (r->carrier.unsent_bytes > tunnel_unsent(r->tunnel)) { /* reads may have waited for that */
+    if (r->carrier.unsent_bytes > tunnel_unsent(r->tunnel)) { /* reads may be waiting for output space */
         r->carrier.unsent_bytes = tunnel_unsent(r->tunnel);
         executor_check_room(r->session != NULL ? r->session->at->executor : r->all->sessions->executor);
     }
@@ -626,7 +626,7 @@ bool remotes_accept(void *ctx, struct tunnel *tunnel)
     return true;
 }
 
-/* A wait may have become endless without any output. */
+/* Rechecks the ending sessions: a command may have begun to block, which produces no output that would wake them. */
 void remotes_tick(struct remotes *all)
 {
     for (struct list *l = all->ending.next; l != &all->ending; l = l->next) {

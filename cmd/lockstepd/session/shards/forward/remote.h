@@ -21,7 +21,7 @@ struct remotes {
     size_t n;
     /* private */
     struct sessions *sessions;
-    struct list ending; /* they wait until what they have begun is answered */
+    struct list ending; /* sessions that wait for their last replies before closing */
     struct store_request_reader reader;
 };
 
@@ -34,30 +34,30 @@ bool remotes_accept(void *remotes, struct tunnel *tunnel);
 /* Call it every 100 ms or so. */
 void remotes_tick(struct remotes *remotes);
 
-/* For crowd.c: drop the unsent replies now, and have the client's node disconnect the client. */
+/* Evicts the client (crowd.c): drops the unsent replies now, and has the client's node disconnect it. */
 void remote_evict(struct remote *remote);
-/* For replies.c: the tag of the request that the session has taken last. All tries of a command that waits have it. */
+/* For replies.c: the tag of the session's latest request. All tries of a blocking command share it. */
 const struct store_tag *remote_tag(const struct remote *remote);
-/* The same for its enum exec_reach. */
+/* The enum exec_reach of the session's latest request. */
 uint8_t remote_reach(const struct remote *remote);
-/* True if it holds the position of a blocked client (waiting/shards/stand_in.h). */
+/* True if the session has a proxy waiter for a blocked client (waiting/shards/stand_in.h). */
 bool remote_has_stand_in(const struct remote *remote);
 /* For exec_owner.report. Reports are dropped while the tunnel is congested. */
 void remote_report(struct remote *remote, struct iovec report);
-/* For wait.c: the client counts as blocked from now on. */
+/* For wait.c: reports to the client's node that the command has begun to block. */
 void remote_blocked(struct remote *remote);
-/* For push.c: tracked keys have changed. */
+/* For push.c: sends an invalidation of tracked keys to the client's node. */
 void remote_invalidate(struct remote *remote, struct iovec keys);
 
 /* --- For replies.c: each reply gets a header ---------------------------------------------------------------------- */
 
-/* A request has ended. Call remote_flush when its reply, if it gives the client one, is in the connection's output. */
+/* Notes the outcome of a request. Call remote_flush once its reply, if any, is in the connection's output. */
 void remote_request_ended(struct remote *remote, enum exec_outcome outcome);
 void remote_flush(struct remote *remote);
 /* As replies_place and replies_written. */
 struct resp_buffer *remote_place(struct remote *remote);
 void remote_written(struct remote *remote);
-/* What was written at replies_next is due. */
+/* Sends replies that were written at replies_next, now that the earlier requests have been answered. */
 void remote_release(struct remote *remote, struct iovec replies);
 
 #endif

@@ -2,8 +2,8 @@
 
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 
-/* A command that makes its own requests finds its shard by itself. Of a tracking client it is not known any more which
- * reads count. */
+/* True if the router can take the part's requests over. Not for a wait, which finds its shard by itself, nor for a
+ * tracking client, since it is no longer known which of its reads are tracked. */
 static bool can_reroute(const struct session_part *part)
 {
     const struct session *s = part->session;
@@ -26,7 +26,7 @@ bool strays_keep(const struct session_part *part)
     return keeps;
 }
 
-/* The client may have changed its settings since. A request without keys goes to this node's executor again. */
+/* The client's settings may have changed, so use those of the request. A request without keys stays at this node. */
 static struct router_input input_of(const struct session_part *part, const struct exec_taken *taken)
 {
     const struct store_request *in = &taken->reader.request;
@@ -44,7 +44,7 @@ static struct router_input input_of(const struct session_part *part, const struc
     return input;
 }
 
-/* With regions they have passed through the router already, with ROUTER_HERE. */
+/* Moves the part's requests from the executor to the router. With regions it has them already, with ROUTER_HERE. */
 static void reroute(struct session_part *part)
 {
     struct session *s = part->session;

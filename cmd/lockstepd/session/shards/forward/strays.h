@@ -1,6 +1,5 @@
-/* A node of the first shard that starts, or lags, may take requests before it knows of other shards. These *strays*
- * went straight to its executor. If their keys turn out to be elsewhere, the router takes them over. Loop thread only.
- */
+/* A node of the first shard that starts or lags may accept requests before it knows of other shards. These go straight
+ * to its executor. If they turn out to be *misrouted*, the router takes them over. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_SHARDS_FORWARD_STRAYS_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_SHARDS_FORWARD_STRAYS_H
 
@@ -9,7 +8,7 @@
 struct session_part;
 struct sessions;
 
-/* The executor has a request of this session for another shard. True: park it until strays_reroute. */
+/* Call when the executor finds a request of this session misrouted. True: it parks it until strays_reroute. */
 bool strays_keep(const struct session_part *part);
 /* Call it every 100 ms or so. */
 void strays_reroute(struct sessions *sessions);

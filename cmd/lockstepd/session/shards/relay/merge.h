@@ -8,11 +8,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Ticks without progress, after which messages count as lost: if some node is further on, and if none is. */
+/* Ticks without progress until messages count as lost: if some node is ahead of the merged stream, and if none is. */
 #define RELAY_BEHIND_TICKS 20u
 #define RELAY_SILENT_TICKS 100u
 
-/* A place in a shard's log, the same on all its nodes. All zero: before the first message. */
+/* A position in a shard's log, the same on all its nodes. All zero: before the first message. */
 struct relay_position {
     uint64_t index, ordinal;
 };
@@ -25,19 +25,19 @@ static inline bool relay_is_before(struct relay_position a, struct relay_positio
 /* All zero at first. */
 struct relay_merge {
     /* private */
-    struct relay_position covered; /* all messages up to here were delivered, or were for nobody */
-    struct relay_position newest;  /* that any frame has named */
+    struct relay_position covered; /* all messages up to here were delivered, or had no subscriber */
+    struct relay_position newest;  /* the highest position that any frame has named */
     bool is_heard;                 /* a frame has confirmed `covered` since the subscribers came */
     unsigned ticks;
 };
 
 /* A frame for the span after `after`, up to and including `last`. True: deliver its message, if it has one. */
 bool relay_merge_take(struct relay_merge *merge, struct relay_position after, struct relay_position last);
-/* The same while nobody expects messages: all up to `last` are given up. */
+/* As relay_merge_take while there is no subscriber: skips all messages up to `last`. */
 void relay_merge_skip(struct relay_merge *merge, struct relay_position last);
 /* True if no message is missing before the newest position that any frame has named. */
 bool relay_merge_is_whole(const struct relay_merge *merge);
-/* Call it every 100 ms or so while somebody expects messages. True: some may be lost, so the subscribers must go. A
+/* Call every 100 ms or so while there are subscribers. True: messages may be lost, so disconnect the subscribers. A
  * shard that stays silent causes that once, and once more when it is back. */
 bool relay_merge_tick(struct relay_merge *merge);
 

@@ -13,12 +13,12 @@ struct census;
 struct sessions;
 
 #define RELAY_VERSION 1u
-/* The shard is being removed, and its log has no message after this mark. */
+/* Flag of a RELAY_MARK: the shard is being removed, and its log has no later message. */
 #define RELAY_SEALED 1u
 
 enum relay_type {
-    RELAY_CENSUS = 1, /* a frame of the census follows */
-    RELAY_ASK,        /* send messages, and a mark now */
+    RELAY_CENSUS = 1, /* a frame of subscriber counts follows */
+    RELAY_ASK,        /* asks for messages from now on, and for a RELAY_MARK at once */
     RELAY_STOP,
     RELAY_MARK,   /* a span without a message */
     RELAY_MESSAGE /* the channel and the text follow */
@@ -43,7 +43,7 @@ static inline struct relay_head relay_head_of(enum relay_type type)
 /* The body follows the head. False: the frame is malformed. */
 bool relay_head_read(const uint8_t *frame, size_t len, struct relay_head *head);
 
-/* To one node. Embedded by the owner, with an initialised link. */
+/* The stream of messages to one node of another shard. Embedded by the owner, with an initialised link. */
 struct relay_stream {
     /* public */
     struct shard_peer to;
@@ -52,8 +52,8 @@ struct relay_stream {
     struct list link; /* in relay_source.streams while it is open */
     uint64_t question;
     struct relay_position after; /* of the next span */
-    bool has_topics;             /* the census had all topics of the node ... */
-    uint64_t losses;             /* ... when census_losses was this */
+    bool has_topics;             /* the subscriber counts had all topics of the node */
+    uint64_t losses;             /* census_losses when `has_topics` was set */
     bool is_matched;             /* by the message that is being sent */
     unsigned idle_ticks;
 };
@@ -76,14 +76,14 @@ struct relay_source {
     bool listens;
     bool is_sealed;               /* as of the last tick */
     bool has_skipped;             /* a snapshot has replaced entries since `newest` */
-    uint64_t index, n_changes;    /* the last entry that has changed something, and how often so far */
+    uint64_t index, n_changes;    /* the last entry that changed something, and its changes so far */
     struct relay_position newest; /* no message has come since */
-    unsigned newcomer_ticks;      /* left, for which this node of a new shard listens although nobody asks */
+    unsigned newcomer_ticks;      /* remaining ticks in which a new shard's node listens unasked */
     struct list streams;
 };
 
 void relay_source_init(struct relay_source *source, struct sessions *sessions, struct shards *shards);
-/* A RELAY_ASK. Opens the stream, unless this node can't serve it yet. */
+/* Handles a RELAY_ASK: opens the stream, unless this node can't serve it yet. */
 void relay_source_ask(struct relay_source *source, struct relay_stream *stream, const struct relay_head *ask);
 /* Does nothing if it is not open. */
 void relay_stream_close(struct relay_stream *stream);

@@ -4,18 +4,18 @@
 
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 
-/* Subrequests of a run, without those that validate. */
+/* The most subrequests that one run may have, not counting those that validate it. */
 #define RUN_PARTS_MAX (ROUTER_SUBREQUESTS_MAX - STORE_SHARDS_MAX)
 
-/* What a request may still be part of. Each failure narrows that. */
+/* The kinds of run in which a request may still take part. Each failure narrows the choice. */
 enum staged_company { STAGED_ANY_RUN, STAGED_OWN_RUN, STAGED_NO_RUN };
 
 struct staged {
     struct list link;
     struct exec_request *request;
-    struct router_input input;          /* `in` points to ... */
-    struct store_request_reader reader; /* ... the request in here, which borrows ... */
-    void *copy;                         /* ... these words, or this record of a transaction */
+    struct router_input input;          /* `in` points into `reader` */
+    struct store_request_reader reader; /* the decoded request, which borrows `copy` */
+    void *copy;                         /* the arguments, or the record of a transaction */
     size_t bytes;
     enum staged_company company;
     unsigned n_failures; /* of runs of its own */
@@ -33,15 +33,15 @@ static inline struct router *staging_router(const struct staging *st)
 
 /* Ends the oldest request, which is part of the run. The run ends with its last request. */
 void staging_answer(struct staging *st, enum exec_outcome outcome, struct iovec reply);
-/* The run ends, and what is left of it has had no effect. */
+/* Abandons the run. Its remaining requests have had no effect. */
 void staging_fall_back(struct staging *st);
 
-/* At most so many subrequests read for the request, by the present owners of slots. 0: it can't be validated. */
+/* An upper bound on the subrequests that read for the request, by current slot owners. 0: it can't be validated. */
 unsigned validated_parts(const struct staging *st, const struct router_input *input);
 void validated_start(struct staging *st);
 void validated_free(struct staging *st);
 
-/* The same for a batch: 1 or 0. */
+/* The subrequests that the request adds to a batch: 1, or 0 if it can't be batched. */
 unsigned batched_parts(const struct staging *st, const struct router_input *input);
 void batched_start(struct staging *st);
 

@@ -1,7 +1,7 @@
-/* Holds a plain client's requests back from the router for one loop iteration, so that adjacent ones can be executed
- * together. In the router each change of shard would cost a round trip. Loop thread only.
+/* Holds a non-cluster client's requests back from the router for one loop iteration, so that adjacent ones can be
+ * executed together. In the router each change of shard would cost a round trip. Loop thread only.
  *
- *   staging    which requests are held, and how they are cut into *runs*
+ *   staging    which requests are held, and how they are split into *runs*
  *   validated  a run of reads: two round trips, without the coordinator
  *   batched    a run with writes, under `pipeline-order batch`: one transaction
  *
@@ -26,7 +26,7 @@ struct staging {
     unsigned last_shard; /* of the last request that was not held */
     struct step step;
     bool has_grown;     /* since the last step */
-    unsigned n_running; /* the first so many requests are the run; 0: there is none */
+    unsigned n_running; /* the run is this many of the oldest requests; 0: there is none */
     struct router_operation operation;
     struct validated *validated;
 };
@@ -36,7 +36,7 @@ void staging_init(struct staging *staging, struct session *session);
 void staging_fini(struct staging *staging);
 /* As router_reserve. */
 bool staging_reserve(struct staging *staging);
-/* As router_submit. False: the caller gives the request to the router. */
+/* As router_submit, if the request is to be held back. False: the caller submits it to the router. */
 bool staging_takes(struct staging *staging, struct exec_request *request, const struct router_input *input);
 
 #endif

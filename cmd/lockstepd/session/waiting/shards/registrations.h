@@ -1,12 +1,12 @@
 /* The registrations of one blocked client whose keys may be in any shards: one for each shard that owns some of them.
- * Each is a detached operation, whose tunnel holds a stand-in (stand_in.h). They only decide when the client tries, so
- * no element depends on them. Loop thread only. */
+ * Each is a detached operation, whose tunnel holds a proxy waiter (stand_in.h). They only decide when the client tries,
+ * so no element depends on them. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_WAITING_SHARDS_REGISTRATIONS_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_WAITING_SHARDS_REGISTRATIONS_H
 
 #include "cmd/lockstepd/session/waiting/waiter.h"
 
-/* The client has found nothing, and is about to park. Registers wherever no registration is pending. A call sets
+/* The client has found nothing, and is about to park. Registers wherever no registration is pending. A wake-up sets
  * waiter.found, and schedules a try; so does a failure, without `found`. Both are dropped unless the client is parked,
  * since the next renewal checks the keys again. Borrows `waiter` until registrations_end. False: some are missing,
  * because memory is exhausted or the node stops. */

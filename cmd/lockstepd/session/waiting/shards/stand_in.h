@@ -1,12 +1,11 @@
-/* A *stand-in* holds the position of a blocked client in one shard's queues (waiter.h), and takes nothing. It belongs
- * to a remote session. The client's node drives it (registrations.h) with two requests, whose format is in
+/* A *proxy waiter* holds the position of a blocked client in one shard's queues (waiter.h), and takes nothing. It
+ * belongs to a remote session. The client's node drives it (registrations.h) with two requests, whose format is in
  * docs/internals/FORMATS.md. Loop thread only.
  *
- *   register  Enter the queues, or keep the position. The reply comes when it is the client's turn.
+ *   register  Enter the queues, or keep the position. The reply comes when the client is next.
  *   settle    The reply comes when this node has applied the client's last try.
  *
- * A stand-in leaves with its session, or if it is called and does not register again in time. Either passes its turn
- * on. */
+ * It leaves with its session, or if it is woken and does not register again in time. Then the next waiter is woken. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_WAITING_SHARDS_STAND_IN_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_WAITING_SHARDS_STAND_IN_H
 
@@ -16,11 +15,11 @@
 struct session;
 struct stand_in;
 
-/* The first word of both requests, and the only one of `settle`. Clients can't send it. */
+/* The command name of both requests; `settle` has no further argument. Clients can't send it. */
 #define STAND_IN_COMMAND "lockstep.await"
-/* Words of `register`. Each key is followed by the id after which XREAD reads, or else by an empty word. */
+/* Arguments of `register`. Each key is followed by the id after which XREAD reads, or else by an empty string. */
 enum { STAND_IN_HEAD = 1, STAND_IN_CONSUMERS, STAND_IN_KEYS };
-/* The reply to `register`. After any other, the client's node checks the keys and their owners again. */
+/* The wake-up: the reply to `register`. After any other, the client's node checks the keys and their owners again. */
 #define STAND_IN_CALL ":1\r\n"
 
 /* As in struct waiter. */
@@ -30,7 +29,7 @@ struct stand_in_head {
     uint8_t unused[5];
 };
 
-/* Executes either request. `*holder` is the session's stand-in or NULL, and is borrowed until stand_in_free. */
+/* Executes either request. `*holder` is the session's proxy waiter or NULL, and is borrowed until stand_in_free. */
 void stand_in_serve(struct stand_in **holder, struct session *session, const struct iovec *words, unsigned n);
 /* Before the session closes. Takes NULL, too. */
 void stand_in_free(struct stand_in *stand_in);
