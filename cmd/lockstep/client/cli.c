@@ -232,7 +232,7 @@ static void completion_load(struct cli *cli)
     }
     connection_limit(cli->connection, CONNECT_TIMEOUT_MS, CONNECTION_ANSWER_BYTES);
     if (!connection_send(cli->connection, 1, words, NULL) || !connection_read(cli->connection, &data, &len)) {
-        cli_disconnect(cli); /* a late answer would be taken for that of the next command */
+        cli_disconnect(cli); /* a late reply would be mistaken for the next command's */
         return;
     }
     connection_limit(cli->connection, cli->timeout_ms, SIZE_MAX);
@@ -366,7 +366,7 @@ static int cli_interactive(struct cli *cli)
     return EXIT_OK;
 }
 
-/* Judges the input by its first line. With CR as the line end, all commands would become arguments of the first. */
+/* Checks the first line of the input. With CR as the line end, all commands would become arguments of the first. */
 static const char *input_problem(const char *line, size_t len)
 {
     const size_t first_len = strcspn(line, "\r");

@@ -22,7 +22,7 @@ struct connection {
     struct tls_keys *keys; /* NULL, as is `tls`: without TLS */
     struct tls_client *tls;
     struct resp_scan_stream skip;
-    char *data; /* bytes received; those from reply_end on are not looked at yet */
+    char *data; /* bytes received; those from reply_end on are not scanned yet */
     size_t capacity, received, reply_end;
     unsigned answer_ms; /* 0: no limits */
     size_t bytes_max;
@@ -66,8 +66,8 @@ void connection_login_failure(const char *reply, size_t len, char error[CONNECTI
              len < 150 ? (int)len : 150, reply, flaw != NULL ? " The password has " : "", flaw != NULL ? flaw : "");
 }
 
-/* A variable that was filled from a file ends with a line break, which nodes drop from their own password. So the first
- * attempt is without it. The second is for a user whose password really ends so. False: there is no answer. */
+/* Sends AUTH without the password's trailing line break, as nodes drop it from password files, too. If that is
+ * rejected, tries again with it, for a password that really ends so. False: there is no reply. */
 static bool send_auth(struct connection *connection, const char *password, struct reply_item *reply)
 {
     size_t len = strlen(password);
@@ -285,7 +285,7 @@ bool connection_write(struct connection *connection, const char *data, size_t le
     return true;
 }
 
-/* Waits until bytes have come, or an error that recv tells of. False: it is `until_ms`. */
+/* Waits until the socket has bytes, or an error for recv to report. False: `until_ms` was reached. */
 static bool wait_until(const struct connection *connection, uint64_t until_ms)
 {
     struct pollfd fd = {.fd = connection->redis->fd, .events = POLLIN};
@@ -306,7 +306,7 @@ bool connection_has_answer(struct connection *connection, unsigned ms)
     return connection->received > connection->reply_end || wait_until(connection, now_ms() + ms);
 }
 
-/* Does the answer that is waited for since `since_ms` keep its limits? */
+/* Waits for more of a reply that has been awaited since `since_ms`. False: the reply exceeds its limits. */
 static bool connection_wait(struct connection *connection, uint64_t since_ms)
 {
     const uint64_t ms = connection->answer_ms + connection->received / SLOWEST_BYTES_PER_MS;

@@ -227,7 +227,7 @@ static struct frame frame_begin(const struct reply_item *item, const struct fram
     return frame;
 }
 
-/* True if an aggregate prints as one line, so that it may stand behind the arrow of a map. */
+/* True if an aggregate prints as one line, so that it may follow the arrow of a map. */
 static bool fits_one_line(struct reply_cursor cursor, struct reply_item item)
 {
     while (reply_is_aggregate(&item) && item.integer > 0) {
@@ -241,7 +241,7 @@ static bool fits_one_line(struct reply_cursor cursor, struct reply_item item)
     return true;
 }
 
-/* Is the item that was counted last the value of a pair? */
+/* True if the item that was counted last is the value of a map's pair. */
 static bool is_behind_arrow(const struct frame *frame)
 {
     return frame != NULL && frame_is_map(frame) && frame->done % 2 == 0;

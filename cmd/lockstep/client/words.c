@@ -14,7 +14,7 @@ static int hex_digit(char c)
     return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
 }
 
-/* Reads the escape behind a backslash, moves behind it, and returns its byte. */
+/* Consumes the escape sequence after a backslash, and returns its byte. */
 static char escape_take(const char **at)
 {
     static const char letters[] = "nrtab";
@@ -29,8 +29,7 @@ static char escape_take(const char **at)
     return letter != NULL ? bytes[letter - letters] : p[0];
 }
 
-/* Copies a quoted text, from behind its opening quote, and moves behind the closing one. False: there is no closing
- * one. */
+/* Copies a quoted text from after its opening quote, and consumes the closing one. False: there is none. */
 static bool quoted_take(const char **at, char quote, char *out, size_t *len)
 {
     while (**at != '\0') {
@@ -48,7 +47,7 @@ static bool quoted_take(const char **at, char quote, char *out, size_t *len)
     return false;
 }
 
-/* Copies one word. False: its quotes are not balanced. `out` has room for the rest of the line. */
+/* Copies one argument to `out`, which can hold the rest of the line. False: its quotes are not balanced. */
 static bool word_take(const char **at, char *out, size_t *len)
 {
     *len = 0;

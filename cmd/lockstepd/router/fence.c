@@ -1,4 +1,4 @@
-/* If a tunnel is lost with a write in flight, its requests are in doubt. A *fence* enters the queue before them. It
+/* If a tunnel is lost with a write in flight, its requests are in doubt. A *barrier* enters the queue before them. It
  * goes to the same shard and group, whoever owns the slots by then, and its reply reports which writes were executed
  * (executor/remote/settlement.h). */
 #include "cmd/lockstepd/router/internal.h"
@@ -18,7 +18,7 @@ struct routed *fence_next(const struct routed *fence, const struct routed *r)
     return NULL;
 }
 
-/* Queues a fence before the upstream's oldest request. NULL: no write was sent, or memory is exhausted. */
+/* Queues a barrier before the upstream's oldest request. NULL: no write was sent, or memory is exhausted. */
 static struct routed *add_fence(const struct upstream *u, uint64_t sent)
 {
     struct router_queue *q = u->queue;
@@ -142,7 +142,7 @@ static void settle(struct routed *fence, struct settlement_report *report)
     }
 }
 
-/* After any error the fence is retried. It fails if a new shard has the number, since that knows none of the writes. */
+/* After any error the barrier is retried. It fails if a new shard has the number, which knows none of the writes. */
 void fence_replied(struct routed *fence, struct iovec reply)
 {
     struct router *router = fence->queue->router;

@@ -57,7 +57,7 @@ struct routed {
     struct list link; /* in queue->requests */
     struct router_queue *queue;
     enum routed_state state;
-    struct exec_request *request; /* the owner's; NULL: this is a fence */
+    struct exec_request *request; /* the owner's; NULL: this is a barrier */
     /* `in` is set only while router_submit runs. With a slot, `to.shard` is the one that was tried last. */
     struct router_input input;
     uint8_t *body; /* of its message. NULL while this node's executor has the request */
@@ -80,7 +80,7 @@ struct routed {
     struct resp_buffer reply;
     /* The command that argv[0] names, if a read-only variant runs instead (store_command_as_read); or NULL. */
     const struct store_command *named;
-    bool is_settled;           /* resolved by a fence, so no remote session tracks its reads */
+    bool is_settled;           /* resolved by a barrier, so no remote session tracks its reads */
     struct exec_request local; /* must be last: router_submit does not zero it */
 };
 
@@ -200,7 +200,7 @@ void upstreams_tick(struct router_queue *q);
 /* Takes back the requests of a tunnel that ended after `sent` bytes: each is retried, is in doubt, or fails. */
 void fence_take_back(struct upstream *u, uint64_t sent, enum tunnel_reason reason);
 void fence_replied(struct routed *fence, struct iovec reply);
-/* The next request after `r` that waits for this fence. NULL: there is none. */
+/* The next request after `r` that waits for this barrier. NULL: there is none. */
 struct routed *fence_next(const struct routed *fence, const struct routed *r);
 
 /* --- choice.c ----------------------------------------------------------------------------------------------------- */

@@ -91,7 +91,7 @@ static void declined_cb(struct exec_request *local, const struct store_request *
     }
 }
 
-/* A local write of unknown outcome breaks the queue: it has no tag to fence, and later requests could overtake it. */
+/* A local write of unknown outcome breaks the queue: no barrier covers it, and later requests could overtake it. */
 static void note_outcome(const struct routed *r, enum exec_outcome outcome)
 {
     struct router_queue *q = r->queue;

@@ -1,7 +1,7 @@
 /* An operation runs rounds of subrequests. Those of one round go to their shards in parallel, one group name after the
  * other. Each is retried until its deadline, and executed at most once. Loop thread only.
  *
- * An operation on a client's queue is a barrier: its owner begins it when the queue is empty, and submits nothing else
+ * An operation on a client's queue is exclusive: its owner begins it when the queue is empty, and submits nothing else
  * until its end. A *detached* operation has a queue of its own, so it outlives any client, and waits for no other. */
 #ifndef LOCKSTEP_LOCKSTEPD_ROUTER_OPERATION_H
 #define LOCKSTEP_LOCKSTEPD_ROUTER_OPERATION_H

@@ -73,7 +73,7 @@ static void set_done(struct routed *r, enum exec_outcome outcome, const char *er
     routed_set_state(r, ROUTED_DONE);
 }
 
-/* If a fence ends with requests still in doubt, it has failed: they fail too, and the queue is broken. */
+/* If a barrier ends with requests still in doubt, it has failed: they fail too, and the queue is broken. */
 void routed_finish(struct routed *r, enum exec_outcome outcome, const char *error)
 {
     set_done(r, outcome, error);

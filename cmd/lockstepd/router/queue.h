@@ -1,7 +1,7 @@
 /* The requests of one connection, or of one detached operation, on their way to their destinations. Loop thread only.
  *
  *   QUEUED ----> SENT ----> DONE        SENT -> QUEUED: it was declined, or has not left this node
- *     ^ |         |          ^          SENT -> IN_DOUBT: its tunnel is lost; a fence finds out what was executed
+ *     ^ |         |          ^          SENT -> IN_DOUBT: its tunnel is lost; a barrier finds out what was executed
  *     | +---------|----------+          QUEUED -> DONE: its time is over, or the queue closes
  *     +------- IN_DOUBT -----+
  *
@@ -9,8 +9,8 @@
  * 2. Requests for one destination are pipelined. A change of destination waits for the earlier ones. The coordinator
  *    counts as a destination of its own.
  * 3. After declining a request, a destination declines the later ones. They are rerouted when none is in flight.
- * 4. Nothing is sent after a request in doubt. If its fence fails, a write may still be executed at any time. Then the
- *    queue is *broken*, and all further requests fail. */
+ * 4. Nothing is sent after a request in doubt. If its barrier fails, a write may still be executed at any time. Then
+ *    the queue is *broken*, and all further requests fail. */
 #ifndef LOCKSTEP_LOCKSTEPD_ROUTER_QUEUE_H
 #define LOCKSTEP_LOCKSTEPD_ROUTER_QUEUE_H
 

@@ -7,8 +7,8 @@
  *   operation    rounds of parallel subrequests, also without a client
  *   local        the transport to this node's executors
  *   upstream     the transport to remote sessions, over tunnel, wire and legacy
- *   fence        what became of the writes of a lost tunnel
- *   choice       which node of a shard gets the requests */
+ *   barrier      what became of the writes of a lost tunnel
+ *   node_choice  which node of a shard gets the requests */
 #ifndef LOCKSTEP_LOCKSTEPD_ROUTER_ROUTER_H
 #define LOCKSTEP_LOCKSTEPD_ROUTER_ROUTER_H
 

@@ -302,7 +302,7 @@ struct upstream *upstream_find(const struct router_queue *q, unsigned shard)
     return NULL;
 }
 
-/* A shard refuses tunnels opened before the last fence that it has forgotten. So `opened` must exceed `last_fenced`. */
+/* A shard refuses tunnels opened before the last barrier that it has forgotten. So `opened` exceeds `last_fenced`. */
 static struct store_tag new_tag(const struct router *router)
 {
     struct env *env = group_env(router->modules[0].group);

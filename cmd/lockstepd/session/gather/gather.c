@@ -126,7 +126,7 @@ static struct group *group_of(const struct gather *g)
     return destination_group_at(g->wait.session->owner->node, g->reduction.position);
 }
 
-/* A region that is cut off must still load scripts for its merge keys, and see its functions. So these subcommands
+/* A region that is partitioned must still load scripts for its merge keys, and see its functions. So these subcommands
  * leave out the groups that are out of reach. Those reply NOSCRIPT later, and clients load the script again. */
 static bool may_leave_out(const struct gather *g)
 {
@@ -138,7 +138,7 @@ static bool may_leave_out(const struct gather *g)
             (strcmp(g->command->name, "script") == 0 && arg_is(g->wait.argv[1], "load")));
 }
 
-/* The read before a lost flush fails too, with an error that says "not executed". */
+/* Records an error. After a lost flush, the read sent before it fails too, with a misleading "not executed". */
 static void take_error(struct gather *g, enum exec_outcome outcome, struct iovec text)
 {
     const bool is_excused = (outcome > EXEC_EXECUTED && may_leave_out(g)) ||
@@ -215,7 +215,7 @@ static const char *take_value(struct gather *g, enum stage stage, struct iovec r
                          : "ERR unexpected answer of a group";
 }
 
-/* CANCELFILLS is none: it removes no key, and may be repeated like a read. */
+/* CANCELFILLS is not a flush: it removes no key, and may be retried like a read. */
 static bool is_flush(const struct gather *g)
 {
     return arg_begins_with(arg_of(g->command->name), arg_of("flush"));
@@ -226,7 +226,7 @@ static unsigned count_emptied(const struct gather *g)
     return is_flush(g) && !g->asks_first ? g->reduction.n_taken : 0;
 }
 
-/* The error of a flush says what is empty now. */
+/* Writes the error. For a flush, it also says which data has been emptied already. */
 static void write_error(const struct gather *g, struct resp_buffer *out)
 {
     const int shown = g->error.len < 300 ? (int)g->error.len : 300;
@@ -428,8 +428,8 @@ static void release_cb(struct wait *wait)
     wait_free(wait);
 }
 
-/* Only scripts and functions are for the merge groups of other regions. Groups without the feature level of the check
- * have no ledgers. One that loads does not know its level yet: it refuses the check, and then no group is emptied. */
+/* Only scripts and functions go to other regions' merge groups. A group below the feature level of the flush check has
+ * no ledgers. A loading group does not know its level yet: it refuses the check, and then no group is emptied. */
 static void count_groups(struct gather *g, struct node *node)
 {
     const uint32_t level = store_command_find(flushable, sizeof flushable - 1)->level;

@@ -21,7 +21,7 @@ static bool has_state(struct group *group, struct iovec prefix, enum store_prefi
     return store_prefix_of_key(group_store(group), prefix, &row) && row.state == state;
 }
 
-/* A merge group does not wait for the giver's copy, since its region may be cut off. */
+/* A merge group opens a prefix without waiting for the former group's replica, since its region may be partitioned. */
 bool gifts_are_in_transit(struct node *node)
 {
     struct store_marker marker;

@@ -113,8 +113,8 @@ static struct iovec scan_pattern(const struct wait *wait)
     return pattern;
 }
 
-/* A store's cursors are multiples of 256. In that byte the client's cursor has gifts_count_backward, and the scan
- * begins again when that has risen. The count of a lagging node is lower than the cursor's. */
+/* A store's cursors are multiples of 256. The client's cursor has gifts_count_backward in the free low byte, and the
+ * scan restarts when that count has risen. The count of a lagging node is lower than the cursor's. */
 static uint64_t follow_gifts(struct reduction *r, uint64_t cursor)
 {
     const unsigned count = gifts_count_backward(r->wait->session->owner->node);
@@ -128,7 +128,7 @@ static uint64_t follow_gifts(struct reduction *r, uint64_t cursor)
     return begins ? 0 : cursor - then;
 }
 
-/* A cursor has the position of its group above the position in that group. The first group judges any other text. */
+/* A cursor has its group's position above the position in that group. An invalid one is left to the first group. */
 static void begin_scan(struct reduction *r)
 {
     uint64_t cursor;
@@ -191,7 +191,7 @@ static void finish_number(const struct reduction *r, struct resp_buffer *out)
 
 /* --- RANDOMKEY ---------------------------------------------------------------------------------------------------- */
 
-/* Of several candidates, each ends up as the last one to win in proportion to its weight. */
+/* Weighted reservoir sampling: true if this candidate replaces the one chosen so far. */
 static bool wins(struct reduction *r, uint64_t weight)
 {
     struct env *env = group_env(r->wait->session->owner->first_group);
@@ -200,7 +200,7 @@ static bool wins(struct reduction *r, uint64_t weight)
     return weight > 0 && (r->n == weight || env->ops->random(env) % r->n < weight);
 }
 
-/* Within one shard, this node's copies say how many keys each group has. */
+/* Within one shard, this node's replicas say how many keys each group has. */
 static void begin_random(struct reduction *r)
 {
     struct store_database database;

@@ -9,7 +9,7 @@
 #include "cmd/lockstepd/session/session.h"
 #include "consensus/plant.h"
 
-/* A copy of this node that is so many election timeouts old has missed more than a change of leaders. */
+/* A replica that has not been current for this many election timeouts has missed more than a failover. */
 #define TIMEOUTS_MAX 10u
 
 static bool is_long_ago(struct group *group, uint64_t fresh_us)
@@ -42,7 +42,7 @@ static bool has_removed_node(struct group *group)
     return replica_is_removed(group_replica(group)) && !group_is_retired(group);
 }
 
-/* Clients keep no keys of other regions' merge groups. */
+/* True if the predicate holds for some group. Other regions' merge groups are skipped: clients cache no keys there. */
 static bool holds_for_any(struct node *node, bool (*holds)(struct group *group))
 {
     bool any = false;
@@ -75,7 +75,7 @@ static bool has_old_copies(const struct session *s)
     return false;
 }
 
-/* With BCAST, other connections read for the program. So it may keep any key under its prefixes. */
+/* With BCAST, the application reads on other connections, so it may cache any key under this client's prefixes. */
 static bool has_old_prefixes(const struct session *s)
 {
     const struct tracking_scope *scope = tracking_scope_of(s);
@@ -105,7 +105,7 @@ static void tell_of_old_copies(struct sessions *owner)
     }
 }
 
-/* What is on its way is answered before. */
+/* Closes the connections of clients that subscribe or block, after their requests in flight have been answered. */
 static void send_away(struct sessions *owner)
 {
     for (struct session *s = sessions_first(owner); s != NULL; s = sessions_next(s)) {

@@ -4,11 +4,11 @@
 
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 
-/* What a change may cost for each one who listens, as store_add_work counts. With many of them the store pauses between
- * two changes, so that the event loop goes on. */
+/* The cost of one change for each listener, in the units of store_add_work. With many listeners the store pauses
+ * between two changes, so that the event loop keeps running. */
 #define LISTENER_WORK 1024u
 
-/* The changes of another region's merge group come again in that of this region. Its messages don't. */
+/* Changes in another region's merge group recur in this region's, so they can be skipped. Messages don't recur. */
 static bool is_heard(const struct listening_group *g, enum store_event event)
 {
     return g->listening->wants_all || !merge_group_is_foreign(g->listening->node, g->group) ||

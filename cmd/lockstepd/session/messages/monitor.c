@@ -71,7 +71,7 @@ static void put_line(struct resp_buffer *out, unsigned database, const char *fro
 
 /* --- All of them -------------------------------------------------------------------------------------------------- */
 
-/* To all monitors but `spared`. */
+/* Sends the command to all MONITOR clients except `spared`. */
 static void show(struct sessions *owner, const struct session *spared, const char *from,
                  const struct store_script_call *call)
 {

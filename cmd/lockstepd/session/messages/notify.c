@@ -7,7 +7,7 @@
 #include "cmd/lockstepd/config/config.h"
 #include "store/arg.h"
 
-/* The letter of an event by the beginning of its name; the first that fits counts. */
+/* The class letter of an event, by the prefix of its name. The first match counts. */
 static const struct {
     const char *begin;
     char letter;
@@ -98,7 +98,7 @@ void notify_change(uint32_t events, const struct store_change *change, notify_cb
     if (change->has_trimmed) {
         notify(&to, store_event_name(STORE_EVENT_XTRIM));
     }
-    /* The last element went, and the key with it. */
+    /* The last element was removed, and so the key was deleted. */
     if (change->removed && class_of(event) != 'g' && class_of(event) != 'x' && class_of(event) != 'e') {
         notify(&to, "del");
     }

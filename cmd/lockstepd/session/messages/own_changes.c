@@ -7,18 +7,18 @@
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/session.h"
 
-/* A follower may be far behind the replies. Of older revisions than these the client is told. */
+/* Limits the client's own revisions remembered for a lagging follower. Older changes are invalidated despite NOLOOP. */
 #define MADE_MAX 4096u
 #define NO_MEMORY "out of memory: the client could not be notified of changes any more"
 
-/* What the client may have to be told of one command or transaction. */
+/* The invalidation for one command or transaction, held back until it is known whether the client made it. */
 struct message {
     struct list link;      /* in own_changes.messages */
     struct list open_link; /* in the list `open`, until the command is over */
     struct own_changes *own;
     const struct group *group;
     uint64_t revision; /* the last one of the command */
-    uint64_t until;    /* it waits for so many requests to end */
+    uint64_t until;    /* it is held until this many requests have ended */
     uint64_t n_names;
     struct resp_buffer names;
 };
@@ -60,7 +60,7 @@ static void message_tell(struct message *m)
     message_free(m);
 }
 
-/* The one about the command that the group is executing. NULL: out of memory. */
+/* The message for the command that the group is executing, created if need be. NULL: out of memory. */
 static struct message *message_open(struct own_changes *own, struct list *open, const struct group *group)
 {
     for (struct list *l = own->messages.prev; l != &own->messages; l = l->prev) {
@@ -102,7 +102,7 @@ void own_changes_add(struct own_changes *own, struct list *open, const struct gr
 
 /* --- Whose change it was ------------------------------------------------------------------------------------------ */
 
-/* Was it a change of the client? Revisions are applied in order, so older ones will not come any more. */
+/* True if the client made this revision. Also drops older ones: revisions are applied in order. */
 static bool made_take(struct own_changes *own, const struct group *group, uint64_t revision)
 {
     bool found = false;
@@ -119,7 +119,7 @@ static bool made_take(struct own_changes *own, const struct group *group, uint64
     return found;
 }
 
-/* Without memory for it, the client will be told of the change. */
+/* Remembers a revision that the client made. If memory runs out, the client gets the invalidation despite NOLOOP. */
 static void made_add(struct own_changes *own, struct group *group, uint64_t revision)
 {
     (void)made_take(own, group, store_revision(group_store(group)));

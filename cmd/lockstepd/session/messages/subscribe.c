@@ -22,16 +22,16 @@
 #include "consensus/plant.h"
 #include "store/glob.h"
 
-/* Comparing a channel with a pattern takes about as many steps as both have bytes. Only patterns that are made for it
- * need many more. They get so many further steps each, and all patterns together so many for one message: those that
- * need more fit nothing. Otherwise one message could stop all nodes. */
+/* Matching a channel against a pattern takes about as many steps as both have bytes; only pathological patterns need
+ * many more. Extra steps are limited per pattern, and for all patterns per message: a pattern that exceeds them does
+ * not match. Otherwise one message could stall all nodes. */
 #define GLOB_STEPS_PER_BYTE 4u
 #define GLOB_MORE_STEPS ((size_t)64 * 1024)
 #define GLOB_MORE_STEPS_OF_ALL ((size_t)1024 * 1024)
 #define GLOB_STEPS_AT_ONCE 1024u
-/* A client that subscribes right after the node has started waits for so long. */
+/* The longest that SUBSCRIBE waits for the node to catch up after a start. */
 #define CATCH_UP_MS_MAX 5000u
-/* PUBSUB waits for so long for the counts of other nodes. */
+/* The longest that PUBSUB waits for the subscriber counts of other nodes. */
 #define CENSUS_MS_MAX 1000u
 
 static_assert(SUBSCRIPTION_KINDS == TOPIC_KINDS, "a kind of topic for each kind of subscription");
@@ -44,8 +44,8 @@ struct subscriptions {
     struct step step;                        /* of the census */
     bool lacks_groups;                       /* when the last client subscribed, some groups had not caught up */
     const struct subscriptions_relay *relay; /* NULL: there is none */
-    size_t n_relayed;                        /* subscriptions that take messages of other shards ... */
-    struct list announcements;               /* ... and commands that wait to make such */
+    size_t n_relayed;                        /* subscriptions that get messages of other shards */
+    struct list announcements;               /* commands that wait to make such subscriptions */
 };
 
 /* --- The counts of the whole cluster ------------------------------------------------------------------------------ */
@@ -62,7 +62,7 @@ static bool send_cb(void *ctx, uint64_t peer, struct iovec frame)
            node_send_waiter(owner->node, owner->first_group, peer, frame);
 }
 
-/* Frames leave a node before replies do. So other nodes hear of a subscription before its client does. */
+/* A node sends frames before replies, so other nodes learn of a subscription before its client gets the reply. */
 static void report(struct subscriptions *all)
 {
     if (census_work(all->census)) {
@@ -256,7 +256,7 @@ static enum subscription_kind kind_of(const struct call *call)
     return SUBSCRIBE_CHANNEL;
 }
 
-/* Does such a subscription take messages of other shards? */
+/* True if this subscription gets messages of other shards. */
 static bool is_relayed(const struct session *s, enum subscription_kind kind, struct iovec name)
 {
     return kind == SUBSCRIBE_SHARD ? !s->is_routed
@@ -296,8 +296,8 @@ static void leave(struct session *s, const struct interest *sub)
     listen_end(&all->listening, all->sessions->node);
 }
 
-/* Clients are told how many channels and patterns they listen to; shard channels count for themselves. This is sent
- * after CLIENT REPLY OFF and SKIP, too, as messages are. */
+/* Replies with the client's number of channels and patterns; shard channels are counted separately. Like a message,
+ * this is sent even after CLIENT REPLY OFF and SKIP. */
 static void reply_subscription(const struct call *call, enum subscription_kind kind, const struct iovec *name)
 {
     struct session *s = call->session;
@@ -331,7 +331,7 @@ static bool all_have_caught_up(struct sessions *owner, uint64_t since_us)
 }
 
 /* False: the command runs again later, or the error has been replied. A group without a leader does not stop clients
- * from hearing of the others. */
+ * from subscribing to the others. */
 static bool may_subscribe(struct call *call)
 {
     static const struct again again = {.is_ready = all_have_caught_up, .ms_max = CATCH_UP_MS_MAX};
@@ -354,7 +354,7 @@ static bool may_subscribe(struct call *call)
     return false;
 }
 
-/* Does this shard own the slot, or is it about to? */
+/* True if this shard owns the slot, or is about to. */
 static bool is_here(const struct store *store, unsigned slot)
 {
     const enum store_slot_state state = store_slot_state(store, slot);
@@ -362,7 +362,7 @@ static bool is_here(const struct store *store, unsigned slot)
     return state != STORE_SLOT_AWAY && state != STORE_SLOT_ARRIVING;
 }
 
-/* A command that waits until the other shards know its topics, which are in the census meanwhile. */
+/* A subscribe command that waits until the other shards know its topics, which count as subscribed meanwhile. */
 struct announcement {
     struct wait wait; /* first */
     enum subscription_kind kind;
@@ -403,7 +403,7 @@ static void withdraw_cb(struct wait *wait)
     wait_free(wait);
 }
 
-/* A topic that has a subscriber here is known already, unless that may be one who takes nothing from other shards. */
+/* Other shards already know a topic that has a subscriber here, unless that one may get no relayed messages. */
 static bool is_new_to_shards(const struct call *call, enum subscription_kind kind)
 {
     const struct session *s = call->session;
@@ -480,7 +480,7 @@ static bool is_of_other_shard(struct call *call)
     if (!store_is_sharded(store) || is_here(store, slot)) {
         return false;
     }
-    /* If no other owner is known, this node's copy lacks the end of a move. */
+    /* If no other owner is known, this replica has not applied the end of a move. */
     const struct again again = {
         .is_ready = is_fresh_since, .since_us = group_now_us(s->owner->first_group), .ms_max = CATCH_UP_MS_MAX};
     if (!redirect_refuses_slot(s, slot, call->out) && !again_later(call, &again)) {
@@ -507,7 +507,7 @@ void run_subscribe(struct call *call)
         }
         reply_subscription(call, kind, &call->argv[i]);
     }
-    if (s->wait == NULL || s->wait->release != withdraw_cb) { /* else the census still counts the client twice */
+    if (s->wait == NULL || s->wait->release != withdraw_cb) { /* else the client is still counted twice */
         report(s->owner->subscriptions);
     }
     session_update_slow(s);
@@ -610,7 +610,7 @@ static void read_published(struct session *s, struct reply_view *reply, void *re
     }
 }
 
-/* The client's unread requests may subscribe to anything. */
+/* True if the waiting client may subscribe to the channel. Its unread requests may subscribe to anything. */
 static bool may_want(const struct announcement *a, struct iovec channel)
 {
     size_t steps = GLOB_MORE_STEPS;
@@ -711,7 +711,7 @@ void subscriptions_close_relayed(struct subscriptions *all, const char *why)
     close_subscribers(all, true, why);
 }
 
-/* The client is told as if it had sent SUNSUBSCRIBE. */
+/* Unsubscribes from a shard channel whose slot has moved. The client gets the message of SUNSUBSCRIBE. */
 static void unsubscribe_moved(struct session *s, struct interest *sub)
 {
     struct shared *body = NULL;
@@ -749,7 +749,7 @@ static bool is_answered(struct sessions *owner, uint64_t question)
     return census_is_answered(owner->subscriptions->census, question);
 }
 
-/* What the clients of all nodes listen to. NULL: the command runs again when the other nodes have confirmed that. */
+/* The subscriptions of all nodes' clients. NULL: the command runs again when the other nodes have confirmed them. */
 static const struct interests *ask_all_nodes(struct call *call)
 {
     struct census *census = call->session->owner->subscriptions->census;

@@ -13,13 +13,13 @@
 #include "store/overdue.h"
 #include "store/prepared.h"
 
-#define FORGET_MAX 2000u /* reads that are forgotten in one turn of the loop, so that other clients need not wait */
-/* When so many names have been compared with a prefix, the clients are told, although the command or transaction goes
- * on: the store may pause in between. */
+#define FORGET_MAX 2000u /* reads forgotten per loop iteration, so that other clients need not wait */
+/* After this many comparisons of names with prefixes, the invalidations are sent although the command or transaction is
+ * still running: the store may pause in between. */
 #define COMPARED_MAX 65536u
 
-/* All that a client has read. To forget it all at once, the client leaves it to trackings->left, where it goes bit by
- * bit. */
+/* The set of keys that a client has read. To forget all at once, the client abandons the set to trackings->left, where
+ * it is freed incrementally. */
 struct reader {
     struct list link;          /* in trackings->left */
     struct tracking *tracking; /* NULL: it was left */
@@ -39,8 +39,8 @@ enum read_flag {
 
 /* --- Messages ----------------------------------------------------------------------------------------------------- */
 
-/* Who gets the client's messages; NULL: nobody. A client that speaks RESP2 can only be told on another connection,
- * which listens to a channel. */
+/* The session that gets the client's invalidations, or NULL. A RESP2 client can get them only on another connection,
+ * which subscribes to a channel. */
 static struct session *receiver_of(const struct tracking *t)
 {
     struct session *to = t->redirect != 0 ? t->to : t->session;
@@ -100,10 +100,8 @@ static void read_forget(struct trackings *all, struct interest *read)
     interest_remove(&all->reads, read);
 }
 
-/* Tell all who have read the key, and forget it. Returns how many they were. `group` NULL: it has not changed.
- *
- * With NOLOOP a client is not told if the change turns out to be its own, and it may have read the key after that
- * change. So its read stays. */
+/* Invalidates a key for all its readers, forgets it, and returns their number. `group` NULL: the key has not changed.
+ * With NOLOOP a client gets no invalidation for its own change, and may have read the key since. So its read stays. */
 static unsigned key_changed(struct trackings *all, struct topic *key, const struct group *group)
 {
     const struct iovec name = topic_name(key);
@@ -131,7 +129,7 @@ static unsigned key_changed(struct trackings *all, struct topic *key, const stru
     return n;
 }
 
-/* Some reads of a reader that was left. Returns how many. */
+/* Frees at most `max` reads of an abandoned reader, and returns how many. */
 static unsigned reader_forget(struct trackings *all, struct reader *reader, unsigned max)
 {
     unsigned n = 0;
@@ -175,7 +173,7 @@ static void step_cb(struct step *step)
     trackings_trim(LIST_OWNER(step, struct trackings, step));
 }
 
-/* The client has read nothing that it wants to be told of. */
+/* Abandons the client's reader, so that none of its earlier reads is tracked any more. */
 static void leave_reads(struct trackings *all, struct tracking *t)
 {
     if (t->reader != NULL) {
@@ -240,7 +238,7 @@ static bool reads_keys(const struct store_command *command)
            ((command->flags & (COMMAND_READ | COMMAND_SCRIPT)) != 0 || strcmp(command->name, "getfill") == 0);
 }
 
-/* The reads that the client's latest command has added either stay for good, or go. */
+/* Keeps (`stay`) or drops the reads that the client's latest command has added. */
 static void settle_new_reads(const struct session *s, bool stay)
 {
     struct reader *reader = s->tracking != NULL ? s->tracking->reader : NULL;
@@ -396,7 +394,7 @@ static void tell_names(struct trackings *all)
     for (const struct list *l = all->unread.next; l != &all->unread; l = l->next) {
         const struct tracking *t = LIST_OWNER(l, struct tracking, unread_link);
         if (session_forwards(t->session)) {
-            continue; /* its remote session in this shard is told */
+            continue; /* its remote session in this shard gets the invalidation */
         }
         if (names->failed) {
             tell_null(t); /* out of memory: it is not known which keys have changed */
@@ -412,7 +410,7 @@ static void tell_names(struct trackings *all)
     all->n_names = 0;
 }
 
-/* Afterwards the client keeps nothing. */
+/* Sends an invalidation of all keys, after which the client caches nothing. */
 static void tell_all(struct trackings *all, struct tracking *t)
 {
     struct session_part *part = &t->session->first;
@@ -452,7 +450,7 @@ void trackings_tell_all(struct trackings *all)
     all->n_names = 0;
 }
 
-/* For clients with NOLOOP who want to hear of keys that they have not read. */
+/* Holds back an invalidation for each NOLOOP client that also tracks keys that it has not read. */
 static void add_unread(struct trackings *all, const struct group *group, struct iovec name)
 {
     for (const struct list *l = all->unread.next; l != &all->unread; l = l->next) {
@@ -532,7 +530,7 @@ static void expired_cb(void *ctx, struct iovec name)
     changed(all, all->checked_group, name);
 }
 
-/* In a backlog, keys expire before the store reports their changes. */
+/* While expiry has a backlog, keys expire before the store reports them, so they are invalidated here. */
 static void tell_unreported_expiry(struct trackings *all, struct group *group)
 {
     const struct store *store = group_store(group);

@@ -57,7 +57,7 @@ static void turn_on(struct call *call, struct tracking_options *options)
     }
 }
 
-/* In a transaction, the reads are on their way when this would be done. */
+/* Refuses the command in a transaction, whose reads are already submitted when it would take effect. */
 static bool refuse_in_exec(struct call *call)
 {
     if (call->in_exec) {

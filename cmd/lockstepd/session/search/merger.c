@@ -19,7 +19,7 @@ struct merger {
     struct reply_reader parts[]; /* and then their bytes */
 };
 
-/* The place in the queue; its end, if the merger is not in it. */
+/* The link that points to the merger in the queue, or the queue's end if the merger is not in it. */
 static struct merger **link_of(struct merger *m)
 {
     struct merger **link = &m->owner->mergers;

@@ -62,8 +62,8 @@ static void take_cb(struct router_operation *operation, enum exec_outcome outcom
     }
 }
 
-/* A plain client's queue keeps its tunnels. Other sessions must not get one: their own requests stay in this shard.
- * False: out of memory. */
+/* A non-cluster client's queue keeps its tunnels. Other sessions must not get one: their own requests stay in this
+ * shard. False: out of memory. */
 static bool open_operation(struct search_round *round, struct session *s)
 {
     struct router_queue *queue = session_forwards(s) ? submit_queue(s) : NULL;

@@ -154,7 +154,7 @@ static void enter(struct search *x, enum stage stage, const struct iovec *argv, 
                        argv, argc);
 }
 
-/* The client's arguments after `n` other words. */
+/* Enters a stage whose command consists of `n` given arguments, followed by the client's. */
 static void enter_with_arguments(struct search *x, enum stage stage, const struct iovec *words, unsigned n)
 {
     struct iovec *argv = malloc((n + x->wait.argc) * sizeof *argv);
@@ -530,7 +530,7 @@ static const char *begin(struct session *s, const struct client_request *r)
     struct sessions *owner = s->owner;
 
     if (!replica_feature_level_may_be(group_replica(owner->first_group), STORE_LEVEL_DOCUMENTS) ||
-        (owner->is_sharded && !shards_have_transactions(owner->shards))) { /* they came with the same level */
+        (owner->is_sharded && !shards_have_transactions(owner->shards))) { /* both came with the same level */
         return ERROR_NOT_YET;
     }
     if (r->entry->row->level > STORE_LEVEL_DOCUMENTS && !all_have_level(owner, r->entry->row->level)) {

@@ -151,7 +151,7 @@ static struct finding find_in_command(struct store_request one, bool is_queued)
         const bool has_pattern = arg_is(one.argv[i], "by") || arg_is(one.argv[i], "get");
         const char *star = has_pattern && next.iov_len > 0 ? memchr(next.iov_base, '*', next.iov_len) : NULL;
         const unsigned slot = key_slot(one.argv[1].iov_base, one.argv[1].iov_len);
-        /* The slots are equal if the key's hash tag stands before the star. */
+        /* The slots are equal if the key's hash tag comes before the star. */
         if (star != NULL && (key_slot(next.iov_base, next.iov_len) != slot ||
                              key_slot(next.iov_base, (size_t)(star - (const char *)next.iov_base)) != slot)) {
             return (struct finding){.command = "sort", .reason = &pattern, .names = {next}, .n_names = 1};

@@ -35,7 +35,7 @@ static unsigned port_of_cb(const struct sessions *sessions, uint64_t member)
                                           : shard_links_redirect_port(node_shard_links(sessions->node), member);
 }
 
-/* The store keeps an empty list when the last further shard is removed. */
+/* The store keeps an empty list when the last secondary shard is removed. */
 static bool has_had_shards(const struct sessions *sessions)
 {
     return shards_are_on(sessions->shards) ||

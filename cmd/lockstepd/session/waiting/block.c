@@ -34,8 +34,8 @@ static const char no_group_error[] = "NOGROUP the consumer group this client was
  *    +--------+   +-----> BEHIND -----+ */
 enum stage {
     STAGE_NEW,        /* nothing yet. A key of another type is an error */
-    STAGE_NEW_BEHIND, /* the same, and others have waited longer */
-    STAGE_BEHIND,     /* it has left the keys to those without a try, so it must try before it replies nil */
+    STAGE_NEW_BEHIND, /* as STAGE_NEW, but others have waited longer */
+    STAGE_BEHIND,     /* it yielded to earlier waiters, so it must try before it replies nil */
     STAGE_WAITING,    /* there was nothing */
     STAGE_PICKING     /* since then some keys have got another type, and are left out */
 };
@@ -48,14 +48,14 @@ struct blocked {
     };
     const struct command_entry *entry;
     const struct store_command *command;
-    struct iovec *look;         /* the read that looks whether there is something */
+    struct iovec *look;         /* the probe: a read that checks whether any key has data */
     uint64_t n_tries;           /* of the command itself. INFO commandstats has the first one */
     struct picked_words picked; /* with argc 0, the next try has all keys */
     enum stage stage;
     struct list registrations; /* with wait.spans_shards, instead of a position in this node's queues */
     const char *refusal;       /* of the last try, if nobody has answered */
     uint64_t epoch;            /* of the keys' slot, when the command was last tried; 0: the cluster had one shard */
-    char (*ids)[ID_BYTES];     /* XREAD: what came last in the streams that are read from $ on */
+    char (*ids)[ID_BYTES];     /* XREAD: the last id of each stream that is read from $ */
     struct waited_key keys[];
 };
 
@@ -85,7 +85,7 @@ static void stop_yielding(struct blocked *b)
     set_stage(b, b->stage == STAGE_NEW_BEHIND ? STAGE_NEW : b->stage == STAGE_BEHIND ? STAGE_WAITING : b->stage);
 }
 
-/* A read from a stale copy could miss what is there. Then the command itself is tried. */
+/* True if a probe can be trusted. A stale read could miss data, so then the command itself is tried. */
 static bool can_look(const struct blocked *b)
 {
     return b->look != NULL && (b->wait.spans_shards || b->wait.session->read_mode == EXEC_LINEARIZABLE);
@@ -132,7 +132,7 @@ static void end_with(struct blocked *b, const char *error)
     wait_end(&b->wait);
 }
 
-/* The client's place in the line, from now on. Its keys may have moved to another group. False: it has none. */
+/* Queues the client on its keys, which may have moved to another group. False: it could not be queued. */
 static bool stand(struct blocked *b)
 {
     const struct session *s = b->wait.session;
@@ -162,7 +162,7 @@ static const char *merge_refusal(const struct blocked *b)
                       &group);
 }
 
-/* There was nothing (`was_told`), or the request was refused. */
+/* Keeps waiting after a try that has found nothing (`was_told`), or that was refused. */
 static void wait_on(struct blocked *b, bool was_told)
 {
     const bool again = was_told && (b->wait.event == WAIT_CHANGED || b->waiter.more);
@@ -173,14 +173,14 @@ static void wait_on(struct blocked *b, bool was_told)
         return;
     }
     b->waiter.found = b->waiter.early = false;
-    b->waiter.more = b->waiter.more || !was_told; /* if it leaves before it is tried again, it is the next one's turn */
+    b->waiter.more = b->waiter.more || !was_told; /* if it leaves before its retry, wake the next waiter */
     b->picked.argc = 0;
     if (was_told && !has_waited(b)) {
         set_stage(b, STAGE_WAITING);
     }
     if (b->wait.late && b->wait.event != WAIT_CHANGED) {
         if (was_told) {
-            wait_rest(&b->wait); /* else there may be something, and the next client looks */
+            wait_rest(&b->wait); /* else there may be data, and the next client checks */
         }
         end_with(b, b->wait.error != NULL ? b->wait.error : has_waited(b) ? NULL : b->refusal);
         return;
@@ -199,7 +199,7 @@ static void wait_on(struct blocked *b, bool was_told)
 
 /* --- Slots that move ---------------------------------------------------------------------------------------------- */
 
-/* The epoch of the keys' slot in this node's copy. UINT64_MAX: they are not this shard's, or in several slots. */
+/* The epoch of the keys' slot in this replica. UINT64_MAX: they are not this shard's, or in several slots. */
 static uint64_t epoch_now(const struct blocked *b)
 {
     const struct store *store = group_store(b->waiter.group);
@@ -214,7 +214,7 @@ static uint64_t epoch_now(const struct blocked *b)
     return facts.state == STORE_SLOT_OPEN || facts.state == STORE_SLOT_FROZEN ? facts.epoch : UINT64_MAX;
 }
 
-/* A plain client needs the router unless its keys share a slot of this node's shard. */
+/* A non-cluster client needs the router unless its keys share a slot of this node's shard. */
 static bool must_span_shards(const struct blocked *b)
 {
     const struct session *s = b->wait.session;
@@ -236,8 +236,8 @@ static void enter(struct blocked *b)
     }
 }
 
-/* Keys leave and arrive without events, and a look may be answered for only some of them. So the command itself is
- * tried, wherever the client stands in the line. */
+/* Keys leave and arrive without events, and a probe may cover only some of them. So the command itself is tried,
+ * whatever the client's position in the queue. */
 static void follow_slot(struct blocked *b)
 {
     if (must_span_shards(b) != b->wait.spans_shards) {
@@ -256,7 +256,7 @@ static void follow_slot(struct blocked *b)
     }
 }
 
-/* A stand-in has no session, and checks its slots by itself. */
+/* A proxy waiter has no session, and checks its slots by itself. */
 void blocks_slots_changed(struct blocks *blocks)
 {
     for (struct list *l = blocks->all.next; l != &blocks->all; l = l->next) {
@@ -268,7 +268,7 @@ void blocks_slots_changed(struct blocks *blocks)
     }
 }
 
-/* True: the keys are not this shard's, and the client has been told so. */
+/* True: the keys are not this shard's, and the client has got the error. */
 static bool is_redirected(struct blocked *b, struct reply_view *reply)
 {
     const bool is_elsewhere = b->wait.outcome == EXEC_OTHER_SHARD || b->wait.outcome == EXEC_SEVERAL_SLOTS;
@@ -293,7 +293,7 @@ static bool is_refused(struct blocked *b)
     return refusal != NULL;
 }
 
-/* A look has found something. A blocked client may have hung up meanwhile, which only a parked wait notices. */
+/* A probe has found data. A blocked client may have hung up meanwhile, which only a parked wait notices. */
 static void try_next(struct blocked *b)
 {
     if (has_waited(b)) {
@@ -314,7 +314,7 @@ static void ask_about_keys(struct blocked *b, const char *command, struct wait_q
     free(argv);
 }
 
-/* XREADGROUP has found no group. Is the stream there? */
+/* XREADGROUP has found no consumer group. This reply says whether the stream exists. */
 static void read_exists(struct wait *wait, struct reply_view *reply)
 {
     struct blocked *b = (struct blocked *)wait;
@@ -325,8 +325,8 @@ static void read_exists(struct wait *wait, struct reply_view *reply)
     }
 }
 
-/* Did a key go, or become another type, while the client waited for it? Who reads for a group gets an error. Others
- * wait for the next value of the right type, and get what the other keys have. */
+/* True if a key was deleted or changed its type while the client was blocked. XREADGROUP then fails. Other commands
+ * wait for the next value of the right type, and take what the other keys have. */
 static bool has_gone(struct blocked *b, const struct reply_view *error)
 {
     const bool is_other_type = wait_reply_is(error, "WRONGTYPE ");
@@ -386,7 +386,7 @@ static bool finds(const struct blocked *b, const struct reply_element *reply)
     return has_waited(b) ? arg_is(reply->text, waits_type(b->waiter.kind)) : !arg_is(reply->text, "none");
 }
 
-/* Mostly this node's copy can tell at once. False: a request must ask. */
+/* Probes the keys in this node's replica, which usually suffices. False: the probe must be submitted as a request. */
 static bool look_at_once(struct blocked *b)
 {
     const struct store_command *command = store_command_find(b->look->iov_base, b->look->iov_len);
@@ -518,7 +518,7 @@ static bool ask_for_end(struct blocked *b)
     return true;
 }
 
-/* Send the look, or the command itself. The client has sent one command, however often it is tried. */
+/* Submits the probe, or the command itself. It counts as one command, however often it is tried. */
 static void ask(struct blocked *b, bool looks)
 {
     struct wait_question question = {.reader = read_reply,
@@ -538,15 +538,14 @@ static void ask(struct blocked *b, bool looks)
     wait_ask(&b->wait, &question);
 }
 
-/* The time is over, and it is not this client's turn. A last try could take what somebody gets who has waited longer.
- */
+/* True if the timeout has expired and the client is not next: a last try could take an earlier waiter's element. */
 static bool is_over(const struct blocked *b)
 {
     return b->wait.event == WAIT_EXPIRED && !b->waiter.more && b->stage >= STAGE_WAITING;
 }
 
-/* The client has just come, and takes nothing that is for others, who have waited longer. If this node can't tell that
- * there is nothing, the client tries when its time is over: nil would be wrong. False: the client may try at once. */
+/* Queues a new client without a try, so that it takes nothing from earlier waiters. Unless this node knows that there
+ * is no data, the client tries at its timeout, as nil could be wrong. False: the client may try at once. */
 static bool waits_behind(struct blocked *b)
 {
     const bool knows = can_look(b) && look_at_once(b);
@@ -560,7 +559,7 @@ static bool waits_behind(struct blocked *b)
     return true;
 }
 
-/* The leader has found something. It may be for clients who have waited longer, and are being called at their nodes. */
+/* True if the data that the leader has found may be due to earlier waiters, which are being woken at their nodes. */
 static bool is_for_others(const struct blocked *b)
 {
     return has_waited(b) && !b->wait.late && replica_is_leader(group_replica(b->waiter.group)) &&
@@ -568,7 +567,7 @@ static bool is_for_others(const struct blocked *b)
 }
 
 /* A push has arrived between this new client's command and its first try. Clients that were blocked before it have
- * been called for the element, but their tries are queued after this one. */
+ * been woken for the element, but their tries are queued after this one. */
 static bool lets_others_go_first(struct blocked *b)
 {
     const struct waiter *first = waiter_first(&b->waiter);
@@ -606,7 +605,7 @@ static void try_cb(struct wait *wait)
         return;
     }
     if (b->stage == STAGE_PICKING && !b->waiter.found) {
-        /* This node's copy may lag: the types must be those that the command will find. */
+        /* This replica may lag: the types must be those that the command will find. */
         ask_about_keys(b, "lockstep.types",
                        (struct wait_question){.reader = read_types, .is_look = true, .is_linearizable = true});
         return;
@@ -625,8 +624,8 @@ static void try_cb(struct wait *wait)
     }
 }
 
-/* Would a new client take what somebody else gets, who has waited for longer? That is so if others wait for the same
- * lock, or if a client of another node has just been called. */
+/* True if a new client would take what is due to an earlier waiter: others wait for the same lock, or a client of
+ * another node has just been woken. */
 static bool stands_in_line(struct blocked *b)
 {
     struct waiter *first = waiter_first(&b->waiter);
@@ -659,7 +658,7 @@ struct key_list {
     bool is_lock;
 };
 
-/* Keys that only get what is taken don't count. A lock is such a key. */
+/* Collects the keys to wait on. Destination keys, as of BLMOVE, don't count; a lock is written, but does. */
 static void key_cb(void *ctx, struct iovec name, unsigned use)
 {
     struct key_list *list = ctx;

@@ -9,7 +9,7 @@
 #include "cmd/lockstepd/session/session.h"
 #include "store/script.h"
 
-/* A long pause ends after a year. */
+/* A longer pause is shortened to a year. */
 #define PAUSE_MS_MAX ((int64_t)366 * 86400 * 1000)
 
 /* --- What a pause of writes holds --------------------------------------------------------------------------------- */
@@ -67,7 +67,7 @@ static void try_cb(struct wait *wait)
     if (wait->session->owner->pause.end_ms == 0) {
         dispatch_again(wait);
     } else {
-        wait->endless = true; /* a client that gives up goes, and its command with it */
+        wait->endless = true; /* if the client hangs up, its command is dropped */
         wait_park(wait, false);
     }
 }

@@ -37,14 +37,14 @@ struct filler {
     struct wait wait; /* first */
     struct list link;
     struct missing *missing;
-    bool looks_for_all; /* when it knows how long the lease is, the others need not look */
+    bool looks_for_all; /* once it knows the lease's length, the others need not read */
     bool asks;          /* its next request is for the lease */
 };
 
 /* --- Whose turn it is --------------------------------------------------------------------------------------------- */
 
-/* Nobody asks for the lease any more, or it has ended. One client looks how things are; and so do those that are only
- * here because they want to know whether somebody else got the lease. */
+/* Call when no client asks for the lease any more, or the lease has ended. Wakes one client to read the key again, and
+ * those that only wait to learn whether another client got the lease. */
 static void next_turn(struct missing *m)
 {
     bool found = false;
@@ -179,10 +179,10 @@ static void release_cb(struct wait *wait)
 
 /* --- Replies ------------------------------------------------------------------------------------------------------ */
 
-/* What the store has replied to a GETFILL, or to a look. */
+/* What the store has replied to a GETFILL, or to an internal read. */
 struct outcome {
     struct reply_element value; /* or an error */
-    int64_t number;             /* the token; of a look: see store/fill.h */
+    int64_t number;             /* the token; of an internal read: see store/fill.h */
 };
 
 static struct outcome outcome_read(struct reply_view reply)
@@ -222,7 +222,7 @@ static void end_with(struct filler *f, const struct outcome *outcome, int64_t to
     wait_end(&f->wait);
 }
 
-/* The request was not executed, and may be later. */
+/* True if the request was not executed, and will be retried. */
 static bool is_for_later(const struct wait *wait)
 {
     return wait->is_blocking && !wait->late && wait_refusal(wait->outcome) != NULL;
@@ -230,7 +230,7 @@ static bool is_for_later(const struct wait *wait)
 
 /* --- Asking ------------------------------------------------------------------------------------------------------- */
 
-/* Does the client get this outcome of a look, whatever others do? */
+/* True if this result of an internal read is the client's answer, whatever other clients do. */
 static bool is_final(const struct outcome *outcome)
 {
     const bool has_value = outcome->value.kind == REPLY_BULK;
@@ -258,7 +258,7 @@ static void looked(struct wait *wait, struct reply_view *reply)
     } else if (outcome.value.kind == REPLY_BULK) {
         end_with(f, &outcome, 0); /* the old value will do */
     } else if (outcome.number == STORE_FILL_FREE && !f->wait.late) {
-        f->looks_for_all = false; /* when it is known who got the lease, there is another turn */
+        f->looks_for_all = false; /* another wake-up follows once the lease has a holder */
         wait_park(wait, wait->event == WAIT_CHANGED);
     } else if (f->wait.error != NULL) {
         wait_fail(wait, wait->error);
@@ -317,7 +317,7 @@ static void begin_cb(struct wait *wait)
 
 /* --- The command -------------------------------------------------------------------------------------------------- */
 
-/* Most calls find the value in this node's copy. False: the client has to wait for something. */
+/* Most calls find the value in this node's replica. False: the client has to wait for something. */
 static bool answer_at_once(const struct call *call)
 {
     struct session *s = call->session;
@@ -352,7 +352,7 @@ void run_getfill(struct call *call)
     if (wait == NULL) {
         return;
     }
-    (void)wait_as_asked(wait, call->command->row); /* the store tells the client of the error */
+    (void)wait_as_asked(wait, call->command->row); /* the store reports an invalid timeout */
     wait->begin = begin_cb;
     wait->run = try_cb;
     wait->release = release_cb;

@@ -15,7 +15,7 @@
 #include "cmd/lockstepd/session/waiting/source.h"
 #include "consensus/plant.h"
 
-/* A reply is not much larger, however many events are wanted. */
+/* The approximate limit of a reply, however many events the client asks for. */
 #define REPLY_BYTES ((size_t)1024 * 1024)
 
 struct follower {
@@ -69,7 +69,7 @@ static void release_cb(struct wait *wait)
     }
 }
 
-/* The client's place is too old. */
+/* Ends the command with an error, because the client's position is no longer in the feed. */
 static void end_too_old(struct follower *f, uint64_t gone, uint64_t now)
 {
     char text[160];
@@ -98,7 +98,7 @@ static void write_mark(struct resp_buffer *out, uint64_t revision)
     resp_write_text(out, "0");
 }
 
-/* Nothing was found, but the client can go on from a later place. After $ it knows none. */
+/* True if nothing was found, but the client can resume from a later position. After $ it has none yet. */
 static bool has_moved(const struct follower *f)
 {
     return f->wait.is_blocking && (!f->has_place || f->reader.search.position.revision > f->from);

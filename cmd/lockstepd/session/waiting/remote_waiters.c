@@ -11,10 +11,10 @@
 #include "cmd/lockstepd/util/account.h"
 #include "consensus/plant.h"
 
-/* If the leader has not called so long after a key has changed, it is told again that the client waits. */
+/* If no wake-up has come this long after a key has changed, the client is registered with the leader again. */
 #define CALL_MS 300u
-/* If a node says nothing of a client so long after the call, it is the next one's turn. Between far regions the
- * election timeout is longer, and counts. */
+/* If a node does not answer a wake-up within this time, the next waiter is woken. Between distant regions the election
+ * timeout is longer, and is used instead. */
 #define ANSWER_MS 500u
 
 /* A client of another node, as the leader knows it. */
@@ -73,7 +73,7 @@ static bool leads(const struct blocks *blocks, struct group *group)
 
 /* --- Clients of this node ----------------------------------------------------------------------------------------- */
 
-/* False: the leader can't keep this client's place. */
+/* Fills in the registration message. False: the leader can't queue this client. */
 static bool describe(const struct waiter *w, struct waiter_message *m)
 {
     size_t bytes = w->consumers.iov_len;
@@ -112,7 +112,7 @@ void remote_waiters_tell(struct waiter *w)
     w->is_told = describe(w, &m) && send_to(w->blocks, w->group, leader, &m);
 }
 
-/* The leader has not called. It may have lost its list, or others were faster. */
+/* No wake-up has come in time. The leader may have lost the registration, or other clients were faster. */
 static void uncalled_cb(struct timeout *timeout)
 {
     struct waiter *w = LIST_OWNER(timeout, struct waiter, patience);
@@ -151,8 +151,8 @@ void remote_waiters_leave(struct waiter *w)
     }
 }
 
-/* The leader has no list of this node's clients, or there is another leader. If this node leads now, there may be
- * something for which the last leader has called nobody. */
+/* Registers this node's waiters again, as the leader is new or has forgotten them. If this node leads now, there may be
+ * data for which the last leader woke nobody. */
 static void tell_all(struct blocks *blocks, const struct group *group)
 {
     for (struct list *l = blocks->all.next; l != &blocks->all; l = l->next) {
@@ -167,7 +167,7 @@ static void tell_all(struct blocks *blocks, const struct group *group)
     }
 }
 
-/* Its key may have changed meanwhile. */
+/* The leader has refused to queue a client, whose key may have changed meanwhile. */
 static void refused(const struct blocks *blocks, const struct group *group, uint64_t ticket)
 {
     struct waiter *w = find(blocks, group, 0, ticket);
@@ -179,7 +179,7 @@ static void refused(const struct blocks *blocks, const struct group *group, uint
     }
 }
 
-/* The leader calls a client. If the client has left, the message about that may be lost: then the leader would wait. */
+/* Handles the leader's wake-up. If the client has left, that message may have been lost, and the leader would wait. */
 static void called(const struct blocks *blocks, struct group *group, uint64_t leader, const struct waiter_message *m)
 {
     struct waiter *w = find(blocks, group, 0, m->ticket);
@@ -192,7 +192,7 @@ static void called(const struct blocks *blocks, struct group *group, uint64_t le
     if (w->wait.state != WAIT_PARKED) {
         return; /* it tries already */
     }
-    const bool is_there = w->patience.is_set; /* this node's copy has the change already */
+    const bool is_there = w->patience.is_set; /* this replica has the change already */
     timeout_clear(&blocks->sessions->timeouts, &w->patience);
     w->found = w->early = true;
     wait_go(&w->wait);
@@ -217,7 +217,7 @@ static void ask_who_waits(const struct blocks *blocks, struct group *group, uint
     (void)send_to(blocks, group, node, &m);
 }
 
-/* Forget the clients of `node` (0: of all nodes) that wait for this group, but not those whom this node knows since it
+/* Forget the clients of `node` (0: of all nodes) that wait for this group, but not those registered since this node
  * leads in `term`. */
 static void forget_all(struct blocks *blocks, const struct group *group, uint64_t node, uint64_t term)
 {
@@ -231,7 +231,7 @@ static void forget_all(struct blocks *blocks, const struct group *group, uint64_
     }
 }
 
-/* The node has stopped, or the log has. One call is enough to find that out, whoever else waits there. */
+/* A node did not answer a wake-up in time. Drop all its waiters, and ask it to register them again. */
 static void unanswered_cb(struct timeout *timeout)
 {
     const struct waiter *w = LIST_OWNER(timeout, struct waiter, patience);
@@ -260,7 +260,7 @@ static void call(struct waiter *w)
     (void)send_to(w->blocks, w->group, w->node, &m);
 }
 
-/* A call costs a round through the log. So the leader looks first, unless it knows that an element is coming. */
+/* A wake-up costs a round through the log, so the leader first checks the keys, unless an element is on its way. */
 static void try_cb(struct wait *wait)
 {
     struct waiter *w = (struct waiter *)wait;
@@ -273,7 +273,7 @@ static void try_cb(struct wait *wait)
     }
 }
 
-/* NULL: there is no room. Such a client competes for elements. */
+/* NULL: there is no memory for the waiter. Its client then competes for elements, without a queue position. */
 static struct waiter *remote_waiter_new(struct blocks *blocks, struct group *group, uint64_t node,
                                         const struct waiter_message *m)
 {
@@ -317,7 +317,7 @@ static struct waiter *remote_waiter_new(struct blocks *blocks, struct group *gro
     return &r->waiter;
 }
 
-/* The client has come, or has found nothing. */
+/* Handles the registration of another node's client, which is new or has found nothing in its last try. */
 static void stands(struct blocks *blocks, struct group *group, uint64_t node, const struct waiter_message *m)
 {
     struct waiter *w = find(blocks, group, node, m->ticket);
@@ -332,7 +332,7 @@ static void stands(struct blocks *blocks, struct group *group, uint64_t node, co
         }
         waiter_enter(w);
     } else if (w->wait.state == WAIT_DUE) {
-        return; /* its node repeats that it waits, and it will be called in this turn of the loop */
+        return; /* a repeated registration; it will be woken in this loop iteration */
     }
     timeout_clear(&blocks->sessions->timeouts, &w->patience);
     const bool changed = w->wait.event == WAIT_CHANGED;

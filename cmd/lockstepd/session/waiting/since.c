@@ -14,24 +14,24 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/waiting/source.h"
 
-/* Then the client has to read everything anew: the node has no leader, is still starting, or is too slow. */
+/* After this wait all keys are invalidated: the node has no leader, is still starting, or is too slow. */
 #define WAIT_MS_MAX 5000u
 #define MESSAGE_BYTES ((size_t)256 * 1024)
-/* Above that it is less work to read everything anew. */
+/* With more bytes of changed names than this, invalidating all keys is less work. */
 #define TOLD_BYTES_MAX ((size_t)8 * 1024 * 1024)
 #define SEEN 1024u
 
 struct since {
-    struct wait wait; /* first. Its words are the prefixes */
+    struct wait wait; /* first. Its arguments are the prefixes */
     struct feed_reader reader;
     struct group *group; /* NULL: the keys belong to several ones */
     uint64_t asked_us;   /* when the command came, on the scale of env */
-    uint64_t n_names;    /* in search.entries: not told yet */
+    uint64_t n_names;    /* in search.entries: not sent yet */
     size_t told_bytes;
     bool is_now;   /* the client only asks for the position */
     bool all;      /* any key may have changed */
     bool has_gone; /* the client */
-    /* Keys that change again and again are told once in each message: where their names are in it. */
+    /* The positions of names in the current message, so that a key that changes often appears only once in it. */
     struct seen_name {
         size_t at, len; /* 0: none */
     } seen[SEEN];
@@ -88,7 +88,7 @@ static void write_position(struct resp_buffer *out, const struct group *group, u
     resp_write_text(out, text);
 }
 
-/* Everything up to there has been told to clients that listen. */
+/* The revision up to which tracking clients have been sent their invalidations. */
 static uint64_t present_of(struct group *group)
 {
     struct feed_figures figures = {.end = 0};
@@ -154,7 +154,7 @@ static bool is_current(const struct since *s)
     return !source_is_loading(s->group) && replica_fresh_us(group_replica(s->group)) >= s->asked_us;
 }
 
-/* Does the feed of this node lack changes that the client needs? */
+/* True if this node's feed lacks changes that the client needs. */
 static bool is_too_old(const struct since *s)
 {
     const struct feed_search *search = &s->reader.search;
@@ -194,7 +194,7 @@ static bool answer_cb(struct wait *wait, bool late)
     if (!is_current(s)) {
         return false;
     }
-    /* This copy may have been behind when the command came, and have lacked a change of prefixes. */
+    /* This replica may have been behind when the command came, and have lacked a change of prefixes. */
     if (find_group(wait->session->owner->node, s->wait.argv, s->reader.search.n_prefixes) != s->group) {
         return end_with_all(s);
     }
@@ -256,7 +256,7 @@ void since_begin(struct call *call, const struct since_position *position, const
     struct session *session = call->session;
     struct group *group = find_group(session->owner->node, prefixes, n);
 
-    /* With NOLOOP, messages may wait for the replies to earlier requests. The position comes behind them. */
+    /* With NOLOOP, messages may wait for the replies to earlier requests. The position comes after them. */
     if (position->is_now && tracking_own_changes(session) == NULL) {
         write_position(call->out, group, present_of(group));
         return;

@@ -7,7 +7,7 @@
 #include "store/arg.h"
 #include "store/merge.h"
 
-/* Another node is never so many revisions ahead of a copy that is at most so old. */
+/* No other node is AHEAD_MAX revisions ahead of a replica that was current at most AHEAD_AGE_US ago. */
 #define AHEAD_MAX 10000000u
 #define AHEAD_AGE_US 1000000u
 

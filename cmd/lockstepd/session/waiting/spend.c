@@ -10,7 +10,7 @@
 
 /* A share is ample if it covers a full pipeline of such decrements. */
 #define AMPLE_DECREMENTS REPLIES_PENDING_MAX
-/* A longer round trip is the backlog after a partition, and no distance. */
+/* A longer measured round trip is due to the backlog after a partition, not to distance. */
 #define ROUND_TRIP_MS_MAX 1000
 
 struct spender {
@@ -47,7 +47,7 @@ static bool look(const struct session *s, struct iovec key, uint64_t units, stru
 
 /* --- How long ----------------------------------------------------------------------------------------------------- */
 
-/* From the making of an origin's last step until `info`'s group merged it, plus the difference of their clocks. */
+/* From the making of an origin's last delta until `info`'s group merged it, plus the difference of their clocks. */
 static bool find_delay(const struct store_merge_info *info, uint32_t origin, int64_t *ms)
 {
     for (unsigned i = 0; i < info->n_origins; i++) {
@@ -60,7 +60,8 @@ static bool find_delay(const struct store_merge_info *info, uint32_t origin, int
     return false;
 }
 
-/* The clocks cancel out in the sum of both directions. Unlike the round trips of heartbeats, followers know it too. */
+/* The timeout, from the round trip between regions. Clock offsets cancel out in the sum of both directions. Unlike the
+ * round trips of heartbeats, followers know it too. */
 static uint64_t patience_ms(struct node *node, struct group *own)
 {
     uint64_t ms = replica_election_timeout_ms(group_replica(own));

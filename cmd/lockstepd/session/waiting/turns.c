@@ -1,4 +1,4 @@
-/* Whose turn it is, when a key changes for which clients wait. */
+/* The queues of blocked clients, and who is woken when a key changes. */
 #include <assert.h>
 #include <stdlib.h>
 
@@ -19,8 +19,8 @@ static void wake(struct waiter *w)
     }
 }
 
-/* The same, but whoever leads: the client may get an error, or its key belongs to another group. The clients of other
- * nodes are woken there. */
+/* Wakes a waiter whoever leads: it may get an error, or its key belongs to another group. Parked clients of other nodes
+ * are woken by those nodes. */
 static void wake_here(struct waiter *w)
 {
     if (w->wait.state != WAIT_PARKED || w->node == 0) {
@@ -50,7 +50,7 @@ static struct waited_key *first_of(const struct blocks *blocks, uint64_t hash, s
     return find_from(blocks, buckets_first(&blocks->keys, hash), name);
 }
 
-/* The same, without a look into the table if nobody waits for a value of this kind. */
+/* As first_of, but skips the lookup if nobody waits for a value of this kind. */
 static struct waited_key *first_for(const struct blocks *blocks, enum waits_for kind, unsigned database,
                                     struct iovec name)
 {
@@ -88,11 +88,11 @@ static struct waited_key *next_consumer(const struct waited_key *key)
     return find_consumer(buckets_next(&key->by->blocks->consumers, &key->in_group), key);
 }
 
-/* So many clients try to take something from one key at once. More would cost a long walk for each element. */
+/* The most clients that try to pop from one key at once. More would cost a long walk for each element. */
 #define TRIES_MAX 256u
 
-/* An element of a list or sorted set goes to the first client that waits. When that one has it, the key changes again,
- * and the next one looks. If a client has come early for this element, it is still that client's turn. */
+/* An element of a list or sorted set goes to the first waiter. Its pop changes the key again, which wakes the next one.
+ * If a waiter was woken early for this element, the element is still due to that waiter. */
 static void wake_taker(struct waited_key *key)
 {
     struct waiter *busy = key != NULL ? key->by : NULL;
@@ -121,13 +121,13 @@ enum stream_event {
     STREAM_WAS_READ  /* by a consumer: there may be more for the next one */
 };
 
-/* Who tries already may have been too early for a new entry: it is still for that one. */
+/* A consumer whose try is in progress may have been too early for a new entry, and so remains eligible for it. */
 static bool can_use(const struct waiter *w, enum stream_event event)
 {
     return event == STREAM_HAS_MORE ? !w->early : w->wait.state == WAIT_PARKED;
 }
 
-/* It is the turn of the first consumer of the group that can use it, or else of the first one. */
+/* Wakes the first consumer of the group that can use the event, or else the first one. */
 static void wake_consumer(struct waited_key *first, enum stream_event event)
 {
     const struct waited_key *next = first;
@@ -208,7 +208,7 @@ static void call_takers(const struct blocks *blocks, const struct executor *exec
             continue;
         }
         const bool is_free = w->wait.state == WAIT_PARKED || (wait_is_scheduled(&w->wait) && !w->found);
-        w->early = true; /* also if it is trying already: that may have been too early */
+        w->early = true; /* even if it is trying: that try may be too early */
         w->more = w->wait.state != WAIT_PARKED;
         elements--;
         if (is_free) {
@@ -218,8 +218,8 @@ static void call_takers(const struct blocks *blocks, const struct executor *exec
     }
 }
 
-/* The leader logs a request that may add elements. The clients that wait for them come right behind it, in the same
- * entry: so a delivery takes one round through the log instead of two. If they find nothing after all, they wait on. */
+/* The leader is logging a request that may add elements. The pops of the waiting clients follow it in the same entry,
+ * so a delivery takes one round through the log instead of two. If they find nothing after all, they keep waiting. */
 static void added_cb(void *ctx, const struct executor *executor, const struct store_request *in)
 {
     const struct blocks *blocks = ctx;
@@ -238,7 +238,7 @@ static void changed_cb(void *ctx, struct group *group, const struct store_change
     const struct iovec name = change->name;
     const unsigned db = change->database;
 
-    (void)group; /* a key may be given to another one */
+    (void)group; /* a key may move to another group */
     if (change->removed) {
         wake_taker(first_for(blocks, WAITS_FOR_LOCK, db, name));
     }
@@ -249,15 +249,14 @@ static void changed_cb(void *ctx, struct group *group, const struct store_change
     case STORE_EVENT_RENAME_FROM:
     case STORE_EVENT_MOVE_FROM:
     case STORE_EVENT_XGROUP_DESTROY:
-        /* Who reads for a consumer group gets an error when the stream or the group goes. */
+        /* A blocked XREADGROUP fails if its stream or its consumer group is deleted. */
         wake_groups(first_for(blocks, WAITS_FOR_STREAM, db, name), false);
         return;
     case STORE_EVENT_XREADGROUP:
         wake_readers(first_for(blocks, WAITS_FOR_STREAM, db, name), STREAM_WAS_READ);
         return;
     case STORE_EVENT_XNACK:
-        /* Entries were released. Each node wakes its own clients that claim: the leader's line does not know who does.
-         */
+        /* Entries were released. Each node wakes its own clients with CLAIM, since the leader doesn't know them. */
         wake_groups(first_for(blocks, WAITS_FOR_STREAM, db, name), true);
         return;
     case STORE_EVENT_EXPIRE:
@@ -291,7 +290,7 @@ static void changed_cb(void *ctx, struct group *group, const struct store_change
 
 /* --- The lines ---------------------------------------------------------------------------------------------------- */
 
-/* Is the key among those that the client has just put there? */
+/* True if the client has just been queued for the same key, because its command names the key twice. */
 static bool is_repeated(const struct waited_key *key)
 {
     const struct blocks *blocks = key->by->blocks;
@@ -343,8 +342,8 @@ static struct waited_key *previous_of(const struct waited_key *key)
     return NULL;
 }
 
-/* The foremost client of the same node that came later than this one, and stands before it; NULL: there is none. Such
- * a client keeps its turn if it is being called. */
+/* The first client of the same node that came later than this one, but is queued before it; or NULL. Such a client
+ * keeps its position if it is being woken. */
 static struct waited_key *find_overtaker(const struct waited_key *key)
 {
     const struct waiter *w = key->by;
@@ -360,8 +359,8 @@ static struct waited_key *find_overtaker(const struct waited_key *key)
     return overtaker;
 }
 
-/* A node tells the leader of a client when the client's first try has found nothing. A client that came later may have
- * been faster: its node could answer from memory, for example. */
+/* A node registers a client with the leader when the client's first try has found nothing. A client that came later may
+ * have been faster: its node could answer from memory, for example. */
 static void restore_order(struct waited_key *key)
 {
     struct blocks *blocks = key->by->blocks;
@@ -434,8 +433,7 @@ const char *waits_type(enum waits_for kind)
     return types[kind];
 }
 
-/* Is there an element for this client, or an error? Those who are trying to take one, and have waited longer, come
- * first. */
+/* True if there is an element or an error for this client, after earlier waiters in a try have taken theirs. */
 static bool has_something(const struct waiter *w, const struct waited_key *wanted)
 {
     const struct store *store = group_store(w->group);
@@ -465,10 +463,10 @@ uint64_t waiter_claim_in_ms(const struct waiter *w)
     return soonest_ms > now_ms ? soonest_ms - now_ms : 0;
 }
 
-/* Pending entries become idle without any event. So a client that claims them looks again by itself: when the oldest
- * one is due, and at least this often, since XCLAIM can make an entry older ... */
+/* Pending entries become idle without any event, so a client with CLAIM polls: when the oldest one is due, and at least
+ * this often, since XCLAIM can make an entry older. */
 #define CLAIM_POLL_MS_MAX 1000u
-/* ... but not more often than this while nothing is pending, or while its tries find nothing. */
+/* The shortest interval of those polls while nothing is pending, or while the client's tries find nothing. */
 #define CLAIM_POLL_MS_MIN 100u
 
 uint64_t waiter_claim_poll_ms(const struct waiter *w)
@@ -510,8 +508,8 @@ bool waiter_is_overtaking(const struct waiter *w)
     return left == 0;
 }
 
-/* Nothing has come, but there may be something that nobody tries to take. The first client looks for it, or looks once
- * more. When it has taken something, the key changes, and that calls the next one. */
+/* Wakes the first waiter, or has it check once more, since there may be data that nobody is trying to take. If it pops
+ * an element, the change of the key wakes the next one. */
 static void pass_turn(struct waited_key *first)
 {
     if (first == NULL || first->by->wait.state == WAIT_PARKED || first->by->blocks->is_crowded) {

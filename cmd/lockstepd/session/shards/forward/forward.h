@@ -5,7 +5,7 @@
  *   forward    which requests are forwarded; how the sessions follow the shards
  *   block      commands that may wait for keys, or for remote sessions
  *   positions  the ids of a blocking XREAD
- *   strays     requests from before the node knew of other shards
+ *   misrouted  requests from before the node knew of other shards
  *   remote     the sessions that serve tunnels */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_SHARDS_FORWARD_FORWARD_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_SHARDS_FORWARD_FORWARD_H

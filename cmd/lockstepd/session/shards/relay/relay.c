@@ -13,7 +13,7 @@
 #include "consensus/plant.h"
 
 #define PEERS (REPLICA_SERVERS_MAX + 1u) /* of one shard */
-#define ASK_TICKS 5u                     /* between two questions to a node that has answered */
+#define ASK_TICKS 5u                     /* between two RELAY_ASKs to a node that has answered */
 /* For how long a new subscription waits for a node: if another one of its shard has answered, and if none has. */
 #define STRAGGLER_TICKS 5u
 #define SHARD_TICKS 30u
@@ -24,11 +24,11 @@ static_assert(STORE_SHARDS_MAX * PEERS + 2 * REPLICA_SERVERS_MAX <= CENSUS_PEERS
 
 /* A node of another shard. */
 struct peer {
-    struct relay_stream stream; /* of this shard's messages to it. Without an id, this place is free */
+    struct relay_stream stream; /* of this shard's messages to it. Without an id, this entry is free */
     bool is_linked;
     uint64_t answered;     /* the question of its last frame */
-    bool is_asked;         /* no frame has come since the last question ... */
-    unsigned silent_ticks; /* ... for so long, up to SHARD_TICKS */
+    bool is_asked;         /* no frame has come since the last RELAY_ASK */
+    unsigned silent_ticks; /* for how long it has been silent, up to SHARD_TICKS */
 };
 
 struct far_shard {
@@ -123,7 +123,7 @@ static struct far_shard *far_shard_of(struct relay *r, unsigned number)
     return far;
 }
 
-/* Gives the node a place if it has none. NULL: there is none. */
+/* The entry of a node, which is added if need be. NULL: there is none. */
 static struct peer *peer_of(struct relay *r, struct shard_peer who)
 {
     struct far_shard *far = r->sessions != NULL ? far_shard_of(r, who.shard) : NULL;
@@ -201,7 +201,7 @@ static void ask_peers(struct relay *r, bool all)
     }
 }
 
-/* All groups have the same questions. */
+/* Numbers a new RELAY_ASK. All groups use the same numbers. */
 static uint64_t ask_cb(void *ctx)
 {
     const uint64_t question = ((struct relay *)ctx)->question + 1;
@@ -348,8 +348,8 @@ static bool frame_cb(void *ctx, struct shard_peer from, const uint8_t *frame, si
 
 /* --- Time --------------------------------------------------------------------------------------------------------- */
 
-/* The replicas in a region that is cut off may never reach the last position that the group's leader has named. That
- * silence loses no message, and a gap still shows when the cut heals. */
+/* While a region is partitioned, its replicas may never reach the last position that the group's leader has named. That
+ * silence loses no message, and a gap still shows when the partition heals. */
 static bool is_dormant(const struct relay *r, const struct far_shard *far)
 {
     return relay_merge_is_whole(&far->merge) && autonomy_skips(r->sessions->node, shards_group(r->own));
@@ -462,7 +462,7 @@ static struct relay *attach(struct sessions *sessions, struct shards *shards, ui
 
 bool relay_attach(struct sessions *sessions)
 {
-    /* Streams that an earlier process has asked for must not count, so questions begin above all of its. */
+    /* Streams that an earlier process has asked for must not count, so RELAY_ASKs are numbered from the clock. */
     const uint64_t question = wall_clock_us();
     struct relay *first = attach(sessions, sessions->shards, question), *last = first;
 

@@ -10,11 +10,11 @@
 #include "cmd/lockstepd/session/sessions.h"
 #include "store/settings.h"
 
-/* A stream closes if its node has not asked for so long. */
+/* A stream closes if its node has sent no RELAY_ASK for this long. */
 #define IDLE_TICKS (RELAY_SILENT_TICKS + 50u)
 #define NEWCOMER_TICKS 300u
 #define SEALED_LEVEL 9u /* below it, a leader may log messages until its shard is retired */
-/* Messages are dropped while the link has more bytes to send. The receiver sees the gap. */
+/* Messages are dropped while the link has more than this to send. The receiver sees the gap. */
 #define LINK_BYTES_MAX ((uint64_t)32 * 1024 * 1024)
 
 bool relay_head_read(const uint8_t *frame, size_t len, struct relay_head *head)
@@ -34,7 +34,7 @@ bool relay_head_read(const uint8_t *frame, size_t len, struct relay_head *head)
 
 static_assert(NOTIFY_PLACES <= PLACES, "each notification has a position");
 
-/* After all messages so far, and before all further ones. */
+/* The position after all messages so far, and before all later ones. */
 static struct relay_position now(const struct relay_source *s)
 {
     const uint64_t applying = executor_applying(group_executor(shards_group(s->shards)));
@@ -127,13 +127,13 @@ static void changed_cb(void *ctx, struct group *group, const struct store_change
 
 /* --- Streams ------------------------------------------------------------------------------------------------------ */
 
-/* Has this shard yet to join the cluster? Then it has had no client. */
+/* True if this shard has yet to join the cluster, and so has had no client. */
 static bool is_newcomer(const struct relay_source *s)
 {
     return shards_is_outside(s->shards) && !store_is_sharded(group_store(shards_group(s->shards)));
 }
 
-/* Begin to hear of changes. False: not now. The changes of an entry are counted from its first. A node that applies its
+/* Starts observing changes. False: not now. The changes of an entry are counted from its first. A node that applies its
  * log again after a start would send old messages. */
 static bool listen_if_ready(struct relay_source *s)
 {
@@ -212,8 +212,8 @@ static void stop_listening(struct relay_source *s)
     s->listens = false;
 }
 
-/* A new shard listens from before its first client. So it can tell subscribers who are older than it that they have
- * missed nothing. */
+/* A new shard observes changes from before its first client, so it can prove to older subscribers that they have missed
+ * nothing. */
 void relay_source_tick(struct relay_source *s)
 {
     s->is_sealed = is_sealed(s);
@@ -235,7 +235,7 @@ void relay_source_tick(struct relay_source *s)
     }
 }
 
-/* Positions count changes, so the nodes of all regions must hear the same ones. */
+/* Positions count changes, so the nodes of all regions must observe the same ones. */
 void relay_source_init(struct relay_source *s, struct sessions *sessions, struct shards *shards)
 {
     *s = (struct relay_source){.sessions = sessions,

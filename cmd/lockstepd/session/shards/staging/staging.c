@@ -6,13 +6,13 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/executor/is_write.h"
 
-/* A run takes no further request from here on. */
+/* A run that has reached one of these limits takes no further request. */
 #define RUN_REQUESTS_MAX 1024u
 #define RUN_BYTES_MAX ((size_t)256 * 1024)
-/* With fewer changes of shard, the router is about as fast. */
+/* The fewest changes of shard that justify a run. With fewer, the router is about as fast. */
 #define VALIDATED_CHANGES_MIN 2u
 #define BATCHED_CHANGES_MIN 5u
-/* Of a read, while there is no coordinator to fall back on. */
+/* The most runs that one read may try alone, while there is no coordinator to fall back on. */
 #define OWN_RUNS_MAX 32u
 
 static void schedule(struct staging *st)

@@ -15,7 +15,7 @@
 #include "consensus/plant.h"
 #include "store/cross.h"
 
-/* Of a run with several requests. The router streams larger replies, with backpressure. */
+/* The limit for the replies of a run with several requests. The router streams larger ones, with backpressure. */
 #define REPLY_BYTES_MAX ((size_t)4 * 1024 * 1024)
 #define NOT_PLAIN (COMMAND_SCRIPT | COMMAND_GUARD | COMMAND_ALL_KEYS | COMMAND_INTERNAL | COMMAND_LOGGED)
 
@@ -65,7 +65,7 @@ static bool needs_split(const struct staging *st, const struct router_input *who
     return router_shard_of(staging_router(st), &to, one) == ROUTER_SEVERAL_SHARDS;
 }
 
-/* It has a part for each stream. Outside its transaction, it might block. */
+/* XREAD is split into a part for each stream. Outside its transaction, it might block. */
 static bool is_xread(const struct store_request *one)
 {
     return one->command->keys[0].last == KEYS_BEHIND_STREAMS;
@@ -120,7 +120,7 @@ static struct router_input part_of(const struct staging *st, const struct staged
     return input;
 }
 
-/* False: out of memory, as in the next functions. */
+/* False, here and in the other ask_for functions: out of memory. */
 static bool ask_for_validations(struct staging *st)
 {
     struct validated *v = st->validated;
@@ -156,7 +156,7 @@ static bool ask_for_read(struct staging *st, const struct read *read)
 
 /* --- Replies ------------------------------------------------------------------------------------------------------ */
 
-/* False: the run has failed, as in the next functions. */
+/* False, here and in the other take functions: the run has failed. */
 static bool take_revisions(struct validation *validation, struct iovec reply, bool asks_lifespan)
 {
     const size_t len = (validation->argc - 2) * sizeof(uint64_t);

@@ -9,7 +9,7 @@
 #include "cmd/lockstepd/util/name_hash.h"
 
 struct registration {
-    struct router_operation operation; /* first. Nothing is pending once the stand-in has called */
+    struct router_operation operation; /* first. Nothing is pending after the proxy waiter's wake-up */
     struct list link;
     struct waiter *waiter; /* NULL: the client has left, and `settle` is pending */
     struct destination to; /* by the first of its keys */
@@ -138,8 +138,8 @@ bool registrations_renew(struct list *all, struct waiter *w)
     return is_complete;
 }
 
-/* A participant applies a pop after the client has its reply. If the stand-in left before that, the next waiter would
- * be called for the same element. */
+/* A participant applies a pop after the client has its reply. If the proxy waiter left before that, the next waiter
+ * would be woken for the same element. */
 void registrations_end(struct list *all)
 {
     const struct iovec settle = arg_of(STAND_IN_COMMAND);

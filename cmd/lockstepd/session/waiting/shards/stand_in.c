@@ -15,12 +15,12 @@
 
 static_assert(sizeof(struct stand_in_head) == 16, "wire format");
 
-/* Its wait has the words of `register`, and is WAIT_BUSY from a call to the next registration. */
+/* Its wait has the arguments of `register`, and is WAIT_BUSY from a wake-up to the next registration. */
 struct stand_in {
     struct waiter waiter; /* first */
     struct session *session;
     struct stand_in **holder;
-    struct timeout silence; /* of the client's node after a call */
+    struct timeout silence; /* for the client's node to answer a wake-up */
     struct waited_key keys[];
 };
 
@@ -118,7 +118,7 @@ static void try_cb(struct wait *wait)
 
 /* --- Requests ----------------------------------------------------------------------------------------------------- */
 
-/* NULL: the words are malformed, or memory is exhausted. */
+/* NULL: the arguments are malformed, or memory is exhausted. */
 static struct stand_in *stand_in_new(struct session *s, const struct iovec *words, unsigned n)
 {
     struct stand_in_head head;
@@ -156,7 +156,7 @@ static struct stand_in *stand_in_new(struct session *s, const struct iovec *word
     return in;
 }
 
-/* An element may have come since the client's try. A leader that was told of the stand-in checks that by itself. An
+/* An element may have come since the client's try. A leader that knows the proxy waiter checks that by itself. An
  * entry that can be claimed is left to the timer, since the try may just have failed to claim it. */
 static void check_keys(struct waiter *w)
 {
