@@ -13,7 +13,7 @@
 
 /* Offsets, lengths and buffer addresses of disk requests are multiples of this (O_DIRECT). */
 #define ENV_BLOCK 4096u
-/* So many writes to one file can run in parallel: see open_lanes. */
+/* Number of writes to one file that can run in parallel: see open_lanes. */
 #define ENV_WRITE_LANES 4u
 
 enum env_status {
@@ -57,7 +57,8 @@ enum env_disk_op {
     ENV_DISK_RENAME, /* name -> name_to, durable (directory synced); an open file stays usable */
     ENV_DISK_REMOVE, /* name, durable; the file must be closed */
     /* Bulk files, for snapshots. They grow by writes that begin at or before their end, and their reads and writes run
-     * beside those of other files, never in front of them. Their writes are durable only after ENV_DISK_SYNC. */
+     * alongside those of other files, and never delay them. Their writes are durable only after ENV_DISK_SYNC.
+     */
     ENV_DISK_BULK_CREATE, /* name: a new, empty file; gives `file`. Until it is renamed, a power cut may remove it */
     ENV_DISK_BULK_OPEN,   /* name: opens an existing file; gives `file`, and its size as `len` */
     ENV_DISK_SYNC,        /* file: its size, and everything that was written before the submission, is durable */
@@ -73,7 +74,7 @@ struct env_disk_req {
     /* public */
     enum env_disk_op op;
     unsigned lane;      /* of a write to a file that is not a bulk file; 0 unless open_lanes has succeeded */
-    bool is_background; /* such a write runs beside all lanes, so that none of them waits for it */
+    bool is_background; /* the write runs outside the lanes, so that none of them waits for it */
     bool is_uncached;   /* of ENV_DISK_BULK_OPEN: the file is only read, from the disk and not from the page cache */
     struct env_file *file;
     uint64_t offset;
@@ -96,7 +97,7 @@ struct env_write_budget {
 };
 
 struct env_ops {
-    /* Monotonic microseconds that go on counting in suspend (CLOCK_BOOTTIME), read afresh at each call. */
+    /* Monotonic microseconds that continue counting in suspend (CLOCK_BOOTTIME), read afresh at each call. */
     uint64_t (*now_us)(struct env *env);
     /* Wall clock, milliseconds since 1970. May jump; only a sample for the cluster clock. */
     uint64_t (*wall_ms)(struct env *env);
@@ -108,7 +109,7 @@ struct env_ops {
     void (*timer_stop)(struct env *env, struct env_timer *timer);
     void (*timer_fini)(struct env *env, struct env_timer *timer);
 
-    /* Send one peer frame (consensus/messages/message.h) made of `n` pieces, which are copied. Best effort: a frame is
+    /* Send one peer frame (consensus/messages/message.h) made of `n` chunks, which are copied. Best effort: a frame is
      * dropped when the peer is not connected or its send queue is at its bound; frames to one peer are never reordered
      * within a connection. Returns false if dropped. */
     bool (*send)(struct env *env, uint64_t peer_id, const struct iovec *pieces, unsigned n);

@@ -1,4 +1,4 @@
-/* What a majority has reached. Pure. Any thread. */
+/* Computes the highest value that a majority of voters has reached. Pure. Any thread. */
 #ifndef LOCKSTEP_CONSENSUS_QUORUM_H
 #define LOCKSTEP_CONSENSUS_QUORUM_H
 

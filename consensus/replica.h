@@ -1,4 +1,4 @@
-/* One member of one Raft group. Drives the consensus core, and owns the log, the term, the vote, proposals and reads.
+/* One member of one Raft group. Drives libraft, and owns the log, the term, the vote, proposals and reads.
  * Knows nothing of keys, clients or sockets: entries are opaque bytes, peers are ids, and committed entries go to a
  * state machine (struct replica_fsm). Loop thread only. */
 #ifndef LOCKSTEP_CONSENSUS_REPLICA_H
@@ -21,7 +21,7 @@ enum replica_status {
     REPLICA_FOREIGN,  /* the data directory belongs to another cluster or id */
     REPLICA_CORRUPT,  /* data on disk are damaged: see the error text */
     REPLICA_IO,       /* the disk has failed: see the error text */
-    REPLICA_DISPUTED, /* a read: the replicas' contents differ, and no majority says which is right */
+    REPLICA_DISPUTED, /* a read: the replicas' datasets differ, and no majority says which is right */
     REPLICA_CONFIG    /* a bad configuration value, or a newer version wrote the data */
 };
 const char *replica_strerror(enum replica_status status);
@@ -51,22 +51,22 @@ struct proposal {
     uint64_t term;
 };
 
-/* What a snapshot of the state machine contains. */
+/* Describes a snapshot view: the state machine's dataset at one index. */
 struct replica_cut {
     uint64_t revision, time_ms;
     uint64_t digest; /* replica_fsm.digest: the same on all replicas at the same index */
 };
 
 enum replica_cut_state {
-    REPLICA_CUT_MORE,     /* go on */
+    REPLICA_CUT_MORE,     /* call cut_step again */
     REPLICA_CUT_DONE,     /* the stream is complete */
     REPLICA_CUT_OVERFLOW, /* entries changed more than can be kept for the snapshot: end it, and try again later */
-    REPLICA_CUT_BROKEN,   /* the content is not what its digest says: this node's memory or code is at fault */
+    REPLICA_CUT_BROKEN,   /* the dataset is not what its digest says: this node's memory or code is at fault */
     REPLICA_CUT_WAITS     /* the stream is complete, but the state machine is not ready yet: ask again after a while */
 };
 
-/* The state machine's content as a stream of bytes, and back. store/snapshot.h says more about each function. At most
- * one cut and one load exist at a time; both end before the state machine does. */
+/* The state machine's dataset as a stream of bytes, and back. store/snapshot.h says more about each function. At most
+ * one snapshot view and one load exist at a time; both end before the state machine does. */
 struct replica_fsm_snapshots {
     void *ctx;
 
@@ -81,33 +81,33 @@ struct replica_fsm_snapshots {
      * call cut_step until this is small. */
     size_t (*cut_pending)(const void *cut);
     void (*cut_end)(void *cut);
-    /* The size of the live content, in bytes. Optional. */
+    /* The size of the live dataset, in bytes. Optional. */
     uint64_t (*content_bytes)(void *ctx);
-    /* Will the next entries remove content, whatever they hold? Optional. */
+    /* True if the next entries will shrink the dataset, whatever commands they contain. Optional. */
     bool (*is_shrinking)(void *ctx);
     /* The work of all entries so far, as the bytes of an ordinary log that take as long to replay. Optional. */
     uint64_t (*replay_bytes)(void *ctx);
 
-    /* Begin to load a stream of at most `stream_bytes`, and leave the live content alone. Gives a handle,
+    /* Begin to load a stream of at most `stream_bytes`, and leave the live dataset alone. Gives a handle,
      * which load_install or load_abort takes; NULL: out of memory. */
     void *(*load_begin)(void *ctx, uint64_t stream_bytes);
-    /* Before the first load_feed, while there is no cut: drop the live content, so that the load can have its memory.
+    /* Before the first load_feed, while there is no view: drop the live dataset, so that the load can have its memory.
      * Until some load is installed, the replica asks for nothing but `time_ms`, which stays. Costs microseconds. Loop
      * thread only. */
     void (*load_displace)(void *load);
     /* The next three functions touch nothing but the load. Any thread may call them, one at a time. */
-    /* The next bytes of the stream, in pieces of any size. The first call may take a while: 10 ns for each key. False:
+    /* The next bytes of the stream, in chunks of any size. The first call may take a while: 10 ns for each key. False:
      * load_error says why. */
     bool (*load_feed)(void *load, const void *data, size_t len);
-    /* After the last byte: check that the stream was complete, and that the content is what the stream says. False:
+    /* After the last byte: check that the stream was complete, and that the dataset is what the stream says. False:
      * load_error says why, and only load_abort may follow. */
     bool (*load_finish)(void *load, struct replica_cut *cut);
     uint64_t (*load_keys)(const void *load, uint64_t *total); /* keys loaded so far; `total`: of how many, 0: not known
                                                                * yet */
 
     const char *(*load_error)(const void *load); /* "" if nothing is wrong; valid until load_install or load_abort */
-    /* After load_finish: replace the live content by the loaded one, which is that of entry `index`. Costs
-     * microseconds and can't fail. A cut that has begun goes on with the old content. Loop thread only. */
+    /* After load_finish: replace the live dataset by the loaded one, which is that of entry `index`. Costs
+     * microseconds and can't fail. An open view continues with the old data. Loop thread only. */
     void (*load_install)(void *load, uint64_t index);
     void (*load_abort)(void *load);
 };
@@ -122,14 +122,15 @@ struct replica_fsm {
      * replica_apply_finished. Until then the replica asks for nothing but `time_ms` and `digest`, which are those from
      * before the entry. */
     bool (*apply)(void *ctx, uint64_t index, uint64_t term, const void *data, size_t len, struct proposal *proposal);
-    /* May another entry be applied in this loop turn? If not, the replica goes on in replica_turn_end. Optional. */
-    bool (*may_apply)(void *ctx);
-    /* Is the content being read, so that load_displace and load_install have to wait? Asked again after each event.
+    /* True if another entry may be applied in this loop iteration. If not, the replica continues in replica_turn_end.
      * Optional. */
+    bool (*may_apply)(void *ctx);
+    /* True while the dataset is being read, so that load_displace and load_install must wait. Called again after each
+     * event. Optional. */
     bool (*is_read)(void *ctx);
     /* Cluster time of the last applied entry, milliseconds since 1970. */
     uint64_t (*time_ms)(void *ctx);
-    /* Digest of the content after the last applied entry. */
+    /* Digest of the dataset after the last applied entry. */
     uint64_t (*digest)(void *ctx);
     /* The number of the formula that `digest` follows, from 1; 0 means 1. Nodes of different versions may follow
      * different ones: only digests of the same formula are compared. */
@@ -138,7 +139,7 @@ struct replica_fsm {
      * for entries that were recovered at the start or proposed here; until those are applied, no read is answered from
      * this node's memory. Optional. */
     void (*received)(void *ctx, uint64_t index, const void *data, size_t len);
-    /* The cluster time in a command entry, 0: it has none. A new leader goes on from the newest time in its log. */
+    /* The cluster time in a command entry, 0: it has none. A new leader continues from the newest time in its log. */
     uint64_t (*entry_time_ms)(void *ctx, const void *data, size_t len);
     /* NULL: the state machine has no snapshots, and the log is kept for ever */
     const struct replica_fsm_snapshots *snapshots;
@@ -165,25 +166,25 @@ struct replica_server {
     bool voter;
 };
 
-/* When snapshots are taken (snapshot/schedule.c). Together with the segment size this bounds the log on disk. */
+/* When snapshots are taken (snapshot/schedule.c; Raft thesis, section 5.1.2). Together with the segment size this
+ * bounds the log on disk. */
 struct replica_snapshot_config {
     /* A snapshot is due once the log since the last one is larger than this and than that snapshot's file. 0: its size
      * does not matter. */
     uint64_t log_bytes;
-    uint32_t age_s;       /* ... or once the last one is older than this, if anything was applied since. 0: its age
-                           * does not matter */
-    uint64_t rate;        /* bytes of content written per second, 0: no limit */
+    uint32_t age_s;       /* a snapshot is also due at this age, if anything was applied since; 0: never */
+    uint64_t rate;        /* bytes of data written per second, 0: no limit */
     uint64_t ship_rate;   /* bytes of snapshots sent per second, to all nodes together, 0: no limit */
     uint64_t keep_bytes;  /* of log before a snapshot that are kept for followers that are behind */
     uint64_t scrub_rate;  /* bytes of snapshots and log that are read back per second (repair/scrub.h), 0: none */
-    uint32_t slice_bytes; /* of content written per loop turn, default 64 KiB */
+    uint32_t slice_bytes; /* of data written per loop iteration, default 64 KiB */
 };
 
 /* What an empty replica may do in elections (members/founding.h). */
 enum replica_founding {
-    REPLICA_FOUNDS,  /* it stands and votes */
+    REPLICA_FOUNDS,  /* campaigns and votes */
     REPLICA_FOLLOWS, /* it votes only for a candidate that has data */
-    REPLICA_ABSTAINS /* it does neither: it may have lost entries and votes that others remember */
+    REPLICA_ABSTAINS /* neither campaigns nor votes: it may have lost entries and votes that others remember */
 };
 
 struct replica_config {
@@ -193,7 +194,7 @@ struct replica_config {
     bool join;
     bool is_alone; /* it has never met another node: damage that needs a peer is refused, and nothing is changed */
     enum replica_founding founding;
-    bool founds_implicitly; /* no operator has to permit that: recorded in the history, if this node draws its id */
+    bool founds_implicitly; /* bootstrap needs no operator; recorded with the history id, if this node draws it */
     /* The initial configuration, for an empty data directory: the same on all nodes, in the same order. */
     const struct replica_server *servers;
     unsigned n_servers;
@@ -208,8 +209,7 @@ struct replica_config {
     /* Largest entry that this node proposes, default 1 MiB, at most REPLICA_ENTRY_BYTES_MAX. From other nodes it takes
      * entries up to that bound, since they may have been started with another value. */
     uint32_t entry_bytes_max;
-    uint32_t
-        entry_bytes_extra; /* an entry may be so much larger. That is rare, so files of the log make no room for it */
+    uint32_t entry_bytes_extra;  /* rare entries may be this much larger; log segments are not sized for them */
     uint64_t inflight_bytes_max; /* proposed and not yet applied, default 16 MiB; above it proposals get REPLICA_BUSY */
     uint64_t tail_bytes_max;     /* of applied entries kept in memory for followers, default 8 MiB */
     uint64_t segment_bytes;      /* size of a file of the log, default 16 MiB */
@@ -229,7 +229,7 @@ struct replica_config {
     void (*changed)(void *ctx);
     /* The newest configuration in the log has changed: replica_info shows it. Optional. */
     void (*servers_changed)(void *ctx);
-    /* Something may have become possible that was not before: propose what waits. Called after each event. Optional. */
+    /* Called after each event, so that the owner can retry proposals that had to wait. Optional. */
     void (*progress)(void *ctx);
     /* Committed entries are about to be applied, which may take a while: send the frames that are queued, since others
      * wait for them. Optional. */
@@ -237,7 +237,7 @@ struct replica_config {
     void *ctx;
 };
 
-/* Open the data directory, recover the log and start the core. An empty directory is initialised. On an error `*error`
+/* Open the data directory, recover the log and start libraft. An empty directory is initialised. On an error `*error`
  * says what is wrong and what to do. The text is valid until the next call. On success the replica runs on env's
  * callbacks.
  *
@@ -258,26 +258,29 @@ enum replica_status replica_propose(struct replica *replica, void *data, size_t 
  * replica. */
 void replica_apply_finished(struct replica *replica);
 
-/* While `is_held` says so, the content stays as it is: no further entry is applied, and no snapshot installed. The log
- * goes on, and entries wait on disk. Asked before each entry and at the end of each loop turn. NULL: it never is. */
+/* Pause while `is_held` returns true: no further entry is applied, and no snapshot installed. The log
+ * continues, and entries wait on disk. Asked before each entry and at the end of each loop iteration. NULL: it never
+ * is. */
 void replica_hold_content(struct replica *replica, bool (*is_held)(void *ctx), void *ctx);
 /* While this node leads, tell learners of each commit within milliseconds, not only with the next entry or heartbeat.
  */
 void replica_announce_commits(struct replica *replica);
 
-/* Leader: is there disk space for commands that add data? If not, those are to be refused with REPLICA_NO_SPACE, and
- * only others proposed: the reserve is kept for them. As of the last loop turn; cheap enough to call for each command.
+/* Leader: true if there is disk space for commands that add data. If not, those are to be refused with
+ * REPLICA_NO_SPACE, and only others proposed: the reserve is kept for them. As of the last loop iteration; cheap enough
+ * to call for each command.
  */
 bool replica_accepts_growth(const struct replica *replica);
-/* A node with a slow disk goes on while the others commit, and keeps what it has not stored in memory. Say how much
+/* A node with a slow disk continues while the others commit, and keeps what it has not stored in memory. Say how much
  * memory is free for that; at first there is no such limit. inflight_bytes_max may wait for the disk in any case. */
 void replica_set_backlog_memory(struct replica *replica, uint64_t bytes);
 
-/* Leader: confirm leadership for the reads that have arrived by now (ReadIndex, thesis section 6.4). Reads started in
- * one loop turn share one round of messages. On anything but REPLICA_OK the callback won't be called. */
+/* Leader: confirm leadership for the reads that have arrived by now (ReadIndex, Raft thesis, section 6.4). Reads
+ * started in one loop iteration share one round of messages. On anything but REPLICA_OK the callback won't be called.
+ */
 enum replica_status replica_read_start(struct replica *replica, struct replica_read *read)
     __attribute__((warn_unused_result));
-/* Take back a read whose callback was not called yet. */
+/* Cancel a read whose callback has not been called yet. */
 void replica_read_cancel(struct replica *replica, struct replica_read *read);
 
 /* A frame (messages/message.h) arrived from peer `from`, over connection number `connection`, which grows with each new
@@ -286,16 +289,16 @@ bool replica_receive(struct replica *replica, uint64_t from, uint64_t connection
 /* The link to a peer came up or went down. */
 void replica_peer_state(struct replica *replica, uint64_t peer, bool connected);
 /* Part of a large frame has come from this peer: the peer is there, although its heartbeats wait behind that frame. So
- * a follower goes on following, and tells its leader, which goes on leading. Leases still need heartbeats. */
+ * a follower continues following, and tells its leader, which continues leading. Leases still need heartbeats. */
 void replica_frame_arriving(struct replica *replica, uint64_t peer);
-/* This server has lost its log, and begins anew as a learner. Call it before any frame of the new copy arrives. If the
+/* This server has lost its log, and begins again as a learner. Call it before any frame of the new copy arrives. If the
  * old copy has confirmed entries to the leader of this term, the leader believes that the server has them. Then only
  * a later leader can bring it up to date, and give it a vote. */
 void replica_peer_renewed(struct replica *replica, uint64_t peer);
-/* Is the link to this server up? It need not be a member. */
+/* True if the link to this server is up. The server need not be a member. */
 bool replica_is_linked(const struct replica *replica, uint64_t peer);
 
-/* The end of a loop turn: write what was appended, and go on with snapshots. */
+/* The end of a loop iteration: write what was appended, and continue with snapshots. */
 void replica_turn_end(struct replica *replica);
 
 /* Cluster time for the next entry, milliseconds since 1970. Never below that of any entry in the log. */
@@ -304,25 +307,26 @@ uint64_t replica_cluster_time(struct replica *replica);
  * time, else cluster time. So a client that sets a deadline by the same clock never sees more time than it gave. */
 uint64_t replica_time_left_from(struct replica *replica);
 
-/* May a linearizable read that has arrived by now be answered from this node's memory? The leader may do so while its
- * lease holds, a follower while it holds a grant. On true `*received` is the newest entry in the log here: a read of a
- * key that is touched by an entry between replica_applied and `*received` has to wait until that entry is applied. */
+/* True if a linearizable read that has arrived by now may be answered from this node's memory. The leader may do so
+ * while its lease holds, a follower while it holds a grant. On true `*received` is the newest entry in the log here: a
+ * read of a key that is touched by an entry between replica_applied and `*received` has to wait until that entry is
+ * applied. */
 bool replica_read_local(struct replica *replica, uint64_t *received);
 /* Follower: a reader waits until `index` is applied. Ask the leader to expose it at once, not with the next heartbeat.
  */
 void replica_pull(struct replica *replica, uint64_t index);
-/* No read of any kind may be answered by this node: it is in quarantine, since its content differs from a majority's;
- * or contents differ, and no majority says which is right; or it has no content. */
+/* True if this node must refuse all reads: it is in quarantine, or the datasets differ and no majority says which is
+ * right, or it has no dataset. */
 bool replica_reads_refused(struct replica *replica);
-/* This node has dropped its content to make room for a snapshot from another node, and has not installed one yet. It
- * logs entries and votes, but applies nothing. */
+/* True if this node has dropped its dataset to free memory for a snapshot from another node, and has not installed one
+ * yet. It logs entries and votes, but applies nothing. */
 bool replica_lacks_content(const struct replica *replica);
 bool replica_is_quarantined(const struct replica *replica);
 /* Turn leases, and the reads of followers from memory, on or off: replica_config.leases_off and grants_off. */
 void replica_leases_configure(struct replica *replica, bool leases, bool grants);
-/* A node in quarantine gets the leader's content, but not a second time within this time. */
+/* Minimum time between two rebuilds of a quarantined node from the leader's dataset. */
 #define REPLICA_REBUILD_AGAIN_US 3600000000u
-/* Turn that on or off: replica_config.rebuild_off. A node that waits for its operator begins at once. */
+/* Enable or disable rebuilds: replica_config.rebuild_off. A node that waits for its operator begins at once. */
 void replica_rebuild_configure(struct replica *replica, bool on);
 /* An instant, on env's now_us scale, such that everything acknowledged anywhere before it is in the state machine
  * here. 0: none is known. So this copy is at most as old as that instant. */
@@ -331,19 +335,19 @@ enum replica_handover_cause {
     HANDOVER_FULL, /* the leader's disk was full */
     HANDOVER_SLOW  /* the leader was much slower than another voter (election/delays.h) */
 };
-/* When a leader gave leadership away by itself. */
+/* The leadership transfers that this node started on its own initiative. */
 struct replica_handover {
     uint64_t count;   /* since the start */
-    uint64_t to;      /* the last time: to this node, 0: it never did */
-    uint64_t time_ms; /* ... then, in Unix time ... */
+    uint64_t to;      /* target of the last transfer, 0: there was none */
+    uint64_t time_ms; /* Unix time of the last transfer */
     enum replica_handover_cause cause;
-    char why[200]; /* ... for this reason, with numbers */
+    char why[200]; /* reason for the last transfer, with measurements */
 };
 const struct replica_handover *replica_last_handover(const struct replica *replica);
-/* How long the thread of this replica waits for a processor core when it has something to do: the mean of the last
+/* How long the thread of this replica waits for a CPU core when it has something to do: the mean of the last
  * second. Call it once a second; a replica that never hears of it counts as fast. */
 void replica_core_wait(struct replica *replica, uint64_t mean_us);
-/* May a slow leader hand over? */
+/* Set whether a slow leader transfers leadership on its own. */
 void replica_delays_configure(struct replica *replica, bool on);
 /* Transfer leadership to `id`, or with 0 to the voter with the longest log, at home if possible. Waits until no read
  * grant is out and nothing is in flight, for at most two election timeouts. REPLICA_OK: begun; `changed` reports the
@@ -360,7 +364,7 @@ enum replica_change_kind {
     REPLICA_READDRESS
 };
 const char *replica_change_name(enum replica_change_kind kind);
-/* Leader of a group with a home: give this node no vote by yourself for the next five seconds. */
+/* Leader of a group with a home: don't promote `id` automatically for the next five seconds. */
 void replica_withhold_vote(struct replica *replica, uint64_t id);
 /* Leader: change the configuration by one server. `address` is for ADD_LEARNER and READDRESS. REPLICA_OK: proposed;
  * the change is done when replica_change_pending() is false again and replica_info() shows it. Anything else: nothing
@@ -369,10 +373,10 @@ void replica_withhold_vote(struct replica *replica, uint64_t id);
 enum replica_status replica_change(struct replica *replica, enum replica_change_kind kind, uint64_t id,
                                    const char *address, const char **why) __attribute__((warn_unused_result));
 bool replica_change_pending(const struct replica *replica);
-/* Leader: set where the group's home is, what it survives (one node, or one region), and whether nodes abroad may get
- * read grants, for which every write has to wait (members/region.h). `home` "": the group knows no regions. REPLICA_OK:
- * proposed, or it is so already; it is done as replica_change is. Anything else: `*why`, a static text, says what to
- * do. */
+/* Leader: set where the group's home is, what it survives (one node, or one region), and whether nodes in other regions
+ * may get read grants, for which every write has to wait (members/region.h). `home` "": the group knows no regions.
+ * REPLICA_OK: proposed, or it is so already; it is done as replica_change is. Anything else: `*why`, a static text,
+ * says what to do. */
 enum replica_status replica_set_home(struct replica *replica, const char *home, bool survives_region,
                                      bool reads_everywhere, const char **why) __attribute__((warn_unused_result));
 #define REPLICA_WHY_MAX 160u
@@ -394,14 +398,14 @@ uint32_t replica_feature_level(const struct replica *replica);
 /* The feature level of the newest configuration in the log, which may not be committed. After a start this node knows
  * only from a leader whether it is. */
 uint32_t replica_feature_level_newest(const struct replica *replica);
-/* Can the cluster be at this level already? A node that has just started doesn't know whether its newest configuration
- * is committed. One that joins has no configuration yet. Both learn the level from a leader. */
+/* True if the cluster may already be at this level. A node that has just started doesn't know whether its newest
+ * configuration is committed. One that joins has no configuration yet. Both learn the level from a leader. */
 bool replica_feature_level_may_be(const struct replica *replica, uint32_t level);
 
 /* Member `by`, which has proved to be the node that it claims to be, says that this node was removed by a committed
- * configuration. Once a majority of the other voters says so, this node neither stands, nor votes, nor answers reads.
- * For REPLICA_REMOVED_GRACE_MS more, and as long as their link lasts, replica_leader() still names the leader it knew,
- * so that clients' commands can be passed on. */
+ * configuration. Once a majority of the other voters says so, this node neither campaigns, nor votes, nor answers
+ * reads. For REPLICA_REMOVED_GRACE_MS more, and as long as their link lasts, replica_leader() still names the leader it
+ * knew, so that clients' commands can be passed on. */
 void replica_told_removed(struct replica *replica, uint64_t by);
 bool replica_is_removed(const struct replica *replica);
 #define REPLICA_REMOVED_GRACE_MS 30000u
@@ -411,7 +415,7 @@ bool replica_is_removed(const struct replica *replica);
 struct replica_snapshot_info {
     uint64_t index, term; /* of the last entry that it contains, 0: there is no snapshot */
     uint64_t file_bytes;
-    uint64_t time_ms; /* cluster time of its content */
+    uint64_t time_ms; /* cluster time of its dataset */
 };
 
 /* A request for a snapshot, embedded by its owner. */
@@ -420,7 +424,7 @@ struct replica_snapshot_request {
     void *data;
     /* REPLICA_OK: there is a durable snapshot of at least everything that was applied when it was requested. On an
      * error nothing has changed. REPLICA_NO_SPACE, _IO and _NO_MEMORY say what failed. REPLICA_BUSY: entries changed
-     * the content faster than it was written, or this node is stopping. REPLICA_CORRUPT: the content in memory is
+     * the dataset faster than it was written, or this node is stopping. REPLICA_CORRUPT: the dataset in memory is
      * damaged. Never called from inside replica_snapshot_take. */
     void (*cb)(struct replica_snapshot_request *request, enum replica_status status,
                const struct replica_snapshot_info *info);
@@ -431,7 +435,7 @@ struct replica_snapshot_request {
  * the state machine has no snapshots; REPLICA_DISPUTED: this node is in quarantine. */
 enum replica_status replica_snapshot_take(struct replica *replica, struct replica_snapshot_request *request)
     __attribute__((warn_unused_result));
-/* Take back a request whose callback was not called yet. The snapshot itself goes on. */
+/* Cancel a request whose callback was not called yet. The snapshot itself continues. */
 void replica_snapshot_cancel(struct replica *replica, struct replica_snapshot_request *request);
 bool replica_snapshot_is_taken(const struct replica *replica); /* a snapshot is being taken */
 /* Change when snapshots are taken. */
@@ -449,7 +453,7 @@ struct replica_loading_info {
 };
 /* After a start a node first loads its snapshot. Then it applies the entries that were in its log at the start, as
  * soon as it knows them to be committed; that counts as loading too if there are at least 4 MiB of them. A replica
- * that replays its log takes part in everything, but has old content. */
+ * that replays its log takes part in everything, but has old data. */
 bool replica_is_loading(const struct replica *replica);
 void replica_loading_info(const struct replica *replica, struct replica_loading_info *info);
 
@@ -460,12 +464,12 @@ struct replica_peer_info {
     bool connected;
     bool voter;
     uint64_t match;         /* leader only: its log matches up to here */
-    uint64_t echo_age_us;   /* leader only: since the last echo, UINT64_MAX if none */
+    uint64_t echo_age_us;   /* leader only: since the last heartbeat response, UINT64_MAX if none */
     uint64_t applied;       /* as last reported */
     uint64_t rtt_us;        /* smoothed, 0 if unknown */
-    uint64_t rtt_min_us;    /* leader only: the shortest of late, 0 if unknown */
+    uint64_t rtt_min_us;    /* leader only: the recent minimum, 0 if unknown */
     uint64_t grant_left_us; /* leader only: for this long it may answer reads from memory */
-    bool differs;           /* leader only: its content differs from a majority's */
+    bool differs;           /* leader only: its dataset differs from a majority's */
 };
 
 struct replica_info {
@@ -477,7 +481,7 @@ struct replica_info {
     uint64_t last_term; /* of the entry `last`, 0: there is none */
     uint64_t log_start; /* first entry that followers can get; `first` may be lower, since whole files are removed */
     const char *local_reads; /* "none": reads are answered from memory here; else why not (lease/lease.h) */
-    uint64_t local_left_us;  /* ... and for how long, unless renewed */
+    uint64_t local_left_us;  /* how long local reads remain possible without a renewal */
     uint64_t transfers;
     uint64_t handovers;        /* how often a leader gave leadership away by itself: replica_last_handover */
     uint64_t transfer_to;      /* leader: leadership is being transferred to this node, 0: to none */
@@ -488,21 +492,21 @@ struct replica_info {
     uint64_t entries_proposed, elections, reads_confirmed, read_rounds, frames_sent, frames_dropped, frames_received;
     uint64_t digest_mismatches;
     uint64_t
-        digest_agreed;    /* leader: newest index at which a majority is known to have the same content as this node */
-    uint64_t quarantined; /* index at which this node's content differed from a majority's, 0: it is not in
+        digest_agreed;    /* leader: newest index at which a majority is known to have the same dataset as this node */
+    uint64_t quarantined; /* index at which this node's dataset differed from a majority's, 0: it is not in
                            * quarantine */
-    const char *rebuild;  /* whether this node gets the leader's content (integrity/rebuild.h); "none": not in
+    const char *rebuild;  /* whether this node gets the leader's dataset (integrity/rebuild.h); "none": not in
                            * quarantine */
-    uint64_t rebuilds;    /* how often it did, since the start */
-    uint64_t disputed;    /* leader: index at which contents differ and no majority says which is right, 0: none */
+    uint64_t rebuilds;    /* number of rebuilds since the start */
+    uint64_t disputed;    /* leader: index at which datasets differ and no majority says which is right, 0: none */
     uint64_t wal_writes, wal_bytes, wal_last_us, wal_max_us, wal_ewma_us;
     uint64_t wal_segments, wal_disk_bytes;
-    bool disk_full;                        /* the log can't grow by space_reserve_bytes any more, or could not lately */
+    bool disk_full; /* the log can't grow by space_reserve_bytes any more, or could not recently */
     struct replica_snapshot_info snapshot; /* the newest */
     bool snapshot_taking;
-    uint64_t snapshot_bytes_written; /* of content, for the snapshot that is being taken */
+    uint64_t snapshot_bytes_written; /* of data, for the snapshot that is being taken */
     uint64_t snapshot_us;            /* how long the last one took, 0: none was taken since the start */
-    uint64_t snapshot_slice_max_us;  /* longest work for a snapshot in one loop turn, since the start */
+    uint64_t snapshot_slice_max_us;  /* longest work for a snapshot in one loop iteration, since the start */
     uint64_t snapshots_taken, snapshots_failed;
     /* Members write snapshots one after the other (snapshot/permit.h). One is due here, and waits for a permit; how
      * often that happened, and how often one was begun without a permit, since the start. */
@@ -512,25 +516,24 @@ struct replica_info {
     /* Snapshots from node to node. */
     unsigned snapshot_sends;       /* peers that get one, or catch up after one */
     const char *snapshot_fetch;    /* state of the one that this node gets, "none": it gets none */
-    uint64_t snapshot_fetch_index; /* of the snapshot that this node gets ... */
-    uint64_t snapshot_fetch_bytes, snapshot_fetch_total; /* ... bytes of its file that have arrived, and of the whole
-                                                          * file */
+    uint64_t snapshot_fetch_index; /* index of the snapshot being fetched */
+    uint64_t snapshot_fetch_bytes, snapshot_fetch_total; /* bytes of that file received, and its size */
     uint64_t snapshot_installs, snapshot_resumed;        /* installed since the start; how often fetching went on after
                                                           * an interruption */
     uint64_t snapshot_bytes_sent, snapshot_bytes_received;
-    uint64_t snapshot_bytes_again; /* received in vain: they had arrived before, or something before them was missing */
+    uint64_t snapshot_bytes_again; /* bytes received but discarded, as duplicates or out of order */
     uint64_t snapshot_install_us;  /* how long the last installation kept the loop busy */
     uint64_t starts;
-    uint32_t feature_level;            /* of the newest configuration in the log ... */
-    uint32_t feature_level_max;        /* ... and what this node understands */
+    uint32_t feature_level;            /* of the newest configuration in the log */
+    uint32_t feature_level_max;        /* the highest level that this node supports */
     uint64_t next_id;                  /* lowest id that no server has ever had */
-    uint64_t configuration_index;      /* log index of `servers` ... */
-    bool configuration_committed;      /* ... and whether this node knows it to be committed */
+    uint64_t configuration_index;      /* log index of the configuration in `servers` */
+    bool configuration_committed;      /* this node knows that configuration to be committed */
     struct placement placement;        /* home region, and what the group survives */
     uint32_t election_timeout_ms;      /* while it is being changed, the former one */
     uint32_t election_timeout_next_ms; /* what it is being changed to, else the same */
     uint32_t heartbeat_ms;
-    /* Leader of a group with a home: "reached" if the voters stand as `placement` asks, and the leader is at home.
+    /* Leader of a group with a home: "reached" if the voters match `placement`, and the leader is at home.
      * Otherwise the next step: "promote", "demote" or "transfer". "": not known here. */
     const char *move;
     uint64_t move_node;     /* the node that the step concerns, 0: none */
@@ -554,10 +557,10 @@ uint64_t replica_applied(const struct replica *replica);
 uint64_t replica_committed(const struct replica *replica);
 /* The newest entry that is on disk here. */
 uint64_t replica_stored(const struct replica *replica);
-/* Number of this data directory (wal/slots.h): by it others notice that a node has lost its data. */
+/* The random id of this data directory (wal/slots.h), by which other nodes detect that a node has lost its data. */
 uint64_t replica_incarnation(const struct replica *replica);
 uint32_t replica_copy(const struct replica *replica); /* number of this copy of the group (wal/slots.h) */
-/* Are proposals in flight? Then it pays to gather more commands for the next entry. */
+/* True if proposals are in flight. Then it pays to batch more commands into the next entry. */
 bool replica_is_busy(const struct replica *replica);
 
 #endif

@@ -10,7 +10,7 @@
 
 /* --- Accept ----------------------------------------------------------------------------------------------------- */
 
-/* `handle` has room for either kind, and gets that of the port. */
+/* Initialise `handle` as a TCP or pipe handle, to match the port. It is large enough for either. */
 static int handle_init(uv_loop_t *loop, const struct server_port *port, void *handle)
 {
     return listener_is_unix(&port->listener) ? uv_pipe_init(loop, handle, 0) : uv_tcp_init(loop, handle);
@@ -182,7 +182,7 @@ void conn_close_after_write(struct conn *conn)
     (void)conn_output(conn); /* has conn_flush called, which closes the connection when all has been written */
 }
 
-/* --- Figures ---------------------------------------------------------------------------------------------------- */
+/* --- Metrics ---------------------------------------------------------------------------------------------------- */
 
 uint64_t conn_id(const struct conn *conn)
 {

@@ -15,7 +15,7 @@
 #define SERVER_SPARE_OUTPUTS 128u
 /* output_bytes_max is never above this. */
 #define CONN_WRITE_BYTES_MAX (1024u * 1024 * 1024)
-/* A connection buffers so much input without asking for memory (conn_intake.c). */
+/* A connection buffers this much input without asking for memory (conn_intake.c). */
 #define CONN_LARGE_BYTES ((size_t)256 * 1024)
 
 struct server_port {
@@ -32,21 +32,21 @@ struct server {
     struct transports *transports;
     struct server_port *ports;
     unsigned n_ports;
-    unsigned port;                         /* the first one */
+    unsigned port;                         /* number of the first port */
     char unix_name[LISTENER_HOST_MAX + 1]; /* of the connections to the Unix socket */
     struct list conns;
-    struct list ready; /* connections with requests for the next turn */
+    struct list ready; /* connections with requests for the next iteration */
     struct list lingering;
-    struct list intake;   /* connections with large input, the oldest first ... */
-    uint64_t promised;    /* ... and the bytes that were granted to them and have not arrived */
+    struct list intake;   /* connections with large input, the oldest first */
+    uint64_t promised;    /* bytes granted to those connections that have not arrived yet */
     struct list greeting; /* connections in the TLS handshake */
     unsigned n_greeting;
-    uv_timer_t sweep;  /* of the connections that linger, greet or have large input, and of late reports */
-    struct list dirty; /* connections with output to write at the end of this turn */
+    uv_timer_t sweep;  /* of the connections that linger, handshake or have large input, and of late reports */
+    struct list dirty; /* connections with output to write at the end of this iteration */
     struct resp_buffer spare[SERVER_SPARE_OUTPUTS];
     unsigned n_spare;
     uint64_t next_id;
-    unsigned handles; /* on the loop: listeners, connections, refusals, the turn, the timer */
+    unsigned handles; /* on the loop: listeners, connections, refusals, the iteration, the timer */
     bool closing;
     void (*closed)(void *ctx);
     void *closed_ctx;
@@ -73,7 +73,7 @@ struct conn {
     void *session;                /* NULL until the handshake is complete, if the port requires TLS */
     struct resp_reader *reader;
     struct list ready, dirty;
-    struct outgoing output; /* replies of this turn */
+    struct outgoing output; /* replies of this iteration */
     enum conn_state state;
     uint32_t credit_owed; /* bytes that the transport has read, and has got no new credit for */
     bool write_busy;      /* the transport has `transport.lent` */
@@ -86,10 +86,10 @@ struct conn {
     const char *why;
     size_t counted; /* in server.stats.memory, where shared bytes count once for all */
     uint64_t id, created_ms;
-    uint64_t linger_ms, heard_ms; /* since when it lingers; when the client last sent then */
-    uint64_t turn;                /* in this turn of the loop the connection may still ... */
-    uint32_t turn_requests;       /* ... give so many requests */
-    bool waits_memory;            /* for a grant */
+    uint64_t linger_ms, heard_ms; /* when lingering began; when the client last sent data since */
+    uint64_t turn;                /* the loop iteration to which `turn_requests` applies */
+    uint32_t turn_requests;       /* requests that may still be delivered in that iteration */
+    bool waits_memory;            /* waits for a grant of input memory (conn_intake.c) */
     size_t granted;               /* bytes of input that it may buffer */
     uint64_t stride_ms;           /* when the client last made progress in the intake */
     size_t stride_end;            /* buffered bytes at which `stride_ms` is renewed */
@@ -98,17 +98,18 @@ struct conn {
         uv_tcp_t tcp;
         uv_pipe_t pipe;
     };
-    /* Only closed, so that the owner hears of the end in the same turn. The socket may stay open for longer. */
+    /* A handle that exists only to be closed, so that the owner is notified in the same iteration. The socket may stay
+     * open for longer. */
     uv_idle_t farewell;
-    unsigned closed_handles; /* of these two */
+    unsigned closed_handles; /* how many of the socket and `farewell` have closed */
     char peer_name[SOCKET_NAME_MAX], local_name[SOCKET_NAME_MAX];
 };
 
 /* Takes a socket that `port` has accepted. */
 void conn_accept(struct server *server, struct server_port *port, int fd);
-/* Tell the owner of the connection. */
+/* Report the new connection to the owner (server_config.accepted). */
 void conn_begin(struct conn *conn);
-/* The transport of a closing connection has left. */
+/* Close the socket of a closing connection, once its transport has left its loop. */
 void conn_close_socket(struct conn *conn);
 /* A libuv handle of the server has closed. */
 void server_handle_closed(struct server *server);
@@ -117,13 +118,13 @@ void server_handle_closed(struct server *server);
 
 /* What transports report. `ctx` is the server. */
 void conn_receive(void *ctx, struct transport_report *const *reports, unsigned n);
-/* Give the owner requests that have been read, as many as this turn allows. */
+/* Give the owner requests that have been read, as many as this iteration allows. */
 void conn_process(struct conn *conn);
-/* Read on, unless enough requests wait already. */
+/* Continue reading, unless enough requests are already queued. */
 void conn_read_on(struct conn *conn);
-/* The client has taken output: go on with its requests if that was why they waited. */
+/* The client has taken output: continue with its requests if that was why they waited. */
 void conn_unblock(struct conn *conn);
-/* Have conn_process called in the next turn. */
+/* Have conn_process called in the next iteration. */
 void conn_make_ready(struct conn *conn);
 
 /* --- Large input (conn_intake.c) -------------------------------------------------------------------------------- */
@@ -136,22 +137,22 @@ void conn_intake_advance(struct server *server);
 
 /* --- Replies (conn_output.c) and memory (conn_memory.c) --------------------------------------------------------- */
 
-/* Write the output; called at the end of the turn. */
+/* Write the output; called at the end of the iteration. */
 void conn_flush(struct conn *conn);
 /* The transport has sent what it was lent, perhaps long ago. */
 void conn_sent(struct conn *conn);
 /* The connection closes, so its shared bytes don't count any more. */
 void conn_output_uncount(struct conn *conn);
-/* Only when the transport has left. */
+/* Free the output. Call this only after the transport has left its loop. */
 void conn_output_fini(struct conn *conn);
-/* conn_count in the middle of a turn: does nothing if the end of the turn is early enough. */
+/* conn_count in the middle of a turn: does nothing if the end of the iteration is early enough. */
 void conn_count_early(struct conn *conn);
 
 /* --- The beginning (conn_greeting.c) and the end (conn_linger.c) ------------------------------------------------ */
 
 /* The connection begins with a TLS handshake. */
 void conn_greeting_begin(struct conn *conn);
-/* The handshake is over, or the connection is. */
+/* Call when the TLS handshake has ended, or the connection has closed. */
 void conn_greeting_end(struct conn *conn);
 /* The client does not speak TLS, or TLS has failed. */
 void conn_refuse_plain(struct conn *conn);
@@ -160,7 +161,8 @@ void conn_tls_failed(struct conn *conn, const char *why);
 void conn_greeting_sweep(struct server *server);
 /* All output is written: close the connection, now or when the client has stopped sending. */
 void conn_linger(struct conn *conn);
-/* Look after connections that linger, greet or are served by I/O threads, from now on until there are none. */
+/* Start the timer that checks connections which linger, handshake or are served by I/O threads, until there are
+ * none. */
 void conn_sweep_start(struct server *server);
 
 #endif

@@ -1,5 +1,5 @@
 /* Connections in the TLS handshake, which their transports make. A connection gets a session when its handshake is
- * complete. At most GREETING_MAX handshakes go on at a time, each for at most GREETING_MS. */
+ * complete. At most GREETING_MAX handshakes continue at a time, each for at most GREETING_MS. */
 #include "net/conn.h"
 
 #define GREETING_MAX 256u
@@ -39,7 +39,7 @@ static void tell_owner(const struct conn *conn, const char *why)
     }
 }
 
-/* Such a client can read an error in plain text. */
+/* Refuse a client that does not speak TLS, with an error in plain text. */
 void conn_refuse_plain(struct conn *conn)
 {
     static const char text[] = "ERR this port speaks TLS, and you don't: connect with TLS, or to a port without it";

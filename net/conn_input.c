@@ -1,11 +1,12 @@
 /* The requests of a connection, on their way from its transport to the owner.
  *
  * Requests are given to the owner from where the transport has read and parsed them. Remaining bytes, such as half a
- * request or requests for the next turn, then move to memory of the connection. So an idle connection holds no buffer,
- * and a busy one allocates nothing. A connection that has enough requests waiting gives its transport no more credit.
+ * request or requests for the next iteration, then move to memory of the connection. So an idle connection holds no
+ * buffer, and a busy one allocates nothing. A connection that has enough requests waiting gives its transport no more
+ * credit.
  *
  * Clients that write before they read. Many clients send a whole pipeline, and only then read the first reply. So a
- * connection is read on while its client leaves replies lying. Its requests wait in memory, where they take less room
+ * connection is still read while its replies are unread. Its requests wait in memory, where they take less room
  * than their replies would. If more than output_bytes_max bytes of requests wait, the client probably reads no reply
  * before it has sent its whole pipeline. The owner then gets them in spite of the unread replies. */
 #include "net/conn.h"
@@ -13,7 +14,7 @@
 #include <assert.h>
 #include <string.h>
 
-/* A connection that waits for its session reads on up to this, since only reading shows that a client has gone. */
+/* A connection that waits for its session still reads this many bytes, since only a read detects a disconnect. */
 #define READ_AHEAD_BYTES (32u * 1024)
 
 static void turn_begin(struct conn *conn)
@@ -25,7 +26,7 @@ static void turn_begin(struct conn *conn)
     conn->turn_requests = conn->server->config.requests_per_turn;
 }
 
-/* Has the client sent so much that it won't read a reply before it has sent everything? */
+/* True if the client has sent so much that it probably won't read a reply before it has sent everything. */
 static bool client_insists(const struct conn *conn)
 {
     return resp_reader_buffered(conn->reader) >= conn->server->config.output_bytes_max;
@@ -36,7 +37,7 @@ size_t conn_backlog(const struct conn *conn)
     return client_insists(conn) ? 0 : conn_output_bytes(conn);
 }
 
-/* If the session waits for the client to take replies, the connection is read on. */
+/* True if reading should pause. It never does while the session waits for the client to read replies. */
 static bool read_ahead_full(const struct conn *conn)
 {
     return conn->waits_session && resp_reader_buffered(conn->reader) >= READ_AHEAD_BYTES &&
@@ -84,7 +85,7 @@ static void previews_add(struct previews *previews, const struct conn *conn, con
     }
 }
 
-/* Cache misses overlap only if there are several requests. */
+/* Let the owner prefetch for the next requests. That pays only for several, whose cache misses then overlap. */
 static void previews_show(const struct server *server, const struct previews *previews)
 {
     if (previews->n > 1 && server->config.preview != NULL) {
@@ -92,7 +93,7 @@ static void previews_show(const struct server *server, const struct previews *pr
     }
 }
 
-/* For requests that the transport has not parsed: those of a long pipeline. */
+/* Parse the next batch of a long pipeline, which the transport has not parsed. */
 __attribute__((noinline)) static void parse_ahead(struct conn *conn)
 {
     struct previews previews;
@@ -283,7 +284,7 @@ static void report_handle(struct conn *conn, struct transport_report *report)
         break;
     case TRANSPORT_GREETED:
         conn_greeting_end(conn);
-        if (conn->state == CONN_OPEN && conn->session == NULL) { /* in time, at a port that requires TLS */
+        if (conn->state == CONN_OPEN && conn->session == NULL) { /* handshake done, on a port that requires TLS */
             conn_begin(conn);
         }
         break;

@@ -5,9 +5,9 @@
  * place and its grant, and joins the end when it sends again. What these two rules let in is bounded by `crowded`. */
 #include "net/conn.h"
 
-/* An announced length costs a client nothing, so one grant is limited. */
+/* Limit of one grant of memory, since a client can announce any length at no cost. */
 #define GRANT_BYTES_MAX ((size_t)16 * 1024 * 1024)
-/* A client is slow if it takes so long for so many bytes. */
+/* A client counts as slow if it takes this long to send one stride of input. */
 #define STRIDE_MS 500u
 #define STRIDE_BYTES ((size_t)4 * 1024 * 1024)
 
@@ -26,7 +26,7 @@ static bool has_room(const struct server *server, size_t bytes)
            (config->reserve == NULL || config->reserve(config->flushed_ctx, all));
 }
 
-/* For the rest of a long argument, or for as much again as is buffered. */
+/* Try to grant memory for the rest of a long argument, or for as many bytes again as are buffered. */
 static bool grant(struct conn *conn)
 {
     struct server *server = conn->server;
@@ -101,6 +101,6 @@ void conn_intake_advance(struct server *server)
         if (!conn_intake_allows(conn)) {
             return;
         }
-        conn_make_ready(conn); /* reads on in the next turn */
+        conn_make_ready(conn); /* reads on in the next iteration */
     }
 }

@@ -1,7 +1,7 @@
 /* The end of a connection whose client may still be sending.
  *
  * If a socket is closed while bytes lie unread, the system resets the connection, and the client may never see the last
- * reply: for instance why its request was refused. So a connection that closes after its last reply goes on reading,
+ * reply: for instance why its request was refused. So a connection that closes after its last reply continues reading,
  * and discards what comes. When all output is written it tells the client that no more will follow, and closes when the
  * client has closed, or has sent nothing for IDLE_MS. */
 #include "net/conn.h"

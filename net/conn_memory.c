@@ -1,11 +1,11 @@
 /* Counts the memory of all connections together, so that the owner can close some when it is too much. A connection is
- * counted again after its output was written, at the end of the turn. Before that it is counted only if it has no
+ * counted again after its output was written, at the end of the iteration. Before that it is counted only if it has no
  * output, or much. */
 #include "net/conn.h"
 
 #define MUCH_BYTES (64u * 1024)
 
-/* Without what it shares. */
+/* The connection's memory, excluding shared bytes. */
 static size_t own_memory(const struct conn *conn)
 {
     const struct server_config *config = &conn->server->config;

@@ -1,8 +1,8 @@
 /* Writing replies to a client.
  *
- * Replies of one loop turn gather in `output`. At the end of the turn the connection lends them to its transport, which
- * sends them with one system call if the socket takes them. The next replies gather in a new `output` meanwhile, so no
- * byte is copied. Empty buffers go back to the server, so a connection without output holds none. */
+ * Replies of one loop iteration collect in `output`. At the end of the iteration the connection lends them to its
+ * transport, which sends them with one system call if the socket takes them. The next replies collect in a new `output`
+ * meanwhile, so no byte is copied. Empty buffers go back to the server, so a connection without output holds none. */
 #include "net/conn.h"
 
 #include <assert.h>
@@ -10,13 +10,13 @@
 
 #include "net/shared.h"
 
-/* Above this size output is written before the turn ends. */
+/* Above this size output is written before the iteration ends. */
 #define FLUSH_EARLY_BYTES (256u * 1024)
 #define SPARE_BYTES_MAX (16u * 1024)
-/* Fewer shared bytes are copied: that is faster than to send them as a piece of their own. */
+/* Shorter shared output is copied, which is faster than sending it as a separate chunk. */
 #define SHARED_BYTES_MIN 1024u
 
-/* The client has been told that nothing more will follow, or will not be told anything. */
+/* True if nothing more can be sent to the client: the output is shut down, or the connection is closing. */
 static bool is_mute(const struct conn *conn)
 {
     return conn->state == CONN_LINGERING || conn->state == CONN_CLOSING;
@@ -102,7 +102,7 @@ static bool reclaim(struct conn *conn)
     return !conn->write_busy;
 }
 
-/* May close the connection. */
+/* Hand the output to the transport for sending. May close the connection. */
 static void lend(struct conn *conn)
 {
     assert(!conn->write_busy);
@@ -113,7 +113,7 @@ static void lend(struct conn *conn)
     transport_send(&conn->transport);
 }
 
-/* Have the output looked at when the turn ends. False: it will be, anyway. */
+/* Schedule a flush for the end of the loop iteration. False: one was already scheduled. */
 static bool mark_dirty(struct conn *conn)
 {
     if (!list_empty(&conn->dirty)) {
@@ -124,7 +124,7 @@ static bool mark_dirty(struct conn *conn)
     return true;
 }
 
-/* Does anything depend on the end of the write? Usually not, and then no thread is woken to learn of it. */
+/* True if something waits for the write to complete. Usually nothing does, and then no thread is woken for it. */
 static bool awaits_write(const struct conn *conn)
 {
     return outgoing_len(&conn->output) > 0 || conn->state == CONN_DRAINING || conn->waits_output ||

@@ -1,4 +1,4 @@
-/* Frames of links between nodes, as bytes: a writer, and a reader for bytes that arrive in pieces. Knows nothing of
+/* Frames of links between nodes, as bytes: a writer, and a reader for bytes that arrive in chunks. Knows nothing of
  * sockets nor of what frames mean. Any thread. Format: docs/internals/FORMATS.md, section Links. */
 #ifndef LOCKSTEP_NET_FRAME_H
 #define LOCKSTEP_NET_FRAME_H
@@ -15,8 +15,8 @@
 enum frame_kind {
     FRAME_HELLO = 1,  /* who the sender is: the first frame in both directions */
     FRAME_DATA = 2,   /* from the node that opened the connection */
-    FRAME_PING = 3,   /* the same; empty */
-    FRAME_PONG = 4,   /* the answer; empty */
+    FRAME_PING = 3,   /* from the node that opened the connection; empty */
+    FRAME_PONG = 4,   /* the answer to a ping; empty */
     FRAME_REFUSAL = 5 /* instead of the answering hello: the reason, as text. Then the connection is closed */
 };
 
@@ -41,11 +41,11 @@ static inline size_t frame_wire_bytes(size_t len)
 {
     return FRAME_HEADER_BYTES + ((len + FRAME_ALIGN - 1) & ~(size_t)(FRAME_ALIGN - 1));
 }
-/* Write a frame of frame_wire_bytes(len) bytes. The n pieces of the payload have `len` bytes together, at most
+/* Write a frame of frame_wire_bytes(len) bytes. The n chunks of the payload have `len` bytes together, at most
  * UINT32_MAX. */
 void frame_write(void *to, enum frame_kind kind, const struct iovec *pieces, unsigned n, size_t len);
-/* The same for FRAME_DATA, without a copy: the payload is in wire[1] to wire[n]. Sets wire[0] to the header, and
- * wire[n + 1] to the padding. False: out of memory. */
+/* Like frame_write for FRAME_DATA, without a copy: the payload is in wire[1] to wire[n]. Sets wire[0] to the header,
+ * and wire[n + 1] to the padding. False: out of memory. */
 bool frame_wrap(unsigned char header[FRAME_HEADER_BYTES], struct iovec *wire, unsigned n, size_t len);
 
 struct frame_reader {

@@ -28,8 +28,8 @@ struct listener {
         char address[LISTENER_HOST_MAX + 1]; /* numeric, or the path of the Unix socket */
     } sockets[LISTENER_HOSTS_MAX];
     unsigned n_addresses;
-    unsigned n_open;    /* the first so many sockets ... */
-    unsigned n_closing; /* ... and how many wait for their close callback */
+    unsigned n_open;    /* number of leading `sockets` that are open */
+    unsigned n_closing; /* sockets that wait for their close callback */
     uv_timer_t timer;
     unsigned port, mode;
     int backlog;
@@ -40,7 +40,7 @@ struct listener {
  * *error, a static text, says what to do. Call listener_close in both cases. */
 int listener_open(struct listener *listener, uv_loop_t *loop, const char *hosts, unsigned port, int backlog,
                   const char **error);
-/* The same for a Unix socket: see socket_listen_unix. */
+/* Like listener_open, for a Unix socket: see socket_listen_unix. */
 int listener_open_unix(struct listener *listener, uv_loop_t *loop, const char *path, unsigned mode, int backlog,
                        const char **error);
 /* Accept nothing for a second. */

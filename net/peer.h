@@ -17,7 +17,7 @@
 #include "net/tls/tls.h"
 
 #define PEER_HELLO_BYTES_MAX 1024u
-/* Connections that peers and strangers on the port for nodes can have at a time. */
+/* Connections that the peer port can have at a time, identified or not. */
 #define PEERS_CONNECTIONS_MAX 192u
 
 struct peers;
@@ -43,13 +43,13 @@ struct peers_config {
     uint64_t (*random)(void *ctx); /* varies the time between attempts */
     /* Write this node's hello for a connection with `peer_id` (0: not known yet); returns its length. */
     size_t (*hello)(void *ctx, uint64_t peer_id, void *buf, size_t capacity);
-    /* Judge a peer's hello. `expected_id` is the peer that this node connected to; 0 on accepted connections. Returns
-     * the id of the peer, or 0 to refuse it, with the reason in *why. NULL: there are no peers, and a connection that
-     * brings no query is closed without a word. */
+    /* Validate a peer's hello. `expected_id` is the peer that this node connected to; 0 on accepted connections.
+     * Returns the id of the peer, or 0 to refuse it, with the reason in *why. NULL: there are no peers, and a
+     * connection that brings no query is closed without a reply. */
     uint64_t (*judge)(void *ctx, uint64_t expected_id, const void *hello, size_t len, const char **why);
-    /* Several `struct peers` may share the port of one, each with links and peers of its own. This one listens, and
-     * gets the hello of a peer that has just connected: returns who judges it and owns the connection. All of them live
-     * on the same loop. Optional; without it, and if it returns NULL, the connection stays here. */
+    /* Several `struct peers` on one loop, each with its own links, may share one port. The instance that listens calls
+     * this with the hello of a new connection; it returns the instance that validates the hello and owns the
+     * connection. Optional; without it, or if it returns NULL, the listening instance keeps the connection. */
     struct peers *(*owner)(void *ctx, const void *hello, size_t len);
     /* The first frame of a connection may be a query, not a hello. Writes an answer of up to PEER_HELLO_BYTES_MAX
      * bytes, after which the connection is closed, and returns its length. 0: it is no query. `tls` is NULL without
@@ -61,23 +61,23 @@ struct peers_config {
     /* Part of a large frame has arrived. That is a sign of life, and until the rest is there it may be the only one:
      * frames keep their order. Called at most every 10 ms for each connection. Optional. */
     void (*arriving)(void *ctx, uint64_t peer_id);
-    /* Has the owner no time for frames in this loop turn? Then connections are read at most every other turn, and only
-     * a little, so that TCP holds the peers back. Optional. */
+    /* True if the owner has no time for frames in this loop iteration. Then connections are read at most every other
+     * iteration, and only a little, so that TCP holds the peers back. Optional. */
     bool (*busy)(void *ctx);
     /* The link to a peer came up, so that frames can be sent, or went down. Never called from inside a function of this
      * header. Optional. */
     void (*state)(void *ctx, uint64_t peer_id, bool connected);
-    /* A peer refused this node's hello; `why` is the reason that its `judge` gave. Attempts go on. Never called from
+    /* A peer refused this node's hello; `why` is the reason that its `judge` gave. Attempts continue. Never called from
      * inside a function of this header. Optional. */
     void (*refused)(void *ctx, uint64_t peer_id, const char *why);
     /* A connection to a peer has failed or ended. `has_answered`: by a refusal or an error of TLS, so somebody is
-     * there. Attempts go on. It must call no function of this header. Optional. */
+     * there. Attempts continue. It must call no function of this header. Optional. */
     void (*failed)(void *ctx, uint64_t peer_id, const char *why, bool has_answered);
     void (*log)(void *ctx, int level, const char *text);
     /* Connections are encrypted with these keys, which are borrowed until `closed`. NULL: without TLS. */
     struct tls_keys *keys;
     bool plain_too; /* connections without TLS are allowed beside those with TLS */
-    /* Set if `keys` is. Does the certificate of the node at the other end fit to its hello? Returns NULL, or why not,
+    /* Set if `keys` is. Checks that the peer's certificate matches its hello. Returns NULL, or why not,
      * valid until the next call. It is called before `judge`. */
     const char *(*certified)(void *ctx, const void *hello, size_t len, const struct tls *tls);
 };
@@ -89,13 +89,13 @@ unsigned peers_port(const struct peers *peers);
 void peers_add(struct peers *peers, uint64_t id, const char *host, unsigned port);
 /* Close all connections with a peer. `state` is not called. */
 void peers_remove(struct peers *peers, uint64_t id);
-/* Send one frame, made of n pieces (copied). All frames of a loop turn are written together at its end, but a large one
- * may leave at once. False: the peer is not connected, or too much waits for it; the frame was dropped. */
+/* Send one frame, made of n chunks (copied). All frames of a loop iteration are written together at its end, but a
+ * large one may leave at once. False: the peer is not connected, or too much waits for it; the frame was dropped. */
 bool peers_send(struct peers *peers, uint64_t id, const struct iovec *pieces, unsigned n);
 /* Bytes that wait for the network. */
 uint64_t peers_queue_bytes(const struct peers *peers, uint64_t id);
 bool peers_connected(const struct peers *peers, uint64_t id);
-/* Write all frames now, instead of at the end of the turn. */
+/* Write all frames now, instead of at the end of the iteration. */
 void peers_flush(struct peers *peers);
 /* Close everything. No other callback is called any more; after `closed` the object is freed. */
 void peers_close(struct peers *peers, void (*closed)(void *ctx), void *ctx);

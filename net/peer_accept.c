@@ -18,12 +18,12 @@
 
 #define READ_BYTES_WANT (64u * 1024)
 #define READ_BYTES_MAX (1024u * 1024)
-/* Bytes read from one connection in one loop turn. */
+/* Bytes read from one connection in one loop iteration. */
 #define TURN_BYTES_MAX (4u * 1024 * 1024)
-/* The owner hears of a frame that is on its way when so much of it has arrived, and then that often. */
+/* A partly received frame is reported to the owner from this size on, and then at this interval. */
 #define LARGE_BYTES (64u * 1024)
 #define ARRIVING_MS 10u
-/* TLS handshakes take much processor time: so many steps of them are made in one loop turn. */
+/* TLS handshakes take much CPU time: this many steps of them are made in one loop iteration. */
 #define TURN_GREETING_STEPS 8u
 
 enum accepted_state { ACCEPTED_GREETING, ACCEPTED_UP, ACCEPTED_CLOSING };
@@ -94,7 +94,7 @@ static void accepted_reply(struct accepted *in, enum frame_kind kind, const void
     }
 }
 
-/* Has this host not been refused for this reason lately? A peer that tries again and again must not fill the log. */
+/* True unless this host was recently refused for this reason. A peer that keeps retrying must not fill the log. */
 static bool refusal_is_new(struct peers *peers, const char *name, const char *why)
 {
     const char *port = strrchr(name, ':');
@@ -129,7 +129,7 @@ static void accepted_supersede(struct accepted *in)
     }
 }
 
-/* Is there room for another connection? If not, the oldest one without a hello is closed, to make room for the next. */
+/* True if another connection fits. If not, closes the oldest one without a hello, to free a slot for the next. */
 static bool accepted_room(struct peers *peers)
 {
     const unsigned further = peers->n_links > PEER_LINKS_MAX ? peers->n_links - PEER_LINKS_MAX : 0;
@@ -273,7 +273,7 @@ static void accepted_frames(struct accepted *in)
     accepted_end(in, frame_strerror(status));
 }
 
-/* May this connection, which is in the TLS handshake, make a step in this turn? */
+/* True if one more TLS handshake step may be made in this iteration. */
 static bool accepted_may_greet(struct peers *peers)
 {
     if (peers->greeting_turn != peers->turn.number) {
@@ -283,8 +283,8 @@ static bool accepted_may_greet(struct peers *peers)
     return peers->greeting_turn_steps++ < TURN_GREETING_STEPS;
 }
 
-/* Must this connection wait for a later turn, because its owner is busy? None waits twice in a row: otherwise one with
- * much to say, which is always read first, would keep out the others. */
+/* True if this connection must wait for a later iteration, because its owner is busy. None waits twice in a row:
+ * otherwise a busy connection that is always read first would starve the others. */
 static bool accepted_waits(struct accepted *in)
 {
     const struct peers_config *c = &in->peers->config;
@@ -292,7 +292,7 @@ static bool accepted_waits(struct accepted *in)
     return in->has_waited;
 }
 
-/* Does this connection read encrypted bytes? The first ones show it. */
+/* True if this connection uses TLS, as its first bytes show. */
 static bool accepted_is_sealed(const struct accepted *in)
 {
     return in->peers->sealed != NULL && (in->tls.tls != NULL || !in->has_begun);
@@ -311,7 +311,7 @@ static void accepted_alloc_cb(uv_handle_t *handle, size_t suggested, uv_buf_t *b
     }
     const bool had_waited = in->has_waited;
     if (in->turn_bytes == 0 || accepted_waits(in)) {
-        return; /* libuv skips this read; the next turn goes on */
+        return; /* libuv skips this read; the next iteration continues */
     }
     if (accepted_is_sealed(in)) {
         if (in->tls.ready || accepted_may_greet(in->peers)) {

@@ -29,10 +29,10 @@
 #define CHUNK_HEADER_BYTES 32u
 #define WRITE_CHUNKS_MAX 64u
 #define WRITE_BYTES_MAX (1024u * 1024)
-/* Frames that are encrypted before they are sent. */
+/* Bytes of frames that are encrypted at a time. */
 #define SEAL_BYTES (256u * 1024)
 
-/* Some frames, as they are sent. */
+/* A buffer of frames in their wire format. */
 struct chunk {
     struct list queued;
     uint32_t len, capacity;
@@ -69,13 +69,13 @@ struct link {
     bool write_busy;
     uint64_t dialled_ms, up_ms, pinged_ms;
     uint64_t heard_ms;      /* when the peer last answered, or took data */
-    size_t unwritten_bytes; /* when the timer last looked: if there are fewer now, the peer takes data */
+    size_t unwritten_bytes; /* at the last timer check: if fewer now, the peer is reading */
     uint64_t timer_due_ms;
     struct frame_reader reader;
     struct list chunks;  /* to be sent */
     struct list writing; /* uv_write is sending these */
     struct chunk *spare;
-    uint64_t queue_bytes; /* in both */
+    uint64_t queue_bytes; /* in `chunks` and `writing` */
     char host[PEER_HOST_MAX + 1];
     char reason[PEER_REASON_MAX]; /* why there is no link, as last logged */
 };
@@ -133,7 +133,7 @@ static void chunks_free(struct link *link, struct list *chunks)
     }
 }
 
-/* A chunk with room for a whole frame of `bytes`: the last one, or a new one. */
+/* A chunk with space for a whole frame of `bytes`: the last one, or a new one. */
 static struct chunk *chunk_room(struct link *link, size_t bytes)
 {
     struct chunk *chunk = NULL;
@@ -339,7 +339,6 @@ static void link_drop(struct link *link, const char *why)
 
 static void link_write_cb(uv_write_t *req, int status);
 
-/* The chunks to write next. */
 static unsigned buffers_gather(struct list *chunks, uv_buf_t *bufs, size_t bytes_max)
 {
     unsigned n = 0;
@@ -612,7 +611,6 @@ static int link_hello(struct link *link)
     return peer_tls_put(&link->tls, &link->tcp, frame, frame_wire_bytes(len));
 }
 
-/* Begin the handshake, or say hello. */
 static int link_begin(struct link *link)
 {
     const struct peers_config *config = &link->peers->config;

@@ -19,7 +19,7 @@
 #define PEER_ACCEPTED_MAX 128u
 #define PEER_LINKS_MAX 64u
 static_assert(PEER_ACCEPTED_MAX + PEER_LINKS_MAX == PEERS_CONNECTIONS_MAX, "the owner reserves descriptors for all");
-/* A refusal is logged only if it is not among the last so many. */
+/* A refusal is logged only if it is not among this many recent ones. */
 #define PEER_REFUSALS_KEPT 16u
 #define PEER_KEEPALIVE_S 15u
 #define PEER_SEALED_BYTES (64u * 1024)
@@ -42,8 +42,8 @@ struct peers {
     uint64_t refusals[PEER_REFUSALS_KEPT]; /* hashes of remote host and reason */
     unsigned next_refusal;
     char *sealed;                 /* PEER_SEALED_BYTES for reading encrypted bytes; NULL: without TLS */
-    uint64_t greeting_turn;       /* in this turn of the loop ... */
-    unsigned greeting_turn_steps; /* ... the TLS handshakes of accepted connections have made so many steps */
+    uint64_t greeting_turn;       /* the loop iteration to which `greeting_turn_steps` applies */
+    unsigned greeting_turn_steps; /* TLS handshake steps of accepted connections in that iteration */
     unsigned handles;             /* on the loop: turn, sweep timer, listener, links, accepted connections */
     bool closing;
     void (*closed)(void *ctx);
@@ -91,7 +91,7 @@ struct peer_tls {
     bool ready;      /* the handshake is complete */
 };
 
-/* Encrypted bytes have arrived: go on with the handshake, or decrypt them to the reader. Returns NULL, or why the
+/* Encrypted bytes have arrived: continue with the handshake, or decrypt them to the reader. Returns NULL, or why the
  * connection must end. */
 const char *peer_tls_receive(struct peer_tls *tls, uv_tcp_t *tcp, struct frame_reader *reader, const char *bytes,
                              size_t len);

@@ -1,4 +1,4 @@
-/* The protocol of Redis, RESP2 and RESP3: a reader for requests that arrive in pieces, and a writer for replies. Knows
+/* The protocol of Redis, RESP2 and RESP3: a reader for requests that arrive in chunks, and a writer for replies. Knows
  * nothing of sockets nor of commands. Any thread. Source: the RESP specification. */
 #ifndef LOCKSTEP_NET_RESP_H
 #define LOCKSTEP_NET_RESP_H
@@ -14,19 +14,19 @@ struct resp_buffer {
     char *data;
     size_t len, capacity;
     size_t max;  /* bytes; 0: no limit */
-    bool failed; /* content is incomplete: out of memory ... */
-    bool full;   /* ... or more than `max` */
+    bool failed; /* the data is incomplete: out of memory, or `full` */
+    bool full;   /* the data would have exceeded `max` */
 };
 void resp_buffer_init(struct resp_buffer *b);
 void resp_buffer_fini(struct resp_buffer *b);
 void resp_buffer_append(struct resp_buffer *b, const void *data, size_t len);
 /* Append the decimal digits, without the time that printf takes. */
 void resp_buffer_append_number(struct resp_buffer *buffer, uint64_t number);
-/* The bytes from `from` on, at most RESP_HEAD_MAX, go before those from `to` on. */
+/* Move the bytes from offset `from` to the end, at most RESP_HEAD_MAX, in front of those at offset `to`. */
 void resp_buffer_move_back(struct resp_buffer *b, size_t from, size_t to);
 #define RESP_HEAD_MAX 32u
 void resp_buffer_clear(struct resp_buffer *b); /* frees the memory only if it is large */
-/* Keep the first `len` bytes, and free the memory behind them. */
+/* Keep the first `len` bytes, and free the memory after them. */
 void resp_buffer_cut(struct resp_buffer *b, size_t len);
 char *resp_buffer_grow(struct resp_buffer *b, size_t len);
 /* Where to write `len` more bytes; the caller then adds them to b->len. NULL: out of memory, and the buffer has failed.
@@ -75,9 +75,9 @@ void resp_reader_set_strict(struct resp_reader *reader, bool strict);
 /* Where to read the next bytes to: at least `want` of them, if there is memory. Then call resp_reader_fed. */
 enum resp_status resp_reader_space(struct resp_reader *reader, size_t want, char **space, size_t *len);
 void resp_reader_fed(struct resp_reader *reader, size_t len);
-/* Instead of these two: lend the reader bytes that were read elsewhere, so that a connection without an unfinished
- * request needs no memory. `batch` is NULL, or what resp_batch_parse has made of them. Both are borrowed until
- * resp_reader_settle. If the reader holds bytes already, it copies the new ones and ignores the batch. */
+/* Instead of resp_reader_space and _fed: lend the reader bytes that were read elsewhere, so that a connection without
+ * an unfinished request needs no memory. `batch` is NULL, or what resp_batch_parse has made of them. Both are borrowed
+ * until resp_reader_settle. If the reader holds bytes already, it copies the new ones and ignores the batch. */
 enum resp_status resp_reader_lend(struct resp_reader *reader, char *bytes, size_t len, const struct resp_batch *batch);
 /* Parse the next requests together, so that the caller can look at them before resp_reader_next gives them. The batch
  * is borrowed until resp_reader_settle. False: there are none, or those of another batch are left. */
@@ -90,7 +90,7 @@ enum resp_status resp_reader_settle(struct resp_reader *reader);
 enum resp_status resp_reader_next(struct resp_reader *reader, const struct iovec **argv, unsigned *argc);
 /* After RESP_ERROR: "ERR Protocol error: ...", in Redis's words. */
 const char *resp_reader_error(const struct resp_reader *reader);
-/* The same: did the client speak TLS? */
+/* After RESP_ERROR: true if the client sent a TLS handshake. */
 bool resp_reader_met_tls(const struct resp_reader *reader);
 /* Bytes that were read and belong to no request yet; memory in use. */
 size_t resp_reader_buffered(const struct resp_reader *reader);
@@ -106,8 +106,8 @@ void resp_write_status(struct resp_buffer *b, const char *text);
 void resp_write_error(struct resp_buffer *b, const char *text, size_t len); /* CR and LF inside become spaces */
 void resp_write_integer(struct resp_buffer *b, int64_t value);
 void resp_write_bulk(struct resp_buffer *b, const void *data, size_t len);
-void resp_write_text(struct resp_buffer *b, const char *text); /* the same of a text that ends with a zero */
-/* A bulk string in pieces: the head, `len` bytes through resp_buffer_append, the end. */
+void resp_write_text(struct resp_buffer *b, const char *text); /* a bulk string from a C string */
+/* A bulk string in chunks: the head, `len` bytes through resp_buffer_append, the end. */
 void resp_write_bulk_head(struct resp_buffer *b, size_t len);
 void resp_write_bulk_end(struct resp_buffer *b);
 void resp_write_null(struct resp_buffer *b, int proto);

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* What a cleared buffer keeps. */
+/* A cleared buffer keeps at most this much memory. */
 #define KEEP_BYTES_MAX (16u * 1024)
 #define FIRST_BYTES 512u
 /* A larger buffer grows by an eighth: its capacity counts against limits of memory. */

@@ -1,4 +1,4 @@
-/* Reads requests that arrive in pieces.
+/* Reads requests that arrive in chunks.
  *
  * All bytes lie in one buffer, the reader's own or a lent one:
  *
@@ -20,7 +20,7 @@
 #include "net/tls/tls.h"
 
 #define ARGV_FEW 8u
-/* Between requests a reader keeps memory for at most so many arguments (4 KiB). */
+/* Between requests a reader keeps memory for at most this many arguments (4 KiB). */
 #define ARGV_KEEP_MAX 256u
 /* For an argument of this size or more the buffer grows exactly up to its end. */
 #define BULK_EXACT_MIN (32u * 1024)
@@ -29,7 +29,7 @@
 #define ARGS_LIMIT (1u << 27)
 
 #define NO_BULK (-1)
-/* What a client may send before it has logged in (Redis). */
+/* Limits for clients that have not authenticated, as in Redis. */
 #define STRANGER_ARGS_MAX 10
 #define STRANGER_BULK_BYTES_MAX (16 * 1024)
 
@@ -43,13 +43,13 @@ struct resp_reader {
     uint32_t args_left; /* of the request being parsed; 0 between requests */
     unsigned argc, argv_capacity;
     struct iovec *argv;        /* argv_few or from the heap */
-    const struct iovec *ahead; /* the cell of the request at `start`, in a borrowed batch ... */
-    unsigned n_ahead;          /* ... which has so many left */
+    const struct iovec *ahead; /* the cell of the request at `start`, in a borrowed batch */
+    unsigned n_ahead;          /* requests left in that batch */
     bool lent;
     bool complete; /* the caller has a request in argv, until the next call */
     bool broken;   /* protocol error */
     bool strict;   /* the client has not logged in */
-    bool met_tls;  /* the reason is that the client speaks TLS */
+    bool met_tls;  /* the protocol error is that the client speaks TLS */
     char error[80];
     struct iovec argv_few[ARGV_FEW];
 };
@@ -153,7 +153,7 @@ static size_t bulk_missing(const struct resp_reader *r)
     return r->bulk >= BULK_EXACT_MIN && end > r->end ? end - r->end : 0;
 }
 
-/* The size for a buffer that holds `held` bytes and needs room for `want` more: twice what it holds, or up to the end
+/* The size for a buffer that holds `held` bytes and needs space for `want` more: twice what it holds, or up to the end
  * of a large argument. */
 static size_t buffer_goal(const struct resp_reader *r, size_t held, size_t want)
 {
@@ -176,7 +176,7 @@ enum resp_status resp_reader_space(struct resp_reader *r, size_t want, char **sp
     }
     const size_t need = missing > 0 && missing < want ? missing : want;
     if (r->capacity - r->end < need && r->start >= held) {
-        buffer_compact(r); /* otherwise many bytes would be moved again and again, each time for little room */
+        buffer_compact(r); /* otherwise many bytes would be moved again and again, each time for little space */
     }
     if (r->capacity - r->end < need) {
         const size_t goal = r->start + buffer_goal(r, held, want);
@@ -346,8 +346,8 @@ static inline const char *plain_line(const char *line, const char *end, char mar
     return p + 2;
 }
 
-/* Read the line "<type byte><number>\r\n" at *p, and move *p behind it. *valid: it holds a number, *value. Like Redis,
- * this does not look at the byte behind CR. */
+/* Read the line "<type byte><number>\r\n" at *p, and move *p after it. *valid: it holds a number, *value. Like Redis,
+ * this does not look at the byte after CR. */
 static inline enum resp_status number_line(struct resp_reader *r, const char **p, bool *valid, int64_t *value,
                                            const char *too_big)
 {
@@ -503,7 +503,7 @@ static bool ends_word(char c)
     return c == ' ' || c == '\n' || c == '\r' || c == '\t';
 }
 
-/* Decode the escape sequence at *p, inside double quotes, and move *p behind it. */
+/* Decode the escape sequence at *p, inside double quotes, and move *p after it. */
 static char escape_take(const char **p, const char *end)
 {
     const char *s = *p;
@@ -528,7 +528,7 @@ static char escape_take(const char **p, const char *end)
     }
 }
 
-/* Decode a quoted part of a word, which begins at *p, to *to. The result is never longer, so both may be the same
+/* Decode a quoted part of an argument, which begins at *p, to *to. The result is never longer, so both may be the same
  * buffer. False: the closing quote is missing. */
 static bool quoted_take(const char **p, const char *end, char **to)
 {
@@ -560,7 +560,7 @@ static bool quoted_take(const char **p, const char *end, char **to)
     return true;
 }
 
-/* Split the line into words by Redis's rules for quotes, and decode them in place. */
+/* Split the line into arguments by Redis's rules for quotes, and decode them in place. */
 static enum resp_status line_split(struct resp_reader *r, char *line, size_t len)
 {
     const char *p = line;
@@ -708,7 +708,7 @@ __attribute__((noinline)) static enum resp_status reader_next(struct resp_reader
 
 enum resp_status resp_reader_next(struct resp_reader *r, const struct iovec **argv, unsigned *argc)
 {
-    if (r->n_ahead == 0 || r->strict) { /* a batch is parsed without the limits for strangers */
+    if (r->n_ahead == 0 || r->strict) { /* a batch is parsed without the limits for unauthenticated clients */
         return reader_next(r, argv, argc);
     }
     const struct iovec head = *r->ahead;

@@ -12,7 +12,7 @@ static const char digit_pairs[201] = "000102030405060708091011121314151617181920
                                      "40414243444546474849505152535455565758596061626364656667686970717273747576777879"
                                      "8081828384858687888990919293949596979899";
 
-/* Writes the decimal digits of `value` and returns the byte behind them. */
+/* Writes the decimal digits of `value` and returns the byte after them. */
 static char *unsigned_put(char *to, uint64_t value)
 {
     char digits[20];

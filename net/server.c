@@ -30,8 +30,8 @@ static void config_default(struct server_config *config)
     }
 }
 
-/* Go on with connections that have requests left from the last turn. A connection that still has some after that waits
- * for the next turn. */
+/* Continue with connections that have requests left from the last turn. A connection that still has some after that
+ * waits for the next iteration. */
 static void server_work(struct turn *turn)
 {
     struct server *server = turn->data;
@@ -104,7 +104,7 @@ struct server *server_new(const struct server_config *config)
     server->turn.work = server_work;
     server->turn.flush = server_flush;
     turn_init(&server->turn, config->loop);
-    server->handles = 2; /* the turn and the timer */
+    server->handles = 2; /* the iteration and the timer */
     return server;
 }
 

@@ -2,8 +2,8 @@
  * takes the bytes of replies. Knows nothing of commands, keys or Raft. Loop thread only: the I/O threads that
  * serve the sockets under load (net/transport/transports.h) never call the owner.
  *
- * No client can hold up the others: in one turn of the loop the owner gets at most `requests_per_turn` requests of each
- * connection, and only a bounded amount of output is written. */
+ * No client can hold up the others: in one iteration of the loop the owner gets at most `requests_per_turn` requests of
+ * each connection, and only a bounded amount of output is written. */
 #ifndef LOCKSTEP_NET_SERVER_H
 #define LOCKSTEP_NET_SERVER_H
 
@@ -67,7 +67,8 @@ struct server_config {
     void (*crowded)(void *ctx);
     /* Optional. Output was given to sockets, so conn_backlog may have fallen. Gets `flushed_ctx`. */
     void (*flushed)(void *flushed_ctx);
-    /* Optional. May large requests take `bytes` more? If not, they are read one at a time. Gets `flushed_ctx`. */
+    /* Optional. True if large requests may take `bytes` more. If not, they are read one at a time. Gets `flushed_ctx`.
+     */
     bool (*reserve)(void *flushed_ctx, uint64_t bytes);
     void *flushed_ctx;
     /* Optional. No descriptor or no memory is left for a new connection, and none is accepted for a second. */
@@ -81,14 +82,14 @@ struct server *server_new(const struct server_config *config);
 /* Listen on numeric addresses ("127.0.0.1 ::1", "0.0.0.0") and a port (0: any free one; see server_port). May be
  * called several times. Returns 0 or a negative errno; then *error says what to do. */
 int server_listen(struct server *server, const char *host, unsigned port, const char **error);
-/* The same for clients that speak TLS. The keys are borrowed until the server has closed. */
+/* Like server_listen, for clients that speak TLS. The keys are borrowed until the server has closed. */
 int server_listen_tls(struct server *server, const char *host, unsigned port, struct tls_keys *keys,
                       const char **error);
-/* The same for clients with and without TLS, which their first byte tells apart. A connection is accepted before that
- * byte, and has no TLS if the server writes first. */
+/* Like server_listen_tls, for clients with and without TLS, which their first byte tells apart. A connection is
+ * accepted before that byte, and has no TLS if the server writes first. */
 int server_listen_mixed(struct server *server, const char *host, unsigned port, struct tls_keys *keys,
                         const char **error);
-/* The same for one Unix socket (socket_listen_unix). Both ends of its connections are named "PATH:0", as in Redis. */
+/* Listen on one Unix socket (socket_listen_unix). Both ends of its connections are named "PATH:0", as in Redis. */
 int server_listen_unix(struct server *server, const char *path, unsigned mode, const char **error);
 unsigned server_port(const struct server *server);
 void server_stop_listening(struct server *server);
@@ -106,25 +107,25 @@ struct server_stats {
 };
 void server_stats(const struct server *server, struct server_stats *stats);
 
-/* Send reply bytes (copied). All replies of a loop turn are written at its end, with one system call. */
+/* Send reply bytes (copied). All replies of a loop iteration are written at its end, with one system call. */
 void conn_write(struct conn *conn, const void *data, size_t len);
-/* The same without a copy: takes a reference until the bytes are sent. They count once in server_stats.memory, and for
- * each connection against output_bytes_max. */
+/* conn_write without a copy: takes a reference until the bytes are sent. They count once in server_stats.memory, and
+ * for each connection against output_bytes_max. */
 void conn_write_shared(struct conn *conn, struct shared *shared);
 /* Send a long bulk string, which is borrowed until return. Only what the socket can't take at once is copied. */
 void conn_write_bulk(struct conn *conn, struct iovec string);
 /* The memory of the connection may have changed: bring the sum of all up to date. May call `crowded`. */
 void conn_count(struct conn *conn);
-/* The output buffer, for writing a reply in place. Ask for it anew for each reply: this call also checks the limits,
+/* The output buffer, for writing a reply in place. Ask for it again for each reply: this call also checks the limits,
  * and writes early when there is much output. */
 struct resp_buffer *conn_output(struct conn *conn);
-/* The reply that is being written in place goes on in a later turn: write nothing until conn_let_go. If it grows beyond
- * output_bytes_max, the connection is closed at the end of the turn. */
+/* The reply that is being written in place continues in a later iteration: write nothing until conn_let_go. If it grows
+ * beyond output_bytes_max, the connection is closed at the end of the iteration. */
 void conn_hold(struct conn *conn);
 void conn_let_go(struct conn *conn);
 /* Strict: only small requests are read (resp_reader_set_strict). */
 void conn_set_strict(struct conn *conn, bool strict);
-/* Give requests of this connection again. They come later, never from inside this call. */
+/* Resume delivering this connection's requests. They come later, never from inside this call. */
 void conn_resume(struct conn *conn);
 /* Close after all replies have been written, or at once. May be called from any callback; a second call changes
  * nothing. `closed` is called later. `why` is borrowed until then, so it should be a literal. */
@@ -133,20 +134,20 @@ void conn_close(struct conn *conn, const char *why);
 uint64_t conn_id(const struct conn *conn);
 const char *conn_peer_name(const struct conn *conn); /* "127.0.0.1:40412" */
 const char *conn_local_name(const struct conn *conn);
-/* Has the client closed its side, or was conn_close called? Asks the socket, so it may be true before all requests have
- * been read. */
+/* True if the client has closed its side, or conn_close was called. Asks the socket, so it may be true before all
+ * requests have been read. */
 bool conn_has_hung_up(const struct conn *conn);
 int conn_fd(const struct conn *conn);
 size_t conn_query_bytes(const struct conn *conn);
 size_t conn_output_bytes(const struct conn *conn);
-/* The same, but 0 if so many requests wait that the client won't read before it has sent all. */
+/* Like conn_output_bytes, but 0 if so many requests are queued that the client won't read until it has sent all. */
 size_t conn_backlog(const struct conn *conn);
 size_t conn_memory(const struct conn *conn); /* with what the owner keeps for it */
 size_t conn_counted(
     const struct conn *conn); /* its part of server_stats.memory, and all that it shares; 0 if it is being closed */
 uint64_t conn_created_ms(const struct conn *conn); /* uv_now scale */
 
-/* A connection may have a carrier instead of a socket. The carrier's owner hands out the requests, and takes the
+/* A carrier replaces the socket of a virtual connection. The carrier's owner hands out the requests, and takes the
  * replies. Of the statistics, it counts only in the memory, and `crowded` is its only callback. Embedded by its owner.
  */
 struct conn_carrier {

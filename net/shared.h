@@ -1,4 +1,4 @@
-/* Bytes that go to many clients, and exist once. Whoever makes them holds the first reference, and must not change them
+/* Reference-counted bytes that go to many clients. Their creator holds the first reference, and must not change them
  * once a connection has them (conn_write_shared). Loop thread only; I/O threads just read the bytes. */
 #ifndef LOCKSTEP_NET_SHARED_H
 #define LOCKSTEP_NET_SHARED_H

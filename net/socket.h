@@ -13,7 +13,7 @@
 /* Gives a non-blocking socket that listens on one numeric address. Or returns a libuv error, which is negative; then
  * *error, a static text, says what to do. */
 int socket_listen(const char *host, unsigned port, int backlog, const char **error);
-/* The same for a Unix socket with these permissions (0: as the umask allows). Replaces a socket on which nobody
+/* Listen on a Unix socket with these permissions (0: as the umask allows). Replaces a socket on which nobody
  * listens any more, and no other file. The caller unlinks the path when it closes the socket. */
 int socket_listen_unix(const char *path, unsigned mode, int backlog, const char **error);
 bool socket_is_numeric(const char *host);

@@ -1,4 +1,4 @@
-/* For owners that collect work during a turn of the libuv loop, and finish it at the end of the turn. Owns a prepare, a
+/* For owners that collect work during an iteration of the libuv loop, and finish it at its end. Owns a prepare, a
  * check and an idle handle. Knows nothing of sockets. Loop thread only.
  *
  * libuv runs timers, idle, prepare, poll (sockets, uv_async, thread pool), check and close callbacks, and begins again.
@@ -16,11 +16,11 @@
 
 struct turn {
     /* public */
-    uint64_t number; /* grows by one in each turn, right after the poll phase */
+    uint64_t number; /* grows by one in each iteration, right after the poll phase */
     void *data;
-    /* Both are called once per turn after turn_wake. */
+    /* Both are called once per iteration after turn_wake. */
     void (*work)(struct turn *turn);  /* in the idle phase; may be NULL */
-    bool (*flush)(struct turn *turn); /* in the prepare phase; true: call both in the next turn again */
+    bool (*flush)(struct turn *turn); /* in the prepare phase; true: call both in the next iteration again */
     /* private */
     uv_prepare_t prepare;
     uv_check_t check;
@@ -33,7 +33,7 @@ struct turn {
 /* The caller has set data, work and flush. Keeps the loop alive only while there is work. Returns 0 or a libuv error.
  */
 int turn_init(struct turn *turn, uv_loop_t *loop);
-/* There is work: have `work` and `flush` called in this turn. Cheap. */
+/* There is work: have `work` and `flush` called in this iteration. Cheap. */
 void turn_wake(struct turn *turn);
 /* `closed` is called when nothing is left on the loop; only then may the memory be released. */
 void turn_close(struct turn *turn, void (*closed)(struct turn *turn));

@@ -75,7 +75,7 @@ void replica_delays_heard(struct replica_peer *peer, const struct message_delays
     peer->delays.delays = *delays;
 }
 
-/* Could this peer lead as well as this node, but for its delays? */
+/* True if this peer is as fit to lead as this node, latencies aside. */
 static bool is_fit(const struct replica *r, const struct replica_peer *peer, uint64_t now_us)
 {
     return peer->id != 0 && peer->voter && peer->connected && peer->space.has_room && !peer->verdicts.differs &&
@@ -104,7 +104,7 @@ static const struct replica_peer *faster(const struct replica *r, uint64_t now_u
     return best;
 }
 
-/* Has this node handed over too often of late? */
+/* True if this node has transferred leadership too often recently. */
 static bool is_restless(const struct replica_delays *d, uint64_t now_us)
 {
     const uint64_t oldest_us = d->handed_us[DELAYS_HANDOVERS - 1];
@@ -148,8 +148,9 @@ static void judge(struct replica *r, uint64_t now_us)
     }
 }
 
-/* The disk hangs, and this leader can't propose anything until it goes on. How often it has handed over does not matter
- * then, nor whether it may do so for being slow. It need not be a write that hangs: they also wait for the next file.
+/* The disk hangs, and this leader can't propose anything until it continues. How often it has handed over does not
+ * matter then, nor whether it may do so for being slow. It need not be a write that hangs: they also wait for the next
+ * file.
  */
 static void leave_if_stuck(struct replica *r, uint64_t now_us)
 {

@@ -1,11 +1,11 @@
-/* How fast the members are, and what follows from that: a leader that slows every write down hands leadership to a
+/* Tracks the write latency of the members: a leader that slows every write down hands leadership to a
  * voter that is much faster.
  *
  * Each member measures how long its disk takes for a write to the log, and how long its loop thread waits for a
- * processor core when there is something to do. The members tell the leader in their echoes. The delay of a member is
+ * CPU core when there is something to do. Heartbeat responses report both. The delay of a member is
  * what both together add to a write.
  *
- * Leadership must not wander. So a leader hands over only if all of this holds:
+ * Leadership must not flap. So a leader hands over only if all of this holds:
  *
  * - Its delay is at least DELAYS_US_MIN, and DELAYS_RATIO times that of the other voter. Waiting for a core counts only
  *   from DELAYS_CORE_US_MIN on: leading is more work than following, so a leader always waits longer on a busy machine.
@@ -31,10 +31,10 @@ struct replica_peer;
 
 struct peer_delays {
     /* private */
-    struct message_delays delays; /* as the newest echo says; zeros: not known */
+    struct message_delays delays; /* as the newest heartbeat response says; zeros: not known */
 };
 
-/* The last means over a second. Their median counts: a single pause of the node or of its disk is no trend. */
+/* Number of one-second means that are kept. Their median is used, so that a single pause has no effect. */
 #define DELAYS_SAMPLES 3u
 struct delay_samples {
     uint32_t us[DELAYS_SAMPLES]; /* the newest first */
@@ -47,15 +47,15 @@ struct replica_delays {
     uint64_t next_us;                      /* when this node measures next */
     uint64_t writes, write_us;             /* of the log, when it was last measured: number, and sum of their times */
     uint64_t written_us;                   /* when there was a write last */
-    uint64_t stuck_writes, stuck_since_us; /* leader: since when no write has ended although much waits; their number */
+    uint64_t stuck_writes, stuck_since_us; /* leader: write count and start time of a stall of the disk */
     uint64_t slow_since_us;                /* leader: since when another voter is clearly faster, 0: none is */
     uint64_t handed_us[DELAYS_HANDOVERS];  /* when it last handed over for that reason, the newest first; 0: never */
 };
 
 void replica_delays_lead_begins(struct replica *r);
-/* An echo tells the peer's delays. */
+/* Record the delays that a peer has reported in a heartbeat response. */
 void replica_delays_heard(struct replica_peer *peer, const struct message_delays *delays);
-/* What this node tells of itself. */
+/* The delays that this node reports to the leader. */
 const struct message_delays *replica_delays_own(const struct replica *r);
 void replica_delays_turn_end(struct replica *r, uint64_t now_us);
 

@@ -5,12 +5,12 @@
 #include "consensus/members/founding.h"
 #include "consensus/replica/core_step.h"
 
-/* Followers whose link to the leader broke stagger their candidacies: the k-th stands after T + k * T/STEPS. */
+/* Followers whose link to the leader broke stagger their candidacies: the k-th starts after T + k * T/STEPS. */
 #define STEPS 10u
-/* A voter whose disk is full waits so many election timeouts longer than others do. */
+/* A voter whose disk is full waits this many election timeouts longer than others do. */
 #define YIELD_TIMEOUTS 2u
 
-/* A learner gives up a silent leader after so many election timeouts. */
+/* A learner gives up a silent leader after this many election timeouts. */
 #define TOUCH_TIMEOUTS 2u
 
 void replica_election_refresh(struct replica *r)
@@ -36,8 +36,8 @@ void replica_election_refresh(struct replica *r)
     }
 }
 
-/* How long this node waits for a leader before it stands. The voters stand one after the other, those at home first,
- * then in the order of the configuration. So votes don't split. */
+/* How long this node waits for a leader before it campaigns. To avoid split votes, the voters campaign one after the
+ * other: first those in the home region, then in the order of the configuration. */
 static unsigned patience_ms(const struct replica *r, uint64_t leader)
 {
     const unsigned timeout_ms = core_raft(r)->election_timeout;
@@ -55,7 +55,7 @@ static unsigned patience_ms(const struct replica *r, uint64_t leader)
             home_may_stand = home_may_stand || r->election.first_at_home[i];
         }
     }
-    /* Voters abroad leave the voters at home the time to reach them. */
+    /* Voters outside the home region leave the voters at home the time to reach them. */
     step += r->election.abroad && home_may_stand;
     return timeout_ms + (step < STEPS ? step : STEPS) * step_ms;
 }
@@ -116,8 +116,8 @@ void replica_election_deposed(struct replica *r, uint64_t until_us)
     }
 }
 
-/* Between regions, the other node needs another round trip to get the votes. If this node stood meanwhile, they might
- * split. It gives way once only, since the other node may not hear the answers. */
+/* Across regions, the other candidate needs another round trip to get its votes, and a campaign of this node could
+ * split them. This node yields only once, since the other one may never receive the answers. */
 void replica_election_gives_way(struct replica *r)
 {
     const uint64_t turn_ms = patience_ms(r, 0) - r->timeouts.promise_ms;
@@ -129,12 +129,12 @@ void replica_election_gives_way(struct replica *r)
 
 bool replica_election_was_asked_for(const struct replica *r, uint64_t term)
 {
-    /* The core keeps its flag in later rounds of the election. There it would break the lease of a new leader, so the
+    /* libraft keeps its flag in later rounds of the election. There it would break the lease of a new leader, so the
      * flag holds for one term only. */
     return term == r->election.asked_term + 1;
 }
 
-/* Candidates whose configurations or links differ may both take the same place in the order, and would split the votes
+/* Candidates whose configurations or links differ may both take the same rank, and would split the votes
  * again and again. So after two terms without a leader, each adds up to T/2, which differs by node and term. */
 static unsigned jitter_ms(const struct replica *r)
 {
@@ -145,7 +145,7 @@ static unsigned jitter_ms(const struct replica *r)
                : (unsigned)(XXH3_64bits(draw, sizeof draw) % (core_raft(r)->election_timeout / 2));
 }
 
-/* A candidate that got too few votes asks again. The core would wait between T and 2T. With a home region the
+/* A candidate that got too few votes asks again. libraft would wait between T and 2T. With a home region the
  * candidates ask again one after the other, the first after little more than T/2. The votes need one round trip, and T
  * is at least four. Two candidates split the votes if they ask within half a round trip of each other, either way. So
  * the waits of neighbours in the order differ by T/4. */
@@ -176,8 +176,8 @@ void replica_election_end(struct replica *r, uint64_t at_us)
     r->env->ops->timer_set(r->env, &r->election.timer, at_us);
 }
 
-/* The disk here is full: does this node still leave the election to others? As leader it would only have to hand over.
- * But the others may be down, or their logs may be too old. */
+/* True if this node, whose disk is full, still leaves the election to others. As leader it would only have to hand
+ * over. But the others may be down, or their logs may be too old. */
 static bool yields(struct replica *r, uint64_t now_us)
 {
     struct replica_election *e = &r->election;
@@ -196,9 +196,9 @@ void replica_election_lead_begins(struct replica *r)
     r->election.led_since_ms = core_raft(r)->election_timer_start;
 }
 
-/* At each heartbeat the core takes a peer for unreachable if it has heard nothing from the peer since an earlier
- * heartbeat. Then it sends new entries to that peer only with the next heartbeats. But answers from another region take
- * longer than a heartbeat. So let the core look back one election timeout. */
+/* At each heartbeat libraft considers a peer unreachable if nothing has arrived from it since an earlier heartbeat, and
+ * then sends it new entries only with heartbeats. Replies from another region take longer than that, so extend the
+ * window to one election timeout. */
 static void look_back(struct replica *r, uint64_t now_us)
 {
     struct raft *raft = core_raft(r);
@@ -210,7 +210,7 @@ static void look_back(struct replica *r, uint64_t now_us)
     }
 }
 
-/* The core asks for pre-votes once, and raises the term each time it asks again. A candidate that can't win would so
+/* libraft asks for pre-votes once, and raises the term each time it asks again. A candidate that can't win would so
  * depose each new leader, now that it asks again soon. */
 static void ask_gently(struct replica *r)
 {
@@ -234,7 +234,7 @@ static void timer_cb(struct env_timer *timer)
     const uint64_t now_us = replica_now_us(r);
     if (now_us >= touch_ends_us(r)) {
         r->election.out_of_touch = true;
-        replica_settle(r); /* tells the owner, and sets the timer */
+        replica_settle(r); /* notifies the owner, and sets the timer */
         return;
     }
     if (now_us / 1000 < raft_timeout(core_raft(r))) {
@@ -271,8 +271,8 @@ static void timer_cb(struct env_timer *timer)
     replica_settle(r);
 }
 
-/* The link to the leader broke, so its process has probably ended. Stand for election as soon as the others' promises
- * to the leader have surely ended, instead of after the core's random time between T and 2T. The promises themselves
+/* The link to the leader broke, so its process has probably ended. Campaign as soon as the others' promises
+ * to the leader have surely ended, instead of after libraft's random time between T and 2T. The promises themselves
  * still hold: if the leader lives, the others refuse the pre-vote. */
 void replica_election_leader_lost(struct replica *r, uint64_t leader)
 {

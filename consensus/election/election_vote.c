@@ -1,5 +1,5 @@
-/* Requests for votes, and their results. Whatever the core would only assert is checked here: its packaged build has
- * no assertions, and bytes from a peer must never trip one. */
+/* RequestVote and its result (Raft thesis, sections 3.4 and 3.6.1), with pre-vote (section 9.6). Whatever libraft would
+ * only assert is checked here: its packaged build has no assertions, and bytes from a peer must never trip one. */
 #include <assert.h>
 
 #include "consensus/integrity/fence.h"
@@ -14,7 +14,7 @@ static void receive(struct replica *r, struct raft_message *m)
     (void)replica_step(r, &event, CORE_FROM_FRAME);
 }
 
-/* A follower promises to elect nobody for T after its leader's last AppendEntries. The core keeps that promise longer,
+/* A follower promises to elect nobody for T after its leader's last AppendEntries. libraft keeps that promise longer,
  * until its own timer, drawn between T and 2T, has run out. Then the first candidate would always have to wait until
  * the second becomes one as well.
  *
@@ -24,7 +24,7 @@ static bool promise_has_ended(const struct replica *r)
 {
     const struct raft *raft = core_raft(r);
     const uint64_t now_ms = replica_now_us(r) / 1000, heard_ms = (r->election.heard_us + 999) / 1000;
-    /* The core restarts the timer of a learner again and again. */
+    /* libraft restarts the timer of a learner again and again. */
     const uint64_t voted_ms = r->members.is_voter ? raft->election_timer_start : 0;
 
     return r->core.role == CORE_FOLLOWER && now_ms >= heard_ms + raft->election_timeout &&
@@ -32,7 +32,7 @@ static bool promise_has_ended(const struct replica *r)
 }
 
 /* Only the candidate knows whose votes count. A learner may have been promoted by an entry that it has not received,
- * and its vote may be the one that is missing. A damaged node may have lost the entry that added it. The core looks up
+ * and its vote may be the one that is missing. A damaged node may have lost the entry that added it. libraft looks up
  * in the local configuration whether this node may vote; so for this moment the configuration says yes. */
 static void receive_as_voter(struct replica *r, struct raft_message *message)
 {
@@ -47,7 +47,7 @@ static void receive_as_voter(struct replica *r, struct raft_message *message)
     *conf = kept;
 }
 
-/* To the core it looks as if `peer` had asked for a vote in that term. With its empty log it does not get the vote, so
+/* To libraft it looks as if `peer` had asked for a vote in that term. With its empty log it does not get the vote, so
  * no promise to a leader is broken. */
 void replica_vote_raise_term(struct replica *r, const struct replica_peer *peer, uint64_t term)
 {
@@ -83,12 +83,12 @@ void replica_vote_result_receive(struct replica *r, struct replica_peer *peer, c
     struct raft_message message = {
         .type = RAFT_REQUEST_VOTE_RESULT, .server_id = peer->id, .server_address = peer->address};
 
-    /* The core reads its state as candidate before it looks at its role. A higher term in a refusal is learnt from the
+    /* libraft reads its state as candidate before it looks at its role. A higher term in a refusal is learnt from the
      * next AppendEntries or vote request instead. */
     if (r->core.role != CORE_CANDIDATE || replica_founding_is_held(r)) {
         return;
     }
-    /* A granted pre-vote can't be for a later term than the one asked for; the core only asserts it. */
+    /* A granted pre-vote can't be for a later term than the one asked for; libraft only asserts it. */
     if (core_raft(r)->candidate_state.in_pre_vote && m->vote_result.granted && m->term > r->core.term + 1) {
         return;
     }

@@ -25,8 +25,8 @@ uint64_t replica_leader(const struct replica *r)
     return r->dead ? 0 : replica_current_leader(r);
 }
 
-/* Until a majority of clocks was sampled, cluster time may be far behind and step later: a key stamped now would expire
- * early then. The samples come with the first round of echoes. */
+/* Until a majority of clocks was sampled, cluster time may be far behind and step later: a key written now would expire
+ * early then. The samples come with the first round of heartbeat responses. */
 bool replica_is_ready(const struct replica *r)
 {
     return replica_leads(r) && !r->dead && r->leadership.term_start != 0 &&
@@ -109,7 +109,7 @@ void replica_leadership_appended(struct replica *r, uint64_t index, uint64_t ter
     }
 }
 
-/* False: the core refuses it, since leadership is being transferred. */
+/* False: libraft refuses it, since leadership is being transferred. */
 static bool submit_barrier(struct replica *r)
 {
     const size_t len = 8;

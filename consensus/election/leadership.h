@@ -1,4 +1,4 @@
-/* Who leads, as far as this node knows. When this node begins or ceases to lead, this part tells the others. */
+/* Tracks who the leader is, and notifies the replica's other modules when this node gains or loses leadership. */
 #ifndef LOCKSTEP_CONSENSUS_ELECTION_LEADERSHIP_H
 #define LOCKSTEP_CONSENSUS_ELECTION_LEADERSHIP_H
 
@@ -8,30 +8,30 @@
 struct replica_leadership {
     /* public: changed by leadership.c alone */
     uint64_t term_start;           /* leader: index of the first entry of its term, 0 until it exists */
-    uint64_t elections;            /* in which this node stood */
+    uint64_t elections;            /* number of elections in which this node was a candidate */
     uint64_t began_us;             /* when this node began to lead, 0: it never did */
     struct log_position last_made; /* the last entry that this process has appended as a leader */
     /* private */
-    enum core_role role; /* as of the last step ... */
+    enum core_role role; /* role and term as of libraft's last step */
     uint64_t term;
     struct {
         enum core_role role;
         uint64_t term, leader;
-    } told;                /* what the owner was told last */
+    } told;                /* last reported to replica_config.changed */
     uint64_t entry_wanted; /* append a barrier if there is no entry of this index, 0: not needed */
 };
 
-/* The core has made a step: does this node begin or cease to lead? */
+/* Call after each step of libraft, to detect that this node has gained or lost leadership. */
 void replica_leadership_stepped(struct replica *r);
 void replica_leadership_appended(struct replica *r, uint64_t index, uint64_t term);
-/* Leader: append a barrier if the term has no entry yet, or if one is wanted. */
+/* Leader: append a barrier (no-op entry) if one is wanted, or the term has no entry yet (Raft thesis, section 6.4). */
 void replica_leadership_settle(struct replica *r);
 /* Leader: append an entry of this index, even if nobody writes, so that a newer snapshot can be taken. */
 void replica_leadership_want_entry(struct replica *r, uint64_t index);
-/* Tell the owner if role, term or leader have changed. */
+/* Call replica_config.changed if the role, term or leader has changed. */
 void replica_leadership_tell(struct replica *r);
 
-/* To whom clients' commands are sent, 0: no leader is known. */
+/* The node to which clients' commands are sent, 0: no leader is known. */
 uint64_t replica_current_leader(const struct replica *r);
 /* Like replica_is_leader, but also true in quarantine. */
 bool replica_is_ready(const struct replica *r);

@@ -12,7 +12,7 @@ static bool is_far(const struct replica *r, uint64_t term)
     return term > r->core.term && term - r->core.term > REPLICA_TERM_LEAP_MAX && r->members.n > 0;
 }
 
-/* Is a majority of the other voters far ahead? */
+/* True if the terms of a majority of the other voters are far ahead. */
 static bool most_are_far(const struct replica *r)
 {
     unsigned voters = 0, far = 0;

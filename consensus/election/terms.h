@@ -1,5 +1,5 @@
-/* Terms that can't be true. A term only ever rises, and every node stores it, so a single frame with the highest
- * possible term would end all elections for good: nobody could stand in a later one. */
+/* Rejects messages with an implausibly high term. A term only ever rises, and every node stores it, so a single frame
+ * with the highest possible term would end all elections for good: nobody could stand in a later one. */
 #ifndef LOCKSTEP_CONSENSUS_ELECTION_TERMS_H
 #define LOCKSTEP_CONSENSUS_ELECTION_TERMS_H
 
@@ -17,7 +17,7 @@ struct peer_terms {
     bool is_far; /* the term of the peer's newest message was too far above this node's */
 };
 
-/* May this message be handled? If not, it has been dealt with. */
+/* True if the message's term is plausible. Otherwise the caller must drop the message. */
 bool replica_terms_accept(struct replica *r, struct replica_peer *peer, const struct message *m);
 
 #endif

@@ -6,7 +6,7 @@
 #include "consensus/members/founding.h"
 #include "consensus/replica/internal.h"
 
-/* T lasts at least so many writes to disk. */
+/* T lasts at least this many writes to disk. */
 #define WRITES 4u
 
 void replica_timeouts_init(struct replica *r)
@@ -41,8 +41,7 @@ void replica_timeouts_lead_begins(struct replica *r)
     r->timeouts.shorten_us = 0;
 }
 
-/* Have all grants ended that were given under longer leases? Those of earlier leaders had, when this one was elected.
- */
+/* True if all grants given under longer leases have ended. Earlier leaders' grants had, by this one's election. */
 static bool may_shorten(struct replica *r)
 {
     const uint64_t now_us = replica_now_us(r);
@@ -134,7 +133,7 @@ static uint64_t least_us(struct replica *r, uint64_t voter)
     return replica_change_timeout_us(r, voter) + WRITES * stats.min_write_us;
 }
 
-/* Is T long enough for an election with each of the other voters? Otherwise `why` says what to choose. */
+/* True if T is long enough for an election with each of the other voters. Otherwise `why` says what to choose. */
 static bool reaches_voters(struct replica *r, uint32_t timeout_ms, char why[REPLICA_WHY_MAX])
 {
     for (unsigned i = 0; i < r->members.n; i++) {

@@ -1,6 +1,6 @@
 /* The group's election timeout T and its heartbeat, as the newest configuration in the log says, and how T is changed
- * while the group runs. No lease may outlast the promises that it rests on. So a change takes two configurations, and
- * between them promises last for the longer of the two values, and leases for the shorter:
+ * while the group runs. A lease must not outlast the followers' promises not to vote. So a change takes two
+ * configurations, and between them promises last for the longer of the two values, and leases for the shorter:
  *
  *   raising   the first lengthens promises. When it is committed, the second lengthens leases, which then count only on
  *             voters that have stored the first.
@@ -29,14 +29,14 @@ struct replica_timeouts {
     uint64_t shorten_us; /* leader: promises may be shortened at this instant, 0: not known yet */
 };
 
-/* Until a configuration is known, those of the configuration file hold. */
+/* Use the timeouts of the configuration file until the log has a configuration. */
 void replica_timeouts_init(struct replica *r);
-/* There is another newest configuration in the log. */
+/* Call when the newest configuration in the log has changed. */
 void replica_timeouts_refresh(struct replica *r);
 void replica_timeouts_lead_begins(struct replica *r);
 /* Leader, at each event: propose the first configuration of a leader, or finish a change of T, if it is time. */
 void replica_timeouts_settle(struct replica *r);
-/* Who has stored the entry with this index promises for at least as long as leases last. UINT64_MAX: nobody does. */
+/* A voter that has stored this index promises for at least as long as leases last. UINT64_MAX: none does. */
 uint64_t replica_timeouts_promised_from(const struct replica *r);
 /* The leader is about to propose a configuration with these settings. */
 void replica_timeouts_proposed(const struct replica *r, struct configuration_settings *settings);

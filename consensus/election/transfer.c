@@ -1,8 +1,8 @@
-/* Transferring leadership:
+/* Leadership transfer (Raft thesis, section 3.10):
  *
  * 1. replica_transfer() chooses the successor. From now on the leader gives no new grants.
  * 2. When the last grant has ended, no new entries are proposed.
- * 3. When nothing is in flight and the successor has the whole log, the core tells the successor to stand for election.
+ * 3. When nothing is in flight and the successor has the whole log, libraft tells the successor to campaign.
  *
  * After two election timeouts the transfer is given up.
  *
@@ -16,7 +16,7 @@
 #include "consensus/integrity/fence.h"
 #include "consensus/replica/internal.h"
 
-/* A voter in the home region takes over rather than one abroad, unless its log is shorter by more than this. */
+/* A voter in the home region is preferred as successor, unless its log is shorter by more than this. */
 #define HOME_ENTRIES 1024u
 
 /* Until it tries another successor: one election timeout, then twice as long each time, up to 2^6. */
@@ -40,9 +40,9 @@ uint64_t replica_transfer_target(const struct replica *r)
     return r->transfer.deadline_us != 0 ? r->transfer.to : replica_core_transferee(r);
 }
 
-/* The core tells the successor to stand when it confirms the next entries, and never again. A successor that is still
- * writing entries ignores that, and so does one that is starting. So the core hears of the transfer only when
- * everything is confirmed, and the successor has been heard since its restart. */
+/* libraft sends TimeoutNow only once, when the successor acknowledges the next entries. A successor that is still
+ * writing entries, or is starting, ignores it. So libraft learns of the transfer only when everything is acknowledged,
+ * and the successor has responded since its restart. */
 static bool successor_is_behind(struct replica *r)
 {
     const struct replica_peer *peer = replica_peer_by_id(r, r->transfer.to);
@@ -52,7 +52,7 @@ static bool successor_is_behind(struct replica *r)
            (replica_core_match(r, r->transfer.to, &match) && match < wal_last(r->log.wal));
 }
 
-/* How far the log of this peer reaches; one at home may be behind by HOME_ENTRIES. One that is starting comes last. */
+/* Rank a successor by the length of its log, plus HOME_ENTRIES in the home region. A starting peer comes last. */
 static uint64_t score(const struct replica *r, const struct replica_peer *peer, uint64_t match)
 {
     const bool at_home = placement_is_home(&replica_settings_newest(r)->placement, peer->address);
@@ -60,7 +60,7 @@ static uint64_t score(const struct replica *r, const struct replica_peer *peer, 
     return peer->is_heard ? match + (at_home ? HOME_ENTRIES : 0) : 0;
 }
 
-/* Whom to choose from. */
+/* The voters from which a successor is chosen. */
 struct candidates {
     uint64_t only;  /* 0: all */
     uint64_t but;   /* 0: nobody is left out */
@@ -84,7 +84,7 @@ static uint64_t choose(const struct replica *r, const struct candidates *from)
     return best;
 }
 
-/* Nobody has taken over in this term. */
+/* No successor has taken over in this term yet: try another one. */
 static void try_another(struct replica *r, uint64_t now)
 {
     struct replica_transfer *t = &r->transfer;

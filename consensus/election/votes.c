@@ -5,7 +5,7 @@
 #include "consensus/replica/internal.h"
 #include "consensus/replica/open.h"
 
-/* An empty directory becomes this node's. */
+/* Initialise the persistent state for an empty directory. */
 static void begin_state(struct replica *r)
 {
     struct slots_state *state = &r->votes.state;

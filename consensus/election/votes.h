@@ -1,4 +1,4 @@
-/* Identity, term and vote of this node, which it must never forget. Owns the file `state` (wal/slots.h). */
+/* This node's persistent identity, term and vote (Raft thesis, section 3.8). Owns the file `state` (wal/slots.h). */
 #ifndef LOCKSTEP_CONSENSUS_ELECTION_VOTES_H
 #define LOCKSTEP_CONSENSUS_ELECTION_VOTES_H
 
@@ -19,10 +19,10 @@ enum replica_status replica_votes_open(struct replica *r, const char **error);
 enum replica_status replica_votes_create(struct replica *r, const char **error);
 bool replica_votes_are_new(const struct replica *r); /* the directory was empty */
 void replica_votes_close(struct replica *r);
-/* These are durable on return. False: this node has stopped. */
+/* Both functions return when the state is durable. False: this node has stopped. */
 bool replica_votes_write(struct replica *r, uint64_t term, uint64_t vote);
 bool replica_votes_save(struct replica *r); /* after a change of `state` */
-/* The log is open, and the core is about to start. A sole voter elects itself, in a new term. False: this node has
+/* The log is open, and libraft is about to start. A sole voter elects itself, in a new term. False: this node has
  * stopped. */
 bool replica_votes_start(struct replica *r, bool has_entries, bool sole_voter);
 /* This joining node has its first entry: from now on its log must not get lost. */

@@ -1,5 +1,5 @@
-/* Entries come from the log's tail in memory. After a restart they come from disk, in bounded steps with loop turns
- * between them. */
+/* Entries come from the log's tail in memory. After a restart they come from disk, in bounded steps with loop
+ * iterations between them. */
 #include "consensus/entries/apply.h"
 
 #include <assert.h>
@@ -9,10 +9,10 @@
 #include "consensus/integrity/fence.h"
 #include "consensus/replica/internal.h"
 
-/* Of entries, read from disk at once. */
+/* Bytes of entries read from disk at a time. */
 #define READ_BYTES (256u * 1024)
 
-/* A committed change becomes the core's committed configuration, and that of the next snapshot. */
+/* A committed change becomes libraft's committed configuration, and that of the next snapshot. */
 static void apply_change(struct replica *r, uint64_t index, const void *data, size_t len)
 {
     const struct configuration_entry configuration = {index, data, len};
@@ -31,7 +31,7 @@ static void move_to(struct replica *r, uint64_t index, uint64_t term)
     r->apply.term = term;
 }
 
-/* The entry is in the content. */
+/* Record that the entry has been applied. */
 static void note_applied(struct replica *r, const struct wal_entry *entry)
 {
     move_to(r, entry->index, entry->term);
@@ -42,7 +42,7 @@ static void note_applied(struct replica *r, const struct wal_entry *entry)
     replica_replay_applied(r, entry->len);
 }
 
-/* False: the state machine has not finished. */
+/* Pass the entry to the state machine. False: it will finish asynchronously. */
 static bool give(struct replica *r, const struct wal_entry *entry, struct proposal *proposal)
 {
     const struct replica_fsm *fsm = r->config.fsm;
@@ -64,7 +64,7 @@ static bool apply_one(struct replica *r, const struct wal_entry *entry, struct p
     assert(entry->index <= r->log.commit);
     assert(entry->index <= r->exposure.index);
     const uint64_t index = r->apply.index, term = r->apply.term;
-    r->apply.busy = true; /* replies may lead here again */
+    r->apply.busy = true; /* sending replies may re-enter this function */
     r->apply.entry = *entry;
     move_to(r, entry->index, entry->term);
     if (entry->type == WAL_COMMAND && !give(r, entry, proposal)) {
@@ -202,8 +202,8 @@ bool replica_apply_is_due(const struct replica *r)
            !replica_apply_is_held(r);
 }
 
-/* An entry may leave memory once it is applied and durable. While nothing is applied durable is enough: what is applied
- * later is read from disk. Not so at a leader, whose proposals are in memory. */
+/* Free the in-memory entries that are applied and durable. While applying is stopped, durable is enough, since they can
+ * be read from disk later; but not on a leader, whose proposals are in memory. */
 static void trim(struct replica *r)
 {
     const uint64_t durable = wal_durable(r->log.wal);

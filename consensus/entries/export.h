@@ -9,7 +9,7 @@
 /* The entries that can be read: they are in the log here, durable, and applied. first > last: there are none. */
 void replica_log_bounds(const struct replica *replica, uint64_t *first, uint64_t *last);
 
-/* A read of such entries, embedded by its owner. */
+/* An asynchronous read of committed entries, embedded by its owner. */
 struct replica_log_read {
     /* public */
     void *data;
@@ -26,10 +26,10 @@ struct replica_log_read {
  * entry alone is larger. */
 enum replica_status replica_log_read_start(struct replica *replica, struct replica_log_read *read, uint64_t index,
                                            size_t bytes_max) __attribute__((warn_unused_result));
-/* Give up a read: its callback won't be called. Before the replica is closed. */
+/* Cancel a read: its callback won't be called. Call this before closing the replica. */
 void replica_log_read_cancel(struct replica_log_read *read);
 
-/* The digest of the content after entry `index`, noted when that entry is applied. Embedded by its owner. */
+/* The digest of the dataset after entry `index`, noted when that entry is applied. Embedded by its owner. */
 struct replica_digest_watch {
     uint64_t index;
     bool done;

@@ -10,7 +10,7 @@
 #include "consensus/replica/start.h"
 #include "consensus/wal/damage/checkpoint.h"
 
-/* So many times inflight_bytes_max may wait for the disk. Usually no more than that itself does. */
+/* The log counts as stuck when this multiple of inflight_bytes_max waits for the disk. Usually at most 1x does. */
 #define STUCK_TIMES 4u
 
 static void persisted_cb(void *ctx, uint64_t index, uint64_t term)
@@ -64,7 +64,7 @@ void replica_log_init(struct replica *r)
     log_tail_init(&r->log.tail, 1);
 }
 
-/* Do the log and the file with term and vote belong together? */
+/* Check that the log is consistent with the file that stores term and vote. */
 static enum replica_status check_votes(struct replica *r, const char **error)
 {
     const uint64_t last = wal_last(r->log.wal);
@@ -175,7 +175,7 @@ bool replica_log_holds(const struct replica *r, uint64_t index, uint64_t term)
     return index <= r->log.commit || wal_term_of(r->log.wal, index) == term;
 }
 
-/* Leaders send new entries at once, so before they are committed. Any other one may be hours old. */
+/* True if the entry is recent: leaders send new entries at once, before their commit. Any other may be hours old. */
 static bool is_new(const struct replica *r, const struct wal_entry *record)
 {
     return record->term == r->log.sender.term && record->index > r->log.sender.commit;
@@ -294,7 +294,7 @@ void replica_log_unannounce(struct replica *r)
 
 void replica_set_backlog_memory(struct replica *r, uint64_t bytes)
 {
-    /* An entry is in the tail and in the WAL's buffers. The last one that is proposed passes the limit. */
+    /* Each entry takes memory twice, in the tail and in the WAL's buffers. The last proposal may exceed the limit. */
     const uint64_t fits = bytes / 2, least = r->config.inflight_bytes_max, entry = r->config.entry_bytes_max;
 
     r->log.backlog_bytes_max = fits > least + entry ? fits - entry : least;
@@ -314,8 +314,8 @@ bool replica_log_is_stuck(const struct replica *r)
            (r->log.backlog_bytes_max != 0 && pending > r->log.backlog_bytes_max);
 }
 
-/* Can more be committed as soon as this leader has stored it? Until enough followers have confirmed more, it can't, and
- * their confirmation wakes the loop anyway. */
+/* True if a write to the leader's own disk can advance the commit index (Raft thesis, section 10.2.1). Otherwise the
+ * commit waits for followers, whose acknowledgements wake the loop anyway. */
 static bool quorum_is_ahead(const struct replica *r)
 {
     uint64_t reached[REPLICA_SERVERS_MAX + 1] = {UINT64_MAX};

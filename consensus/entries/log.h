@@ -7,23 +7,23 @@
 #include "consensus/wal/tail.h"
 #include "consensus/wal/wal.h"
 
-/* A configuration entry may be so many bytes larger than any other one. */
+/* A configuration entry may exceed the size limit of other entries by this many bytes. */
 #define REPLICA_CONFIGURATION_BYTES 4096u
 
-/* What an entry takes in the WAL beside its data, at most. */
+/* Upper bound of the WAL's overhead per entry. */
 #define REPLICA_RECORD_BYTES 128u
 
 struct replica_log {
     /* public: changed by log.c alone */
     struct wal *wal;                 /* NULL: not open yet */
-    struct checkpoints *checkpoints; /* NULL: the core has not started, or they could not be created */
+    struct checkpoints *checkpoints; /* NULL: libraft has not started, or they could not be created */
     uint64_t checkpoint_us;          /* when the next one is due */
     struct log_tail tail;            /* the newest entries, in memory */
-    uint64_t commit;                 /* committed, as of the end of the last step */
-    uint64_t stored;                 /* durable, as the core was told */
+    uint64_t commit;                 /* commit index at the end of libraft's last step */
+    uint64_t stored;                 /* last durable index reported to libraft */
     uint64_t unannounced; /* newest entry that was not announced to the state machine (fsm->received): recovered, or
                            * proposed here */
-    /* So much may wait for the disk before memory is short. 0: it has not been said. */
+    /* Memory available for entries that are not durable yet. 0: no limit was set. */
     uint64_t backlog_bytes_max;
     /* public: changed by messages/receive_append.c */
     struct {
@@ -33,33 +33,33 @@ struct replica_log {
 
 void replica_log_init(struct replica *r);
 enum replica_status replica_log_open(struct replica *r, const char **error);
-/* An entry, or the whole log, can't be read: what that means for the replica, and the reason in words. */
+/* Translate a failed read of the WAL into a replica status, and into a text for messages. */
 enum replica_status replica_log_status(enum wal_status status);
 const char *replica_log_reason(enum wal_status status);
-/* The core starts with the log as it is. */
+/* Call when libraft starts from the recovered log. */
 void replica_log_started(struct replica *r);
 void replica_log_close(struct replica *r);
 
-/* Is the entry (index, term) in the log, or already committed? Then a snapshot of it brings nothing. */
+/* True if the entry (index, term) is in the log or already committed, so that a snapshot at that entry is useless. */
 bool replica_log_holds(const struct replica *r, uint64_t index, uint64_t term);
-/* Append an entry. `owned`: `record->data` is malloc'd and taken; otherwise it is copied, and the state machine hears
- * of it. False: this node has stopped. */
+/* Append an entry. `owned`: `record->data` is malloc'd and taken; otherwise it is copied, and announced to the state
+ * machine. False: this node has stopped. */
 bool replica_log_append(struct replica *r, const struct wal_entry *record, bool owned);
 /* Drop the entries from `index` on, which were never committed. */
 void replica_log_truncate(struct replica *r, uint64_t index);
-/* The core knows entries up to `commit` to be committed. */
+/* libraft knows entries up to `commit` to be committed. */
 void replica_log_committed(struct replica *r, uint64_t commit);
-/* Forget all entries, and go on behind a snapshot of (index, term). False: this node has stopped. */
+/* Forget all entries, and continue after a snapshot of (index, term). False: this node has stopped. */
 bool replica_log_reset(struct replica *r, uint64_t index, uint64_t term);
 /* The state machine has forgotten which entries were announced to it. */
 void replica_log_unannounce(struct replica *r);
-/* The disk here is far behind, and others commit entries without it. What it has not stored stays in memory, so nothing
- * more may be proposed for now. */
+/* True if the local disk lags far behind while the others commit without it. Entries that are not durable stay in
+ * memory, so nothing more may be proposed for now. */
 bool replica_log_is_stuck(const struct replica *r);
-/* A follower has no memory for more entries until its disk has stored some. It allows an entry more than a leader,
- * which is what a leader may have in flight to a healthy disk. */
+/* True if this follower has no memory for more entries until its disk has caught up. The limit is one entry above a
+ * leader's, which is what a leader may have in flight to a healthy disk. */
 bool replica_log_fills_memory(const struct replica *r);
-/* The end of a loop turn: start writing what was appended. */
+/* The end of a loop iteration: start writing what was appended. */
 void replica_log_turn_end(struct replica *r, uint64_t now_us);
 
 #endif

@@ -1,5 +1,5 @@
-/* A piece of the log for an archive: committed entries as bytes with a checksum. Pure functions over memory. Format:
- * docs/internals/FORMATS.md, section Log piece. */
+/* A chunk of the log for an archive: committed entries as bytes with a checksum. Pure functions over memory. Format:
+ * docs/internals/FORMATS.md, section Log chunk. */
 #ifndef LOCKSTEP_CONSENSUS_ENTRIES_LOG_PIECE_H
 #define LOCKSTEP_CONSENSUS_ENTRIES_LOG_PIECE_H
 
@@ -7,9 +7,9 @@
 
 #define LOG_PIECE_VERSION 1u
 
-/* Bytes of a piece with these entries. */
+/* Bytes of a chunk with these entries. */
 size_t log_piece_bytes(const struct wal_entry *entries, unsigned n);
-/* Write it; `last` is the newest entry that the sender would give. Entries have consecutive indexes. */
+/* Encode a chunk of consecutive entries. `last` is the newest index that the sender could supply. */
 void log_piece_encode(void *out, const struct wal_entry *entries, unsigned n, uint64_t last);
 
 struct log_piece {
@@ -19,9 +19,9 @@ struct log_piece {
     const uint8_t *at, *end;
     uint64_t index;
 };
-/* Check the whole piece. False: it is not one, or damaged. `data` is borrowed as long as the piece is used. */
+/* Check the whole chunk. False: it is not one, or damaged. `data` is borrowed as long as the chunk is used. */
 bool log_piece_open(struct log_piece *piece, const void *data, size_t len);
-/* The next entry, which points into the piece; false at the end. */
+/* The next entry, which points into the chunk; false at the end. */
 bool log_piece_next(struct log_piece *piece, struct wal_entry *entry);
 
 #endif

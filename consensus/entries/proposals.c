@@ -28,7 +28,7 @@ void replica_proposals_unknown(struct replica *r, uint64_t index)
     }
 }
 
-/* May an entry of `len` bytes be proposed now? */
+/* REPLICA_OK if an entry of `len` bytes may be proposed now. */
 static enum replica_status check(struct replica *r, size_t len)
 {
     if (r->dead || !replica_leads(r)) {
@@ -44,11 +44,11 @@ static enum replica_status check(struct replica *r, size_t len)
     if (replica_space_allows(r, len)) {
         return REPLICA_OK;
     }
-    /* The next leader may have room. */
+    /* The next leader may have space. */
     return replica_transfer_target(r) != 0 || replica_space_may_return(r) ? REPLICA_BUSY : REPLICA_NO_SPACE;
 }
 
-/* The core failed half-way: the data stays the caller's. */
+/* libraft failed partway through a proposal: return ownership of `data` to the caller. */
 static void take_back(struct replica *r, const void *data)
 {
     struct log_tail_entry *last = log_tail_at(&r->log.tail, log_tail_next(&r->log.tail) - 1);

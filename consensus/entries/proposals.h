@@ -1,4 +1,4 @@
-/* Remembers the command entries that this node has proposed, and tells their owners the outcome. */
+/* Tracks the command entries that this node has proposed, and reports their outcome to the proposers. */
 #ifndef LOCKSTEP_CONSENSUS_ENTRIES_PROPOSALS_H
 #define LOCKSTEP_CONSENSUS_ENTRIES_PROPOSALS_H
 
@@ -11,9 +11,9 @@ struct replica_proposals {
     uint64_t proposed; /* entries, since the start */
 };
 
-/* The entry is about to be applied. Gives its proposal, which the state machine finishes; NULL: it has none. */
+/* Detach and return the proposal of an entry that is about to be applied. NULL: the entry has none. */
 struct proposal *replica_proposals_take(struct replica *r, struct log_tail_entry *entry);
-/* The outcome of the proposals from `index` on can't be known any more: tell their owners. */
+/* Report an unknown outcome for all proposals from `index` on. */
 void replica_proposals_unknown(struct replica *r, uint64_t index);
 
 #endif

@@ -3,7 +3,7 @@
 #include "consensus/integrity/fence.h"
 #include "consensus/replica/internal.h"
 
-/* Less than this is applied in a moment. */
+/* A replay of fewer bytes is too short to count as loading. */
 #define REPLAY_BYTES_MIN (4u << 20)
 #define TELL_US 2000000u
 
@@ -96,7 +96,7 @@ void replica_replay_turn_end(struct replica *r)
     if (r->apply.index >= p->last || replica_awaits_snapshot(r)) {
         replica_replay_over(r);
     } else if (p->running && r->apply.index >= target(r)) {
-        stop(r); /* the entries behind that may not be committed */
+        stop(r); /* the entries after that may not be committed */
     } else if (p->running) {
         tell(r);
     } else if (r->apply.index < target(r) && is_much(r)) {

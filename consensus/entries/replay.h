@@ -14,7 +14,7 @@ struct replica_replay {
     /* public: changed by replay.c alone */
     bool running;
     /* private */
-    uint64_t last; /* of the log when it was opened, 0: nothing is left to be replayed */
+    uint64_t last; /* last index when the log was opened, 0: nothing is left to replay */
     uint64_t bytes, bytes_total;
     uint64_t start_us, told_us;
 };

@@ -1,39 +1,39 @@
-/* Sends log entries to the peers. For each peer, the core only names the first entry to send. This file finds the
+/* Sends log entries to the peers. For each peer, libraft only names the first entry to send. This file finds the
  * entries, in memory or on disk, and sends them in order as one or more frames, bounded by bytes and count.
  *
- * Each peer has one range of entries that are still to be sent. The core's messages to a peer in pipeline mode are
- * contiguous, so each extends the range. A message that does not continue the range replaces it: the core has gone back
- * after a rejection. If a frame is dropped, the range is emptied. The core then learns of the gap from the follower's
+ * Each peer has one range of entries that are still to be sent. libraft's messages to a peer in pipeline mode are
+ * contiguous, so each extends the range. A message that does not continue the range replaces it: libraft has gone back
+ * after a rejection. If a frame is dropped, the range is emptied. libraft then learns of the gap from the follower's
  * next rejection.
  *
  * At most inflight_bytes_max are in flight to a peer: sent, and not confirmed. The rest of the range waits.
  *
- * A frame is a copy, and copying a large entry takes milliseconds. So only one large entry is copied per loop turn, for
- * one peer.
+ * A frame is a copy, and copying a large entry takes milliseconds. So only one large entry is copied per loop
+ * iteration, for one peer.
  *
  * A change that takes the vote from a voter is sent to that voter only after it is committed. With the change in its
- * log, the voter can't stand for election any more, and refuses its vote to all whose log lacks the change. If this
+ * log, the voter can't campaign any more, and refuses its vote to all whose log lacks the change. If this
  * voter were the only one with the change in its log, no leader could be elected, although all nodes are up. (In the
- * thesis, section 4.2.2, such a server stands for election. With libraft it does not.) */
+ * Raft thesis, section 4.2.2, such a server campaigns. With libraft it does not.) */
 #include "consensus/entries/replicate.h"
 
 #include <assert.h>
 
 #include "consensus/replica/core_step.h"
 
-/* Entries of this size and more are copied one per loop turn. */
+/* Entries of this size and more are copied one per loop iteration. */
 #define LARGE_BYTES (1024u * 1024)
-/* Of entries that have left memory, read from disk at once. */
+/* Bytes read from disk at a time, for entries that are no longer in memory. */
 #define READ_BYTES (256u * 1024)
-/* A peer that takes no entries gets them again after up to 2^5 heartbeats. */
+/* A peer that keeps refusing entries is retried with backoff, up to every 2^5 heartbeats. */
 #define REFUSED_SHIFT_MAX 5u
-/* After so many errors of the disk in a row, a peer gets a snapshot instead of old entries. */
+/* After this many errors of the disk in a row, a peer gets a snapshot instead of old entries. */
 #define FAILED_READS_MAX 3u
-/* The log has a line about such errors at most this often for each peer. */
+/* Minimum interval between log messages about such disk errors, for each peer. */
 #define TELL_US 60000000u
-/* Timers that are due at once all fire in the same turn; this one has to fire in the next. */
+/* Timers that are due at once all fire in the same iteration; this one has to fire in the next. */
 #define NEXT_TURN_US 1000u
-/* A learner is told of a commit only if it has got no frame for so long: under load the next entry tells it. */
+/* A commit is announced to a learner only after this long without a frame: under load the next entry carries it. */
 #define ANNOUNCE_US 5000u
 
 static void pump(struct replica *r, struct replica_peer *peer);
@@ -65,7 +65,7 @@ static bool send_append(struct replica *r, struct replica_peer *peer, uint64_t p
 void replica_replicate_heartbeat(struct replica *r, struct replica_peer *peer, uint64_t prev_index)
 {
     if (prev_index != 0 && wal_term_of(r->log.wal, prev_index) == 0) {
-        return; /* not in the log any more: the core knows what to do about this peer */
+        return; /* not in the log any more: libraft knows what to do about this peer */
     }
     (void)send_append(r, peer, prev_index, NULL, 0);
 }
@@ -99,7 +99,7 @@ void replica_replicate_forget(struct replica_peer *peer)
     peer->replicate.refused = 0;
 }
 
-/* Begin a new range behind `prev`. */
+/* Begin a new range after `prev`. */
 static void restart(struct peer_replicate *p, uint64_t prev, uint64_t last)
 {
     const bool was_sent = p->next > prev + 1;
@@ -144,7 +144,7 @@ static uint64_t sendable_last(const struct replica *r, const struct replica_peer
     return withheld && !PLANT(PLANT_SEND_DEMOTION) ? change - 1 : last;
 }
 
-/* Old entries that this peer needs can't be read. The core asks for them again with the next heartbeat. */
+/* Old entries that this peer needs can't be read. libraft asks for them again with the next heartbeat. */
 static void read_failed(struct replica *r, struct replica_peer *peer, enum wal_status status)
 {
     struct peer_replicate *p = &peer->replicate;
@@ -218,7 +218,7 @@ static void read_more(struct replica *r, struct replica_peer *peer, uint64_t las
     p->reading = true;
 }
 
-/* Gather entries from `first` on that are in memory and fit one frame. Gives their number. */
+/* Collect the entries from `first` on that are in memory and fit one frame. Gives their number. */
 static unsigned gather(struct replica *r, uint64_t first, uint64_t last, size_t *bytes)
 {
     unsigned n = 0;
@@ -235,14 +235,14 @@ static unsigned gather(struct replica *r, uint64_t first, uint64_t last, size_t 
     return n;
 }
 
-/* Send as much of the range as is at hand. */
+/* Send as much of the peer's range as is in memory. */
 static void pump(struct replica *r, struct replica_peer *peer)
 {
     struct peer_replicate *p = &peer->replicate;
 
     if (p->next < r->compaction.log_start) {
         replica_replicate_forget(
-            peer); /* these entries were dropped meanwhile: next time the core asks for a snapshot */
+            peer); /* these entries were dropped meanwhile: next time libraft asks for a snapshot */
         return;
     }
     for (uint64_t last = sendable_last(r, peer); p->next <= last && !flight_is_full(r, p);) {
@@ -263,15 +263,14 @@ static void pump(struct replica *r, struct replica_peer *peer)
     }
 }
 
-/* Were the entries behind `prev` sent already, up to the next one of the range? If the peer has not confirmed them an
- * election timeout after they have arrived, they are sent again. */
+/* True if the entries after `prev`, up to the range's next one, are already in flight. If the peer has not acknowledged
+ * them an election timeout after their arrival, they are sent again. */
 static bool is_under_way(const struct replica *r, const struct peer_replicate *p, uint64_t prev, uint64_t now_us)
 {
     return p->sent_last != 0 && prev <= p->sent_last && now_us < p->sent_last_us + replica_timeout_us(r);
 }
 
-/* The peer has not taken the entries behind `prev`, perhaps because its disk is full. Is it too early to send them
- * again? */
+/* True if it is too early to resend the entries after `prev`, which the peer has refused (its disk may be full). */
 static bool is_put_off(const struct replica *r, const struct peer_replicate *p, uint64_t prev, uint64_t now_us)
 {
     const unsigned shift = p->refused < REFUSED_SHIFT_MAX ? p->refused : REFUSED_SHIFT_MAX;
@@ -308,7 +307,7 @@ void replica_replicate(struct replica *r, struct replica_peer *peer, uint64_t pr
         }
     }
     /* Entries serve as heartbeats, unless they have to be read from disk first: that may take long. When too many
-     * entries are in flight, the core sends an empty message at each proposal; one every half heartbeat is enough. */
+     * entries are in flight, libraft sends an empty message at each proposal; one every half heartbeat is enough. */
     if (now_us >= p->frame_us + replica_heartbeat_us(r) / 2 || peer->echo.stamp == 0) {
         replica_replicate_heartbeat(r, peer, wants(peer) ? p->next - 1 : prev);
     }
@@ -379,7 +378,7 @@ void replica_announce_commits(struct replica *r)
     r->replicate.announces = true;
 }
 
-/* A learner that asked for the news (replica_pull) would wait for another round trip between regions. */
+/* Push the exposed index to learners: asking for it (replica_pull) costs a round trip between regions. */
 static void announce(struct replica *r)
 {
     const uint64_t now_us = replica_now_us(r);

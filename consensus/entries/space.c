@@ -4,15 +4,15 @@
 
 /* The part of the reserve that only changes of terms and members may use. */
 #define LAST_SHARE 4u
-/* A disk that was full counts as full for so many election timeouts more, and a leader pauses for as long between two
+/* A disk that was full counts as full for this many election timeouts more, and a leader pauses for as long between two
  * attempts to hand over. */
 #define PAUSE_TIMEOUTS 10u
-/* Measuring costs little, but a loop turn may cost less. The reserve has room for what is written meanwhile. */
+/* Measuring costs little, but a loop iteration may cost less. The reserve has space for what is written meanwhile. */
 #define MEASURE_US 5000u
 /* After a snapshot has ended, its file or the old log is removed, and the log creates its next file, within this time.
  */
 #define RETURN_US 2000000u
-/* The log has a line about refused commands at most this often. */
+/* Minimum interval between log messages about refused commands. */
 #define TELL_US 60000000u
 
 static uint64_t pause_us(const struct replica *r)
@@ -78,8 +78,8 @@ void replica_space_lead_begins(struct replica *r)
     }
 }
 
-/* Can a majority of the voters store what is proposed, without touching the reserve? A voter that is down is no reason
- * to refuse anything: it may be back before the others notice. */
+/* True if a majority of the voters can store new proposals without using the reserve. A voter that is down does not
+ * count as full: it may be back before the others notice. */
 static bool majority_has_room(const struct replica *r)
 {
     unsigned full = 0, with_room = r->members.is_voter;
@@ -94,7 +94,7 @@ static bool majority_has_room(const struct replica *r)
     return full == 0 || with_room > r->members.n_voters / 2;
 }
 
-/* True: leadership is on its way to a voter that has room. */
+/* Try to transfer leadership to a voter with free space. True: a transfer is in progress. */
 static bool hand_over(struct replica *r, uint64_t now_us)
 {
     if (replica_transfer_target(r) != 0) {
@@ -149,7 +149,7 @@ void replica_space_turn_end(struct replica *r, uint64_t now_us)
     if (!replica_is_leader(r)) {
         r->space.refuses = false;
     } else if (is_full) {
-        const bool leaves = hand_over(r, now_us); /* until then the reserve has room for what comes */
+        const bool leaves = hand_over(r, now_us); /* until then the reserve has space for what comes */
         set_refuses(r, !leaves, true, now_us);
     } else {
         set_refuses(r, !majority_has_room(r), false, now_us);

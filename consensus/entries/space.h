@@ -2,10 +2,10 @@
  * replica_config.space_reserve_bytes any more. What the reserve is for: entries that free memory, new terms, changes of
  * the members, and the snapshot that lets this node drop its log.
  *
- * - A leader whose disk is full hands leadership to a voter that has room.
+ * - A leader whose disk is full hands leadership to a voter that has space.
  * - If there is none, or if the disks of too many voters are full, the leader refuses commands that add data.
  * - A snapshot may take the whole reserve, until it is finished or removed. Entries wait for that.
- * - A voter whose disk is full stands for election later than the others. */
+ * - A voter whose disk is full campaigns later than the others. */
 #ifndef LOCKSTEP_CONSENSUS_ENTRIES_SPACE_H
 #define LOCKSTEP_CONSENSUS_ENTRIES_SPACE_H
 
@@ -16,33 +16,33 @@ struct replica_peer;
 
 struct peer_space {
     /* public: changed by space.c alone */
-    bool is_full;  /* the peer's disk, as the newest echo says */
-    bool has_room; /* ... or not; neither: no echo has come in this term */
+    bool is_full;  /* the peer's newest heartbeat response reports a full disk */
+    bool has_room; /* it reports free space; both false: no response in this term */
 };
 
 struct replica_space {
     /* private */
-    uint64_t left;    /* replica_space_left, measured lately ... */
-    uint64_t next_us; /* ... and when it is measured next */
+    uint64_t left;    /* cached result of replica_space_left */
+    uint64_t next_us; /* time of the next measurement */
     uint64_t full_us; /* the last instant at which the disk here was full, 0: it never was */
     uint64_t try_us;  /* no attempt to hand over before this instant */
-    uint64_t told_us; /* when the log was last told that growth is refused */
+    uint64_t told_us; /* when the refusal of writes was last logged */
     uint64_t lent_us; /* a snapshot may hold the reserve until this instant */
-    bool refuses;     /* commands that add data */
+    bool refuses;     /* commands that add data are refused */
 };
 
 /* How far the log may grow before the disk is full, as of some milliseconds ago. */
 uint64_t replica_space_left(const struct replica *r);
-/* Is the disk here full, or was it lately? Nodes tell each other only this slower answer, so that leadership does not
- * go to and fro when the free space hovers around the reserve. */
+/* True if the local disk is full, or was recently. Nodes report only this damped value, so that leadership does not
+ * flap when the free space hovers around the reserve. */
 bool replica_space_was_full(const struct replica *r);
-/* May an entry of `len` bytes go into the log, whatever it does? */
+/* True if the disk has space for an entry of `len` bytes, of any kind. */
 bool replica_space_allows(const struct replica *r, size_t len);
-/* If not: is that due to a snapshot, which will soon give the room back? */
+/* True if space is short only because a snapshot is using the reserve, and will soon release it. */
 bool replica_space_may_return(const struct replica *r);
-/* A snapshot begins. */
+/* Let the snapshot that is starting use the reserve. */
 void replica_space_lend(struct replica *r);
-/* An echo says whether the peer's disk is full. */
+/* Record whether a heartbeat response reports a full disk. */
 void replica_space_heard(struct replica_peer *peer, const struct message_echo *echo);
 /* This node begins to lead: it knows nothing of the others' disks yet. */
 void replica_space_lead_begins(struct replica *r);

@@ -25,8 +25,8 @@ unsigned data_dir_group_number(const char *name);
 unsigned data_dir_groups(const char *dir, unsigned numbers[DATA_DIR_GROUPS_MAX]);
 
 enum data_dir_use {
-    DATA_DIR_READ, /* beside other readers; nothing is created */
-    DATA_DIR_WRITE /* alone; the file `lock` is created if it is missing, and gets the process id */
+    DATA_DIR_READ, /* shared lock; nothing is created */
+    DATA_DIR_WRITE /* exclusive; the file `lock` is created if it is missing, and gets the process id */
 };
 /* Lock the data directory; `dir` may also be a group's folder in it. Closing the descriptor that is returned ends the
  * lock. -1: errno says why. With EWOULDBLOCK another process has the lock, and `holder` is its process id as text. With

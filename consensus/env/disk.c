@@ -62,7 +62,7 @@ static enum env_status remove_name(struct env_uv *env, const char *name)
 }
 
 /* A write of the log flushes the disk's cache, and so waits for all zeros of a new segment that are there. Syncing them
- * piece by piece keeps that short. It also takes longer, so it is left out while the log grows too fast for it. */
+ * chunk by chunk keeps that short. It also takes longer, so it is left out while the log grows too fast for it. */
 static enum env_status create(struct env_uv *env, struct env_disk_req *req)
 {
     const uint64_t began_ns = uv_hrtime();
@@ -114,7 +114,7 @@ static enum env_status run(struct env_uv *env, struct env_disk_req *req)
 }
 
 /* Not uv_async: before libuv 1.48 the loop spins until uv_async_send has returned on this thread. But waking the loop
- * often takes the processor away from this thread, and then the loop spins for as long as this thread has to wait. */
+ * often takes the CPU away from this thread, and then the loop spins for as long as this thread has to wait. */
 static void wake_loop(struct env_uv *env)
 {
     const uint64_t one = 1;
@@ -455,7 +455,7 @@ enum env_status env_uv_disk_start(struct env_uv *env)
         return ENV_NO_MEMORY;
     }
     if (!threads_start(env, DISK_CLASSES)) {
-        env_uv_disk_stop(env); /* closes as after env_uv_close, with nobody to tell */
+        env_uv_disk_stop(env); /* closes as after env_uv_close, without a callback */
         wake_loop(env);
         return ENV_NO_MEMORY;
     }

@@ -112,7 +112,7 @@ enum env_status env_uv_file_write(const struct env_uv *env, int fd, uint64_t off
     return env_status_of_errno(error);
 }
 
-/* A read at `offset` gave `n` bytes: how many can be kept? Only whole blocks, since O_DIRECT can't read on from the
+/* Decide how many of the `n` bytes read at `offset` are kept. Only whole blocks, since O_DIRECT can't read on from the
  * middle of one. Less than a block is fine only at the end of the file: then `*ended`. */
 static int judge_part(int fd, uint64_t offset, size_t n, size_t *kept, bool *ended)
 {
@@ -338,7 +338,7 @@ enum env_status env_uv_file_rename(struct env_uv *env, const char *from, const c
 #define SHRINK_BYTES (4u << 20)
 #define SHRINK_PAUSE_US 4000u
 
-/* The file, whose name was removed. NULL: it is small, or has another name, so that its content stays. */
+/* The file, whose name was removed. NULL: it is small, or has another name, so that its dataset stays. */
 static struct env_file *unnamed_file(int fd)
 {
     struct stat stat;

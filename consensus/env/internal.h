@@ -18,7 +18,7 @@ struct env_file {
     bool bulk;
     unsigned pending; /* requests submitted and not called back; loop thread only */
     bool closing;
-    uint64_t giving_back;          /* the file was removed: so many bytes are still to be given back */
+    uint64_t giving_back;          /* bytes of a removed file that are still to be freed */
     struct env_disk_req close_req; /* recognised by its address */
 };
 
@@ -109,7 +109,7 @@ uint64_t env_uv_free_bytes(struct env *env);
 enum env_status env_uv_dir_open(struct env_uv *env, const char *dir);
 bool env_uv_probe_direct(struct env_uv *env);
 void env_uv_dir_tidy(struct env_uv *env);
-/* `is_gentle`: each piece of the zeros is synced by itself. */
+/* `is_gentle`: each chunk of the zeros is synced by itself. */
 enum env_status env_uv_file_create(struct env_uv *env, const char *name, uint64_t size, bool is_gentle,
                                    struct env_file **file);
 enum env_status env_uv_file_open(struct env_uv *env, const char *name, struct env_file **file, uint64_t *size);
@@ -124,7 +124,7 @@ enum env_status env_uv_file_rename(struct env_uv *env, const char *from, const c
 /* If the file is so large that its space has to be given back in steps, gives *rest, to be shrunk and closed; else
  * NULL. If `rest` is NULL, all space is given back at once. */
 enum env_status env_uv_file_remove(struct env_uv *env, const char *name, struct env_file **rest);
-/* Give back the next part. False: nothing is left. */
+/* Free the next part of a removed file. False: nothing is left. */
 bool env_uv_file_shrink(struct env_file *file);
 enum env_status env_uv_file_list(struct env_uv *env, void (*each)(void *ctx, const char *name, uint64_t size),
                                  void *ctx);

@@ -20,10 +20,10 @@ struct env_uv_config {
     void *ctx;
 };
 
-/* ENV_DENIED, ENV_NO_SPACE, ENV_IO as they say; `*error` tells more. */
+/* Fails with ENV_DENIED, ENV_NO_SPACE or ENV_IO; `*error` then has the details. */
 enum env_status env_uv_new(const struct env_uv_config *config, struct env **env, const char **error)
     __attribute__((warn_unused_result));
-/* Has the disk reported an error when a file was read? Missing permissions are none. */
+/* True if a read has failed with a disk error. A permission error does not count. */
 bool env_uv_read_failed(const struct env *env);
 /* Close the env. Running disk requests are finished, the others called back with ENV_CANCELED. When every timer was
  * given up with timer_fini, `closed` is called on the loop; it may be NULL. The env is freed by then. */

@@ -1,4 +1,4 @@
-/* Computes digests of this node's content at the same entries on all replicas, so that they can be compared. */
+/* Computes digests of this node's dataset at the same entries on all replicas, so that they can be compared. */
 #ifndef LOCKSTEP_CONSENSUS_INTEGRITY_DIGESTS_H
 #define LOCKSTEP_CONSENSUS_INTEGRITY_DIGESTS_H
 
@@ -8,7 +8,7 @@
 #define DIGESTS_EVERY 64u
 #define DIGESTS_KEPT 64u
 
-/* The digest of the content after the entry `index`; index 0: none. */
+/* The digest of the dataset after the entry `index`; index 0: none. */
 struct digest_point {
     uint64_t index, digest;
     uint32_t formula; /* replica_fsm.digest_formula, from 1 */
@@ -17,11 +17,11 @@ struct digest_point {
 struct replica_digests {
     /* private */
     struct digest_point points[DIGESTS_KEPT];
-    unsigned next; /* place for the next one */
+    unsigned next; /* next slot of `points` to fill */
     struct replica_digest_watch *watches;
 };
 
-/* An entry was applied. */
+/* Call after each applied entry, to record a digest if one is due. */
 void replica_digests_applied(struct replica *r);
 struct digest_point replica_digests_newest(const struct replica *r);
 /* The digest here at `theirs->index`, to be compared with theirs. False: they can't be compared, since that is no
@@ -29,7 +29,7 @@ struct digest_point replica_digests_newest(const struct replica *r);
 bool replica_digests_compare(const struct replica *r, const struct digest_point *theirs, uint64_t *own);
 /* The formula of this node's digests. */
 uint32_t replica_digests_formula(const struct replica *r);
-/* The content was replaced: forget the digests of the old one. */
+/* The dataset was replaced: forget the digests of the old one. */
 void replica_digests_forget(struct replica *r);
 
 #endif

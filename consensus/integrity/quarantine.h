@@ -1,11 +1,11 @@
-/* Quarantine: this node's content differs from a majority's, or may do so.
+/* Quarantine: this node's dataset differs from a majority's, or may do so.
  *
- * A replica in quarantine answers no reads of any kind, holds no grant and takes no snapshots. It does not stand for
- * election, and accepts no leadership. If it leads, it proposes nothing more. Its proposals in flight end with an
- * unknown outcome, since their replies would come from wrong content. It continues to log entries and to vote, and gets
- * the leader's content (rebuild.h).
+ * A replica in quarantine answers no reads of any kind, holds no grant and takes no snapshots. It does not campaign,
+ * and accepts no leadership. If it leads, it proposes nothing more. Its proposals in flight end with an unknown
+ * outcome, since their replies would come from wrong data. It continues to log entries and to vote, and gets the
+ * leader's dataset (rebuild.h).
  *
- * A restart ends quarantine, too. Then the content comes from the newest snapshot and the log, and is compared
+ * A restart ends quarantine, too. Then the dataset comes from the newest snapshot and the log, and is compared
  * again. */
 #ifndef LOCKSTEP_CONSENSUS_INTEGRITY_QUARANTINE_H
 #define LOCKSTEP_CONSENSUS_INTEGRITY_QUARANTINE_H
@@ -16,19 +16,19 @@
 
 struct replica_quarantine {
     /* public: changed by quarantine.c alone */
-    uint64_t index;               /* at which the contents differed, 0: this node is not in quarantine */
-    struct digest_point majority; /* what a majority had there */
+    uint64_t index;               /* at which the datasets differed, 0: this node is not in quarantine */
+    struct digest_point majority; /* the majority's digest at that index */
     /* private */
-    uint64_t disputed_until_us; /* follower: the leader says that contents differ without a majority */
+    uint64_t disputed_until_us; /* follower: the leader says that datasets differ without a majority */
 };
 
-/* A majority had another digest than this node, whose was `own`. */
+/* Enter quarantine: this node's digest `own` differs from the majority's. */
 void replica_quarantine_begin(struct replica *r, const struct digest_point *majority, uint64_t own);
-/* Follower: the leader has compared digests. */
+/* Follower: handle the result of the leader's comparison of digests. */
 void replica_quarantine_receive(struct replica *r, const struct message_verdict *verdict);
 /* At each heartbeat: a leader in quarantine hands leadership over. */
 void replica_quarantine_tick(struct replica *r);
-/* The content was replaced by that of a peer's snapshot of (index, term). */
+/* The dataset was replaced by that of a peer's snapshot of (index, term). */
 void replica_quarantine_replaced(struct replica *r, uint64_t index, uint64_t term);
 void replica_quarantine_lead_begins(struct replica *r);
 

@@ -1,27 +1,27 @@
-/* A replica in quarantine replaces its content by the leader's:
+/* A replica in quarantine replaces its dataset by the leader's:
  *
  * 1. The node enters quarantine. It continues to apply entries as long as it has no leader from which it could get the
- *    content.
+ *    dataset.
  * 2. It stops applying, and asks the leader for a snapshot that covers its last applied entry.
  * 3. The leader offers one. It may have to take it first.
- * 4. The node fetches and verifies the snapshot, drops the wrong content, and loads the file (snapshot/fetch.c,
+ * 4. The node fetches and verifies the snapshot, drops the wrong data, and loads the file (snapshot/fetch.c,
  *    snapshot/install.c).
- * 5. In one step it takes the loaded content, leaves quarantine, and applies the log after the snapshot.
+ * 5. In one step it takes the loaded dataset, leaves quarantine, and applies the log after the snapshot.
  *
  * Log, term and vote stay as they are, so this node keeps all it has promised and acknowledged. Only the way from log
- * to content went wrong. (If the log ends before the snapshot does, it begins anew behind the snapshot, as in every
+ * to dataset went wrong. (If the log ends before the snapshot does, it begins again behind the snapshot, as in every
  * installation.) So a crash at
  * any point does no harm: the next start loads the newest snapshot, which is the leader's if it was complete, and
  * applies the log after it.
  *
- * The snapshots that this node took itself may hold the wrong content. When the leader's snapshot is in place, the
+ * The snapshots that this node took itself may hold the wrong data. When the leader's snapshot is in place, the
  * older ones are renamed. So they are neither loaded nor sent, and remain for analysis. The newest two are kept.
  *
- * A majority decides whose content is wrong. If no majority agrees, no node goes into quarantine, and the leader gives
- * its content to nobody. If a replica differs again soon after a rebuild, it has a fault that rebuilding does not cure.
+ * A majority decides whose dataset is wrong. If no majority agrees, no node goes into quarantine, and the leader gives
+ * its dataset to nobody. If a replica differs again soon after a rebuild, it has a fault that rebuilding does not cure.
  * Then it stays in quarantine.
  *
- * A node that has dropped its content for a snapshot, and then can't load that, gets another one in the same way. */
+ * A node that has dropped its dataset for a snapshot, and then can't load that, gets another one in the same way. */
 #include "consensus/integrity/rebuild.h"
 
 #include <assert.h>
@@ -59,7 +59,7 @@ void replica_rebuild_configure(struct replica *r, bool on)
     if (on && r->rebuild.state == REBUILD_OFF && r->snapshots.dir != NULL) {
         replica_print(r, 1, "in quarantine. %s", replica_rebuild_begin(r));
     } else if (!on && r->rebuild.state == REBUILD_WAITING && !r->rebuild.stopped) {
-        r->rebuild.state = REBUILD_OFF; /* one that has begun goes on */
+        r->rebuild.state = REBUILD_OFF; /* one that has begun continues */
     }
 }
 
@@ -73,7 +73,7 @@ void replica_rebuild_info(const struct replica *r, struct replica_info *info)
     info->rebuilds = r->rebuild.rebuilds;
 }
 
-/* A snapshot that replaces the content must be at least of this index. One of the same index as a file that is here
+/* A snapshot that replaces the dataset must be at least of this index. One of the same index as a file that is here
  * already would have the same name. */
 static uint64_t least_index(const struct replica *r)
 {
@@ -102,7 +102,7 @@ static void ask(struct replica *r)
     m.snapshot_ask.file.index = least > 0 ? least : 1;
     m.snapshot_ask.file.term = r->core.term;
     m.snapshot_ask.round = 1;
-    /* What a majority holds: a leader that holds something else must not answer. */
+    /* Send the majority's digest: a leader with a different one must not answer. */
     m.snapshot_ask.at.payload = r->quarantine.majority.index;
     m.snapshot_ask.at.check = r->quarantine.majority.digest;
     m.snapshot_ask.formula = r->quarantine.majority.formula;
@@ -117,7 +117,7 @@ void replica_rebuild_settle(struct replica *r)
         return;
     }
     if (b->state == REBUILD_WAITING && !b->stopped) {
-        b->stopped = true; /* wrong content needs no more entries; a snapshot of a later entry replaces it */
+        b->stopped = true; /* wrong data needs no more entries; a snapshot of a later entry replaces it */
         replica_apply_stop(r);
     }
     if (!replica_awaits_snapshot(r) || !replica_fetch_is_idle(r)) {
@@ -140,7 +140,7 @@ bool replica_rebuild_may_switch(const struct replica *r, uint64_t index, uint64_
     return index <= r->log.commit && index <= r->log.stored && wal_term_of(r->log.wal, index) == term;
 }
 
-/* A change may be committed that was not applied here, as nothing was: then the core has not heard of it. */
+/* No entries were applied in quarantine, so libraft may not know of a committed configuration: report it. */
 static bool tell_core_configuration(struct replica *r, const struct snapshot_meta *meta)
 {
     const struct configuration_entry c = {meta->configuration_index, meta->configuration, meta->configuration_len};

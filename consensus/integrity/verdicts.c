@@ -25,7 +25,7 @@ static bool reported(const struct peer_verdicts *v, uint64_t index, uint64_t *di
     return false;
 }
 
-/* Do a majority of voters hold this digest at that index? `own`: that of this node. */
+/* True if a majority of voters has this digest at that index. `own`: this node's digest. */
 static bool has_majority(const struct replica *r, uint64_t index, uint64_t digest, uint64_t own)
 {
     uint64_t theirs;
@@ -38,7 +38,7 @@ static bool has_majority(const struct replica *r, uint64_t index, uint64_t diges
     return n > r->members.n_voters / 2;
 }
 
-/* A peer's report at an index at which a majority holds `digest`. */
+/* Check a peer's digest at an index for which the majority has `digest`. */
 static void judge(struct replica *r, struct replica_peer *peer, uint64_t index, uint64_t theirs, uint64_t digest)
 {
     struct peer_verdicts *v = &peer->verdicts;
@@ -66,8 +66,7 @@ static void judge(struct replica *r, struct replica_peer *peer, uint64_t index, 
                   (unsigned long long)digest);
 }
 
-/* The leader's own digest at `index` has a majority. So peers that reported another digest for it hold wrong
- * content. */
+/* The leader's own digest at `index` has a majority. So peers that reported another digest for it hold wrong data. */
 static void agree(struct replica *r, uint64_t index, uint64_t digest)
 {
     struct replica_verdicts *v = &r->verdicts;
@@ -110,7 +109,7 @@ static void tell(struct replica *r, const struct replica_peer *peer, const struc
     (void)replica_send(r, peer->id, &m);
 }
 
-/* The peer's digest at this index, and this node's. */
+/* Compare the peer's digest at this index with this node's. */
 static void compare(struct replica *r, struct replica_peer *peer, const struct digest_point *report, uint64_t own)
 {
     const uint64_t index = report->index;
@@ -145,7 +144,7 @@ void replica_verdicts_reported(struct replica *r, struct replica_peer *peer, con
     }
 }
 
-/* In a dispute nobody knows whose content is right. */
+/* In a dispute nobody knows whose dataset is right. */
 bool replica_verdicts_may_give(struct replica *r, struct replica_peer *peer, const struct digest_point *majority)
 {
     uint64_t own = majority->digest;

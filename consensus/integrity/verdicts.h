@@ -1,10 +1,10 @@
-/* Leader: compares the digests that all replicas report, and finds out who holds wrong content.
+/* Leader: compares the digests that all replicas report, and finds out who holds wrong data.
  *
  * If a majority of voters report the same digest for an index, that digest is correct, whether or not this node agrees.
- * A node that reported another digest holds wrong content:
+ * A node that reported another digest holds wrong data:
  *
- * - A follower or learner: the leader gives it no read grants, no leadership and no promotion, and answers its echoes
- *   with a verdict. If the follower's own digest at that index differs from the verdict's, it goes into quarantine
+ * - A follower or learner: the leader gives it no read grants, no leadership and no promotion, and sends it the
+ * majority's digest. If the follower's own digest at that index differs from that one, it goes into quarantine
  *   (quarantine.h).
  * - The leader: it goes into quarantine, and hands leadership over.
  *
@@ -26,13 +26,13 @@ struct replica_peer;
 /* What one peer reported in this term and connection. */
 struct peer_verdicts {
     /* public: changed by verdicts.c alone */
-    bool differs; /* its content is not what a majority holds */
+    bool differs; /* its dataset is not what a majority holds */
     /* private */
     struct digest_point reports[VERDICTS_REPORTS_KEPT];
     unsigned next;
     uint64_t judged; /* newest index at which its report was compared with what a majority holds */
     uint64_t given;  /* index of the last snapshot that it got from us, until it reports a newer digest; 0: none */
-    uint64_t denied; /* index of the last message that it does not get our content */
+    uint64_t denied; /* index for which the refusal to send it a snapshot was last logged */
 };
 
 struct replica_verdicts {
@@ -43,11 +43,11 @@ struct replica_verdicts {
     uint64_t mismatches;
 };
 
-/* This peer reports a digest; index 0: none. One of another formula than this node's says nothing. */
+/* Record a peer's digest; index 0: none. A digest of another formula than this node's is ignored. */
 void replica_verdicts_reported(struct replica *r, struct replica_peer *peer, const struct digest_point *report);
-/* The peer got our snapshot of `index`: if it still differs afterwards, that is worth a new message. */
+/* The peer has received our snapshot of `index`. If its digest still differs afterwards, that is logged again. */
 void replica_verdicts_given(struct replica_peer *peer, uint64_t index);
-/* May this node's content take the place of the peer's? The peer says what a majority holds, as far as it knows. */
+/* True if this node's dataset may replace the peer's. `majority` is the majority's digest as the peer knows it. */
 bool replica_verdicts_may_give(struct replica *r, struct replica_peer *peer, const struct digest_point *majority);
 /* The peer may have been restarted: nothing that it reported counts any more. */
 void replica_verdicts_forget_peer(struct replica_peer *peer);

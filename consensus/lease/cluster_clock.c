@@ -3,9 +3,9 @@
 #include <assert.h>
 
 #define PPM 1000000u
-/* A leader's time on another node's clock: it runs at 1 - rho on a slow clock, and is measured with a fast one. */
+/* The slowest apparent rate of a leader's time: it runs at 1 - rho on a slow clock, and is measured with a fast one. */
 #define LEADER_SLOWEST_PPM (PPM - 3 * CLUSTER_CLOCK_RHO_PPM)
-/* Synchronized wall clocks differ by less. */
+/* Upper bound of the skew between synchronized wall clocks. */
 #define WALL_SKEW_MS_MAX 100u
 
 void cluster_clock_init(struct cluster_clock *clock, uint32_t slew_ppm)
@@ -70,8 +70,9 @@ void cluster_clock_measured(struct cluster_clock *clock, uint64_t ms, uint64_t s
     }
 }
 
-/* The time for `wall_ms`, if the lower bound advances at `slowest_ppm`. The upper bound is too high by the delay of an
- * echo. So it only shows that wall clocks are ahead: to step up to it would cut that delay off every lifetime. */
+/* The time for `wall_ms`, if the lower bound advances at `slowest_ppm`. The upper bound is too high by the delay of a
+ * heartbeat response. So it only shows that wall clocks are ahead: to step up to it would cut that delay off every
+ * lifetime. */
 static struct cluster_clock_bound clamped(const struct cluster_clock *clock, uint64_t now_us, uint64_t wall_ms,
                                           uint64_t slowest_ppm)
 {

@@ -4,7 +4,7 @@
  * these. On the node's monotonic clock, the lower bound advances at 1 - rho and the upper one at 1 + rho + slew:
  *
  * - Wall clocks that are set forward can't expire the keys of a whole cache at once. If they are above the upper
- *   bound, time goes on from what the last leader is known to have reached.
+ *   bound, time continues from what the last leader is known to have reached.
  * - Wall clocks that are set back can't stop time, and keep expired keys alive. At 1 - rho cluster time is never faster
  *   than real time, so no key expires early.
  * - A message that arrives late only leaves the bounds further apart, so an outage causes no lag.
@@ -29,8 +29,8 @@ struct cluster_clock {
     /* private */
     uint64_t slew_ppm;
     struct cluster_clock_bound lower, upper;
-    struct cluster_clock_bound reached; /* by the leader for certain: its least delayed report, from the arrival */
-    bool has_upper;                     /* not after a start: nobody knows for how long the cluster stood still */
+    struct cluster_clock_bound reached; /* lower bound of the leader's time, from its least delayed report */
+    bool has_upper;                     /* false after a start: the length of the outage is unknown */
 };
 
 /* `slew_ppm`: how much faster than real time the clock may run to catch up with the wall clocks. */
@@ -38,20 +38,21 @@ void cluster_clock_init(struct cluster_clock *clock, uint32_t slew_ppm);
 /* The log ends with an entry of this time, which replaces the lower bound. That may be earlier than before, if this
  * node led and its entries were replaced, or if it had proposed none: then the later time is in nobody's log. */
 void cluster_clock_saw(struct cluster_clock *clock, uint64_t ms, uint64_t now_us);
-/* An entry or a snapshot of this time came, which may have been made long ago. */
+/* Raise the lower bound to `ms`, the time of an entry or snapshot that may be old. */
 void cluster_clock_at_least(struct cluster_clock *clock, uint64_t ms, uint64_t now_us);
 /* The leader had this time at some instant from `since_us` to `now_us`. */
 void cluster_clock_measured(struct cluster_clock *clock, uint64_t ms, uint64_t since_us, uint64_t now_us);
 
 /* The upper bound; UINT64_MAX: there is none. */
 uint64_t cluster_clock_upper_ms(const struct cluster_clock *clock, uint64_t now_us);
-/* What a node that does not lead takes for the time, given its own wall clock. */
+/* A follower's estimate of cluster time, given its own wall clock. */
 uint64_t cluster_clock_estimate(const struct cluster_clock *clock, uint64_t now_us, uint64_t wall_ms);
 /* The time for the next entry, which both bounds continue from. `wall_ms` is what the wall clocks of a majority say.
  * 0: that is unknown, and the time that has passed on the monotonic clock is added. */
 uint64_t cluster_clock_next(struct cluster_clock *clock, uint64_t now_us, uint64_t wall_ms);
-/* The same for wall clocks whose two middle ones are `low_ms` and `high_ms`. The lower one counts, unless it is more
- * than 100 ms behind the cluster's time. Then the time follows the monotonic clock, up to the higher one. */
+/* Like cluster_clock_next, for wall clocks whose two middle ones are `low_ms` and `high_ms`. The lower one counts,
+ * unless it is more than 100 ms behind the cluster's time. Then the time follows the monotonic clock, up to the higher
+ * one. */
 uint64_t cluster_clock_next_between(struct cluster_clock *clock, uint64_t now_us, uint64_t low_ms, uint64_t high_ms);
 
 #endif

@@ -6,8 +6,8 @@
 /* Samples of wall clocks don't count if they are older than this many election timeouts. */
 #define SAMPLE_TIMEOUTS 3u
 
-/* The peer's wall clock now. The round trip leaves an interval, which is wide if the echo was held up. This node's own
- * clock decides within it, unless that clock is far ahead. */
+/* The peer's wall clock now. The round trip leaves an interval, which is wide if the heartbeat response was held up.
+ * This node's own clock decides within it, unless that clock is far ahead. */
 static uint64_t peer_wall_ms(const struct peer_time *t, uint64_t now_us, uint64_t own_ms)
 {
     const uint64_t earliest_ms = t->wall_ms + (now_us - t->arrived_us) / 1000;
@@ -49,7 +49,7 @@ static struct wall_clocks sample_voters(const struct replica *r, uint64_t now_us
     return (struct wall_clocks){low_ms, high_ms, n >= r->members.n_voters};
 }
 
-/* A lag lasts for long, since cluster time catches up slowly. So if the first samples would leave the time far below
+/* A lag persists, since cluster time catches up slowly. So if the first samples would leave the time far below
  * its upper bound, a new leader waits for those of all voters, as long as a node that is up needs to send one. */
 void replica_time_settle(struct replica *r)
 {
@@ -136,7 +136,7 @@ void replica_time_receive(struct replica *r, const struct message_time *time)
 {
     const uint64_t now_us = replica_now_us(r);
 
-    if (time->instant >= r->leases.start_us && time->instant <= now_us) { /* else the echo was an earlier process's */
+    if (time->instant >= r->leases.start_us && time->instant <= now_us) { /* else it answers an earlier process */
         cluster_clock_measured(&r->time.clock, time->ms, time->instant, now_us);
     }
 }

@@ -1,8 +1,9 @@
 /* Cluster time in a replica: feeds cluster_clock.h from messages (docs/internals/PROOFS.md, Cluster time).
  *
- * The leader samples the wall clocks in echoes. About once per election timeout it answers an echo with its cluster
- * time. That time was read after the follower sent the echo, however late either message arrives, so it gives the
- * follower an upper bound on its own monotonic clock. Entries give the lower bound. */
+ * The leader samples the wall clocks in heartbeat responses. About once per election timeout it answers a heartbeat
+ * response with its cluster time. That time was read after the follower sent the heartbeat response, however late
+ * either message arrives, so it gives the follower an upper bound on its own monotonic clock. Entries give the lower
+ * bound. */
 #ifndef LOCKSTEP_CONSENSUS_LEASE_CLUSTER_TIME_H
 #define LOCKSTEP_CONSENSUS_LEASE_CLUSTER_TIME_H
 
@@ -17,10 +18,10 @@ struct replica_peer;
 
 struct peer_time {
     /* private */
-    uint64_t wall_ms;              /* a sample of the peer's wall clock ... */
-    uint64_t asked_us, arrived_us; /* ... which it read between these instants; 0: none */
-    uint64_t sent_us;              /* of the last MESSAGE_TIME ... */
-    uint64_t sent_connection;      /* ... and the peer's connection then: after a restart it needs one at once */
+    uint64_t wall_ms;              /* a sample of the peer's wall clock */
+    uint64_t asked_us, arrived_us; /* the sample was taken between these local times; 0: none */
+    uint64_t sent_us;              /* when the last MESSAGE_TIME was sent */
+    uint64_t sent_connection;      /* the connection that it used: a restarted peer needs a new one at once */
 };
 
 struct replica_time {

@@ -31,14 +31,14 @@ struct drift_config {
     uint32_t rho_ppm;   /* each clock's rate is right within this, 1 to 100000 */
 };
 
-/* There is another connection, term or peer: forget the exchanges, but not an error that was seen. */
+/* Call when the connection, term or peer changes: forgets the exchanges, but not a detected error. */
 void drift_restart(struct drift *drift);
 /* Forget everything. */
 void drift_forget(struct drift *drift);
 void drift_note(struct drift *drift, const struct drift_config *config, const struct drift_exchange *exchange);
-/* Were two exchanges compared that were at least so far apart? Before that nothing is known. */
+/* True once two exchanges at least `apart_us` apart have been compared. Until then the drift is unknown. */
 bool drift_is_compared(const struct drift *drift, uint64_t apart_us);
-/* Was an error seen in the last 2^7 windows? */
+/* True if excessive drift was detected in the last 2^7 windows. */
 bool drift_is_seen(const struct drift *drift);
 
 #endif

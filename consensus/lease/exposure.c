@@ -11,7 +11,7 @@ void replica_exposure_pulled(struct replica *r, struct replica_peer *peer, const
     }
 }
 
-/* Tell the peers whose readers wait for an entry that is exposed by now. */
+/* Notify the peers whose readers wait for an entry that is exposed by now. */
 static void answer_pulls(struct replica *r)
 {
     for (unsigned i = 0; i < r->peers.n; i++) {

@@ -1,5 +1,5 @@
 /* Exposure: an entry may be applied, and so shown to clients, once it is exposed. It is exposed if it is committed, and
- * received by every follower that holds a grant. The leader computes this, and tells the followers in every frame. */
+ * received by every follower that holds a grant. The leader computes this, and sends it in every frame. */
 #ifndef LOCKSTEP_CONSENSUS_LEASE_EXPOSURE_H
 #define LOCKSTEP_CONSENSUS_LEASE_EXPOSURE_H
 
@@ -17,17 +17,17 @@ struct replica_exposure {
     /* public: changed by exposure.c alone */
     uint64_t index; /* entries up to here may be applied */
     /* private */
-    uint64_t told;   /* follower: what leaders said, which may be ahead of the commit index here */
+    uint64_t told;   /* follower: the leader's exposed index, which may exceed the local commit index */
     uint64_t pulled; /* follower: newest index asked for */
 };
 
-/* Expose what may be exposed by now, and let those know who wait for it. */
+/* Advance the exposed index, and notify the peers whose readers wait for it. */
 void replica_exposure_settle(struct replica *r);
 /* Follower: the leader has exposed entries up to `index`. */
 void replica_exposure_told(struct replica *r, uint64_t index);
-/* The content here is that of `index`, which was exposed somewhere. */
+/* Raise the exposed index to `index`, the index of a loaded snapshot, which was exposed on some node. */
 void replica_exposure_at_least(struct replica *r, uint64_t index);
-/* Leader: a reader at this peer waits. */
+/* Leader: handle a MESSAGE_PULL, which says that a reader on the peer waits for an index. */
 void replica_exposure_pulled(struct replica *r, struct replica_peer *peer, const struct message *m);
 void replica_exposure_forget_peer(struct replica_peer *peer);
 void replica_exposure_lead_begins(struct replica *r);

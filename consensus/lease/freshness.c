@@ -2,8 +2,8 @@
 
 #include "consensus/replica/internal.h"
 
-/* What was exposed when the leader stamped the frame is at least as new as our echo of `instant`. The oldest such pair
- * is kept until it is applied: otherwise a stream of frames could put it off for ever. */
+/* The leader sent `exposed` after our heartbeat response of time `instant` had arrived. The oldest such pair is kept
+ * until that index is applied: otherwise a stream of frames could postpone the update for ever. */
 void replica_freshness_told(struct replica *r, uint64_t instant, uint64_t exposed)
 {
     if (r->freshness.next_us == 0) {
@@ -27,9 +27,9 @@ void replica_freshness_leader_changed(struct replica *r)
     r->freshness.next_us = 0;
 }
 
-/* A leader that was replaced and has not noticed answers echoes too, while its successor acknowledges writes. So an
- * echo counts only if this node was certainly the leader after it arrived: under a lease, or once a majority has echoed
- * a stamp given out since. */
+/* A deposed leader that has not noticed still answers echoes, while its successor acknowledges writes. So a heartbeat
+ * response counts only if this node was certainly the leader after it arrived: under a lease, or once a majority has
+ * echoed a send time given out since. */
 uint64_t replica_freshness_instant(struct replica *r, struct replica_peer *peer, uint64_t newest, uint64_t now_us)
 {
     struct peer_freshness *f = &peer->freshness;
@@ -68,7 +68,8 @@ uint64_t replica_fresh_us(struct replica *r)
         r->freshness.us = now; /* it stays true when another node leads */
         return now;
     }
-    /* A majority still followed this leader after it gave out that stamp: until then nobody else acknowledged anything.
+    /* A majority still followed this leader after it gave out that send time: until then nobody else acknowledged
+     * anything.
      */
     const uint64_t quorum = replica_echo_quorum(r);
     const uint64_t stamp = quorum < now ? quorum : now;

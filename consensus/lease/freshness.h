@@ -7,18 +7,17 @@
 
 struct replica_peer;
 
-/* Leader without a lease: an instant of the peer's is answered once a majority has echoed a later stamp than `stamp`.
- */
+/* A leader without a lease confirms the peer's time `asked` once a majority has echoed a send time above `stamp`. */
 struct peer_freshness {
     /* private */
     uint64_t asked, stamp;
-    uint64_t answered; /* newest instant so answered, 0: none */
+    uint64_t answered; /* the peer's newest time confirmed that way, 0: none */
 };
 
 struct replica_freshness {
     /* private */
     uint64_t us;                  /* everything acknowledged before this instant is applied here */
-    uint64_t next_us, next_index; /* the instant that takes its place once that index is applied, 0: none */
+    uint64_t next_us, next_index; /* `us` becomes `next_us` once `next_index` is applied; 0: none */
 };
 
 /* Follower: everything acknowledged before our instant `instant` is at or below `exposed`. */
@@ -26,8 +25,8 @@ void replica_freshness_told(struct replica *r, uint64_t instant, uint64_t expose
 void replica_freshness_settle(struct replica *r);
 void replica_freshness_leader_changed(struct replica *r);
 
-/* Leader: the instant of the peer's that an AppendEntries may answer, so that everything acknowledged before it is
- * exposed here; 0: none is certain. `newest` is that of its newest echo. */
+/* Leader: a time on the peer's clock, for an AppendEntries, such that all writes acknowledged before it are exposed
+ * here; 0: none is certain. `newest` is the time in the peer's newest heartbeat response. */
 uint64_t replica_freshness_instant(struct replica *r, struct replica_peer *peer, uint64_t newest, uint64_t now_us);
 void replica_freshness_lead_begins(struct replica *r);
 

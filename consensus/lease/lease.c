@@ -7,8 +7,8 @@
 #include "consensus/quorum.h"
 
 #define PPM 1000000u
-/* Stamps are unique: if two would be equal, the second is one more. So stamps may be a little ahead of the clock,
- * which the slack covers. */
+/* Send times are unique: if two would be equal, the second is one more. So send times may be a little ahead of the
+ * clock, which the slack covers. */
 #define LEASE_STAMP_AHEAD_US 1000u
 /* What rounding to milliseconds may cost at either end of a grant. */
 #define GRANT_SLACK_US 2000u
@@ -77,7 +77,7 @@ static struct lease_peer *peer_of(struct lease *l, uint64_t id)
     return NULL;
 }
 
-/* A place for a new member: a free one, else that of the removed server whose grant ends first. */
+/* A slot for a new member: a free one, else that of the removed server whose grant ends first. */
 static struct lease_peer *take_place(struct lease *l)
 {
     struct lease_peer *p = NULL;
@@ -90,7 +90,7 @@ static struct lease_peer *take_place(struct lease *l)
             p = &l->peers[i];
         }
     }
-    assert(p != NULL); /* there are twice as many places as members */
+    assert(p != NULL); /* there are twice as many slots as members */
     if (p->grant_until > l->gone_until) {
         l->gone_until = p->grant_until;
     }
@@ -100,7 +100,7 @@ static struct lease_peer *take_place(struct lease *l)
 void lease_members(struct lease *l, const uint64_t *ids, const bool *voters, unsigned n, bool self_votes)
 {
     l->self_votes = self_votes;
-    for (unsigned i = 0; i < l->n_peers; i++) { /* a removed server keeps its place for the grant that it may hold */
+    for (unsigned i = 0; i < l->n_peers; i++) { /* a removed server keeps its slot for the grant that it may hold */
         struct lease_peer *p = &l->peers[i];
         p->voter = false;
         p->member = false;
@@ -208,14 +208,14 @@ static void watch_drift(struct lease *l, struct lease_peer *p, uint64_t stamp, u
     }
 }
 
-/* Was the rate of this server's clock compared with ours, for as long as leases ask for? */
+/* True if this server's clock rate has been compared with ours for as long as leases require. */
 static bool is_compared(const struct lease *l, const struct lease_peer *p)
 {
     return drift_is_compared(&p->drift, lease_drift_config(&l->config).window_us);
 }
 
-/* Does a clock run at another rate than rho allows? That of a server without a vote, which gets no grants, does not
- * matter: the clocks of one region must not turn off the leases of another. */
+/* True if a clock drifts by more than rho. A non-voter that gets no grants is ignored: the clocks of one region must
+ * not turn off the leases of another. */
 static bool drift_seen(const struct lease *l, uint64_t now)
 {
     for (unsigned i = 0; i < l->n_peers; i++) {
@@ -275,7 +275,7 @@ void lease_asks(struct lease *l, uint64_t id, uint64_t stamp, uint64_t commit)
     }
 }
 
-/* The largest stamp that a majority of voters has echoed. This server counts as having echoed all, if it votes. A
+/* The largest send time that a majority of voters has echoed. This server counts as having echoed all, if it votes. A
  * voter whose clock was not compared yet, in this term and connection, does not count: its promise may be worth
  * nothing. Nor does one that may promise for less time than the lease lasts. */
 static uint64_t quorum_stamp(const struct lease *l, uint64_t now)
@@ -326,14 +326,14 @@ static uint64_t grant_length(const struct lease *l)
     return l->config.timeout_us / 2;
 }
 
-/* Does it keep up, so that writers would not have to wait for it for long? What it reports may be behind by the time of
- * a round trip. That is safe, since a grant can't be used before its holder has received what the leader's log held. */
+/* True if the peer keeps up, so that writers would not wait long for it. Its report may be a round trip old. That is
+ * safe, since a grant can't be used before its holder has received what the leader's log held. */
 static bool keeps_up(const struct lease_peer *p, uint64_t commit)
 {
     return p->received >= (p->reach == LEASE_FAR ? p->expected : commit);
 }
 
-/* All but what depends on how far the peer is at this moment. */
+/* True if the peer is eligible for read grants, apart from its current lag. */
 static bool may_have_grants(const struct lease *l, const struct lease_peer *p, uint64_t now)
 {
     return l->config.grants && !l->grants_stopped && p->reach != LEASE_BARRED && !p->is_idle &&
@@ -383,7 +383,7 @@ void lease_set_idle(struct lease *l, uint64_t id, bool is_idle)
     }
 }
 
-/* True: the peer is banned for it. */
+/* Record that the peer has delayed writers. True: it is now banned from read grants. */
 static bool note_delay(struct lease_peer *p, uint64_t now)
 {
     p->n_delays = now < p->banned_until + BAN_US ? p->n_delays + 1 : 1;

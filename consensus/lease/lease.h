@@ -1,6 +1,6 @@
-/* Leases and read grants: pure arithmetic on instants passed in. Knows what a leader may promise, what others promised
- * it, and which grant a follower holds. Reads no clock, sends nothing, and knows nothing of the core. The rules and the
- * proof are in docs/internals/PROOFS.md.
+/* Leader leases (Raft thesis, section 6.4.1) and read grants, which extend them to followers: pure arithmetic on
+ * instants passed in. Knows what a leader may promise, what others promised it, and which grant a follower holds. Reads
+ * no clock, sends nothing, and knows nothing of libraft. The rules and the proof are in docs/internals/PROOFS.md.
  *
  * Instants are microseconds of the caller's own CLOCK_BOOTTIME. Instants of other nodes are opaque: they come back to
  * the node that made them. T is the election timeout, rho the bound on every clock's rate error. */
@@ -12,15 +12,15 @@
 
 #include "consensus/lease/drift.h"
 
-/* Members, and removed ones for as long as they hold a grant. */
+/* Capacity for the members, and for removed servers whose read grants have not expired. */
 #define LEASE_PEERS_MAX 30u
 
 struct lease_config {
     uint64_t timeout_us; /* T */
     uint32_t rho_ppm;    /* 1 to 100000 */
-    uint64_t slack_us;   /* at least 3000: the core counts whole milliseconds, and stamps may be ahead of the clock */
-    bool leases;         /* off: every read is confirmed by ReadIndex */
-    bool grants;         /* off: only the leader answers reads from memory */
+    uint64_t slack_us; /* at least 3000: libraft counts whole milliseconds, and send times may be ahead of the clock */
+    bool leases;       /* off: every read is confirmed by ReadIndex */
+    bool grants;       /* off: only the leader answers reads from memory */
 };
 
 /* Why this node does not answer reads from memory; LEASE_NONE: it does. */
@@ -29,13 +29,13 @@ enum lease_off {
     LEASE_OFF_CONFIG,   /* switched off by the configuration */
     LEASE_OFF_DRIFT,    /* a clock runs at another rate than rho allows */
     LEASE_OFF_TRANSFER, /* leadership was offered to another node in this term */
-    LEASE_OFF_QUORUM,   /* too few fresh echoes of voters whose clocks were compared in this term */
+    LEASE_OFF_QUORUM,   /* too few fresh heartbeat responses of voters whose clocks were compared in this term */
     LEASE_OFF_TERM,     /* no entry of this term is applied yet */
     LEASE_OFF_ROLE,     /* this node neither leads nor holds a grant */
     LEASE_OFF_IDLE,     /* nobody reads at this follower, so it asks for no grant */
     /* The next two have nothing to do with leases: integrity/quarantine.h. */
-    LEASE_OFF_QUARANTINE, /* the content differs from a majority's */
-    LEASE_OFF_DISPUTE     /* contents differ, and no majority says whose is right */
+    LEASE_OFF_QUARANTINE, /* the dataset differs from a majority's */
+    LEASE_OFF_DISPUTE     /* datasets differ, and no majority says whose is right */
 };
 const char *lease_off_name(enum lease_off off);
 
@@ -51,38 +51,38 @@ struct lease_peer {
     /* private */
     uint64_t id;
     bool member, voter;
-    bool doubted;          /* it may promise for less time than leases last */
-    uint64_t stamp;        /* largest stamp that it echoed in this term, after its core had accepted the frame */
-    uint64_t echo_instant; /* its own instant of its newest echo ... */
-    uint64_t echo_us;      /* ... and ours, when that arrived; 0: none in this term and connection */
+    bool doubted;          /* its promise not to vote may be shorter than a lease */
+    uint64_t stamp;        /* largest send time that it echoed in this term, after its core had accepted the frame */
+    uint64_t echo_instant; /* the peer's clock when it sent its newest heartbeat response */
+    uint64_t echo_us;      /* our clock when that response arrived; 0: none in this term and connection */
     uint64_t received;     /* it has received our log up to here, in this term and connection */
     uint64_t connection;
     enum lease_reach reach;
-    /* Of a far one: what was committed when a frame with that stamp left. Once the stamp is echoed, `received` should
-     * be at least that. One such frame is watched at a time. */
+    /* For a LEASE_FAR peer: the send time of one frame, and the commit index when it was sent. Once the peer echoes
+     * that send time, `received` should have reached that index. */
     uint64_t watched_stamp, watched_commit;
-    uint64_t expected;       /* ... by the newest echo of a watched frame; UINT64_MAX: there was none yet */
+    uint64_t expected;       /* `watched_commit` of the newest frame that was echoed; UINT64_MAX: none yet */
     uint64_t grant_until;    /* it may answer reads until this instant of ours; outlives the term */
     uint64_t grant_us;       /* length of the grant that ends then */
     uint64_t withheld_until; /* it gets no grant before this instant */
-    bool is_idle;            /* it wants none */
-    /* It holds up writers: since when they wait for it to receive which index; 0: they don't. */
+    bool is_idle;            /* the peer wants no read grant */
+    /* Since when writers have waited for this peer to receive index `awaited`; 0: they don't wait. */
     uint64_t awaited_us, awaited;
-    uint64_t held_us;      /* the last long wait began then; 0: it has been judged */
-    uint64_t late_us;      /* when the last echo arrived that the peer, by its own clock, had sent late */
-    unsigned n_delays;     /* long ones, each soon after the one before, or after the ban for it ... */
-    uint64_t banned_until; /* ... for which it gets no grant before this instant */
+    uint64_t held_us;      /* start of the last long wait; 0: it has been evaluated */
+    uint64_t late_us;      /* when the last heartbeat response arrived that the peer, by its own clock, had sent late */
+    unsigned n_delays;     /* consecutive long waits, each soon after the previous wait or ban */
+    uint64_t banned_until; /* the peer gets no grant before this time, because of those waits */
     struct drift drift;    /* of its clock against ours */
 };
 
 struct lease {
     /* private */
     struct lease_config config;
-    uint64_t loss_us; /* so much earlier than T after its stamp a lease ends, since clocks drift */
+    uint64_t loss_us; /* a lease ends this much earlier than its send time + T, to allow for drift */
     struct lease_peer peers[LEASE_PEERS_MAX];
     unsigned n_peers;
-    uint64_t gone_until; /* by then the grants have ended whose holders have no place any more */
-    uint64_t long_until; /* by then the grants have ended that were given under a longer T */
+    uint64_t gone_until; /* expiry of the grants of servers that were evicted from `peers` */
+    uint64_t long_until; /* expiry of the grants that were given under a longer T */
     bool self_votes, self_doubted;
     bool leading;
     bool transfer;
@@ -104,10 +104,10 @@ void lease_set_timeout(struct lease *lease, uint64_t timeout_us);
 /* The other members, as in the newest configuration in the log. Grants of removed servers are kept until they have
  * ended. */
 void lease_members(struct lease *lease, const uint64_t *ids, const bool *voters, unsigned n, bool self_votes);
-/* Where a member is; at first all are near. */
+/* Set a member's distance from the leader. The default is LEASE_NEAR. */
 void lease_place(struct lease *lease, uint64_t id, enum lease_reach reach);
-/* This member may promise for less time than leases last, or may forget such a promise in a crash: no lease counts on
- * it. The same for this node. */
+/* Exclude a member, or this node, from the lease's quorum: its promise not to vote may be shorter than a lease, or may
+ * be lost in a crash. */
 void lease_doubt(struct lease *lease, uint64_t id, bool doubt);
 void lease_doubt_self(struct lease *lease, bool doubt);
 /* This node leads a new term. Nothing of earlier terms counts, except grants that have not ended. */
@@ -115,36 +115,38 @@ void lease_lead_begins(struct lease *lease);
 void lease_lead_ends(struct lease *lease);
 /* An earlier run of this node may have given grants that last until then: expose nothing before. */
 void lease_assume_grants(struct lease *lease, uint64_t until);
-/* An echo arrived at `now`: `stamp` is our send instant, 0 if the echo only confirms the term (PING); `instant` the
- * peer's send instant; `received` its verified index; `connection` its connection. */
+/* A heartbeat response arrived at `now`: `stamp` is our send instant, 0 if the echo only confirms the term (PING);
+ * `instant` the peer's send instant; `received` its verified index; `connection` its connection. */
 void lease_echo(struct lease *lease, uint64_t id, uint64_t connection, uint64_t stamp, uint64_t instant,
                 uint64_t received, uint64_t now);
-/* A frame with this stamp leaves for `id`, while entries up to `commit` are committed. */
+/* A frame with this send time leaves for `id`, while entries up to `commit` are committed. */
 void lease_asks(struct lease *lease, uint64_t id, uint64_t stamp, uint64_t commit);
 /* When the lease ends; 0: there is none. */
 uint64_t lease_end(const struct lease *lease, uint64_t now);
-/* May the leader answer reads from memory at `now`? The caller has to check that an entry of its term is applied. */
+/* LEASE_NONE if the leader may answer reads from memory at `now`. The caller has to check that an entry of its term is
+ * applied. */
 enum lease_off lease_check(const struct lease *lease, uint64_t now);
-/* Answer the newest echo of `id` with a grant. Returns the grant's length, or 0 if `id` may not have one. From here on
- * `id` counts as a grantee. `instant` is set to the peer's instant that is answered, also without a grant (0: none).
- * `commit` is the leader's commit index. A peer that has not received everything up to there gets no grant, since
- * writers would have to wait for it. A far one needs what was committed when the frame left that it has echoed. */
+/* Answer the newest heartbeat response of `id` with a grant. Returns the grant's length, or 0 if `id` may not have one.
+ * From here on `id` counts as a grantee. `instant` is set to the peer's instant that is answered, also without a grant
+ * (0: none). `commit` is the leader's commit index. A peer that has not received everything up to there gets no grant,
+ * since writers would have to wait for it. A far peer needs only the commit index as of the last frame that it has
+ * echoed. */
 uint64_t lease_grant(struct lease *lease, uint64_t id, uint64_t commit, uint64_t now, uint64_t *instant);
 /* Give `id` no grant before `until`: it is to be removed, and writers must not wait for it then. */
 void lease_withhold(struct lease *lease, uint64_t id, uint64_t until);
-/* Does `id` do without grants? */
+/* Record whether `id` is idle, and so wants no read grants. */
 void lease_set_idle(struct lease *lease, uint64_t id, bool is_idle);
-/* Call it when the commit index or an echo has changed something. A grantee that keeps delaying committed writes gets
- * no grants for a while. That spares far ones, for which the operator has chosen to wait. Returns one that has just
- * lost them, or 0. */
+/* Call it when the commit index or a heartbeat response has changed something. A grantee that keeps delaying committed
+ * writes gets no grants for a while. Far peers are exempt: the operator chose to wait for them. Returns a newly banned
+ * id, or 0. */
 uint64_t lease_watch_delays(struct lease *lease, uint64_t commit, uint64_t now);
-/* Should frames with entries ask `id` for an echo? While grants are out, a write may be shown once every grantee has
- * said that it received the write. And a peer that answers only now and then never seems to be up to date under load,
- * so it would get no grant. */
+/* True if frames with entries should ask `id` for a heartbeat response. While grants are out, a write may be shown once
+ * every grantee has said that it received the write. And a peer that answers only now and then never seems to be up to
+ * date under load, so it would get no grant. */
 bool lease_wants_echo(const struct lease *lease, uint64_t id, uint64_t now);
 /* The highest index that may be exposed: at most `commit`, and received by every grantee. */
 uint64_t lease_exposed(const struct lease *lease, uint64_t commit, uint64_t now);
-/* When time alone may change that: the next end of a grant after `now`, UINT64_MAX if no grant is out. */
+/* The next expiry of a grant after `now`, which may advance lease_exposed. UINT64_MAX: no grant is outstanding. */
 uint64_t lease_next_grant_end(const struct lease *lease, uint64_t now);
 /* When the last grant ends, 0: none was given. Until then a former leader neither votes nor stands, and a transfer of
  * leadership waits. */
@@ -163,11 +165,12 @@ void lease_transfer_begins(struct lease *lease);
 struct grant {
     /* private */
     uint64_t term;
-    uint64_t until; /* own instant */
+    uint64_t until; /* expiry, on this node's clock */
     uint64_t needs; /* valid once this index is received */
 };
 
-/* A grant of `length` arrived that answers our echo of `instant`, in `term`. It is valid once `needs` is received. */
+/* A grant of `length` arrived that answers our heartbeat response of `instant`, in `term`. It is valid once `needs` is
+ * received. */
 void grant_take(struct grant *grant, uint64_t term, uint64_t instant, uint64_t length, uint64_t needs);
 /* The grant is void: this node saw another term, is no follower any more, truncated its log, or installed a snapshot.
  */

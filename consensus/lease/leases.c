@@ -5,12 +5,12 @@
 #include "consensus/integrity/fence.h"
 #include "consensus/replica/internal.h"
 
-/* The leader's lease ends this much before what the arithmetic allows: the core counts milliseconds. */
+/* The leader's lease ends this much before what the arithmetic allows: libraft counts milliseconds. */
 #define SLACK_US 3000u
 /* Writers wait for every grantee. So a follower wants no grants if it has had writes, but no read, for this long. */
 #define IDLE_US 5000000u
 
-/* Where a server is, as seen from this one. */
+/* Classify a server's distance from this one, by their regions. */
 static enum lease_reach reach_of(const struct placement *placement, const char *own_region, const char *address)
 {
     if (placement->home[0] == '\0' || strcmp(region_of(address), own_region) == 0) {
@@ -33,8 +33,8 @@ static void place(struct replica *r)
     }
 }
 
-/* Has this server stored the configuration from which on promises last as long as leases? Until it has, it may forget
- * it in a crash. A server without a log knows the group's election timeout from nowhere. */
+/* True if a server has not yet stored the configuration from which promises last as long as leases: it could forget
+ * that in a crash. A server without a log can't know the group's election timeout. */
 static bool may_promise_less(const struct replica *r, uint64_t stored)
 {
     return stored < replica_timeouts_promised_from(r);
@@ -48,7 +48,7 @@ static void doubt(struct replica *r, uint64_t id)
     lease_doubt(&r->leases.lease, id, may_promise_less(r, match));
 }
 
-/* Leases last longer, or other members vote. */
+/* Recompute which members count for the lease, after its length or the voters have changed. */
 static void doubt_all(struct replica *r)
 {
     lease_doubt_self(&r->leases.lease, may_promise_less(r, r->log.stored));
@@ -109,7 +109,7 @@ void replica_leases_lead_ends(struct replica *r)
     replica_election_deposed(r, grants_end);
 }
 
-/* The leader may be cut off before it learns how our clock runs, and either of the two may be the wrong one. */
+/* Compare the leader's clock rate with ours: the leader may be partitioned before it can, and either may be wrong. */
 static void watch_leader(struct replica *r, const struct message_append *append)
 {
     const struct drift_config config = lease_drift_config(&r->leases.lease.config);
@@ -170,13 +170,13 @@ bool replica_read_local(struct replica *r, uint64_t *received)
         return replica_is_ready(r) && (r->apply.index >= r->exposure.index || PLANT(PLANT_LEASE_BEHIND)) &&
                (PLANT(PLANT_STALE_LEASE) || lease_check(&r->leases.lease, replica_now_us(r)) == LEASE_NONE);
     }
-    /* The owner knows the keys of the entries that it was told of. Entries that a restart or an own leadership left in
+    /* The owner knows the keys of the entries announced to it. Entries that a restart or an own leadership left in
      * the log must be applied first. */
     if (r->core.role != CORE_FOLLOWER || r->apply.index < r->log.unannounced) {
         return false;
     }
-    /* First what is here, then whether the grant still holds. The other way round a pause between the two would let a
-     * write go by that nobody had to wait for this node to receive. */
+    /* Read the log's end first, then check the grant. In the other order, a pause between the two could miss a write
+     * that was acknowledged after the grant had expired. */
     *received = wal_last(r->log.wal);
     r->leases.read_us = replica_now_us(r);
     return grant_is_valid(&r->leases.grant, r->core.term, replica_core_received(r), r->leases.read_us);

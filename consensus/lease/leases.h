@@ -13,24 +13,25 @@ struct replica_leases {
     /* public: for the functions of lease.h */
     struct lease lease; /* what this node may promise as leader, and what others promised it */
     struct grant grant; /* what the leader allows this follower */
-    uint64_t start_us;  /* of this run: instants before it are another run's */
+    uint64_t start_us;  /* when this process started: earlier times belong to an earlier run */
     /* private */
     struct drift leader_drift; /* of the leader's clock against ours */
     struct env_timer timer;    /* the end of a grant that exposure or a transfer waits for */
     uint64_t timer_at;         /* what it is set for, UINT64_MAX: not set */
-    /* Follower: when a read last asked for the grant, and when an echo last reported more than the one before. */
+    /* Follower: when a read last asked for the grant, and when a heartbeat response last reported more than the one
+     * before. */
     uint64_t read_us, received_us, received;
     int told; /* enum lease_off that was logged last */
 };
 
 bool replica_leases_init(struct replica *r); /* false: out of memory */
 void replica_leases_fini(struct replica *r);
-/* The core is about to start. Gives the instant until which an earlier run of this node may have promised to elect
+/* libraft is about to start. Gives the instant until which an earlier run of this node may have promised to elect
  * nobody, and may have given grants: T after the start, as the log says. */
 uint64_t replica_leases_started(struct replica *r);
-/* The members are others, or other ones vote. */
+/* Call when the members or the voters have changed. */
 void replica_leases_refresh(struct replica *r);
-/* Set the timer. */
+/* Set the timer to the next expiry of a grant that exposure or a leadership transfer waits for. */
 void replica_leases_settle(struct replica *r);
 /* Log why reads are not local, if that has changed. */
 void replica_leases_watch(struct replica *r);
@@ -38,7 +39,7 @@ void replica_leases_info(struct replica *r, uint64_t now_us, struct replica_info
 
 /* Leader */
 
-/* An AppendEntries with a stamp leaves: put a grant on it if the peer may have one, and the instant that it answers. */
+/* Add to an outgoing AppendEntries a read grant, if the peer may have one, and the peer's time that it answers. */
 void replica_leases_grant(struct replica *r, struct replica_peer *peer, uint64_t now_us, struct message_append *append);
 void replica_leases_echoed(struct replica *r, const struct replica_peer *peer, const struct message_echo *echo,
                            uint64_t now_us);
@@ -46,9 +47,9 @@ void replica_leases_lead_ends(struct replica *r);
 
 /* Follower */
 
-/* Put on an echo whether this node wants grants. */
+/* Record in an outgoing heartbeat response whether this node wants read grants. */
 void replica_leases_report(struct replica *r, struct message_echo *echo);
-/* The leader's AppendEntries was accepted. */
+/* Take the read grant, if any, from an accepted AppendEntries. */
 void replica_leases_told(struct replica *r, const struct message_append *append);
 /* There is another leader, or none: what the last one granted is void. */
 void replica_leases_leader_changed(struct replica *r);

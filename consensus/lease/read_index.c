@@ -1,16 +1,16 @@
-/* Suppose the leader had sent stamps up to s when a read arrived. The read is confirmed once a majority has echoed
- * stamps above s. When a peer echoed such a stamp, which was after the read arrived, it was still in this leader's
- * term. So no later leader had committed anything before the read arrived. The read may be answered as soon as two
- * things are applied: everything that was committed when it arrived, and an entry of this term.
+/* Suppose the leader had sent send times up to s when a read arrived. The read is confirmed once a majority has echoed
+ * send times above s. When a peer echoed such a send time, which was after the read arrived, it was still in this
+ * leader's term. So no later leader had committed anything before the read arrived. The read may be answered as soon as
+ * two things are applied: everything that was committed when it arrived, and an entry of this term.
  *
- * One round of PINGs serves all waiting reads. The next round starts when it is complete. Stamps on AppendEntries count
- * as well. */
+ * One round of PINGs serves all waiting reads. The next round starts when it is complete. Send times on AppendEntries
+ * count as well. */
 #include "consensus/lease/read_index.h"
 
 #include "consensus/integrity/fence.h"
 #include "consensus/replica/internal.h"
 
-/* The index of a read that came before the term had an entry: set once there is one. */
+/* Placeholder index of a read that arrived before the term had an entry; replaced once there is one. */
 #define INDEX_OF_BARRIER UINT64_MAX
 
 enum replica_status replica_read_start(struct replica *r, struct replica_read *read)
@@ -75,7 +75,7 @@ void replica_read_index_settle(struct replica *r)
     }
     const bool lease = lease_check(&r->leases.lease, replica_now_us(r)) == LEASE_NONE && replica_is_leader(r);
     const uint64_t stamp = PLANT(PLANT_STALE_READ) || lease ? UINT64_MAX : replica_echo_quorum(r);
-    /* A lease does not end the round: reads that wait for an entry would start another one in each loop turn. */
+    /* A lease does not end the round: reads that wait for an entry would start another one in each loop iteration. */
     if (q->round_stamp != 0 && replica_echo_quorum(r) >= q->round_stamp) {
         q->round_stamp = 0;
     }

@@ -1,4 +1,4 @@
-/* Linearizable reads by ReadIndex (thesis section 6.4): the leader confirms with a majority that it still leads. */
+/* Linearizable reads by ReadIndex (Raft thesis, section 6.4): a majority confirms the leadership. */
 #ifndef LOCKSTEP_CONSENSUS_LEASE_READ_INDEX_H
 #define LOCKSTEP_CONSENSUS_LEASE_READ_INDEX_H
 
@@ -8,16 +8,16 @@ struct replica_read_index {
     /* public: changed by read_index.c alone */
     uint64_t confirmed, rounds; /* since the start */
     /* private */
-    struct replica_read *first, *last; /* that wait, oldest first */
+    struct replica_read *first, *last; /* pending reads, oldest first */
     uint64_t round_stamp;              /* of the round of PINGs under way, 0: none */
     uint64_t round_us;
 };
 
-/* Does a read wait that needs an echo of a later stamp than this? */
+/* True if a pending read needs a peer to echo a later send time than `stamp`. */
 bool replica_read_index_wants(const struct replica *r, uint64_t stamp);
 /* Answer the reads that are confirmed and applied. */
 void replica_read_index_settle(struct replica *r);
-/* Start a round if reads wait that no stamp under way can confirm. */
+/* Start a round of PINGs if reads are pending that no frame in flight can confirm. */
 void replica_read_index_turn_end(struct replica *r);
 void replica_read_index_lead_begins(struct replica *r);
 /* Leadership has ended: no read can be confirmed. */

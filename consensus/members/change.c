@@ -1,5 +1,5 @@
 /* Changes of the membership. A configuration entry adds, promotes, demotes or removes one server, or changes its
- * address (thesis section 4.1). The others keep their order, since the core keeps their progress by position. Ids are
+ * address (thesis section 4.1). The others keep their order, since libraft keeps their progress by position. Ids are
  * never used again: the configuration remembers the lowest unused one. */
 #include <assert.h>
 #include <stdio.h>
@@ -13,7 +13,7 @@
 /* A learner this close to the end of the log may become a voter. It also has to hold the entry that added it: a node
  * whose log does not name it can't vote. */
 #define CAUGHT_UP_ENTRIES 1024u
-/* An election timeout is at least so many round trips between two voters. */
+/* An election timeout is at least this many round trips between two voters. */
 #define TIMEOUT_TRIPS 4u
 
 static struct replica_server *find(struct replica_server *servers, unsigned n, uint64_t id)
@@ -35,7 +35,7 @@ bool replica_change_answers(struct replica *r, uint64_t id)
            (peer != NULL && peer->connected && peer->echo.us != 0 && now_us - peer->echo.us < replica_timeout_us(r));
 }
 
-/* Would the cluster still be able to commit after the change, as things stand now? */
+/* True if the cluster could still commit after the change, given which servers respond now. */
 static bool keeps_quorum(struct replica *r, const struct replica_server *servers, unsigned n)
 {
     unsigned voters = 0, healthy = 0;
@@ -206,7 +206,7 @@ enum replica_status replica_change_submit(struct replica *r, const struct replic
     return REPLICA_OK;
 }
 
-/* A removed node does not get the entries behind its removal. If it still holds a grant, none of them can be exposed
+/* A removed node does not get the entries after its removal. If it still holds a grant, none of them can be exposed
  * until the grant has ended. So it gets no new grant, and the removal waits until the last one has ended. */
 static bool holds_grant(struct replica *r, uint64_t id)
 {

@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
-/* The core's encoding: format u8, number of servers u64, then each: id u64, address with NUL, role u8; zero-padded
+/* libraft's encoding: format u8, number of servers u64, then each: id u64, address with NUL, role u8; zero-padded
  * to 8. */
 #define CORE_FORMAT 1u
 #define CORE_ROLE_STANDBY 0u
@@ -218,7 +218,7 @@ static bool history_decode(const uint8_t *data, struct group_history *h)
     return (w.id != 0 || w.parent != 0) && w.is_implicit <= 1;
 }
 
-/* The `len` bytes behind the servers. False: malformed. */
+/* The `len` bytes after the servers. False: malformed. */
 static bool settings_decode(const uint8_t *data, size_t len, struct configuration_settings *settings)
 {
     struct wire_settings w;

@@ -1,5 +1,5 @@
-/* The bytes of a configuration entry: the servers, encoded as the consensus core does it, and the settings that all
- * nodes must share. Pure functions, which check every length, since the core itself does not. Format:
+/* The bytes of a configuration entry: the servers, encoded as libraft does it, and the settings that all
+ * nodes must share. Pure functions, which check every length, since libraft itself does not. Format:
  * docs/internals/FORMATS.md, section Configuration entry. */
 #ifndef LOCKSTEP_CONSENSUS_MEMBERS_CONFIGURATION_H
 #define LOCKSTEP_CONSENSUS_MEMBERS_CONFIGURATION_H
@@ -34,7 +34,7 @@ struct replacement {
 struct configuration_settings {
     uint32_t election_timeout_ms;
     uint32_t former_timeout_ms; /* the election timeout is being changed from this value; 0: it is not */
-    uint64_t promised_from;     /* who has stored this configuration promises for at least as long as leases last */
+    uint64_t promised_from;     /* a voter that has stored this index promises for as long as leases last */
     uint32_t heartbeat_ms;
     uint32_t rho_ppm;
     uint32_t feature_level; /* consensus/members/feature_level.h */
@@ -51,8 +51,8 @@ struct configuration_settings {
 #define CONFIGURATION_FEATURE_LEVEL 1u
 /* The first level at which an election timeout can be changed. */
 #define TIMEOUT_FEATURE_LEVEL 4u
-/* What the settings take behind the servers: without a home, with one, as leaders write them from level 4 on, with
- * a replacement, and with a history. */
+/* Encoded size of the settings, which follow the servers: without a home region, with one, from feature level 4 on,
+ * with a replacement, and with a history id. */
 #define CONFIGURATION_SETTINGS_BYTES 40u
 #define CONFIGURATION_SETTINGS_BYTES_HOME 64u
 #define CONFIGURATION_SETTINGS_BYTES_TIMEOUT 80u
@@ -63,8 +63,8 @@ struct configuration_settings {
  * shorter. */
 uint32_t configuration_promise_ms(const struct configuration_settings *settings);
 uint32_t configuration_lease_ms(const struct configuration_settings *settings);
-/* The settings are for a new group, which begins with the old one's data after entry `index`: its history is a fork,
- * nobody has promised anything by them, and no member is being replaced. */
+/* Adapt the settings for a new group that starts from the old group's data as of entry `index`: fork the history id,
+ * and clear the promises and any replacement of a member. */
 void configuration_begin(struct configuration_settings *settings, uint64_t index);
 bool configuration_timeouts_are_valid(uint32_t election_timeout_ms, uint32_t heartbeat_ms);
 

@@ -1,5 +1,5 @@
-/* Tells removed servers that they were removed. They get no entries any more, so they never see the change that removed
- * them. Every member tells them, since they believe only a majority (removed.h). */
+/* Notifies servers of their removal. They get no more entries, so they never see the change that removed them (Raft
+ * thesis, section 4.2.3). Every member notifies them, since they believe only a majority (removed.h). */
 #ifndef LOCKSTEP_CONSENSUS_MEMBERS_DEPARTED_H
 #define LOCKSTEP_CONSENSUS_MEMBERS_DEPARTED_H
 
@@ -13,14 +13,14 @@ struct replica_departed {
         uint64_t until_us;
     } list[REPLICA_SERVERS_MAX];
     unsigned n;
-    uint64_t next_us; /* when they are told next */
+    uint64_t next_us; /* time of the next notification */
 };
 
 /* `id` is not in the newest configuration any more. */
 void replica_departed_add(struct replica *r, uint64_t id);
-/* `id` is in it: its removal may have been rolled back. */
+/* `id` is in the newest configuration: its removal may have been rolled back. */
 void replica_departed_returns(struct replica *r, uint64_t id);
-/* Tell those whose removal is committed. At each heartbeat, since frames get lost. */
+/* Notify the servers whose removal is committed. Repeated at each heartbeat, since frames can be lost. */
 void replica_departed_settle(struct replica *r);
 
 #endif

@@ -8,10 +8,10 @@
  *   3  regions: a group has a home; prefixes of keys belong to groups
  *   4  the election timeout of a group can be changed
  *   5  other bounds of SORT, of RESTORE and of the texts of scripts
- *   6  SPOP takes other members from sets that are equal; digests of long strings are sums over pieces; only the
+ *   6  SPOP takes other members from sets that are equal; digests of long strings are sums over chunks; only the
  *      journal of a ledger remembers transfers that were made at once
  *   7  INCREX takes NX and XX; IDMP does not keep -NOLEDGER; who stores nothing in an absent key ends its fill
- *   8  node sessions: writes are numbered, and entries have stamps; a leader compares the user of each request
+ *   8  node sessions: writes are numbered, and entries have send times; a leader compares the user of each request
  *   9  an empty XREADGROUP marks its consumer as seen; deleting a bounded counter destroys rebalanced units; a shard
  *      that is being removed stops logging messages; ledgers have retention, limits and 128-bit amounts
  *  10  a record first ends what is overdue in its keys; effects have a checksum; a batch across shards has one time;

@@ -79,7 +79,7 @@ uint32_t replica_features_shared(const struct replica *r, uint64_t id)
     return level < r->features.max ? level : r->features.max;
 }
 
-/* Does every member understand that level? */
+/* True if every member supports that feature level. */
 static bool all_support(struct replica *r, uint32_t level, char why[REPLICA_WHY_MAX])
 {
     if (level > r->features.max) {

@@ -37,7 +37,7 @@ bool replica_founding_permits_vote(const struct replica *r, uint64_t last_index)
             (last_index > FIRST_CONFIGURATION || PLANT(PLANT_FIRST_LEADER_UNPERMITTED)));
 }
 
-/* Never 0. */
+/* A hash of the initial members' addresses; never 0. */
 static uint32_t hash_of_founders(const struct replica_server *servers, unsigned n)
 {
     uint64_t hash = 0;

@@ -1,4 +1,4 @@
-/* A group's history id. A uuid is made from the configuration, so two groups that were founded from the same files
+/* A group's history id. A uuid is made from the configuration, so two groups that were bootstrapped from the same files
  * share it. The history id tells them apart: the first leader draws it, and every configuration entry repeats it. A
  * restore or a recovery begins a new history, which names its parent. Pure. */
 #ifndef LOCKSTEP_CONSENSUS_MEMBERS_HISTORY_H
@@ -17,7 +17,7 @@ struct group_history {
     uint64_t index;  /* with a parent, the last entry that both have; otherwise the entry that has drawn the id */
     /* A hash of the first members' addresses. 0: the group began with data, or before HISTORY_FEATURE_LEVEL. */
     uint32_t founders;
-    bool is_implicit; /* empty nodes founded it without `lockstep init` */
+    bool is_implicit; /* empty nodes bootstrapped it without `lockstep init` */
 };
 
 enum history_relation {

@@ -7,7 +7,7 @@
 
 #include "consensus/replica/core_step.h"
 
-/* Take over the core's newest configuration. Peers keep their places: reads in flight point at them. */
+/* Take over libraft's newest configuration. Peers keep their places: reads in flight point at them. */
 void replica_members_refresh(struct replica *r)
 {
     const struct raft_configuration *conf = &core_raft(r)->configuration;

@@ -18,7 +18,7 @@ struct replica_members {
 
 /* A configuration entry was appended. */
 void replica_members_appended(struct replica *r, const struct wal_entry *entry);
-/* The core has another newest configuration: its servers are the members now. */
+/* Call when libraft's newest configuration has changed, to update the list of members. */
 void replica_members_refresh(struct replica *r);
 /* The member with this id, or at this address. NULL: there is none. Valid until the next configuration. */
 const struct replica_server *replica_members_find(const struct replica *r, uint64_t id);
@@ -32,7 +32,7 @@ enum replica_status replica_configuration_encode(const struct replica_server *se
                                                  size_t *len);
 /* The settings of the newest configuration. Without one: those that a new group begins with. */
 struct configuration_settings replica_own_settings(const struct replica *r);
-/* Is this bound on the rates of clocks the one that this node runs with? */
+/* True if `settings` has the same bound on clock drift (rho_ppm) as this node. */
 bool replica_same_rates(const struct replica *r, const struct configuration_settings *settings);
 /* Decode a configuration entry. False: malformed, or written by a version that knows more. */
 bool replica_settings_decode(const void *data, size_t len, struct configuration_settings *settings);

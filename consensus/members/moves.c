@@ -7,7 +7,7 @@
 
 static_assert(PLAN_SERVERS_MAX == REPLICA_SERVERS_MAX, "a plan is about all servers of a group");
 
-/* A leader abroad keeps its leadership for so many election timeouts before it hands over. */
+/* A leader outside the home region keeps its leadership for this many election timeouts before it hands over. */
 #define PATIENCE_TIMEOUTS 2u
 /* If it leads again so soon after that, the voter at home could not keep a majority. Then it waits twice as long the
  * next time, up to the maximum. */
@@ -25,7 +25,7 @@ void replica_moves_lead_begins(struct replica *r)
     m->patience_us = again ? 2 * m->patience_us : PATIENCE_TIMEOUTS * t_us;
     m->patience_us = m->patience_us < PATIENCE_TIMEOUTS_MAX * t_us ? m->patience_us : PATIENCE_TIMEOUTS_MAX * t_us;
     m->transfer_us = now_us + m->patience_us;
-    m->next_us = now_us + t_us; /* by then it has heard from all that answer */
+    m->next_us = now_us + t_us; /* by then all live servers have responded */
 }
 
 static const struct placement *placement_of(const struct replica *r)
@@ -33,7 +33,7 @@ static const struct placement *placement_of(const struct replica *r)
     return &replica_settings_newest(r)->placement;
 }
 
-/* A server with a full disk would only hand leadership on. One whose content differs must not vote. */
+/* A server with a full disk would only hand leadership on. One whose dataset differs must not vote. */
 static bool is_fit(struct replica *r, uint64_t id)
 {
     const struct replica_peer *peer = replica_peer_by_id(r, id);
@@ -47,13 +47,13 @@ void replica_withhold_vote(struct replica *r, uint64_t id)
     r->moves.withheld_until_us = replica_now_us(r) + WITHHOLD_US;
 }
 
-/* Could the server have a vote, as far as the state of its copy goes? */
+/* True if the state of the server's copy of the group allows it to become a voter. */
 static bool may_vote(struct replica *r, uint64_t id)
 {
     return is_fit(r, id) && (id != r->moves.withheld || replica_now_us(r) >= r->moves.withheld_until_us);
 }
 
-/* What the plan has to know of the servers. Gives the position of this node, the leader. */
+/* Describe the servers for plan.h. Returns the position of this node, the leader. */
 static unsigned look(struct replica *r, struct plan_server servers[PLAN_SERVERS_MAX])
 {
     unsigned self = 0;
@@ -80,7 +80,7 @@ static void take(struct replica *r, const struct plan_step *step, uint64_t now_u
     case PLAN_REACHED:
         return;
     case PLAN_PROMOTE:
-        (void)!replica_change(r, REPLICA_PROMOTE, id, "", &why); /* refused: the next look tries again */
+        (void)!replica_change(r, REPLICA_PROMOTE, id, "", &why); /* refused: the next poll tries again */
         return;
     case PLAN_DEMOTE:
         (void)!replica_change(r, REPLICA_DEMOTE, id, "", &why);

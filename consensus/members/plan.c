@@ -44,7 +44,7 @@ static void count(struct regions *r, const char *home, const struct plan_server 
     }
 }
 
-/* Spread `total` voters over the regions, at most `most` in each, home first. Gives how many found a place. */
+/* Spread `total` voters over the regions, at most `most` in each, home first. Returns how many fit. */
 static unsigned spread(struct regions *r, unsigned total, unsigned most)
 {
     unsigned placed = 0;
@@ -144,7 +144,7 @@ static bool is_possible(struct plan_step *first, enum plan_kind kind, unsigned s
     return waits == NULL;
 }
 
-/* Could a server that should vote get its vote now? */
+/* True if a server that should become a voter could be promoted now. */
 static bool has_successor(const struct regions *r, const struct plan_server *servers, unsigned n)
 {
     for (unsigned i = 0; i < n; i++) {

@@ -1,4 +1,4 @@
-/* Which servers of a group should vote, by its home and by what it survives, and the next step that leads there. Pure
+/* Computes which servers should vote, given the group's placement, and the next step towards that. Pure
  * functions: moves.c takes the steps. The rules are in docs/internals/PROOFS.md, "Homes and moves". */
 #ifndef LOCKSTEP_CONSENSUS_MEMBERS_PLAN_H
 #define LOCKSTEP_CONSENSUS_MEMBERS_PLAN_H
@@ -14,14 +14,14 @@
 struct plan_server {
     const char *region;
     bool voter;
-    bool answers;   /* the leader has heard from it lately */
+    bool answers;   /* the leader has heard from it recently */
     bool caught_up; /* it could vote, or lead, now */
     bool far;       /* a round trip to it takes too long for a voter */
     bool nearly;    /* it has not caught up, but should have within a round trip */
 };
 
 enum plan_kind {
-    PLAN_REACHED, /* the voters stand where they should, and the leader is at home */
+    PLAN_REACHED, /* the voters match the placement, and the leader is in the home region */
     PLAN_PROMOTE,
     PLAN_DEMOTE,
     PLAN_TRANSFER
@@ -36,10 +36,10 @@ struct plan_step {
 /* The next step of the group whose leader is server number `leader`. */
 struct plan_step plan_next(const struct placement *placement, const struct plan_server *servers, unsigned n,
                            unsigned leader);
-/* Can these servers survive the loss of any one region? */
+/* True if these servers can be placed so as to survive the loss of any one region. */
 bool plan_can_survive_region(const struct placement *placement, const struct plan_server *servers, unsigned n);
-/* Does the change from `before` to `after` give a region the majority of the voters, in a group that survives the loss
- * of any region? Losing that region could then lose acknowledged writes. */
+/* True if the change from `before` to `after` gives one region a majority of the voters, in a group that must survive
+ * the loss of any region. Losing that region could then lose acknowledged writes. */
 bool plan_concentrates(const struct placement *placement, const struct plan_server *before, unsigned n_before,
                        const struct plan_server *after, unsigned n_after);
 

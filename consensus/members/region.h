@@ -1,4 +1,4 @@
-/* Regions of servers, and where the voters of a group stand. A server's region is the word behind its address in the
+/* Regions of servers, and the placement of a group's voters. A server's region is the word behind its address in the
  * configuration entry: "peer-host:port,client-host:port eu". Pure functions. */
 #ifndef LOCKSTEP_CONSENSUS_MEMBERS_REGION_H
 #define LOCKSTEP_CONSENSUS_MEMBERS_REGION_H
@@ -20,14 +20,14 @@ const char *region_of(const char *address);
 /* Settings of a group, which its configuration entry holds (from feature level 3 on). */
 struct placement {
     char home[REGION_NAME_MAX + 1]; /* region whose clients write here; "": the group knows no regions */
-    bool survives_region;           /* voters stand in several regions, so that one can be lost; else all are at home */
+    bool survives_region;           /* voters span several regions, so that one can be lost; else all are in `home` */
     bool reads_everywhere; /* nodes of all regions may hold read grants; else only those of the leader's region */
 };
 
 /* The first feature level at which a configuration entry may have a home. */
 #define PLACEMENT_FEATURE_LEVEL 3u
 
-/* Is a server with this address in the home region? True for all servers of a group without a home. */
+/* True if the server with this address is in the home region, or if the group has none. */
 bool placement_is_home(const struct placement *placement, const char *address);
 bool placement_equals(const struct placement *a, const struct placement *b);
 

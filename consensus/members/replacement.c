@@ -34,7 +34,7 @@ static const char *change(struct replica *r, enum replica_change_kind kind, uint
     return replica_change(r, kind, id, address, &why) == REPLICA_OK ? "" : why;
 }
 
-/* `failure` is NULL if it has succeeded. */
+/* End the replacement. `failure` is NULL if it has succeeded. */
 static const char *end(struct replica *r, struct replacement *now, const char *failure)
 {
     const char *why = "";
@@ -84,7 +84,7 @@ static const char *add_new(struct replica *r, struct replacement *now)
     return change(r, REPLICA_ADD_LEARNER, r->members.next_id, now->address);
 }
 
-/* Will this group's leader give the member a vote when it has caught up (moves.h)? */
+/* True if this group's leader will promote the member once it has caught up (moves.h). */
 static bool is_due_a_vote(const struct replica *group, uint64_t id)
 {
     struct plan_server servers[PLAN_SERVERS_MAX];
@@ -98,7 +98,7 @@ static bool is_due_a_vote(const struct replica *group, uint64_t id)
     return step.kind == PLAN_PROMOTE && group->members.servers[step.server].id == id;
 }
 
-/* Have the other groups followed the first so far? Those without a leader follow when they have one again. */
+/* True if the other groups have made the first group's changes. Leaderless groups will do so later. */
 static bool have_followed(const struct replica *r, const struct replacement_groups *others,
                           const struct replacement *now, bool with_votes)
 {
@@ -227,7 +227,7 @@ enum replica_status replacement_begin(struct replica *r, uint64_t id, const char
     if (health.must_stay != NULL || !most_answer(r)) {
         return later(why, health.must_stay != NULL ? health.must_stay : "too few of the voters answer");
     }
-    /* The new node has failed. If the old one is still a member, all begins anew; else the next inherits its vote. */
+    /* The new node has failed. If the old one is still a member, all begins again; else the next inherits its vote. */
     if (runs && replica_members_find(r, last.old_id) != NULL) {
         (void)change(r, REPLICA_REMOVE, id, "");
         return later(why, "the unfinished replacement is being cancelled");

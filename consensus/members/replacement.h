@@ -28,7 +28,7 @@ struct replica_replacement {
 /* Another group of this node. */
 struct replacement_group {
     const struct replica *replica; /* NULL: this node's copy is damaged */
-    bool is_current;               /* its leader has confirmed this copy lately */
+    bool is_current;               /* its leader has confirmed this copy recently */
 };
 
 struct replacement_groups {
@@ -53,7 +53,7 @@ struct spare_offer {
  * waits; if it is needed nevertheless, `*why` (a static text, else "") says what for. */
 uint64_t replacement_offer(struct replica *replica, const struct spare_offer *offer, const char **why);
 
-/* That node is no spare any more, until it offers itself again. */
+/* Remove the node at `address` from the spares, until it offers itself again. */
 void replacement_withdraw(struct replica *replica, const char *address);
 /* The newest replacement in the log, which may not be committed. Borrowed until the next event of the loop. */
 const struct replacement *replacement_newest(struct replica *replica);

@@ -18,11 +18,11 @@ struct replica_settings {
 void replica_settings_appended(struct replica *r, uint64_t index, const struct configuration_settings *settings);
 /* The log is truncated from `index` on. */
 void replica_settings_truncate(struct replica *r, uint64_t index);
-/* Of the newest configuration in the log. All zero: there is none. */
+/* The settings of the newest configuration in the log. All zero: there is none. */
 const struct configuration_settings *replica_settings_newest(const struct replica *r);
-/* Where it is in the log, 0: there is none. */
+/* The log index of the newest configuration, 0: there is none. */
 uint64_t replica_settings_index(const struct replica *r);
-/* Of the newest configuration that is committed. */
+/* The settings of the newest committed configuration. */
 const struct configuration_settings *replica_settings_committed(const struct replica *r);
 
 #endif

@@ -112,7 +112,7 @@ const char *replica_spares_find(struct replica *r, const char *region)
     return newest != NULL ? newest->address : NULL;
 }
 
-/* If the list is full, the oldest offer makes room. */
+/* Record a spare's offer. If the list is full, the oldest offer is evicted. */
 static void remember(struct replica *r, const char *address)
 {
     struct waiting_spare *place = &r->spares.list[0];
@@ -156,7 +156,7 @@ static uint64_t choose(struct replica *r, const struct spare_offer *offer, const
     return chosen.id;
 }
 
-/* Is this spare needed, but held up by a replacement whose new node has died, and which can still be cancelled? */
+/* True if this spare is needed, but blocked by a replacement whose new node has died and that can be cancelled. */
 static bool is_held_up(struct replica *r, const struct spare_offer *offer, const struct replacement *running)
 {
     return replica_members_find(r, running->old_id) != NULL && !replica_spares_is_up(r, running->new_id) &&

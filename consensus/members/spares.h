@@ -1,5 +1,5 @@
-/* What a node knows of the spares that offer themselves, and the leader of the members that are down. From both it
- * decides when a replacement begins (replacement_offer). Nothing of this is stored. */
+/* Tracks the spares that offer themselves and, on the leader, the members that are down. Both decide when a replacement
+ * begins (replacement_offer). None of this is persistent. */
 #ifndef LOCKSTEP_CONSENSUS_MEMBERS_SPARES_H
 #define LOCKSTEP_CONSENSUS_MEMBERS_SPARES_H
 
@@ -7,8 +7,8 @@
 
 struct member_health {
     uint64_t id;
-    uint64_t down_us;      /* without interruption, while this node has led */
-    bool votes;            /* in any group */
+    uint64_t down_us;      /* continuous downtime while this node has been the leader */
+    bool votes;            /* the member is a voter in some group */
     const char *must_stay; /* why another group can't do without it now; NULL: all can */
 };
 
@@ -24,13 +24,13 @@ struct replica_spares {
 
 /* Leader: update the health of all members. */
 void replica_spares_tick(struct replica *r, const struct replacement_groups *others);
-/* Leader: as of the last tick. */
+/* Leader: a member's health as of the last replica_spares_tick. */
 struct member_health replica_spares_health(const struct replica *r, uint64_t id);
-/* Leader: does the member's process run? One that loads a snapshot answers no heartbeat, but has a link. */
+/* Leader: true if the member's process runs. A member that loads a snapshot answers no heartbeat, but has a link. */
 bool replica_spares_is_up(struct replica *r, uint64_t id);
 /* The addresses of the spares that wait. Returns their number. */
 unsigned replica_spares_list(struct replica *r, const char *addresses[REPLACEMENT_SPARES_MAX]);
-/* Of those in this region, the one with the newest offer: the others may have stopped. NULL: there is none. */
+/* The spare in this region with the newest offer, since the others may have stopped. NULL: there is none. */
 const char *replica_spares_find(struct replica *r, const char *region);
 
 #endif

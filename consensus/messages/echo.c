@@ -13,7 +13,8 @@ uint64_t replica_echo_stamp(struct replica *r)
     return r->echo.last_stamp;
 }
 
-/* An echo is asked for when a read waits for one, and at least every half heartbeat: clocks and digests ride on it. */
+/* A heartbeat response is asked for when a read waits for one, and at least every half heartbeat: clocks and digests
+ * ride on it. */
 uint64_t replica_echo_ask(struct replica *r, struct replica_peer *peer, uint64_t now_us, bool with_entries)
 {
     const uint64_t half_us = replica_heartbeat_us(r) / 2;

@@ -1,7 +1,6 @@
-/* Stamps and echoes. The leader puts a stamp, which is an instant of its own clock, on its frames. A peer sends the
- * stamp back at once, without waiting for its disk. So the leader knows that the peer was still in its term after the
- * stamp was sent. An echo also carries what the leader has to know about the peer. Leases, reads and the comparison of
- * contents need echoes. */
+/* Heartbeat responses. The leader puts its send time, read from its own clock, on its frames. A peer echoes that time
+ * at once, without waiting for its disk. So the leader knows that the peer was still in the leader's term after that
+ * time. The response also reports the peer's state. Leases, ReadIndex and the comparison of digests depend on it. */
 #ifndef LOCKSTEP_CONSENSUS_MESSAGES_ECHO_H
 #define LOCKSTEP_CONSENSUS_MESSAGES_ECHO_H
 
@@ -13,34 +12,35 @@ struct replica_peer;
 /* What the leader heard from one peer in this term. */
 struct peer_echo {
     /* public: changed by echo.c alone */
-    uint64_t stamp; /* the largest one echoed, 0: none */
-    uint64_t us;    /* when the newest echo arrived, 0: none */
+    uint64_t stamp; /* the latest send time that the peer has echoed, 0: none */
+    uint64_t us;    /* when the newest heartbeat response arrived, 0: none */
     uint64_t applied;
     uint64_t rtt_us;     /* smoothed, 0: unknown */
-    uint64_t rtt_min_us; /* the shortest of late: what the network alone takes. 0: unknown */
+    uint64_t rtt_min_us; /* the recent minimum: what the network alone takes. 0: unknown */
     /* private */
-    uint64_t asked;        /* newest stamp sent */
-    uint64_t append_asked; /* newest stamp sent on an AppendEntries: leases need the echoes of those */
+    uint64_t asked;        /* newest send time sent */
+    uint64_t append_asked; /* newest send time sent on an AppendEntries: leases need the heartbeat responses of those */
 };
 
 struct replica_echo {
     /* public: changed by echo.c alone */
-    uint64_t last_stamp; /* the newest given out */
+    uint64_t last_stamp; /* the latest send time issued */
 };
 
-/* A new stamp: the present instant, but larger than all stamps before. */
+/* A new send time: the current time, but greater than all earlier send times. */
 uint64_t replica_echo_stamp(struct replica *r);
-/* The stamp for an AppendEntries that leaves now, 0: it needs none. */
+/* The send time for an AppendEntries that leaves now, 0: it needs none. */
 uint64_t replica_echo_ask(struct replica *r, struct replica_peer *peer, uint64_t now_us, bool with_entries);
 /* Ask all voters to echo `stamp`. */
 void replica_echo_ask_all(struct replica *r, uint64_t stamp);
-/* The largest stamp that a majority of voters has echoed, this node included; UINT64_MAX if it is the only voter. */
+/* The largest send time that a majority of voters has echoed, this node included; UINT64_MAX if it is the only voter.
+ */
 uint64_t replica_echo_quorum(const struct replica *r);
 void replica_echo_receive(struct replica *r, struct replica_peer *peer, const struct message *m);
 void replica_echo_lead_begins(struct replica *r);
 
-/* Follower: echo `stamp`. `accepted`: the core took the AppendEntries that brought it. `with_delays`: the leader wants
- * to know this node's delays. */
+/* Follower: send a heartbeat response that echoes `stamp`. `accepted`: libraft took the AppendEntries that brought it.
+ * `with_delays`: the leader wants to know this node's delays. */
 void replica_echo_send(struct replica *r, const struct replica_peer *peer, uint64_t stamp, bool accepted,
                        bool with_delays);
 

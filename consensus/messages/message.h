@@ -1,4 +1,4 @@
-/* Messages between nodes, and their bytes. Pure functions: they allocate nothing, and know nothing of the core.
+/* Messages between nodes, and their bytes. Pure functions: they allocate nothing, and know nothing of libraft.
  * Decoding checks every bound, and refuses a frame that fails any check. Format: docs/internals/FORMATS.md, section
  * Peer messages. */
 #ifndef LOCKSTEP_CONSENSUS_MESSAGES_MESSAGE_H
@@ -20,7 +20,7 @@
 #define MESSAGE_APPEND_BYTES 262144u
 /* Of one INVENTORY. */
 #define MESSAGE_RANGES_MAX 256u
-/* Bounds of a snapshot file's pieces: its header, and one of its blocks. */
+/* Bounds of a snapshot file's chunks: its header, and one of its blocks. */
 #define MESSAGE_SNAPSHOT_HEADER_MAX 69632u
 #define MESSAGE_SNAPSHOT_PIECE_MAX 262208u
 
@@ -30,18 +30,18 @@ enum message_type {
     MESSAGE_VOTE,
     MESSAGE_VOTE_RESULT,
     MESSAGE_TIMEOUT_NOW,
-    MESSAGE_PING, /* asks for an echo, carries nothing else */
+    MESSAGE_PING, /* asks for a heartbeat response, carries nothing else */
     MESSAGE_ECHO,
     MESSAGE_PULL, /* a reader waits for an index: expose it as soon as possible */
-    /* Shipping a snapshot file. The receiver asks for pieces; any node that has the file may answer, whether it leads
+    /* Shipping a snapshot file. The receiver asks for chunks; any node that has the file may answer, whether it leads
      * or not. */
     MESSAGE_SNAPSHOT_OFFER,   /* leader: the entries that you need are not in my log any more: take this file */
-    MESSAGE_SNAPSHOT_ASK,     /* receiver: send the pieces of the file, from this position on */
-    MESSAGE_SNAPSHOT_PIECE,   /* the answer: one piece */
+    MESSAGE_SNAPSHOT_ASK,     /* receiver: send the chunks of the file, from this position on */
+    MESSAGE_SNAPSHOT_PIECE,   /* the answer: one chunk */
     MESSAGE_SNAPSHOT_DONE,    /* receiver: installed, or not needed any more */
     MESSAGE_SNAPSHOT_REFUSED, /* either side: this file can't be shipped */
     MESSAGE_REMOVED,          /* leader: you were removed from the cluster by this committed configuration */
-    MESSAGE_VERDICT,          /* leader: a majority had this content, and you had another */
+    MESSAGE_VERDICT,          /* leader: your digest differs from the majority's */
     MESSAGE_TIME,             /* leader: the cluster time at which your echo arrived */
     /* Repairing logs without a leader (repair/exchange.h). */
     MESSAGE_INVENTORY,   /* I can supply these entries */
@@ -56,21 +56,21 @@ struct message_entry {
     const void *data;
 };
 
-/* What delays a member's writes, as means of late in microseconds; 0: not known. */
+/* A member's recent mean latencies, in microseconds; 0: unknown. */
 struct message_delays {
     uint32_t write_us; /* a write to the log */
-    uint32_t core_us;  /* until the loop thread gets a processor core */
+    uint32_t core_us;  /* until the loop thread gets a CPU core */
 };
 
 struct message_append {
     uint64_t prev_index, prev_term, commit;
-    uint64_t stamp;              /* the leader's send instant, larger than any before; 0: send no echo */
-    uint64_t exposed;            /* highest exposed index */
-    uint64_t instant;            /* of the receiver: everything acknowledged before it is exposed; 0: unknown */
-    uint32_t grant_us;           /* for this long from `instant` the receiver may answer reads; 0: no grant */
-    uint64_t needs;              /* ... once it has received this index */
+    uint64_t stamp;    /* the leader's send instant, larger than any before; 0: send no heartbeat response */
+    uint64_t exposed;  /* highest exposed index */
+    uint64_t instant;  /* on the receiver's clock: all writes acknowledged before it are exposed; 0: unknown */
+    uint32_t grant_us; /* for this long from `instant` the receiver may answer reads; 0: no grant */
+    uint64_t needs;    /* the grant is valid once the receiver has this index */
     enum snapshot_permit permit; /* who may write a snapshot, as the receiver should know it */
-    bool wants_delays;           /* the echo may have the receiver's delays: older versions don't understand that */
+    bool wants_delays; /* the heartbeat response may have the receiver's delays: older versions don't understand that */
     unsigned n_entries;
 };
 
@@ -101,7 +101,7 @@ struct message_ping {
 
 struct message_echo {
     uint64_t stamp;    /* of the frame being answered */
-    bool accepted;     /* the core has accepted an APPEND: the sender promises to elect nobody for T */
+    bool accepted;     /* libraft has accepted an APPEND: the sender promises to elect nobody for T */
     uint64_t instant;  /* the sender's own send instant */
     uint64_t received; /* it has received the leader's log up to here */
     uint64_t wall_ms;  /* a sample of the sender's wall clock */
@@ -109,16 +109,16 @@ struct message_echo {
     uint64_t digest_index; /* the newest digest that the sender has noted, 0: none */
     uint64_t digest;
     uint32_t formula; /* of the digest, from 1 */
-    /* A snapshot is due, and waits for a permit; one is being written, or was since the last echo. */
+    /* A snapshot is due, and waits for a permit; one is being written, or was since the last heartbeat response. */
     bool snapshot_waits, snapshot_writes;
-    bool disk_full;  /* less disk space than the reserve is free, or was lately */
-    bool is_idle;    /* entries arrive there, but nobody reads: it wants no grant */
+    bool disk_full;  /* less disk space than the reserve is free, or was recently */
+    bool is_idle;    /* the sender gets writes but no reads, so it wants no read grant */
     bool has_delays; /* only if the leader wants it */
     struct message_delays delays;
 };
 
 struct message_time {
-    uint64_t instant; /* of the echo */
+    uint64_t instant; /* message_echo.instant of the response being answered */
     uint64_t ms;
 };
 
@@ -131,7 +131,7 @@ struct message_removed {
 };
 
 struct message_verdict {
-    uint64_t index, digest; /* equal on a majority of voters */
+    uint64_t index, digest; /* the digest that a majority of voters has at `index` */
     uint32_t formula;       /* of the digest, from 1 */
     bool disputed;          /* no digest has a majority: refuse reads for an election timeout */
 };
@@ -142,7 +142,7 @@ struct message_file {
     uint64_t index, term; /* of the last entry contained */
 };
 
-/* Where a piece begins; as struct snapshot_position. */
+/* Where a chunk begins; as struct snapshot_position. */
 struct message_position {
     uint64_t number, offset, payload, check;
 };
@@ -159,8 +159,8 @@ struct message_snapshot_offer {
 struct message_snapshot_ask {
     struct message_file file;
     struct message_position at;
-    uint64_t stamp;   /* an instant of the receiver's: it comes back with the pieces */
-    uint32_t window;  /* send the pieces that begin less than this many bytes behind `at`; 0: none now, but keep the
+    uint64_t stamp;   /* an instant of the receiver's: it comes back with the chunks */
+    uint32_t window;  /* send the chunks that begin less than this many bytes after `at`; 0: none now, but keep the
                        * file */
     uint32_t round;   /* if it is higher than before, begin again at `at`; else only the window has moved. From 1 */
     uint32_t formula; /* from 1 */
@@ -170,7 +170,7 @@ struct message_snapshot_piece {
     uint8_t file_id[16];
     struct message_position at;
     uint64_t stamp; /* of the newest ask */
-    uint32_t round; /* of that ask; the receiver ignores pieces of older rounds */
+    uint32_t round; /* of that ask; the receiver ignores chunks of older rounds */
     uint32_t len;
     const void *data;
 };
@@ -185,8 +185,8 @@ enum message_refusal {
     MESSAGE_REFUSED_FOREIGN,  /* receiver: the file belongs to another cluster */
     MESSAGE_REFUSED_VERSION,  /* receiver: its version can't read the header, or the feature level */
     MESSAGE_REFUSED_SETTINGS, /* receiver: it runs with other timeouts than the cluster */
-    MESSAGE_REFUSED_NO_SPACE, /* receiver: its disk is too full, or it has too little memory for the content */
-    MESSAGE_REFUSED_CONTENT,  /* receiver: the file is complete, but its content can't be loaded */
+    MESSAGE_REFUSED_NO_SPACE, /* receiver: its disk is too full, or it has too little memory for the dataset */
+    MESSAGE_REFUSED_CONTENT,  /* receiver: the file is complete, but its dataset can't be loaded */
     MESSAGE_REFUSED_OTHER,    /* receiver: it is fetching another file, up to `index` */
     MESSAGE_REFUSALS
 };
@@ -246,7 +246,7 @@ static inline size_t message_padded(size_t len)
     return (len + 7) & ~(size_t)7;
 }
 
-/* Decode a frame. The entries of an APPEND are put into `entries`, which has room for MESSAGE_ENTRIES_MAX. Their data,
+/* Decode a frame. The entries of an APPEND are put into `entries`, which has space for MESSAGE_ENTRIES_MAX. Their data,
  * and that of a snapshot, points into the frame. False: malformed. */
 bool message_decode(const void *frame, size_t len, struct message *message, struct message_entry *entries);
 

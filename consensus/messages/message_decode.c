@@ -121,7 +121,7 @@ static bool decode_ask(struct cursor *c, struct message *m)
            w.at.offset < UINT64_MAX / 2;
 }
 
-/* Messages of shipping that have no data. */
+/* Decode the messages of a snapshot transfer that carry no data. */
 static bool decode_snapshot(struct cursor *c, struct message *m)
 {
     switch (m->type) {
@@ -261,7 +261,7 @@ static bool decode_rest(struct cursor *c, uint8_t flags, struct message *m)
             return false;
         }
         m->append_result = (struct message_append_result){w.rejected, w.last_index, w.features, w.capacity};
-        /* With larger indexes the core's arithmetic could overflow. */
+        /* With larger indexes libraft's arithmetic could overflow. */
         return w.last_index < UINT64_MAX / 2 && w.rejected < UINT64_MAX / 2;
     }
     case MESSAGE_VOTE: {

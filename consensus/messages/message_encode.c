@@ -64,7 +64,7 @@ static struct wire_position encode_position(const struct message_position *at)
     return (struct wire_position){at->number, at->offset, at->payload, at->check};
 }
 
-/* Messages of shipping. */
+/* Encode the messages of a snapshot transfer. */
 static size_t encode_snapshot(const struct message *m, uint8_t *out, size_t n)
 {
     switch (m->type) {
@@ -105,7 +105,7 @@ static size_t encode_snapshot(const struct message *m, uint8_t *out, size_t n)
     }
 }
 
-/* Messages that leases, reads, members and the comparison of contents need. */
+/* Messages that leases, reads, members and the comparison of datasets need. */
 static size_t encode_lease(const struct message *m, uint8_t *out, size_t n)
 {
     switch (m->type) {

@@ -1,4 +1,4 @@
-/* For message_encode.c and message_decode.c: frames as they travel. Format: docs/internals/FORMATS.md, section Peer
+/* For message_encode.c and message_decode.c: the wire layout of frames. Format: docs/internals/FORMATS.md, section Peer
  * messages. */
 #ifndef LOCKSTEP_CONSENSUS_MESSAGES_MESSAGE_WIRE_H
 #define LOCKSTEP_CONSENSUS_MESSAGES_MESSAGE_WIRE_H
@@ -140,13 +140,13 @@ static_assert(sizeof(struct wire_entry) == MESSAGE_ENTRY_HEAD, "wire format");
 
 enum {
     FLAG_GRANTED = 1,
-    FLAG_IDLE = 1,  /* of an ECHO */
+    FLAG_IDLE = 1,  /* of a heartbeat response */
     FLAG_FLOOR = 1, /* of an INVENTORY */
     FLAG_PRE_VOTE = 2,
     FLAG_DISRUPT = 4,
     FLAG_ACCEPTED = 8,
     FLAG_DISPUTED = 16,
-    FLAG_DELAYS = 16, /* of an ECHO: a wire_delays follows */
+    FLAG_DELAYS = 16, /* of a heartbeat response: a wire_delays follows */
     FLAG_WAITS = 32,
     FLAG_WRITES = 64,
     FLAG_FULL = 128

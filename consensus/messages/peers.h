@@ -15,18 +15,18 @@
 #include "consensus/election/terms.h"
 #include "consensus/snapshot/schedule.h"
 
-/* Places for peers. A removed peer keeps its place while a read for it is in flight. */
+/* Slots for peers. A removed peer keeps its slot while a disk read for it is in flight. */
 #define REPLICA_PEERS_MAX (2 * REPLICA_SERVERS_MAX)
 
 struct replica_peer {
     /* public: changed by peers.c alone */
     struct replica *replica;
-    uint64_t id; /* 0: a free place */
+    uint64_t id; /* 0: a free slot */
     char address[REPLICA_ADDRESS_MAX + 1];
     bool voter;
     bool connected;
-    bool is_heard;         /* since its link was last down. A peer is linked, but deaf, while it loads its snapshot */
-    uint64_t renewed_term; /* in which this peer began anew (replica_peer_renewed), 0: it did not */
+    bool is_heard;         /* a frame has arrived since the link came up. A peer that loads its snapshot sends none */
+    uint64_t renewed_term; /* term in which the peer restarted without a log (replica_peer_renewed), 0: none */
     uint64_t connection;   /* number of the newest incoming connection; frames of older ones are dropped */
 
     struct peer_replicate replicate;
@@ -43,7 +43,7 @@ struct replica_peer {
 
 struct replica_peers {
     /* public: changed by peers.c alone */
-    struct replica_peer list[REPLICA_PEERS_MAX]; /* with free places in between */
+    struct replica_peer list[REPLICA_PEERS_MAX]; /* may contain free slots */
     unsigned n;
     /* private */
     uint64_t linked[REPLICA_PEERS_MAX]; /* servers to which a link is up; a server may connect before this node knows
@@ -52,11 +52,11 @@ struct replica_peers {
 };
 
 struct replica_peer *replica_peer_by_id(struct replica *r, uint64_t id); /* NULL: unknown */
-/* The servers to which a link is up, members or not. 0: there are only `i`. */
+/* The id of the i-th server with a link that is up, member or not. 0: `i` is past the end. */
 uint64_t replica_linked_at(const struct replica *r, unsigned i);
-/* Add a peer. NULL: there is no place. */
+/* Add a peer. NULL: no slot is free. */
 struct replica_peer *replica_peer_add(struct replica *r, uint64_t id);
-/* The members have changed: so do the peers. */
+/* Update the peers after a change of the members. */
 void replica_peers_refresh(struct replica *r);
 /* A frame arrived from this peer, over connection number `connection`. False: that is an old connection. */
 bool replica_peer_heard(struct replica_peer *peer, uint64_t connection);

@@ -1,4 +1,4 @@
-/* Receives frames from peers. Each frame is decoded, and every bound checked, before the core sees it. */
+/* Receives frames from peers. Each frame is decoded, and every bound checked, before libraft sees it. */
 #ifndef LOCKSTEP_CONSENSUS_MESSAGES_RECEIVE_H
 #define LOCKSTEP_CONSENSUS_MESSAGES_RECEIVE_H
 
@@ -17,8 +17,8 @@ struct replica_receive {
 /* receive_append.c: AppendEntries, with its entries, and the answers to them. */
 void replica_append_receive(struct replica *r, struct replica_peer *peer, struct message *m,
                             const struct message_entry *entries);
-/* The next two are for a node without a leader, which makes no promise and sends no acknowledgement. */
-/* Become a follower of nobody, in `term` if that is later than the present one. Its election timer begins anew. */
+/* The next two functions are for repair without a leader: they make no promise and send no acknowledgement. */
+/* Become a follower of nobody, in `term` if that is later than the present one. Its election timer begins again. */
 void replica_append_nothing(struct replica *r, uint64_t term);
 /* Append entries of one term, which follow `prev` in a more up-to-date log than this node's. False: not now. */
 bool replica_append_fetched(struct replica *r, struct log_position prev, const struct message_entry *entries,

@@ -1,4 +1,4 @@
-/* AppendEntries from a leader, and the answers to those that this leader has sent. Whatever the core would only assert
+/* AppendEntries from a leader, and the answers to those that this leader has sent. Whatever libraft would only assert
  * is checked here: its packaged build has no assertions, and bytes from a peer must never trip one. */
 #include <assert.h>
 #include <stdlib.h>
@@ -12,7 +12,7 @@ struct run {
     unsigned n;
 };
 
-/* Hand one run of an AppendEntries to the core. */
+/* Hand one run of an AppendEntries to libraft. */
 static void append_run(struct replica *r, const struct replica_peer *peer, const struct message *m,
                        const struct run *run)
 {
@@ -22,7 +22,7 @@ static void append_run(struct replica *r, const struct replica_peer *peer, const
     struct raft_event event = {.type = RAFT_RECEIVE, .receive = {.message = &message}};
     const uint64_t kept_before = core->updates_with_entries;
     const uint64_t last = run->prev_index + run->n;
-    /* The core wants a batch that it frees itself when it does not keep the entries. Their data is borrowed from the
+    /* libraft wants a batch that it frees itself when it does not keep the entries. Their data is borrowed from the
      * frame, so the batch is a token; after an update that kept entries the token is ours to free. */
     void *token = NULL;
 
@@ -43,7 +43,7 @@ static void append_run(struct replica *r, const struct replica_peer *peer, const
     args->term = m->term;
     args->prev_log_index = run->prev_index;
     args->prev_log_term = run->prev_term;
-    /* The core sets its commit index to the lower of leader_commit and the last entry of the message, even if that
+    /* libraft sets its commit index to the lower of leader_commit and the last entry of the message, even if that
      * takes it back, as with entries that are sent again. So a message may only commit the entries that it brings. */
     args->leader_commit = m->append.commit < last ? m->append.commit : last;
     args->entries = core->entries;
@@ -54,9 +54,9 @@ static void append_run(struct replica *r, const struct replica_peer *peer, const
     }
 }
 
-/* The core remembers one change that may not be committed, and the configuration before it. A follower may hold two
- * changes that it has not applied yet. If the second one were rolled back, the core would go back too far. So before
- * the core gets a further change, this function reports the one before as committed. That is true: a leader proposes a
+/* libraft remembers one change that may not be committed, and the configuration before it. A follower may hold two
+ * changes that it has not applied yet. If the second one were rolled back, libraft would go back too far. So before
+ * libraft gets a further change, this function reports the one before as committed. That is true: a leader proposes a
  * change only after the one before is committed, and the leader's log equals ours up to `prev_index`. */
 static void settle_change(struct replica *r, uint64_t prev_index, uint64_t prev_term)
 {
@@ -80,7 +80,7 @@ static void settle_change(struct replica *r, uint64_t prev_index, uint64_t prev_
     }
 }
 
-/* Split the entries so that a configuration change is always the first of its run. The core takes the index of the
+/* Split the entries so that a configuration change is always the first of its run. libraft takes the index of the
  * first new entry for that of the change, and otherwise could not roll the change back. */
 static void append_all(struct replica *r, const struct replica_peer *peer, const struct message *m,
                        const struct message_entry *entries, unsigned n)
@@ -110,7 +110,7 @@ static void append_all(struct replica *r, const struct replica_peer *peer, const
     } while (at < n && !r->dead);
 }
 
-/* Refuse an AppendEntries of an old term. The core would leave last_log_index unset in its answer. With a previous
+/* Refuse an AppendEntries of an old term. libraft would leave last_log_index unset in its answer. With a previous
  * index of 0 that reads as a success, and the leader of the current term could believe it. */
 static void refuse(struct replica *r, const struct replica_peer *peer, const struct message *m)
 {
@@ -126,8 +126,8 @@ static void refuse(struct replica *r, const struct replica_peer *peer, const str
     (void)replica_send(r, peer->id, &out);
 }
 
-/* Entries up to the snapshot are the same in every leader's log. The message may begin before what the core here still
- * holds, which the core takes for a gap, or for a log that has to be overwritten. Then let it begin behind the snapshot
+/* Entries up to the snapshot are the same in every leader's log. The message may begin before what libraft here still
+ * holds, which libraft takes for a gap, or for a log that has to be overwritten. Then let it begin after the snapshot
  * instead. Gives how many of its entries that leaves out. */
 static unsigned skip_compacted(const struct replica *r, struct message *m)
 {
@@ -145,7 +145,7 @@ static unsigned skip_compacted(const struct replica *r, struct message *m)
     return n;
 }
 
-/* May this configuration go into the log here? Says why not. */
+/* True if this configuration may be appended to the local log. Otherwise it reports why not. */
 static bool check_change(struct replica *r, const struct replica_peer *peer, const struct message_entry *entry)
 {
     struct configuration_settings settings = {0};
@@ -182,7 +182,7 @@ static bool check_entry(struct replica *r, const struct replica_peer *peer, cons
     return true;
 }
 
-/* How many of these entries may go into the log here? If the disk is full, or its backlog has filled the memory,
+/* The number of these entries that may be appended here. If the disk is full, or its backlog has filled the memory,
  * none: the message is a heartbeat then, and this node stays a follower that reads and votes. */
 static unsigned acceptable(struct replica *r, const struct replica_peer *peer, const struct message_entry *entries,
                            unsigned n)
@@ -230,7 +230,7 @@ void replica_append_receive(struct replica *r, struct replica_peer *peer, struct
     }
 }
 
-/* To the core it looks as if this node itself had sent an AppendEntries. Its answers go nowhere. */
+/* To libraft it looks as if this node itself had sent an AppendEntries. Its answers go nowhere. */
 static void append_from_self(struct replica *r, const struct replica_peer *self, const struct message *m,
                              const struct message_entry *entries)
 {
@@ -253,7 +253,7 @@ bool replica_append_fetched(struct replica *r, struct log_position prev, const s
                             unsigned n)
 {
     const struct replica_peer self = {.id = r->config.id};
-    /* A leader of the present term may count on entries that are replaced, and never goes back behind those. */
+    /* A leader of the present term may count on entries that are replaced, and never resends them. */
     const uint64_t least = r->core.term + (prev.index < wal_last(r->log.wal));
     const struct message m = {
         .term = entries[0].term > least ? entries[0].term : least,
@@ -266,7 +266,7 @@ bool replica_append_fetched(struct replica *r, struct log_position prev, const s
     return !r->dead;
 }
 
-/* For PLANT_LEARNER_COUNTS: the core takes learners for voters. */
+/* For PLANT_LEARNER_COUNTS: libraft takes learners for voters. */
 static void learners_vote(struct replica *r, bool on)
 {
     struct raft_configuration *conf = &core_raft(r)->configuration;
@@ -279,8 +279,8 @@ static void learners_vote(struct replica *r, bool on)
     }
 }
 
-/* The peer has restarted without entries that it had confirmed: its disk has lost them. The core never goes back behind
- * a confirmation. So only a leader of a later term can send them again. */
+/* The peer has restarted without entries that it had confirmed: its disk has lost them. libraft never resends confirmed
+ * entries. So only a leader of a later term can send them again. */
 static void lead_anew(struct replica *r, const struct replica_peer *peer, uint64_t last, uint64_t match)
 {
     replica_print(
@@ -305,7 +305,7 @@ void replica_append_result_receive(struct replica *r, struct replica_peer *peer,
     const bool leads = r->core.role == CORE_LEADER && m->term == r->core.term;
     const bool is_below = leads && replica_core_match(r, peer->id, &match) && result->last_index < match;
     if (is_below && result->rejected > 0) {
-        /* Usually the peer has confirmed more since it sent this rejection. The core would step its progress back below
+        /* Usually the peer has confirmed more since it sent this rejection. libraft would step its progress back below
          * the match index, and never recover. */
         if (!replica_replicate_has_confirmed(peer) && peer->renewed_term != r->core.term) {
             lead_anew(r, peer, result->last_index, match);

@@ -88,7 +88,7 @@ static struct message vote_result(const struct replica *r, const struct raft_req
                                         .features = result->features,
                                         .capacity = result->capacity}};
 
-    /* If the core refuses a pre-vote, it names the term of the request. If this node's term is later, the candidate
+    /* If libraft refuses a pre-vote, it names the term of the request. If this node's term is later, the candidate
      * has to learn it: the candidate may have the better log, and then it must lead. */
     if (!result->vote_granted && !PLANT(PLANT_PRE_VOTE_TERM)) {
         m.term = r->core.term;

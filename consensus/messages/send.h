@@ -1,4 +1,4 @@
-/* Sends frames to peers (message.h), and turns the core's messages into frames. */
+/* Sends frames to peers (message.h), and turns libraft's messages into frames. */
 #ifndef LOCKSTEP_CONSENSUS_MESSAGES_SEND_H
 #define LOCKSTEP_CONSENSUS_MESSAGES_SEND_H
 
@@ -18,12 +18,12 @@ struct replica_send {
 
 /* Send to the server `to`. False: dropped, since the link is down or its queue is full. */
 bool replica_send(struct replica *r, uint64_t to, const struct message *message);
-/* ... followed by the message's data, which is padded. */
+/* Like replica_send, and append the message's data, with padding. */
 bool replica_send_data(struct replica *r, uint64_t to, const struct message *message, const void *data, uint32_t len);
-/* ... followed by the entries of an APPEND or ENTRIES. */
+/* Like replica_send, and append the entries of an APPEND or ENTRIES. */
 bool replica_send_entries(struct replica *r, uint64_t to, const struct message *message,
                           const struct message_entry *entries);
-/* Send a message of the core's. Entries go through replicate.h, snapshots through snapshot/ship.h. */
+/* Send a message of libraft's. Entries go through replicate.h, snapshots through snapshot/ship.h. */
 void replica_send_core(struct replica *r, const struct raft_message *message);
 
 #endif

@@ -6,7 +6,7 @@
 
 #include "consensus/replica/internal.h"
 
-/* After so many repairs in a row, a start repairs only if the last one is this old. */
+/* After this many repairs in a row, a start repairs only if the last one is this old. */
 #define ENDLESS_REPAIRS 16u
 #define ENDLESS_S 3600u
 

@@ -12,10 +12,10 @@
 
 enum replica_repair_state {
     REPAIR_NONE,
-    REPAIR_HEALING,  /* it writes its files anew from memory, and serves as usual */
-    REPAIR_FETCHING, /* it has a vote floor, and gets entries from a leader, a peer or its own damaged files */
-    REPAIR_WAITING,  /* ... but there is no leader, and no node that answers has the next entry */
-    REPAIR_STUCK     /* ... and all members answer: no intact copy is left, or nobody can tell what was lost */
+    REPAIR_HEALING,  /* the replica rewrites its files from memory, and serves as usual */
+    REPAIR_FETCHING, /* the replica has a vote floor, and gets entries from a leader, a peer or its damaged files */
+    REPAIR_WAITING,  /* like FETCHING, but there is no leader, and no reachable node has the next entry */
+    REPAIR_STUCK     /* like WAITING, but all members respond: no intact copy is left, or the loss is unknown */
 };
 
 struct replica_damage_info {
@@ -35,10 +35,11 @@ struct replica_damage_info {
     uint64_t scrub_age_us;        /* since the last pass ended; UINT64_MAX: none has */
 };
 void replica_damage_info(const struct replica *replica, struct replica_damage_info *info);
-/* True while it has a vote floor. It has had data, however empty it looks, and may not know the present members. */
+/* True while the replica has a vote floor. It has had data, however empty it looks, and may not know the present
+ * members. */
 bool replica_is_repairing(const struct replica *replica);
-/* The members that its damaged files name last. They may have what it lacks, so its owner links to them. Gives their
- * number, 0 without a vote floor. Valid until the next step. */
+/* The members last named in the damaged files. They may have the missing entries, so the owner connects to them. Gives
+ * their number, 0 without a vote floor. Valid until the next step. */
 unsigned replica_repair_servers(const struct replica *replica, const struct replica_server **servers);
 
 /* Inside consensus/. */
@@ -53,7 +54,7 @@ struct replica_damage {
 void replica_damage_found(struct replica *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* A repair begins: count it in r->votes.state, which the caller saves. */
 void replica_damage_count_repair(struct replica *r);
-/* Have there been so many repairs lately that another one would only go on with a loop? */
+/* True if there have been so many recent repairs that another one would only continue a loop. */
 bool replica_damage_is_endless(const struct replica *r);
 
 #endif

@@ -8,11 +8,11 @@
 #include "consensus/repair/exchange_peer.h"
 #include "consensus/replica/internal.h"
 
-/* An inventory counts for so many election timeouts. A new one is sent twice in each. */
+/* An inventory counts for this many election timeouts. A new one is sent twice in each. */
 #define FRESH_TIMEOUTS 3u
-/* An election takes less than so many. */
+/* An election takes fewer election timeouts than this. */
 #define ELECTION_TIMEOUTS 3u
-/* Without progress for so many, a node says that it waits. */
+/* Without progress for this many, a node says that it waits. */
 #define WAITING_TIMEOUTS 6u
 /* No entries are fetched while so much waits for the disk. */
 #define PENDING_BYTES_MAX (8u << 20)
@@ -200,7 +200,7 @@ void replica_exchange_started(struct replica *r)
     }
 }
 
-/* NULL: there is no place, or no memory. */
+/* The inventory of peer `id`. NULL: no slot is free, or out of memory. */
 static struct inventory *peer_of(struct replica *r, uint64_t id)
 {
     struct inventory **place = NULL;

@@ -16,25 +16,25 @@ struct inventory;
 struct replica_exchange {
     /* private */
     struct env_timer timer;
-    struct inventory *peers[REPLICA_SERVERS_MAX]; /* exchange_peer.h; NULL: a free place */
-    uint64_t floor_heard_us;                      /* of another node; 0: not lately */
+    struct inventory *peers[REPLICA_SERVERS_MAX]; /* exchange_peer.h; NULL: a free slot */
+    uint64_t floor_heard_us;                      /* when another node last reported a vote floor; 0: not recently */
     uint64_t announce_us;                         /* the next inventory is sent then */
     uint64_t asked_until_us;                      /* entries were asked for, and may arrive until then */
     uint64_t progress_us;                         /* the last time that there was a leader, or a way forward */
-    unsigned turn;                                /* among the nodes that have the same entry */
-    bool has_told;                                /* the log says that this node waits */
+    unsigned turn;                                /* round-robin counter over the nodes that have the same entry */
+    bool has_told;                                /* the wait has been logged */
 };
 
 bool replica_exchange_init(struct replica *r); /* false: out of memory */
 void replica_exchange_fini(struct replica *r);
-/* The core has started. */
+/* libraft has started. */
 void replica_exchange_started(struct replica *r);
 /* An INVENTORY, an ENTRIES_ASK or ENTRIES. */
 void replica_exchange_receive(struct replica *r, uint64_t from, const struct message *m,
                               const struct message_entry *entries);
-/* There is no leader, and some node has a floor. Then a snapshot may come from any peer. */
+/* True if there is no leader and some node has a vote floor. Then a snapshot may come from any peer. */
 bool replica_exchange_is_on(const struct replica *r);
-/* Of a node with a floor. */
+/* Report the repair state of a node that has a vote floor. */
 void replica_exchange_info(const struct replica *r, struct replica_damage_info *info);
 
 #endif

@@ -8,8 +8,8 @@
 /* The first level whose nodes understand these messages. */
 #define EXCHANGE_FEATURE_LEVEL 11u
 
-/* Of the log and of the salvage. If there are too many, the salvage has the entries that are most likely to be missing
- * elsewhere. */
+/* The ranges in the log and the salvage. If there are too many, the salvage has the entries that are most likely to be
+ * missing elsewhere. */
 static size_t own_ranges(const struct replica *r, struct log_range ranges[REPAIR_RANGES_MAX])
 {
     const struct wal *wal = r->log.wal;

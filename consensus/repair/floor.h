@@ -1,6 +1,6 @@
 /* The vote floor: a log position that is at least as high as anything that this node may have acknowledged before its
- * log was damaged. It is stored with term and vote. While it stands, the node votes as if its log ended there, does not
- * stand for election, and holds no read grant. It ends when the durable log reaches it.
+ * log was damaged. It is stored with term and vote. While it is set, the node votes as if its log ended there, does not
+ * campaign, and holds no read grant. It ends when the durable log reaches it.
  *
  * Raft uses a voter's log only to compare it with a candidate's, and the floor makes that comparison at least as strict
  * as before the damage. So every leader still has every committed entry (docs/internals/REPAIR.md).
@@ -17,7 +17,7 @@ struct replica_floor {
     struct wal_salvage *salvage;                        /* NULL without a floor */
     struct replica_server servers[REPLICA_SERVERS_MAX]; /* of the newest configuration in the salvage */
     unsigned n_servers;
-    bool is_copying; /* salvaged entries go into the new log; the core starts afterwards */
+    bool is_copying; /* salvaged entries go into the new log; libraft starts afterwards */
 };
 
 /* floor_open.c */

@@ -3,9 +3,9 @@
  * 1. It works out the floor from what is left, and stores it. Older versions now refuse the directory.
  * 2. It renames all segments, and stores that this is done.
  * 3. It opens a new log after the newest good snapshot, and copies the salvaged entries that continue it.
- * 4. If the log reaches the floor by then, the repair has needed no peer. Otherwise the core starts with the floor.
+ * 4. If the log reaches the floor by then, the repair has needed no peer. Otherwise libraft starts with the floor.
  *
- * After a crash the next start goes on with the step that was interrupted. */
+ * After a crash the next start continues with the step that was interrupted. */
 #include <stdio.h>
 
 #include "consensus/repair/plan.h"
@@ -14,7 +14,7 @@
 #include "consensus/wal/damage/checkpoint.h"
 #include "consensus/wal/damage/evidence.h"
 
-/* So much is copied before the node waits for the disk. */
+/* Bytes that are copied before the node waits for the disk. */
 #define COPY_BYTES (8u << 20)
 #define COPY_FAILURES_MAX 3u
 

@@ -80,7 +80,7 @@ void replica_heal_started(struct replica *r)
     }
 }
 
-/* Would a snapshot that is taken now replace all damaged files? */
+/* True if a snapshot taken now would replace all damaged files. */
 static bool has_applied(const struct replica *r, uint64_t needed)
 {
     const struct snapshot_info *newest = snapshot_dir_at(r->snapshots.dir, 0);

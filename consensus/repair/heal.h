@@ -1,4 +1,4 @@
-/* A running node whose log or newest snapshot is damaged still has the data in memory, and writes it anew:
+/* A running node whose log or newest snapshot is damaged still has the data in memory, and writes it again:
  *
  *   WAITING   until it has applied all entries of the damaged segments; new entries go into another segment
  *   TAKING    a snapshot
@@ -28,10 +28,10 @@ struct replica_heal {
 void replica_heal_entry(struct replica *r, uint64_t index);
 /* A segment of the log is damaged; `what` says how. */
 void replica_heal_segment(struct replica *r, uint32_t generation, const char *what);
-/* The same for a snapshot. Marks it as bad. */
+/* A snapshot is damaged; `what` says how. Marks the file as bad. */
 void replica_heal_snapshot(struct replica *r, struct log_position file, const char *what);
 bool replica_is_healing(const struct replica *r);
-/* The core starts. A damaged snapshot that the start has passed over is replaced, too. */
+/* libraft starts. A damaged snapshot that the start has passed over is replaced, too. */
 void replica_heal_started(struct replica *r);
 void replica_heal_turn_end(struct replica *r, uint64_t now_us);
 void replica_heal_fini(struct replica *r);

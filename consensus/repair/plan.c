@@ -6,8 +6,8 @@
 /* The entries of one term with which an obtainable log can end. */
 struct reach {
     struct log_range range;
-    uint64_t own_last;        /* of these, the own log has those up to here ... */
-    bool is_own;              /* ... if it has any */
+    uint64_t own_last;        /* if `is_own`: the last of these entries that is in this node's log */
+    bool is_own;              /* this node's log has some of these entries */
     const struct reach *prev; /* otherwise: the term that this one follows */
 };
 

@@ -12,7 +12,7 @@
 #define REPAIR_RANGES_MAX MESSAGE_RANGES_MAX
 
 /* A node's own log: one range for each term, ascending. The first entry is committed, so it stays. With `n` 0, or if
- * the first range has term 0, the log may begin anew. */
+ * the first range has term 0, the log may begin again. */
 struct repair_log {
     const struct log_range *ranges;
     size_t n;
@@ -25,7 +25,7 @@ struct repair_source {
 };
 
 struct repair_step {
-    struct log_position target; /* the end of that log */
+    struct log_position target; /* the end of the most up-to-date log */
     struct log_range wanted;    /* follows an entry of the own log, whose term is `prev_term`, also if it is the same */
 };
 
@@ -36,7 +36,7 @@ struct repair_log repair_log_of(const struct wal *wal, uint64_t from, uint64_t t
 /* False: no more up-to-date log can be had, or memory is short; `step` is unchanged. */
 bool repair_next_step(const struct repair_log *own, const struct repair_source *sources, size_t n_sources,
                       struct repair_step *step);
-/* Does this source have the first entry of `wanted`? */
+/* True if this source has the first entry of `wanted`. */
 bool repair_source_has(const struct repair_source *source, const struct log_range *wanted);
 
 #endif

@@ -6,10 +6,10 @@
 #include "consensus/replica/internal.h"
 #include "consensus/wal/damage/checkpoint.h"
 
-/* The pause after a pass is so many times as long as the pass, and at least so many election timeouts. */
+/* The pause after a pass is this many times as long as the pass, and at least this many election timeouts. */
 #define PAUSE_TIMES 10u
 #define PAUSE_TIMEOUTS 30u
-/* A read may fail once, or meet a write. What is wrong so many times in a row is damaged. */
+/* A read may fail once, or meet a write. What is wrong this many times in a row is damaged. */
 #define TRIES_MAX 3u
 #define STEP_US_MIN 1000u
 
@@ -18,7 +18,7 @@ static void wait_for(struct replica *r, uint64_t us)
     r->env->ops->timer_set(r->env, &r->scrub.timer, replica_now_us(r) + us);
 }
 
-/* Go on when reading `bytes` is paid for. */
+/* Schedule the next read for when the scrub rate allows it, after a read of `bytes`. */
 static void pace(struct replica *r, uint64_t bytes)
 {
     const uint64_t rate = r->config.snapshots.scrub_rate, us = rate != 0 ? bytes * 1000000 / rate : 0;
@@ -123,7 +123,7 @@ static void read_cb(void *ctx, enum env_status status, const uint8_t *bytes)
 
 /* --- Snapshots ---------------------------------------------------------------------------------------------------- */
 
-/* The newest good one before `index`. */
+/* The newest good snapshot before `index`. */
 static const struct snapshot_info *snapshot_before(const struct replica *r, uint64_t index)
 {
     const struct snapshot_info *info = NULL;

@@ -16,7 +16,7 @@ struct replica_scrub {
     enum scrub_stage stage;
     struct probe *probe; /* during a pass */
     unsigned tries;      /* of the read that is under way */
-    uint64_t seq;        /* what the small file that is being read had when the read began */
+    uint64_t seq;        /* sequence number of the state or checkpoint file when its read began */
     unsigned checkpoint;
     struct wal_span span;
     struct snapshot_check snapshot;
@@ -26,7 +26,7 @@ struct replica_scrub {
 
 bool replica_scrub_init(struct replica *r); /* false: out of memory */
 void replica_scrub_fini(struct replica *r);
-/* The core has started. */
+/* libraft has started. */
 void replica_scrub_started(struct replica *r);
 void replica_scrub_info(const struct replica *r, struct replica_damage_info *info);
 /* The number of the pass that is under way, from 1. 0: none is. */

@@ -71,7 +71,7 @@ uint64_t snapshot_check_allow(struct snapshot_check *check, uint64_t bytes)
     if (check->reader == NULL) {
         return 0;
     }
-    /* What it has not used yet is not saved up. What it has read ahead has to be made up for. */
+    /* The reader can't save up unused allowance, and what it has read ahead counts against the next one. */
     const uint64_t position = snapshot_reader_position(check->reader), before = check->allowed;
     const uint64_t from = before < position ? before : position;
     check->allowed = bytes < UINT64_MAX - from ? from + bytes : UINT64_MAX;

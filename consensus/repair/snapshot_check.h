@@ -12,7 +12,7 @@ enum snapshot_check_state {
     SNAPSHOT_CHECK_RUNNING,
     SNAPSHOT_CHECK_GOOD,
     SNAPSHOT_CHECK_DAMAGED,
-    SNAPSHOT_CHECK_FAILED /* it says nothing of the file: memory was short, for example */
+    SNAPSHOT_CHECK_FAILED /* the check could not be completed, for example for lack of memory */
 };
 
 struct snapshot_check {

@@ -1,4 +1,4 @@
-/* Drives the consensus core through its step API.
+/* Drives libraft through its step API.
  *
  * This file must keep the following rules when it calls `raft_step`. The packaged library is compiled without
  * assertions, so breaking a rule corrupts data silently.
@@ -9,29 +9,29 @@
  *    other (wal/slots.c).
  * 2. RAFT_PERSISTED names index and term of an entry that is on disk and still in the log. The WAL reports the highest
  *    such entry (wal/wal.h). log.c checks the term again, and never reports an index twice.
- * 3. Configuration entries. A received AppendEntries is given to the core in parts, so that each RAFT_CHANGE is the
+ * 3. Configuration entries. A received AppendEntries is given to libraft in parts, so that each RAFT_CHANGE is the
  *    first entry of its part (receive_append.c). RAFT_CONFIGURATION is sent when a change commits (apply.c). A server
- *    can't stand for election if its newest configuration gives it no vote. Suppose that only the demoted voter has
- *    the entry that demotes it. Then it can't stand, and it refuses its vote to the others, whose logs lack the
+ *    can't campaign if its newest configuration gives it no vote. Suppose that only the demoted voter has
+ *    the entry that demotes it. Then it can't campaign, and it refuses its vote to the others, whose logs lack the
  *    entry: nobody could be elected. So that voter gets the entry only after it is committed (replicate.c).
  * 4. Sole voter. If this node is the only voter in its newest configuration, it durably raises its term by one and
  *    votes for itself before RAFT_START. So a crash can't lead to two logs of one term. It does the same before
  * RAFT_TIMEOUT as a follower. A node with a vote floor does neither: its configuration may be outdated.
  * 5. Barrier. If an update makes this node leader and no entry of its term is in the log, replica_settle() submits
  *    RAFT_BARRIER. Nothing is proposed or confirmed before an entry of this term is applied.
- * 6. Votes. Pre-vote is on, and the env seeds the core's random numbers. Vote results are dropped unless this node is a
+ * 6. Votes. Pre-vote is on, and the env seeds libraft's random numbers. Vote results are dropped unless this node is a
  *    candidate. The refusal of a pre-vote names the voter's term (election_vote.c, send.c).
- * 7. Capacity. The capacity check of the core is off (threshold 0). replica_propose() itself refuses client writes when
+ * 7. Capacity. The capacity check of libraft is off (threshold 0). replica_propose() itself refuses client writes when
  *    free disk space is below the reserve.
  * 8. Messages. Entries are filled in when they are sent (replicate.c). The clock is read again before the time is
  *    compared with raft_timeout().
  * 9. Taking a snapshot. RAFT_SNAPSHOT is reported when the snapshot file is durable and the log is persisted up to its
  *    index. It carries the configuration at that index. Only then may the log before that index be dropped
  *    (snapshot/compaction.c).
- * 10. Starting from a snapshot. The core gets the snapshot's configuration, and a log that begins at most one entry
+ * 10. Starting from a snapshot. libraft gets the snapshot's configuration, and a log that begins at most one entry
  *     after the snapshot (start.c).
  * 11. Installing a snapshot. RAFT_INSTALL_SNAPSHOT is sent only when the file is complete, verified and synced, and its
- *     content is loaded. RAFT_PERSISTED_SNAPSHOT follows before any other event (snapshot/install.c).
+ *     dataset is loaded. RAFT_PERSISTED_SNAPSHOT follows before any other event (snapshot/install.c).
  * 12. RAFT_TRANSFER is sent when the successor has confirmed the last entry (transfer.c).
  * 13. raft_step is never called from inside the handling of another step. replica_settle() loops instead. */
 #include <assert.h>
@@ -48,7 +48,7 @@ static_assert((int)CORE_FOLLOWER == (int)RAFT_FOLLOWER, "roles are the core's");
 static_assert((int)CORE_CANDIDATE == (int)RAFT_CANDIDATE, "roles are the core's");
 static_assert((int)CORE_LEADER == (int)RAFT_LEADER, "roles are the core's");
 
-/* The core bounds what is in flight to a follower by the number of entries, which would be far too few for a follower
+/* libraft bounds what is in flight to a follower by the number of entries, which would be far too few for a follower
  * in another region. replicate.c bounds it by bytes instead. */
 #define ENTRIES_IN_FLIGHT (1u << 30)
 
@@ -80,13 +80,13 @@ void replica_core_set_timeouts(struct replica *r)
     struct raft *raft = core_raft(r);
     const unsigned timeout_ms = r->timeouts.promise_ms;
     if (timeout_ms != raft->election_timeout) {
-        /* A follower also waits anew, between T and 2T from when it heard its leader: the leader may count on that. */
+        /* A follower also waits again, between T and 2T from when it heard its leader: the leader may count on that. */
         raft_set_election_timeout(raft, timeout_ms);
     }
     raft_set_heartbeat_timeout(raft, r->timeouts.heartbeat_ms);
-    /* Suppose the core waits for a follower to install one snapshot, and another one is taken. Until this timeout the
-     * core then ignores what the follower says. Afterwards it asks for a snapshot again, and snapshot/ship.c does not
-     * send twice what it has sent. */
+    /* Suppose libraft waits for a follower to install one snapshot, and another one is taken. Until this timeout
+     * libraft then ignores what the follower says. Afterwards it asks for a snapshot again, and snapshot/ship.c does
+     * not send twice what it has sent. */
     raft_set_install_snapshot_timeout(raft, timeout_ms);
 }
 
@@ -107,7 +107,7 @@ static bool handle_entries(struct replica *r, const struct raft_update *update, 
 
     assert(index > 0);
     if (update->entries.batch == &core_raft(r)->barrier) {
-        source = CORE_FROM_CALLER; /* the core's own entry, allocated for this driver, whatever event made this node
+        source = CORE_FROM_CALLER; /* libraft's own entry, allocated for this driver, whatever event made this node
                                     * leader */
     }
     if (index <= wal_last(r->log.wal)) {
@@ -141,7 +141,7 @@ static bool handle_update(struct replica *r, const struct raft_update *update, e
 {
     struct core_private *core = core_private(r);
 
-    /* First of all: the caller that passed in entries must learn that the core has kept them, even if everything else
+    /* First of all: the caller that passed in entries must learn that libraft has kept them, even if everything else
      * fails. */
     core->updates_with_entries += (update->flags & RAFT_UPDATE_ENTRIES) != 0;
     if (update->flags & (RAFT_UPDATE_CURRENT_TERM | RAFT_UPDATE_VOTED_FOR)) {
@@ -175,7 +175,7 @@ static bool is_from_leader(const struct replica *r, const struct raft_event *eve
                          (m->type == RAFT_INSTALL_SNAPSHOT && m->install_snapshot.term == core_raft(r)->current_term));
 }
 
-/* Keep what other parts may see of the core. In a new term, the core of a follower still names the leader of the term
+/* Keep what other parts may see of libraft. In a new term, libraft of a follower still names the leader of the term
  * before, until the new leader is heard. It names this node itself after entries or a snapshot came without a leader.
  */
 static void note_state(struct replica *r, const struct raft_event *event)

@@ -1,10 +1,10 @@
-/* Events for the consensus core that any part of the replica may send, in terms that need no raft.h. */
+/* Events for libraft that any part of the replica may send, in terms that need no raft.h. */
 #include "consensus/replica/core_step.h"
 #include "consensus/snapshot/file/snapshot.h"
 
 enum core_submit replica_core_submit(struct replica *r, enum wal_entry_type type, void *data, size_t len)
 {
-    /* The core only tests `batch` for NULL, and never frees a submitted one. */
+    /* libraft only tests `batch` for NULL, and never frees a submitted one. */
     struct raft_entry entry = {
         .term = r->core.term, .type = (enum raft_entry_type)type, .buf = {data, len}, .batch = data};
     struct raft_event event = {.type = RAFT_SUBMIT, .submit = {.entries = &entry, .n = 1}};
@@ -41,7 +41,7 @@ static bool decode(struct replica *r, const void *data, size_t len, struct raft_
     return true;
 }
 
-/* Send an event that the core has no reason to refuse. */
+/* Send an event that libraft has no reason to refuse. */
 static bool step_surely(struct replica *r, struct raft_event *event, const char *refused)
 {
     if (replica_step(r, event, CORE_FROM_CALLER) != 0 && !r->dead) {
@@ -74,7 +74,7 @@ bool replica_core_snapshot(struct replica *r, uint64_t index, uint64_t term, con
 bool replica_core_install(struct replica *r, const struct snapshot_meta *meta)
 {
     struct core_private *core = core_private(r);
-    /* The leader's message, as if it had just arrived. Without a leader, the core's answer goes nowhere. */
+    /* The leader's message, as if it had just arrived. Without a leader, libraft's answer goes nowhere. */
     struct raft_message message = {.type = RAFT_INSTALL_SNAPSHOT,
                                    .server_id = r->core.leader != 0 ? r->core.leader : r->config.id,
                                    .server_address =

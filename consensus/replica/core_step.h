@@ -1,4 +1,4 @@
-/* For the files that build events for the consensus core, or read its messages. Only this header includes raft.h. */
+/* For the files that build events for libraft, or read its messages. Only this header includes raft.h. */
 #ifndef LOCKSTEP_CONSENSUS_REPLICA_CORE_STEP_H
 #define LOCKSTEP_CONSENSUS_REPLICA_CORE_STEP_H
 
@@ -10,8 +10,8 @@ struct core_private {
     struct raft raft;
     struct raft_entry entries[MESSAGE_ENTRIES_MAX]; /* scratch: those of one AppendEntries */
     uint64_t updates_with_entries;                  /* tells whether a step kept the entries it was given */
-    uint64_t leader_term;                           /* in which the core's current leader was heard */
-    /* The core's answer to RAFT_INSTALL_SNAPSHOT. */
+    uint64_t leader_term;                           /* term of the last contact with libraft's current leader */
+    /* libraft's answer to RAFT_INSTALL_SNAPSHOT. */
     bool install_accepted;
     struct raft_snapshot_metadata install;
 };
@@ -32,7 +32,7 @@ enum core_source {
     CORE_FROM_CALLER /* malloc'd: take it */
 };
 
-/* Hand one event to the core, and carry out the update that it answers with. Gives the core's result, 0: success. The
+/* Hand one event to libraft, and carry out the update that it answers with. Gives libraft's result, 0: success. The
  * node may have stopped meanwhile: look at r->dead. */
 int replica_step(struct replica *r, struct raft_event *event, enum core_source source);
 

@@ -1,4 +1,4 @@
-/* What the owner may ask a replica. Parts with many figures fill them in themselves. */
+/* The owner's queries about a replica. Modules with many metrics fill them in themselves. */
 #include "consensus/replica/internal.h"
 
 uint64_t replica_term(const struct replica *r)

@@ -56,12 +56,12 @@
 struct replica {
     struct env *env;
     struct replica_config config;
-    bool started;       /* the log is open, and the core runs */
-    bool start_is_held; /* the core would lead at once, and may not found the group yet (members/founding.h) */
+    bool started;       /* the log is open, and libraft runs */
+    bool start_is_held; /* libraft would lead at once, but may not bootstrap yet (members/founding.h) */
     bool dead;          /* stopped for good, by an error or by replica_close */
     bool settling, settle_again;
 
-    /* consensus/replica/: what drives the core */
+    /* the modules that drive libraft */
     struct replica_core core;
     struct replica_votes votes;
     struct replica_log log;
@@ -105,7 +105,7 @@ struct replica {
     struct replica_fetch fetch;
     struct replica_install install;
 
-    /* consensus/integrity/: equal contents */
+    /* consensus/integrity/: equal datasets */
     struct replica_digests digests;
     struct replica_verdicts verdicts;
     struct replica_quarantine quarantine;
@@ -123,13 +123,13 @@ struct replica {
 #define REPLICA_ADVICE_NEW_ID                                                                                          \
     "Remove this node from the cluster, and let it join under a fresh id with an empty directory"
 
-/* After any event: do all that has become possible, then tell the owner. May be called from anywhere; inside another
- * call of it, it only asks for one more round. */
+/* Call after any event: advances all modules as far as possible, then notifies the owner. May be called from anywhere;
+ * a nested call only requests one more round. */
 void replica_settle(struct replica *r);
 /* Stop this node: what is in memory or on disk can't be trusted, or is not known. The caller must unwind. */
 void replica_fail_stop(struct replica *r, enum env_cause cause, const char *what, const char *advice);
 void replica_fail_no_memory(struct replica *r);
-/* The same, because what is on disk can't be used. `status` says why. */
+/* Stop this node because what is on disk can't be used. `status` says why. */
 void replica_fail_start(struct replica *r, enum replica_status status, const char *what);
 /* One line for the log of this node. Levels: env.h. */
 void replica_print(struct replica *r, int level, const char *format, ...) __attribute__((format(printf, 3, 4)));

@@ -1,5 +1,5 @@
 /* Opening and closing a replica: the data directory is checked, the newest snapshot loaded (snapshot/restore.c), the
- * log recovered, and the core started. */
+ * log recovered, and libraft started. */
 #include "consensus/replica/open.h"
 
 #include <stdarg.h>
@@ -76,7 +76,7 @@ static void close_timers(struct replica *r, size_t n)
     }
 }
 
-/* All timers, or none. */
+/* Initialise all timers, or none on failure. */
 static bool open_timers(struct replica *r)
 {
     for (size_t i = 0; i < TIMED_PARTS; i++) {

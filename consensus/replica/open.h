@@ -6,14 +6,15 @@
 
 /* Fill in defaults and check every bound. */
 enum replica_status replica_config_check(struct replica_config *config, const char **error);
-/* The second half of opening, once the newest snapshot is loaded, or there is none: open the log and start the core. */
+/* The second half of opening, once the newest snapshot is loaded, or there is none: open the log and start libraft. */
 enum replica_status replica_open_log(struct replica *r, const char **error);
-/* The last part of that. If a damaged log was set aside, it waits until the new one has what can be copied. */
+/* The last stage of replica_open_log. If a damaged log was set aside, this waits until the salvaged entries are
+ * copied. */
 enum replica_status replica_open_core(struct replica *r, const char **error);
 /* Set the error text, which is valid until the next call, and give `status`. */
 enum replica_status replica_open_fail(const char **error, enum replica_status status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* The same for REPLICA_NO_MEMORY, wherever it is noticed: one text, which names the ways out. */
+/* Like replica_open_fail for REPLICA_NO_MEMORY, with one text that names the remedies. */
 enum replica_status replica_open_no_memory(const char **error);
 
 /* What to do when the data needs more memory than the process may use. */

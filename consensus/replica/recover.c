@@ -1,4 +1,4 @@
-/* What the log and the newest snapshot say at a start, before the core sees them. */
+/* What the log and the newest snapshot say at a start, before libraft sees them. */
 #include <stdlib.h>
 
 #include "consensus/replica/internal.h"
@@ -58,7 +58,7 @@ static void note_settings(struct replica *r, const struct configuration_entry *c
     }
 }
 
-/* If the newest change is cut off again, the settings are those of the one before it. */
+/* If the newest change is truncated, the settings are those of the one before it. */
 static void note_settings_before(struct replica *r, uint64_t newest)
 {
     const struct configuration_entry *snapshots = &r->snapshots.configuration;

@@ -1,4 +1,4 @@
-/* After each event replica_settle() does all that has become possible, until nothing is left to do. */
+/* The replica's main loop: after each event, replica_settle() advances all modules until none can make progress. */
 #include "consensus/replica.h"
 
 #include <stdarg.h>
@@ -71,7 +71,7 @@ static void send_off(struct replica *r)
     }
 }
 
-/* One round. Any part may stop this node. */
+/* Advance each module once. Any of them may stop this node. */
 static void settle_once(struct replica *r)
 {
     if (!r->dead) {
@@ -154,7 +154,7 @@ void replica_turn_end(struct replica *r)
         return;
     }
     replica_replay_turn_end(r);
-    if (replica_apply_is_due(r)) { /* the state machine had enough for one turn */
+    if (replica_apply_is_due(r)) { /* the state machine had used up its budget for the iteration */
         replica_settle(r);
     }
     if (r->dead) {

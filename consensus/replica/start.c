@@ -51,7 +51,7 @@ enum replica_status replica_bootstrap(struct replica *r, const char **error)
     return status;
 }
 
-/* The log at a start. The core looks at terms and types, and decodes configurations; other entries have no data. */
+/* The log at a start. libraft looks at terms and types, and decodes configurations; other entries have no data. */
 struct log_entries {
     uint64_t first, n;
     struct raft_entry *entries;
@@ -93,8 +93,8 @@ static enum wal_status entries_load(const struct replica *r, struct log_entries 
     return WAL_OK;
 }
 
-/* Rule 4 of core.c: is this node the only voter of the newest configuration, in the log or, if none is there, in the
- * snapshot? `*had_others`: there may have been a server besides this one. */
+/* Rule 4 of core.c: true if this node is the only voter of the newest configuration, in the log or, if none is there,
+ * in the snapshot. `*had_others`: there may have been a server besides this one. */
 static bool is_sole_voter(const struct replica *r, const struct log_entries *log, bool *had_others)
 {
     struct raft_buffer buf = {(void *)(uintptr_t)r->snapshots.configuration.data, r->snapshots.configuration.len};
@@ -120,7 +120,7 @@ static bool is_sole_voter(const struct replica *r, const struct log_entries *log
     return self && voters == 1;
 }
 
-/* The snapshot that the log goes on from. RAFT_START takes it. False: out of memory. */
+/* The snapshot that the log continues from. RAFT_START takes it. False: out of memory. */
 static bool snapshot_metadata(const struct replica *r, struct raft_snapshot_metadata *metadata)
 {
     const struct configuration_entry *c = &r->snapshots.configuration;

@@ -4,7 +4,7 @@
 
 #include "consensus/replica/internal.h"
 
-/* What an entry takes in the log beside its data. */
+/* The log's overhead per entry. */
 #define ENTRY_BYTES 48u
 /* Points are at least this far apart. */
 #define POINT_BYTES_MIN 4096u
@@ -63,7 +63,7 @@ static uint64_t covered_by(const struct replica *r, uint64_t index, uint64_t byt
     return index;
 }
 
-/* Look through the log up to the newest snapshot. */
+/* Scan the log up to the newest snapshot. */
 static void recount(struct replica *r)
 {
     struct replica_compaction *c = &r->compaction;
@@ -78,7 +78,7 @@ static void recount(struct replica *r)
     c->covered = covered_by(r, newest, c->bytes);
 }
 
-/* Is there room for log that is only held? */
+/* True if there is space for entries that are kept only because they are pinned. */
 static bool has_room(const struct replica *r)
 {
     struct wal_stats log;
@@ -96,7 +96,7 @@ static uint64_t drop_to(const struct replica *r)
     return index >= c->log_start ? index : c->log_start - 1;
 }
 
-/* Will a follower need what the core would forget if it heard of a newer snapshot? */
+/* True if a follower will need what libraft would forget if a newer snapshot were reported. */
 static bool core_must_wait(const struct replica *r)
 {
     const struct replica_compaction *c = &r->compaction;
@@ -143,10 +143,10 @@ void replica_compaction_drop(struct replica *r, uint64_t index)
         return;
     }
     drop_log(r, index);
-    wal_drop_prefix(r->log.wal, index); /* after a start, the WAL has not heard of what the core never had */
+    wal_drop_prefix(r->log.wal, index); /* after a start, the WAL may still have entries that libraft never had */
 }
 
-/* Drop what a hold, now ended, or an earlier run of this node kept beyond the newest snapshot's tail: the next snapshot
+/* Drop what a pin, now ended, or an earlier run of this node kept beyond the newest snapshot's tail: the next snapshot
  * may never come. The snapshot's last entry stays. */
 void replica_compaction_turn_end(struct replica *r)
 {

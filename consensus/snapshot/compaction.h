@@ -1,13 +1,12 @@
-/* Log compaction: decides which entries stay in the log after a snapshot.
+/* Log compaction (Raft thesis, chapter 5): decides which entries stay in the log after a snapshot.
  *
  * Entries up to the newest snapshot are dropped, except the last `keep_bytes`, which help followers that are behind. If
- * a follower is being sent a snapshot, the entries that it will need after it are held, until the hold ends.
+ * a follower is being sent a snapshot, the entries that it will need after it are pinned.
  *
- * To go on behind a snapshot, the core also needs the term of the snapshot's last entry. If that entry is not in the
- * log, the core knows its term only until it hears of a newer snapshot. So it hears of that one when the hold has
- * ended.
+ * To continue after a snapshot, libraft also needs the term of the snapshot's last entry. If that entry is not in the
+ * log, libraft knows its term only until a newer snapshot is reported. So that report waits until the pin has ended.
  *
- * A hold has no effect while the log takes more than half of the disk space that is there for it, or has more than
+ * A pin has no effect while the log takes more than half of the disk space that is there for it, or has more than
  * HELD_ENTRIES_MAX entries. */
 #ifndef LOCKSTEP_CONSENSUS_SNAPSHOT_COMPACTION_H
 #define LOCKSTEP_CONSENSUS_SNAPSHOT_COMPACTION_H
@@ -20,12 +19,12 @@
 
 struct replica_compaction {
     /* public: changed by compaction.c alone */
-    uint64_t log_start; /* first entry that the core still has; the WAL may have earlier ones */
+    uint64_t log_start; /* first entry that libraft still has; the WAL may have earlier ones */
     uint64_t bytes;     /* of log applied since the start */
     /* private */
-    uint64_t core_index;      /* the newest snapshot that the core has heard of, 0: none */
-    uint64_t bytes_at_newest; /* the same when the newest snapshot was cut */
-    uint64_t hold;            /* no entry above this one is dropped, UINT64_MAX: no hold */
+    uint64_t core_index;      /* the newest snapshot that libraft has heard of, 0: none */
+    uint64_t bytes_at_newest; /* value of `bytes` when the newest snapshot began */
+    uint64_t hold;            /* no entry above this one is dropped, UINT64_MAX: no pin */
     uint64_t covered;         /* the newest snapshot makes entries up to here superfluous */
     struct {
         uint64_t index, bytes;
@@ -38,9 +37,9 @@ void replica_compaction_init(struct replica *r);
 void replica_compaction_started(struct replica *r);
 /* An entry of `len` bytes was applied. */
 void replica_compaction_applied(struct replica *r, size_t len);
-/* Of log, applied since the newest snapshot was cut. */
+/* Bytes of log applied since the newest snapshot began. */
 uint64_t replica_compaction_bytes_since(const struct replica *r);
-/* Can a follower that has everything up to this entry go on with the log? */
+/* True if a follower that has all entries up to `index` can catch up from the log. */
 bool replica_compaction_leads_on(const struct replica *r, uint64_t index);
 /* Drop no entry above `index` until the next call. */
 void replica_compaction_hold(struct replica *r, uint64_t index);
@@ -48,15 +47,15 @@ void replica_compaction_hold(struct replica *r, uint64_t index);
 void replica_compaction_drop(struct replica *r, uint64_t index);
 void replica_compaction_turn_end(struct replica *r);
 
-/* A snapshot was taken that was cut when `log_bytes` had been applied: it is the newest now. Tells the core, and drops
+/* A snapshot was taken that began when `log_bytes` had been applied: it is the newest now. Tells libraft, and drops
  * what it makes superfluous. False: this node has stopped. */
 bool replica_compaction_taken(struct replica *r, const struct replica_snapshot_info *info,
                               const struct configuration_entry *configuration, uint64_t log_bytes);
-/* The content was replaced by that of the newest snapshot. */
+/* The dataset was replaced by that of the newest snapshot. */
 void replica_compaction_loaded(struct replica *r);
-/* The log was reset, and goes on behind `index`. */
+/* The log was reset, and continues after `index`. */
 void replica_compaction_reset(struct replica *r, uint64_t index);
-/* The content was replaced by that of a snapshot that the log goes beyond: tell the core of it, and keep the log.
+/* The dataset was replaced by that of a snapshot that the log goes beyond: tell libraft of it, and keep the log.
  * False: this node has stopped. */
 bool replica_compaction_adopt(struct replica *r, const struct snapshot_meta *meta, uint64_t file_bytes);
 

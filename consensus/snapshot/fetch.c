@@ -2,15 +2,15 @@
  *
  * 1. The leader sends an OFFER (fetch_offer.c).
  * 2. OPENING: the partial file is opened, or a new one created.
- * 3. PULLING: this node asks for a window of pieces, which arrive in order.
+ * 3. PULLING: this node asks for a window of chunks, which arrive in order.
  * 4. CHECKING: the whole file is synced, read back and renamed.
  * 5. INSTALLING (install.c). Then the sender is sent a DONE.
  *
  * What has arrived is kept as long as it is of use: after lost links, after restarts (the checksums in the partial file
  * show how far it is complete), and after changes of leader.
  *
- * If a piece is lost, a new round begins at the next piece needed. Each piece names its round, so one gap leads to one
- * new round. Every piece is checked against the one before it, whoever sent it. */
+ * If a chunk is lost, a new round begins at the next chunk needed. Each chunk names its round, so one gap leads to one
+ * new round. Every chunk is checked against the one before it, whoever sent it. */
 #include "consensus/snapshot/fetch.h"
 
 #include <assert.h>
@@ -18,9 +18,9 @@
 
 #include "consensus/replica/internal.h"
 
-/* Rounds in a row that brought nothing are this much apart: 1, 2, 4 ... election timeouts. */
+/* Backoff after consecutive rounds without progress: 1, 2, 4 ... election timeouts. */
 #define QUIET_SHIFT_MAX 3u
-/* While the file is checked and installed the sender is told so. */
+/* Interval of keepalives to the sender while the file is verified and installed. */
 #define KEEPALIVE_US 1000000u
 
 /* How long files are refused that are too large for this node's memory: twice as long each time. */
@@ -59,7 +59,7 @@ static void ask(struct replica *r)
     arm(r);
 }
 
-/* Begin again at the next piece needed. */
+/* Begin again at the next chunk needed. */
 static void begin_round(struct replica *r)
 {
     struct replica_fetch *f = &r->fetch;
@@ -199,7 +199,7 @@ static void opened_cb(void *ctx, const struct snapshot_meta *meta, const struct 
     ask(r);
 }
 
-/* The disk was behind, not the link. */
+/* The receiver accepts chunks again: the disk was the bottleneck, not the link. */
 static void ready_cb(void *ctx)
 {
     struct replica *r = ctx;
@@ -357,7 +357,7 @@ bool replica_fetch_init(struct replica *r)
 void replica_fetch_fini(struct replica *r)
 {
     if (r->fetch.receiver != NULL) {
-        snapshot_receiver_close(r->fetch.receiver, true); /* a later run of this node goes on with the file */
+        snapshot_receiver_close(r->fetch.receiver, true); /* a later run of this node continues with the file */
     }
     r->env->ops->timer_fini(r->env, &r->fetch.timer);
 }

@@ -1,4 +1,4 @@
-/* Fetching: this node gets a snapshot from another one, one at a time. */
+/* The receiving side of a snapshot transfer (InstallSnapshot: Raft thesis, section 5.1), one file at a time. */
 #ifndef LOCKSTEP_CONSENSUS_SNAPSHOT_FETCH_H
 #define LOCKSTEP_CONSENSUS_SNAPSHOT_FETCH_H
 
@@ -11,10 +11,10 @@ struct replica_peer;
 
 enum fetch_phase {
     FETCH_IDLE,
-    FETCH_OPENING,   /* the partial file is looked at */
-    FETCH_PULLING,   /* pieces come */
+    FETCH_OPENING,   /* the partial file is being checked */
+    FETCH_PULLING,   /* chunks come */
     FETCH_CHECKING,  /* the whole file is synced and read back */
-    FETCH_INSTALLING /* loaded in place of the live content */
+    FETCH_INSTALLING /* loaded in place of the live dataset */
 };
 
 /* A file could not be loaded, since this node has too little memory. Files of its size are refused for a while, before
@@ -28,18 +28,18 @@ struct replica_fetch {
     /* private */
     enum fetch_phase phase;
     struct message_file file;
-    uint64_t peer; /* it comes from this one */
+    uint64_t peer; /* id of the sender */
     struct snapshot_receiver *receiver;
     struct env_timer timer;
     struct fetch_window window;
     uint32_t round;
     uint32_t quiet;    /* rounds in a row that brought nothing */
-    uint64_t heard_us; /* a piece was taken, or fetching began */
+    uint64_t heard_us; /* a chunk was taken, or fetching began */
     uint64_t asked_us;
-    uint64_t connection; /* that the newest piece came by, 0: none yet */
-    bool dropped;        /* a piece came for which there was no room */
-    bool broken;         /* it has to go on after a break: the next piece taken counts as a resumption */
-    uint8_t bad_id[16];  /* content of this file can't be loaded: it is not fetched again */
+    uint64_t connection; /* that the newest chunk came by, 0: none yet */
+    bool dropped;        /* a chunk came for which there was no space */
+    bool broken;         /* interrupted: the next chunk accepted counts as a resumption */
+    uint8_t bad_id[16];  /* dataset of this file can't be loaded: it is not fetched again */
     struct fetch_limit limit;
     /* for INFO */
     uint64_t file_bytes, position;
@@ -48,7 +48,7 @@ struct replica_fetch {
 
 bool replica_fetch_init(struct replica *r); /* false: out of memory */
 void replica_fetch_fini(struct replica *r);
-/* Is the snapshot still needed? The log may have got there first. */
+/* Abort the fetch if the log has caught up, so that the snapshot is no longer needed. */
 void replica_fetch_settle(struct replica *r);
 /* Nothing is being fetched, nor installed. */
 bool replica_fetch_is_idle(const struct replica *r);
@@ -56,7 +56,7 @@ bool replica_fetch_is_idle(const struct replica *r);
 uint64_t replica_fetch_bytes_left(const struct replica *r);
 void replica_fetch_info(const struct replica *r, struct replica_info *info);
 
-/* What peers say. */
+/* Handlers of peers' messages. */
 void replica_fetch_offered(struct replica *r, const struct replica_peer *peer, const struct message *m);
 void replica_fetch_piece(struct replica *r, const struct replica_peer *peer,
                          const struct message_snapshot_piece *piece);
@@ -65,7 +65,7 @@ void replica_fetch_refused(struct replica *r, const struct replica_peer *peer,
 /* The link to a peer came up. */
 void replica_fetch_connected(struct replica *r, const struct replica_peer *peer);
 
-/* install.c is through with the file. `why` 0: it is installed, or not needed any more. */
+/* install.c has finished with the file. `why` 0: it is installed, or not needed any more. */
 void replica_fetch_installed(struct replica *r, enum message_refusal why, bool content_is_bad);
 
 /* For fetch_offer.c. */
@@ -73,7 +73,7 @@ void replica_fetch_installed(struct replica *r, enum message_refusal why, bool c
 /* Fetch the offered file, whose header is `meta`. Nothing is being fetched. */
 void fetch_begin(struct replica *r, const struct replica_peer *peer, const struct message_snapshot_offer *offer,
                  const struct snapshot_meta *meta);
-/* Give up what is being fetched. */
+/* Abort the current fetch. */
 void fetch_stop(struct replica *r);
 /* The same file comes from another node from now on. */
 void fetch_switch_peer(struct replica *r, const struct replica_peer *peer);

@@ -8,10 +8,10 @@
 
 #include "consensus/replica/internal.h"
 
-/* A sender that brought nothing for so many election timeouts may be replaced by another file's. */
+/* A sender that brought nothing for this many election timeouts may be replaced by another file's. */
 #define SILENT_TIMEOUTS 4u
 
-/* Was a file of this size too large for this node's memory a while ago? */
+/* True if a file of this size was recently too large for this node's memory. */
 static bool is_too_large(struct replica *r, uint64_t file_bytes)
 {
     const struct fetch_limit *limit = &r->fetch.limit;
@@ -41,8 +41,8 @@ static enum message_refusal judge(struct replica *r, const struct snapshot_meta 
     return is_too_large(r, file_bytes) ? MESSAGE_REFUSED_NO_SPACE : (enum message_refusal)0;
 }
 
-/* Is there room for this file? `stopped`: bytes of the file that was being fetched until now, and is being removed. A
- * partial file either is the beginning of this one, or is removed. */
+/* True if this file fits on the disk. `stopped`: bytes of the file that was being fetched until now, and is being
+ * removed. A partial file either is the beginning of this one, or is removed. */
 static bool has_room(struct replica *r, const struct snapshot_meta *meta, uint64_t file_bytes, uint64_t stopped)
 {
     struct snapshot_dir *dir = r->snapshots.dir;

@@ -1,24 +1,24 @@
 /* Decides how much of a snapshot file to ask for at once. Pure arithmetic on instants passed in. Knows nothing of files
  * and frames.
  *
- * Pieces share a connection with heartbeats, which must not wait behind them. So the window is the data that the path
+ * Chunks share a connection with heartbeats, which must not wait behind them. So the window is the data that the path
  * delivers in one round trip, plus the data that it delivers in an eighth of the election timeout. The first part fills
  * the path. The second part is all that can ever queue up. While the path is not full, each round asks for more than
  * the one before.
  *
- * It also computes when the next piece may leave under the sender's configured rate. */
+ * It also computes when the next chunk may leave under the sender's configured rate. */
 #ifndef LOCKSTEP_CONSENSUS_SNAPSHOT_FETCH_WINDOW_H
 #define LOCKSTEP_CONSENSUS_SNAPSHOT_FETCH_WINDOW_H
 
 #include <stdint.h>
 
-/* Bounds of the window. A piece that begins inside the window is sent as a whole. */
+/* Bounds of the window. A chunk that begins inside the window is sent as a whole. */
 #define FETCH_WINDOW_MIN (16u << 10)
 #define FETCH_WINDOW_MAX (2u << 20)
 
 struct fetch_window {
     /* private */
-    uint64_t queue_us;  /* how long a queue may take, in microseconds */
+    uint64_t queue_us;  /* allowed queueing delay */
     uint64_t rtt_us;    /* shortest round trip seen, UINT64_MAX: none */
     uint64_t begins_us; /* beginning of the interval that is being measured, 0: none */
     uint64_t taken;     /* bytes in it */
@@ -27,7 +27,7 @@ struct fetch_window {
 
 /* There is a new connection or sender: forget what was measured. */
 void fetch_window_init(struct fetch_window *window, uint64_t election_timeout_us);
-/* A piece of `len` bytes was taken at `now_us`, sent after the ask that was stamped `stamp_us` had arrived. */
+/* A chunk of `len` bytes was taken at `now_us`, sent after the ask with the send time `stamp_us` had arrived. */
 void fetch_window_taken(struct fetch_window *window, uint32_t len, uint64_t stamp_us, uint64_t now_us);
 /* FETCH_WINDOW_MIN to FETCH_WINDOW_MAX. */
 static inline uint32_t fetch_window_bytes(const struct fetch_window *window)
@@ -35,9 +35,9 @@ static inline uint32_t fetch_window_bytes(const struct fetch_window *window)
     return window->bytes;
 }
 
-/* If the timer for the next piece fires late, but by no more than this, the delay is made up for. */
+/* If the timer for the next chunk fires late, but by no more than this, the delay is made up for. */
 #define FETCH_PACE_LATE_US 5000u
-/* A piece of `len` bytes left at `now_us`. `free_us` is what this function returned for the piece before, 0 at first.
+/* A chunk of `len` bytes left at `now_us`. `free_us` is what this function returned for the chunk before, 0 at first.
  * Gives the instant from which the next one may leave, so that on average `rate` bytes per second are sent; `rate` is
  * not 0. */
 uint64_t fetch_pace(uint64_t free_us, uint64_t now_us, uint64_t len, uint64_t rate);

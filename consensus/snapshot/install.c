@@ -1,20 +1,20 @@
 /* Installing a snapshot from another node:
  *
  * 1. The file is complete, verified and durable.
- * 2. Once a leader is known, who can answer reads, the live content is dropped: a node has memory for one copy only.
+ * 2. Once a leader is known, who can answer reads, the live dataset is dropped: a node has memory for one copy only.
  *    From then on this node applies nothing, answers no reads and takes no snapshots. It logs entries and votes.
  * 3. The file is loaded, on another thread.
- * 4. Once a leader is known, four things happen before the core sees another event. The core is told of the snapshot.
- *    The log is reset. The loaded content becomes the live one. The core is told that the snapshot is durable, and
+ * 4. Once a leader is known, four things happen before libraft sees another event. libraft is told of the snapshot.
+ *    The log is reset. The loaded dataset becomes the live one. libraft is told that the snapshot is durable, and
  *    reports this to the leader.
  *
- * After step 2 there is no way back. If the log reaches the snapshot's index meanwhile, the log stays, and the content
- * is replaced as in a rebuild. If the load fails, this node stays without content, and asks the leader for another
+ * After step 2 there is no way back. If the log reaches the snapshot's index meanwhile, the log stays, and the dataset
+ * is replaced as in a rebuild. If the load fails, this node stays without dataset, and asks the leader for another
  * snapshot, also as in a rebuild (integrity/rebuild.c).
  *
  * Only the snapshot file has to be durable at that time. Until the record that resets the log is durable, a start finds
  * the old log. That log ends before the snapshot's index, or has an entry of another term there. So the start resets
- * the log (wal/wal.h). So a crash leaves either the old state or the new one. The core may therefore tell the leader
+ * the log (wal/wal.h). So a crash leaves either the old state or the new one. libraft may therefore tell the leader
  * that everything up to the snapshot's index is stored here. */
 #include "consensus/snapshot/install.h"
 
@@ -105,7 +105,7 @@ static void switch_over(struct replica *r)
     end(r, (enum message_refusal)0, false);
 }
 
-/* The same while the log stays as it is: this node's content was wrong, or the log has caught up. */
+/* Install the snapshot but keep the log: this node's dataset was wrong, or the log has caught up. */
 static void rebuild(struct replica *r)
 {
     struct replica_install *in = &r->install;
@@ -169,7 +169,7 @@ bool replica_lacks_content(const struct replica *r)
     return r->install.dropped;
 }
 
-/* Loaded content may only wait for the news that its index is committed. If this node has the longest log, nobody else
+/* Loaded dataset may only wait for the news that its index is committed. If this node has the longest log, nobody else
  * can bring that news. */
 bool replica_install_hinders_leading(const struct replica *r)
 {
@@ -185,7 +185,7 @@ static void needs_room_cb(void *ctx)
     }
 }
 
-/* Another snapshot helps if this one's content is bad, but not if this node has too little memory. */
+/* Another snapshot helps if this one's dataset is bad, but not if this node has too little memory. */
 static enum message_refusal refusal_of(enum snapshot_status status)
 {
     return status == SNAPSHOT_NO_MEMORY ? MESSAGE_REFUSED_NO_SPACE : MESSAGE_REFUSED_CONTENT;

@@ -1,4 +1,4 @@
-/* Installing: a fetched snapshot replaces log and content. */
+/* Installs a fetched snapshot, which replaces the log and the dataset (Raft thesis, section 5.1). */
 #ifndef LOCKSTEP_CONSENSUS_SNAPSHOT_INSTALL_H
 #define LOCKSTEP_CONSENSUS_SNAPSHOT_INSTALL_H
 
@@ -7,7 +7,7 @@
 
 struct replica_install {
     /* public: changed by install.c alone */
-    bool dropped; /* the content is gone: replica_lacks_content */
+    bool dropped; /* the dataset is gone: replica_lacks_content */
     /* private */
     uint64_t index, term; /* of the snapshot, 0: none is being installed */
     struct replica_load *load;
@@ -20,7 +20,7 @@ struct replica_install {
 /* This file is complete and verified, on stable storage and in the directory. */
 void replica_install_begin(struct replica *r, uint64_t index, uint64_t term);
 void replica_install_settle(struct replica *r);
-/* Would this node, if it were elected, have to wait for its content? */
+/* True if this node, if elected, would have to wait for its dataset. */
 bool replica_install_hinders_leading(const struct replica *r);
 void replica_install_fini(struct replica *r);
 void replica_install_info(const struct replica *r, struct replica_info *info);

@@ -1,13 +1,13 @@
 /* Loading a snapshot file:
  *
  * 1. The reader opens the file.
- * 2. BEGIN, ROOM: the owner is asked to drop the live content, if there is one.
- * 3. FEED: its payload goes to the state machine, piece by piece, until the reader has checked the whole file.
- * 4. FINISH: the state machine compares the content with the stream's digest, and this file compares it with the header
+ * 2. BEGIN, ROOM: the owner is asked to drop the live dataset, if there is one.
+ * 3. FEED: its payload goes to the state machine, chunk by chunk, until the reader has checked the whole file.
+ * 4. FINISH: the state machine compares the dataset with the stream's digest, and this file compares it with the header
  *    and trailer of the file. Then `done` is called.
  *
  * If `off_loop` is false, slices of the work run on the loop. After each slice a timer that is due at once lets other
- * events in. Otherwise one ENV_DISK_WORK request at a time does the work. Its piece is consumed when the request is
+ * events in. Otherwise one ENV_DISK_WORK request at a time does the work. Its chunk is consumed when the request is
  * done, and closing waits for it. */
 #include "consensus/snapshot/load.h"
 
@@ -132,7 +132,7 @@ static bool take_result(struct replica_load *load)
     return true;
 }
 
-/* Is there something to do now? Prepares the next slice. */
+/* Prepare the next slice. False: there is nothing to do now. */
 static bool prepare(struct replica_load *load, size_t bytes_max)
 {
     if (load->step == STEP_FEED && load->file_good) {

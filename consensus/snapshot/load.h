@@ -1,5 +1,5 @@
 /* Loads a snapshot file into the state machine. Owns the reader, and the load until it is
- * given away. Knows nothing of the core and the log, nor why the file is loaded. Loop thread only. */
+ * given away. Knows nothing of libraft and the log, nor why the file is loaded. Loop thread only. */
 #ifndef LOCKSTEP_CONSENSUS_SNAPSHOT_LOAD_H
 #define LOCKSTEP_CONSENSUS_SNAPSHOT_LOAD_H
 
@@ -24,10 +24,10 @@ struct replica_load_config {
      * meanwhile. False: it is done on the loop, in slices, which is faster. */
     bool off_loop;
     /* The file is open, and the state machine is willing to take it. The load waits until replica_load_displace. Never
-     * called from inside a function of this header. NULL: there is no live content, so the load does not wait. */
+     * called from inside a function of this header. NULL: there is no live dataset, so the load does not wait. */
     void (*needs_room)(void *ctx);
     /* Called once, never from inside a function of this header. SNAPSHOT_OK: the whole file was checked, and the
-     * content is what header and trailer say. `result->load` is the callee's; the rest is valid until close. Otherwise
+     * dataset is what header and trailer say. `result->load` is the callee's; the rest is valid until close. Otherwise
      * `error` says what is wrong. SNAPSHOT_DAMAGED: it is the file's fault. */
     void (*done)(void *ctx, enum snapshot_status status, const char *error, const struct replica_load_result *result);
     void *ctx;
@@ -36,11 +36,11 @@ struct replica_load_config {
 /* SNAPSHOT_NO_MEMORY, _NOT_FOUND: nothing was opened. */
 enum snapshot_status replica_load_open(const struct replica_load_config *config, struct replica_load **load)
     __attribute__((warn_unused_result));
-/* Has `needs_room` been called, and does the load still wait? */
+/* True if `needs_room` has been called, and the load is still waiting. */
 bool replica_load_needs_room(const struct replica_load *load);
-/* Then: drop the live content (replica_fsm_snapshots.load_displace), and go on. */
+/* After `needs_room`: drop the live dataset (replica_fsm_snapshots.load_displace), and continue. */
 void replica_load_displace(struct replica_load *load);
-/* Allowed at any time, also inside `done`. Content that was not given away is dropped. `load` may be NULL. */
+/* Allowed at any time, also inside `done`. Dataset that was not given away is dropped. `load` may be NULL. */
 void replica_load_close(struct replica_load *load);
 void replica_load_progress(const struct replica_load *load, struct replica_loading_info *info);
 

@@ -23,7 +23,7 @@ enum snapshot_step snapshot_step(const struct snapshot_need *need, enum snapshot
     return overdue ? SNAPSHOT_OVERDUE : SNAPSHOT_WAITS;
 }
 
-/* Does `a` go before `b`? */
+/* True if `a` gets the permit before `b`. */
 static bool goes_before(const struct snapshot_claim *a, const struct snapshot_claim *b, uint64_t leader)
 {
     if (a->served != b->served) {

@@ -1,13 +1,13 @@
 /* Decides who may write a snapshot, so that the members of a cluster don't all write at the same time. The leader gives
- * a permit to one member at a time, and each member decides whether to begin. Pure functions. They know nothing of the
- * core, of messages, or of the clock. */
+ * a permit to one member at a time, and each member decides whether to begin. Pure functions. They know nothing of
+ * libraft, of messages, or of the clock. */
 #ifndef LOCKSTEP_CONSENSUS_SNAPSHOT_PERMIT_H
 #define LOCKSTEP_CONSENSUS_SNAPSHOT_PERMIT_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Who has the permit, as the leader tells a member. The numbers travel: docs/internals/FORMATS.md, section Peer
+/* Who has the permit, as the leader tells a member. The values are on the wire: docs/internals/FORMATS.md, section Peer
  * messages. */
 enum snapshot_permit {
     SNAPSHOT_PERMIT_UNKNOWN = 0, /* this leader gives no permits: an earlier version */
@@ -25,7 +25,7 @@ enum snapshot_permit {
 struct snapshot_need {
     uint64_t log_bytes, log_bytes_due; /* applied since the newest one; due from here on, 0: not for the log's size */
     uint64_t age_us, age_us_due;       /* of the newest one; due from here on, 0: not for its age */
-    bool asked;                        /* somebody waits for one */
+    bool asked;                        /* a snapshot was requested explicitly */
 };
 
 enum snapshot_step {
@@ -52,7 +52,7 @@ struct snapshot_claim {
  * 1. The holder keeps it for as long as it waits or writes.
  * 2. Otherwise it goes to a member that already writes without a permit.
  * 3. Otherwise it goes to the waiting member whose last snapshot began longest ago. Among equals the lowest id goes
- *    first, and the leader last, since clients need its processor most. */
+ *    first, and the leader last, since clients need its CPU most. */
 uint64_t snapshot_permit_next(const struct snapshot_claim *claims, unsigned n, uint64_t holder, uint64_t leader);
 
 #endif

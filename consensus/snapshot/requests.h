@@ -6,7 +6,7 @@
 
 /* Add `requests`, a whole list, at the end. */
 void snapshot_requests_append(struct replica_snapshot_request **list, struct replica_snapshot_request *requests);
-/* Take one out, if it is there. */
+/* Remove a request, if it is in the list. */
 void snapshot_requests_remove(struct replica_snapshot_request **list, const struct replica_snapshot_request *request);
 /* Answer all, and empty the list first: a callback may add to it. */
 void snapshot_requests_answer(struct replica_snapshot_request **list, enum replica_status status,

@@ -42,7 +42,7 @@ void replica_restore_turn_end(struct replica *r)
     }
 }
 
-/* Is it a snapshot of this cluster that this version understands? */
+/* Check that the snapshot belongs to this cluster, and that this version supports it. */
 static enum replica_status check_meta(const struct replica *r, const struct snapshot_meta *meta, const char **error)
 {
     struct configuration_settings settings;
@@ -133,7 +133,7 @@ static void done_cb(void *ctx, enum snapshot_status status, const char *error, c
                                                    : "check the disk, then start this node again");
 }
 
-/* Load the newest good one, if there is any. */
+/* Load the newest good snapshot, if there is any. */
 static enum replica_status begin(struct replica *r, const char **error)
 {
     const struct snapshot_info *info = snapshot_dir_newest(r->snapshots.dir), *bad;

@@ -1,11 +1,11 @@
 /* A snapshot is due in these cases:
  *
  * - The amount of log that was applied since the last snapshot has reached a threshold. This bounds what a restart has
- *   to replay. The threshold is at least the size of the last snapshot's file, so that large contents are not written
+ *   to replay. The threshold is at least the size of the last snapshot's file, so that large datasets are not written
  *   again and again for little change.
- * - The entries since then were small, but as much work as a log of that size, and as loading the content: SUNIONSTORE,
+ * - The entries since then were small, but as much work as a log of that size, and as loading the dataset: SUNIONSTORE,
  *   for example.
- * - The content has shrunk to a fraction of what it was since the last snapshot, as after a mass expiry, which adds
+ * - The dataset has shrunk to a fraction of what it was since the last snapshot, as after a mass expiry, which adds
  *   little to the log. A restart would build all of it, only to delete it again. This case and the one before wait
  *   until expiry has caught up: the snapshot would be full of dead keys.
  * - The last snapshot is old enough.
@@ -18,7 +18,7 @@
  *   snapshot. A snapshot that began and ended between two echoes is reported, too, so that the leader knows that the
  *   permit was used.
  * - Each AppendEntries says who has the permit. When a member gets the permit, it begins its snapshot in the same loop
- *   turn or gives the permit up. If it still needs one, it asks again in its next echo.
+ * iteration or gives the permit up. If it still needs one, it asks again in its next echo.
  * - A new leader gives no permit during its first election timeout. The leader also waits that long before it takes the
  *   permit itself. By then it knows who else needs a snapshot or is writing one.
  * - A member counts as waiting only while echoes arrive from it. It counts as writing until the link to it breaks.
@@ -35,7 +35,7 @@
 #define FULL_PAUSE_US 10000000u
 #define FULL_PAUSE_TIMES 10u
 
-/* The content has shrunk if it was this many times as large, and so much larger. */
+/* The dataset has shrunk if it was this many times as large, and so much larger. */
 #define SHRUNK_TIMES 4u
 #define SHRUNK_BYTES (UINT64_C(16) * 1024 * 1024)
 
@@ -65,7 +65,7 @@ static bool has_shrunk(const struct replica_schedule *s, const struct restart_co
     return since->content_peak > s->content * SHRUNK_TIMES + SHRUNK_BYTES;
 }
 
-/* Would a restart take much longer than the size of the log suggests, and than a new snapshot takes to load? */
+/* True if a restart would take much longer than the log's size suggests, and than loading a new snapshot. */
 static bool restart_is_slow(const struct replica_schedule *s, uint64_t log_bytes_max)
 {
     return has_shrunk(s, &s->newest) || s->replay - s->newest.replay_from > larger(log_bytes_max, s->content);

@@ -1,13 +1,13 @@
 /* Sending a snapshot to a peer:
  *
- * 1. The core has no entries for the peer (replica_ship_offer).
+ * 1. libraft has no entries for the peer (replica_ship_offer).
  * 2. OPENING: the newest snapshot is opened. From now on it is not pruned.
- * 3. OPEN: the peer is offered the header, and gets the pieces that it asks for.
+ * 3. OPEN: the peer is offered the header, and gets the chunks that it asks for.
  * 4. CATCHING_UP: the peer has installed the snapshot. The log after it is kept until the peer has that, too.
  *
- * The peer asks for each window of pieces. Its requests contain all that the sender has to know, so a transfer survives
+ * The peer asks for each window of chunks. Its requests contain all that the sender has to know, so a transfer survives
  * lost links and changes of leader. A node may be asked for a file that it never offered. If it has this file, it sends
- * the pieces. The window bounds the pieces in flight, so that heartbeats don't wait behind them. If a peer has stopped
+ * the chunks. The window bounds the chunks in flight, so that heartbeats don't wait behind them. If a peer has stopped
  * asking for a while, the sender forgets it, and holds snapshot and log for it no longer. */
 #include "consensus/snapshot/ship.h"
 
@@ -23,7 +23,7 @@
 #define PATIENCE_MIN_US 10000000u
 /* A peer that refused is offered a snapshot again after that long. */
 #define REFUSED_US 3000000u
-/* A peer whose log is this close to the end needs no hold any more. */
+/* A peer whose log is this close to the end no longer pins the log. */
 #define CAUGHT_UP_ENTRIES 1024u
 /* If a peer fetches a snapshot elsewhere, it is asked after this many election timeouts whether it still does. */
 #define ELSEWHERE_TIMEOUTS 4u
@@ -95,7 +95,7 @@ static uint64_t due_us(const struct ship *ship)
         return 0;
     }
     if (ship->phase == SHIP_CATCHING_UP) {
-        next = replica_now_us(r) + replica_timeout_us(r); /* to look how far it is */
+        next = replica_now_us(r) + replica_timeout_us(r); /* to poll the peer's progress */
     }
     return next < end ? next : end;
 }
@@ -122,7 +122,7 @@ static void taken_cb(struct replica_snapshot_request *request, enum replica_stat
 
     (void)status;
     (void)info;
-    r->ship.requested = false; /* if it failed the core asks again */
+    r->ship.requested = false; /* if it failed libraft asks again */
 }
 
 /* Have a snapshot taken of `index` or a later entry, and in any case a newer one than the newest. */
@@ -151,7 +151,7 @@ void ship_give_up(struct ship *ship, enum snapshot_status status, const char *er
     ship_free(ship);
 }
 
-/* The core asks for a snapshot for this peer. Is the one that it was offered, or has, or gets elsewhere, not enough? */
+/* libraft asks for a snapshot for this peer. True if the one that it was offered, has or is fetching won't do. */
 static bool needs_another(const struct ship *ship, uint64_t now)
 {
     switch (ship->phase) {
@@ -223,7 +223,7 @@ void replica_ship_offer_from(struct replica *r, struct replica_peer *peer, uint6
     replica_ship_settle(r);
 }
 
-/* A quarantined peer wants content of `ask->file.index` or of a later entry, although it has the log
+/* A quarantined peer wants dataset of `ask->file.index` or of a later entry, although it has the log
  * (integrity/rebuild.c). */
 static void offer_content(struct replica *r, struct replica_peer *peer, const struct message_snapshot_ask *ask)
 {
@@ -329,7 +329,7 @@ void replica_ship_refused(struct replica *r, struct replica_peer *peer, const st
     end_sending(ship, SHIP_REFUSED, ship->file.index);
 }
 
-/* The peer will need the log behind this entry, and the core the term of the entry itself. UINT64_MAX: it won't. */
+/* The peer will need the log after this entry, and libraft the term of the entry itself. UINT64_MAX: it won't. */
 static uint64_t log_needed_behind(const struct ship *ship)
 {
     const uint64_t from = ship->match > ship->file.index ? ship->match : ship->file.index;

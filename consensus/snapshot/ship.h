@@ -1,5 +1,5 @@
-/* Shipping: this node sends snapshots to others. A peer that is being sent one, or catches up after one, has a struct
- * ship (ship_file.h). */
+/* The sending side of snapshot transfers (Raft thesis, section 5.1). A peer that is being sent one, or catches up after
+ * one, has a struct ship (ship_file.h). */
 #ifndef LOCKSTEP_CONSENSUS_SNAPSHOT_SHIP_H
 #define LOCKSTEP_CONSENSUS_SNAPSHOT_SHIP_H
 
@@ -13,7 +13,7 @@ struct replica_ship {
     /* private */
     struct ship *first;
     struct env_timer timer;
-    uint64_t free_us; /* at the configured rate the next piece may leave at this instant */
+    uint64_t free_us; /* at the configured rate the next chunk may leave at this instant */
     uint64_t bytes_sent;
     struct replica_snapshot_request request; /* for a newer snapshot than there is */
     bool requested;
@@ -21,19 +21,19 @@ struct replica_ship {
 
 bool replica_ship_init(struct replica *r); /* false: out of memory */
 void replica_ship_fini(struct replica *r);
-/* Hold what log the peers will need. To be called when members or the log have changed. */
+/* Pin the log entries that the peers will need. To be called when members or the log have changed. */
 void replica_ship_settle(struct replica *r);
-/* Will a peer need the log right behind this entry? */
+/* True if a peer will need the entries right after `index`. */
 bool replica_ship_needs_log_behind(const struct replica *r, uint64_t index);
 void replica_ship_info(const struct replica *r, struct replica_info *info);
 
-/* Leader: the core has no entries for this peer any more. It says so again at each heartbeat. */
+/* Leader: libraft has no entries for this peer any more. It says so again at each heartbeat. */
 void replica_ship_offer(struct replica *r, struct replica_peer *peer);
-/* Leader: this peer needs a snapshot of `index` or of a later entry, although the core has entries for it. To be called
+/* Leader: this peer needs a snapshot of `index` or of a later entry, although libraft has entries for it. To be called
  * again and again until the peer has one. */
 void replica_ship_offer_from(struct replica *r, struct replica_peer *peer, uint64_t index);
 
-/* What peers say. */
+/* Handlers of peers' messages. */
 void replica_ship_asked(struct replica *r, struct replica_peer *peer, const struct message_snapshot_ask *ask);
 void replica_ship_done(struct replica *r, struct replica_peer *peer, const struct message_snapshot_done *done);
 void replica_ship_refused(struct replica *r, struct replica_peer *peer, const struct message_snapshot_refused *refused);

@@ -1,4 +1,4 @@
-/* The file of one peer: opened, offered, and sent piece by piece, as the peer asks. Memory: one piece and a header per
+/* The file of one peer: opened, offered, and sent chunk by chunk, as the peer asks. Memory: one chunk and a header per
  * peer, and the window in the link's queue. */
 #include "consensus/snapshot/ship_file.h"
 
@@ -50,7 +50,7 @@ void ship_file_pump(struct ship *ship)
     if (snapshot_source_read(ship->source, &ship->at) == SNAPSHOT_OK) {
         ship->reading = true;
     } else {
-        ship->ended = true; /* there is no piece; the peer finds out by its own */
+        ship->ended = true; /* there is no chunk; the peer finds out by its own */
         ship_refuse(ship->replica, ship->peer, &ship->file, MESSAGE_REFUSED_DAMAGED);
     }
 }
@@ -85,7 +85,7 @@ static void piece_cb(void *ctx, enum snapshot_status status, const struct snapsh
     if (r->dead) {
         return;
     }
-    if (!same_place(at, &ship->at)) { /* another place was asked for meanwhile */
+    if (!same_place(at, &ship->at)) { /* another position was asked for meanwhile */
         ship_file_pump(ship);
     } else if (status != SNAPSHOT_OK) {
         ship_give_up(ship, status, snapshot_source_error(ship->source));

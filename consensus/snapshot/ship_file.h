@@ -11,8 +11,8 @@ struct replica_peer;
 enum ship_phase {
     SHIP_OPENING,
     SHIP_OPEN,
-    SHIP_ELSEWHERE,   /* no file: it fetches one from another node, and will need the log behind that */
-    SHIP_CATCHING_UP, /* no file: it has installed one, and needs the log behind it */
+    SHIP_ELSEWHERE,   /* no file: it fetches one from another node, and will need the log after that */
+    SHIP_CATCHING_UP, /* no file: it has installed one, and needs the log after it */
     SHIP_REFUSED      /* no file: it refused one, and is left alone for a while */
 };
 
@@ -21,7 +21,7 @@ struct ship {
     struct replica *replica;
     uint64_t peer;
     enum ship_phase phase;
-    uint64_t heard_us; /* it said something, or made progress */
+    uint64_t heard_us; /* time of the peer's last message or progress */
 
     /* SHIP_OPENING, SHIP_OPEN */
     struct message_file file;
@@ -33,8 +33,8 @@ struct ship {
     bool asked;                      /* `ask` and `connection` are valid */
     struct message_snapshot_ask ask; /* the newest */
     uint64_t connection;
-    struct snapshot_position at; /* of the piece to be sent next */
-    uint64_t limit;              /* pieces that begin before this offset may be sent */
+    struct snapshot_position at; /* of the chunk to be sent next */
+    uint64_t limit;              /* chunks that begin before this offset may be sent */
     bool reading, ended;
     uint64_t retry_us; /* the link was full: wait until then */
 
@@ -49,10 +49,11 @@ enum snapshot_status ship_file_open(struct ship *ship);
 void ship_file_close(struct ship *ship);
 bool ship_has_file(const struct ship *ship);
 void ship_file_offer(struct ship *ship);
-/* Do what ship->ask says. `begin`: it is a new round, or the first ask on a connection, and begins where the peer is.
+/* Serve the request in ship->ask. `begin`: it is a new round, or the first ask on a connection, and begins where the
+ * peer is.
  */
 void ship_file_follow(struct ship *ship, bool begin);
-/* Send the next piece, if one may leave now. */
+/* Send the next chunk, if one may leave now. */
 void ship_file_pump(struct ship *ship);
 /* When ship_file_pump has something to do next, UINT64_MAX: nothing. */
 uint64_t ship_file_due_us(const struct ship *ship);
@@ -64,7 +65,7 @@ void ship_refuse(struct replica *r, uint64_t to, const struct message_file *file
 /* The file can't be read, or is not the one that the peer wants: frees the ship. */
 void ship_give_up(struct ship *ship, enum snapshot_status status, const char *error);
 void ship_free(struct ship *ship);
-/* Something may be due earlier, or later, than before. */
+/* Reset the timer after a change of any transfer's deadline. */
 void ship_arm(struct replica *r);
 
 #endif

@@ -10,26 +10,27 @@
 struct replica_snapshots {
     /* public: changed by snapshots.c alone */
     struct snapshot_dir *dir;                 /* NULL: the state machine has no snapshots */
-    struct replica_snapshot_info newest;      /* that the core knows of; index 0: none */
+    struct replica_snapshot_info newest;      /* that libraft knows of; index 0: none */
     struct configuration_entry configuration; /* the newest one applied; a copy, owned */
 };
 
 enum replica_status replica_snapshots_open(struct replica *r);
-/* A snapshot could not be read, which says nothing about its content: the disk reported an error, for example. */
+/* True if a snapshot could not be read, which says nothing about its dataset: the disk reported an error, for example.
+ */
 bool replica_snapshots_are_unreadable(const struct replica *r);
-/* There is a snapshot whose format this version does not know. */
+/* True if there is a snapshot whose format this version does not know. */
 bool replica_snapshots_are_newer(const struct replica *r);
-/* The file of the newest one is good, or there is none. */
+/* True if the newest snapshot's file is good, or there is no snapshot. */
 bool replica_snapshots_are_good(const struct replica *r);
-/* The newest one is good, and nothing was applied since. */
+/* True if the newest snapshot is good, and nothing was applied since. */
 bool replica_snapshots_are_current(const struct replica *r);
 void replica_snapshots_close(struct replica *r);
 
 /* This configuration entry was applied: keep a copy. False: out of memory. */
 bool replica_snapshots_configured(struct replica *r, const struct configuration_entry *configuration);
-/* The newest snapshot is another one. */
+/* Record a new newest snapshot. */
 void replica_snapshots_taken(struct replica *r, const struct replica_snapshot_info *newest);
-/* ... and the content is that of its file now. False: out of memory. */
+/* Record a new newest snapshot, from which the dataset has been loaded. False: out of memory. */
 bool replica_snapshots_loaded(struct replica *r, const struct snapshot_meta *meta, uint64_t file_bytes);
 
 /* Copy a configuration entry, whose data is freed by configuration_entry_fini. False: out of memory. */

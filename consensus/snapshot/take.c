@@ -1,11 +1,11 @@
 /* Taking a snapshot:
  *
- *   IDLE      until one is due; then a cut of the content is fixed between two entries
- *   EMITTING  its content goes into a file, one slice per loop turn
+ *   IDLE      until one is due; then a cut of the dataset is fixed between two entries
+ *   EMITTING  its dataset goes into a file, one slice per loop iteration
  *   WRITING   the rest of the file is written, synced and renamed
  *   WRITTEN   until the log has the cut's last entry on stable storage, too
  *
- * Then the core is told, the log before the snapshot is dropped, and the state is IDLE again.
+ * Then libraft is told, the log before the snapshot is dropped, and the state is IDLE again.
  *
  * Any failure leads back to IDLE, and is logged. The log is kept until a snapshot is durable, so only time is lost. The
  * next attempt follows later.
@@ -22,9 +22,9 @@
 #include "consensus/replica/internal.h"
 #include "consensus/snapshot/requests.h"
 
-/* Of content, per loop turn, by default. */
+/* Default bytes emitted per loop iteration. */
 #define SLICE_BYTES EMITTER_STEP_BYTES
-/* Kept aside for the cut: above this an applied entry emits, at most that many steps. */
+/* When the view keeps more overwritten bytes than this, an applied entry emits for up to PENDING_STEPS steps. */
 #define PENDING_BYTES ((size_t)256 * 1024)
 #define PENDING_STEPS 8u
 /* After a failure, and after writes outran the snapshot. */
@@ -194,7 +194,7 @@ void replica_take_applied(struct replica *r)
     note_slice(r, begin_us);
 }
 
-/* The loop turn that this is part of goes on with the snapshot at its end. */
+/* The loop iteration that this is part of continues with the snapshot at its end. */
 static void ready_cb(void *ctx)
 {
     (void)ctx;
@@ -205,7 +205,7 @@ static void timer_cb(struct env_timer *timer)
     (void)timer; /* as above */
 }
 
-/* Keys may be deleted at any time, and then the next snapshot has room. But an attempt fills the disk. */
+/* Keys may be deleted at any time, and then the next snapshot has space. But an attempt fills the disk. */
 static uint64_t retry_full_us(const struct replica_take *t, uint64_t now_us)
 {
     const uint64_t pause_us = (now_us - t->start_us) * RETRY_FULL_TIMES;
@@ -249,7 +249,7 @@ static struct snapshot_meta meta_of(const struct replica *r, const struct replic
     return meta;
 }
 
-/* Without room for another snapshot like the last one, only one is kept beside the one that is being written. */
+/* Without space for another snapshot like the last one, only one is kept beside the one that is being written. */
 static void make_room(struct replica *r)
 {
     const bool has_room = replica_space_left(r) > r->snapshots.newest.file_bytes;

@@ -1,4 +1,5 @@
-/* Takes snapshots of this node's content while clients are served. schedule.h decides when. */
+/* Takes snapshots of this node's dataset while clients are served (Raft thesis, section 5.1.1). schedule.h decides
+ * when. */
 #ifndef LOCKSTEP_CONSENSUS_SNAPSHOT_TAKE_H
 #define LOCKSTEP_CONSENSUS_SNAPSHOT_TAKE_H
 
@@ -8,8 +9,8 @@
 
 enum take_state {
     TAKE_IDLE,
-    TAKE_EMITTING, /* the cut is fixed, and its content goes into a file */
-    TAKE_WRITING,  /* all content was emitted; the file is being finished */
+    TAKE_EMITTING, /* the snapshot view is open, and is being written to a file */
+    TAKE_WRITING,  /* all dataset was emitted; the file is being finished */
     TAKE_WRITTEN   /* durable; waits until the log here reaches its index */
 };
 
@@ -19,14 +20,14 @@ struct replica_take {
     struct snapshot_emitter emitter;
     struct replica_snapshot_info info; /* of the file */
     struct configuration_entry configuration;
-    uint64_t log_bytes; /* replica_compaction.bytes at the cut */
+    uint64_t log_bytes; /* replica_compaction.bytes when the snapshot began */
     uint64_t start_us, slice_next_us;
     bool waits;      /* for the state machine */
-    bool was_outrun; /* by writes, since the last one that was finished: the rate does not hold */
+    bool was_outrun; /* writes outran a snapshot since the last complete one: ignore the rate limit */
     struct env_timer timer;
 
-    struct replica_snapshot_request *requests; /* that this snapshot serves */
-    struct replica_snapshot_request *waiting;  /* that the next one will */
+    struct replica_snapshot_request *requests; /* requests that this snapshot serves */
+    struct replica_snapshot_request *waiting;  /* requests for the next snapshot */
     uint64_t retry_us;                         /* none is begun before this instant, after a failure */
     uint64_t last_us;                          /* when the last one was finished, or this node started */
     uint64_t taken, failed, took_us, slice_max_us;
@@ -37,11 +38,11 @@ void replica_take_fini(struct replica *r);
 void replica_take_turn_end(struct replica *r, uint64_t now_us);
 /* An entry was applied. */
 void replica_take_applied(struct replica *r);
-/* Give up the snapshot that is being taken; requests wait for the next one. Called before the content is replaced. */
+/* Give up the snapshot that is being taken; requests wait for the next one. Called before the dataset is replaced. */
 void replica_take_abandon(struct replica *r);
-/* The same, and requests are refused: this node is in quarantine. */
+/* Abort the current snapshot and fail all requests: this node is in quarantine. */
 void replica_take_refuse(struct replica *r);
-/* The content was replaced by that of a snapshot, which is as good as one taken now. */
+/* The dataset was replaced by that of a snapshot, which is as good as one taken now. */
 void replica_take_loaded(struct replica *r);
 
 /* For schedule.c. */

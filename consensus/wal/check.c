@@ -81,7 +81,7 @@ bool wal_condemn(struct wal *wal, uint32_t generation)
 
     segment->is_damaged = true;
     for (size_t i = wal->current + 1; i < wal->n_ready; i++) {
-        wal_segment_close(wal, &wal->segments[i]); /* it may be gone, too: opening it again tells */
+        wal_segment_close(wal, &wal->segments[i]); /* the file may be gone, too: reopening it detects that */
     }
     if (generation == wal->segments[wal->current].generation && !wal->failed && wal_write_roll(wal)) {
         wal->flush_seq = wal->seq;

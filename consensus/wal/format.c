@@ -6,7 +6,7 @@
 
 #include <xxhash.h>
 #if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
-#include <xxh_x86dispatch.h> /* the same hashes, with the processor's widest vectors */
+#include <xxh_x86dispatch.h> /* the same hashes, with the CPU's widest vectors */
 #endif
 
 #include "consensus/little_endian.h"

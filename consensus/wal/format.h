@@ -11,13 +11,13 @@
 #define WAL_HEADER_BYTES 64u
 #define WAL_RECORD_BYTES 72u
 #define WAL_NONCE_BYTES 8u
-/* A whole mark record. Every segment keeps this much room behind its last entry. */
+/* Size of a mark, an entry-less record of how far the log is durable. Each segment reserves space for one. */
 #define WAL_MARK_BYTES (WAL_RECORD_BYTES + WAL_NONCE_BYTES)
 #define WAL_NAME_BYTES 16u
 
 /* Record types beyond enum wal_entry_type. */
 #define WAL_RECORD_MARK 16u
-/* The log goes on behind a snapshot: index and term are those of the snapshot's last entry. */
+/* The log continues after a snapshot: index and term are those of the snapshot's last entry. */
 #define WAL_RECORD_RESET 17u
 
 struct wal_header {
@@ -65,7 +65,7 @@ bool wal_record_body_ok(const struct wal_record *record, const void *payload);
 /* Replace the mark of an encoded record; returns its new `check`. */
 uint64_t wal_record_stamp(uint8_t *at, uint64_t mark);
 
-/* A cheap test, for searching damaged bytes: could a record of this segment begin here? */
+/* A cheap test, for searching damaged bytes: true if a record of this segment could begin here. */
 bool wal_record_maybe(const uint8_t *from, uint32_t generation, uint32_t salt, bool any_salt);
 
 void wal_name_format(char name[WAL_NAME_BYTES], uint32_t generation);

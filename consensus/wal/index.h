@@ -1,5 +1,5 @@
-/* A map from indexes to places in segments. It takes eight bytes per entry; terms and segments are run-length coded.
- * Owns its memory; knows nothing of files. Only indexes that are held may be looked up. */
+/* A map from log indexes to locations in segments. It takes eight bytes per entry; terms and segments are run-length
+ * coded. Owns its memory; knows nothing of files. Only indexes that are held may be looked up. */
 #ifndef LOCKSTEP_CONSENSUS_WAL_INDEX_H
 #define LOCKSTEP_CONSENSUS_WAL_INDEX_H
 
@@ -48,8 +48,8 @@ struct wal_place {
 
 void wal_index_init(struct wal_index *index, uint64_t first);
 void wal_index_fini(struct wal_index *index);
-/* Make room for entries up to `last`, with so many changes of term and segment. False: out of memory, and nothing has
- * changed. */
+/* Make space for entries up to `last`, with this many changes of term and segment. False: out of memory, and nothing
+ * has changed. */
 bool wal_index_reserve(struct wal_index *index, uint64_t last, size_t n_terms, size_t n_segments);
 /* Forget `from` and everything after it. */
 void wal_index_truncate(struct wal_index *index, uint64_t from);

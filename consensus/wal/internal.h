@@ -16,7 +16,7 @@
 #define WAL_ENTRY_BYTES_DEFAULT (8u << 20) /* of wal_config.entry_bytes */
 /* One disk write carries at most this, unless a single record is larger. */
 #define WAL_CHUNK_BYTES (4u << 20)
-/* Of a segment's capacity, this is no room for entries. */
+/* The part of a segment's capacity that entries can't use. */
 #define WAL_SEGMENT_OVERHEAD (WAL_HEADER_BYTES + WAL_MARK_BYTES)
 /* Buffers kept for reuse: one for each write in flight, and the open one. */
 #define WAL_SPARE_CHUNKS (ENV_WRITE_LANES + 1u)
@@ -33,7 +33,7 @@
 #define WAL_ERROR_BYTES 640u
 
 enum wal_segment_state {
-    WAL_SEGMENT_WANTED, /* entries may have places in it already, but there is no file yet */
+    WAL_SEGMENT_WANTED, /* entries may be assigned to it already, but there is no file yet */
     WAL_SEGMENT_CREATING,
     WAL_SEGMENT_READY
 };
@@ -103,7 +103,7 @@ struct wal {
     size_t current;                           /* position of the one being filled */
     uint64_t segment_bytes, segment_capacity; /* of new ones */
     uint64_t disk_bytes;
-    size_t n_ready;                  /* the first so many are READY */
+    size_t n_ready;                  /* number of leading segments that are READY */
     uint32_t durable_generation;     /* of the last segment whose header is on stable storage; 0: none */
     uint32_t open_old[WAL_OPEN_MAX]; /* generations of old segments that are open, least recently used first */
     size_t n_open_old;
@@ -120,8 +120,8 @@ struct wal {
     struct env_disk_req drop_req;
     char drop_name[WAL_NAME_BYTES];
     char recycle_name[WAL_NAME_BYTES];
-    bool no_space;               /* the last creation failed: no space, or no permission ... */
-    uint32_t refused_generation; /* ... for this segment */
+    bool no_space;               /* the last creation failed: no space, or no permission */
+    uint32_t refused_generation; /* the segment whose creation failed */
     struct env_timer retry_timer;
     bool retrying;
     uint64_t retry_us;
@@ -155,7 +155,7 @@ struct wal {
 /* wal.c */
 void wal_destroy_if_done(struct wal *wal);
 void wal_fail(struct wal *wal, enum env_status status);
-/* Did the system refuse to create, rename or remove a file, without harm to any? Then it can be tried again. */
+/* True if creating, renaming or removing a file failed without harm to any file, so that it can be retried. */
 bool wal_is_refusal(enum env_status status);
 
 /* chunk.c */
@@ -168,20 +168,20 @@ void wal_chunk_recycle(struct wal *wal, struct wal_chunk *chunk);
 void wal_chunk_free(struct wal_chunk *chunk); /* may be NULL */
 
 /* write.c */
-/* Make room in memory for the entries; nothing else changes. */
+/* Make space in memory for the entries; nothing else changes. */
 enum wal_status wal_write_reserve(struct wal *wal, const struct wal_entry *entries, unsigned n);
 /* Put a record at the end of the log. Memory was reserved. */
 void wal_write_put(struct wal *wal, uint8_t type, const struct wal_entry *entry, struct wal_place *place);
 /* Append a mark. False: no memory. */
 bool wal_write_mark(struct wal *wal);
-/* The same in the next segment, so that the current one gets no more records. */
+/* Append a mark in the next segment, so that the current one gets no more records. */
 bool wal_write_roll(struct wal *wal);
 /* Append a mark in a block of its own, so that it outlives the loss of the block before. It shares that block if space
- * is short. False: no memory, or no room in this segment. */
+ * is short. False: no memory, or no space in this segment. */
 bool wal_write_seal(struct wal *wal);
 /* Append a reset, and forget all entries. False: no memory, and nothing has changed. */
 bool wal_write_reset(struct wal *wal, uint64_t index, uint64_t term);
-/* Fill the open chunk up to the end of a block, if there is room, so that the next chunk shares no block with it. */
+/* Fill the open chunk up to the end of a block, if there is space, so that the next chunk shares no block with it. */
 void wal_write_pad(struct wal *wal);
 void wal_write_close_chunk(struct wal *wal);
 void wal_write_clip(struct wal *wal, uint64_t from);
@@ -199,17 +199,17 @@ void wal_submit_due_cb(struct env_timer *timer);
 bool wal_drop_step(struct wal *wal);
 /* A file that is not needed can't be renamed or removed. */
 void wal_drop_refused(struct wal *wal, enum env_status status, const char *verb, const char *name);
-/* Something became durable. */
+/* Call when more of the log has become durable, to continue dropping old segments. */
 void wal_drop_advance(struct wal *wal);
 
 /* spare.c */
-/* A prefix of the log is dropped. */
+/* Call when a prefix of the log is dropped: counts the segments filled since the last call. */
 void wal_spares_count_cycle(struct wal *wal);
 /* The segment that the oldest one is to become; NULL: it is not reused. May move the array of segments. */
 struct wal_segment *wal_spares_target(struct wal *wal);
-/* That segment has the file and the `sums` now: make it READY. */
+/* The reused segment has the file and the `sums` now: make it READY. */
 void wal_spares_adopt(struct wal *wal, struct wal_segment *segment);
-/* It has no file after all. */
+/* Cancel the reuse: the segment gets no file after all. */
 void wal_spares_cancel(struct wal *wal, struct wal_segment *segment);
 /* Begin to remove the last spare, if space is short. True: an operation is under way. */
 bool wal_spares_trim(struct wal *wal);
@@ -217,7 +217,7 @@ bool wal_spares_trim(struct wal *wal);
 /* segment.c */
 /* The first segment that is not READY has its file now. */
 void wal_segment_ready(struct wal *wal, struct wal_segment *segment);
-/* Open the file of an unused segment. One that is gone, has the wrong size, or has no `sums` is created anew. */
+/* Open the file of an unused segment. One that is gone, has the wrong size, or has no `sums` is created again. */
 enum env_status wal_segment_open(struct wal *wal, struct wal_segment *segment);
 void wal_segment_close(struct wal *wal, struct wal_segment *segment);
 /* A file operation has ended: start the next one, and a write that has waited for it. */
@@ -238,9 +238,9 @@ void wal_segments_prepare(struct wal *wal);
 struct wal_segment *wal_segments_wanted(struct wal *wal);
 /* Take out the oldest one, whose file was removed or renamed. Its `sums` are the caller's. */
 void wal_segments_shift(struct wal *wal);
-/* A full disk has room again. */
+/* A full disk has space again. */
 void wal_segments_has_space(struct wal *wal);
-/* Its file is no longer among the old ones kept open for reading. */
+/* Remove a segment from the list of old segments that are kept open for reading. */
 void wal_segment_forget(struct wal *wal, uint32_t generation);
 void wal_segments_retry_cb(struct env_timer *timer);
 /* The open file of a segment. */

@@ -23,7 +23,7 @@
 /* The budget of a process: 1,000 writes per second, with short bursts. */
 #define WAL_OVERLAP_COST_US 1000u
 #define WAL_OVERLAP_BURST_US 8000u
-/* Overlapping writes are judged in windows of this many. */
+/* Overlapping writes are evaluated in windows of this many. */
 #define WAL_OVERLAP_WINDOW 32u
 #define WAL_OVERLAP_PAUSE_MIN_US 1000000u
 #define WAL_OVERLAP_BACKOFF_MAX 6u /* doublings of the pause */
@@ -53,7 +53,7 @@ static inline bool wal_overlap_disk_is_slow(const struct wal_overlap *overlap)
 }
 /* Entries are ready while a write is in flight. */
 void wal_overlap_contend(struct wal_overlap *overlap, uint64_t now_us);
-/* Should a write of this size be padded, and may it overlap earlier ones? */
+/* True if a write of this size should be padded, and may overlap earlier ones. */
 bool wal_overlap_is_on(const struct wal_overlap *overlap, size_t bytes, uint64_t now_us);
 /* The earliest start of a write that overlaps one which started at `previous_us`. Writes are spread over the sync time:
  * a burst would take all lanes, and the next entry would wait for a whole sync. */

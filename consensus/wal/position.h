@@ -1,16 +1,16 @@
-/* Places in a Raft log, as plain values. */
+/* Positions in a Raft log, as plain values. */
 #ifndef LOCKSTEP_CONSENSUS_WAL_POSITION_H
 #define LOCKSTEP_CONSENSUS_WAL_POSITION_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* An entry. All zero: the place before the first one. */
+/* An entry. All zero: the position before the first one. */
 struct log_position {
     uint64_t term, index;
 };
 
-/* The order in which Raft compares logs by their last entries (thesis, section 3.6.1). */
+/* The order in which Raft compares logs by their last entries (Raft thesis, section 3.6.1). */
 static inline bool log_position_reaches(struct log_position a, struct log_position b)
 {
     return a.term != b.term ? a.term > b.term : a.index >= b.index;

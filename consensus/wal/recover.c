@@ -128,7 +128,7 @@ static enum wal_status check_end(struct wal_recovery *rec)
     return WAL_CORRUPT;
 }
 
-/* Files behind the log: keep the blank ones that fit as spares, remove what a torn write began. */
+/* Files after the log: keep the blank ones that fit as spares, remove what a torn write began. */
 static enum wal_status settle_spares(struct wal_recovery *rec)
 {
     struct env *env = rec->wal->env;
@@ -204,7 +204,7 @@ static enum wal_status adopt_files(struct wal_recovery *rec)
     return WAL_OK;
 }
 
-/* Make durable what was read above the mark, and set the state from which wal_append goes on. */
+/* Make durable what was read above the mark, and set the state from which wal_append continues. */
 static enum wal_status resume(struct wal_recovery *rec)
 {
     struct wal *wal = rec->wal;

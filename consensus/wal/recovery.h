@@ -39,9 +39,9 @@ struct wal_recovery {
     bool contradicted; /* a later segment was begun although the chain had ended before it */
     uint32_t end_generation;
     uint64_t end_offset;
-    uint64_t behind_index; /* highest index among the records behind the end */
-    bool has_remains;      /* something was written behind the end */
-    bool is_unexplained;   /* ... and no power cut can have left it so */
+    uint64_t behind_index; /* highest index among the records after the end */
+    bool has_remains;      /* something was written after the end */
+    bool is_unexplained;   /* a power cut can't explain those remains */
 
     uint8_t *tail; /* blocks of the last used segment from the first unmarked record on, and up to its last remains */
     size_t tail_cap;

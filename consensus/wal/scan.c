@@ -8,7 +8,7 @@
 #include "consensus/wal/damage/files.h"
 #include "consensus/wal/recovery.h"
 
-/* Grow a scratch buffer without keeping its content. */
+/* Grow a scratch buffer without keeping its dataset. */
 static bool scratch(uint8_t **buf, size_t *cap, size_t need)
 {
     if (need <= *cap) {
@@ -79,7 +79,7 @@ static bool is_further_spare(struct wal_recovery *rec, struct wal_found *found)
            wal_table_decode(rec->buf, &image, found->sums);
 }
 
-/* The chain ends at `at`. Is that explained by a power cut, or because nothing more was written? */
+/* The chain ends at `at`: determine whether a power cut explains that, or nothing more was written. */
 static void judge_end(struct wal_recovery *rec, const struct wal_found *found, size_t at)
 {
     const struct wal_image image = image_of(rec, found);
@@ -215,7 +215,7 @@ static enum wal_status walk(struct wal_recovery *rec, struct wal_found *found, s
     return WAL_OK;
 }
 
-/* Look for intact records behind the end of the chain in this segment, since they say what was durable. */
+/* Look for intact records after the end of the chain in this segment, since they say what was durable. */
 static void search_behind(struct wal_recovery *rec, const struct wal_found *found, size_t from)
 {
     static const uint8_t zeros[ENV_BLOCK];
@@ -276,7 +276,7 @@ static enum wal_status scan_unused(struct wal_recovery *rec, struct wal_found *f
     return WAL_OK;
 }
 
-/* The first segment of a log whose prefix was dropped: go on from what its header says about the records before. */
+/* The first segment of a log whose prefix was dropped: continue from what its header says about the records before. */
 static bool begin_late(struct wal_recovery *rec, const struct wal_found *found, const struct wal_header *header)
 {
     if (header->first_seq == 0 || header->next_index == 0) {
@@ -290,7 +290,7 @@ static bool begin_late(struct wal_recovery *rec, const struct wal_found *found, 
     return true;
 }
 
-/* A segment whose header is intact: does it continue the chain? */
+/* Scan a segment whose header is intact, if it continues the chain. */
 static enum wal_status scan_used(struct wal_recovery *rec, struct wal_found *found, const struct wal_header *header)
 {
     struct wal *wal = rec->wal;

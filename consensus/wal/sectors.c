@@ -8,7 +8,7 @@
 #include "consensus/little_endian.h"
 #include "consensus/wal/format.h"
 
-/* Each sector of the table has so many checksums, and then one of its own. */
+/* Each sector of the table has this many checksums, and then one of its own. */
 #define ROW_SUMS 126u
 #define ROW_CHECK (ROW_SUMS * 4u)
 /* The field `prev` of a record ends here. */
@@ -76,7 +76,7 @@ static uint32_t sum_of(const uint8_t *sector)
     return sum;
 }
 
-/* The seed ties a row to its log, its place, and this use of the file. */
+/* The seed ties a row to its log, its position, and this use of the file. */
 static uint64_t row_check(const uint8_t *row, const struct wal_image *segment, uint64_t number)
 {
     return XXH3_64bits_withSeed(row, ROW_CHECK, ((uint64_t)segment->generation << 32 | number) ^ segment->salt);
@@ -141,7 +141,7 @@ bool wal_image_is_torn(const struct wal_image *image, uint64_t at)
         record.salt == image->salt && record.generation == image->generation) {
         end = at + wal_record_size(record.len);
         if (end > wal_capacity(image->size)) {
-            return false; /* the file was cut */
+            return false; /* the file was truncated */
         }
     }
     for (; at < end; at = (at / WAL_SECTOR + 1) * WAL_SECTOR) {

@@ -28,10 +28,10 @@ struct wal_image {
 
 /* Encode the table of a segment into `table`, which has size - wal_capacity(size) bytes. `segment->bytes` is unused. */
 void wal_table_encode(uint8_t *table, const struct wal_image *segment, const uint32_t *sums);
-/* The reverse. False: it is not a whole table of this segment. */
+/* Decode a segment's table. False: `table` is not a whole table of this segment. */
 bool wal_table_decode(const uint8_t *table, const struct wal_image *segment, uint32_t *sums);
 
-/* Has no write reached the bytes from `at` to the end of their sector? */
+/* True if no write has reached the bytes from `at` to the end of their sector. */
 bool wal_image_is_unwritten(const struct wal_image *image, uint64_t at);
 /* No intact record begins at `at`. True if a power cut explains that: some sector of that record was never written. */
 bool wal_image_is_torn(const struct wal_image *image, uint64_t at);

@@ -19,7 +19,7 @@
  * these is true:
  *
  * - Both slots are bad.
- * - Both have the same sequence number and different content.
+ * - Both have the same sequence number and different dataset.
  * - The newer one has a lower term, or a lower count of starts.
  * - The slots belong to different nodes.
  *
@@ -41,9 +41,9 @@
 
 #define SLOTS_NAME_NEW "state.new"
 #define SLOTS_VERSION_PLAIN 1u
-/* The same layout, in a directory that is being repaired. */
+/* The highest version: the same layout, written while the directory is being repaired. */
 #define SLOTS_VERSION_MAX 3u
-/* Of slots_mark_encode. No format of slots ever has this number. */
+/* The version written by slots_mark_encode. No format of slots ever has this number. */
 #define SLOTS_VERSION_MARK 2u
 
 static const char slot_magic[8] = {'L', 'S', 'T', 'P', 'S', 'L', 'O', 'T'};

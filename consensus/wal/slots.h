@@ -20,13 +20,13 @@ struct slots_state {
     struct wal_end log; /* as of the last start or clean stop */
     bool is_checked;    /* wal_config.is_checked, and the log has checkpoints (damage/checkpoint.h) */
     bool is_closed;     /* the node has stopped cleanly: it has acknowledged nothing after `log` */
-    /* While either of these two is set, those versions refuse the file. */
+    /* While `sets_aside` or `floor` is set, versions before 0.6.0 refuse the file. */
     bool sets_aside;           /* the files of a damaged log are being renamed (damage/salvage.h) */
     struct log_position floor; /* the vote floor (consensus/repair/floor.h); zero: none */
     struct log_position led;   /* the last entry of a term that this node has led to its end; zero: none is known */
     uint32_t promise_ms;       /* the election timeout of the newest configuration that was logged */
-    uint32_t repairs;          /* in a row, each soon after the one before ... */
-    uint64_t repaired_s;       /* ... and the last one then, in Unix time */
+    uint32_t repairs;          /* consecutive repairs, each soon after the previous one */
+    uint64_t repaired_s;       /* Unix time of the last repair */
 };
 
 struct slots;
@@ -45,7 +45,7 @@ enum slots_status {
 /* Initialise a new directory with `state`, both slots durable. */
 enum slots_status slots_create(struct env *env, const struct slots_state *state, struct slots **slots)
     __attribute__((warn_unused_result));
-/* Open an existing one. `*error` names the file and what to do. */
+/* Open an existing file `state`. `*error` names the file and what to do. */
 enum slots_status slots_open(struct env *env, struct slots **slots, struct slots_state *state, const char **error)
     __attribute__((warn_unused_result));
 /* Durably replace the state, in both slots, before returning. */
@@ -56,7 +56,7 @@ void slots_close(struct slots *slots);
 #define SLOTS_BYTES (2 * ENV_BLOCK)
 /* Grows with each write. */
 uint64_t slots_seq(const struct slots *slots);
-/* Are these SLOTS_BYTES, read from the file, what was written last? */
+/* True if these SLOTS_BYTES, read from the file, are what was written last. */
 bool slots_match(const struct slots *slots, const uint8_t *bytes);
 /* Replace the file, which is damaged or gone, by a new one with `state`. */
 enum slots_status slots_renew(struct slots *slots, const struct slots_state *state) __attribute__((warn_unused_result));

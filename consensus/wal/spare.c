@@ -9,7 +9,7 @@
 #include "consensus/plant.h"
 #include "consensus/wal/internal.h"
 
-/* Those beyond the one that is always prepared. */
+/* The number of spare segments beyond the one that is always prepared. */
 static size_t extra_spares(const struct wal *wal)
 {
     const size_t needed = wal->current + 1 + WAL_SPARE_SEGMENTS;

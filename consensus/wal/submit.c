@@ -116,7 +116,7 @@ static bool are_independent(const struct wal_chunk *previous, const struct wal_c
     return !previous->begins_segment && chunk->offset >= previous->offset + previous->req.len;
 }
 
-/* May `chunk` start now, beside the writes in flight? If it is only too early, sets the timer. */
+/* True if `chunk` may start now, overlapping the writes in flight. If it is merely too early, sets the timer. */
 static bool may_overlap(struct wal *wal, const struct wal_chunk *chunk)
 {
     const struct wal_chunk *previous = wal->submitted;

@@ -82,7 +82,7 @@ static void wal_free(struct wal *wal)
     free(wal);
 }
 
-/* The log holds the entry at which the newest snapshot ends, or continues right behind it. */
+/* The log holds the entry at which the newest snapshot ends, or continues right after it. */
 static bool covers_start(const struct wal *wal)
 {
     uint64_t index = wal->config.start_index;
@@ -157,7 +157,7 @@ void wal_destroy_if_done(struct wal *wal)
     }
 }
 
-/* Leave a mark behind the last record, so that the next recovery knows all of it was durable. */
+/* Leave a mark after the last record, so that the next recovery knows all of it was durable. */
 static void close_clean(struct wal *wal)
 {
     if (wal->failed || wal_is_writing(wal) || wal->pending_bytes > 0) {

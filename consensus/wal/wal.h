@@ -12,7 +12,7 @@
 
 struct wal;
 
-/* Same values as the core's enum raft_entry_type; asserted in replica/core.c. */
+/* Same values as libraft's enum raft_entry_type; asserted in replica/core.c. */
 enum wal_entry_type { WAL_COMMAND = 1, WAL_BARRIER = 2, WAL_CHANGE = 3 };
 
 enum wal_status {
@@ -38,15 +38,15 @@ struct wal_entry {
 
 struct wal_config {
     uint64_t segment_bytes; /* default 16 MiB, cut to 1 GiB; rounded up to whole blocks */
-    /* Segments have room for an entry of this size from the start, default 8 MiB. When a larger entry comes, of
+    /* Segments have space for an entry of this size from the start, default 8 MiB. When a larger entry comes, of
      * less than 256 MiB, new segments are larger from then on, until the next wal_open. */
     uint32_t entry_bytes;
-    /* wal_drop_prefix keeps as many old segments for reuse as the log has lately filled between two such calls, but at
-     * least this many, besides the one that is always prepared; default 8. They count in wal_room. */
+    /* wal_drop_prefix keeps as many old segments for reuse as the log has recently filled between two such calls, but
+     * at least this many, besides the one that is always prepared; default 8. They count in wal_room. */
     uint32_t recycle_min;
-    /* The part of wal_room that the caller keeps free. With less than twice as much room, writes are not padded. */
+    /* The part of wal_room that the caller keeps free. With less than twice as much space, writes are not padded. */
     uint64_t reserve_bytes;
-    /* Index and term of the newest good snapshot, 0: there is none. A log that begins behind start_index + 1 is
+    /* Index and term of the newest good snapshot, 0: there is none. A log that begins after start_index + 1 is
      * refused (WAL_CORRUPT). If the log ends before start_index, or has another term there, an installation was
      * interrupted: the log is reset to the snapshot. So after wal_open, wal_first() - 1 <= start_index <= wal_last().
      */
@@ -91,7 +91,7 @@ struct wal_end wal_end(const struct wal *wal);
 /* The first held entry of the same term as this held one. */
 uint64_t wal_term_first(const struct wal *wal, uint64_t index);
 /* Term and type of an entry. The term is 0 if the entry is not held. The term of the entry before wal_first() is known
- * after wal_drop_prefix and wal_reset, and after wal_open if the log begins with a reset or right behind start_index;
+ * after wal_drop_prefix and wal_reset, and after wal_open if the log begins with a reset or right after start_index;
  * otherwise it is 0. */
 uint64_t wal_term_of(const struct wal *wal, uint64_t index);
 enum wal_entry_type wal_type_of(const struct wal *wal, uint64_t index);
@@ -118,8 +118,8 @@ void wal_drop_prefix(struct wal *wal, uint64_t index);
 enum wal_status wal_reset(struct wal *wal, uint64_t index, uint64_t term) __attribute__((warn_unused_result));
 /* Start writing what was appended. If a write is in flight, the rest follows when that is done, or sooner. */
 void wal_flush(struct wal *wal);
-/* Does anything wait for `persisted`? If not, and no further write waits either, the end of a write does not wake the
- * loop: it is reported with the next event. Call it again at the end of each loop iteration. */
+/* Set whether anything waits for `persisted`. If not, and no further write waits either, the end of a write does not
+ * wake the loop: it is reported with the next event. Call it again at the end of each loop iteration. */
 void wal_set_awaited(struct wal *wal, bool awaited);
 /* True while a write is in flight. */
 bool wal_is_writing(const struct wal *wal);
@@ -154,7 +154,7 @@ void wal_read_fini(struct wal *wal, struct wal_read *read);
 enum wal_status wal_read_sync(struct wal *wal, uint64_t index, void **data, size_t *len)
     __attribute__((warn_unused_result));
 
-/* Whole blocks of a segment. All zero: the place before the first ones. */
+/* Whole blocks of a segment. All zero: the position before the first blocks. */
 struct wal_span {
     /* public */
     char name[16]; /* of the file */
@@ -169,22 +169,22 @@ struct wal_span {
  * False: there are none. Otherwise their segment is neither reused nor removed until wal_check_end. One span at a time.
  */
 bool wal_check_begin(struct wal *wal, struct wal_span *span, size_t bytes_max);
-/* `bytes` were read from the span. Are they what was written there? */
+/* True if `bytes`, read from the span, are what was written there. */
 bool wal_check_compare(const struct wal *wal, const struct wal_span *span, const uint8_t *bytes);
-/* The caller has closed the file. */
+/* Call after closing the span's file, so that its segment can be reused or removed. */
 void wal_check_end(struct wal *wal);
 /* The segment of a held entry. */
 uint32_t wal_generation_of(const struct wal *wal, uint64_t index);
-/* This segment is damaged: it gets no more records, and is not reused. False: that was known. */
+/* This segment is damaged: it gets no more records, and is not reused. False: it was marked already. */
 bool wal_condemn(struct wal *wal, uint32_t generation);
-/* Is there such a segment? Then all of them go after wal_drop_prefix(*index). */
+/* True if a segment is marked as damaged. Then wal_drop_prefix(*index) removes all such segments. */
 bool wal_is_condemned(struct wal *wal, uint64_t *index);
 
 /* Counters for INFO. Times in microseconds. */
 struct wal_stats {
     uint64_t writes, bytes, entries;
     uint64_t last_write_us, max_write_us, ewma_write_us;
-    uint64_t min_write_us; /* the shortest of late: what the disk alone takes */
+    uint64_t min_write_us; /* the recent minimum: what the disk alone takes */
     uint64_t total_write_us;
     uint64_t waits_us;   /* age of the oldest write in flight, 0: there is none */
     uint64_t overlapped; /* writes that started while another was in flight */

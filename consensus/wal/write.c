@@ -195,7 +195,7 @@ void wal_write_close_chunk(struct wal *wal)
     memcpy(wal->last_block, chunk->buf + start, wal->last_block_used);
 }
 
-/* Put a record into the current segment, which has room for it. */
+/* Put a record into the current segment, which has space for it. */
 static void put(struct wal *wal, uint8_t type, const struct wal_entry *entry, struct wal_place *place)
 {
     size_t size = wal_record_size(entry->len);
@@ -297,8 +297,8 @@ static void next_segment(struct wal *wal)
     assert(wal->segments[wal->current].used == 0);
 }
 
-/* Go on in the next segment that has room for a record of `size` bytes, and for `behind` more. The steps are those of
- * reserve_record. */
+/* Continue in the next segment that has space for a record of `size` bytes, and for `behind` more. The steps are those
+ * of reserve_record. */
 static void roll(struct wal *wal, size_t size, size_t behind)
 {
     struct cursor cursor = cursor_now(wal);

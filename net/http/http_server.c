@@ -18,7 +18,7 @@
 #define IDLE_CHECK_MS 1000u
 
 struct http_connection {
-    int fd;            /* -1: this place is free */
+    int fd;            /* -1: this slot is free */
     uint64_t since_ms; /* of the last answer, or of the beginning */
 };
 

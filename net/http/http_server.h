@@ -17,7 +17,8 @@
 #define HTTP_QUERY_MAX 8u
 #define HTTP_IDLE_MS 10000u
 
-/* "/ready?prefix=a:&write" has the path "/ready" and two words: "prefix" with the value "a:", and "write" with "". */
+/* "/ready?prefix=a:&write" has the path "/ready" and two parameters: "prefix" with the value "a:", and "write" with "".
+ */
 struct http_request {
     const char *path;
     bool is_post;

@@ -1,4 +1,4 @@
-/* TLS on a connected, blocking socket, for programs that ask one question at a time. Borrows the socket. */
+/* TLS on a connected, blocking socket, for programs that send one request at a time. Borrows the socket. */
 #ifndef LOCKSTEP_NET_TLS_CLIENT_H
 #define LOCKSTEP_NET_TLS_CLIENT_H
 
@@ -19,7 +19,7 @@ bool tls_client_send(struct tls_client *client, const void *data, size_t len);
 /* As recv(2), but reads the socket at most once. -1 with EAGAIN: not enough has arrived yet. EPROTO: see
  * tls_client_error. */
 ssize_t tls_client_recv(struct tls_client *client, void *to, size_t capacity);
-/* May there be bytes that have left the socket already? Then don't wait for the socket. */
+/* True if input may already be buffered in memory. Then the caller must not wait for the socket. */
 bool tls_client_has_more(const struct tls_client *client);
 const char *tls_client_error(const struct tls_client *client);
 

@@ -1,7 +1,7 @@
 /* The certificate, the private key and the trusted authorities for many TLS connections. Owns what was read from the
  * files, not the files. Knows nothing of sockets. Not thread-safe.
  *
- * tls_keys_load reads the files again. Connections that exist go on with what they began with, unless the other
+ * tls_keys_load reads the files again. Connections that exist continue with what they began with, unless the other
  * side's certificate is revoked now: they fail when they are next used. */
 #ifndef LOCKSTEP_NET_TLS_KEYS_H
 #define LOCKSTEP_NET_TLS_KEYS_H
@@ -13,7 +13,7 @@
 /* Names the public key of a certificate, which renewals keep: half of its SHA-256 in hexadecimal, and a NUL. */
 #define TLS_KEY_ID_BYTES 33u
 
-/* Must the other side have a certificate of a trusted authority? */
+/* Whether the other side must have a certificate of a trusted authority. */
 enum tls_auth {
     TLS_AUTH_NO,       /* it is not asked for one */
     TLS_AUTH_OPTIONAL, /* a certificate that it gives must be good */
@@ -28,7 +28,7 @@ struct tls_settings {
     const char *crl_file;  /* revocation lists of those authorities; NULL: none */
     const char *protocols; /* "TLSv1.2 TLSv1.3", one or both; NULL: both */
     enum tls_auth auth;
-    bool resumes; /* connections of a client that comes back are cheaper */
+    bool resumes; /* enable TLS session resumption */
 };
 
 struct tls_keys;
@@ -40,13 +40,13 @@ void tls_keys_free(struct tls_keys *keys);
 bool tls_keys_load(struct tls_keys *keys, char error[TLS_ERROR_MAX]) __attribute__((warn_unused_result));
 /* Other settings, for the next tls_keys_load. */
 void tls_keys_set(struct tls_keys *keys, const struct tls_settings *settings);
-/* Have the files changed since they were last read, whether successfully or not? */
+/* True if the files have changed since they were last read, whether successfully or not. */
 bool tls_keys_are_old(const struct tls_keys *keys);
 /* Until when the own certificate is valid; 0: there is none. */
 time_t tls_keys_expiry(const struct tls_keys *keys);
-/* Of the own certificate; "": there is none. */
+/* The key id of this side's certificate; "": there is none. */
 void tls_keys_id(const struct tls_keys *keys, char id[TLS_KEY_ID_BYTES]);
-/* Is this a list of protocols that `tls_settings.protocols` allows? */
+/* True if the text is a valid value for `tls_settings.protocols`. */
 bool tls_protocols_are_good(const char *protocols);
 
 #endif

@@ -14,7 +14,7 @@
 #include "net/tls/internal.h"
 
 #define OUTPUT_BYTES_MIN 1024u
-/* What OpenSSL 3.0 takes for a connection, measured: between requests, and during the handshake or while half a record
+/* OpenSSL 3.0's measured memory per connection: between requests, and during the handshake or while half a record
  * has arrived. */
 #define IDLE_BYTES (20u * 1024)
 #define BUSY_BYTES (48u * 1024)

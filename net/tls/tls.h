@@ -35,7 +35,7 @@ void tls_free(struct tls *tls);
  * 3). False: out of memory, or the name is too long. */
 bool tls_ask_for(struct tls *tls, const char *host);
 
-/* Does a connection that begins with this byte speak TLS? */
+/* True if a connection that begins with this byte speaks TLS. */
 static inline bool tls_begins(char first)
 {
     return first == 0x16;
@@ -44,11 +44,12 @@ static inline bool tls_begins(char first)
 /* Bytes have come from the network. They are borrowed until tls_handshake or tls_read gives another status than TLS_OK.
  * Only then may more be fed. */
 void tls_feed(struct tls *tls, const void *bytes, size_t len);
-/* Are there such bytes that were not read yet? */
+/* True if bytes from tls_feed have not been read yet. */
 bool tls_has_input(const struct tls *tls);
-/* Go on with the handshake. TLS_OK: it is complete. A server calls this, and then tls_read. */
+/* Continue with the handshake. TLS_OK: it is complete. A server calls this, and then tls_read. */
 enum tls_status tls_handshake(struct tls *tls) __attribute__((warn_unused_result));
-/* Decrypt into `to`, which has room for `capacity` bytes, at least one. TLS_OK: *len bytes, and perhaps there are more.
+/* Decrypt into `to`, which has space for `capacity` bytes, at least one. TLS_OK: *len bytes, and perhaps there are
+ * more.
  */
 enum tls_status tls_read(struct tls *tls, void *to, size_t capacity, size_t *len) __attribute__((warn_unused_result));
 /* Encrypt. Only after the handshake. */
@@ -58,17 +59,17 @@ void tls_end(struct tls *tls);
 
 /* What is to be sent: the number of bytes, and where they are until the next call of a function above. */
 size_t tls_output(const struct tls *tls, const char **data);
-/* The first `len` of them were sent. */
+/* The first `len` bytes of tls_output were sent. */
 void tls_sent(struct tls *tls, size_t len);
-/* Give all of them to the caller, who frees them. NULL: there are none. */
+/* Give all pending output to the caller, who frees it. NULL: there is none. */
 char *tls_take_output(struct tls *tls, size_t *len);
 
 /* Why it failed: a sentence about the other side, or about what it said. */
 const char *tls_error(const struct tls *tls);
-/* An estimate, in bytes. */
+/* Estimated memory of the connection, in bytes. */
 size_t tls_memory(const struct tls *tls);
-/* Is the other side's certificate for this host name or address? Only subjectAltNames count. False if it gave no
- * certificate. */
+/* True if the other side's certificate is for this host name or address. Only subjectAltNames count. False if it gave
+ * no certificate. */
 bool tls_peer_is(const struct tls *tls, const char *name);
 /* The key of the other side's certificate; "": there is none. */
 void tls_peer_key_id(const struct tls *tls, char id[TLS_KEY_ID_BYTES]);

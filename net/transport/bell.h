@@ -20,9 +20,9 @@ struct bell {
 
 /* False: out of descriptors or memory. */
 bool bell_open(struct bell *bell, uv_loop_t *loop);
-/* Any thread. Costs a system call only if the loop has answered the last ring. */
+/* Any thread. Costs a system call only if the loop has handled the last wakeup. */
 void bell_ring(struct bell *bell);
-/* Nobody rings any more. `closed` may be NULL. */
+/* Call when no thread signals it any more. `closed` may be NULL. */
 void bell_close(struct bell *bell, void (*closed)(struct bell *bell));
 
 #endif

@@ -133,7 +133,7 @@ static void transport_enter(struct transport *transport, struct transport_loop *
     }
 }
 
-/* From now on the transport reports whatever it reads, so that the owner sees whether the client goes on sending. */
+/* From now on the transport reports whatever it reads, so that the owner sees whether the client continues sending. */
 static void transport_shut_down(struct transport *transport)
 {
     assert(transport->left == 0 || transport->state == TRANSPORT_BROKEN);
@@ -160,7 +160,7 @@ static void transport_leave(struct transport *transport)
 {
     const char *unsent;
     if (!list_empty(&transport->waiting) || (transport->tls != NULL && tls_output(transport->tls, &unsent) > 0)) {
-        transport->is_blocked = true; /* so that another loop goes on sending */
+        transport->is_blocked = true; /* so that another loop continues sending */
     }
     list_remove(&transport->waiting);
     if (!transport->is_polled) {

@@ -19,23 +19,24 @@ struct transport_loop {
     struct resp_limits limits;
     /* Room for the next TRANSPORT_INPUT: TRANSPORT_REPORT_BYTES_MAX. */
     struct transport_report *(*room)(struct transport_loop *loop);
-    /* The report lies there, or anywhere if it has no bytes. Not urgent: the owner need not be woken for it. */
+    /* Deliver a report, which is in that space unless it has no bytes. Not urgent: the owner need not be woken for it.
+     */
     void (*post)(struct transport_loop *loop, struct transport_report *report, bool is_urgent);
     void (*turn_ends)(struct transport_loop *loop); /* after turn_wake */
     /* public */
     uv_loop_t *uv;
     struct turn turn;
     /* private */
-    struct list waiting;     /* transports that have more to send than a turn allowed */
-    uint64_t counted_turn;   /* in this turn ... */
-    size_t turn_bytes;       /* ... so much was sent ... */
-    unsigned turn_greetings; /* ... and handshakes have made so many steps */
+    struct list waiting;     /* transports that have more to send than an iteration allowed */
+    uint64_t counted_turn;   /* the loop iteration to which the next two counters apply */
+    size_t turn_bytes;       /* bytes sent */
+    unsigned turn_greetings; /* TLS handshake steps made */
     char sealed[TRANSPORT_SEALED_BYTES];
 };
 
 /* Close it with turn_close. */
 void transport_loop_init(struct transport_loop *loop, uv_loop_t *uv);
-/* Bring the counts of the turn up to date. */
+/* Bring the counts of the iteration up to date. */
 void transport_loop_count(struct transport_loop *loop);
 void transport_obey(struct transport *transport, struct transport_loop *loop, unsigned orders);
 /* Watch the socket for what the transport waits for. */
@@ -47,18 +48,18 @@ void transport_fail(struct transport *transport, int error);
 void transport_fail_tls(struct transport *transport);
 void transport_count_tls(struct transport *transport);
 void transport_drop_tls(struct transport *transport);
-/* If TLS is optional and the client has not begun a handshake, go on without TLS. */
+/* If TLS is optional and the client has not begun a handshake, continue without TLS. */
 void transport_choose_plain(struct transport *transport);
 
-/* read.c: the socket has something. */
+/* read.c: the socket is readable. */
 void transport_read(struct transport *transport);
-/* write.c: send what is left, as far as the socket and this turn allow. */
+/* write.c: send what is left, as far as the socket and this iteration allow. */
 void transport_write(struct transport *transport);
 /* See transport_try_send. */
 size_t transport_write_now(struct transport *transport, struct iovec *pieces, unsigned n, size_t len);
 /* Send what TLS has to send, as far as the socket takes it now. Returns 0, EAGAIN or another errno. */
 int transport_write_sealed(struct transport *transport);
-/* Let transports send that had to wait for the next turn. */
+/* Let transports send that had to wait for the next iteration. */
 void transport_loop_write(struct transport_loop *loop);
 
 #endif

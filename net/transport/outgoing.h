@@ -19,13 +19,13 @@ struct outgoing {
 /* How much has been sent. Starts as zeros. */
 struct outgoing_cursor {
     size_t own;    /* bytes */
-    size_t splice; /* the next one ... */
-    size_t shared; /* ... and its bytes */
+    size_t splice; /* index of the next splice */
+    size_t shared; /* bytes of that splice already sent */
 };
 
 /* Releases the shared bytes, and leaves zeros. */
 void outgoing_fini(struct outgoing *outgoing);
-/* They belong after the bytes that are there now. Takes a reference. False: out of memory. */
+/* Append shared bytes after the current output. Takes a reference. False: out of memory. */
 bool outgoing_add_shared(struct outgoing *outgoing, struct shared *shared);
 size_t outgoing_splices(const struct outgoing *outgoing);
 struct shared *outgoing_shared(const struct outgoing *outgoing, size_t i);
@@ -35,13 +35,13 @@ static inline size_t outgoing_len(const struct outgoing *outgoing)
     return outgoing->bytes.len + outgoing->shared_bytes;
 }
 
-/* Without what it shares. */
+/* Bytes of memory, excluding shared bytes. */
 static inline size_t outgoing_memory(const struct outgoing *outgoing)
 {
     return outgoing->bytes.capacity + outgoing->splices.capacity;
 }
 
-/* The piece at the cursor, of at most `len` bytes; the cursor moves behind it. The cursor must not be at the end. */
+/* The chunk at the cursor, of at most `len` bytes; the cursor moves after it. The cursor must not be at the end. */
 struct iovec outgoing_next(const struct outgoing *outgoing, struct outgoing_cursor *cursor, size_t len);
 
 #endif

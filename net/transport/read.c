@@ -6,9 +6,9 @@
 #include "net/tls/tls.h"
 #include "net/transport/loop.h"
 
-/* Of one socket, before others are read. */
+/* Maximum reads from one socket before the others are served. */
 #define TURN_READS_MAX 16u
-/* Handshakes take much CPU time, so only a few of their steps are made in one turn. */
+/* Handshakes take much CPU time, so only a few of their steps are made in one iteration. */
 #define TURN_GREETINGS_MAX 8u
 
 static void input_post(struct transport *transport, struct transport_report *report, size_t len)
@@ -28,7 +28,7 @@ static void input_end(struct transport *transport)
     transport_tell(transport, TRANSPORT_INPUT_ENDED, NULL);
 }
 
-/* 0: there are none now, or the owner has been told why. */
+/* Returns the bytes read. 0: none are available, or an error or the end of input was reported to the owner. */
 static size_t receive(struct transport *transport, char *to, size_t room)
 {
     const ssize_t len = recv(transport->fd, to, room, 0);

@@ -1,6 +1,6 @@
 #include "net/transport/spread.h"
 
-/* By the period that has ended. */
+/* The number of threads needed, judging by the period that has just ended. */
 static unsigned threads_needed(const struct spread *spread, uint64_t elapsed_ms, uint64_t cpu_us)
 {
     const uint64_t calls = spread->threads > 0 ? SPREAD_CALLS / 2 : SPREAD_CALLS;

@@ -11,17 +11,17 @@
 #include <stdint.h>
 
 #define SPREAD_PERIOD_MS 100u
-/* The first thread works after a period with so many reads and writes, about a tenth of a core, of so many connections.
- * It is needed as long as there are half of these calls. */
+/* The first thread is activated after a period with this many reads and writes, about a tenth of a core, on this many
+ * connections. It stays active while there are half as many calls. */
 #define SPREAD_CALLS 2000u
 #define SPREAD_CONNECTIONS 4u
-/* So many bytes count as one more call. */
+/* This many bytes count as one more system call. */
 #define SPREAD_CALL_BYTES (16u * 1024)
-/* Another thread works after a period in which the others were so busy. It is needed as long as they would be so busy
- * without it. */
+/* Another thread is activated after a period in which the others were this busy. It stays active while they would be
+ * this busy without it. */
 #define SPREAD_MORE_PERCENT 70u
 #define SPREAD_KEEP_PERCENT 55u
-/* Threads end their work when they have not been needed for so long. */
+/* A thread is deactivated when it has not been needed for this long. */
 #define SPREAD_CALM_MS 2000u
 
 /* Starts as zeros. */
@@ -41,7 +41,7 @@ static inline bool spread_is_due(const struct spread *spread, uint64_t now_ms)
     return now_ms - spread->since_ms >= SPREAD_PERIOD_MS;
 }
 
-/* Call it when it is due. `cpu_us`: what all I/O threads have taken since they began. */
+/* Call it when it is due. `cpu_us`: the CPU time of all I/O threads since they began. */
 void spread_decide(struct spread *spread, uint64_t now_ms, uint64_t cpu_us);
 /* A connection has read or written. `*period` is its own, and starts as 0. */
 void spread_count(struct spread *spread, uint64_t *period, size_t bytes);

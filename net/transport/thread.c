@@ -12,9 +12,9 @@
 
 #define RING_BYTES (512u * 1024)
 #define STACK_BYTES (1024u * 1024) /* counts against ulimit -v */
-/* A long turn wakes the owner after so many reports, so that both threads work at the same time. */
+/* A long turn wakes the owner after this many reports, so that both threads work at the same time. */
 #define TURN_REPORTS 64u
-/* Requests that the owner looks at together, about: their keys must still be in the CPU's cache when they execute. */
+/* Approximate size of the owner's batch of requests: their keys must still be in the CPU's cache when they run. */
 #define RECEIVE_REQUESTS 32u
 
 struct transport_thread {
@@ -25,11 +25,11 @@ struct transport_thread {
     unsigned n_urgent;    /* reports since the owner was woken */
     struct bell *owner_bell;
     TRANSPORT_APART _Atomic uint64_t posted;
-    /* The owner's. */
+    /* Written by the owner's thread. */
     TRANSPORT_APART _Atomic uint64_t taken;
     struct transport *newest, *oldest; /* of the transports with orders that were not passed yet */
     pthread_t id;
-    /* Both. */
+    /* Written by both threads. */
     TRANSPORT_APART struct transport *_Atomic ordered;
     atomic_bool waits, ends;
     uv_sem_t room;
@@ -230,7 +230,7 @@ static void turn_closed_cb(struct turn *turn)
     (void)turn;
 }
 
-/* While the thread does not run. */
+/* Call this only while the I/O thread is not running. */
 static void handles_close(struct transport_thread *thread)
 {
     bell_close(&thread->bell, NULL);

@@ -6,18 +6,18 @@
 #include "net/transport/bell.h"
 #include "net/transport/loop.h"
 
-/* Reports that the owner looks at together. */
+/* Number of reports that the owner handles in one batch. */
 #define THREAD_REPORTS_MAX 32u
 
 struct transport_thread;
 
-/* `bell` is rung when there are urgent reports. NULL: out of memory, threads or descriptors. */
+/* `bell` is signalled when there are urgent reports. NULL: out of memory, threads or descriptors. */
 struct transport_thread *transport_thread_new(unsigned number, const struct resp_limits *limits, struct bell *bell);
 /* No transport is on its loop. Waits for the thread to end. */
 void transport_thread_free(struct transport_thread *thread);
 struct transport_loop *transport_thread_loop(struct transport_thread *thread);
 struct transport_thread *transport_thread_of(struct transport_loop *loop);
-/* What the thread has taken since it began. */
+/* The thread's CPU time since it started. */
 uint64_t transport_thread_cpu_us(const struct transport_thread *thread);
 /* The transport obeys after transport_thread_pass_orders at the latest. */
 void transport_thread_order(struct transport_thread *thread, struct transport *transport, unsigned orders);

@@ -7,7 +7,7 @@
 #include "net/transport/spread.h"
 #include "net/transport/thread.h"
 
-/* A TLS handshake takes as much CPU time as sending so many bytes. */
+/* A TLS handshake takes as much CPU time as sending this many bytes. */
 #define GREETING_BYTES (2u * 1024 * 1024)
 
 struct transports {

@@ -27,9 +27,9 @@
 #include "net/tls/keys.h"
 #include "net/transport/outgoing.h"
 
-/* So many bytes a new transport may report. With TLS it may exceed its credit by one report. */
+/* The initial read credit of a transport, in bytes. With TLS it may exceed its credit by one report. */
 #define TRANSPORT_CREDIT_BYTES (128u * 1024)
-/* Data that different threads write lie so far apart. */
+/* Data that different threads write is this far apart, to avoid false sharing. */
 #define TRANSPORT_APART _Alignas(64)
 
 struct tls;
@@ -41,7 +41,7 @@ enum transport_event {
     TRANSPORT_INPUT_ENDED, /* the client sends nothing more */
     TRANSPORT_SENT,        /* transport_unsent has been 0; may come late, unless transport_await_sent was called */
     TRANSPORT_GREETED,     /* the TLS handshake is complete */
-    TRANSPORT_NOT_TLS,     /* the client does not speak TLS, and the transport goes on without it */
+    TRANSPORT_NOT_TLS,     /* the client does not speak TLS, and the transport continues without it */
     TRANSPORT_TLS_FAILED,  /* call transport_end or transport_close; `why` is valid until then */
     TRANSPORT_FAILED,      /* call transport_close; `why` is static */
     TRANSPORT_LEFT /* after transport_close, the last report: the socket may be closed, and the transport freed */
@@ -73,8 +73,8 @@ struct transport {
     struct transport *next_ordered;
     /* Only the owner's thread uses these. */
     TRANSPORT_APART struct transports *transports;
-    struct transport_loop *place; /* where it is, or is leaving */
-    unsigned held_orders;         /* while it leaves */
+    struct transport_loop *place; /* the loop that serves the transport, or that it is leaving */
+    unsigned held_orders;         /* orders deferred while the transport changes loops */
     bool is_leaving, is_moving;
     uint32_t ticket; /* says to which thread it belongs; 0: none yet */
     uint64_t period; /* for spread.h */
@@ -96,7 +96,7 @@ struct transport {
         TRANSPORT_BROKEN
     } state;
     bool is_polled, is_blocked;
-    struct list waiting; /* for its turn to send */
+    struct list waiting; /* link in the loop's queue of transports that wait to send */
     uv_poll_t poll;
 };
 
@@ -122,7 +122,7 @@ struct transports *transports_new(const struct transports_config *config);
 /* All transports have left. Ends the threads, and calls `closed` with the config's ctx when nothing is left on the
  * loop. */
 void transports_close(struct transports *transports, void (*closed)(void *ctx));
-/* Hand over the orders now, instead of at the end of the turn. */
+/* Hand over the orders now, instead of at the end of the iteration. */
 void transports_pass_orders(struct transports *transports);
 /* Receive the reports for which no thread has woken the owner. Not from inside `receive`. */
 void transports_receive(struct transports *transports);

@@ -6,11 +6,11 @@
 #include "net/tls/tls.h"
 #include "net/transport/loop.h"
 
-/* What a loop sends in one turn: some milliseconds. A system call costs as much as CALL_BYTES. */
+/* What a loop sends in one iteration: some milliseconds. A system call costs as much as CALL_BYTES. */
 #define TURN_BYTES_MAX (16u * 1024 * 1024)
 #define CALL_BYTES (16u * 1024)
-#define PIECES_MAX 64u                 /* of one system call ... */
-#define WRITE_BYTES_MAX (1024u * 1024) /* ... and their bytes */
+#define PIECES_MAX 64u                 /* buffers per system call */
+#define WRITE_BYTES_MAX (1024u * 1024) /* bytes per system call */
 #define SEAL_BYTES (128u * 1024)       /* some records of TLS */
 
 static size_t min(size_t a, size_t b)

@@ -41,7 +41,7 @@ struct snapshot_entry *snapshot_entry_find(const struct snapshot_dir *dir, uint6
 /* False: out of memory. */
 bool snapshot_entry_insert(struct snapshot_dir *dir, const struct snapshot_info *info);
 void snapshot_entry_remove(struct snapshot_dir *dir, struct snapshot_entry *entry);
-/* Does anybody use it? Writers are enough if `writes`. */
+/* True if the snapshot is in use. With `writes`, only writers count. */
 bool snapshot_is_used(const struct snapshot_dir *dir, uint64_t index, uint64_t term, bool writes);
 
 #endif

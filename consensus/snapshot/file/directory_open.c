@@ -131,7 +131,7 @@ static bool unfinished_parse(const char *name, const char *suffix, struct snapsh
            snapshot_name_parse(stem, &info->index, &info->term);
 }
 
-/* Is this an unfinished file that nobody will continue? Of several partial files only the newest may be continued. */
+/* True if nobody will continue this unfinished file. Of several partial files only the newest may be continued. */
 static bool is_leftover(const struct snapshot_dir *dir, const struct names *names, const char *name)
 {
     struct snapshot_info info;

@@ -1,4 +1,4 @@
-/* Removing snapshots that are not needed any more, and setting those aside that may hold wrong content. One file at a
+/* Removing snapshots that are not needed any more, and setting those aside that may hold wrong data. One file at a
  * time; no file that is in use. */
 #include <assert.h>
 #include <stdio.h>

@@ -68,7 +68,7 @@ size_t snapshot_header_bytes(size_t configuration_len)
     return (HEADER_CONFIGURATION + configuration_len + ENV_BLOCK - 1) / ENV_BLOCK * ENV_BLOCK;
 }
 
-/* Of all bytes but the checksum itself. */
+/* The header's checksum, over all bytes but the checksum itself. */
 static uint64_t header_check(const uint8_t *at, size_t len)
 {
     return XXH3_64bits_withSeed(at + HEADER_CONFIGURATION, len - HEADER_CONFIGURATION, XXH3_64bits(at, HEADER_CHECK));
@@ -171,7 +171,7 @@ bool snapshot_block_decode(const uint8_t *from, const struct snapshot_position *
     block->body = le_get64(from + BLOCK_BODY);
     block->check = le_get64(from + BLOCK_CHECK);
     /* The checksum depends on that of the block before, and in the end on the header's. So it is right only for this
-     * file, and this place in it. */
+     * file, and this position in it. */
     if (memcmp(from, block_magic, sizeof block_magic) != 0 ||
         block->check != XXH3_64bits_withSeed(from, BLOCK_CHECK, cursor->check)) {
         return false;

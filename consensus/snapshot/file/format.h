@@ -44,16 +44,16 @@ size_t snapshot_block_bytes(size_t stored_len);
 void snapshot_block_encode(uint8_t *to, struct snapshot_block *block, uint64_t check_before);
 /* Decode the header of the block at this position. False: it is not that block, or it is damaged. */
 bool snapshot_block_decode(const uint8_t *from, const struct snapshot_position *at, struct snapshot_block *block);
-/* Are the stored bytes intact, and the padding zero? */
+/* True if the stored bytes are intact, and the padding is zero. */
 bool snapshot_block_body_ok(const uint8_t *at, const struct snapshot_block *block);
-/* The position behind this block. */
+/* The position after this block. */
 void snapshot_position_advance(struct snapshot_position *at, const struct snapshot_block *block);
 /* Where the trailer is if the blocks end at `offset`. */
 uint64_t snapshot_trailer_offset(uint64_t offset);
 
 void snapshot_trailer_encode(uint8_t *to, const struct snapshot_trailer *trailer);
 bool snapshot_trailer_decode(const uint8_t *from, struct snapshot_trailer *trailer);
-/* Does the trailer match the header, and the blocks before it? */
+/* True if the trailer matches the header and the blocks. */
 bool snapshot_trailer_fits(const struct snapshot_trailer *trailer, const struct snapshot_meta *meta,
                            const struct snapshot_position *at);
 

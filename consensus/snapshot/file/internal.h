@@ -32,7 +32,7 @@ struct snapshot_file {
 };
 
 enum snapshot_status snapshot_status_of(enum env_status status);
-/* A receiver of (index, term) goes on with the partial file of an earlier run, or replaces it. */
+/* A receiver of (index, term) continues with the partial file of an earlier run, or replaces it. */
 void snapshot_dir_part_taken(struct snapshot_dir *dir, uint64_t index, uint64_t term);
 void *snapshot_alloc(size_t len); /* aligned for the disk; free with free() */
 

@@ -5,7 +5,7 @@
 #include <lz4frame.h>
 #include <xxhash.h>
 #if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
-#include <xxh_x86dispatch.h> /* the same hashes, with the processor's widest vectors */
+#include <xxh_x86dispatch.h> /* the same hashes, with the CPU's widest vectors */
 #endif
 
 static const LZ4F_preferences_t lz4_preferences = {

@@ -2,7 +2,7 @@
  *
  *   OPEN     the partial file, or a new one
  *   SCAN     check the blocks that an earlier attempt left
- *   BODY     take pieces from the sender, after checking each
+ *   BODY     take chunks from the sender, after checking each
  *   SYNC
  *   VERIFY   read the whole file back
  *   RENAME
@@ -10,8 +10,8 @@
  * The partial file itself shows how far it is complete. The checksums of its blocks form a chain that begins with the
  * header, so everything up to the first wrong one was received. So nothing has to be synced before the end.
  *
- * There are two buffers: one is filled while the other one is written. Each buffer has room for all data that may be in
- * flight from the sender (FETCH_WINDOW_MAX) and all that waits to be written. The receiver never asks for more than
+ * There are two buffers: one is filled while the other one is written. Each buffer has space for all data that may be
+ * in flight from the sender (FETCH_WINDOW_MAX) and all that waits to be written. The receiver never asks for more than
  * fits. Disk writes are whole disk blocks. What is left of a buffer moves to the beginning of the next one, and is
  * written with it. */
 #include <stdio.h>
@@ -442,7 +442,7 @@ static void cleanup(struct snapshot_receiver *receiver)
         return;
     }
     close_file(receiver);
-    /* After an error nothing is left. If the env or the owner closes the receiver, a later one can go on. */
+    /* After an error nothing is left. If the env or the owner closes the receiver, a later one can continue. */
     bool keep = receiver->status == SNAPSHOT_CANCELED || (receiver->closing && receiver->keep);
     if (receiver->exists && !keep) {
         receiver->exists = false;
@@ -541,7 +541,7 @@ void snapshot_receiver_close(struct snapshot_receiver *receiver, bool keep)
     receiver->closing = true;
     receiver->keep = keep;
     if (receiver->verify != NULL) {
-        verify_close(receiver); /* verify_closed_cb goes on */
+        verify_close(receiver); /* verify_closed_cb continues */
     } else if (receiver->phase == PHASE_DONE) {
         receiver_free(receiver);
     } else if (receiver->in_flight == 0) {

@@ -22,7 +22,7 @@
 #define SNAPSHOT_BLOCK_BYTES (64u << 10)
 #define SNAPSHOT_BLOCK_BYTES_MAX (256u << 10)
 #define SNAPSHOT_CONFIGURATION_BYTES_MAX (64u << 10)
-/* Largest pieces that travel between nodes. */
+/* Largest chunks that travel between nodes. */
 #define SNAPSHOT_HEADER_BYTES_MAX (SNAPSHOT_CONFIGURATION_BYTES_MAX + ENV_BLOCK)
 #define SNAPSHOT_PIECE_BYTES_MAX (SNAPSHOT_BLOCK_BYTES_MAX + 64u)
 /* Of a file's name with its NUL, and with .tmp or .part. */
@@ -50,7 +50,7 @@ extern const char snapshot_advice[];
 
 struct snapshot_dir;
 
-/* Says that somebody uses a file. Embedded by its owner; all zero: no file. */
+/* A reference that keeps a snapshot file from being removed or replaced. Embedded by its owner; all zero: no file. */
 struct snapshot_use {
     /* private */
     struct snapshot_dir *dir; /* NULL: none, or the directory was closed meanwhile */
@@ -66,7 +66,7 @@ struct snapshot_meta {
     uint64_t index;      /* of the last entry contained, not 0 */
     uint64_t term;       /* of that entry, not 0 */
     uint64_t cluster_time_ms;
-    uint64_t revision;            /* of the content; opaque here */
+    uint64_t revision;            /* of the dataset; opaque here */
     uint64_t configuration_index; /* of the entry below, 0 if it has none */
     const void *configuration;    /* bytes of the newest configuration entry at or below `index` */
     uint32_t configuration_len;
@@ -80,7 +80,7 @@ struct snapshot_end {
     uint64_t blocks;
     uint64_t payload_bytes;
     uint64_t file_bytes;
-    uint64_t digest; /* of the content, from the state machine; opaque here */
+    uint64_t digest; /* of the dataset, from the state machine; opaque here */
 };
 
 /* `snapshot-<index>-<term>` and `suffix` ("", ".tmp" or ".part"). */
@@ -168,9 +168,9 @@ void snapshot_verify_close(struct snapshot_verify *verify);
 
 /* From node to node */
 
-/* A place in the file: block `number` begins at `offset`. The number of blocks stands for the trailer. The receiver
- * says where it is, and the sender needs to remember nothing. So shipping can go on after any interruption, also from
- * another node that has the same file (file_id). */
+/* A position in the file: block `number` begins at `offset`. The number of blocks stands for the trailer. The receiver
+ * says where it is, and the sender needs to remember nothing. So shipping can continue after any interruption, also
+ * from another node that has the same file (file_id). */
 struct snapshot_position {
     uint64_t number;
     uint64_t offset;  /* in the file */
@@ -181,12 +181,12 @@ struct snapshot_position {
 struct snapshot_source;
 
 struct snapshot_source_events {
-    /* The file is open. `header` is the first piece, for snapshot_receiver_open. All are valid until close. */
+    /* The file is open. `header` is the first chunk, for snapshot_receiver_open. All are valid until close. */
     void (*opened)(void *ctx, const struct snapshot_meta *meta, const struct snapshot_end *end, const void *header,
                    size_t header_len);
-    /* The answer to snapshot_source_read: the piece at `at`, whose checksums are right, and the place of the next one.
-     * `last`: it is the trailer. `data` is valid until the next read. SNAPSHOT_DAMAGED: the piece is damaged, or there
-     * is none. After an error another place may be read. */
+    /* The answer to snapshot_source_read: the chunk at `at`, whose checksums are right, and the next position.
+     * `last`: it is the trailer. `data` is valid until the next read. SNAPSHOT_DAMAGED: the chunk is damaged, or there
+     * is none. After an error another position may be read. */
     void (*piece)(void *ctx, enum snapshot_status status, const struct snapshot_position *at, const void *data,
                   size_t len, const struct snapshot_position *next, bool last);
     /* The file can't be opened. */
@@ -199,8 +199,8 @@ struct snapshot_source_events {
 enum snapshot_status snapshot_source_open(struct env *env, struct snapshot_dir *dir, const char *name,
                                           const struct snapshot_source_events *events, struct snapshot_source **source)
     __attribute__((warn_unused_result));
-/* Read the piece at `at`, after `opened`. Any value is allowed, since it comes from another node. SNAPSHOT_BUSY:
- * another read is in flight. SNAPSHOT_DAMAGED: there can't be a piece, and `piece` won't be called. */
+/* Read the chunk at `at`, after `opened`. Any value is allowed, since it comes from another node. SNAPSHOT_BUSY:
+ * another read is in flight. SNAPSHOT_DAMAGED: there can't be a chunk, and `piece` won't be called. */
 enum snapshot_status snapshot_source_read(struct snapshot_source *source, const struct snapshot_position *at)
     __attribute__((warn_unused_result));
 /* What is wrong, after `piece` came with an error. */
@@ -213,7 +213,7 @@ struct snapshot_receiver_events {
     /* The temporary file is open. It is new, or from an earlier attempt, and then its blocks were checked. `next` is
      * needed first. */
     void (*opened)(void *ctx, const struct snapshot_meta *meta, const struct snapshot_position *next);
-    /* After SNAPSHOT_BUSY: `put` takes pieces again. Or there is more room than snapshot_receiver_room has said. */
+    /* After SNAPSHOT_BUSY: `put` takes chunks again. Or there is more space than snapshot_receiver_room has said. */
     void (*ready)(void *ctx);
     /* Called once. SNAPSHOT_OK: the whole file was read back and checked; it is durable, and has its name. */
     void (*done)(void *ctx, enum snapshot_status status, const char *error, const struct snapshot_end *end);
@@ -223,7 +223,7 @@ struct snapshot_receiver_events {
 struct snapshot_receiver_config {
     struct env *env;
     struct snapshot_dir *dir;
-    const void *header; /* the first piece; borrowed until return */
+    const void *header; /* the first chunk; borrowed until return */
     size_t header_len;
 };
 /* Receive the file with this header into `snapshot-...part`. A partial file with the same file_id is continued, any
@@ -235,18 +235,19 @@ struct snapshot_receiver_config {
 enum snapshot_status snapshot_receiver_open(const struct snapshot_receiver_config *config,
                                             const struct snapshot_receiver_events *events,
                                             struct snapshot_receiver **receiver) __attribute__((warn_unused_result));
-/* Give the piece at `at`, after `opened` and before `done`. SNAPSHOT_OK: taken; after the trailer, `done` follows.
- * _NOT_NEXT: another piece is needed first, snapshot_receiver_next. _BUSY: give it again after `ready`. _DAMAGED: its
+/* Give the chunk at `at`, after `opened` and before `done`. SNAPSHOT_OK: taken; after the trailer, `done` follows.
+ * _NOT_NEXT: another chunk is needed first, snapshot_receiver_next. _BUSY: give it again after `ready`. _DAMAGED: its
  * checksums are wrong; ask for it again. */
 enum snapshot_status snapshot_receiver_put(struct snapshot_receiver *receiver, const struct snapshot_position *at,
                                            const void *data, size_t len) __attribute__((warn_unused_result));
-/* How far ahead pieces may be asked for: those that begin less than that many bytes behind the next one are certainly
+/* How far ahead chunks may be asked for: those that begin less than that many bytes after the next one are certainly
  * taken. 0 to `wanted`. If it is less than `wanted`, `ready` follows when the disk has caught up. After `opened`,
  * before `done`. */
 size_t snapshot_receiver_room(struct snapshot_receiver *receiver, size_t wanted);
-/* The piece needed next. */
+/* The chunk needed next. */
 struct snapshot_position snapshot_receiver_next(const struct snapshot_receiver *receiver);
-/* Before `done`: if `keep`, what was received stays on disk, and a later receiver goes on with it; else it is removed.
+/* Before `done`: if `keep`, what was received stays on disk, and a later receiver continues with it; else it is
+ * removed.
  */
 void snapshot_receiver_close(struct snapshot_receiver *receiver, bool keep);
 
@@ -269,7 +270,7 @@ struct snapshot_info {
 enum snapshot_status snapshot_dir_open(struct env *env, struct snapshot_dir **dir) __attribute__((warn_unused_result));
 /* Newest first; NULL beyond the end. Valid until the directory changes. */
 const struct snapshot_info *snapshot_dir_at(const struct snapshot_dir *dir, size_t i);
-/* Is there a good one of (index, term)? */
+/* True if there is a good snapshot of (index, term). */
 bool snapshot_dir_has(const struct snapshot_dir *dir, uint64_t index, uint64_t term);
 /* The newest good one, NULL if there is none. */
 const struct snapshot_info *snapshot_dir_newest(const struct snapshot_dir *dir);
@@ -279,33 +280,33 @@ const char *snapshot_dir_error(const struct snapshot_dir *dir, uint64_t index, u
 bool snapshot_dir_add(struct snapshot_dir *dir, uint64_t index, uint64_t term, uint64_t file_bytes);
 /* The file turned out to be damaged when it was read: it no longer counts as good. */
 void snapshot_dir_mark_bad(struct snapshot_dir *dir, uint64_t index, uint64_t term, enum snapshot_status status);
-/* Hold a snapshot: it is neither removed nor replaced. Several may hold it. `use` must not be in use. False: there is
- * no such snapshot, or it is being removed or replaced. */
+/* Pin a snapshot: it is neither removed nor replaced. It may have several pins. `use` must not be in use. False: there
+ * is no such snapshot, or it is being removed or replaced. */
 bool snapshot_dir_hold(struct snapshot_dir *dir, struct snapshot_use *use, uint64_t index, uint64_t term);
 /* Claim the name of this snapshot, for a file that is to be written. False: somebody uses it, or it is being removed.
  */
 bool snapshot_dir_claim(struct snapshot_dir *dir, struct snapshot_use *use, uint64_t index, uint64_t term);
-/* End a hold or a claim: the file is closed. Removes what may go now. Does nothing if `use` is not in use. */
+/* End a pin or a claim: the file is closed. Removes what may go now. Does nothing if `use` is not in use. */
 void snapshot_use_end(struct snapshot_use *use);
 /* Remove all snapshots that are older than the newest good ones, and not in use. Two good ones are kept, unless
  * snapshot_dir_keep says otherwise. A damaged one stays, for analysis, until there are as many newer good ones.
  * Asynchronous; a failure is logged, and the next call tries again. */
 void snapshot_dir_prune(struct snapshot_dir *dir);
-/* The same, and also remove the damaged ones that are older than a good one. */
+/* Like snapshot_dir_prune, but also remove the damaged snapshots that are older than a good one. */
 void snapshot_dir_prune_damaged(struct snapshot_dir *dir);
 /* From now on keep `n` good ones, at least 1, and prune. The second one is there in case the newest is damaged. */
 void snapshot_dir_keep(struct snapshot_dir *dir, unsigned n);
 #define SNAPSHOT_DIR_KEEP 2u
 /* Bytes of the files that could be pruned if only one were kept. */
 uint64_t snapshot_dir_spare_bytes(const struct snapshot_dir *dir);
-/* Is a file being removed? */
+/* True while a file is being removed. */
 bool snapshot_dir_is_removing(const struct snapshot_dir *dir);
-/* Bytes of the partial file that an earlier run of this node has left, until a receiver goes on with it. 0: none. It is
- * removed when there is a good snapshot that is as new. */
+/* Bytes of the partial file that an earlier run of this node has left, until a receiver continues with it. 0: none. It
+ * is removed when there is a good snapshot that is as new. */
 uint64_t snapshot_dir_part_bytes(const struct snapshot_dir *dir);
-/* Remove that file unless it is of (index, term). Asynchronous. */
+/* Remove an earlier run's partial file unless it is of (index, term). Asynchronous. */
 void snapshot_dir_keep_part(struct snapshot_dir *dir, uint64_t index, uint64_t term);
-/* All snapshots older than (index, term) may hold wrong content: they count as damaged. The newest two that are not in
+/* All snapshots older than (index, term) may hold wrong data: they count as damaged. The newest two that are not in
  * use are renamed to the names below, and replace older files there. Asynchronous, like prune. If that is interrupted,
  * the next start finds them as older snapshots. */
 #define SNAPSHOT_ASIDE_NEWEST "quarantined-snapshot"

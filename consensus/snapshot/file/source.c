@@ -1,5 +1,5 @@
-/* Reads a snapshot piece by piece, to send it. The receiver says where it is, with everything that is needed to check
- * the piece there. So nothing before it has to be read. */
+/* Reads a snapshot chunk by chunk, to send it. The receiver says where it is, with everything that is needed to check
+ * the chunk there. So nothing before it has to be read. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* Records outside the log how far the log is durable, so that a log which has lost its end is not taken for a shorter
- * one. Owns the files `checkpoint-a` and `checkpoint-b`, which are written in turn. Neither is ever ahead of the disk.
- * Loop thread only. Format: docs/internals/FORMATS.md, section Checkpoints. */
+ * one. Owns the files `checkpoint-a` and `checkpoint-b`, which are written alternately. Neither is ever ahead of the
+ * disk. Loop thread only. Format: docs/internals/FORMATS.md, section Checkpoints. */
 #ifndef LOCKSTEP_CONSENSUS_WAL_DAMAGE_CHECKPOINT_H
 #define LOCKSTEP_CONSENSUS_WAL_DAMAGE_CHECKPOINT_H
 
@@ -23,13 +23,13 @@ enum env_status checkpoints_read(struct env *env, uint64_t incarnation, struct w
 /* Open the files, and store `end` in those that have no checkpoint of this log. Synchronous. */
 enum env_status checkpoints_open(struct env *env, uint64_t incarnation, const struct wal_end *end,
                                  struct checkpoints **checkpoints) __attribute__((warn_unused_result));
-/* A write in flight goes on. May be NULL. */
+/* A write in flight continues. May be NULL. */
 void checkpoints_close(struct checkpoints *checkpoints);
 /* Begin to store `end` in the older file, off the loop, unless that has it already or a write is in flight. */
 void checkpoints_store(struct checkpoints *checkpoints, const struct wal_end *end);
 /* The sequence number that a file has at least. */
 uint64_t checkpoints_stored(const struct checkpoints *checkpoints, unsigned file);
-/* This file is damaged or gone: the next checkpoints_store creates it anew. */
+/* This file is damaged or gone: the next checkpoints_store creates it again. */
 void checkpoints_renew(struct checkpoints *checkpoints, unsigned file);
 
 #endif

@@ -12,8 +12,8 @@ enum wal_status wal_evidence_gather(struct env *env, const struct slots_state *s
                                     struct log_position damaged_snapshot, struct wal_config *config,
                                     unsigned *checkpoints) __attribute__((warn_unused_result));
 
-/* Would that evidence show that the log has lost its end? A node without peers is believed, since nothing could be
- * repaired. */
+/* True if the evidence would reveal that the log has lost its end. A node without peers is believed, since nothing
+ * could be repaired. */
 static inline bool wal_evidence_suffices(const struct slots_state *state, unsigned checkpoints, bool is_alone)
 {
     return checkpoints > 0 || state->is_closed || is_alone;

@@ -7,8 +7,8 @@
 #include "consensus/wal/sectors.h"
 #include "consensus/wal/wal.h"
 
-/* Read like env_ops.read_sync, but go on past a few blocks that the disk can't read: those are filled with 0xff, and so
- * count as damaged. ENV_IO: it can read too little, which looks like a fault of the whole disk, and may pass. */
+/* Read like env_ops.read_sync, but continue past a few blocks that the disk can't read: those are filled with 0xff, and
+ * so count as damaged. ENV_IO: it can read too little, which looks like a fault of the whole disk, and may pass. */
 enum env_status wal_file_read(struct env *env, struct env_file *file, uint64_t offset, uint8_t *buf, size_t len);
 
 #define WAL_FILE_NAME_BYTES 32u
@@ -36,15 +36,16 @@ enum wal_status wal_file_load(struct env *env, const struct wal_file *file, uint
 struct wal_hit {
     struct wal_record record;
     uint64_t offset, end; /* in the image; `end` lies beyond a file that was cut */
-    bool is_intact;       /* its payload, too */
+    bool is_intact;       /* the payload is intact, too */
 };
 
-/* The first such record of this segment at or after `from`, which is a multiple of 8. False: there is none. */
+/* Find the first record with an intact header of this segment at or after `from`, which is a multiple of 8. False:
+ * there is none. */
 bool wal_image_find(const struct wal_image *image, uint64_t from, struct wal_hit *hit);
-/* Has the file a header or a record of this use, or was it written beyond its first block? If not, it is a spare, even
- * if that block is bad. */
+/* True if the file has a header or a record of this generation, or was written beyond its first block. Otherwise it is
+ * a spare, even if that block is bad. */
 bool wal_image_was_begun(const struct wal_image *image);
-/* Where to search for the next one. */
+/* The offset at which to search for the next record. */
 static inline uint64_t wal_hit_next(const struct wal_hit *hit)
 {
     return hit->is_intact ? hit->end : hit->offset + WAL_RECORD_BYTES;

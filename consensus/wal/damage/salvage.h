@@ -17,7 +17,7 @@ enum wal_status wal_salvage_open(struct env *env, const uint32_t *live_salt, str
     __attribute__((warn_unused_result));
 void wal_salvage_close(struct wal_salvage *salvage); /* may be NULL */
 
-/* What can be read, in no order. Valid until the next call of another function. */
+/* The readable ranges of entries, unordered. Valid until the next call of another function. */
 size_t wal_salvage_ranges(const struct wal_salvage *salvage, const struct log_range **ranges);
 /* The newest intact configuration entry that was found; zero: none. */
 struct log_position wal_salvage_configuration(const struct wal_salvage *salvage);

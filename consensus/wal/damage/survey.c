@@ -1,5 +1,5 @@
 /* Three passes over the segments: for the salt, for the highest sequence number that is known to be durable, and along
- * the records. The last one follows the rules of ../recover.c, but goes on after a hole. */
+ * the records. The last one follows the rules of ../recover.c, but continues after a hole. */
 #include "consensus/wal/damage/survey.h"
 
 #include <stdlib.h>
@@ -13,8 +13,8 @@ struct walk {
     uint32_t salt;
     bool has_salt;
     uint64_t mark;            /* known to be durable */
-    uint64_t seq;             /* of the last record found ... */
-    uint32_t generation;      /* ... and its segment */
+    uint64_t seq;             /* of the last record found */
+    uint32_t generation;      /* of that record's segment */
     struct log_position last; /* the last entry found */
     uint64_t lost_seq;        /* of the last record that is missing after that entry; 0: none is */
     bool ends_unwritten;      /* nothing was written in full after the last record found */
@@ -121,7 +121,7 @@ static enum wal_status each_segment(struct env *env, const struct wal_files *fil
     return WAL_OK;
 }
 
-/* Is the segment after that of the last record gone, while later ones exist? */
+/* True if the segment after that of the last record is missing, while later ones exist. */
 static bool lacks_next(const struct wal_files *files, uint32_t generation)
 {
     for (size_t i = 0; i < files->n; i++) {

@@ -5,7 +5,7 @@
 #include "consensus/wal/wal.h"
 
 struct wal_survey {
-    uint32_t salt; /* of the log; 0 if nothing tells */
+    uint32_t salt; /* of the log; 0 if unknown */
     /* The end of the log is intact, by the same evidence as in a log without damage. Otherwise any number of entries
      * may have followed `last`. */
     bool is_complete;
