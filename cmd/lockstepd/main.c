@@ -61,7 +61,7 @@ struct program {
     struct small_files_scrubber scrubber;
     struct leave leave;
     bool becomes_spare;
-    struct config_member claimant; /* who has shown that it must */
+    struct config_member claimant; /* the member that has shown that this node must become a spare */
     bool is_twin;
     bool stopping;
     bool restarts; /* the process begins anew when the node has stopped */
@@ -202,7 +202,7 @@ static void shutdown_cb(uv_async_t *handle)
     program_stop(handle->data);
 }
 
-/* SHUTDOWN, inside a request of the node: stop it from the loop instead. */
+/* SHUTDOWN calls this inside a request, so the node is stopped later, from the loop. */
 static void shutdown_asked(void *ctx)
 {
     struct program *program = ctx;
@@ -270,7 +270,7 @@ static void close_cb(uv_handle_t *handle, void *unused)
     }
 }
 
-/* Says that a file can't be made, and gives the exit code for it. */
+/* Reports that a file can't be created, and returns the exit code for it. */
 static int cannot_create(const char *what, const char *path, int error)
 {
     fprintf(stderr, "lockstepd: %s %s: %s\n", what, path != NULL ? path : "", strerror(error));
@@ -415,7 +415,7 @@ static int prepare(struct program *program)
         fprintf(stderr, "lockstepd: %s\n", error);
         return EXIT_CONFIG;
     }
-    if (status == START_OK && program->config.shard_of == NULL) { /* else the cluster names them */
+    if (status == START_OK && program->config.shard_of == NULL) { /* otherwise the cluster names the groups */
         status = node_dir_name_groups(program->dir, regions, config_regions(&program->config, regions));
     }
     if (status != START_OK) {
@@ -469,8 +469,7 @@ static int start(struct program *program)
     return code;
 }
 
-/* The same program with the same arguments, in the same process: whoever started it notices nothing. Returns only if
- * that fails. */
+/* Re-executes the program with the same arguments and pid, so a supervisor notices nothing. Returns only on failure. */
 static int restart(char **argv)
 {
     (void)execv("/proc/self/exe", argv);

@@ -1,4 +1,4 @@
-/* Connects the sessions with the layers above them: the commands and the console. Loop thread only. */
+/* Creates the sessions and the services above them (control/services.h), and connects the two. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_WIRING_H
 #define LOCKSTEP_LOCKSTEPD_WIRING_H
 
@@ -6,7 +6,7 @@
 
 /* `stop` is called by SHUTDOWN, and must not stop the node before it returns. NULL: out of memory. */
 struct sessions *wiring_new(void (*stop)(void *ctx), void *ctx);
-/* After the loop has ended. */
+/* Call after the loop has ended. */
 void wiring_free(struct sessions *sessions);
 
 #endif

@@ -175,7 +175,7 @@ bool gate_is_ready(struct gate *gate, const struct gate_request *request)
     return is_ready;
 }
 
-/* The first node whose interview has ended so; NULL: none. */
+/* The first node whose probe has this outcome; NULL: none. */
 static const struct config_member *find_outcome(struct gate *gate, const struct gate_request *request,
                                                 enum interview_outcome outcome)
 {
@@ -209,7 +209,8 @@ static struct gate_case judge_all(struct gate *gate, const struct gate_request *
     return shown;
 }
 
-/* Then each node of a new shard must be checked now: later its own shard gives it data. */
+/* True if joining is restricted. Each node of a new shard must then be checked now: later its own shard sends it
+ * data. */
 static bool is_protected(const struct gate *gate)
 {
     char name[RECORD_BYTES], password[RECORD_BYTES];

@@ -1,10 +1,10 @@
 /* The one step by which a node joins a cluster, whether it is a spare, or an operator adds it as a member or as part of
  * a shard:
  *
- *   interview the node (interviews.h) --> verify its proofs --> apply the rules (rules.h) --> log and audit
+ *   probe the node (interviews.h) --> verify its proofs --> apply the rules (rules.h) --> log and audit
  *
- * The caller changes the cluster only after that; a member that did not answer then passes later (learners.h). Owns the
- * interviews and the list of spares (offers.h), and keeps the records up to date (publish.h). Loop thread only. */
+ * The caller changes the cluster only after that; a member that did not answer is checked later (learners.h). Owns the
+ * probes and the list of spares (offers.h), and keeps the records up to date (publish.h). Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_ADMISSION_GATE_H
 #define LOCKSTEP_LOCKSTEPD_ADMISSION_GATE_H
 
@@ -17,7 +17,7 @@ struct call;
 struct session;
 struct sessions;
 
-/* By then all interviews have ended. */
+/* Every probe ends within this time. */
 #define GATE_WAIT_MS (INTERVIEW_MS + 400u)
 
 struct gate {
@@ -33,31 +33,31 @@ struct gate {
     /* private */
     struct sessions *sessions; /* for the audit log and `is_outside` */
     uv_timer_t timer;
-    uint64_t publish_ms;                        /* when to do that next */
-    char logged_refusal[PROFILE_REFUSAL_BYTES]; /* the last one of this node */
+    uint64_t publish_ms;                        /* when publish_tick is due */
+    char logged_refusal[PROFILE_REFUSAL_BYTES]; /* the last logged reason why this node was refused */
 };
 
 /* The caller releases the gate with gate_close and then free. NULL: out of memory. */
 struct gate *gate_open(struct sessions *sessions);
-/* Does nothing if `gate` is NULL. The loop must turn once before the memory is released. */
+/* Does nothing if `gate` is NULL. The loop must run once more before the memory is released. */
 void gate_close(struct gate *gate);
 /* Implements node_sessions.query: answers offers of spares, and challenges. Returns 0 if `gate` is NULL or closed. */
 size_t gate_query(struct gate *gate, const void *frame, size_t len, const struct tls *tls, void *answer);
 
-/* A node at the gate. */
+/* One node that is checked for joining. */
 struct gate_case {
     enum applicant_kind kind;
     struct config_member node;
-    enum credential credential;            /* that the caller has seen; gate_judge adds what the node has proved */
+    enum credential credential;            /* as seen by the caller; gate_judge adds what the node has proved */
     bool is_expected;                      /* as in struct applicant */
-    bool is_old;                           /* the same, as far as the caller knows */
+    bool is_old;                           /* as in struct applicant, as far as the caller knows */
     const char *key;                       /* of its certificate; "": not known */
     const struct interview_result *result; /* borrowed */
     char refusal[PROFILE_REFUSAL_BYTES];   /* set by gate_judge; "": it may join */
 };
-/* Changes and reports nothing: a spare is judged again with each offer. True: it may join. */
+/* True if the node may join. Has no side effects, since a spare is checked again with each offer. */
 bool gate_judge(struct gate *gate, struct gate_case *c);
-/* The decision has been carried out: writes it to the log and the audit log. `session` gave the command; NULL: none. */
+/* Writes a decision that took effect to the log and the audit log. `session` gave the command, or is NULL. */
 void gate_report(struct gate *gate, struct session *session, const struct gate_case *c);
 /* Sends the decision to the node. */
 void gate_notify(struct gate *gate, const struct gate_case *c);
@@ -71,7 +71,7 @@ struct gate_request {
 };
 void gate_begin(struct gate *gate, struct gate_request *request);
 bool gate_is_ready(struct gate *gate, const struct gate_request *request);
-/* Judges, reports and notifies. False: the error of the command has been replied. */
+/* Checks the nodes, logs the decision, and sends it to the node. False: the command has been answered with an error. */
 bool gate_admit(struct gate *gate, struct call *call, const struct gate_request *request);
 
 #endif

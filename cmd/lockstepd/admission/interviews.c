@@ -6,10 +6,10 @@
 
 #include "cmd/lockstepd/node/certificates.h"
 
-/* How those versions refuse a challenge. */
+/* How versions before 0.5.0 refuse a challenge. */
 static const char old_refusal[] = "it is not a Lockstep node";
 
-/* The id of an interview in net/peer.h is its place in the list, plus 1. */
+/* A probe's id in net/peer.h is its index in the list, plus 1. */
 static uint64_t id_of(const struct interviews *all, const struct interview *one)
 {
     return (uint64_t)(one - all->list) + 1;
@@ -163,7 +163,7 @@ void interviews_tick(struct interviews *all)
     }
 }
 
-/* If it can't begin, there is no result, and so no admission. */
+/* If the probe can't start, there is no result, and so the node is not admitted. */
 void interviews_begin(struct interviews *all, const struct config_member *node, const struct verdict *verdict)
 {
     struct interview *one = find(all, node);

@@ -1,5 +1,5 @@
-/* Asks nodes for their profiles (node/admission/profile.h), by dialling their peer ports. So a result also shows that
- * the node is reachable, and that it is the one at that address. Owns the connections and the newest results. Loop
+/* Probes nodes that want to join: dials their peer ports, and asks for their profiles (node/admission/profile.h). A
+ * result thus also shows that the node is reachable at that address. Owns the connections and the newest results. Loop
  * thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_ADMISSION_INTERVIEWS_H
 #define LOCKSTEP_LOCKSTEPD_ADMISSION_INTERVIEWS_H
@@ -7,13 +7,13 @@
 #include "cmd/lockstepd/node/admission/profile.h"
 #include "net/peer.h"
 
-/* For so long a node is dialled. It is less than the command line waits for a reply. */
+/* The timeout of a probe. It is shorter than the command line's timeout for a reply. */
 #define INTERVIEW_MS 1200u
 #define INTERVIEWS_MAX 48u
 
 enum interview_outcome {
-    INTERVIEW_ABSENT, /* no connection comes about */
-    INTERVIEW_LATE,   /* somebody is there, and has not answered in time */
+    INTERVIEW_ABSENT, /* the connection fails */
+    INTERVIEW_LATE,   /* the connection succeeds, but there is no answer in time */
     INTERVIEW_FAILED, /* the answer is a refusal, or an error of TLS */
     INTERVIEW_OLD,    /* a node of a version before 0.5.0 */
     INTERVIEW_ANSWERED
@@ -38,7 +38,7 @@ struct interviews {
     struct peers *peers;        /* NULL: not needed yet */
     char key[TLS_KEY_ID_BYTES]; /* of the node whose answer is being read */
     struct interview {
-        struct config_member node; /* without a host: the place is free */
+        struct config_member node; /* no host: this entry is free */
         enum { INTERVIEW_IDLE, INTERVIEW_DIALS, INTERVIEW_ENDS } state;
         bool has_result;
         struct interview_result result, next;
@@ -48,16 +48,16 @@ struct interviews {
 
 /* `config` is borrowed. */
 void interviews_init(struct interviews *interviews, uv_loop_t *loop, const struct config *config, unsigned n_groups);
-/* No interview begins afterwards. */
+/* No probe starts after this call. */
 void interviews_close(struct interviews *interviews);
 /* Call it every 100 ms or so. */
 void interviews_tick(struct interviews *interviews);
 
-/* Begins one, in the place of one that is under way. `node` has an id if peer-via may name it. `verdict` may be
+/* Starts a probe of `node`, replacing one in progress. `node` has an id if peer-via may name it. `verdict` may be
  * NULL. */
 void interviews_begin(struct interviews *interviews, const struct config_member *node, const struct verdict *verdict);
 bool interviews_is_under_way(struct interviews *interviews, const struct config_member *node);
-/* The newest result, if its interview began at `since_ms` or later; else NULL. Borrowed until the next event. */
+/* The newest result, if its probe began at `since_ms` or later; else NULL. Borrowed until the next event. */
 const struct interview_result *interviews_result(struct interviews *interviews, const struct config_member *node,
                                                  uint64_t since_ms);
 

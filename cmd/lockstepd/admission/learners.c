@@ -5,7 +5,7 @@
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/session/rights.h"
 
-/* A node that answers is interviewed at most once in this time. */
+/* A node that answers is probed at most once in this time. */
 #define INTERVAL_MS 300u
 
 static void judge(struct gate *gate, struct learner *learner, const char *address, struct gate_case *c)

@@ -1,5 +1,6 @@
-/* The leader's check of members that it has never met. Such a node may have been down or cut off when it was added, or
- * have restarted since. It takes no data until it gets the verdict (node/admission/newcomer.h). Loop thread only. */
+/* The leader's check of members that it has never been in contact with. Such a node may have been down or partitioned
+ * when it was added, or have restarted since. It accepts no data until it is admitted (node/admission/newcomer.h). Loop
+ * thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_ADMISSION_LEARNERS_H
 #define LOCKSTEP_LOCKSTEPD_ADMISSION_LEARNERS_H
 
@@ -12,9 +13,9 @@ struct learners {
     /* private */
     struct learner {
         uint64_t id;
-        uint64_t since_ms; /* older interviews have been judged */
-        uint64_t process;  /* of the last verdict ... */
-        bool is_refused;   /* ... which was this */
+        uint64_t since_ms; /* probes that began earlier have been evaluated */
+        uint64_t process;  /* the node's process at the last decision */
+        bool is_refused;   /* the last decision */
     } list[REPLICA_SERVERS_MAX];
 };
 

@@ -9,7 +9,7 @@
 
 static const char record_name[] = "named-replacement";
 
-/* With the id that the new node has or will get, the text fits no later replacement. */
+/* The text includes the id that the new node has or will get, so it matches no later replacement. */
 static void describe(const struct replica_info *info, const struct replacement *running, char text[RECORD_BYTES])
 {
     uint64_t new_id = info->next_id;

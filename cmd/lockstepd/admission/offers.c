@@ -13,7 +13,7 @@
 
 /* A chosen spare learns its id with its next offer, and each member that hangs delays that by a timeout. */
 #define START_S 10u
-/* For the same reason, so much time may pass between two offers. */
+/* Hanging members also delay a spare's offers, so this much time may pass between two of them. */
 #define FORGET_MS 15000u
 
 static_assert(sizeof(struct offer_answer) <= PEER_HELLO_BYTES_MAX, "an answer takes the place of a hello");
@@ -92,7 +92,7 @@ static void complete_address(struct group *first, struct offer *offer)
     }
 }
 
-/* As many as fit. */
+/* Lists as many members as fit into the answer. */
 static void list_members(const struct replica_info *info, bool leader, char text[OFFER_MEMBERS_BYTES])
 {
     for (unsigned i = 0; i < info->n_servers; i++) {
@@ -133,7 +133,7 @@ static bool is_offering(const struct gate *gate, const struct offering_spare *sp
     return spare->offered_ms != 0 && uv_now(gate->loop) < spare->offered_ms + FORGET_MS;
 }
 
-/* Its place, or else that of the oldest offer. */
+/* Returns the entry of this spare, or else the entry with the oldest offer. */
 static struct offering_spare *find_place(struct gate *gate, const struct config_member *node)
 {
     struct offering_spare *list = gate->offers.list, *oldest = list;
@@ -213,8 +213,8 @@ static uint64_t find_member(struct group *first, const struct replica_info *info
     return 0;
 }
 
-/* Returns NULL if the spare is admitted, else its problem. Each offer begins the interview for the next one. `address`
- * is that of `sent`, completed. */
+/* Returns NULL if the spare is admitted, or else the reason. Each offer starts the probe whose result the next offer
+ * uses. `address` is the completed address of `sent`. */
 static const char *check(struct gate *gate, const struct replica_info *info, const struct offer *sent,
                          const char *address, const struct tls *tls)
 {

@@ -16,15 +16,15 @@ struct offers {
     /* private */
     struct offering_spare {
         struct config_member node;
-        uint64_t offered_ms; /* 0: the place is free */
+        uint64_t offered_ms; /* time of the last offer; 0: this entry is free */
         uint64_t process;    /* as offer_process gives it */
-        uint64_t since_ms;   /* when that began to offer itself */
+        uint64_t since_ms;   /* when that process first offered itself */
         enum credential credential;
         char refusal[PROFILE_REFUSAL_BYTES];
     } list[REPLACEMENT_SPARES_MAX];
 };
 
-/* As peers_config.query. */
+/* Answers a spare's offer. Arguments and result are those of peers_config.query. */
 size_t offers_answer(struct gate *gate, const void *frame, size_t len, const struct tls *tls, void *answer);
 
 struct refused_spare {
@@ -33,7 +33,7 @@ struct refused_spare {
 };
 /* The spares that still offer themselves, and are refused. Returns their number. `gate` may be NULL. */
 unsigned offers_refused(const struct gate *gate, struct refused_spare refused[REPLACEMENT_SPARES_MAX]);
-/* The spare at this address (node/address.h) has been chosen to replace a member, by `session` if that is not NULL. */
+/* Logs that the spare at `address` (node/address.h) was chosen to replace a member, by `session` unless it is NULL. */
 void offers_report_choice(struct gate *gate, struct session *session, const char *address);
 
 #endif

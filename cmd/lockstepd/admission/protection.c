@@ -23,7 +23,7 @@ struct protection {
     char password[PASSWORD_HASH_BYTES]; /* its own `requirepass`; "": it has none, or inherits it */
 };
 
-/* Then no node's `requirepass` has an effect. */
+/* True if the ACL stores the user `default`. No node's `requirepass` has an effect then. */
 static bool stores_default_user(const struct gate *gate)
 {
     return rights_revision(gate->rights, gate->rights->users.standard) != 0;
@@ -98,7 +98,8 @@ static unsigned count_password(const struct protection *all, unsigned n, const c
     return count;
 }
 
-/* The one that most members have as their own. The cluster's stays in a tie, and while members only inherit it. */
+/* Finds the password that most members have configured. In a tie, or while members only inherit it, the old one
+ * stays. */
 static void find_password(const struct gate *gate, const struct protection *all, unsigned n,
                           char password[RECORD_BYTES])
 {

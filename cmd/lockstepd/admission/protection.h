@@ -1,4 +1,4 @@
-/* The protection that a shard asks of new nodes. Each member records its own, so the terms of admission and the
+/* The security settings that a shard requires of new nodes. Each member records its own, so the requirements and the
  * cluster's password don't depend on which member leads. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_ADMISSION_PROTECTION_H
 #define LOCKSTEP_LOCKSTEPD_ADMISSION_PROTECTION_H
@@ -8,12 +8,12 @@
 
 struct gate;
 
-/* Sets the terms on credential, safeguards and password, for which `password` gets the text. */
+/* Fills in the requirements on credential, safeguards and password. `terms->password` may point into `password`. */
 void protection_find(const struct gate *gate, struct entry_terms *terms, char password[RECORD_BYTES]);
-/* True while the members have a password that they will pass on, and have not logged it yet. */
+/* True while the members have a password that new nodes will inherit, but have not written it to the Raft log yet. */
 bool protection_is_unpublished(const struct gate *gate);
-/* Records this node's protection. A leader also drops the records of former members, and in the first shard updates
- * RECORD_PASSWORD. As publish_tick. */
+/* Records this node's security settings. A leader also drops the records of former members, and in the first shard
+ * updates RECORD_PASSWORD. Called by publish_tick. */
 void protection_publish(const struct gate *gate);
 
 #endif

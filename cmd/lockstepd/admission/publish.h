@@ -1,5 +1,6 @@
-/* Keeps the records of admission (node/admission/records.h) up to date: this node's key and protection, the
- * cluster's name and password, and the keys that this shard has removed or allowed. Loop thread only. */
+/* Keeps the replicated records about joining (node/admission/records.h) up to date: this node's TLS key and security
+ * settings, the cluster's name and password, and the TLS keys that this shard has removed or allowed. Loop thread
+ * only. */
 #ifndef LOCKSTEP_LOCKSTEPD_ADMISSION_PUBLISH_H
 #define LOCKSTEP_LOCKSTEPD_ADMISSION_PUBLISH_H
 

@@ -10,7 +10,7 @@
 /* A record is never deleted, so there is a fixed number of them. Each has "EXPIRY-MS KEY". */
 struct token {
     char name[RECORD_BYTES], text[RECORD_BYTES];
-    const char *key; /* NULL: the place is free */
+    const char *key; /* NULL: this record is free */
 };
 
 static void read_token(struct group *first, unsigned place, struct token *token)

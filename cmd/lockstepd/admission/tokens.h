@@ -8,10 +8,10 @@
 #define TOKENS_MAX 32u
 #define TOKEN_SECONDS_MAX 31536000u
 
-/* `key` is in hexadecimal. */
+/* True if the token with this public key, in hexadecimal, is valid. */
 bool tokens_has(struct group *first, const char *key);
 bool tokens_are_revoked(struct group *first);
-/* Both submit a change, which those two show. False: TOKENS_MAX are valid already. */
+/* Both submit a change; poll tokens_has or tokens_are_revoked for its effect. False: TOKENS_MAX are valid already. */
 bool tokens_add(struct group *first, const char *key, uint64_t seconds);
 void tokens_revoke(struct group *first);
 

@@ -70,7 +70,7 @@ static bool read_kind(struct iovec name, struct filter *filter)
     return filter->kind <= (filter->is_negated ? BY_CAPA : BY_SKIPME);
 }
 
-/* A bit for each letter, by its place in `known`. -1: one is not there. */
+/* A bit for each letter, by its index in `known`. -1: a letter is unknown. */
 static int64_t letter_bits(struct iovec letters, const char *known)
 {
     int64_t bits = 0;
@@ -156,8 +156,8 @@ static bool read_value(struct call *call, struct filter *filter)
     return filter->number >= 0;
 }
 
-/* Marks the clients whose ids stand from argv[`at`] up to the next filter. Gives the place of that, 0: the error has
- * been replied. */
+/* Marks the clients whose ids are in argv[`at`] up to the next filter. Returns that filter's index, or 0 after an error
+ * reply. */
 static unsigned read_ids(struct choice *choice, unsigned at, bool is_negated)
 {
     struct call *call = choice->call;
@@ -223,7 +223,7 @@ static struct iovec ip_of(const char *address)
                           colon != NULL ? (size_t)(colon - address) - 2 * bracket : 0};
 }
 
-/* Whatever its negation says. */
+/* True if the session matches the filter, ignoring its negation. */
 static bool filter_matches(const struct choice *choice, const struct filter *filter, const struct session *s)
 {
     const uint64_t now_ms = uv_now(s->owner->loop);

@@ -43,7 +43,7 @@ static bool is_subcommand(const struct command_entry *entry)
     return strchr(entry->name, '|') != NULL;
 }
 
-/* Does COMMAND list it by itself? */
+/* True if COMMAND lists the entry at the top level. */
 static bool is_listed(const struct command_entry *entry)
 {
     return !is_subcommand(entry) && (entry->row->flags & COMMAND_HIDDEN) == 0;
@@ -96,7 +96,7 @@ static void reply_bits(struct call *call, unsigned bits, const char *const *name
     }
 }
 
-/* Do the arguments say which of them are keys? */
+/* True if the positions of the keys depend on the arguments (Redis's flag `movablekeys`). */
 static bool moves_keys(const struct store_command *row)
 {
     return row->reaches != NULL || row->keys[0].last >= KEYS_OF_CONDITIONS || row->keys[1].last >= KEYS_OF_CONDITIONS;
@@ -162,7 +162,7 @@ static void reply_find_keys(struct call *call, const struct store_key_range *ran
     }
 }
 
-/* `keyword`: the keys stand behind it. NULL: at a fixed place. */
+/* The keys follow `keyword`, or are at a fixed index if it is NULL. */
 static void reply_begin_search(struct call *call, const struct store_key_range *range, const char *keyword)
 {
     call_bulk_text(call, "begin_search");
@@ -253,7 +253,7 @@ static void reply_info(struct call *call, const struct command_entry *entry)
     }
 }
 
-/* Who names more commands than there are repeats some, and could keep the node busy. */
+/* A request with more names than there are commands has duplicates, and could keep the node busy. */
 static bool names_too_many(struct call *call)
 {
     const bool too_many = call->argc > 2 + command_table_count(call->session->owner->commands);
@@ -512,7 +512,7 @@ static void reply_key(void *ctx, struct iovec key, unsigned use)
     }
 }
 
-/* Can a call of this command name keys at all? */
+/* True if this command can have keys at all. */
 static bool has_keys(const struct command_entry *entry)
 {
     bool keys = entry->row->keys[0].use != 0;

@@ -107,13 +107,14 @@ void run_debug(struct call *call)
         call_error(call, "ERR value is not a valid float");
         return;
     }
-    /* The whole point is that the loop stands still. */
+    /* Blocks the event loop on purpose. */
     struct timespec rest = {.tv_sec = (time_t)seconds, .tv_nsec = (long)((seconds - floor(seconds)) * 1e9)};
     (void)nanosleep(&rest, NULL);
     call_ok(call);
 }
 
-/* Does this node know that each group has a majority without it? A voter that is linked may hang, or load its data. */
+/* True if this node knows that each group has a majority without it. A connected voter may hang, or still be
+ * loading. */
 static bool is_dispensable(struct sessions *owner)
 {
     struct node *node = owner->node;

@@ -25,7 +25,7 @@
 struct sync {
     struct wait wait;  /* first */
     uint64_t since_us; /* when the earlier requests had ended, on the scale of env */
-    uint64_t room_ms;  /* when the client last had room for more; scale of uv_now */
+    uint64_t room_ms;  /* when the client's buffer last had space; by uv_now */
     int pipe;          /* from the child; -1: there is none yet */
     uv_poll_t poll;    /* of the pipe: only wakes the loop */
 };

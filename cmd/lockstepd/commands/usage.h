@@ -6,7 +6,7 @@
 
 #define USAGE_TEXT_MAX 1024u
 
-/* The arguments behind the command's name; "" if there are none. */
+/* Formats the arguments after the command's name; "" if there are none. */
 void command_usage(const struct store_command *command, char text[USAGE_TEXT_MAX]);
 
 #endif

@@ -5,8 +5,8 @@
  * WAITAOF numlocal numreplicas timeout is the same, since nodes count as having only what is on their disks. It may
  * also wait for the disk of this node, which need not be one of the majority.
  *
- * A plain client of a sharded cluster may have written to any shard. It is told what the majority of the smallest shard
- * guarantees, and that this node's disk has nothing. */
+ * A non-cluster client of a sharded cluster may have written to any shard. It is told what the majority of the smallest
+ * shard guarantees, and that this node's disk has nothing. */
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/session.h"
 
@@ -14,8 +14,8 @@
 struct waited_log {
     struct group *group;
     uint64_t index;       /* that replicas should have */
-    uint64_t revision;    /* that the session has seen ... */
-    uint64_t local_index; /* ... and an entry at or after it; 0: this node has not applied one yet */
+    uint64_t revision;    /* the newest one that the session has seen */
+    uint64_t local_index; /* an entry at or after `revision`; 0: this node has not applied one yet */
 };
 
 struct replicas_wait {

@@ -8,7 +8,7 @@ static bool is_from(const struct attempt *a, const char *peer, uint64_t user, ui
     return now_ms < a->until_ms && a->user == user && strcmp(a->peer, peer) == 0;
 }
 
-/* Counts one more. Returns how many there are. */
+/* Counts one more attempt, and returns the new count. */
 static unsigned count(struct attempt at[ATTEMPTS_PEERS], const struct attempt *attempt, uint64_t now_ms)
 {
     struct attempt *oldest = &at[0];

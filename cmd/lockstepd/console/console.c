@@ -23,7 +23,7 @@ struct console {
 
 const char *const console_posts[] = {"/login", "/logout", NULL};
 
-/* The page loads nothing from elsewhere, runs no script but its own, and stands in no other page. */
+/* The page loads nothing from elsewhere, runs only its own script, and can't be framed by another page. */
 static const struct http_header headers[] = {
     {"Content-Security-Policy",
      "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; "
@@ -80,8 +80,9 @@ static struct iovec token_of(const struct console *console, const struct http_re
     return (struct iovec){NULL, 0};
 }
 
-/* Does the browser ask for an address, or for a name that a stranger could have given to this node's address? Such a
- * name would let the stranger's page read the answers (DNS rebinding). Only who needs no password is in that danger. */
+/* True if the browser asks for an IP address or this node's own name. An attacker could point any other name at this
+ * node, and then read the answers from a page of that name (DNS rebinding). Only users without a password are at
+ * risk. */
 static bool is_own_name(const struct console *console, const char *host)
 {
     const size_t len = host[0] == '[' ? strcspn(host, "]") + 1 : strcspn(host, ":");
@@ -95,8 +96,8 @@ static bool is_own_name(const struct console *console, const char *host)
            strncasecmp(host, self.host, len) == 0;
 }
 
-/* Any password fits a user who needs none. So such a user must come from where clients need no password, and must not
- * be the page of a stranger. */
+/* A `nopass` user accepts any password. So such a user must connect from where clients need no password, and not
+ * through an attacker's page. */
 static const struct acl_user *check(const struct console *console, const struct http_request *request,
                                     const struct acl_user *user)
 {
@@ -129,7 +130,7 @@ static const struct acl_user *admit(struct console *console, const struct http_r
     return user;
 }
 
-/* NULL: nobody who may see anything. */
+/* The user of a request. NULL: the request is not authenticated. */
 static const struct acl_user *user_of(struct console *console, const struct http_request *request)
 {
     struct rights *rights = console->sessions->rights;
@@ -234,7 +235,7 @@ static struct http_answer document(struct console *console, const struct http_re
         .status = 200, .type = "application/json", .body = text.data, .len = text.len, .headers = headers};
 }
 
-/* The page itself tells nothing, so everybody gets it. */
+/* The page's files contain no data, so they need no login. */
 static bool answer_file(const char *path, struct http_answer *answer)
 {
     static const struct {
@@ -255,7 +256,7 @@ static bool answer_file(const char *path, struct http_answer *answer)
     return false;
 }
 
-/* Cookies stay valid meanwhile. */
+/* True if the client has sent too many wrong passwords. Its cookies stay valid meanwhile. */
 static bool is_guessing(const struct console *console, const struct http_request *request)
 {
     return request->authorization[0] != '\0' &&

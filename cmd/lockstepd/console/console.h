@@ -1,5 +1,5 @@
 /* The operator's console: a web page on the port `health-port`, and the JSON document that the page shows. Users are
- * those of the cluster. A user needs the right to run LOCKSTEP STATUS. Loop thread only. */
+ * those of the cluster. A user needs permission to run LOCKSTEP STATUS. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_CONSOLE_CONSOLE_H
 #define LOCKSTEP_LOCKSTEPD_CONSOLE_CONSOLE_H
 
@@ -8,13 +8,13 @@
 struct console;
 struct sessions;
 
-/* `sessions` is borrowed until console_free. `https`: the port speaks it. NULL: out of memory. */
+/* `sessions` is borrowed until console_free. `https` says whether the port uses TLS. NULL: out of memory. */
 struct console *console_new(struct sessions *sessions, bool https);
 void console_free(struct console *console); /* NULL is fine */
 
 /* Paths that take POST, for http_config. */
 extern const char *const console_posts[];
-/* False: the path is none of the console's. */
+/* Answers a request. False: the path does not belong to the console. */
 bool console_answer(struct console *console, const struct http_request *request, struct http_answer *answer);
 
 #endif

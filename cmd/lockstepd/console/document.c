@@ -349,7 +349,7 @@ static void write_head(struct resp_buffer *out, const struct sessions *owner, co
     }
 }
 
-/* Of this node's shard. */
+/* Writes the view of this node's shard. */
 static void write_view(struct resp_buffer *out, struct sessions *owner, const struct facts *facts)
 {
     name(out, "groups");

@@ -1,5 +1,5 @@
-/* Facts as JSON: what the page of the console shows, and LOCKSTEP WARNINGS replies. docs/guides/console.md describes
- * the document. Loop thread only. */
+/* The cluster's state as JSON, for the console's page and LOCKSTEP WARNINGS. docs/guides/console.md describes the
+ * document. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_CONSOLE_DOCUMENT_H
 #define LOCKSTEP_LOCKSTEPD_CONSOLE_DOCUMENT_H
 
@@ -11,12 +11,12 @@ struct sessions;
 
 /* What the reader may see beside the state of the cluster. */
 struct document_rights {
-    const char *user;   /* whom the reader has logged in as; NULL: nobody has to log in */
+    const char *user;   /* the logged-in user; NULL: no login is required */
     bool slow_commands; /* SLOWLOG GET */
     bool hot_keys;      /* HOTKEYS GET */
     bool key_names;     /* in warnings */
 };
-/* May this user see the names of keys in warnings? Only if it may read all keys. */
+/* True if the user may see key names in warnings, which requires permission to read all keys. */
 bool document_names_keys(const struct acl_user *user);
 
 /* The whole document. `out` has failed if memory is exhausted. */
@@ -28,9 +28,9 @@ struct findings {
     struct facts facts;
     struct warnings warnings;
 };
-/* What facts_measure and warnings_find give: free(). NULL: out of memory. */
+/* Runs facts_measure and warnings_find. The caller frees the result with free(). NULL: out of memory. */
 struct findings *findings_measure(struct sessions *sessions);
-/* An array. Without `key_names`, those are first removed from `warnings`. */
+/* Writes the warnings as a JSON array. Unless `key_names` is set, first removes key names from `warnings`. */
 void document_write_warnings(struct resp_buffer *out, struct warnings *warnings, bool key_names);
 
 #endif

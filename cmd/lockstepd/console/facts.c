@@ -274,7 +274,7 @@ struct fact_levels facts_levels(const struct facts *facts)
 
 /* --- What a group survives ---------------------------------------------------------------------------------------- */
 
-/* Voters that answer, but for those of a region. NULL: all. */
+/* Counts the voters that are up, except those in one region, which may be NULL. */
 static unsigned count_up(const struct facts *facts, const struct fact_group *group, const char *but)
 {
     unsigned up = 0;

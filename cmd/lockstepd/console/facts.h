@@ -17,7 +17,7 @@
 
 #define FACTS_NODES_MAX REPLICA_SERVERS_MAX
 #define FACTS_GROUPS_MAX CONFIG_GROUPS_MAX
-/* A restarted process is back within this time. */
+/* A node counts as down after this time, which is enough for a process to restart. */
 #define FACTS_DOWN_S 3u
 #define FACTS_MERGE_LAG_MS 10000u
 
@@ -35,11 +35,11 @@ struct fact_node {
     char region[CONFIG_REGION_MAX + 1];
     bool is_self;
     bool is_up;                    /* this node has a link to it */
-    uint64_t silent_s;             /* since when it is not up */
+    uint64_t silent_s;             /* for how long the link has been down */
     enum lost_data lost_data;      /* this node or that one has come back without its data */
-    bool differs;                  /* its data is not that of a majority */
+    bool differs;                  /* its data has diverged from the majority's */
     bool has_figures;              /* `figures` are at most a few seconds old */
-    uint64_t unreported_s;         /* for how long it has been up without sending figures */
+    uint64_t unreported_s;         /* for how long it has been up without sending metrics */
     uint64_t weaker_s;             /* for how long it has lacked a protection that another node has */
     uint64_t requests, failed;     /* in the last full 10 seconds */
     const uint64_t *figures;       /* of enum figure */
@@ -56,28 +56,28 @@ struct fact_group {
     const char *name; /* "": the cluster has no regions */
     char home[CONFIG_REGION_MAX + 1];
     bool survives_region;
-    uint64_t leader;             /* 0: this node knows none ... */
-    uint64_t leaderless_s;       /* ... for so long */
+    uint64_t leader;             /* 0: this node knows no leader */
+    uint64_t leaderless_s;       /* for how long it has known none */
     bool votes[FACTS_NODES_MAX]; /* in the order of facts.nodes */
     uint64_t term, keys;
     unsigned level;              /* the feature level in use */
     bool is_retired;             /* another group has taken its place */
     uint64_t memory, memory_max; /* bytes; 0: no limit */
-    bool evicts;                 /* keys are removed to make room */
+    bool evicts;                 /* the maxmemory policy evicts keys */
     bool is_copy;                /* another region's merge group: clients of this node never use it */
-    bool is_disputed;            /* contents differ, and no majority says which is right */
+    bool is_disputed;            /* replicas have diverged, and no majority says which is right */
     bool is_recovering;          /* it was rebuilt, and has not reconciled its slots with the other shards */
-    unsigned locked_slots;       /* by a transaction across shards ... */
-    uint64_t locked_s;           /* ... for so long */
+    unsigned locked_slots;       /* slots locked by a cross-shard transaction */
+    uint64_t locked_s;           /* for how long they have been locked */
     struct fact_repair repair;   /* of this node's copy */
     struct ownership_faults owners;
     struct ledgers_report ledgers;
 };
 
-/* How the merge group of this node's region follows another one. */
+/* The progress of this region's merge group in merging from another one. */
 struct fact_merge_peer {
     const char *name;
-    struct merging_peer state; /* the lag of one that was never heard is this node's uptime */
+    struct merging_peer state; /* if the peer never made contact, its lag is this node's uptime */
 };
 
 struct fact_merge {
@@ -104,7 +104,7 @@ struct fact_shard {
     uint64_t unreported_s;              /* 0: no report is overdue */
 };
 
-/* What has started this node, and presumably the others. It says so in $LOCKSTEP_LAUNCHER. */
+/* What has started this node, and presumably the others, according to $LOCKSTEP_LAUNCHER. */
 enum launcher { LAUNCHER_UNKNOWN, LAUNCHER_SYSTEMD, LAUNCHER_DEV, LAUNCHER_KUBERNETES };
 
 struct facts {
@@ -124,7 +124,7 @@ struct facts {
     bool is_removed;              /* this node was removed from the cluster */
     uint64_t refused_by;          /* members refuse this node */
     char refused_why[192];
-    bool has_met_other_history;   /* that is why */
+    bool has_met_other_history;   /* members refuse this node because it has another history id */
     bool awaits_init, is_claimed; /* it is empty, and waits for `lockstep init`, or yields to a cluster that knows it */
     char founding_why[FOUNDING_TEXT_BYTES];
     bool is_unconfirmed;                             /* node/shards/confirmation.h */
@@ -139,19 +139,19 @@ struct facts {
     struct refused_spare refused_spares[REPLACEMENT_SPARES_MAX];
     unsigned n_refused_spares;
     uint64_t replaced_id;          /* the member that is being replaced; 0: none is */
-    const char *replacement_waits; /* what that waits for; "": not known */
+    const char *replacement_waits; /* what the replacement waits for; "": not known */
     struct fact_merge merge;
     uint64_t backup_s;                         /* when the last backup was fetched, since 1970; 0: not known */
-    uint64_t restore_point_s;                  /* the newest one, likewise */
+    uint64_t restore_point_s;                  /* the newest restore point, since 1970; 0: not known */
     const struct job_table *jobs;              /* NULL: there are none */
-    const struct known_repository *repository; /* that has it; NULL: none is known, or this is a further shard */
+    const struct known_repository *repository; /* has the newest restore point; NULL: unknown, or a secondary shard */
     uint64_t restore_point_age_ms_max;         /* 0: no limit */
-    uint64_t rehearsal_s;                      /* the last good one, since 1970; 0: not known */
+    uint64_t rehearsal_s;                      /* the last successful rehearsal, since 1970; 0: not known */
     uint64_t rehearsal_deadline_ms;            /* as in node/backups/repositories.h */
 };
 
 struct sessions;
-/* `facts` borrows from `sessions` until the loop goes on. */
+/* `facts` borrows from `sessions` until the next loop event. */
 void facts_measure(struct facts *facts, struct sessions *sessions);
 /* Member `i` of another shard, without metrics. */
 struct fact_node facts_member(const struct fact_shard *shard, unsigned i);
@@ -169,10 +169,10 @@ struct fact_levels facts_levels(const struct facts *facts);
 
 /* What a group may lose next without stopping its writes. */
 enum survival {
-    SURVIVES_NOTHING, /* it has no majority, or just one */
+    SURVIVES_NOTHING, /* the group has no majority, or a bare one */
     SURVIVES_NODE,
     SURVIVES_NODES, /* two or more */
-    SURVIVES_REGION /* any one of them */
+    SURVIVES_REGION /* any one region */
 };
 struct survival_of {
     enum survival next;

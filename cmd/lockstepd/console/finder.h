@@ -1,7 +1,7 @@
-/* How the files behind warnings.h write warnings. Pure.
+/* Helpers for the files that implement warnings.h. Pure.
  *
  *   warnings.c              this node's shard
- *   warnings_invariants.c   its histories, slots and protection
+ *   warnings_invariants.c   its history ids, slots and security settings
  *   warnings_damage.c       its damaged files
  *   warnings_backups.c      its backups and restore points
  *   warnings_shards.c       the other shards, and the cluster as a whole */
@@ -21,8 +21,8 @@ struct finder {
     const struct facts *facts;
     struct warnings *found;
     const struct fact_node *seed; /* a node that answers; NULL: none */
-    char addresses[200];          /* the flags that name it */
-    struct warning excess;        /* takes what there is no room for */
+    char addresses[200];          /* the command-line flags that address `seed` */
+    struct warning excess;        /* absorbs warnings when the list is full */
 };
 
 /* Where to write one more warning. If the list is full, a critical warning replaces one that is not. */
@@ -177,15 +177,15 @@ static inline void recover_shard_step(struct warning *w)
          "lockstep shard recover --help");
 }
 
-/* How to put a new node in the place of `node`, if `text` is the case. */
+/* Adds the steps that replace `node` by a new node. `text` says when the operator should do so. */
 void finder_replace_node(struct finder *f, const struct fact_node *node, struct warning *w, const char *text);
-/* Does the group lack a leader while a node has a vote floor? Then any member may have the only copy of an entry. */
+/* True if the group has no leader while a node has a vote floor. Any member may then have an entry's only copy. */
 bool finder_awaits_repair(const struct facts *facts, const struct fact_group *group);
-/* That holds for some group, so no advice may give up a node. */
+/* True if finder_awaits_repair holds for some group. No advice may then remove a node. */
 bool finder_needs_all_nodes(const struct facts *facts);
 
 void finder_check_repair(struct finder *f, const struct fact_group *group);
-/* The node must have figures. */
+/* `node` must have recent metrics. */
 void finder_check_damage(struct finder *f, const struct fact_node *node);
 void finder_check_invariants(struct finder *f);
 void finder_check_exposure(struct finder *f);

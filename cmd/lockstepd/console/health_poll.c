@@ -26,7 +26,7 @@ struct polled {
     uint64_t met_ms, asked_ms;
     uint64_t leaderless_ms; /* since when one of its groups has had no leader; 0: all have one */
     struct polled_link links[REPLICA_SERVERS_MAX];
-    unsigned second;                /* place of the member that is asked beside the leader */
+    unsigned second;                /* index of the member that is polled besides the leader */
     uint64_t reporter, reported_ms; /* who has sent `report`, and when it was asked; 0: there is none */
     struct resp_buffer bytes;
     struct health_report report;
@@ -217,7 +217,7 @@ bool health_poll_get(const struct health_poll *poll, unsigned number, struct fac
     }
     find_leaderless(poll, number, shard);
     if (p->since != shards_since(poll->shards, number)) {
-        return true; /* it is newer than the last tick */
+        return true; /* the shard is newer than the last tick */
     }
     const uint64_t age_ms = now_ms - (p->reported_ms != 0 ? p->reported_ms : p->met_ms);
     if (age_ms > health_poll_round_s(poll) * 1000 + LATE_MS) {

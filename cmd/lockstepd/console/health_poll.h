@@ -21,11 +21,11 @@ struct health_poll *health_poll_attach(struct shards *shards, const uv_loop_t *l
                                        void *ctx);
 /* Call it every second. */
 void health_poll_tick(struct health_poll *poll);
-/* Somebody uses the console: the polls of the next half minute ask for views, too. */
+/* Call when the console is used: the polls of the next half minute also ask for the shards' views. */
 void health_poll_want_views(struct health_poll *poll);
 /* How long it takes to poll all other shards. */
 uint64_t health_poll_round_s(const struct health_poll *poll);
-/* `shard` borrows until the loop goes on. False: there is no other shard with this number. */
+/* `shard` borrows until the next loop event. False: there is no other shard with this number. */
 bool health_poll_get(const struct health_poll *poll, unsigned number, struct fact_shard *shard);
 
 #endif

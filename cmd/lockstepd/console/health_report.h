@@ -15,7 +15,7 @@ struct health_report {
     bool is_checked; /* see warnings.is_checked */
     struct fact_levels levels;
     unsigned protection;      /* facts.protection_of_shard; 0 from versions before 0.5.0 */
-    uint64_t restore_point_s; /* as in facts; 0 from those versions, too */
+    uint64_t restore_point_s; /* as in facts.h; 0 from versions before 0.5.0 */
     uint64_t rehearsal_s;     /* rounded down to a minute; 0 from versions before 0.6.0 */
     struct iovec warnings;    /* for health_report_next */
     struct iovec view;        /* groups, nodes and events, as a JSON object; may be empty */
@@ -28,7 +28,7 @@ void health_report_write(struct resp_buffer *out, const struct warnings *warning
 bool health_report_read(struct health_report *report, struct iovec bytes);
 /* Takes the first warning off `rest`. Its `shard` is empty. False: there is none. */
 bool health_report_next(struct iovec *rest, struct warning *warning);
-/* Has it this warning about this node (0: about none)? `report` may be NULL. */
+/* True if the report has a warning with this code about this node (0: about no node). `report` may be NULL. */
 bool health_report_has(const struct health_report *report, const char *code, uint64_t node);
 
 #endif

@@ -27,7 +27,7 @@ const char *logins_add(struct logins *logins, const struct acl_user *user, struc
     return place->token;
 }
 
-/* Takes equally long wherever they differ. */
+/* Compares in constant time. */
 static bool is_equal(const char token[LOGIN_TOKEN_BYTES], struct iovec given)
 {
     const char *bytes = given.iov_base;

@@ -5,12 +5,12 @@
 
 #include "cmd/lockstepd/acl/users.h"
 
-#define LOGINS_MAX 64u /* a further one takes the place of the oldest */
+#define LOGINS_MAX 64u /* a new login evicts the oldest */
 #define LOGIN_S (12u * 3600)
 #define LOGIN_TOKEN_BYTES 33u /* 32 hexadecimal digits and a NUL */
 
 struct login {
-    char token[LOGIN_TOKEN_BYTES]; /* "": this place is free */
+    char token[LOGIN_TOKEN_BYTES]; /* "": this entry is free */
     uint64_t user, serial, mark;   /* acl_user.id, acl_user.serial, acl_password_mark */
     uint64_t until_ms;
 };
@@ -20,7 +20,7 @@ struct logins {
     struct login at[LOGINS_MAX];
 };
 
-/* Gives the new token, valid until the next call. NULL: the system has no random numbers. */
+/* Returns the new token, valid until the next call. NULL: the system has no random numbers. */
 const char *logins_add(struct logins *logins, const struct acl_user *user, struct iovec password, uint64_t now_ms);
 /* The user of a token; NULL: the browser has to log in. `token` need not end with a NUL. */
 const struct acl_user *logins_find(struct logins *logins, struct acl_users *users, struct iovec token, uint64_t now_ms);

@@ -16,10 +16,10 @@
 
 /* The clocks of two nodes may differ by so much. */
 #define CLOCKS_DIFFER_S 3600u
-/* Twice the interval of the figures. */
+/* Twice the interval at which nodes send their metrics. */
 #define CAUGHT_UP_MS 2000u
 
-/* Other errors are the clients' own, or tell them to ask elsewhere. */
+/* The errors that count as failures. Others are the clients' fault, or redirections. */
 static const char *const failures[] = {"CLUSTERDOWN", "TRYAGAIN", "SKIPPED", "UNKNOWN", "OOM", "NOSPACE"};
 
 /* --- This node ---------------------------------------------------------------------------------------------------- */
@@ -36,8 +36,8 @@ static uint64_t count_failures(const struct error_counts *errors)
     return n;
 }
 
-/* Since the last call. After CONFIG RESETSTAT the count begins again. A shard that waits to be added has no clients:
- * its errors go to the tools that poll it. */
+/* Returns the failed requests since the last call. CONFIG RESETSTAT restarts the count. A shard that waits to be added
+ * has no clients: its errors go to the tools that poll it. */
 static uint64_t take_failures(struct overview *o, const struct sessions *owner)
 {
     const uint64_t n = count_failures(&owner->errors), before = o->was_inside ? o->failures : n;
@@ -47,7 +47,7 @@ static uint64_t take_failures(struct overview *o, const struct sessions *owner)
     return n >= before ? n - before : n;
 }
 
-/* Processor time since the last call, in thousandths of that time. */
+/* CPU time since the last call, in thousandths of the elapsed time. */
 static uint64_t take_busy(struct overview *o, uint64_t now_ms)
 {
     struct rusage self;
@@ -90,7 +90,7 @@ static uint64_t troubles_of(struct overview *o, const struct sample *s)
     return troubles;
 }
 
-/* The table of measurements has all figures but those that depend on what the overview remembers. */
+/* All metrics come from the table of metrics, except those that depend on the overview's own state. */
 static void measure(struct sessions *owner, uint64_t f[FIGURES_N])
 {
     struct overview *o = owner->services->overview;
@@ -248,7 +248,7 @@ static void follow_members(struct sessions *owner, uint64_t now_ms)
     for (unsigned i = 0; i < info.n_servers; i++) {
         struct overview_node *node = overview_find(o, info.servers[i].id);
         if (node == NULL) {
-            node = overview_find(o, 0); /* there is a place for each member */
+            node = overview_find(o, 0); /* there is an entry for each member */
             node->id = info.servers[i].id;
         }
         follow_link(o, node, info.servers[i].id == info.id || info.peers[i].connected, now_ms);
@@ -272,7 +272,7 @@ static void take(struct overview *o, struct overview_node *node, const uint64_t 
     history_add(&node->history, figures);
 }
 
-/* A node with a wrong clock may tell of a backup in the future. That would silence the warning about old backups. */
+/* A node with a wrong clock may report a backup in the future. That would silence the warning about old backups. */
 static bool is_past(uint64_t time_s)
 {
     return time_s <= (uint64_t)time(NULL) + CLOCKS_DIFFER_S;
@@ -300,7 +300,7 @@ static void follow_shards(struct overview *o, struct notices *notices)
     }
 }
 
-/* The replay of a log would look like fast growth, and old content like a lagging consumer. */
+/* Replaying a log would look like fast growth, and a stale dataset like a lagging consumer. */
 static void follow_ledgers(struct sessions *owner, uint64_t now_ms)
 {
     for (unsigned i = 0; i < node_groups(owner->node) && i < CONFIG_GROUPS_MAX; i++) {

@@ -1,5 +1,5 @@
-/* What this node has heard of the nodes of its shard lately: their figures, their last 15 minutes, and what has
- * happened. Each second it measures this node, and tells the others. Takes 10 KiB for each member. Loop thread only. */
+/* This node's view of the nodes of its shard: their current metrics, their last 15 minutes, and recent events. Each
+ * second it measures this node, and sends the metrics to the others. Takes 10 KiB per member. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_CONSOLE_OVERVIEW_H
 #define LOCKSTEP_LOCKSTEPD_CONSOLE_OVERVIEW_H
 
@@ -10,16 +10,16 @@
 #include "consensus/members/replacement.h"
 #include "store/slots.h"
 
-/* A node that has told nothing for so long has a gap in its history. */
+/* A node that has sent no metrics for this long gets a gap in its time series. */
 #define OVERVIEW_FRESH_MS 4000u
 #define OVERVIEW_EVENTS_MAX 32u
 
 struct sessions;
 
 struct overview_node {
-    uint64_t id; /* 0: this place is free */
+    uint64_t id; /* 0: this entry is free */
     uint64_t figures[FIGURES_N];
-    uint64_t heard_ms;  /* when the figures came; 0: never. Scale of uv_now */
+    uint64_t heard_ms;  /* when the metrics arrived, by uv_now; 0: never */
     uint64_t silent_ms; /* since when there is no link to it; 0: there is one */
     uint64_t up_ms;     /* when that link came up */
     uint64_t weaker_ms; /* since when it lacks a protection that another node has; 0: it lacks none */
@@ -46,8 +46,8 @@ struct overview_event {
     uint64_t node;                  /* 0: none */
     unsigned group;                 /* of EVENT_LEADER and EVENT_LEADERLESS */
     uint64_t took_ms;               /* how long the node was away, or the group without a leader */
-    uint64_t to;                    /* EVENT_HANDOVER: `node` gave leadership to this one by itself ... */
-    bool was_full;                  /* ... because its disk was full; else because it was slow */
+    uint64_t to;                    /* EVENT_HANDOVER: the node to which `node` transferred leadership */
+    bool was_full;                  /* EVENT_HANDOVER: the cause was a full disk, not a slow one */
     char shard[SHARD_NAME_MAX + 1]; /* of EVENT_SHARD_DOWN and EVENT_SHARD_UP */
 };
 
@@ -71,21 +71,21 @@ struct overview {
         bool fail;
     } snapshots[CONFIG_GROUPS_MAX];
     struct replacement replacement; /* at the last tick */
-    unsigned protection_of_others;  /* shards */
+    unsigned protection_of_others;  /* of the other shards */
     bool has_caught_up, was_inside;
     bool is_shard_down[STORE_SHARDS_MAX];
 };
 
 /* Call it every second. */
 void overview_tick(struct sessions *sessions);
-/* A frame of FIGURES_CHANNEL from a member. False: it is malformed. */
+/* Handles a frame of FIGURES_CHANNEL from a member. False: it is malformed. */
 bool overview_hear(struct sessions *sessions, uint64_t id, const void *frame, size_t len);
-/* A client has fetched a whole snapshot. All nodes remember that, as long as one of them runs. */
+/* Records that a client has fetched a whole snapshot. The shard remembers the time while any of its nodes runs. */
 void overview_note_backup(struct overview *overview);
 /* NULL: nothing is known of this node. */
 struct overview_node *overview_find(struct overview *overview, uint64_t id);
-/* Has this member just reported that it has loaded its data, follows the leaders of all its groups, and has no vote
- * floor? */
+/* True if this member has just reported that it has loaded its data, follows the leaders of all its groups, and has no
+ * vote floor. */
 bool overview_is_caught_up(struct overview *overview, uint64_t id, uint64_t now_ms);
 /* Event `i`, from the newest on; i < n_events. */
 const struct overview_event *overview_event_at(const struct overview *overview, unsigned i);

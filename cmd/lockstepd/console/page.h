@@ -5,7 +5,7 @@
 #include <stddef.h>
 
 struct page_file {
-    const char *name; /* such as "console.css"; NULL: behind the last file */
+    const char *name; /* such as "console.css"; NULL ends the list */
     const unsigned char *bytes;
     size_t len;
 };

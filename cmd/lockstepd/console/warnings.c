@@ -6,7 +6,7 @@
 #define LEADERLESS_S 2u
 #define UNREPORTED_S 5u
 #define BEHIND_MS 5000u
-/* Fewer are no reason to wake anybody, though they may be a large share of few requests. */
+/* Fewer failures cause no warning, even if they are a large share of few requests. */
 #define FAILURES_MIN 10u
 #define CERTIFICATE_DAYS 14u
 #define FULL_PERCENT 90u
@@ -147,7 +147,7 @@ static void look_for_leader(struct finder *f, const struct fact_group *group)
         return; /* starting nodes does not help */
     }
     if (group->is_copy && (s.up == 0 || group->is_retired)) {
-        return; /* a region that is cut off goes on serving its merge prefixes */
+        return; /* a partitioned region keeps serving its merge prefixes */
     }
     struct warning *w = add(f, WARNING_CRITICAL, "no-leader", 0);
     w->hurts = true;
@@ -175,7 +175,8 @@ static void look_for_leader(struct finder *f, const struct fact_group *group)
     }
 }
 
-/* Does the group stop when one more voter fails, though all of them are up? Down nodes have a warning of their own. */
+/* Warns if the group would lose its quorum with one failure, although all voters are up. Down nodes get their own
+ * warning. */
 static void look_for_spare(struct finder *f, const struct fact_group *group)
 {
     const struct survival_of s = facts_survival(f->facts, group);
@@ -325,7 +326,7 @@ static void explain_loss(const struct facts *facts, unsigned i, struct warning *
     }
 }
 
-/* Has the warning about a missing leader named this node? Without a leader it can't be replaced either. */
+/* True if the warning about a missing leader has named this node. Without a leader, it can't be replaced anyway. */
 static bool is_named(const struct facts *facts, unsigned i)
 {
     bool named = false;
@@ -618,8 +619,8 @@ static void look_at_node(struct finder *f, unsigned i)
 
 /* --- Ledgers ------------------------------------------------------------------------------------------------------ */
 
-/* The key stands between the `words`. A command that is cut off might mean something else, so a long one loses the
- * address. */
+/* Adds a step whose command has the key between the two `words`. A truncated command might mean something else, so a
+ * long one omits the address. */
 static void ledger_step(const struct finder *f, struct warning *w, const char *text, const struct ledger_name *ledger,
                         const char *const words[2])
 {

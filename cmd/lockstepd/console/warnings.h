@@ -1,5 +1,5 @@
 /* What an operator has to know and do: one list, which the console, LOCKSTEP WARNINGS, `lockstep status` and /metrics
- * show. A pure function of facts. */
+ * show. A pure function of the cluster's state (facts.h). */
 #ifndef LOCKSTEP_LOCKSTEPD_CONSOLE_WARNINGS_H
 #define LOCKSTEP_LOCKSTEPD_CONSOLE_WARNINGS_H
 
@@ -22,7 +22,7 @@ struct warning_kind {
 };
 #define WARNING_KINDS 16u
 extern const struct warning_kind warning_kinds[WARNING_KINDS];
-/* NULL: it is none of them. */
+/* NULL: the code is not in warning_kinds. */
 const struct warning_kind *warning_kind_find(const char *code);
 
 /* One thing to do. */
@@ -48,17 +48,16 @@ struct warning {
 struct warnings {
     struct warning at[WARNINGS_MAX];
     unsigned n;
-    unsigned counts[WARNING_SEVERITIES]; /* also of those that there was no room for */
+    unsigned counts[WARNING_SEVERITIES]; /* including the warnings that did not fit into `at` */
     unsigned kind_counts[WARNING_KINDS]; /* the same, in the order of warning_kinds */
     bool is_checked; /* every group has a leader, and every node has loaded its data and reported lately */
 };
 
-/* Of the whole cluster. */
+/* Finds the warnings of the whole cluster. */
 void warnings_find(const struct facts *facts, struct warnings *warnings);
-/* Of this node's shard alone. */
+/* Finds the warnings of this node's shard alone. */
 void warnings_find_in_shard(const struct facts *facts, struct warnings *warnings);
-/* For a reader who may not see the names of keys. It goes by the codes, so it also covers the warnings of other shards.
- */
+/* Removes key names from the warnings. It recognizes them by their codes, so it covers those of other shards, too. */
 void warnings_hide_keys(struct warnings *warnings);
 /* "fail": clients get errors. "degraded": something else is wrong. "unknown": not all was checked. Otherwise "ok". */
 const char *warnings_health(const struct warnings *warnings);

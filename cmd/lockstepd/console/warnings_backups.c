@@ -17,7 +17,7 @@ static void check_last_backup(struct finder *f)
     step(w, "Take one now.", NULL, "lockstep backup FILE %s", f->addresses);
 }
 
-/* A node without a leader may be cut off, and miss the notices. */
+/* A node without a leader may be partitioned, and miss the backup notices. */
 static void check_restore_point(struct finder *f)
 {
     const struct known_repository *r = f->facts->repository;

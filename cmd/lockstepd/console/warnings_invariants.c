@@ -1,5 +1,5 @@
-/* What must always hold: one history in each group, one owner of each slot, the same protection on all nodes. Also the
- * nodes that serve nobody because they can't be sure of the first two. */
+/* Warnings about invariants: one history id in each group, one owner of each slot, the same security settings on all
+ * nodes. Also about nodes that serve no clients because they can't confirm the first two. */
 #include "cmd/lockstepd/console/finder.h"
 #include "cmd/lockstepd/console/protection.h"
 

@@ -23,7 +23,7 @@ struct control {
 struct control *control_attach(struct sessions *sessions);
 /* At the end of each loop iteration, before the groups merge and propose. */
 void control_turn_end(struct control *control);
-/* Every second. A node of a region that was lost restarts, to take copies of the new groups. */
+/* Call every second. If this node's region was lost, restarts the node so that it replicates the new groups. */
 void control_follow_new_groups(struct sessions *sessions);
 
 #endif

@@ -46,7 +46,7 @@ uint64_t fanout_send(struct fanout *fanout, struct shards *via, uint64_t to, con
 uint64_t fanout_busy(const struct fanout *fanout, const struct shards *via);
 /* True if all calls of this round have ended. */
 bool fanout_is_done(const struct fanout *fanout);
-/* No callback follows. Modules need not call this: all calls end before they stop. */
+/* Abandons the calls in flight. Shard modules need not call this: all calls end before the modules stop. */
 void fanout_fini(struct fanout *fanout);
 
 /* False: the reply is no array of `n` integers that are not negative. */

@@ -5,7 +5,7 @@
  *               Meanwhile the own members get their votes
  *   SHARED      none has newer users, options or functions. control/copies/ fetches them meanwhile
  *   FENCE_OWN   before the others: of two shards that fence each other, at most one then resumes
- *   FENCE       their reports make the verdict
+ *   FENCE       their reports decide who owns each slot
  *   SETTLE
  *   RESUME */
 #include "cmd/lockstepd/control/reconcile.h"
@@ -61,7 +61,7 @@ static uint64_t own_shared_version(const struct reconciler *r)
     return store_setting_number(store_of(r), STORE_SHARED_VERSION_SETTING, &version) ? version : 0;
 }
 
-/* Do users, options and functions change in this group? */
+/* True if users, options and functions are changed in this group, rather than copied to it. */
 static bool is_source(const struct reconciler *r)
 {
     return r->round.shard == 0 && shards_has_list(r->shards);

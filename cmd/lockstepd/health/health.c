@@ -67,7 +67,7 @@ static const char *trouble_of_node(struct node *node, struct group *group)
     return replica_is_removed(group_replica(group)) ? "this node was removed from the cluster" : NULL;
 }
 
-/* May this node lack a write that was acknowledged more than `age_ms` ago? */
+/* True if this node may lack a write that was acknowledged more than `age_ms` ago. */
 static bool is_older(struct group *group, uint64_t age_ms)
 {
     const uint64_t fresh_us = replica_fresh_us(group_replica(group));
@@ -136,8 +136,8 @@ static void follow_certificate(struct health *h)
     }
 }
 
-/* A region that is cut off stays ready for its merge keys. So a group without a leader is excused until it is ready
- * again: otherwise all nodes of the region would fail the check together when the cut heals. */
+/* A partitioned region stays ready for its merge keys. So a group without a leader is ignored until it is ready again:
+ * otherwise all nodes of the region would fail the check together when the partition heals. */
 static void excuse_if_cut_off(struct health *h, unsigned i, uint64_t now_ms)
 {
     struct group *group = node_group(h->node, i), *own = autonomy_group(h->node);

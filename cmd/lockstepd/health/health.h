@@ -1,6 +1,6 @@
-/* Tells load balancers over HTTP, on the port `health-port`, whether this process is alive and whether this node serves
- * clients, and gives Prometheus its figures. Answers are made from memory, and stay the same while a new leader is
- * elected (steady.h). The pages are described in docs/guides/balance.md. Loop thread only. */
+/* HTTP health checks for load balancers on the port `health-port`: whether this process is alive, and whether this node
+ * serves clients. Also serves metrics to Prometheus. Answers come from memory, and don't change during an election
+ * (steady.h). docs/guides/balance.md describes the pages. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_HEALTH_HEALTH_H
 #define LOCKSTEP_LOCKSTEPD_HEALTH_HEALTH_H
 
@@ -12,9 +12,9 @@ struct sessions;
 /* Open the port. `node` and `sessions` are borrowed until health_close. Without the option `health-port`, `*health`
  * becomes NULL, which the other functions allow. On failure `*health` is NULL too, and the log says what to do. */
 enum start_error health_open(struct node *node, struct sessions *sessions, uv_loop_t *loop, struct health **health);
-/* The node begins to stop: it is not ready any more. */
+/* Call when the node begins to stop: it then reports that it is not ready. */
 void health_leave(struct health *health);
-/* Before the node is stopped. The memory is freed by the loop. */
+/* Call before the node is stopped. The loop frees the memory. */
 void health_close(struct health *health);
 
 #endif

@@ -78,7 +78,7 @@ static bool is_plain(const char *code)
            code[strspn(code, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_")] == '\0';
 }
 
-/* The figures of each command, with redis_exporter's names. */
+/* The metrics of each command, with redis_exporter's names. */
 static const struct command_metric {
     const char *name, *help;
     size_t offset; /* of a number in struct meter_row */

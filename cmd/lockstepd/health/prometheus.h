@@ -1,5 +1,5 @@
-/* The measurements of a node for Prometheus, in its text format. What redis_exporter also tells has the same name here,
- * so that dashboards made for Redis work. Loop thread only. */
+/* A node's metrics in the text format of Prometheus. Metrics that redis_exporter also has keep its names, so that
+ * dashboards made for Redis work. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_HEALTH_PROMETHEUS_H
 #define LOCKSTEP_LOCKSTEPD_HEALTH_PROMETHEUS_H
 

@@ -1,5 +1,5 @@
-/* Whether something serves clients, as load balancers are told. An election takes less than a second, so short
- * interruptions don't count. And what has just come back may fail again, so it has to last for a while first. Pure
+/* Debounces the readiness that load balancers see. An election takes less than a second, so short interruptions are
+ * ignored. A node that has just recovered may fail again, so it must serve for a while before it is ready. Pure
  * functions. */
 #ifndef LOCKSTEP_LOCKSTEPD_HEALTH_STEADY_H
 #define LOCKSTEP_LOCKSTEPD_HEALTH_STEADY_H
@@ -17,7 +17,7 @@ struct steady {
     bool serves;       /* as last observed */
     uint64_t since_ms; /* when `serves` last changed */
     /* private */
-    bool has_served; /* the first service counts at once */
+    bool has_served; /* false: the first observed service makes it ready at once */
 };
 
 /* Call it every 100 ms or so with what was observed. */

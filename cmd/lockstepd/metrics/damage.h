@@ -14,7 +14,7 @@ struct metric_value damage_scrub_age_s(const struct group_sample *g, unsigned n)
 
 /* Of the whole node, with its small files. */
 uint64_t damage_files(const struct sample *s);
-/* What was wrong with one of them; "": nothing. Valid until the sample's next value. */
+/* Describes the damage of one of those files; "": there is none. Valid until the sample's next value. */
 const char *damage_text(struct sample *s);
 
 #endif

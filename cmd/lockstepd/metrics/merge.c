@@ -22,7 +22,7 @@ static const struct merging_peer *peer_of(const struct sample *s, const struct g
     return NULL;
 }
 
-/* A region that was never heard lags at least since this node's start. */
+/* If a region never made contact, its lag is at least this node's uptime. */
 static uint64_t lag_ms(const struct sample *s, const struct merging_peer *peer)
 {
     return peer->is_heard ? peer->lag_ms : s->uptime_ms;

@@ -4,7 +4,7 @@
 
 #include "cmd/lockstepd/metrics/table.h"
 
-/* How the merge group of this node's region follows `g`. Unknown unless that is another region's merge group. */
+/* The progress of this region's merge group in merging from `g`. Unknown unless `g` is another region's. */
 struct metric_value merge_lag_us(const struct sample *s, const struct group_sample *g);
 struct metric_value merge_skew_us(const struct sample *s, const struct group_sample *g);
 struct metric_value merge_missing_bytes(const struct sample *s, const struct group_sample *g);

@@ -43,7 +43,7 @@ struct sample {
     struct group_sample groups[CONFIG_GROUPS_MAX];
 };
 
-/* The sample borrows from `owner` until the loop goes on. */
+/* The sample borrows from `owner` until the next loop event. */
 void sample_take(struct sample *sample, struct sessions *owner);
 
 #endif

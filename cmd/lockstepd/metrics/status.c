@@ -26,7 +26,7 @@ static void value_write(struct resp_buffer *out, struct metric_value value, stru
     }
 }
 
-/* Do both keys name members of the same inner object? */
+/* True if both keys name members of the same inner object. */
 static bool are_siblings(const char *a, const char *b)
 {
     return strchr(a, '.') != NULL && strncmp(a, b, strcspn(a, ".") + 1) == 0;
@@ -266,7 +266,7 @@ static unsigned copy_of(struct group *group, const struct replica_info *info, ui
     return id == info->id ? replica_copy(group_replica(group)) : known_nodes_copy(group_known_nodes(group), id);
 }
 
-/* Has this node, which leads the group, heard from a member of late? */
+/* True if this node, the group's leader, was recently in contact with the member. */
 static bool is_heard(const struct replica_info *info, unsigned i)
 {
     const uint64_t silence_us = 2000 * (uint64_t)info->election_timeout_ms;

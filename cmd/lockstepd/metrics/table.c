@@ -66,7 +66,7 @@ static uint64_t fold(const struct group_sample *g, unsigned n, const uint64_t *m
 #define SUM(member) fold(g, n, &g->member, true)
 #define LARGEST(member) fold(g, n, &g->member, false)
 
-/* Of the whole shard. One node's share may mislead: the leader executes the reads that are pipelined after a write. */
+/* The hit rate of the whole shard. One node's rate may mislead: the leader executes reads pipelined after a write. */
 static double hit_percent(const struct sample *s, unsigned size)
 {
     const struct store_forecast *peers = &s->owner->observer.peer_forecast;
@@ -77,7 +77,7 @@ static double hit_percent(const struct sample *s, unsigned size)
     return reads > 0 ? 100 * ratio(hits, reads) : -1;
 }
 
-/* Of the group that is full first. -1: none will be. */
+/* Seconds until ledgers fill the first group. -1: no group will be full. */
 static int64_t ledgers_full_s(const struct group_sample *g, unsigned n)
 {
     uint64_t least = LEDGERS_NEVER;
@@ -223,7 +223,7 @@ static uint64_t connected_members(const struct sample *s)
     return n;
 }
 
-/* Each group counts by its number of entries. */
+/* The mean over all groups, weighted by their numbers of entries. */
 static double batch_commands_mean(const struct group_sample *g, unsigned n)
 {
     const uint64_t batches = SUM(executor.batches);

@@ -1,4 +1,4 @@
-/* The table of measurements (table.def): its rows, and their values in a sample. Knows nothing of the formats in which
+/* The table of metrics (table.def): its rows, and their values in a sample. Knows nothing of the formats in which
  * they are shown. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_METRICS_TABLE_H
 #define LOCKSTEP_LOCKSTEPD_METRICS_TABLE_H
@@ -24,15 +24,15 @@ enum metric_view { VIEW_PROMETHEUS, VIEW_PROMETHEUS_GROUP, VIEW_STATUS, VIEW_STA
 struct metric {
     const char *name;    /* in INFO */
     unsigned row;        /* private */
-    const char *meaning; /* NULL: this row is the title of a section of INFO ... */
-    bool is_default;     /* ... which INFO shows unasked */
+    const char *meaning; /* NULL: this row is the title of a section of INFO */
+    bool is_default;     /* for a title: INFO without arguments shows the section */
     enum info_condition when;
     bool is_other; /* INFO does not show it */
     bool has_human;
     bool is_counter;
     const char *help;
     struct {
-        unsigned place; /* from 1; 0: the view does not show the row */
+        unsigned place; /* position in the view, from 1; 0: the view does not show the row */
         const char *name;
     } views[VIEWS];
 };

@@ -39,7 +39,7 @@ static bool log_in(struct sentinel_client *c, struct call *call, struct iovec na
     const struct acl_user *user =
         knows_password ? NULL : rights_admit(sessions->rights, name, password, from, "sentinel");
 
-    /* Any password fits a user who needs none, but that must not open a port that has one. */
+    /* A `nopass` user accepts any password, but must not get into a port that has a password. */
     if (!knows_password && (user == NULL || (user->no_password && sessions->config->sentinel_password[0] != '\0'))) {
         call_error(call, "WRONGPASS invalid username-password pair or user is disabled.");
         return false;
@@ -186,8 +186,8 @@ static void run_client_getname(struct sentinel_client *c, struct call *call)
     }
 }
 
-/* For what has no effect here: this port has no keys, no list of clients, and no file of its own. Libraries
- * prepare a connection to a Sentinel like any other, and give up on an error. */
+/* For commands that have no effect here: this port has no keys, no client list, and no configuration file. Client
+ * libraries set up a Sentinel connection like any other, and give up on an error. */
 static void run_nothing(struct sentinel_client *c, struct call *call)
 {
     (void)c;

@@ -18,9 +18,9 @@ struct sentinel {
     struct list clients;
     struct interests topics;                      /* of sentinel_client.subscriptions */
     struct timeout tick;                          /* time alone turns PRIMARY_ELECTING into PRIMARY_LOST */
-    struct primary_view view;                     /* the newest one: subscribers have been told of it */
+    struct primary_view view;                     /* the newest view; subscribers have been notified of it */
     unsigned sentinel_ports[REPLICA_SERVERS_MAX]; /* of view.members */
-    bool has_served;                              /* there was a leader since clients were last sent away */
+    bool has_served;                              /* there has been a leader since clients were last disconnected */
 };
 
 struct sentinel_client {
@@ -32,9 +32,9 @@ struct sentinel_client {
     int proto;
     char *name;          /* NULL: none */
     bool knows_password; /* sentinel-requirepass */
-    char *user;          /* of the cluster, as whom the client has logged in; NULL: none ... */
+    char *user;          /* the ACL user that the client has logged in as; NULL: none */
     uint64_t user_serial;
-    /* A question that waits for an election, and the end of that wait. NULL: none. */
+    /* A query that waits for an election (NULL: none), and its timeout. */
     struct iovec *argv;
     unsigned argc;
     struct timeout deadline;
@@ -49,14 +49,14 @@ struct sentinel_command {
         SENTINEL_WAITS = 4       /* names the primary, so it waits for an election */
     } flags;
     void (*run)(struct sentinel_client *client, struct call *call);
-    const char *usage, *summary; /* for HELP; NULL: it is another name, and not listed */
+    const char *usage, *summary; /* for HELP; NULL: this is an alias, and not listed */
 };
 
 /* --- commands.c --- */
 
-/* The command that the client may run. NULL: the error, or the help, is written. */
+/* Finds the command and checks that the client may run it. NULL: an error or the help has been replied. */
 const struct sentinel_command *sentinel_command_find(const struct sentinel_client *client, struct call *call);
-/* Does the client know sentinel-requirepass, or may its user run LOCKSTEP TRANSFER? */
+/* True if the client knows sentinel-requirepass, or its user may run LOCKSTEP TRANSFER. */
 bool sentinel_may_fail_over(const struct sentinel_client *client);
 
 /* --- queries.c --- */
@@ -75,7 +75,7 @@ void sentinel_run_role(struct sentinel_client *client, struct call *call);
 
 /* --- events.c --- */
 
-/* Take a new view, and tell subscribers how it differs from the last one. */
+/* Takes a new view, and notifies subscribers of its differences from the last one. */
 void sentinel_refresh(struct sentinel *sentinel);
 /* SUBSCRIBE and PSUBSCRIBE; UNSUBSCRIBE and PUNSUBSCRIBE. */
 void sentinel_run_subscribe(struct sentinel_client *client, struct call *call);

@@ -31,7 +31,7 @@ static bool find_primary(const struct sentinel_client *c, struct member *primary
     return found != NULL;
 }
 
-/* The same, if the command names this cluster. */
+/* Like find_primary, but only if the command names this cluster. */
 static bool find_named(const struct sentinel_client *c, const struct call *call, struct member *primary)
 {
     const char *name = master_name(c);
@@ -310,7 +310,7 @@ void sentinel_run_failover(struct sentinel_client *c, struct call *call)
     call_ok(call);
 }
 
-/* Scripts send it to make a Sentinel forget removed nodes. These are forgotten already. */
+/* Scripts send SENTINEL RESET to make a Sentinel forget removed nodes. Here they are forgotten already. */
 void sentinel_run_reset(struct sentinel_client *c, struct call *call)
 {
     const char *name = master_name(c);

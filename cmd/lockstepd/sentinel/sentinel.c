@@ -12,7 +12,7 @@
 
 /* --- Requests ----------------------------------------------------------------------------------------------------- */
 
-/* True: the question waits for the election, and nothing is written. */
+/* True: the query waits for the election, and nothing was replied. */
 static bool execute(struct sentinel_client *c, const struct iovec *argv, unsigned argc, bool may_wait)
 {
     struct sentinel *s = c->sentinel;
@@ -51,7 +51,7 @@ static void deadline_cb(struct timeout *timeout)
 /* --- Changes ------------------------------------------------------------------------------------------------------ */
 
 /* Most clients ask a Sentinel only when their connection breaks. So Redis Sentinel disconnects the clients of a former
- * primary, and so does a node that is cut off. Those that have chosen old data can still be served. */
+ * primary, and so does a partitioned node. Clients that have chosen stale reads stay connected. */
 static void send_clients_away(struct sessions *sessions)
 {
     node_log(sessions->node, 1,

@@ -2,7 +2,7 @@
  * leader. It decides nothing, and only reports what this node knows (node/primary.h). Its clients have no sessions, and
  * can't reach the data. Loop thread only.
  *
- *   sentinel.c     the port, its clients, and the questions that wait for an election
+ *   sentinel.c     the port, its clients, and the queries that wait for an election
  *   commands.c     the table of commands, and those about the connection
  *   queries.c      SENTINEL, INFO and ROLE
  *   events.c       the event channels */
@@ -13,8 +13,8 @@
 
 struct sentinel;
 
-/* Listen on sentinel-port. Gives NULL if there is none. On failure the log says what to do, and `*sentinel` must be
- * closed like a running one. */
+/* Listens on sentinel-port. Without that option, `*sentinel` is NULL. On failure the log says what to do, and
+ * `*sentinel` must still be closed. */
 enum start_error sentinel_open(struct sessions *sessions, struct sentinel **sentinel);
 /* Call it before sessions_stop. The memory is freed when the last connection has closed. NULL is fine. */
 void sentinel_close(struct sentinel *sentinel);

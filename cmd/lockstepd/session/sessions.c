@@ -69,7 +69,7 @@ void sessions_follow_shards(struct sessions *sessions, bool is_sharded, bool is_
     }
 }
 
-/* The executor of a group has room again. Sessions that use another group go on waiting for that one. */
+/* A group's executor is no longer congested. Sessions that use another congested group stay paused. */
 static void relieved_cb(void *ctx)
 {
     struct sessions *owner = ctx;
@@ -109,8 +109,8 @@ static void close_idle(struct sessions *owner, uint64_t now_ms)
     }
 }
 
-/* A connection is read no further while much waits behind a command that waits for keys. So the socket is asked whether
- * the client has gone: otherwise the next element would go with it. */
+/* A connection is not read while much input is queued after a blocked command, so EOF goes unnoticed. Ask the socket
+ * whether the client has gone: otherwise the next element would be popped for it, and lost. */
 static void close_gone(struct sessions *owner)
 {
     for (struct session *s = sessions_first(owner); s != NULL; s = sessions_next(s)) {

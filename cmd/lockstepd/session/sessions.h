@@ -24,16 +24,16 @@ struct services;
 struct session;
 struct sessions;
 
-/* What the layers above provide. */
+/* Callbacks into the layers above, which wiring.c provides. */
 struct sessions_hooks {
     const struct own_commands *commands;       /* borrowed */
-    bool (*attach)(struct sessions *sessions); /* to a node. False: out of memory */
+    bool (*attach)(struct sessions *sessions); /* called by sessions_attach. False: out of memory */
     void (*tick)(struct sessions *sessions);   /* every second */
     void (*turn_end)(void *sessions);          /* as in node_sessions */
     bool (*figures)(struct sessions *sessions, uint64_t peer, const void *frame, size_t len); /* as in node_sessions */
     /* A frame of JOBS_CHANNEL. False: it is malformed. */
     bool (*job_frame)(struct sessions *sessions, struct group *group, uint64_t peer, struct iovec frame);
-    /* The session's user was removed. True: by its own command, and the connection closes after the reply. */
+    /* Called when the session's user was removed. True: its own command did that, and it closes after the reply. */
     bool (*close_when_answered)(struct session *session);
     void (*stop)(void *ctx); /* stop the node soon, but not before returning */
     void *stop_ctx;
@@ -51,9 +51,9 @@ struct sessions {
     uv_loop_t *loop;
     struct command_table *commands;
     struct list all;       /* sessions with a connection, in the order in which they were accepted */
-    struct buckets by_id;  /* the same */
+    struct buckets by_id;  /* the same sessions, by connection id */
     struct list monitors;  /* sessions that are shown the commands of all others (monitor.h) */
-    struct list congested; /* those that wait for the executor to have room */
+    struct list congested; /* sessions that are paused because their executor is congested */
     struct timeouts timeouts;
     struct client_pause pause;
     struct steps steps;
@@ -62,19 +62,19 @@ struct sessions {
     struct fillers *fillers; /* clients that wait for the values of missing keys */
     struct sent_scripts *sent_scripts;
     struct subscriptions *subscriptions;
-    struct rights *rights;       /* users, and what they may do */
-    struct trackings *trackings; /* clients that are told of changes */
-    /* As shards_are_on said last in any group, and shards_is_outside in the first: sessions_follow_shards */
+    struct rights *rights;       /* ACL users and their permissions */
+    struct trackings *trackings; /* clients that get invalidations for client-side caching */
+    /* Cached by sessions_follow_shards: shards_are_on for any group, and shards_is_outside for the first */
     bool is_sharded, is_outside;
     bool has_merge_groups;
-    /* While sharded, for a request that is valid, allowed and about to be executed, but not as part of a transaction.
-     * True: it concerns all shards, and is taken. Its reply is in `out`, or comes later (waiting/wait.h). Optional. */
+    /* Optional. While sharded, called before a valid and permitted request is executed outside of a transaction. True:
+     * the request concerns all shards and was taken over. Its reply is in `out`, or comes later (waiting/wait.h). */
     bool (*takes_shared)(struct session *session, const struct client_request *request, struct resp_buffer *out);
     /* Modules of the shards, which free them */
     struct redirects *redirects;   /* shards/redirect.h */
     struct forwarding *forwarding; /* shards/forward.h */
 
-    struct spares spare;        /* requests: replies.c */
+    struct spares spare;        /* request structs for reuse: replies.c */
     struct resp_buffer scratch; /* for replies that nobody wants (CLIENT REPLY OFF) */
     struct resp_buffer nowhere; /* takes the rest of a reply whose client has gone */
     uv_timer_t cron;
@@ -93,24 +93,24 @@ struct sessions {
 
 /* Copies the hooks. NULL: out of memory. */
 struct sessions *sessions_new(const struct sessions_hooks *hooks);
-/* What node_start needs. */
+/* Fills in the callbacks that node_start needs. */
 void sessions_callbacks(struct sessions *sessions, struct node_sessions *callbacks);
 /* Bind to a started node, before its loop runs. False: out of memory; sessions_stop is still needed. */
 bool sessions_attach(struct sessions *sessions, struct node *node, uv_loop_t *loop);
 /* Close the timers, so that the loop can end. */
 void sessions_stop(struct sessions *sessions);
-/* After the loop has ended. */
+/* Call after the loop has ended. */
 void sessions_free(struct sessions *sessions);
 
-/* The node's place among the shards may be another. */
+/* Call when sharding was turned on or off, or this node's shard has joined or left the cluster. */
 void sessions_follow_shards(struct sessions *sessions, bool is_sharded, bool is_outside);
 
 /* Stop the node soon, and start it again. */
 void sessions_restart(struct sessions *sessions);
-/* Shall the node start again, now that it has stopped? */
+/* True if the node, having stopped, is to start again. */
 bool sessions_restarts(const struct sessions *sessions);
 
-/* For going through all sessions: the oldest, and the one accepted after `session`. NULL: there is none. */
+/* Iterate over all sessions, oldest first. Both return NULL at the end. */
 struct session *sessions_first(const struct sessions *sessions);
 struct session *sessions_next(const struct session *session);
 /* By the id of its connection; NULL: there is none. */

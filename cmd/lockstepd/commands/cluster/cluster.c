@@ -62,7 +62,7 @@ static unsigned count_ranges(const struct cluster_view *view, const struct clust
 
 /* --- INFO --------------------------------------------------------------------------------------------------------- */
 
-/* It may have a leader, but is recovering or has lost its data. */
+/* True if the shard, even with a leader, is recovering or has lost its data. */
 static bool lacks_slots(const struct fact_shard *shard)
 {
     return health_report_has(shard->report, "shard-recovering", 0) ||

@@ -60,7 +60,7 @@ static void take_other(struct cluster_shard *to, const struct shard *shard)
     }
 }
 
-/* NULL: clients are not told of such a shard, or it is this node's. */
+/* NULL: the shard is hidden from clients, or is this node's own. */
 static const struct shard *other_shard(const struct session *s, unsigned number)
 {
     const struct shards *shards = s->owner->shards;

@@ -1,5 +1,5 @@
 /* The cluster in the terms of Redis Cluster: shards, their nodes, and the owner of each slot. A shard's leader is its
- * primary, and every other member is a replica. If there is no leader, the last one keeps its place. With several
+ * primary, and every other member is a replica. If there is no leader, the last one is still shown. With several
  * shards, nodes are named by their redirect-port. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_COMMANDS_CLUSTER_VIEW_H
 #define LOCKSTEP_LOCKSTEPD_COMMANDS_CLUSTER_VIEW_H
@@ -27,12 +27,12 @@ struct cluster_shard {
 
 struct cluster_view {
     struct replica_info info;  /* of this node, in its primary_group */
-    uint8_t owners[KEY_SLOTS]; /* places in `shards`. A slot whose owner is not known counts as this shard's */
+    uint8_t owners[KEY_SLOTS]; /* indexes into `shards`. A slot whose owner is not known counts as this shard's */
     unsigned n_shards;
     struct cluster_shard shards[];
 };
 
-/* As the session's client is to see it. Gives the view: free(). NULL: out of memory. */
+/* Builds the view for this session's client. The caller frees it with free(). NULL: out of memory. */
 struct cluster_view *cluster_view_new(const struct session *session);
 /* The last slot of the range that begins at `first`, and has one owner. */
 unsigned cluster_range_end(const struct cluster_view *view, unsigned first);

@@ -139,7 +139,7 @@ void run_config_rewrite(struct call *call)
     (void)snprintf(r->data_dir, sizeof r->data_dir, "%s", config->dir);
     config_changes_get(config, &r->changes);
     if (r->owner->rights->inherits && r->owner->rights->users.standard->revision == 0) {
-        config_changes_omit(&r->changes, config_option_find("requirepass")); /* else it would not follow any more */
+        config_changes_omit(&r->changes, config_option_find("requirepass")); /* keep inheriting it */
     }
     r->wait = (struct wait){.begin = begin_cb, .release = release_cb, .deadline_ms = WAIT_NO_DEADLINE};
     session_wait(call->session, &r->wait);

@@ -28,9 +28,10 @@
 #include "store/settings.h"
 
 #define PAIRS_MAX 32u
-#define VALUE_MAX 80u   /* no option that can be changed has a longer value ... */
-#define INPUT_MAX 4097u /* ... but for texts, and for passwords, which are not kept */
-/* This node may be cut off from the cluster just after the change. The change is made then, and the client is told. */
+#define VALUE_MAX 80u   /* the longest value of a changeable option, except for texts */
+#define INPUT_MAX 4097u /* the longest text, or password (which is not stored) */
+/* This node may be partitioned right after the change. After this timeout, the client learns that the change was
+ * made. */
 #define SHOWN_MS_MAX 1000u
 
 struct pair {
@@ -333,8 +334,8 @@ static void begin_cb(struct wait *wait)
     submit(s, argv, argc);
 }
 
-/* Does this node show the change, in each group? The session knows the revision of the leader's content. A group that
- * was lost never gets the change. */
+/* True if this node has applied the change in every group. The session knows the revision of the leader's dataset. A
+ * lost group never gets the change. */
 static bool is_shown(struct session *s)
 {
     struct sessions *owner = s->owner;
@@ -447,7 +448,7 @@ static bool check_together(struct call *call, const struct config_set *set, unsi
            set_failed(call, password->name, "can't be changed together with other options of the whole cluster");
 }
 
-/* Subscribers of keyspace notifications set that option each time they start, also in a region that is cut off. */
+/* Subscribers of keyspace notifications set that option each time they start, also in a partitioned region. */
 static bool is_redundant_in_cut(const struct sessions *owner, const struct config_set *set)
 {
     struct group *own = autonomy_group(owner->node);

@@ -5,9 +5,9 @@
 #include <stdbool.h>
 #include <sys/uio.h>
 
-/* Is it a setting of Redis that has one value here, always? */
+/* True for a Redis option that always has the same value in Lockstep. */
 bool config_is_constant(struct iovec name);
-/* The option's name of today, if `name` is one from before Redis 7.0; else `name`. */
+/* Maps an option's name from before Redis 7.0 to its current name. Returns any other name unchanged. */
 struct iovec config_new_name(struct iovec name);
 
 #endif

@@ -24,7 +24,7 @@ struct collection {
     uint64_t duration_ms;      /* that was asked for; 0: until STOP */
     uint64_t start_ms, end_ms; /* scale of uv_now */
     uint64_t start_wall_ms;
-    uint64_t user_ms, system_ms; /* processor time of the process at the start */
+    uint64_t user_ms, system_ms; /* CPU time of the process at the start */
     uint64_t ns, bytes;          /* of all commands */
     uint64_t sampled_bytes;
     uint32_t random;
@@ -53,7 +53,7 @@ static void stop(struct sessions *owner)
     slow_calls_configure(owner);
 }
 
-/* Stop if the time is over. */
+/* Stops collecting if the requested duration has passed. */
 static void look(struct sessions *owner)
 {
     const struct collection *c = owner->services->collection;

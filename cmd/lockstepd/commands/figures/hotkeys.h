@@ -1,4 +1,4 @@
-/* The collection of HOTKEYS, which the sessions own. Loop thread only. */
+/* The samples that HOTKEYS collects (services.collection). Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_COMMANDS_FIGURES_HOTKEYS_H
 #define LOCKSTEP_LOCKSTEPD_COMMANDS_FIGURES_HOTKEYS_H
 

@@ -18,7 +18,7 @@
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
 
-/* For so long a command waits until its record is stored. */
+/* The timeout for storing a command's record. */
 #define RECORD_MS 1500u
 
 /* --- Changes of members ------------------------------------------------------------------------------------------- */

@@ -1,5 +1,5 @@
-/* The actions of LOCKSTEP MEMBER that wait for the admission (admission/gate.h). They are about the first group, and
- * each replies, now or later. Loop thread only. */
+/* The actions of LOCKSTEP MEMBER that wait for the check of a joining node (admission/gate.h). They apply to the first
+ * group, and each replies, now or later. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_COMMANDS_LOCKSTEP_ADMIT_H
 #define LOCKSTEP_LOCKSTEPD_COMMANDS_LOCKSTEP_ADMIT_H
 
@@ -7,8 +7,8 @@
 
 enum member_action { MEMBER_ADD, MEMBER_REPLACE, MEMBER_REMOVE };
 
-/* Checks the new node at `address` (node/address.h; "": there is none, or a spare is chosen). Records the key of the
- * node that leaves as removed. Then begins the change. */
+/* Checks the new node at `address` (node/address.h; "": there is none, or a spare is chosen). Records the TLS key of
+ * the node that leaves as removed. Then begins the change. */
 void admit_member_change(struct call *call, enum member_action action, uint64_t id, const char *address);
 /* ALLOW id */
 void admit_allow(struct call *call, uint64_t id);

@@ -5,7 +5,7 @@
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/node/groups/group.h"
 
-/* `status` and `why` are what the replica of `group` said. If another node leads the group, the reply names it. */
+/* `status` and `why` are the result from the replica of `group`. If another node leads, the reply names it. */
 void reply_change(struct call *call, struct group *group, enum replica_status status, const char *why);
 
 #endif

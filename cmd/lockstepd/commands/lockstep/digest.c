@@ -1,4 +1,4 @@
-/* LOCKSTEP DIGEST [index [wait-ms]]: the digest of this node's content at exactly one entry of the log, for comparing
+/* LOCKSTEP DIGEST [index [wait-ms]]: the digest of this node's dataset at exactly one entry of the log, for comparing
  * replicas. docs/guides/monitor.md. */
 #include <inttypes.h>
 #include <stdio.h>

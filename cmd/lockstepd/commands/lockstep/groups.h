@@ -6,13 +6,13 @@
 #include "cmd/lockstepd/session/sessions.h"
 #include "net/resp.h"
 
-/* Does this node lack a group that was added to the cluster? Then the client was told. Only the group of this name
- * counts, unless `name` is NULL. */
+/* True if this node lacks a group that was added to the cluster; the client then gets an error. Unless `name` is NULL,
+ * only the group of that name counts. */
 bool groups_lack(struct call *call, const struct iovec *name);
-/* The group of this name. NULL: there is none, and the client was told. */
+/* The group of this name. NULL: there is none, and the client has got an error. */
 struct group *groups_find(struct call *call, struct iovec name);
-/* Set call->group for a subcommand: the first group, or the one that `GROUP name` behind its other arguments names.
- * Takes these two words away. False: there is no such group, and the client was told. */
+/* Sets call->group for a subcommand: the first group, or the one that a trailing `GROUP name` names. Removes these two
+ * arguments. False: there is no such group, and the client has got an error. */
 bool groups_choose(struct call *call, const struct command_entry *sub);
 
 #endif

@@ -1,4 +1,4 @@
-/* LOCKSTEP INIT: permits a node with `wait-for-init` to found its cluster (node/founding/founding.h). */
+/* LOCKSTEP INIT: permits a node with `wait-for-init` to bootstrap its cluster (node/founding/founding.h). */
 #include "cmd/lockstepd/session/session.h"
 
 void run_lockstep_init(struct call *call)

@@ -29,7 +29,7 @@ static bool id_argument(struct call *call, unsigned at, uint64_t *id)
     return true;
 }
 
-/* Is the member at `address` replacing node `id`, as this repeated REPLACE asks? */
+/* True if the member at `address` is already replacing node `id`, so that this REPLACE is a retry. */
 static bool is_successor(struct call *call, uint64_t id, const char *address)
 {
     struct replacement_status status;
@@ -63,7 +63,7 @@ static bool is_free(struct call *call, const struct config_member *wanted)
     return true;
 }
 
-/* The region of node `id`: the argument behind its address, or the region that it has. */
+/* The region of node `id`: the argument after its address, or else its current region. */
 static bool region_argument(struct call *call, uint64_t id, struct config_member *member)
 {
     const bool has_regions = group_name(call->session->owner->first_group)[0] != '\0';
@@ -167,7 +167,7 @@ static struct group *group_of_only_voter(struct node *node, const struct replica
     return NULL;
 }
 
-/* What the replica would refuse too, with what only this layer knows. True: answered. */
+/* Refuses what the replica would refuse too, but with details that only this layer knows. True: answered. */
 static bool refused_early(struct call *call, enum replica_change_kind kind, uint64_t id)
 {
     struct node *node = call->session->owner->node;

@@ -18,7 +18,8 @@
 #include "cmd/topology/answer.h"
 #include "store/search_shared.h"
 
-/* While the prefix is given away its keys can't be used: so it stays if two entries are not committed in this time. */
+/* A prefix's keys are unavailable during its handover, which is abandoned unless two entries commit within this
+ * time. */
 #define FREEZE_TIMEOUTS 5u
 /* The other group opens the prefix when its leader has seen that it was given away. */
 #define OPEN_MS_MAX 10000u
@@ -33,8 +34,8 @@ static void count_cb(void *ctx, const struct routing_row *row)
     ++*(unsigned *)ctx;
 }
 
-/* May the owner have given the prefix away, or may a group that this node lacks exist on others? Merge prefixes never
- * change. */
+/* True if the owner may have handed the prefix over, or if other nodes may have a group that this node lacks. Merge
+ * prefixes never change. */
 static bool is_unsure(const struct call *call, const struct routing_row *row)
 {
     struct node *node = call->session->owner->node;
@@ -264,7 +265,7 @@ static void give(struct call *call, const struct give_wait *what, struct iovec l
     session_wait(call->session, &w->wait);
 }
 
-/* Does this node not know which groups there are, or lack one of them? True: answered. */
+/* Replies with an error, and returns true, if this node doesn't know which groups exist, or lacks one of them. */
 static bool lacks_group(struct call *call)
 {
     if (!group_is_current(node_first_group(call->session->owner->node))) {
@@ -401,8 +402,8 @@ static bool read_rules(struct call *call, struct give_wait *what)
     return true;
 }
 
-/* Can each region have its merge group? Notes one that this node or a shard lacks, or that has ended. False: answered.
- */
+/* Checks that each region can have its merge group. Records one that this node or a shard lacks, or that has ended.
+ * False: answered. */
 static bool check_regions(struct call *call, struct give_wait *what)
 {
     struct node *node = call->session->owner->node;

@@ -53,8 +53,8 @@ static bool successor_has_room(struct node *node, const uint8_t old[16], const u
     return !is_merge_uuid(node, new) || ending_has_room(node, name, new);
 }
 
-/* Would the group with this uuid be closed although it has a leader? True: answered. A merge group whose region has no
- * nodes any more may be closed: no client can write to it. */
+/* Refuses to close the group with this uuid if it has a leader. True: answered. A merge group whose region has no nodes
+ * left may be closed: no client can write to it. */
 static bool is_alive(struct call *call, const uint8_t uuid[16])
 {
     struct node *node = call->session->owner->node;

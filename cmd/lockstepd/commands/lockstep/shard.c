@@ -44,7 +44,7 @@ static bool holds_slots(struct group *group)
     return false;
 }
 
-/* The words that ADD takes for the shard of this node. */
+/* SELF: replies with the arguments that ADD takes for this node's shard. */
 static void self(struct call *call)
 {
     struct sessions *owner = call->session->owner;
@@ -92,7 +92,7 @@ static void self(struct call *call)
     }
 }
 
-/* Do the merge groups of all regions serve the same slots in this shard, and take part in no move? */
+/* Says whether the merge groups of all regions serve the same slots in this shard, and take part in no move. */
 static const char *alignment_of(struct node *node)
 {
     const struct store *first = NULL;
@@ -203,7 +203,7 @@ static void show_check(struct call *call)
     resp_buffer_fini(&text);
 }
 
-/* Is about the clients of this node. */
+/* CHECK reports on the clients of this node only. */
 static void check(struct call *call)
 {
     uint64_t seconds;

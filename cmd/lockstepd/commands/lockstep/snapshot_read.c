@@ -1,4 +1,4 @@
-/* LOCKSTEP SNAPSHOT READ index term offset bytes [SHARD]: returns a piece of a finished snapshot, for backups. */
+/* LOCKSTEP SNAPSHOT READ index term offset bytes [SHARD]: returns a chunk of a finished snapshot, for backups. */
 #include <inttypes.h>
 #include <stdlib.h>
 

@@ -17,7 +17,7 @@ struct transfer_wait {
     uint64_t term; /* in which this node led */
 };
 
-/* This node does not lead: say who does. */
+/* Replies that this node is not the leader, and names the one that is. */
 static void refuse_follower(struct call *call, struct group *group)
 {
     struct member leader;
@@ -45,7 +45,7 @@ static void refuse_target(struct call *call, struct group *group, uint64_t to)
     }
 }
 
-/* False: the transfer was refused, and the client told why. */
+/* False: the transfer was refused, and the client has got the reason. */
 static bool transfer_begin(struct transfer_wait *w, struct call *call)
 {
     struct sessions *owner = call->session->owner;

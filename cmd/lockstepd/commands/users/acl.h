@@ -4,8 +4,8 @@
 
 #include "cmd/lockstepd/calls/command.h"
 
-/* If the session waits for the answer to its own ACL DELUSER: close the connection behind that answer. False: it does
- * not, and nothing has happened. */
+/* If the session awaits the reply to its own ACL DELUSER, arranges to close the connection after that reply. Otherwise
+ * does nothing, and returns false. */
 bool acl_close_when_answered(struct session *session);
 
 #endif

@@ -14,12 +14,13 @@
 #include "store/arg.h"
 #include "store/settings.h"
 
-/* This node may be cut off from the cluster just after the change. The change is made then, and the client is told. */
+/* This node may be partitioned right after the change. After this timeout, the client learns that the change was
+ * made. */
 #define APPLIED_MS_MAX 1000u
 #define WORDS 3u /* of STORE_USERS_COMMAND for each user */
 
 struct acl_change {
-    struct wait wait; /* first. Its words are the command for the store */
+    struct wait wait; /* first. Its arguments are the command for the store */
     int n_removed;    /* -1: a user was set */
     uint64_t done_ms; /* the cluster has answered; 0: not yet */
     bool closes;      /* the client's own user was removed */
@@ -117,7 +118,7 @@ bool acl_close_when_answered(struct session *s)
     return changes;
 }
 
-/* The words are borrowed until return. */
+/* The arguments are borrowed until return. */
 static void replicate(struct call *call, const struct iovec *argv, unsigned argc, int n_removed)
 {
     struct acl_change *change;
@@ -275,7 +276,7 @@ void run_acl_setuser(struct call *call)
 
 /* --- DELUSER ------------------------------------------------------------------------------------------------------ */
 
-/* Was the user named before? Then it counts once. */
+/* True if the same user was named earlier in the command. It then counts once. */
 static bool is_repeated(const struct iovec *names, unsigned i)
 {
     bool found = false;

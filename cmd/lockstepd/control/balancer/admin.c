@@ -77,7 +77,7 @@ static bool read_port(struct iovec word, unsigned *port)
     return is_port;
 }
 
-/* The words that SELF has replied. */
+/* Parses the arguments that came from the reply to SELF. */
 static bool read_self(const struct iovec *words, unsigned n, struct shard *shard)
 {
     char uuid[UUID_TEXT_BYTES];
@@ -168,7 +168,7 @@ static bool refuses_layout(const struct admin_request *r, struct iovec layout)
     return true;
 }
 
-/* Adding a shard again tells the cluster where its nodes are now. */
+/* Adding a shard again updates the addresses of its nodes. */
 static enum admin_outcome relist(const struct admin_request *r, const struct shard *listed, const struct shard *shard)
 {
     if (strcmp(listed->name, shard->name) != 0) {
@@ -205,7 +205,7 @@ static enum admin_outcome list(const struct admin_request *r, struct shard *shar
     return error != NULL ? refuse(r, "%s", error) : ADMIN_WAITS;
 }
 
-/* Where the words of SELF begin. */
+/* The index at which the arguments from SELF's reply begin. */
 static unsigned find_self(const struct iovec *argv, unsigned argc)
 {
     return argc > 4 && arg_is(argv[2], "together") ? 4 : 2;

@@ -1,6 +1,7 @@
 #include "cmd/lockstepd/control/balancer/alignment.h"
 
-/* After so many moves without room, the other regions go back. If those have none either, they take turns. */
+/* After this many moves have failed for lack of memory, the other regions move back. If they can't either, both
+ * alternate. */
 #define TRIES 2u
 
 static bool directories_differ(const struct shards *a, const struct shards *b)

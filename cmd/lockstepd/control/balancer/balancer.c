@@ -18,19 +18,19 @@
 /* In election timeouts. A call gives up after 10. */
 #define ROUND_TIMEOUTS 3u
 #define REQUEST_TIMEOUTS 8u
-/* Between the rounds */
+/* Intervals between poll rounds */
 #define WORKING_MS 50u
 #define PAUSED_MS 500u
 #define WATCHING_MS 10000u /* with `shard-balance auto` */
 #define LONG_MOVE_BYTES ((uint64_t)1 << 20)
-/* Of the status for the console */
+/* Ages of the cached status for the console */
 #define FRESH_MS 1000u
 #define RECENT_MS 15000u
 
 struct request {
     struct iovec *argv;
     unsigned argc;
-    uint64_t round; /* the last one that had begun when it came */
+    uint64_t round; /* the latest poll round when the request arrived */
     uint64_t came_ms;
     shard_call_cb *done;
     void *ctx;
@@ -49,15 +49,15 @@ struct balancer {
     struct shards *shards;
     struct group *group;
     bool is_stopped;
-    uint64_t term; /* in which this node works; 0: it does not */
+    uint64_t term; /* in which this node runs the balancer; 0: it does not */
     struct goal goal;
     uint64_t goal_revision;
-    bool is_storing; /* another goal; it ends with a new revision, or with the term */
+    bool is_storing; /* a new goal is being stored, until the revision or the term changes */
     uint64_t stored_ms;
     bool has_news;                         /* an owner or a leader has changed since the last round began */
     uint64_t news_ms;                      /* when the last round with news began */
     uint64_t uneven_ms;                    /* see plan_is_due */
-    uint64_t watched_ms;                   /* when that was checked */
+    uint64_t watched_ms;                   /* when plan_is_due was last called */
     struct request requests[REQUESTS_MAX]; /* the oldest first */
     unsigned n_requests;
     struct reply_record recent; /* see balancer_recent_status */
@@ -191,7 +191,7 @@ static enum admin_outcome try_request(struct balancer *b, const struct request *
     return outcome;
 }
 
-/* In the order in which they came. True: the next one waits for a round. */
+/* Serves the requests in arrival order. True: the next one waits for a poll round. */
 static bool serve_requests(struct balancer *b)
 {
     enum admin_outcome outcome = ADMIN_REPLIED;
@@ -232,7 +232,7 @@ static void watch(struct balancer *b)
     unsigned worst = 0;
 
     if (now_ms(b) - b->watched_ms > 3 * (uint64_t)WATCHING_MS) {
-        b->uneven_ms = 0; /* nobody has looked meanwhile */
+        b->uneven_ms = 0; /* the imbalance was not monitored meanwhile */
     }
     b->watched_ms = now_ms(b);
     for (unsigned i = 0; i < b->n_parts; i++) {
@@ -300,7 +300,7 @@ static bool is_round_due(const struct balancer *b)
     return b->has_news || now_ms(b) - b->parts[0].survey.begun_ms >= (waits ? PAUSED_MS : WORKING_MS);
 }
 
-/* Does this node work as the balancer? */
+/* True if this node runs the balancer. */
 static bool follow_leadership(struct balancer *b)
 {
     const bool works = replica_is_leader(group_replica(b->group)) && group_is_current(b->group) &&
@@ -359,7 +359,7 @@ static void changed_cb(void *ctx)
     b->has_news = true;
 }
 
-/* News are taken up here, and not within the directory's own change. */
+/* Changes of the directory are handled here, and not inside the directory's own update. */
 static void turn_end_cb(void *ctx)
 {
     struct balancer *b = ctx;

@@ -1,5 +1,5 @@
-/* What the operator wants of the balancer, or how that has ended. It is one setting of the first shard, so a new leader
- * goes on with it. Format: docs/internals/FORMATS.md, section Goal of the balancer. Pure. */
+/* The balancer's goal, or the outcome of the last one. It is a setting of the first shard, so a new leader resumes it.
+ * Format: docs/internals/FORMATS.md, section Goal of the balancer. Pure. */
 #ifndef LOCKSTEP_LOCKSTEPD_CONTROL_BALANCER_GOAL_H
 #define LOCKSTEP_LOCKSTEPD_CONTROL_BALANCER_GOAL_H
 
@@ -15,7 +15,7 @@ enum goal_kind {
     GOAL_DONE,
     GOAL_STOPPED,
     GOAL_FAILED,
-    /* The balancer works for these */
+    /* Active goals */
     GOAL_MEMORY,
     GOAL_LOAD,
     GOAL_AUTO, /* as GOAL_MEMORY, but slots that were moved lately stay */
@@ -26,9 +26,9 @@ enum goal_kind {
 
 struct goal {
     enum goal_kind kind;
-    unsigned target;                  /* of GOAL_MOVE ... */
-    struct slot_set slots;            /* ... too */
-    uint64_t leaving;                 /* of GOAL_REMOVE, else 0: a mask of further shards */
+    unsigned target;                  /* GOAL_MOVE: the destination shard */
+    struct slot_set slots;            /* GOAL_MOVE: the slots to move */
+    uint64_t leaving;                 /* GOAL_REMOVE: a mask of the secondary shards to remove; otherwise 0 */
     char message[GOAL_MESSAGE_BYTES]; /* of GOAL_FAILED */
 };
 

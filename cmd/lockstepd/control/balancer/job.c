@@ -45,7 +45,7 @@ void job_reset(struct job *job)
 
 /* --- Planning ----------------------------------------------------------------------------------------------------- */
 
-/* Is one of these shards not up? Then `message` names it. */
+/* True if one of these shards is not up. `message` then names it. */
 static bool find_absent(const struct job *job, uint64_t shards, char message[GOAL_MESSAGE_BYTES])
 {
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {

@@ -236,7 +236,7 @@ static void give_run(struct planner *p, unsigned from, unsigned to, uint64_t lev
     }
 }
 
-/* What rounding and full shards have left at draining shards. False: there is no room. */
+/* Places the slots that rounding and full shards have left at draining shards. False: they don't fit. */
 static bool place_remains(struct planner *p)
 {
     unsigned to = NO_SHARD;

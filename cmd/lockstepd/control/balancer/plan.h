@@ -4,9 +4,9 @@
 
 #include "store/slots.h"
 
-/* With less data than this in the cluster, the numbers of slots are made even. */
+/* If the cluster has less data than this, a plan balances the number of slots instead. */
 #define PLAN_LITTLE_BYTES ((uint64_t)4 << 20)
-/* With less load than this in the cluster, memory is made even. */
+/* If the cluster has less load than this, a plan balances memory instead. */
 #define PLAN_LITTLE_LOAD 1000u
 /* A move covers a sixteenth of its source's data, or this much if that is more. */
 #define PLAN_MOVE_BYTES_MIN ((uint64_t)8 << 20)
@@ -20,7 +20,7 @@ struct plan_shard {
     uint64_t maxmemory; /* 0: no limit. A plan fills nine tenths of it at most */
 };
 
-/* Every owner is a shard that is present. Bytes and load of a slot are below 2^40. */
+/* The planner's input. Every slot's owner must be present. A slot's bytes and load must be below 2^40. */
 struct plan_facts {
     struct plan_shard shards[STORE_SHARDS_MAX];
     uint8_t owner[KEY_SLOTS];
@@ -30,15 +30,15 @@ struct plan_facts {
 
 struct plan {
     uint8_t owner[KEY_SLOTS];
-    enum plan_measure measure;  /* that was used */
+    enum plan_measure measure;  /* what the plan balances */
     unsigned imbalance_percent; /* the largest change of a shard by this plan, relative to the mean of the shards */
     uint64_t move_bytes[STORE_SHARDS_MAX]; /* for each source: the size of one move */
 };
 
-/* Make the shards even by `measure`, with few moved slots and few ranges. Differences below 2 % are left alone. False:
- * the other shards have no room for the slots of those that drain. */
+/* Balances the shards by `measure`, moving few slots and creating few ranges. Ignores differences below 2 %. False: the
+ * slots of the draining shards don't fit into the other shards. */
 bool plan_balance(const struct plan_facts *facts, enum plan_measure measure, struct plan *plan);
-/* Give these slots to `target`, and leave the others. False: it has no room for them. */
+/* Plans to move only these slots to `target`. False: they don't fit there. */
 bool plan_give(const struct plan_facts *facts, const struct slot_set *slots, unsigned target, struct plan *plan);
 
 struct plan_move {
@@ -48,26 +48,26 @@ struct plan_move {
 /* The next move towards the plan between two shards that are not in the mask `busy`. False: there is none. */
 bool plan_next_move(const struct plan_facts *facts, const struct plan *plan, uint64_t busy, struct plan_move *move);
 
-/* What is not yet where the plan wants it. */
+/* The slots and bytes that the plan has yet to move. */
 struct plan_rest {
     unsigned slots;
     uint64_t bytes;
 };
 struct plan_rest plan_rest(const struct plan_facts *facts, const struct plan *plan);
 
-/* What to do after `failures` moves of one source have failed in a row, the first one `failing_ms` ago. Most causes
- * pass, such as elections. Clocks that are apart may take any time. A target that lacks memory needs the operator. */
+/* The retry policy after `failures` consecutive moves of one source have failed, the first one `failing_ms` ago. Most
+ * causes, such as elections, are transient. Clock skew may last any time. Lack of memory needs the operator. */
 enum plan_cause { PLAN_OTHER_CAUSE, PLAN_CLOCKS_APART, PLAN_NO_MEMORY };
-enum plan_retry { PLAN_RETRY, PLAN_PAUSE /* retry too, but tell the operator */, PLAN_GIVE_UP };
+enum plan_retry { PLAN_RETRY, PLAN_PAUSE /* retry, and warn the operator */, PLAN_GIVE_UP };
 enum plan_retry plan_retry(unsigned failures, uint64_t failing_ms, enum plan_cause cause);
 uint64_t plan_backoff_ms(unsigned failures);
 
-/* `shard-balance auto` acts when the imbalance has been at least this for so long. */
+/* `shard-balance auto` acts once the imbalance has been at least PLAN_AUTO_PERCENT for PLAN_AUTO_AFTER_MS. */
 #define PLAN_AUTO_PERCENT 10u
 #define PLAN_AUTO_AFTER_MS ((uint64_t)5 * 60 * 1000)
-/* `*since_ms` is the caller's memory of when the imbalance began; 0: there is none. */
+/* True if automatic balancing should start. `*since_ms` keeps the time when the imbalance began; 0: there is none. */
 bool plan_is_due(const struct plan *plan, uint64_t now_ms, uint64_t *since_ms);
-/* Was a slot of this epoch moved within the last hour? An epoch is at least the cluster time of its move. */
+/* True if a slot with this epoch was moved within the last hour. An epoch is at least the cluster time of its move. */
 bool plan_slot_rests(uint64_t epoch, uint64_t now_ms);
 
 #endif

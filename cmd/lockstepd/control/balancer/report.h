@@ -7,10 +7,10 @@
 #include "cmd/lockstepd/control/move/move.h"
 #include "net/resp.h"
 
-/* Load is the weighed number of requests (shards_load), fading so that it stands for this many seconds. */
+/* Load is the weighted number of requests (shards_load). It decays so that it covers about this many seconds. */
 #define REPORT_LOAD_SECONDS 10u
 
-/* Part of the format. New numbers go to the end: readers pass over those that they don't know. */
+/* Part of the wire format. Append new numbers at the end: readers skip those that they don't know. */
 enum report_number {
     REPORT_IS_JOINED, /* the store has a table of slots, and has counted its keys */
     REPORT_MEMORY,
@@ -39,7 +39,7 @@ struct report_row {
     uint64_t bytes, load; /* larger values than 2^40 - 1 are read as that */
 };
 
-/* Rows in ascending order of their slots. Starts as zeros, besides its first member. */
+/* Writes rows in ascending order of their slots. Zero-initialize it, and set `out`. */
 struct report_writer {
     struct resp_buffer *out;
     unsigned next_slot;
@@ -56,7 +56,7 @@ void report_write_row(struct report_writer *writer, const struct report_row *row
 /* False: malformed, or there is no further row. */
 bool report_read_head(struct report_reader *reader, struct shard_report *report);
 bool report_read_row(struct report_reader *reader, struct report_row *row);
-/* Is all that the reader has left whole rows? */
+/* True if the rest of the reader's input consists of complete rows. */
 bool report_check_rows(struct report_reader reader);
 
 #endif

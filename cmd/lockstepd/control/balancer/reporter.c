@@ -106,7 +106,7 @@ static void tick_cb(void *ctx)
     resp_buffer_fini(&frame);
 }
 
-/* Followers count, too: they need the counters for the first move. */
+/* Followers count keys by slot, too: they need the counters for the first move. */
 static void turn_end_cb(void *ctx)
 {
     const struct reporter *r = ctx;

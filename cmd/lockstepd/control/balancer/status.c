@@ -7,7 +7,7 @@
 
 #define UNKNOWN UINT64_MAX /* is written as null */
 
-/* Before a member of an object, or an element of an array. */
+/* Writes a comma, if needed, before a member of an object or an element of an array. */
 static void separate(struct resp_buffer *out)
 {
     if (out->len > 0 && out->data[out->len - 1] != '{' && out->data[out->len - 1] != '[') {
@@ -345,7 +345,7 @@ static void put_progress(struct resp_buffer *out, const struct status_source *so
     put_number(out, "seconds_left", seconds);
 }
 
-/* That of the first job that has one, preferably of a paused one. */
+/* Writes the message of the first job that has one, preferably of a paused job. */
 static void put_message(struct resp_buffer *out, const struct job *first)
 {
     char message[GOAL_MESSAGE_BYTES] = "";
@@ -391,7 +391,7 @@ void status_write(const struct status_source *source, struct store_reply *reply)
     reply_with(out, reply);
 }
 
-/* Write what goes the same way as `first`, and add it to `written`. */
+/* Writes the slots with the same source and target as slot `first`, and adds them to `written`. */
 static void write_transfer(const struct job *job, const struct plan *plan, unsigned first, struct slot_set *written,
                            struct resp_buffer *out)
 {

@@ -13,11 +13,11 @@ struct status_source {
 };
 
 void status_write(const struct status_source *source, struct store_reply *reply);
-/* `plans` has one for the job, and one for each that follows it. */
+/* `plans` has one plan for `job`, and one for each job after it in the list. */
 void status_write_plan(const struct job *job, const struct plan *plans, struct store_reply *reply);
-/* Is this job paused, or one that follows it? `job` may be NULL. */
+/* True if `job` or a later job in its list is paused. `job` may be NULL. */
 bool status_is_paused(const struct job *job);
-/* A message of the job for operators: with regions, it begins with the group. */
+/* Copies a job's message for operators into `named`. With regions, the group's name is put in front. */
 void status_name_group(const struct job *job, const char *message, char named[GOAL_MESSAGE_BYTES]);
 
 #endif

@@ -1,5 +1,5 @@
-/* The balancer's knowledge of all shards. In a *round* it asks the leader of each shard for a report. The reports of a
- * round are of different instants, so a slot that changes hands may be in two of them, or in none. Loop thread only. */
+/* Polls all shards for the balancer. In each *round* it asks every shard's leader for a report. The reports of a round
+ * are from different instants, so a slot that is moving may be in two of them, or in none. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_CONTROL_BALANCER_SURVEY_H
 #define LOCKSTEP_LOCKSTEPD_CONTROL_BALANCER_SURVEY_H
 
@@ -10,19 +10,19 @@
 struct surveyed {
     /* public, read only */
     struct shard_report report;
-    struct slot_set slots; /* that it owns */
-    uint64_t bytes, load;  /* of these */
+    struct slot_set slots; /* owned by the shard */
+    uint64_t bytes, load;  /* totals of those slots */
     /* private */
-    uint64_t answered_in; /* a round */
+    uint64_t answered_in; /* the round of the shard's last answer */
 };
 
 struct survey {
-    /* public, read only. The rest is meaningful while no round is open */
-    uint64_t round; /* the last one that was begun */
+    /* public, read only. The results are valid only while no round is open */
+    uint64_t round; /* the number of the latest round */
     bool is_open;
     uint64_t begun_ms;
     struct surveyed shards[STORE_SHARDS_MAX];
-    /* public: of a slot that was in no report, what an earlier round has said */
+    /* public. A slot that was in no report keeps its values from an earlier round */
     struct plan_facts facts;
     /* private */
     struct shards *directory;
@@ -31,7 +31,7 @@ struct survey {
     void *ctx;
 };
 
-/* `survey` is all zeros. `heard` is called when a call has ended. */
+/* `survey` must be zeroed. `heard` is called whenever a call to a shard has ended. */
 void survey_init(struct survey *survey, struct shards *shards, void (*heard)(void *ctx), void *ctx);
 void survey_begin(struct survey *survey, uint64_t now_ms);
 /* End the round if all shards have answered, or if `is_late`. False: it is still open. */
@@ -39,11 +39,11 @@ bool survey_end(struct survey *survey, bool is_late);
 
 /* NULL: the shard has not answered in the last round. */
 const struct surveyed *survey_of(const struct survey *survey, unsigned shard);
-/* Has it answered, and joined the cluster? */
+/* True if the shard answered in the last round, and has joined the cluster. */
 bool survey_is_up(const struct survey *survey, unsigned shard);
-/* Was each slot in exactly one report? */
+/* True if each slot was in exactly one report of the last round. */
 bool survey_is_complete(const struct survey *survey);
-/* Does no shard that has answered take part in a move, or have keys that a move has left? */
+/* True if no shard that answered takes part in a move, or still has keys left over from one. */
 bool survey_is_quiet(const struct survey *survey);
 
 #endif

@@ -72,7 +72,7 @@ static void fail(struct copies_change *c, const char *error)
     enter(c, ENDED, 0);
 }
 
-/* `otherwise`: if there is no memory. */
+/* Returns a copy of `text` in `buffer`, or `otherwise` if memory is exhausted. */
 static const char *keep(struct resp_buffer *buffer, struct iovec text, const char *otherwise)
 {
     resp_buffer_append(buffer, text.iov_base, text.iov_len);
@@ -219,7 +219,7 @@ static bool put_old_rules(const struct store *store, struct iovec *argv, unsigne
     return true;
 }
 
-/* Make the words of the call. NULL, or an error. */
+/* Builds the arguments of the call. Returns NULL, or an error. */
 static const char *prepare(struct copies_change *c, const struct session *s, const struct iovec *argv, unsigned argc)
 {
     const struct store *store = group_store(s->owner->first_group);

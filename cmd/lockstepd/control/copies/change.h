@@ -1,5 +1,5 @@
-/* One change of users, options or functions in a sharded cluster, at the node of its client. The first shard executes
- * it, then the other shards confirm their copies, then this node applies its own shard's. Loop thread only. */
+/* One change of users, options or functions in a sharded cluster, as the client's node drives it. The first shard
+ * executes it, the other shards confirm their copies, and then this node applies its own shard's. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_CONTROL_COPIES_CHANGE_H
 #define LOCKSTEP_LOCKSTEPD_CONTROL_COPIES_CHANGE_H
 
@@ -15,7 +15,7 @@ struct shards;
 
 /* Borrowed until the change is freed. */
 struct copies_outcome {
-    bool is_made;      /* in the first shard; there may be an error nonetheless */
+    bool is_made;      /* the first shard has committed the change; there may still be an error */
     const char *error; /* NULL: all shards have the change */
     const char *name;  /* of the library that FUNCTION LOAD has loaded; NULL: the reply was OK */
 };
@@ -23,12 +23,12 @@ struct copies_outcome {
 /* `argv` is STORE_USERS_COMMAND with this shard's revisions, STORE_SETTINGS_COMMAND or FUNCTION; it is copied. The
  * session's earlier requests have ended. NULL: out of memory. */
 struct copies_change *copies_change_new(struct session *session, const struct iovec *argv, unsigned argc);
-/* Go on; for wait.answer. NULL: the change has not ended. It always does. */
+/* Advances the change; call it from wait.answer. Returns NULL until the change has ended, which it always does. */
 const struct copies_outcome *copies_change_poll(struct copies_change *change);
-/* At any time; a change that was sent may still be made. NULL is fine. */
+/* May be called at any time; a change that was already sent may still take effect. Accepts NULL. */
 void copies_change_free(struct copies_change *change);
 
-/* Append an error whose format takes the names of these shards, a bit for each; with a NUL. */
+/* Appends a NUL-terminated error. `format` has one %s, for the names of the shards in the mask `bits`. */
 void copies_name_shards(struct resp_buffer *to, const char *format, const struct shards *shards, uint64_t bits);
 
 #endif

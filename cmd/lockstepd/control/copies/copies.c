@@ -12,8 +12,8 @@
 #include "store/arg.h"
 #include "store/recovery.h"
 
-#define PULL_MS 1000u      /* between two requests for a newer state ... */
-#define RETRY_MS 50u       /* ... and while a change waits */
+#define PULL_MS 1000u      /* between two requests for a newer state */
+#define RETRY_MS 50u       /* the same interval while a change waits */
 #define AWAIT_MS_MAX 3000u /* then the caller asks again, if it still waits */
 #define AWAITERS_MAX 4096u
 
@@ -39,13 +39,13 @@ struct copies {
     /* The first shard's leader: it has found this state at that revision, in that term */
     struct copies_mark mark;
     uint64_t version, term;
-    /* A further shard's leader */
+    /* On a secondary shard's leader */
     enum stage stage;
     struct copies_state *wanted; /* while COMPARING and COMMITTING */
     uint64_t pull_ms;            /* when the next pull is due; scale of uv_now */
-    unsigned other;              /* the further shard that was asked last */
-    bool skips_first;            /* the next pull does: the last one got no reply */
-    uint64_t failed;             /* the version whose failure the log has */
+    unsigned other;              /* the secondary shard that was asked last */
+    bool skips_first;            /* the next pull skips the first shard, which did not reply */
+    uint64_t failed;             /* the version whose failure was logged last */
     struct list awaiters;
     unsigned n_awaiters;
     bool is_orphan; /* the module was freed while COMMITTING */

@@ -1,10 +1,10 @@
 /* Users, options of the cluster and functions exist in all shards (docs/internals/SHARDS.md). They change in the first
- * shard, and the version of that state is a revision of the first shard's store. The leader of each further shard asks
+ * shard, and the version of that state is a revision of the first shard's store. The leader of each other shard asks
  * for a newer state once a second, and when a change waits for it. It commits the differences, and then the version.
  * While the first shard is down, it asks the other shards. With regions, the state is in the first group of each shard,
  * and the leaders of all other groups copy its functions in the same way.
  *
- *   copies          the copy of a further shard, and the services that give and await states
+ *   copies          a secondary shard's copy, and the services that serve and await states
  *   copies_state    the state itself
  *   copies_change   one change on its way through all shards
  *   copies_service  the execution of a change at the first shard's leader
@@ -19,14 +19,15 @@
 
 struct sessions;
 
-/* HAVE NEED: the state, unless its version is at most HAVE; then null. The first shard raises its version to NEED. */
+/* Arguments HAVE NEED. Replies with the state, or with null if its version is at most HAVE. The first shard raises its
+ * version to NEED. */
 #define COPIES_GET "shared.get"
-/* VERSION: replies OK when this shard has committed that version. */
+/* Argument VERSION. Replies OK when this shard has committed that version. */
 #define COPIES_AWAIT "shared.await"
-/* USER RULES once|repeat COMMAND...: replies the store's revision, and the reply to the command. */
+/* Arguments USER RULES once|repeat COMMAND... Replies with the store's revision and the command's reply. */
 #define COPIES_CHANGE "shared.change"
 
-/* For all groups; the shards free them. False: out of memory. */
+/* Attaches a module to the shards of every group, which free it. False: out of memory. */
 bool copies_attach(struct sessions *sessions);
 
 #endif

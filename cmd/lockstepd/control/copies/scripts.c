@@ -27,7 +27,7 @@ static bool is_for_all_caches(const struct session *s, const struct iovec *argv,
            arg_is_one_of(argv[1], words, sizeof words / sizeof words[0]);
 }
 
-/* A plain client does not know in which shard a script runs. */
+/* A non-cluster client does not know in which shard a script runs. */
 static bool kills_everywhere(const struct session *s, const struct iovec *argv, unsigned argc)
 {
     return argc == 2 && !s->is_routed && (arg_is(argv[0], "script") || arg_is(argv[0], "function")) &&
@@ -159,7 +159,7 @@ static void script_begin_cb(struct wait *wait)
     (void)is_forbidden_now(wait);
 }
 
-/* A flush promises all shards, and this node may not know of the newest one. */
+/* A flush must reach all shards, and this node may not know of the newest one yet. */
 static bool awaits_list(struct script_round *round)
 {
     const struct sessions *owner = round->wait.session->owner;

@@ -1,12 +1,12 @@
 /* The service COPIES_CHANGE: the first shard's leader executes a change of users, options or functions for a client of
- * any node. That node may lag. So it sends the rules by which it has judged its client, and the rules of the users that
- * it changes. If the leader has others, nothing is executed. Loop thread only. */
+ * any node. That node may lag, so it sends the ACL rules against which it checked its client, and the old rules of the
+ * users to be changed. If the leader has different rules, it executes nothing. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_CONTROL_COPIES_SERVICE_H
 #define LOCKSTEP_LOCKSTEPD_CONTROL_COPIES_SERVICE_H
 
 #include "cmd/lockstepd/control/copies/copies.h"
 
-/* Words of a call before those of the command. */
+/* The number of arguments of a COPIES_CHANGE call that precede the command. */
 #define COPIES_CHANGE_WORDS 4u
 
 /* Embedded by its owner. */
@@ -18,7 +18,7 @@ struct copies_service {
 };
 
 void copies_service_init(struct copies_service *service, struct shards *shards);
-/* End all answers. */
+/* Cancels the requests that this service is still answering. */
 void copies_service_stop(struct copies_service *service);
 
 #endif

@@ -249,7 +249,7 @@ static void add(struct copies_command *command, struct iovec name, struct iovec 
     command->bytes += name.iov_len + middle.iov_len + value.iov_len;
 }
 
-/* Removals come first: they make room. */
+/* Removals come first, since they free capacity for new users. */
 static bool next_users(const struct copies_state *state, const struct store *store, struct copies_command *command)
 {
     struct store_setting known;

@@ -7,17 +7,17 @@
 #include "store/reply_record.h"
 #include "store/settings.h"
 
-/* The setting in which a further shard keeps the version of its copy. */
+/* The setting in which a secondary shard stores the version of its copy. */
 #define COPIES_VERSION_SETTING "shared-version"
-/* Users or options that one command changes. */
+/* The maximum number of users or options that one command changes. */
 #define COPIES_ITEMS_PER_COMMAND 128u
 
-/* Every change of the state raises `newest`, or lowers `n`. */
+/* A cheap way to detect changes: every change of the shared state raises `newest`, or lowers `n`. */
 struct copies_mark {
     uint64_t newest, n;
 };
 struct copies_mark copies_state_mark(const struct store *store);
-/* The version of a further shard's copy; 0: it has none. */
+/* The version of a secondary shard's copy; 0: it has none. */
 uint64_t copies_state_version(const struct store *store);
 void copies_state_write(const struct store *store, uint64_t version, struct store_reply *reply);
 
@@ -31,13 +31,13 @@ struct copies_state {
     size_t n;
     uint8_t bytes[];
 };
-/* Reads what copies_state_write gave, and copies it. NULL: it is something else, or memory is exhausted. */
+/* Parses and copies a reply of copies_state_write. NULL: the reply is malformed, or memory is exhausted. */
 struct copies_state *copies_state_new(const struct reply_reader *reply);
-/* Leave out users and options: only the first group of a shard has those of the cluster. */
+/* Drops users and options from the state: only the first group of a shard stores those. */
 void copies_state_keep_libraries(struct copies_state *state);
 void copies_state_free(struct copies_state *state); /* NULL is fine */
 
-/* The words are borrowed from the struct itself, the state and the store. */
+/* A command whose arguments point into this struct, the state and the store. */
 struct copies_command {
     struct iovec argv[2 + 3 * COPIES_ITEMS_PER_COMMAND];
     unsigned argc;

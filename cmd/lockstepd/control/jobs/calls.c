@@ -12,7 +12,7 @@
 #define SERVED_MAX 64u
 #define SWEEP_MS 1000u
 
-/* A request goes on with its words, each with a NUL; a reply with RESP. */
+/* After this header, a request has its NUL-terminated arguments, and a reply has RESP. */
 struct wire_head {
     uint8_t channel, is_reply, unused[2];
     uint32_t timeout_ms;
@@ -146,7 +146,7 @@ static struct session *open_session(struct job_calls *c, const struct route *rou
     return s->session;
 }
 
-/* Jobs need no other commands, so a link is no way to any. */
+/* Only the commands that jobs need are accepted, so that a link gives no access to any other. */
 static bool is_for_jobs(const struct iovec *argv)
 {
     return arg_is(argv[1], "status") || arg_is(argv[1], "recover") || arg_is(argv[1], "transfer") ||

@@ -31,18 +31,18 @@ struct job_calls {
 struct job_call {
     struct shard_peer to;
     uint64_t number;                  /* comes back with the reply */
-    uint64_t process;                 /* if not 0, any other process of the node refuses the command */
+    uint64_t process;                 /* if not 0, the node refuses the command unless it is this process */
     uint64_t job;                     /* for the audit log */
-    const struct plan_action *action; /* only its words and its timeout count */
+    const struct plan_action *action; /* only its arguments and its timeout are used */
 };
 
 void job_calls_init(struct job_calls *calls);
 void job_calls_stop(struct job_calls *calls);
 /* False: there is no link. */
 bool job_calls_send(struct job_calls *calls, const struct job_call *call);
-/* A node has not answered: the next call takes the link of another group. */
+/* Call when a node has not answered: the next call to it uses the link of another group. */
 void job_calls_reroute(struct job_calls *calls, uint64_t node);
-/* A frame on a link of this group, or, with NULL, from another shard. False: it is malformed. */
+/* Handles a frame from a link of `group`, or from another shard if `group` is NULL. False: it is malformed. */
 bool job_calls_receive(struct job_calls *calls, struct group *group, struct shard_peer from, struct iovec frame);
 
 #endif

@@ -134,7 +134,7 @@ static void survey_begin(struct job_runner *j)
     survey_send(j);
 }
 
-/* The first group's leader knows the members best. False: they are others, and are asked now. */
+/* The first group's leader knows the members best. False: its members differ from those polled, and are polled now. */
 static bool survey_end(struct job_runner *j)
 {
     struct job_round *r = j->round;
@@ -283,7 +283,7 @@ static void advance_cb(struct timeout *timeout)
     free(r);
 }
 
-/* Jobs take turns, by their ids. */
+/* Jobs are served round-robin, in the order of their ids. */
 static struct job_cursor next_due(struct job_runner *j)
 {
     struct job_cursor due = {0};

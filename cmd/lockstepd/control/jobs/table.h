@@ -8,7 +8,7 @@
 #include "cmd/topology/job.h"
 
 #define JOBS_RUNNING_MAX 8u
-#define JOB_SLOTS (32u + JOBS_RUNNING_MAX + 1u) /* of a group: finished jobs, running ones, and a recovery */
+#define JOB_SLOTS (32u + JOBS_RUNNING_MAX + 1u) /* per group: finished jobs, running ones, and a recovery */
 
 /* Starts as zeros, with `node` set. */
 struct job_table {
@@ -22,7 +22,7 @@ struct job_table {
         uint64_t digest; /* of the settings when they were read */
         uint64_t term;   /* in which this node has begun `barrier` as the leader */
         struct read_barrier barrier;
-        uint64_t writing_until_us; /* 0: no change is on its way */
+        uint64_t writing_until_us; /* timeout of the write in flight; 0: there is none */
     } shelves[CONFIG_GROUPS_MAX];
 };
 
@@ -35,7 +35,7 @@ struct job_cursor {
 
 /* Call it after any event, before the other functions. Cheap if no setting has changed. */
 void job_table_refresh(struct job_table *table);
-/* Leaves out the jobs of an earlier cluster, and those that another group has taken over. */
+/* Advances to the next job. Skips the jobs of an earlier cluster, and those that another group has taken over. */
 bool job_table_next(const struct job_table *table, struct job_cursor *cursor);
 /* True if this node leads the group, and has applied all changes of its records. */
 bool job_table_may_write(struct job_table *table, unsigned group);

@@ -6,7 +6,7 @@
 
 #define MOVE_WORDS_MAX 8u
 
-/* A command that is being put together. Texts are borrowed. */
+/* A command under construction. Its text arguments are borrowed. */
 struct move_words {
     struct iovec argv[MOVE_WORDS_MAX];
     unsigned argc;
@@ -22,7 +22,7 @@ struct move_call;
 /* `reply` is the first element, borrowed until return. A reply that was lost is an error, too. */
 typedef void move_call_cb(const struct move_call *call, const struct reply_element *reply);
 
-/* Comes back with the reply, perhaps when its move has long ended. */
+/* The context that the reply's callback gets. By then the move may have ended long ago. */
 struct move_call {
     move_call_cb *done;
     void *ctx;
@@ -30,8 +30,8 @@ struct move_call {
     uint64_t number; /* for `done` */
 };
 
-/* Both copy `call`. Its `done` is called exactly once, and inside these calls only if memory is exhausted or the node
- * stops. Own commands are executed only while this node leads. */
+/* Send a command to this shard (executed only while this node leads) or to another one. Both copy `call`. Its `done` is
+ * called exactly once, and before they return only if memory is exhausted or the node is stopping. */
 void move_call_own(struct shards *shards, const struct iovec *argv, unsigned argc, const struct move_call *call);
 void move_call_shard(struct shards *shards, unsigned shard, const struct move_words *words,
                      const struct move_call *call);

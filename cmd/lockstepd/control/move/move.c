@@ -36,7 +36,7 @@ struct mover {
     uint64_t term;               /* in which the sender has begun */
     struct shard_answer *answer; /* to shard.move, while `begin` is on its way */
     bool is_calling;             /* `begin`, `abort`, `open`, `cancel` or `finish` is on its way */
-    bool rests;                  /* something has failed: until the next tick or change */
+    bool rests;                  /* a call has failed: back off until the next tick or change */
     bool is_stopped;
     uint64_t noted_epoch, noted_us; /* the move whose outcome was logged last, and when */
     uint64_t confirmed_epoch;       /* the target knows the outcome of that move */

@@ -11,12 +11,12 @@
 
 #define MOVE_SERVICE "shard.move"
 #define MOVE_REASON_BYTES 192u
-/* How the reason begins if a move was aborted for the clocks. */
+/* Prefix of the abort reason if a move was aborted because of clock skew. */
 #define MOVE_CLOCKS_APART "the cluster times of the two shards differ"
 
 struct mover;
 
-/* What this node has done as a leader. store_move has the move that is under way. */
+/* Statistics of the moves that this node has run as a leader. For the current move, see store_move. */
 struct move_stats {
     uint64_t given, aborted, bytes_sent; /* since the start */
     uint64_t pause_us;                   /* of the last move: from `freeze` to `open` */

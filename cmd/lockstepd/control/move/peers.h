@@ -1,5 +1,5 @@
-/* Inside the mover: a merge group waits for the other regions before it freezes, so that all give their slots at about
- * the same time (docs/internals/MERGE_MOVES.md). Safety does not depend on this. Reads the node's copies. */
+/* Inside the mover: a merge group waits for the other regions before it freezes, so that all hand over their slots at
+ * about the same time (docs/internals/MERGE_MOVES.md). Safety does not depend on this. Reads the local replicas. */
 #ifndef LOCKSTEP_LOCKSTEPD_CONTROL_MOVE_PEERS_H
 #define LOCKSTEP_LOCKSTEPD_CONTROL_MOVE_PEERS_H
 

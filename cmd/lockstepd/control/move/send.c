@@ -239,7 +239,7 @@ static void send_batch(struct move_sender *sender, struct iovec batch)
     store_migration_clear(sender->migration);
 }
 
-/* If not, the loop turns again when that may have changed. */
+/* True if a batch may be sent now. Otherwise the loop wakes up when that may have changed. */
 static bool may_send(const struct move_sender *sender)
 {
     const uint64_t rate = node_config(shards_node(sender->shards))->shard_move_rate;
@@ -317,7 +317,7 @@ static void log_walk(struct move_sender *sender)
     move_call_own(sender->shards, words.argv, words.argc, &call);
 }
 
-/* As walk, for all regions. The slots stay open meanwhile, so a cut blocks no client. */
+/* Like walk, but waits for all regions. The slots stay open meanwhile, so a partition blocks no client. */
 static bool walk_with_peers(struct move_sender *sender)
 {
     const bool has_walked = walk(sender);
@@ -334,7 +334,7 @@ static bool walk_with_peers(struct move_sender *sender)
         return false;
     }
     if (has_walked && !sender->has_logged_walk && store_merge_origin(group_store(group_of(sender))) != 0) {
-        if (sender->batches_applied >= sender->walk_batches) { /* no region gives before all keys have found room */
+        if (sender->batches_applied >= sender->walk_batches) { /* no region commits before all keys fit */
             log_walk(sender);
         }
         return false;

@@ -17,7 +17,7 @@
 
 enum move_step {
     MOVE_IDLE,
-    MOVE_EXPECTING, /* the target checks that it has room */
+    MOVE_EXPECTING, /* the target checks that it has enough memory */
     MOVE_WALKING,   /* keys and changes are sent */
     MOVE_FREEZING,  /* `freeze` is on its way into the log */
     MOVE_FLUSHING,  /* the last changes are sent */
@@ -34,23 +34,23 @@ struct move_sender {
     enum move_step step;
     uint64_t epoch;
     uint64_t frozen_us;          /* when `freeze` was proposed; 0: it was not */
-    char why[MOVE_REASON_BYTES]; /* it has failed */
+    char why[MOVE_REASON_BYTES]; /* why the move has failed */
     /* private */
     struct store_migration *migration;
     uint64_t batches, batches_applied, bytes_in_flight;
-    uint64_t walk_batches; /* that were sent when the walk ended */
+    uint64_t walk_batches; /* the value of `batches` when the scan of the keys ended */
     uint64_t last_batch_bytes, last_batch_us;
     unsigned replies_due; /* before the next step */
     uint64_t began_us, walked_us;
-    uint64_t peers_us; /* when no region was missed last (peers.h) */
+    uint64_t peers_us; /* when all regions were last seen to take part (peers.h) */
     bool has_logged_walk, holds_writers;
 };
 
-/* For the move that the store has just begun. */
+/* Starts sending the move that the store has just begun. */
 void move_sender_begin(struct move_sender *sender);
 /* Call it in each loop iteration while the store is sending that move, or frozen. */
 void move_sender_advance(struct move_sender *sender);
-/* In any step. Replies that come later are ignored. */
+/* Stops sending, in any step. Later replies are ignored. */
 void move_sender_end(struct move_sender *sender);
 
 #endif

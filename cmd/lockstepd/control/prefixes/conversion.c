@@ -218,7 +218,7 @@ static bool is_receiver(struct group *group, const struct store_marker *marker)
            (marker->receiver.iov_len > 0 && arg_equal(marker->receiver, arg_of(group_name(group))));
 }
 
-/* Of the markers of this prefix in receivers, or in givers. 0: there is none. */
+/* The highest attempt in this prefix's markers, in receivers or in givers. 0: there is none. */
 static uint64_t highest_attempt(struct node *node, struct iovec prefix, bool of_receivers)
 {
     struct store_marker marker;

@@ -1,7 +1,7 @@
-/* Gives a prefix that has keys to another group or to the merge groups, while clients write it
- * (docs/internals/CONVERSION.md). The leader of the group that owns the prefix, the *giver*, coordinates that in the
- * first shard. An attempt lives in its process. What a failed one leaves behind is cleaned up by whoever leads then.
- * Loop thread only. */
+/* Migrates a prefix that has keys to another group or to the merge groups, while clients write to it
+ * (docs/internals/CONVERSION.md). The group that owns the prefix is the *giver*, and its leader in the first shard
+ * coordinates. An attempt exists only in that process. Whoever leads later cleans up after a failed one. Loop thread
+ * only. */
 #ifndef LOCKSTEP_LOCKSTEPD_CONTROL_PREFIXES_CONVERSION_H
 #define LOCKSTEP_LOCKSTEPD_CONTROL_PREFIXES_CONVERSION_H
 
@@ -16,17 +16,17 @@ struct conversion *conversion_of(const struct shards *shards);
 struct conversion_request {
     struct iovec prefix;
     const char *to;   /* the name of a group, or the word for the rules of a merge prefix (store/merge.h) */
-    bool only_checks; /* whether the keys can be merged */
+    bool only_checks; /* only check whether the keys can be merged */
 };
 
-/* This node leads the group. Does nothing if the same request is under way. Returns NULL, or a static error. */
+/* Starts a conversion, unless the same one is running. This node must lead. Returns NULL, or a static error. */
 const char *conversion_start(struct conversion *conversion, const struct conversion_request *request);
-/* Is this request under way, or has it just ended with an outcome that nobody has taken? */
+/* True if this request is running, or has just ended with an outcome that nobody has fetched yet. */
 bool conversion_knows(const struct conversion *conversion, const struct conversion_request *request);
 /* True: the request has ended, and `text` is its error, or "". False: `text` says how far it has come. */
 bool conversion_take_outcome(struct conversion *conversion, const struct conversion_request *request,
                              char text[STORE_CONVERSION_ERROR_MAX]);
-/* May a group of this node have hidden keys that begin with the prefix? Then it must not be given away. */
+/* True if a group of this node may have hidden keys under the prefix, which must then not be reassigned. */
 bool conversion_blocks(struct node *node, struct iovec prefix);
 
 #endif

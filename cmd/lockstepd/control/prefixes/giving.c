@@ -31,9 +31,9 @@ struct giving {
     char to[STORE_PREFIX_GROUP_BYTES_MAX + 1];
     char lost[STORE_PREFIX_GROUP_BYTES_MAX + 1];   /* the group that the cluster does not have */
     char target[STORE_PREFIX_GROUP_BYTES_MAX + 1]; /* of a conversion; "": it is none */
-    char until[24];                                /* the freeze ends by itself */
+    char until[24];                                /* when the freeze expires */
     char revision[24];                             /* of the freeze */
-    char floor[24], token[24];                     /* of the further shards; "": there are none */
+    char floor[24], token[24];                     /* of the secondary shards; "": there are none */
     char error[GIVING_ERROR_MAX];
     bool released;
 };

@@ -19,7 +19,7 @@ static void changed_cb(void *ctx, const struct reply_element *reply)
 {
     struct opening *p = ctx;
 
-    (void)reply; /* whatever became of it, the content says what is next */
+    (void)reply; /* whatever the outcome, the replicated state determines the next step */
     p->changing = false;
     p->again = true;
 }
@@ -32,7 +32,7 @@ static unsigned all_keys_words(struct iovec *argv)
     return 4;
 }
 
-/* The first prefixes of group `p->group`. Gives the number of words; `names` holds the prefixes. */
+/* Builds the command for the first prefixes of group `p->group`, and returns argc. `names` stores the prefixes. */
 static unsigned first_words(const struct opening *p, struct iovec *argv, char names[GROUPS_MAX][32])
 {
     const unsigned n = node_groups(p->node);
@@ -57,7 +57,7 @@ static unsigned first_words(const struct opening *p, struct iovec *argv, char na
 
 /* This node has one group, and leads it. If others were added while the node was away, the prefixes stay as they are:
  * they say which keys those groups own. A group without prefixes gets its first one, since nodes with all groups wait
- * for it. Only a cluster with regions has groups that were added. The content may also come from a backup of such a
+ * for it. Only a cluster with regions has groups that were added. The dataset may also come from a backup of such a
  * cluster. */
 static unsigned lone_words(const struct opening *p, struct iovec *argv, char names[GROUPS_MAX][32])
 {
@@ -84,8 +84,8 @@ static unsigned lone_words(const struct opening *p, struct iovec *argv, char nam
     return 4;
 }
 
-/* Before the prefix is opened: takes some of the receipts that go with it. True: there are none any more. `gift` is a
- * number of its own for each gift of each group. */
+/* Copies some of a prefix's idempotency records before the prefix is opened. True: none are left to copy. `gift` is
+ * unique for each handover of each group. */
 static bool has_receipts(struct opening *p, const struct store_prefix_opening *opening, struct iovec prefix,
                          uint64_t gift)
 {
@@ -108,7 +108,7 @@ static bool has_receipts(struct opening *p, const struct store_prefix_opening *o
     return !p->again;
 }
 
-/* Opens what group `giver` has given to this one. */
+/* Builds the command that opens the prefixes which group `giver` has handed over to this one. */
 static unsigned open_words(struct opening *p, unsigned giver, struct iovec *argv,
                            char numbers[2][STORE_PREFIX_NUMBER_BYTES])
 {
@@ -123,7 +123,7 @@ static unsigned open_words(struct opening *p, unsigned giver, struct iovec *argv
     return argc > 0 && has_receipts(p, &opening, argv[2], gift) ? argc : 0;
 }
 
-/* A copy that was dropped still has its prefixes, but neither keys nor receipts. One that is disputed may be wrong. */
+/* A dropped replica still has its prefixes, but neither keys nor idempotency records. A disputed one may be wrong. */
 static bool is_readable(struct group *group)
 {
     return !replica_reads_refused(group_replica(group));
@@ -140,8 +140,8 @@ static bool has_open_prefix(const struct store *store)
     return has;
 }
 
-/* An added group needs the cluster's options and functions before its first prefix, which the `argc` words open. From
- * then on FUNCTION LOAD reaches it like any group. Gives the number of words to propose now. */
+/* An added group needs the cluster's options and functions before its first prefix, which the command in `argv` opens.
+ * From then on FUNCTION LOAD reaches it like any group. Gives the number of words to propose now. */
 static unsigned prepare_words(const struct opening *p, struct iovec *argv, unsigned argc)
 {
     struct group *group = node_group(p->node, p->group);
@@ -195,7 +195,7 @@ static void look(struct opening *p)
         argc = first_words(p, argv, names);
     } else if (store_prefixes_digest(store) == 0 && p->group == 0 &&
                replica_feature_level(group_replica(group)) >= NAMING_LEVEL) {
-        argv[argc++] = arg_of(STORE_PREFIX_COMMAND); /* further shards can follow only a table with a row */
+        argv[argc++] = arg_of(STORE_PREFIX_COMMAND); /* other shards can follow only a table with a row */
         argv[argc++] = arg_of("all");
     }
     const bool may_open = !merge_group_lacks_origin(group);

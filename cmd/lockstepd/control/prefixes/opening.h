@@ -1,16 +1,16 @@
-/* What leaders do about the prefixes of their groups by themselves (store/prefixes.h):
+/* The changes that leaders make to the prefixes of their groups automatically (store/prefixes.h):
  *
  *   - a group without prefixes gets its first ones: the first group gives `NAME:` to each other group NAME that is no
  * merge group, and in all others every key belongs to the first group
- *   - a prefix that another group has given to this one is opened, after the receipts of IDMP were taken that go with
+ *   - a prefix that another group has given to this one is opened, after copying the idempotency records that go with
  * it
  *   - a merge group opens every merge prefix, once it has its origin
  *   - a group that was added takes the first group's options and functions before its first prefix
  *   - the only group of a cluster forgets prefixes, which it has if the cluster was made from a backup of one group. If
  *     only this node has no other group, since it was down when they were added, the prefixes stay
  *
- * Each step is one entry, and is found from the content alone. So whoever leads goes on where the last leader ended.
- * Loop thread only. */
+ * Each step is one entry, and is derived from the replicated state alone, so a new leader resumes where the last one
+ * stopped. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_CONTROL_PREFIXES_OPENING_H
 #define LOCKSTEP_LOCKSTEPD_CONTROL_PREFIXES_OPENING_H
 
@@ -21,23 +21,23 @@ struct opening {
     struct node *node;
     unsigned group;
     bool changing; /* a change has been submitted */
-    /* The search for receipts that go with the prefix that is to be opened next (store/prefixes.h). */
-    uint64_t receipts_of; /* the gift: the revision with which it was given away, and the giver */
+    /* The scan for the idempotency records of the prefix that is to be opened next (store/prefixes.h). */
+    uint64_t receipts_of; /* identifies the handover: its revision and the previous owner */
     uint64_t cursor;
-    bool found_some; /* since the search began: it begins again, until it finds none */
-    bool again;      /* go on in the next turn */
+    bool found_some; /* this scan found records, so it is repeated until it finds none */
+    bool again;      /* continue in the next loop iteration */
 };
 
 struct openings {
     /* private */
     struct opening at[GROUPS_MAX];
-    uint64_t seen; /* of what the next step depends on */
+    uint64_t seen; /* summarizes the state on which the next step depends */
 };
 
 void openings_init(struct openings *prefixes, struct node *node);
-/* At the end of each loop turn. */
+/* Call at the end of each loop iteration. */
 void openings_turn_end(struct openings *prefixes);
-/* Now and then: look again, should a step have failed. */
+/* Call periodically, to retry a step that has failed. */
 void openings_tick(struct openings *prefixes);
 
 #endif

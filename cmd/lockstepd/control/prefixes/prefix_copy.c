@@ -18,13 +18,13 @@
 
 enum fact { FACT_SLOTS, FACT_REVISION, FACT_TOKEN, FACTS };
 
-/* A further shard, as the first one's leader sees it. */
+/* A secondary shard, as the first shard's leader sees it. */
 struct follower {
-    bool rests;              /* a call has failed: until the next tick */
+    bool rests;              /* a call has failed: back off until the next tick */
     bool has_confirmed;      /* the last call, and `facts` is its reply */
-    uint64_t digest;         /* of the table in that call ... */
-    uint64_t term, its_term; /* ... the terms of both shards ... */
-    uint64_t its_leader;     /* ... and who got it: a recovered group may repeat a term */
+    uint64_t digest;         /* of the table that was sent in the last call */
+    uint64_t term, its_term; /* the terms of both shards at that call */
+    uint64_t its_leader;     /* the receiver of that call: a recovered group may repeat a term */
     uint64_t facts[FACTS];
 };
 
@@ -39,7 +39,7 @@ struct prefix_copy {
     prefix_copy_cb *done; /* NULL: nobody waits */
     void *ctx;
     uint64_t freeze;
-    /* In a further shard */
+    /* In a secondary shard */
     struct shard_answer *answer; /* while a table is on its way into the log */
 };
 
@@ -58,7 +58,7 @@ static unsigned count_own_slots(const struct store *store)
     return n;
 }
 
-/* The first shard has at most one. */
+/* Finds the frozen prefix. The first shard has at most one. */
 static bool find_frozen(const struct store *store, struct store_prefix *row)
 {
     for (unsigned i = 0; store_prefix_at(store, i, row); i++) {
@@ -119,7 +119,8 @@ static bool leads_first(const struct prefix_copy *copy)
     return !copy->is_stopped && !shards_is_further(copy->shards) && replica_is_leader(group_replica(group_of(copy)));
 }
 
-/* Was its last call about the present table? Another leader may have sent it a newer one that has the same digest. */
+/* True if the last call to this shard sent the current table. Another leader may have sent it a newer table with the
+ * same digest. */
 static bool is_current(const struct prefix_copy *copy, const struct follower *f)
 {
     struct group *group = group_of(copy);
@@ -282,7 +283,7 @@ static void reopened_cb(void *ctx, const struct reply_element *reply)
     (void)ctx, (void)reply; /* the next tick checks again */
 }
 
-/* A further shard that was restored alone follows nobody any more. */
+/* A secondary shard that was restored on its own has no first shard to follow any more. */
 static void reopen_held(struct prefix_copy *copy)
 {
     char revision[STORE_PREFIX_NUMBER_BYTES];

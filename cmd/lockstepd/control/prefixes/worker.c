@@ -39,7 +39,7 @@ struct worker {
     uint64_t term, layout; /* when the attempt began */
     enum conversion_phase phase;
     bool has_begun, is_done; /* the phase */
-    unsigned visited;        /* so many of the node's groups has the phase visited */
+    unsigned visited;        /* the number of the node's groups that the phase has visited */
     struct store_pass *pass;
     unsigned pending;               /* commands and batches of this attempt */
     uint64_t asked_ms, answered_ms; /* see compare_clocks */
@@ -183,7 +183,7 @@ static void submit(struct errand *e, struct group *group, const char *command, s
                     store_command_find(argv[0].iov_base, argv[0].iov_len), argv, 5);
 }
 
-/* The coordinator looks after the giver of the first shard. */
+/* Sends `action` to the groups of the conversion. In the first shard, the coordinator handles the giver. */
 static void tell_all(struct worker *w, const char *action, bool tells_giver)
 {
     for (unsigned i = 0; i < node_groups(node_of(w)); i++) {
@@ -250,7 +250,7 @@ static void send_batch(struct worker *w, struct iovec batch, bool has_records)
 
 /* --- What the copies show ----------------------------------------------------------------------------------------- */
 
-/* Is the copy between two entries, and has it applied this worker's commands? */
+/* True if the local replica is not in the middle of an entry, and has applied this worker's commands. */
 static bool is_readable(const struct worker *w, struct group *group)
 {
     return !executor_uses_store(group_executor(group)) && !replica_reads_refused(group_replica(group)) &&
@@ -433,7 +433,8 @@ static bool await_merges(struct worker *w)
 }
 
 /* The target's time is that of a command which it gets now. Once the prefix is frozen, that time must be after all that
- * clients have seen, or expired keys would return. And the gift must come after it, for restores to a point in time. */
+ * clients have seen, or expired keys would return. And the handover must come after it, for restores to a point in
+ * time. */
 static bool compare_clocks(struct worker *w)
 {
     const uint64_t now_ms = replica_cluster_time(group_replica(giver_of(w)));

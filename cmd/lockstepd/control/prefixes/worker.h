@@ -18,20 +18,20 @@
 /* In their order; the numbers are part of the call. Workers have no part in those marked with a star. */
 enum conversion_phase {
     PHASE_IDLE,
-    PHASE_CHECK,   /* can all keys be merged? */
+    PHASE_CHECK,   /* check that all keys can be merged */
     PHASE_CLAIM,   /* (*) the attempt gets its number */
     PHASE_MARK,    /* all groups get the marker */
     PHASE_CLEAR,   /* the receivers drop what earlier attempts have staged */
-    PHASE_CLEARED, /* all regions merge that, or the clocks are compared */
+    PHASE_CLEARED, /* all regions merge those deletions, or the clocks are compared */
     PHASE_COPY,    /* the keys are staged in the target, and from now on their changes */
-    PHASE_COPIED,  /* all regions merge that */
+    PHASE_COPIED,  /* all regions merge the staged keys */
     PHASE_FREEZE,  /* (*) */
     PHASE_DRAIN,   /* the last changes are staged */
-    PHASE_DRAINED, /* all regions merge that, or the target notes that it has all */
+    PHASE_DRAINED, /* all regions merge the last changes, or the target records that it has all */
     PHASE_GIVE,    /* (*) the commit point */
     PHASE_DROP,    /* the giver drops its keys */
     PHASE_UNMARK,  /* all markers but the coordinator's are removed */
-    PHASE_RELEASE, /* (*) that one, too */
+    PHASE_RELEASE, /* (*) the coordinator's marker is removed */
     CONVERSION_PHASES
 };
 
@@ -59,7 +59,7 @@ static inline bool job_merges(const struct conversion_job *job)
     return job->to[0] == '\0' || job->to[0] == STORE_MERGE_MARK;
 }
 
-/* As in a marker. */
+/* The receiver's name as a marker stores it: "" for the merge groups. */
 static inline struct iovec job_receiver(const struct conversion_job *job)
 {
     return arg_of(job_merges(job) ? "" : job->to);

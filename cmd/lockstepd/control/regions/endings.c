@@ -88,7 +88,7 @@ static void fence_if_deserted(struct node *node, struct group *group)
     executor_await_origin(group_executor(group), merge_group_has_region(node, group) ? origin : other);
 }
 
-/* The record of a removed group's end names the heir, so no interruption can separate the two. */
+/* The record of a removed group's end names the recipient of its shares, so no interruption can separate the two. */
 static void name_heirs(struct node *node, struct group *copy)
 {
     struct store_merge_info info;

@@ -1,7 +1,7 @@
-/* Who gets the shares of bounded counters that a retired origin holds (docs/internals/MERGE.md, Bounded counters). Two
- * heirs would each take them, so the first group decides once for the whole cluster, in a setting (store/settings.h):
+/* Decides which origin gets the shares of bounded counters that a retired origin holds (docs/internals/MERGE.md). Two
+ * recipients would each take them, so the first group decides once for the cluster, in a setting (store/settings.h):
  *
- *   heir-of-ORIGIN   the heir's origin; 0: the shares are written off
+ *   heir-of-ORIGIN   the recipient's origin; 0: the shares are written off
  *
  * Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_CONTROL_REGIONS_HEIRS_H
@@ -9,11 +9,11 @@
 
 #include "cmd/lockstepd/node/node.h"
 
-/* False: nothing is decided, by this node's copies. */
+/* Finds the recipient of the shares of `origin`. False: this node's replicas have no decision yet. */
 bool heir_find(struct node *node, uint32_t origin, uint32_t *heir);
-/* Asks the first group to record the decision, unless it has one. heir_find tells the outcome later. */
+/* Asks the first group to record the decision, unless it has one. heir_find shows the outcome later. */
 void heir_propose(struct node *node, uint32_t origin, uint32_t heir);
-/* Now and then: each merge group that this node leads takes over the decisions. */
+/* Call periodically: each merge group that this node leads copies the decisions into its own log. */
 void heirs_tick(struct node *node);
 
 #endif

@@ -1,6 +1,6 @@
-/* Which keys a new group leaves to others. It begins with a copy of a lost group, which may be older than what the lost
- * group had last given away. So no key would belong to two groups, the order for the new group (renewal.h) has two
- * kinds of lines about prefixes:
+/* Decides which prefixes a replacement group must not claim. It starts from a replica of a lost group, which may
+ * predate that group's last handovers. To keep any key from having two owners, the new group's order (renewal.h) has
+ * two kinds of lines about prefixes:
  *
  *   away GROUP HEX    another group has opened the prefix: its keys are not the new group's, whatever the copy says
  *   owner GROUP HEX   the living groups say that this living group has the keys of the prefix, or else the new
@@ -14,8 +14,8 @@
 
 /* Write the lines for the group that takes the place of group `i`. Loop thread only. */
 void inheritance_write(FILE *order, struct node *node, unsigned i);
-/* The same for an added group that begins without keys. It may take the place of one that had a prefix, and had given a
- * part of that to another group: such parts are `away`. */
+/* Like inheritance_write, for an added group that starts without keys. It may replace a group that had a prefix and had
+ * assigned a part of it to another group: such parts are `away`. */
 void inheritance_write_parts(FILE *order, struct node *node, const char *name);
 /* Read the lines up to "end", and adapt the copy with which the new group of this name begins. False: a line is
  * damaged, there are too many prefixes, or memory is exhausted. */

@@ -26,7 +26,8 @@
 /* Of an added group's first snapshot. Followers without entries don't get a snapshot that ends with entry 1. */
 #define FIRST_INDEX 8u
 #define MEMBERS_BYTES_MAX 65536u /* of a configuration entry */
-/* For so long it is one node's turn to restart without an operator. It begins early enough for the others to notice. */
+/* Each node gets a time slot of this length to restart automatically. It restarts early enough for the others to
+ * notice. */
 #define TURN_MS 6000u
 #define TURN_BEGINS_MS 2000u
 
@@ -36,8 +37,9 @@ static const char last_line[] = "end\n";
 
 /* --- The order ---------------------------------------------------------------------------------------------------- */
 
-/* Has this node all that other groups had acknowledged when group `i` was retired here? Only then it knows which
- * prefixes they have given to the group, and opened. Groups that were lost, too, have nothing newer. */
+/* True if this node has applied every write that other groups had acknowledged when group `i` was retired here. Only
+ * then does it know which prefixes they have handed over to the group, or opened. Other lost groups have nothing
+ * newer. */
 static bool knows_prefixes(struct node *node, unsigned i)
 {
     const uint64_t since_us = group_retired_us(node_group(node, i));
@@ -230,7 +232,7 @@ static bool is_connected(struct node *node, uint64_t id)
     return is;
 }
 
-/* Is it a merge group, or the group of a region whose merge group is missing, too? */
+/* True for a merge group, and for the group of a region whose merge group is missing, too. */
 static bool is_added_jointly(const struct addition *a, const struct addition *missing, unsigned n)
 {
     bool is = store_is_merge_group(a->name);
@@ -241,8 +243,8 @@ static bool is_added_jointly(const struct addition *a, const struct addition *mi
     return is;
 }
 
-/* Such groups are added together, and one restart is to bring them all. So a node follows none while another one is
- * about to run. */
+/* Groups for which is_added_jointly holds should all arrive with one restart. So a node joins none of them while
+ * another one is about to run. */
 static bool is_early(struct node *node, const struct addition *missing, unsigned n)
 {
     bool is = false;
@@ -312,7 +314,7 @@ bool renewal_begin_copy(struct node *node, unsigned i, unsigned copy)
     return true;
 }
 
-/* Does this node vote in a group that still exists? */
+/* True if this node votes in a group that still exists. */
 static bool has_votes(struct node *node)
 {
     for (unsigned i = 0; i < node_groups(node); i++) {
@@ -324,7 +326,7 @@ static bool has_votes(struct node *node)
     return false;
 }
 
-/* The nodes of a region take turns, and another one has to be there meanwhile: its clients always have a node. */
+/* A region's nodes restart one at a time, and only while another one is up, so that its clients always have a node. */
 static bool is_turn(struct node *node)
 {
     struct group *first = node_first_group(node);
@@ -348,8 +350,8 @@ static bool is_turn(struct node *node)
     return n <= 1 || (others > 0 && wall_ms / TURN_MS % n == position && wall_ms % TURN_MS < TURN_BEGINS_MS);
 }
 
-/* Is the next new group one that this node only follows? To begin one may fail, and the node would try again and again.
- * That is for an operator. */
+/* True if this node only joins the next new group, and is not its source. Creating a group may fail, and the node would
+ * then restart again and again, so that needs an operator. */
 static bool only_follows(struct node *node)
 {
     const uint64_t self = node_config(node)->id;
@@ -457,7 +459,7 @@ static bool write_group(const struct renewal *r, struct content *content, char *
     return ok;
 }
 
-/* The content of a group that was added: no keys, and the members that the order names. */
+/* The dataset of a group that was added: no keys, and the members that the order names. */
 static bool begin_empty(const struct renewal *r, struct content *content, char *error)
 {
     size_t len = 0;
@@ -510,7 +512,7 @@ static bool begin_with_copy(struct renewal *r, struct content *content, char *er
     return inheritance_take(r->order, r->name, content->store);
 }
 
-/* Has this node no content to begin with? Then the order names the members. */
+/* True if this node has no dataset to start from. The order then names the members. */
 static bool is_empty(const struct renewal *r)
 {
     const int first = fgetc(r->order);
