@@ -31,14 +31,14 @@
 #define RETRY_TICKS 10u /* after a round that has written to logs */
 #define WARN_TICKS 50u
 
-enum step { IDLE, ROLL_CALL, SHARED, FENCE_OWN, FENCE, SETTLE, RESUME };
+enum reconcile_step { IDLE, ROLL_CALL, SHARED, FENCE_OWN, FENCE, SETTLE, RESUME };
 
 struct reconciler {
     struct shards *shards;
     struct shards_module module;
     struct shard_service service;
     struct fanout calls;
-    enum step step;
+    enum reconcile_step step;
     unsigned rest_ticks, ticks;
     /* Of the round */
     uint64_t list_version;
@@ -231,7 +231,7 @@ static void yield_shared_state(struct reconciler *r)
     fail(r, 0, arg_of("it takes the users, options and functions of the others"));
 }
 
-static void begin_step(struct reconciler *r, enum step step)
+static void begin_step(struct reconciler *r, enum reconcile_step step)
 {
     r->step = step;
     if (step == FENCE_OWN && (r->verdict = store_verdict_new(&r->round)) == NULL) {

@@ -118,12 +118,12 @@ static void put_nodes(struct resp_buffer *out, const struct shard *shard)
 }
 
 enum shard_state { STATE_UP, STATE_JOINING, STATE_DOWN };
-enum figure { FIGURE_BYTES, FIGURE_LOAD, FIGURE_KEYS, FIGURE_MEMORY, FIGURE_MAXMEMORY, FIGURE_LEFTOVER_KEYS, FIGURES };
+enum total { TOTAL_BYTES, TOTAL_LOAD, TOTAL_KEYS, TOTAL_MEMORY, TOTAL_MAXMEMORY, TOTAL_LEFTOVER_KEYS, TOTALS };
 
 /* One group of a shard, or the whole shard. */
 struct summary {
     enum shard_state state;
-    uint64_t figures[FIGURES];
+    uint64_t totals[TOTALS];
     /* Of a whole shard: those of its first group */
     uint64_t leader, shared_version;
     struct slot_set slots;
@@ -138,14 +138,14 @@ static void summarize(const struct shards *shards, const struct job *job, unsign
     if (s != NULL) {
         const uint64_t *numbers = s->report.numbers;
         *summary = (struct summary){.state = survey_is_up(job->survey, number) ? STATE_UP : STATE_JOINING,
-                                    .figures = {s->bytes, s->load / REPORT_LOAD_SECONDS, numbers[REPORT_KEYS],
-                                                numbers[REPORT_MEMORY], numbers[REPORT_MAXMEMORY],
-                                                numbers[REPORT_LEFTOVER_KEYS]},
+                                    .totals = {s->bytes, s->load / REPORT_LOAD_SECONDS, numbers[REPORT_KEYS],
+                                               numbers[REPORT_MEMORY], numbers[REPORT_MAXMEMORY],
+                                               numbers[REPORT_LEFTOVER_KEYS]},
                                     .shared_version = numbers[REPORT_SHARED_VERSION],
                                     .slots = s->slots};
     } else {
         *summary = (struct summary){.state = job == NULL && shard->is_led ? STATE_UP : STATE_DOWN,
-                                    .figures = {UNKNOWN, UNKNOWN, UNKNOWN, UNKNOWN, UNKNOWN, UNKNOWN},
+                                    .totals = {UNKNOWN, UNKNOWN, UNKNOWN, UNKNOWN, UNKNOWN, UNKNOWN},
                                     .shared_version = UNKNOWN};
     }
     summary->leader = shard->is_led ? shard->leader : UNKNOWN;
@@ -159,9 +159,9 @@ static void summarize(const struct shards *shards, const struct job *job, unsign
 static void add_summary(struct summary *sum, const struct summary *group)
 {
     sum->state = group->state > sum->state ? group->state : sum->state;
-    for (unsigned i = 0; i < FIGURES; i++) {
-        const bool is_known = sum->figures[i] <= INT64_MAX && group->figures[i] <= INT64_MAX;
-        sum->figures[i] = is_known ? sum->figures[i] + group->figures[i] : UNKNOWN;
+    for (unsigned i = 0; i < TOTALS; i++) {
+        const bool is_known = sum->totals[i] <= INT64_MAX && group->totals[i] <= INT64_MAX;
+        sum->totals[i] = is_known ? sum->totals[i] + group->totals[i] : UNKNOWN;
     }
 }
 
@@ -174,12 +174,12 @@ static void put_state(struct resp_buffer *out, const struct summary *summary)
 
 static void put_summary(struct resp_buffer *out, const struct summary *summary)
 {
-    static const char *const names[FIGURES] = {"bytes", "load", "keys", "memory", "maxmemory", "leftover_keys"};
+    static const char *const names[TOTALS] = {"bytes", "load", "keys", "memory", "maxmemory", "leftover_keys"};
 
     put_number(out, "leader", summary->leader);
     put_slots(out, &summary->slots);
-    for (unsigned i = 0; i < FIGURES; i++) {
-        put_number(out, names[i], summary->figures[i]);
+    for (unsigned i = 0; i < TOTALS; i++) {
+        put_number(out, names[i], summary->totals[i]);
     }
     put_number(out, "shared_version", summary->shared_version);
 }
@@ -214,7 +214,7 @@ static void write_shard(const struct status_source *source, const struct shard *
     for (unsigned i = 1, n_merging = 0; i < n; i++) {
         struct summary part = groups[i];
         if (group_merges(node_group(source->node, i)) && n_merging++ > 0) {
-            part.figures[FIGURE_KEYS] = 0; /* all regions have the same merged keys */
+            part.totals[TOTAL_KEYS] = 0; /* all regions have the same merged keys */
         }
         add_summary(&sum, &part);
     }
