@@ -55,6 +55,20 @@ enum command_flags {
     COMMAND_SETS_STRINGS = 1u << 27  /* arguments become whole strings, so they may be compressed */
 };
 
+/* What the server must know of a command beyond its flags. Code tests these bits, and never a command's name. */
+enum command_traits {
+    TRAIT_SETS_STATE = 1u << 0,       /* later commands of the connection depend on it, as on SELECT */
+    TRAIT_BEFORE_USERS = 1u << 1,     /* a joining node accepts it before it knows the cluster's users */
+    TRAIT_WHILE_SUBSCRIBED = 1u << 2, /* a RESP2 client may send it while it is subscribed */
+    TRAIT_TRANSFER = 1u << 3,         /* it pays in a ledger, once for each id */
+    /* Commands that the session treats specially */
+    TRAIT_SELECT = 1u << 4,
+    TRAIT_WATCH = 1u << 5,
+    TRAIT_EXEC = 1u << 6,
+    TRAIT_DISCARD = 1u << 7,
+    TRAIT_PING = 1u << 8
+};
+
 /* Categories of access control, in Redis's order. A row names those that its flags don't imply. */
 enum store_category {
     CATEGORY_KEYSPACE = 1u << 0,
@@ -148,7 +162,7 @@ struct store_command {
     int16_t arity;         /* as Redis: negative means "at least"; counts the name and, of a subcommand, both names */
     uint8_t name_len;      /* of the store's own rows */
     uint8_t options_level; /* below this level, its arity was exact; 0: the arity never changed */
-    uint32_t flags;
+    uint32_t flags, traits;
     uint32_t categories; /* in addition to those implied by the flags: see store_command_categories */
     struct store_key_range keys[COMMAND_KEY_RANGES];
     /* For a write: an upper bound on what a call adds to the dataset (store/growth.h). If NULL, a COMMAND_DENYOOM

@@ -7,11 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ERROR_TEXT_MAX 512u
-
 void call_error(struct call *call, const char *format, ...)
 {
-    char text[ERROR_TEXT_MAX];
+    char text[CALL_ERROR_MAX];
     va_list arguments;
     va_start(arguments, format);
     int n = vsnprintf(text, sizeof text, format, arguments);
@@ -22,7 +20,7 @@ void call_error(struct call *call, const char *format, ...)
 
 void call_status(struct call *call, const char *format, ...)
 {
-    char text[ERROR_TEXT_MAX];
+    char text[CALL_ERROR_MAX];
     va_list arguments;
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof text, format, arguments);
@@ -59,30 +57,39 @@ void call_text(struct call *call, const struct resp_buffer *text)
     resp_write_verbatim(call->out, call->proto, "txt", text->data, text->len);
 }
 
+size_t call_format_wrong_arity(char text[CALL_ERROR_MAX], const char *name)
+{
+    return (size_t)snprintf(text, CALL_ERROR_MAX, "ERR wrong number of arguments for '%.100s' command", name);
+}
+
 void reply_wrong_arity(struct resp_buffer *out, const char *name)
 {
-    char text[ERROR_TEXT_MAX];
-    int n = snprintf(text, sizeof text, "ERR wrong number of arguments for '%.100s' command", name);
-    resp_write_error(out, text, n < 0 ? 0 : (size_t)n);
+    char text[CALL_ERROR_MAX];
+    resp_write_error(out, text, call_format_wrong_arity(text, name));
+}
+
+size_t call_format_unknown_command(char text[CALL_ERROR_MAX], const struct iovec *argv, unsigned argc)
+{
+    enum { SHOWN = 128 }; /* as in Redis: the bytes shown of the name, and of all arguments with their quotes */
+    char name[SHOWN + 1];
+    char argument[SHOWN + 1];
+    (void)arg_text(argv[0], name, sizeof name);
+    size_t len = (size_t)snprintf(text, CALL_ERROR_MAX, "ERR unknown command '%s', with args beginning with: ", name);
+    size_t shown = 0;
+    for (unsigned i = 1; i < argc && shown < SHOWN; i++) {
+        (void)arg_text(argv[i], argument, SHOWN - shown + 1);
+        int n = snprintf(text + len, CALL_ERROR_MAX - len, "'%s' ", argument);
+        len += (size_t)n;
+        shown += (size_t)n;
+    }
+    assert(len < CALL_ERROR_MAX);
+    return len;
 }
 
 void reply_unknown_command(struct resp_buffer *out, const struct iovec *argv, unsigned argc)
 {
-    enum { SHOWN = 128 }; /* bytes of the name, and of all arguments with their quotes: Redis's rule */
-    char text[ERROR_TEXT_MAX];
-    char name[SHOWN + 1];
-    char argument[SHOWN + 1];
-    (void)arg_text(argv[0], name, sizeof name);
-    size_t len = (size_t)snprintf(text, sizeof text, "ERR unknown command '%s', with args beginning with: ", name);
-    size_t shown = 0;
-    for (unsigned i = 1; i < argc && shown < SHOWN; i++) {
-        (void)arg_text(argv[i], argument, SHOWN - shown + 1);
-        int n = snprintf(text + len, sizeof text - len, "'%s' ", argument);
-        len += (size_t)n;
-        shown += (size_t)n;
-    }
-    assert(len < sizeof text);
-    resp_write_error(out, text, len);
+    char text[CALL_ERROR_MAX];
+    resp_write_error(out, text, call_format_unknown_command(text, argv, argc));
 }
 
 bool arg_is_word(struct iovec argument)

@@ -13,6 +13,7 @@
 #include "store/arg.h"
 #include "store/store.h"
 
+#define CALL_ERROR_MAX 512u
 #define SESSION_NAME_MAX 1024u /* bytes of a client's name */
 
 struct group;
@@ -43,6 +44,9 @@ void call_text(struct call *call, const struct resp_buffer *text);
 /* "ERR wrong number of arguments for 'name' command" and "ERR unknown command ..." in Redis's words. */
 void reply_wrong_arity(struct resp_buffer *out, const char *name);
 void reply_unknown_command(struct resp_buffer *out, const struct iovec *argv, unsigned argc);
+/* The texts of these two errors. Both give the length. */
+size_t call_format_wrong_arity(char text[CALL_ERROR_MAX], const char *name);
+size_t call_format_unknown_command(char text[CALL_ERROR_MAX], const struct iovec *argv, unsigned argc);
 
 /* Arguments: see also store/arg.h. */
 bool arg_is_word(struct iovec argument); /* only printable ASCII characters, and no blanks */

@@ -75,6 +75,13 @@ unsigned command_table_count(const struct command_table *table);
 /* Bits of store_category. The flags of a container are about its way through the log, and say nothing here. */
 uint32_t command_categories(const struct command_entry *command);
 
+/* True if the command reads or writes the dataset, or uses the channels of pub/sub. */
+static inline bool command_needs_data(const struct command_entry *entry)
+{
+    return entry->run == NULL || entry->row->keys[0].use != 0 ||
+           (entry->row->flags & (COMMAND_PUBSUB | COMMAND_ALL_KEYS)) != 0;
+}
+
 /* The subcommand that `word` names; NULL if there is none, or `command` is no container. */
 const struct command_entry *command_find_sub(const struct command_entry *command, struct iovec word);
 /* The subcommand that a call names, or else the command itself. */

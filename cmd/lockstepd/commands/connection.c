@@ -36,6 +36,7 @@ void run_reset(struct call *call)
     resp_write_status(call->out, "RESET");
 }
 
+/* A node that has just started may not know the feature level yet. The executor checks it for each later command. */
 void run_select(struct call *call)
 {
     int64_t index;
@@ -47,10 +48,9 @@ void run_select(struct call *call)
         call_error(call, "ERR value is out of range, value must between %d and %d", INT32_MIN, INT32_MAX);
     } else if (!arg_database(call->argv[1], call->session->owner->config->databases, &database)) {
         call_error(call, "ERR DB index is out of range");
-    } else if (database != 0 && replica_feature_level(replica) < STORE_LEVEL_DATABASES &&
-               merge_group_own(call->session->owner->node) == NULL) { /* which implies the level, also when cut off */
-        const bool unsure = replica_feature_level_may_be(replica, STORE_LEVEL_DATABASES);
-        call_error(call, "%s", unsure ? ERROR_TRYAGAIN : ERROR_ONE_DATABASE);
+    } else if (database != 0 && !replica_feature_level_may_be(replica, STORE_LEVEL_DATABASES) &&
+               merge_group_own(call->session->owner->node) == NULL) { /* a merge group implies the level */
+        call_error(call, ERROR_ONE_DATABASE);
     } else {
         call->session->database = database;
         parts_update(call->session);

@@ -9,13 +9,13 @@ static bool is_refused(const struct session *s, const struct command_entry *entr
                        unsigned argc, enum exec_script running)
 {
     if (!entry->stored) {
-        return s->in_multi && strcmp(entry->name, "exec") == 0;
+        return s->in_multi && (entry->row->traits & TRAIT_EXEC) != 0;
     }
     const struct store_command *sub = store_subcommand_find(entry->row, argv, argc);
     if (sub != NULL && (sub->flags & COMMAND_ALLOW_BUSY) != 0) { /* SCRIPT KILL, FUNCTION KILL and FUNCTION STATS */
         return strcmp(entry->name, running == EXEC_FUNCTION ? "function" : "script") != 0;
     }
-    return exec_is_write(store_command_as_read(entry->row, argv, argc)) || strcmp(entry->name, "ping") == 0;
+    return exec_is_write(store_command_as_read(entry->row, argv, argc)) || (entry->row->traits & TRAIT_PING) != 0;
 }
 
 const char *busy_refusal(const struct session *s, const struct command_entry *entry, const struct iovec *argv,

@@ -16,6 +16,7 @@ struct client_request {
     const struct command_entry *entry; /* NULL: there is no such command */
     const struct iovec *argv;
     unsigned argc;
+    unsigned conditions; /* bits of enum condition (checks.h) */
     const char *refusal; /* an error, for reasons that the command can't know; NULL: none */
     bool is_forwarded;   /* it goes to whichever shard owns its keys ... */
     unsigned slot;       /* ... by this result of store_request_slot */
@@ -32,6 +33,8 @@ void dispatch_run(const struct command_entry *entry, struct call *call);
 bool dispatch_later(struct session *session, struct client_request *request, void (*run)(struct wait *wait));
 /* End the wait, and route its request. */
 void dispatch_again(struct wait *wait);
+/* True unless the request is forwarded to another shard. */
+bool dispatch_is_for_own_shard(const struct session *session, const struct client_request *request);
 /* After a request was submitted: take no further one while the executor has too much to do. */
 void dispatch_check_load(struct session *session);
 

@@ -288,8 +288,7 @@ static const char *queue(struct session *s, const struct command_entry *entry, c
         return error;
     }
     /* With an id the transaction may have been executed before. Only the leader can tell. */
-    s->multi->is_once =
-        s->multi->is_once || strcmp(entry->name, "ledger.transfer") == 0 || strcmp(entry->name, "ledger.send") == 0;
+    s->multi->is_once = s->multi->is_once || (entry->row->traits & TRAIT_TRANSFER) != 0;
     if (entry->stored && !s->multi->is_once && lacks_memory_for(s, entry->row, argv, argc)) {
         return ERROR_OOM;
     }
@@ -326,7 +325,7 @@ void multi_queue(struct session *s, const struct command_entry *entry, const str
         return;
     }
     unsigned database;
-    if (strcmp(entry->name, "select") == 0 && arg_database(argv[1], s->owner->config->databases, &database)) {
+    if ((entry->row->traits & TRAIT_SELECT) != 0 && arg_database(argv[1], s->owner->config->databases, &database)) {
         s->multi->database = database;
     }
     resp_write_status(out, "QUEUED");

@@ -252,7 +252,7 @@ struct exec_request *replies_expect(struct session *s, replies_reader *reader)
 {
     static const struct exec_request_ops ops = {begin_cb, raw_cb, pause_cb, go_on_cb, end_cb, NULL};
     struct replies *r = &s->replies;
-    struct pending *p = !s->slow || submit_reserve(s) ? spares_get(&s->owner->spare, sizeof *p) : NULL;
+    struct pending *p = s->conditions == 0 || submit_reserve(s) ? spares_get(&s->owner->spare, sizeof *p) : NULL;
 
     if (p == NULL) {
         pace_routed(&s->owner->observer.pace);

@@ -72,4 +72,12 @@ struct reply_place replies_next(struct session *session);
 /* Write an error in the next place, unless replies are off. */
 void replies_error(struct session *session, const char *text);
 
+/* The text of a rendered reply that is an error, or else null. */
+static inline struct iovec replies_error_text(struct iovec reply)
+{
+    char *text = reply.iov_base;
+
+    return reply.iov_len > 1 && text[0] == '-' ? (struct iovec){text + 1, reply.iov_len - 1} : (struct iovec){0};
+}
+
 #endif

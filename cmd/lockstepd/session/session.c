@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/session/checks.h"
 #include "cmd/lockstepd/session/multi.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
@@ -62,10 +63,7 @@ void session_update_slow(struct session *s)
     if (s->conn != NULL) {
         conn_set_strict(s->conn, !s->is_trusted);
     }
-    s->slow = !s->is_trusted || !list_empty(&s->subscriptions) || s->tracking != NULL || s->in_multi ||
-              s->reply_mode != SESSION_REPLY_ON || node_groups(s->owner->node) > 1 ||
-              s->owner->config->prefix_modes.n > 0 || s->owner->pause.end_ms != 0 || s->is_audited ||
-              session_forwards(s) || s->routing != NULL || s->owner->is_outside || redirect_checks_together(s);
+    s->conditions = checks_session_conditions(s);
 }
 
 void session_set_text(char **field, struct iovec value)
@@ -82,6 +80,7 @@ void session_reset(struct session *s)
     tracking_end(s);
     forward_tracking_changed(s);
     session_set_text(&s->name, (struct iovec){.iov_len = 0});
+    s->state = (struct client_state){0};
     s->proto = 2;
     s->database = 0;
     s->reply_mode = SESSION_REPLY_ON;

@@ -22,6 +22,7 @@
 #define LOCKSTEP_LOCKSTEPD_SESSION_SESSION_H
 
 #include "cmd/lockstepd/executor/render.h"
+#include "cmd/lockstepd/session/client_state.h"
 #include "cmd/lockstepd/session/confirm.h"
 #include "cmd/lockstepd/session/groups/parts.h"
 #include "cmd/lockstepd/session/replies.h"
@@ -90,10 +91,8 @@ struct session {
     uint64_t stale_max_us;    /* for EXEC_STALE; 0: no bound */
     bool read_mode_is_chosen; /* by the client: the option prefix-read-modes does not count */
     bool in_multi;
-    /* Requests can't take the straight path: the client has not given the password, listens to channels or changes,
-     * in_multi, replies are off, there are several groups, read modes depend on the key, clients are paused, the
-     * user is audited, or the node must find the shard of each request. */
-    bool slow;
+    unsigned conditions; /* the session's bits of enum condition (checks.h); 0: requests can take the fast path */
+    struct client_state state;
     bool is_trusted;            /* the client has given the password of its user, or needed none when it came ... */
     bool is_doubtful;           /* ... but this node's copy of the users was old then (rights.h) */
     bool is_of_job;             /* it runs one command of a job, whose submitter was checked instead */
@@ -135,7 +134,7 @@ void session_finish(struct session *session);
 /* Give all settings the values that they have in a new connection (RESET). */
 void session_reset(struct session *session);
 void session_set_text(char **field, struct iovec value); /* an empty value gives NULL */
-/* After a change of in_multi, reply_mode or is_routed. */
+/* Call it after any change on which session.conditions depends. */
 void session_update_slow(struct session *session);
 
 /* A session for this connection, as the user `default`. session_closed ends it. NULL: out of memory. */

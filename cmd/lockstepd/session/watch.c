@@ -89,6 +89,10 @@ static void cut(struct watch *w, unsigned n)
 
 void watch_clear(struct session *s)
 {
+    if (s->state.failed_watch != 0) {
+        s->state.failed_watch = 0;
+        session_update_slow(s);
+    }
     if (s->watch != NULL && s->watch->n > 0) {
         cut(s->watch, 0);
         parts_update(s);
@@ -319,6 +323,7 @@ void run_watch(struct call *call)
         call_ok(call); /* all were watched before */
     } else if (error != NULL || !submit(s, command)) {
         cut(s->watch, s->watch->n_read);
+        client_state_fail(s);
         call_error(call, "%s", error != NULL ? error : ERROR_NO_MEMORY);
     }
 }

@@ -22,8 +22,7 @@
 
 static bool is_transfer(const struct store_command *command)
 {
-    return command != NULL &&
-           (strcmp(command->name, "ledger.transfer") == 0 || strcmp(command->name, "ledger.send") == 0);
+    return command != NULL && (command->traits & TRAIT_TRANSFER) != 0;
 }
 
 /* Gives the ledger and the id in `names`. Its half in the source stands for LEDGER.SEND. */

@@ -570,32 +570,6 @@ bool subscribe_is_allowed(const struct session *s)
     return true;
 }
 
-bool subscribe_answers(struct session *s, const struct command_entry *entry, const struct iovec *argv, unsigned argc,
-                       struct resp_buffer *out)
-{
-    static const char *const allowed[] = {"quit",       "reset",        "subscribe",  "unsubscribe",
-                                          "psubscribe", "punsubscribe", "ssubscribe", "sunsubscribe"};
-
-    if (s->proto == 3 || list_empty(&s->subscriptions)) {
-        return false;
-    }
-    if (strcmp(entry->name, "ping") == 0) {
-        resp_write_array(out, 2);
-        resp_write_text(out, "pong");
-        resp_write_bulk(out, argc > 1 ? argv[1].iov_base : "", argc > 1 ? argv[1].iov_len : 0);
-        return true;
-    }
-    if (arg_is_one_of(arg_of(entry->name), allowed, sizeof allowed / sizeof allowed[0])) {
-        return false;
-    }
-    struct call call = {.session = s, .out = out};
-    call_error(&call,
-               "ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in "
-               "this context",
-               entry->name);
-    return true;
-}
-
 /* --- Publishing --------------------------------------------------------------------------------------------------- */
 
 /* The reply is the number of clients that listened when the command came. */

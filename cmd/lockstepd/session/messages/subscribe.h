@@ -81,9 +81,5 @@ void subscriptions_follow_slots(struct subscriptions *subscriptions);
 void subscribe_reset(struct session *session);
 /* True if the client's user may access all channels and patterns to which the client subscribes. */
 bool subscribe_is_allowed(const struct session *session);
-/* In RESP2 a subscribed client may use only a few commands: the others get an error, and PING a different reply. True:
- * this function has written the reply. */
-bool subscribe_answers(struct session *session, const struct command_entry *entry, const struct iovec *argv,
-                       unsigned argc, struct resp_buffer *out);
 
 #endif

@@ -34,12 +34,6 @@ const char *outside_error(const struct sessions *owner)
     return shards_is_surely_outside(owner->shards) ? ERROR_OUTSIDE : ERROR_CLUSTERDOWN;
 }
 
-static bool needs_data(const struct command_entry *entry)
-{
-    return entry->run == NULL || entry->row->keys[0].use != 0 ||
-           (entry->row->flags & (COMMAND_PUBSUB | COMMAND_ALL_KEYS)) != 0;
-}
-
 static bool is_ready_cb(const struct wait *wait)
 {
     return is_wait_over(wait->session->owner, 0);
@@ -57,7 +51,7 @@ static void run_cb(struct wait *wait)
 
 bool outside_takes(struct session *s, struct client_request *request)
 {
-    if (is_wait_over(s->owner, 0) || !needs_data(request->entry) || !dispatch_later(s, request, run_cb)) {
+    if (is_wait_over(s->owner, 0) || !command_needs_data(request->entry) || !dispatch_later(s, request, run_cb)) {
         return false;
     }
     s->wait->is_ready = is_ready_cb;
@@ -68,7 +62,7 @@ bool outside_takes(struct session *s, struct client_request *request)
 
 const char *outside_refusal(const struct session *s, const struct client_request *request)
 {
-    return s->owner->is_outside && needs_data(request->entry) ? outside_error(s->owner) : NULL;
+    return s->owner->is_outside && command_needs_data(request->entry) ? outside_error(s->owner) : NULL;
 }
 
 bool outside_stops(struct call *call)

@@ -117,17 +117,15 @@ bool redirect_refuses_slot(const struct session *s, unsigned slot, struct resp_b
     return true;
 }
 
-bool redirect_refuses_outside(const struct session *s, const struct store_request *request, struct resp_buffer *out)
+bool redirect_from_outside(const struct session *s, const struct store_request *request, char error[CALL_ERROR_MAX])
 {
     const struct shard_member *member = &s->owner->redirects->way_back;
     const unsigned slot = store_request_slot(group_store(s->owner->first_group), request);
-    char error[EXEC_MOVED_BYTES];
 
     if (!takes_early_redirects(s) || member->port == 0 || slot >= KEY_SLOTS) {
         return false;
     }
-    const int n = snprintf(error, sizeof error, ERROR_MOVED, slot, member->host, redirect_port_at(member));
-    resp_write_error(out, error, (size_t)n);
+    snprintf(error, CALL_ERROR_MAX, ERROR_MOVED, slot, member->host, redirect_port_at(member));
     return true;
 }
 

@@ -3,6 +3,7 @@
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_SHARDS_REDIRECT_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_SHARDS_REDIRECT_H
 
+#include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/executor/request.h"
 #include "cmd/lockstepd/node/shards/shards.h"
 #include "cmd/lockstepd/session/shards/check.h"
@@ -56,10 +57,10 @@ bool redirect_refuses(struct session *session, const struct store_command *comma
 /* Writes -MOVED and returns true if this is a client of redirect-port, and this node knows that another shard has the
  * slot in the group of session.at. */
 bool redirect_refuses_slot(const struct session *session, unsigned slot, struct resp_buffer *out);
-/* As redirect_refuses_slot, at a node whose shard was removed. Idle clients still have it in their slot map, which most
- * libraries don't refresh after -CLUSTERDOWN. They are sent to the first shard, which can't be removed. */
-bool redirect_refuses_outside(const struct session *session, const struct store_request *request,
-                              struct resp_buffer *out);
+/* For a node whose shard was removed. Idle clients still have the node in their slot maps, and most libraries don't
+ * reload those after -CLUSTERDOWN. True: `error` is a -MOVED to the first shard, which can't be removed. */
+bool redirect_from_outside(const struct session *session, const struct store_request *request,
+                           char error[CALL_ERROR_MAX]);
 
 /* True if each request of this client must be checked by redirect_refuses_together. */
 bool redirect_checks_together(const struct session *session);

@@ -85,6 +85,9 @@ void wait_end(struct wait *wait)
 
     error_counts_reply(&s->owner->errors, s->owner->errors.total, reply.iov_base, reply.iov_len);
     audit_change_answered(s, reply);
+    if (out->len > wait->reply_begin) {
+        client_state_end(s, replies_error_text(reply));
+    }
     resp_buffer_clear(&s->owner->scratch);
     release(wait);
     session_unpause(s, SESSION_PAUSE_WAIT);

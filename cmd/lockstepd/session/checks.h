@@ -1,0 +1,90 @@
+/* The checks that a client's request passes before it is queued or executed: one ordered table (checks.c). Each check
+ * applies under certain conditions, and lets the request pass, defers it, or refuses it. A request that meets no
+ * condition meets no check, which is the fast path. The checks see arguments and give the text of an error; they know
+ * nothing of RESP. Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_SESSION_CHECKS_H
+#define LOCKSTEP_LOCKSTEPD_SESSION_CHECKS_H
+
+#include "cmd/lockstepd/calls/command.h"
+#include "cmd/lockstepd/session/busy.h"
+#include "cmd/lockstepd/session/dispatch.h"
+
+enum condition {
+    /* Of the session, and kept in session.conditions */
+    WHEN_UNAUTHENTICATED = 1u << 0,
+    WHEN_SUBSCRIBED = 1u << 1,
+    WHEN_IN_MULTI = 1u << 2,
+    WHEN_STATE_FAILED = 1u << 3, /* a command has failed to set the connection's state (client_state.h) */
+    WHEN_PAUSED = 1u << 4,       /* CLIENT PAUSE */
+    WHEN_OUTSIDE = 1u << 5,      /* the node's shard is not part of the cluster */
+    WHEN_ROUTED = 1u << 6,       /* the node chooses a group or a shard for each request */
+    /* Execution does more than submit the request: the client tracks keys, is audited or gets no replies, read modes
+     * depend on the key, the node redirects, or the command has no key that names its shard. */
+    WHEN_INDIRECT = 1u << 7,
+    /* Of the node and the user */
+    WHEN_LOADING = 1u << 8,
+    WHEN_RESTRICTED = 1u << 9,   /* the user's ACL rules don't allow everything */
+    WHEN_MAY_BE_BUSY = 1u << 10, /* the option busy-reply-threshold is in force */
+    /* Of the command */
+    WHEN_INVALID = 1u << 11,     /* it is unknown, or has the wrong number of arguments */
+    WHEN_OWN_COMMAND = 1u << 12, /* the node runs it, not the store */
+    WHEN_ALL_KEYS = 1u << 13
+};
+
+/* A request that meets no other conditions than these goes straight to the executor, once it has passed its checks. */
+#define CHECKS_ONLY ((unsigned)(WHEN_RESTRICTED | WHEN_MAY_BE_BUSY))
+
+/* The session's part of the conditions. */
+unsigned checks_session_conditions(const struct session *session);
+
+/* The conditions that a request meets now. `entry` is NULL for an unknown command. */
+static inline unsigned checks_conditions(const struct session *s, const struct command_entry *entry, unsigned argc)
+{
+    const struct sessions *owner = s->owner;
+    unsigned conditions = s->conditions;
+
+    if (entry == NULL || !store_command_arity_ok(entry->row, argc)) {
+        return conditions | WHEN_INVALID;
+    }
+    if (__builtin_expect(entry->run != NULL, 0)) {
+        conditions |= WHEN_OWN_COMMAND;
+    }
+    if (__builtin_expect((entry->row->flags & COMMAND_ALL_KEYS) != 0, 0)) {
+        conditions |= WHEN_ALL_KEYS;
+    }
+    if (owner->config->redirect ||
+        (owner->is_sharded && (entry->row->keys[0].use == 0 || (entry->row->flags & COMMAND_GUARD) != 0))) {
+        conditions |= WHEN_INDIRECT;
+    }
+    if (__builtin_expect(replica_is_loading(group_replica(owner->first_group)), 0)) {
+        conditions |= WHEN_LOADING;
+    }
+    if (s->first.exec.user.is_restricted) {
+        conditions |= WHEN_RESTRICTED;
+    }
+    return busy_is_on(owner->config) ? conditions | WHEN_MAY_BE_BUSY : conditions;
+}
+
+enum check_result {
+    CHECK_PASS,
+    CHECK_ACCEPT, /* as CHECK_PASS, and the later checks are skipped */
+    CHECK_DEFER,  /* the session keeps the request, and dispatches it again later */
+    CHECK_REFUSE
+};
+
+/* Why a request is refused. A refusal also aborts the open transaction, and a refused EXEC ends it. */
+struct check_refusal {
+    const char *error; /* borrowed, perhaps from `text`. NULL: the connection is being closed, and gets no reply */
+    bool closes;       /* the connection closes after the reply */
+    bool aborts_exec;  /* EXEC replies -EXECABORT, with the error as the reason */
+    char text[CALL_ERROR_MAX];
+};
+
+/* Runs the checks that apply under request->conditions. Gives CHECK_PASS, CHECK_DEFER, or CHECK_REFUSE with `refusal`.
+ */
+enum check_result checks_run(struct session *session, struct client_request *request, struct check_refusal *refusal);
+/* True if the request is valid, and its client is authenticated and permitted to run it. Changes nothing. */
+bool checks_would_permit(const struct session *session, const struct command_entry *entry, const struct iovec *argv,
+                         unsigned argc);
+
+#endif

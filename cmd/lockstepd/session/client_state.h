@@ -1,0 +1,46 @@
+/* Keeps a connection from silently differing from what its client believes. Commands such as SELECT, AUTH and WATCH set
+ * the state of the connection (TRAIT_SETS_STATE). Here they can fail where Redis would accept them, for example at a
+ * node that is still joining, and client libraries often ignore that error. So the failure is remembered until the
+ * command succeeds, and the checks (checks.c) refuse what depends on it:
+ *
+ *   WATCH       EXEC is aborted. UNWATCH and the end of a transaction forget the failure, as they do watched keys
+ *   all others  the first command that needs data or changes the cluster is refused, and the connection closes
+ *
+ * Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_SESSION_CLIENT_STATE_H
+#define LOCKSTEP_LOCKSTEPD_SESSION_CLIENT_STATE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/uio.h>
+
+struct client_request;
+struct session;
+struct store_command;
+
+#define CLIENT_STATE_FAILURES_MAX 4u
+
+/* Starts as zeros. */
+struct client_state {
+    /* The command whose reply is due, and a hash of its arguments. NULL: no command is setting the state. */
+    const struct store_command *running;
+    uint64_t running_hash;
+    /* Commands that have failed. `n_failed` above the maximum: more have, and only RESET helps. */
+    const struct store_command *failed[CLIENT_STATE_FAILURES_MAX];
+    unsigned n_failed;
+    uint64_t failed_watch; /* the hash of a WATCH that has failed; UINT64_MAX: several have; 0: none has */
+};
+
+static inline bool client_state_has_failed(const struct client_state *state)
+{
+    return state->n_failed > 0;
+}
+
+/* Call it before the checks for each valid request for a command of the node, also when it is dispatched again. */
+void client_state_begin(struct session *session, const struct client_request *request);
+/* Call it when such a request has been answered. `error` is the text of the error, or null after a success. */
+void client_state_end(struct session *session, struct iovec error);
+/* The running command fails for a reason that Redis does not have, although the error begins with "ERR". */
+void client_state_fail(struct session *session);
+
+#endif
