@@ -32,8 +32,8 @@ struct archive_head {
 enum archive_end {
     ARCHIVE_MORE,   /* an entry was read */
     ARCHIVE_SEALED, /* the file ends with its seal */
-    ARCHIVE_OPEN,   /* the file ends behind a whole entry without a seal: its writer was killed, or is still at work */
-    ARCHIVE_TORN,   /* the same, but a part of an entry follows */
+    ARCHIVE_OPEN,   /* the file ends after a whole entry, unsealed: its writer was killed, or is still writing */
+    ARCHIVE_TORN,   /* like ARCHIVE_OPEN, but a partial entry follows */
     ARCHIVE_DAMAGED /* archive_reader_error says what is wrong */
 };
 

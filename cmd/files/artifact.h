@@ -15,7 +15,7 @@ enum artifact {
     ARTIFACT_SLOTS,
     ARTIFACT_NODES, /* the file `nodes`: which disks the other nodes had */
     ARTIFACT_CHECKPOINT,
-    ARTIFACT_MIRROR /* of a small file */
+    ARTIFACT_MIRROR /* the second copy of a small file (mirror_file.h) */
 };
 
 enum artifact artifact_of(const char *path);

@@ -1,4 +1,4 @@
-/* The data of a cluster without a node. Loads a snapshot file or a backup into a store, and writes a store to a
+/* A group's dataset outside a running node. Loads a snapshot file or a backup into a store, and writes a store to a
  * snapshot file. Owns the store, and the fields of the file's header. Blocks the caller, and needs as much memory as a
  * node with this data. */
 #ifndef LOCKSTEP_FILES_CONTENT_H
@@ -26,36 +26,37 @@ struct content {
 };
 
 enum content_depth {
-    CONTENT_HEADERS, /* only header and trailer */
-    CONTENT_BLOCKS,  /* and every checksum */
-    CONTENT_LOADED   /* and the data is loaded, and its digest compared */
+    CONTENT_HEADERS, /* read only the header and the trailer */
+    CONTENT_BLOCKS,  /* also verify every checksum */
+    CONTENT_LOADED   /* also load the data, and compare its digest */
 };
 
 /* Makes an empty store for the cluster with this uuid. NULL: out of memory. */
 struct store *content_store_new(const uint8_t cluster[16]);
-/* Reads the file `name` of the env. False: content->error names the file, and says what is wrong and what to do. If the
- * file is intact and still can't be loaded, content->status is SNAPSHOT_OK. Call content_fini in any case. `progress`
+/* Reads the file `name` of the env. False: dataset->error names the file, and says what is wrong and what to do. If the
+ * file is intact and still can't be loaded, dataset->status is SNAPSHOT_OK. Call content_fini in any case. `progress`
  * (may be NULL) is called with the bytes done and their total. */
 bool content_read(struct content *content, struct env *env, const char *name, enum content_depth depth,
                   void (*progress)(uint64_t bytes, uint64_t of_bytes));
-/* Copies the fields of a header into a content that has none. False: out of memory. */
+/* Copies the fields of a snapshot header into a dataset that has none. False: out of memory. */
 bool content_set_header(struct content *content, const struct snapshot_meta *meta);
-/* Of the group that the data is from, as of its last entry. */
+/* Returns the history id of the group that the dataset comes from, as of its last entry. */
 struct group_history content_history(const struct content *content);
 /* Begins with no data, before log entry 1. False: out of memory. */
 bool content_empty(struct content *content);
-/* Checks and applies the log entry behind content->meta.index, which moves on. False: nothing was applied, and
- * content->error says why. */
+/* Checks and applies the log entry after dataset->meta.index, and advances that index. False: nothing was applied, and
+ * dataset->error says why. */
 bool content_apply(struct content *content, const struct wal_entry *entry);
-/* The same, but applies no change above `revision`. Also fails if `revision` lies inside one command or transaction. */
+/* Like content_apply, but applies no change above `revision`. Also fails if `revision` lies inside one command or
+ * transaction. */
 bool content_apply_until(struct content *content, const struct wal_entry *entry, uint64_t revision);
-/* Executes a command at the store's time, as no entry of a log. False: content->error has its error. */
+/* Executes a command directly, outside any log, at the store's time. False: dataset->error has its error. */
 bool content_command(struct content *content, const struct iovec *argv, unsigned argc);
 /* Makes a second store with the same data, and the same header but for the configuration. False: out of memory. Call
  * content_fini in any case. */
 bool content_copy(struct content *copy, const struct content *of);
 /* Writes the data to stable storage as `snapshot-<index>-<term>`. `meta` gives everything except revision and time,
- * which come from the store. False: content->error says why. */
+ * which come from the store. False: dataset->error says why. */
 bool content_write(struct content *content, struct env *env, const struct snapshot_meta *meta);
 void content_fini(struct content *content);
 

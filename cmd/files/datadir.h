@@ -31,22 +31,22 @@ struct datadir {
     unsigned wal_files;            /* segments in the directory */
     bool has_peers;                /* the node has met other nodes */
     struct wal *wal;               /* after datadir_open_wal */
-    char notes[DATADIR_NOTES_MAX]; /* messages of the code below, one per line */
+    char notes[DATADIR_NOTES_MAX]; /* log messages of the recovery code, one per line */
 };
 
 /* Open the folder of a group. False: `error` says why; nothing is open then. The data directory stays locked against
  * nodes until datadir_close. Damaged slots are no error here: see slots_status. */
 bool datadir_open(struct datadir *d, const char *folder, char error[DATADIR_ERROR_MAX]);
-/* The same, for a process that has locked the data directory already. */
+/* Like datadir_open, for a process that has locked the data directory already. */
 bool datadir_open_locked(struct datadir *d, const char *folder, char error[DATADIR_ERROR_MAX]);
 /* As wal_evidence_gather and wal_evidence_suffices. */
 enum wal_status datadir_gather_evidence(struct datadir *d, struct wal_config *config, bool *suffices);
-/* Recover the log behind the snapshot that ends with (index, term); 0: behind none. WAL_CORRUPT: it is damaged, or its
- * repair is not finished; salvage.h reads what is left. */
+/* Recovers the log after the snapshot that ends with (index, term); 0: there is no snapshot. WAL_CORRUPT: the log is
+ * damaged, or its repair is not finished; salvage.h reads what is left. */
 enum wal_status datadir_open_wal(struct datadir *d, uint64_t index, uint64_t term, char error[DATADIR_ERROR_MAX]);
 void datadir_close(struct datadir *d);
 
-/* Has the node stored a vote floor? Then its log may lack entries that it has acknowledged. */
+/* True if the node has stored a vote floor, which means that its log may lack entries that it has acknowledged. */
 static inline bool datadir_is_repairing(const struct datadir *d)
 {
     return d->state.floor.term != 0 || d->state.sets_aside;

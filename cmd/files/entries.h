@@ -9,10 +9,10 @@
 #define ENTRIES_ERROR_MAX 1024
 
 enum entries_state {
-    ENTRIES_MORE, /* an entry was given */
+    ENTRIES_MORE, /* an entry was returned */
     ENTRIES_END,
-    ENTRIES_GAP,   /* entries are missing in an archive; entries.error says which; call again for those behind them */
-    ENTRIES_TORN,  /* the end, behind which a cut write lies; entries.error says where */
+    ENTRIES_GAP,   /* an archive lacks the entries that entries.error names; call again for the later ones */
+    ENTRIES_TORN,  /* the log ends in a torn write; entries.error says where */
     ENTRIES_FAILED /* entries.error says what is wrong and what to do */
 };
 
@@ -47,12 +47,12 @@ void entries_open_log(struct entries *entries, struct datadir *datadir, uint64_t
 void entries_open_salvage(struct entries *entries, struct salvage *salvage);
 /* Reads from an archive. Begins with the file that holds entry `from`; 0: with the first file. */
 bool entries_open_archive(struct entries *entries, const char *dir, uint64_t from);
-/* The same behind a base backup of that cluster, whose last entry is `from` - 1 of `term`. Refuses entries of another
- * cluster or another history. */
+/* Reads the entries of an archive that follow a base backup, whose last entry is `from` - 1 of `term`. Refuses entries
+ * of another cluster or another history. */
 bool entries_open_archive_behind(struct entries *entries, const char *dir, uint64_t from, const uint8_t cluster[16],
                                  uint64_t term);
-/* Read from one file of an archive, or of a log. Behind the last record of a single log file, nobody can tell whether
- * more is missing. */
+/* Read from one file of an archive, or of a log. At the end of a single log file, the reader can't know whether later
+ * records are missing. */
 bool entries_open_archive_file(struct entries *entries, const char *path);
 bool entries_open_segment(struct entries *entries, const char *path);
 /* Reads the next entry, which is valid until the next call. Entries below `from` may come first. A single log file

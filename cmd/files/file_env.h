@@ -19,11 +19,11 @@ struct file_env_config {
     const char *dir; /* NULL: only `file` */
     /* If set, every name means this one path; a name that ends in .part or .tmp means the path with that ending. */
     const char *file;
-    bool ignores_endings; /* those names mean `file`, too */
+    bool ignores_endings; /* names that end in .part or .tmp mean `file`, too */
     enum file_env_mode mode;
     /* Lock the data directory. */
     bool lock;
-    /* Takes log messages of the code above, with the levels of env.h. May be NULL. */
+    /* Receives the log messages of the env's users, with the levels of env.h. May be NULL. */
     void (*log)(void *ctx, int level, const char *text);
     void *ctx;
 };

@@ -8,11 +8,11 @@
 #include "store/merge.h"
 
 #define MERGE_UUID_SHARED 12u
-/* Of two successors that were recorded at once, the one whose text comes first counts: the tombstone. */
+/* If two successors are recorded concurrently, the lower uuid wins. This prefix makes the tombstone win. */
 #define MERGE_TOMBSTONE "\0\0\0\0\0\0\0\0ends"
 #define MERGE_TOMBSTONE_TEXT "0000000000000000656e6473"
-/* The home of a tombstone is the lost region. For a removed one it is this, and in 8 hexadecimal digits the origin that
- * gets the shares of bounded counters. */
+/* A tombstone's `home` names the lost region. If the region was removed instead, `home` is this prefix and 8
+ * hexadecimal digits: the origin that receives the shares of bounded counters. */
 #define MERGE_TOMBSTONE_HEIR "heir-"
 
 static inline bool merge_uuid_is_tombstone(const uint8_t uuid[16])
@@ -20,7 +20,7 @@ static inline bool merge_uuid_is_tombstone(const uint8_t uuid[16])
     return memcmp(uuid, MERGE_TOMBSTONE, MERGE_UUID_SHARED) == 0;
 }
 
-/* The same for 32 hexadecimal digits, or "". */
+/* True if the uuid, given as 32 hexadecimal digits or "", is a tombstone. */
 static inline bool merge_uuid_text_is_tombstone(const char *uuid)
 {
     return strncmp(uuid, MERGE_TOMBSTONE_TEXT, sizeof MERGE_TOMBSTONE_TEXT - 1) == 0;

@@ -15,24 +15,24 @@
 struct mirrored_file {
     const char *name;
     bool is_of_group;    /* it is in a group's folder, not in the data directory itself */
-    bool may_be_removed; /* by an operator, so its absence is no damage */
-    bool may_be_edited;  /* likewise */
+    bool may_be_removed; /* an operator may remove it, so its absence is no damage */
+    bool may_be_edited;  /* an operator may edit it, so it may differ from its mirror */
 };
 
 extern const struct mirrored_file mirrored_files[MIRRORED_FILES];
 
 /* NULL: files of this name have no mirror. */
 const struct mirrored_file *mirror_find(const char *name);
-/* How a mirror begins whose other bytes are these. */
+/* Formats the checksum with which the mirror of these bytes begins. */
 void mirror_format_sum(const char *bytes, size_t len, char sum[MIRROR_SUM_BYTES + 1]);
 
 enum mirror_pair {
     MIRROR_PAIR_ABSENT,     /* there is no mirror */
     MIRROR_PAIR_UNREADABLE, /* errno says why */
-    MIRROR_PAIR_NEWER,      /* the mirror's format */
+    MIRROR_PAIR_NEWER,      /* the mirror has the format of a newer version */
     MIRROR_PAIR_BAD_MIRROR,
-    MIRROR_PAIR_BAD_FILE, /* it is missing, or differs from its intact mirror */
-    MIRROR_PAIR_OK        /* or the file was changed in a way that operators may use */
+    MIRROR_PAIR_BAD_FILE, /* the file is missing, or differs from its intact mirror */
+    MIRROR_PAIR_OK        /* both are equal, or an operator has made a permitted change */
 };
 
 /* Compares a file of a stopped node with its mirror. Changes nothing. */

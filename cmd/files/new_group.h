@@ -17,16 +17,16 @@ struct new_group {
     const struct configuration_settings *settings;
 };
 
-/* Makes a uuid that tells the time. All new groups should have such a one. False: the system gives no random bytes. */
+/* Makes a uuid that contains its creation time, as all new groups should have. False: no random bytes are available. */
 bool new_group_uuid(uint8_t uuid[16]);
-/* When it was made, in ms since 1970. 0: it does not tell. */
+/* Returns the uuid's creation time in ms since 1970, or 0 if it contains none. */
 uint64_t new_group_made_ms(const uint8_t uuid[16]);
 
-/* If the content is a merge group's, gives it the origin of this uuid, and retires its old one. False: content->error
- * says why. new_group_write does this, too. */
+/* If the dataset is a merge group's, sets its origin to that of this uuid, and retires the old origin. False:
+ * dataset->error says why. new_group_write does this, too. */
 bool new_group_take_origin(const uint8_t uuid[16], struct content *content);
 
-/* False: a newer version has written the content, and a group of this one would silently lose some of its rules. */
+/* False: a newer version has written the dataset, and a group of this one would silently lose some of its rules. */
 bool new_group_check(const struct content *content, char error[NEW_GROUP_ERROR_MAX]);
 
 /* Writes the snapshot, and then the file `state`, into the empty folder of `env`. Both are durable when this returns
@@ -35,7 +35,7 @@ bool new_group_check(const struct content *content, char error[NEW_GROUP_ERROR_M
  *
  * No revision is given a second time: clients keep revisions, as places in the change feed for example. So the data get
  * a higher revision than any earlier group with keys of the same history can have given. It depends on made_ms and the
- * data, so that all nodes of a restored cluster come to the same one. content->meta.revision keeps the old one. */
+ * data, so that all nodes of a restored cluster come to the same one. dataset->meta.revision keeps the old one. */
 bool new_group_write(const struct new_group *group, struct content *content, struct env *env,
                      char error[NEW_GROUP_ERROR_MAX]);
 /* Writes only `state`, for which id and uuid are enough. A node without data has the term 0. */

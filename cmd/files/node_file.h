@@ -5,10 +5,10 @@
 
 enum node_file {
     NODE_FILE_NONE,
-    NODE_FILE_STATE,    /* of a group, or the mark */
+    NODE_FILE_STATE,    /* a group's `state`, or the data directory's marker */
     NODE_FILE_SNAPSHOT, /* of a group */
     NODE_FILE_LOG,      /* of a group: segments, checkpoints, and damaged files that it keeps */
-    NODE_FILE_OTHER     /* small files, their mirrors, and folders; not the lock */
+    NODE_FILE_OTHER     /* small files, their mirrors, and folders; not the lock file */
 };
 
 /* A file that is still being written has the kind of the finished one. */

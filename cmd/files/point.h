@@ -8,7 +8,7 @@
 
 #define POINT_ERROR_MAX 1200
 
-/* The end of loaded data: its last log entry, and the digest of the store behind it. */
+/* The end of loaded data: its last log entry, and the digest of the store after that entry. */
 struct point_end {
     uint64_t index, term, digest;
 };
@@ -16,7 +16,7 @@ struct point_end {
 /* When a data directory with a damaged log yields the data before the damage. */
 enum point_salvage {
     POINT_SALVAGE_NEVER,
-    POINT_SALVAGE_KNOWN, /* if its node has found the damage, and so has reported a shorter log */
+    POINT_SALVAGE_KNOWN, /* only if the node has noticed the damage, and so has reported a shorter log */
     POINT_SALVAGE_ALWAYS
 };
 
@@ -29,10 +29,10 @@ struct point {
     bool locked;                 /* the source is a data directory, which this process has locked already */
 };
 
-/* Fills in `content`; call content_fini in any case. False: `error` says why and what to do. `progress` may be NULL. */
+/* Fills in `dataset`; call content_fini in any case. False: `error` says why and what to do. `progress` may be NULL. */
 bool point_load(const char *path, const struct point *point, struct content *content, char error[POINT_ERROR_MAX],
                 void (*progress)(uint64_t done, uint64_t of));
-/* Prints a line that names the lost entries, if the content comes from a damaged log. */
+/* Prints a line that names the lost entries, if the dataset comes from a damaged log. */
 void point_print_loss(FILE *out, const struct content *content);
 void point_format_time(char text[40], uint64_t ms);
 

@@ -1,5 +1,5 @@
-/* What `lockstep restore`, `recover` and `shard recover` tell a node through its data directory. The tools write these
- * files, and the server reads them: docs/internals/FORMATS.md, section Restored directory. Blocking; any thread. */
+/* The files in a data directory by which `lockstep restore`, `recover` and `shard recover` pass state to the server:
+ * docs/internals/FORMATS.md, section Restored directory. Blocking; any thread. */
 #ifndef LOCKSTEP_FILES_RESTORED_DIR_H
 #define LOCKSTEP_FILES_RESTORED_DIR_H
 

@@ -1,5 +1,5 @@
-/* What is left of a damaged log in the folder of a stopped node, before the node has begun to repair it or afterwards.
- * Changes nothing. */
+/* Reads what is left of a stopped node's damaged log, whether or not the node has begun to repair it. Changes
+ * nothing. */
 #ifndef LOCKSTEP_FILES_SALVAGE_H
 #define LOCKSTEP_FILES_SALVAGE_H
 

@@ -1,4 +1,4 @@
-/* What editors, word processors and web pages put into the text that people save. Any thread. */
+/* Handles the stray characters that editors and web pages put into saved text, such as byte order marks. Any thread. */
 #ifndef LOCKSTEP_FILES_SAVED_TEXT_H
 #define LOCKSTEP_FILES_SAVED_TEXT_H
 
@@ -13,7 +13,7 @@ static inline size_t saved_text_mark_bytes(const char *text, size_t len)
     return len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
 }
 
-/* `text` is the start of a file whose first character is ASCII. Also true of UTF-32. */
+/* True if `text`, the start of a file whose first character is ASCII, is UTF-16 or UTF-32. */
 static inline bool saved_text_is_utf16(const char *text, size_t len)
 {
     return len >= 2 &&

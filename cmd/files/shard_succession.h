@@ -1,4 +1,4 @@
-/* Prepares the store with which a lost shard begins again (docs/internals/SHARDS.md, section Recovery). Pure. */
+/* Prepares the store from which a lost shard is recovered (docs/internals/SHARDS.md, section Recovery). Pure. */
 #ifndef LOCKSTEP_FILES_SHARD_SUCCESSION_H
 #define LOCKSTEP_FILES_SHARD_SUCCESSION_H
 
@@ -11,8 +11,8 @@ struct shard_succession {
     uint64_t now_ms;  /* since 1970; only with a list */
 };
 
-/* `store` is as for store_recovery_begin. The first shard gets a list with its new row, which outranks all that its
- * lost nodes can write. A further shard waits for such a list. False: a text is malformed, or the store has no room. */
+/* `store` is as for store_recovery_begin. The first shard gets a shard list with its new row, which outranks any list
+ * that its lost nodes can write. Any other shard waits for such a list. False: a text is malformed, or no memory. */
 bool shard_succession_begin(struct store *store, const struct shard_succession *succession);
 
 /* Line `i` of the text of a list: 0 is its head, and the rows follow. Empty if there is none. */

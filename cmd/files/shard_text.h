@@ -17,11 +17,11 @@
 
 #define SHARD_LIST_SETTING "shard-list"
 #define SHARD_HEAD_BYTES (64u + TOGETHER_TEXT_BYTES)
-/* The setting with the row of a shard's number. */
+/* The name of the setting that holds a shard's row, by shard number. */
 #define SHARD_ROW_SETTING_FORMAT "shard-%u"
-/* Its value: uuid, name, the version that admitted the shard, and whether it is draining ... */
+/* A shard's row begins with its uuid, its name, the version that admitted it, and whether it is draining. */
 #define SHARD_ROW_FORMAT "%s %s %" PRIu64 " %d"
-/* ... and for each member: id, host, port, peer port and redirect port. A comma and its region may follow. */
+/* Each member follows in the row: id, host, port, peer port and redirect port, optionally a comma and its region. */
 #define SHARD_MEMBER_FORMAT " %" PRIu64 ",%.127s,%u,%u,%u"
 
 static inline bool shard_name_is_valid(const char *name)
@@ -42,7 +42,7 @@ static inline size_t shard_head_format(char text[SHARD_HEAD_BYTES], uint64_t ver
     return len + together_format(together, text + len);
 }
 
-/* The prefixes of such a value. False: they are malformed. */
+/* Parses the prefixes from a value of SHARD_LIST_SETTING. False: they are malformed. */
 static inline bool shard_head_together(struct iovec head, struct together *together)
 {
     char *text = head.iov_base;

@@ -4,11 +4,11 @@
 
 #include <stdint.h>
 
-/* Of a clock that only goes forward: for durations and deadlines. */
+/* A monotonic clock, for durations and deadlines. */
 uint64_t now_ms(void);
-/* Since 1970. */
+/* Wall-clock time since 1970. */
 uint64_t wall_ms(void);
-/* Returns early if a signal arrives. */
+/* Sleeps. Returns early if a signal arrives. */
 void pause_ms(unsigned ms);
 
 #endif

@@ -14,7 +14,7 @@ enum exit_code {
 #define EXIT_CHANGE_TEXT                                                                                               \
     "  1  refused, or not done in time; the message says why\n"                                                        \
     "  2  wrong command line\n"
-/* The same of other commands. */
+/* The exit codes of all other commands, in help texts. */
 #define EXIT_TEXT                                                                                                      \
     "  1  failed; the message says why\n"                                                                              \
     "  2  wrong command line\n"

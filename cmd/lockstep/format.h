@@ -23,7 +23,7 @@ void hex_format(char *text, const uint8_t *bytes, size_t n);
 json_t *json_bytes(const void *data, size_t len, bool *binary);
 /* Prints an indented JSON object to standard output, and frees it. */
 void json_print(json_t *object);
-/* The same on one line. */
+/* Like json_print, on one line. */
 void json_print_line(json_t *object);
 /* Prints whole words, in lines of at most 80 columns. */
 void text_print(const char *text);

@@ -37,7 +37,7 @@ struct option_rule {
     bool *flag;       /* takes no value; set to true */
     char **text;      /* the value as it stands in argv */
     uint32_t *u32;    /* from `min` to `max` */
-    uint64_t *u64;    /* the same */
+    uint64_t *u64;    /* from `min` to `max` */
     uint64_t min, max;
     double *real; /* from `low` to `high` */
     double low, high;

@@ -6,15 +6,15 @@
 
 /* Shows "12 of 340 MiB" on standard error, if that is a terminal: once a second, and not in the first second. */
 void progress_show(uint64_t bytes, uint64_t of_bytes);
-/* The same with a bar, the rate of `things` ("keys") and the remaining time: "[####    ] 52 %  520000 keys, 85000/s, 5
- * s left". `begun_ms` (now_ms) is when `done` was `begun`, both of `of`. */
+/* Like progress_show, with a bar, the rate of `things` ("keys") and the remaining time: "[####    ]  52 %  520000 keys,
+ * 85000/s, 5 s left". At `begun_ms` (now_ms), `done` was `begun`; both count up to `of`. */
 struct progress {
     uint64_t done, of, begun, begun_ms;
-    uint64_t n; /* things since then */
+    uint64_t n; /* things done since begun_ms */
     const char *things;
 };
 void progress_bar(const struct progress *progress);
-/* Removes that line. To be called before anything else is printed. */
+/* Removes the progress line. Call it before anything else is printed. */
 void progress_clear(void);
 
 /* Prints "lockstep COMMAND: waiting: REASON" on standard error, also into a log: when the reason has changed, and not

@@ -10,10 +10,10 @@
 
 enum change_kind {
     CHANGE_DELETE, /* towards PostgreSQL, a `value` says that the key has "expired" or was "evicted": its row stays */
-    CHANGE_STRING, /* the key gets `value` */
+    CHANGE_STRING, /* set the key to `value` */
     CHANGE_HASH,   /* the key gets exactly these fields */
     CHANGE_PATCH,  /* the hash gets these fields, loses those without a value, and keeps the others */
-    CHANGE_CLEAR,  /* all keys go that begin with `key`, in the slots of `value` if any. Alone in its batch */
+    CHANGE_CLEAR,  /* delete all keys that begin with `key`, in the slots of `value` if any. Alone in its batch */
     CHANGE_EVENT   /* an entry of the feed or of a journal: `value` is its id, and `key` orders it */
 };
 
@@ -47,7 +47,7 @@ struct batch {
     struct batch_block *blocks;
 };
 
-/* These two copy, and end the process when memory is exhausted. */
+/* batch_add and the next function copy their argument, and end the process when memory is exhausted. */
 void batch_add(struct batch *batch, const struct change *change);
 void batch_set_position(struct batch *batch, const char *position);
 /* Forgets the changes from number `n` on. Their memory is kept until batch_clear. */

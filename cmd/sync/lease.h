@@ -8,7 +8,7 @@
 struct lease_ops {
     /* Waits for the lease, for less than a second, and sets `sync->token`; 0: another copy has it. */
     enum sync_status (*take)(void *lease, struct sync *sync);
-    /* Has it expired since it was taken? */
+    /* True if the lease has expired since it was taken. */
     bool (*is_lost)(void *lease);
     /* Allowed if it is not held. If Lockstep does not answer, the next `take` tries again. */
     void (*release)(void *lease);
@@ -18,7 +18,7 @@ extern const struct lease_ops lockstep_lease;
 
 /* Borrows the settings and the keys of `sync`. NULL: memory is exhausted. */
 struct lease *lease_new(const struct sync *sync);
-/* It must have been released. */
+/* The lease must have been released. */
 void lease_free(struct lease *lease);
 
 #endif

@@ -15,7 +15,7 @@ struct loop_parts {
     struct metrics_server *metrics; /* may be NULL */
 };
 
-/* Could the connector resume at the stored position? Changes nothing, and sets `sync->stored` (free()). */
+/* Checks that the connector could resume at the stored position. Changes nothing, and sets `sync->stored` (free()). */
 enum sync_status loop_check_position(struct sync *sync, const struct sink_ops *sink);
 /* Runs until a signal, the end of --once, or a failure that needs an operator. False: `sync->error` says what to do. */
 bool loop_run(struct sync *sync, const struct loop_parts *parts);

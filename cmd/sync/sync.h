@@ -13,14 +13,14 @@
 
 enum sync_status {
     SYNC_OK,
-    SYNC_AGAIN, /* it may pass, such as a lost connection or being fenced: begin again */
+    SYNC_AGAIN, /* a transient failure, such as a lost connection or being fenced: begin again */
     SYNC_STOP   /* an operator must act: the message says what to do */
 };
 
 /* What every source and sink is given. Borrowed until they are closed. */
 struct sync {
     const struct sync_settings *settings;
-    uint64_t token;                       /* of the lease: higher than that of every earlier copy of this connector */
+    uint64_t token; /* the lease's fencing token: higher than that of every earlier copy of this connector */
     const char *lease_key, *position_key; /* in Lockstep */
     bool must_reset;                      /* --reset has yet to drop the stored position */
     bool is_standby;                      /* a check prints nothing, and passes if this copy could take over */
@@ -28,12 +28,12 @@ struct sync {
     bool is_full; /* set by a sink: the write was refused for lack of memory, and can be repeated */
     /* A source sets these; they are shown as progress and metrics. */
     bool is_copying;
-    bool is_drained; /* with this read, all has been given that the source had when it was opened: --once ends */
+    bool is_drained;          /* this read has delivered all that the source had when it was opened: --once ends */
     uint64_t copied, to_copy; /* rows or keys of the initial copy; to_copy is an estimate, 0: unknown */
     uint64_t backlog;         /* what the source has beyond the position: bytes of WAL, records or entries */
     uint64_t split;           /* transactions that were too large for one batch */
     uint64_t skipped;         /* see sync_skip */
-    uint64_t current_ms; /* Unix time: with this read, all has been given that was committed before it; 0: unknown */
+    uint64_t current_ms;      /* Unix time: this read has delivered all that was committed before it; 0: unknown */
     /* The source of a journal sets these for the sink. */
     bool is_wide;    /* amounts have 128 bits */
     bool is_archive; /* the ledger trims what the destination has */
@@ -53,7 +53,7 @@ void sync_warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void sync_skip(struct sync *sync, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* What a check has found, for standard output. */
 void sync_print(const struct sync *sync, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Has a signal asked the program to end? Long calls ask, and return SYNC_AGAIN. */
+/* True if a signal has asked the program to end. Long calls check this, and return SYNC_AGAIN. */
 bool sync_is_stopping(void);
 /* Safe in a signal handler. */
 void sync_stop(void);
@@ -77,7 +77,7 @@ struct sink_ops {
     /* When it returns, no earlier copy can write any more. Gives `*sink`, and the stored `*position` (free(); NULL:
      * none), on success only. May lower `*bytes_max` to what one of its transactions can take. */
     enum sync_status (*open)(struct sync *sync, void **sink, char **position, size_t *bytes_max);
-    /* The changes and the position, which is not NULL: all or nothing. */
+    /* Writes the changes and the position, which is not NULL, atomically. */
     enum sync_status (*write)(void *sink, const struct batch *batch);
     void (*close)(void *sink);
     /* Gives the stored position as `open` does, but fences nobody, so it may be outdated. */

@@ -1,6 +1,6 @@
-/* The typed meaning of a node's reply. In the released protocols, only the words of a reply give its exact reason, so
- * older nodes and command lines fix these words. answer.c is the one adapter that knows them: all other code of the
- * server and of the cluster's commands decides by the kinds below. Not for scripts, which can reply any error. Pure. */
+/* Classifies a node's reply. In the released protocols, only the text of a reply gives its exact reason, so older nodes
+ * and command lines fix these texts. answer.c is the one adapter that knows them: all other code of the server and of
+ * the cluster's commands decides by the kinds below. Not for scripts, which can reply any error. Pure. */
 #ifndef LOCKSTEP_TOPOLOGY_ANSWER_H
 #define LOCKSTEP_TOPOLOGY_ANSWER_H
 
@@ -12,10 +12,10 @@
 #define ANSWER_TEXT_BYTES 300u
 
 enum answer_kind {
-    /* Executed, or perhaps */
+    /* The command was executed, or may have been */
     ANSWER_OK,
     ANSWER_RESTARTS,
-    ANSWER_UNOPENED, /* the prefix was given, but a group has not opened it yet */
+    ANSWER_UNOPENED, /* the prefix was assigned, but a group has not opened it yet */
     ANSWER_CONVERTING,
     ANSWER_UNKNOWN, /* also if there was no reply, or one that this version does not know */
     /* Nothing has changed */
@@ -23,10 +23,10 @@ enum answer_kind {
     ANSWER_NOT_YET,     /* `text` may say what the node waits for */
     ANSWER_OTHER_SLOTS, /* two merge groups serve different slots */
     ANSWER_ELSEWHERE,   /* ask `address` */
-    /* The same, after a failed attempt */
+    /* Nothing has changed, and an attempt has failed */
     ANSWER_RETRY,
     ANSWER_NO_LEADER,
-    ANSWER_UNCONFIRMED, /* no other shard has confirmed the node's since it started */
+    ANSWER_UNCONFIRMED, /* no other shard has confirmed the node's shard since it started */
     ANSWER_SLOT_MOVES,
     ANSWER_STALE_USER,
     ANSWER_THAWED, /* the freeze of a prefix has ended too early */
@@ -41,10 +41,10 @@ enum answer_kind {
     ANSWER_HAS_KEYS,
     ANSWER_LACKS_GROUP,
     ANSWER_LACKS_MERGE_GROUP,
-    ANSWER_MEMBER_LAGS, /* or is not connected */
+    ANSWER_MEMBER_LAGS, /* a member lags, or is not connected */
     ANSWER_HAS_DATA,
     ANSWER_SHARD_REMOVED,
-    ANSWER_SHARD_HOLDS_SLOTS, /* but is not part of its cluster */
+    ANSWER_SHARD_HOLDS_SLOTS, /* a shard has slots, but is not part of its cluster */
     ANSWER_CLOCKS_APART,
     ANSWER_MOVED,
     ANSWER_SEVERAL_SLOTS,

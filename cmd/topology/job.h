@@ -11,7 +11,7 @@
 #define JOB_ADVICE_BYTES 200u
 #define JOB_STALLED_S 10u
 #define JOB_PREFIX_BYTES 130u                    /* a longer prefix is cut, and is still too long for the nodes */
-#define JOB_NAME_BYTES (NODE_GROUP_NAME_MAX + 1) /* the same */
+#define JOB_NAME_BYTES (NODE_GROUP_NAME_MAX + 1) /* a longer name is truncated, and is still too long */
 #define JOB_RECORD_BYTES 3968u
 
 enum job_kind {
@@ -30,16 +30,16 @@ enum job_state { JOB_RUNNING, JOB_DONE, JOB_FAILED, JOB_CANCELLED, JOB_STATES };
 enum job_reason {
     JOB_NO_REASON,
     JOB_AWAITS_STEP, /* the effect of an action */
-    JOB_AWAITS_NODE, /* that does not answer */
+    JOB_AWAITS_NODE, /* a node that does not answer */
     JOB_AWAITS_LEADER,
     JOB_AWAITS_CATCH_UP,
     JOB_AWAITS_RESTART,
     JOB_AWAITS_QUORUM, /* a restart would take a group's majority */
     JOB_AWAITS_JOB,
-    JOB_AWAITS_KEYS,     /* their conversion, which ends by itself if it stalls */
+    JOB_AWAITS_KEYS,     /* the conversion of keys, which ends by itself if it stalls */
     JOB_AWAITS_OPERATOR, /* the text says what to do first */
     JOB_REFUSED,         /* a node has refused an action, or the request can't be met */
-    JOB_NO_MEMORY,       /* the same, for this reason */
+    JOB_NO_MEMORY,       /* refused for lack of memory */
     JOB_REASONS
 };
 extern const char *const job_kinds[JOB_KINDS], *const job_states[JOB_STATES], *const job_reasons[JOB_REASONS];
@@ -55,26 +55,26 @@ struct job_request {
 /* A group that a job replaces or ends. */
 struct lost_group {
     char name[NODE_GROUP_NAME_MAX];
-    char uuid[NODE_GROUP_UUID_BYTES];      /* of the lost group ... */
-    char successor[NODE_GROUP_UUID_BYTES]; /* ... and of the new one */
+    char uuid[NODE_GROUP_UUID_BYTES];      /* of the lost group */
+    char successor[NODE_GROUP_UUID_BYTES]; /* uuid of the group that replaces it */
     char home[NODE_GROUP_NAME_MAX];
     bool is_given_up; /* `uuid` is an earlier successor, whose source was lost, too */
     bool ends;        /* a merge group that gets no successor */
-    bool has_ended;   /* a node has said so */
+    bool has_ended;   /* a node has reported that the group has ended */
     bool is_outdated; /* it ended earlier, and a new group of its name exists */
-    bool is_alive;    /* it is replaced for the sake of its origin */
+    bool is_alive;    /* the group still runs, and is replaced only to change its origin */
 };
 
 /* The choices of one phase in one shard. */
 struct job_visit {
-    struct node_set up;     /* answered when it began, and are awaited before each restart */
+    struct node_set up;     /* nodes that answered at the start of the phase; each restart waits for them */
     struct node_set silent; /* recovery: the nodes whose loss the operator has confirmed */
     struct lost_group lost[NODE_GROUPS_MAX];
     unsigned n_lost;
     uint64_t next_id;      /* region add: the least id for a new node */
     uint64_t copy;         /* repair: the number of the new copy; 0: not chosen */
-    uint64_t term;         /* ... the term of the leader that has met it */
-    uint64_t refused_term; /* ... and that in which the last action was refused */
+    uint64_t term;         /* repair: the term of the leader that has met the new copy */
+    uint64_t refused_term; /* repair: the term in which the last action was refused */
     bool had_vote;
     char repaired[NODE_GROUP_UUID_BYTES]; /* the group's uuid */
     struct job_attempts {
@@ -89,8 +89,8 @@ struct job {
     struct job_request request;
     char token[NODE_GROUP_UUID_BYTES];    /* a new uuid for each submission, from which those of new groups follow */
     uint64_t timeout_ms;                  /* for each reply of a node */
-    struct node_set without;              /* named by the operator as lost for good ... */
-    char without_shard[NODE_SHARD_BYTES]; /* ... in this shard; "": the only one of the job */
+    struct node_set without;              /* nodes that the operator has declared lost for good */
+    char without_shard[NODE_SHARD_BYTES]; /* the shard of `without`; "": the job has only one */
     enum job_state state;
     uint64_t phase, shard;
     bool is_committed; /* it may have changed something, and only goes forward */
@@ -105,11 +105,11 @@ struct job {
     bool has_region, has_merge_groups, lacks_merge_group;
 };
 
-/* The only change of `state`. */
+/* Ends the job. No other function changes `state`. */
 void job_end(struct job *job, enum job_state state);
-/* Does it work in one shard, which also runs it? The first shard runs the others, in all shards. */
+/* True if the job works in one shard, which also runs it. The first shard runs the jobs that span all shards. */
 bool job_is_in_one_shard(const struct job *job);
-/* Must the job wait with its first change until `other` has ended? */
+/* True if the job must delay its first change until `other` has ended. */
 bool job_yields_to(const struct job *job, const struct job *other);
 bool job_has_request(const struct job *job, const struct job_request *request);
 /* The operator has repeated the command of a running job. False: it contradicts the job, which is unchanged. */

@@ -18,7 +18,7 @@
 
 struct plan_input {
     const struct cluster_view *view; /* of the job's shard; borrowed for the round */
-    uint64_t next_shard;             /* its number; 0: there is no further one */
+    uint64_t next_shard;             /* the next shard's number; 0: there is none */
     /* If not NULL, the job must change nothing now, or restart no node, for this reason. Borrowed. */
     const char *blocked, *restart_blocked;
     /* Nothing stores the job, so a later command could not declare a node lost. Those that are down at first count as
@@ -26,7 +26,7 @@ struct plan_input {
     bool is_unrecorded;
 };
 
-/* A LOCKSTEP command, without that word. */
+/* A LOCKSTEP command, without the leading "LOCKSTEP". */
 struct plan_action {
     const struct cluster_node *node;
     char words[PLAN_WORDS_MAX][ANSWER_TEXT_BYTES];

@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 struct cleanup_options {
-    char *history; /* to forget; NULL: it prunes */
+    char *history; /* the history to forget; NULL: prune instead */
     uint32_t keep; /* 0: as the repository says */
     bool is_dry, verifies, json;
 };

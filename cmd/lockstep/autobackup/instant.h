@@ -5,14 +5,15 @@
 #include "cmd/lockstep/autobackup/survey.h"
 
 struct instant {
-    bool has_digests;                  /* asks for them; cleared if a leader has another formula */
+    bool has_digests;                  /* asks for digests; cleared if a leader computes them differently */
     uint64_t time_ms;                  /* of this host, just after the instant */
-    uint64_t indexes[SURVEY_LOGS_MAX]; /* of the survey's logs; they are committed */
+    uint64_t indexes[SURVEY_LOGS_MAX]; /* committed log indexes, in the order of the cluster's logs */
     uint64_t digests[SURVEY_LOGS_MAX]; /* of the datasets after these entries */
     uint64_t paused_ms;                /* how long writes have waited, also after a failure */
 };
 
-/* The survey is a whole one. False: survey->error says why, and it needs to be taken again. */
+/* `cluster_logs` must list all logs of the cluster. False: cluster_logs->error says why, and the caller must poll
+ * again. */
 bool instant_take(struct instant *instant, struct survey *survey);
 
 #endif

@@ -1,5 +1,5 @@
-/* Tells the nodes of a cluster its newest restore point, so that they notice a service that has died. They also
- * remember where the repository is, which an empty place can't say of itself. Blocks. */
+/* Reports the newest restore point to the nodes of a cluster, so that they notice if the backup service dies. The nodes
+ * also remember the repository's location, which reveals a repository that has been emptied. Blocks. */
 #ifndef LOCKSTEP_LOCKSTEP_AUTOBACKUP_NOTICE_H
 #define LOCKSTEP_LOCKSTEP_AUTOBACKUP_NOTICE_H
 
@@ -14,12 +14,13 @@ struct notice {
     uint64_t rehearsal_deadline_ms; /* of the next one, since 1970; 0: none is expected; 1: the last one has failed */
 };
 
-/* True: a node has taken it, or the nodes are of a release that takes none. */
+/* True if a node has accepted the notice, or if the nodes are too old to accept any. */
 bool notice_send(const struct seeds *seeds, unsigned timeout_ms, const struct notice *notice,
                  char error[CONNECTION_ERROR_MAX]);
 
 enum notice_memory { NOTICE_NONE, NOTICE_KNOWN, NOTICE_UNANSWERED /* `error` says why */ };
-/* Has the cluster had a repository at this place? Nodes of a release that takes no notices know of none. */
+/* Asks the cluster whether it has had a repository at this location. Nodes that are too old for notices know of
+ * none. */
 enum notice_memory notice_recall(const struct seeds *seeds, unsigned timeout_ms, const char *place,
                                  char error[CONNECTION_ERROR_MAX]);
 

@@ -1,6 +1,6 @@
-/* The state of `lockstep autobackup` (docs/internals/BACKUPS.md). One loop surveys the cluster, keeps a tail running
- * for each log, takes restore points, and runs one backup or audit at a time, and rehearses restores. All that must
- * survive is in the repository. */
+/* The state of `lockstep autobackup` (docs/internals/BACKUPS.md). One loop polls the cluster, keeps a tail running for
+ * each log, takes restore points, runs one backup or audit at a time, and rehearses restores. All that must survive is
+ * in the repository. */
 #ifndef LOCKSTEP_LOCKSTEP_AUTOBACKUP_SERVICE_H
 #define LOCKSTEP_LOCKSTEP_AUTOBACKUP_SERVICE_H
 
@@ -37,13 +37,13 @@ enum service_problem {
 /* Audits and prunes the repository in a worker. */
 struct keeper {
     struct worker worker;
-    uint64_t due_ms, begun_ms; /* now_ms */
+    uint64_t due_ms, begun_ms; /* on the clock of now_ms */
     bool has_audited, prunes;
     bool is_auditing;
-    struct note *notes; /* since the audit began */
+    struct note *notes; /* changes to the repository since the audit began */
     size_t n_notes;
-    char loss[STORAGE_ERROR_MAX]; /* the last one that was found */
-    /* The worker sets it, and deletes nothing until the service has published the report and cleared it. */
+    char loss[STORAGE_ERROR_MAX]; /* the last lost file that an audit found */
+    /* The worker sets this, and deletes nothing until the service has published the report and cleared this field. */
     _Atomic size_t report_bytes;
     char report[KEEPER_REPORT_MAX];
 };
@@ -51,12 +51,12 @@ struct keeper {
 struct rehearsals {
     struct rehearsal current;
     uint64_t stored_ms;               /* equals current.point_ms once that point is stored */
-    uint64_t good_ms;                 /* the point of the last good one, since 1970; 0: there is none */
-    uint64_t deadline_ms;             /* after this time, the next good one is overdue; 0: none is expected */
+    uint64_t good_ms;                 /* restore point of the last good rehearsal, since 1970; 0: none */
+    uint64_t deadline_ms;             /* after this time, the next good rehearsal is overdue; 0: never */
     uint64_t not_before_ms, until_ms; /* of the next start, and of the running one (now_ms) */
-    uint64_t interrupted;             /* in a row, by the death of the service */
-    bool has_doubted;                 /* the files, since the last good one */
-    bool has_warned;                  /* of a leader that gives no digests */
+    uint64_t interrupted;             /* consecutive rehearsals that the service's death cut short */
+    bool has_doubted;                 /* the files were marked for re-reading since the last good rehearsal */
+    bool has_warned;                  /* about a leader that reports no digests */
 };
 
 /* In memory that is shared with the workers. */
@@ -70,20 +70,20 @@ struct service {
     struct catalog catalog;
     struct survey survey;
     bool is_confirmed; /* the cluster has been found to be the repository's, so the service may set its retention */
-    bool is_whole;     /* the survey is, and nothing has contradicted it since */
+    bool is_whole;     /* the last poll found all logs, and nothing has contradicted it since */
     struct stream streams[SERVICE_STREAMS_MAX];
     unsigned n_streams;
-    bool backs_up;     /* on schedule; with `once` that ends with the first backup */
+    bool backs_up;     /* backups run on schedule; with `once`, only until the first one */
     bool awaits_point; /* a backup displaces older ones when there is a restore point after it */
     struct worker notifier;
-    unsigned failed_instants; /* in a row */
+    unsigned failed_instants; /* consecutive failures of instant_take */
     json_t *batch;            /* gets the next restore point; NULL: none */
     json_t *waiting;          /* closed batches whose entries are not stored yet, the oldest first */
     /* Since 1970; 0: there is none */
     uint64_t backup_ms;
-    uint64_t taken_point_ms, newest_point_ms; /* the second one is stored */
+    uint64_t taken_point_ms, newest_point_ms; /* the newest point that was taken, and the newest stored one */
     uint64_t notified_point_ms;
-    /* When these are due (now_ms) */
+    /* When each periodic task is due, on the clock of now_ms */
     uint64_t survey_at_ms, point_at_ms, upload_at_ms, write_at_ms, status_at_ms, notice_at_ms;
     char problems[SERVICE_PROBLEMS][STORAGE_ERROR_MAX];
     json_t *reported; /* the problems in the last status */
@@ -91,7 +91,7 @@ struct service {
     struct rehearsals rehearsals;
 };
 
-/* Until SIGINT or SIGTERM, or with `once` until the work is done. Returns the exit code. */
+/* Runs until SIGINT or SIGTERM, or with `once` until the work is done. Returns the exit code. */
 int service_run(const struct service_options *options);
 
 /* --- startup.c --- */
@@ -103,14 +103,14 @@ bool startup_run(struct service *service);
 
 /* NULL: there is none. */
 struct stream *streams_find(struct service *service, const char *folder);
-/* Takes a survey, and makes the streams follow it. */
+/* Polls the cluster for its logs and leaders, and updates the streams to match. */
 void streams_survey(struct service *service);
 /* Reaps the tails, and with `restarts` starts those that are missing. Returns how many run. */
 unsigned streams_tend(struct service *service, bool restarts);
 struct stream_task streams_task(const struct service *service, struct stream *stream);
 /* Takes the notes of the stream's workers. */
 void streams_receive(struct service *service, struct stream *stream);
-/* Is it current, and does a base backup lead to the end of its archived log? */
+/* True if the stream is current, and a base backup leads to the end of its archived log. */
 bool streams_can_restore(const struct service *service, const struct stream *stream);
 
 /* --- keeper.c --- */
@@ -131,7 +131,7 @@ bool schedule_is_due(const struct service *service);
 
 /* Continues from the last service's status, which may be NULL. */
 void rehearsal_schedule_resume(struct service *service, const json_t *status);
-/* Is the next restore point to be rehearsed? */
+/* True if the next restore point is to be rehearsed. */
 bool rehearsal_schedule_wants_point(struct service *service);
 /* True: a rehearsal is planned or running. */
 bool rehearsal_schedule_tend(struct service *service);
@@ -152,7 +152,7 @@ void report_event(const struct service *service, const char *event, const char *
     __attribute__((format(printf, 3, 4)));
 /* Logs new problems, and updates the status in the repository. True: there are no problems. */
 bool report_update(struct service *service, bool runs_on);
-/* Tells the cluster its newest restore point, from time to time. With `is_last` at once, and waits for that. */
+/* Periodically reports the newest restore point to the cluster. With `is_last`, does so at once and waits. */
 void report_notify(struct service *service, bool is_last);
 
 #endif

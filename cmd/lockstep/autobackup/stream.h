@@ -1,5 +1,5 @@
-/* One log on its way into the repository, and the two tasks that work on it. It lies in memory that the service shares
- * with its workers. */
+/* The state of one Raft log that is being copied into the repository. Two tasks work on it: the tail copies entries,
+ * the backup takes base backups. The struct lies in memory that the service shares with its workers. */
 #ifndef LOCKSTEP_LOCKSTEP_AUTOBACKUP_STREAM_H
 #define LOCKSTEP_LOCKSTEP_AUTOBACKUP_STREAM_H
 
@@ -18,7 +18,7 @@ enum stream_state {
 };
 
 struct stream {
-    /* The service's */
+    /* Written by the service */
     enum stream_state state;
     struct log_name name;
     struct address leader;
@@ -26,17 +26,17 @@ struct stream {
     bool is_confirmed;           /* a tail has found that the leader continues the repository's log */
     bool has_loss;               /* a file was lost, and no base backup was taken since */
     uint64_t base_ms;            /* when the newest base backup began, since 1970 */
-    uint64_t begun_ms;           /* the same for the one that is being taken */
+    uint64_t begun_ms;           /* when the running base backup began */
     _Atomic uint64_t stored;     /* the tail continues after this entry; 0: not known yet */
     _Atomic bool stops;          /* the tail is to store up to `point_goal`, and end */
     _Atomic uint64_t point_goal; /* restore points wait for this entry */
-    /* The tail's */
-    _Atomic bool is_flowing; /* the running one has stored a file, or had nothing to store */
-    /* The backup's */
-    _Atomic uint64_t base_goal; /* its check waits for this entry */
+    /* Written by the tail */
+    _Atomic bool is_flowing; /* the running tail has stored a file, or had nothing to store */
+    /* Written by the backup task */
+    _Atomic uint64_t base_goal; /* the base backup's check waits for this entry */
 };
 
-/* May it get base backups and restore points? */
+/* True if the stream may get base backups and restore points. */
 static inline bool stream_is_current(const struct stream *stream)
 {
     return stream->is_confirmed && stream->stored != 0;
@@ -45,20 +45,20 @@ static inline bool stream_is_current(const struct stream *stream)
 /* The context of both tasks. */
 struct stream_task {
     struct stream *stream;
-    struct log_name name; /* this and the leader may change in the stream meanwhile */
+    struct log_name name; /* a copy: the stream's name and leader may change meanwhile */
     struct address leader;
     unsigned timeout_ms;
     uint64_t upload_ms;
     bool adopts; /* --adopt */
     /* From the catalog */
     uint64_t history, since_ms; /* 0: unknown */
-    uint64_t base;              /* from which the end of the archived log can be reached; 0: there is none */
+    uint64_t base;              /* the base backup that leads to the end of the archived log; 0: none */
 };
 
 /* Copies committed entries from the leader until it is told to stop. tail.c */
 bool stream_tail(struct storage *repository, void *task);
-/* Takes a base backup from a follower, loads it, and stores it. Then checks that the one before and the archived log
- * lead to the same data. base.c */
+/* Takes a base backup from a follower, loads it, and stores it. Then checks that the previous base backup plus the
+ * archived log yield the same data. base.c */
 bool stream_back_up(struct storage *repository, void *task);
 
 #endif

@@ -13,8 +13,8 @@ struct surveyed_log {
     struct address leader;
     uint64_t term;
     struct group_history history;  /* as the leader names it */
-    unsigned n_groups;             /* of that node */
-    bool gives_digests;            /* that node knows MARK DIGEST */
+    unsigned n_groups;             /* how many groups the leader's node has */
+    bool gives_digests;            /* the leader supports MARK DIGEST */
     struct connection *connection; /* to the leader, for instant.h; NULL: not open */
 };
 
@@ -27,11 +27,11 @@ struct survey {
     unsigned n;
     uint64_t shards;    /* a bit for each shard's number; 0: the cluster is not sharded */
     bool has_all_slots; /* all leaders have named their slots, and each has one owner */
-    struct seeds seen;  /* leaders of the last whole survey, for when the seeds are gone */
+    struct seeds seen;  /* leaders of the last complete poll, for when the seeds are gone */
     char error[STORAGE_ERROR_MAX];
 };
 
-/* False: logs are missing, and `error` names them. */
+/* Polls the cluster for its logs and their leaders. False: logs are missing, and `error` names them. */
 bool survey_take(struct survey *survey);
 void survey_disconnect(struct survey *survey);
 /* Reads the reply to LOCKSTEP STATUS as that of the log's group. False: `error` says why not; the node may have another

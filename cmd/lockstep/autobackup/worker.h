@@ -9,7 +9,7 @@
 
 #define WORKER_NOTES_MAX 16u
 
-/* What has changed in the repository. */
+/* A worker's message to the service about a change in the repository. */
 struct note {
     enum note_kind {
         NOTE_NAME,    /* the cluster continues the log, which has this name */
@@ -28,26 +28,26 @@ struct note {
 struct worker {
     /* public */
     pid_t pid;                     /* 0: it does not run */
-    unsigned failures;             /* in a row */
+    unsigned failures;             /* consecutive failures */
     char error[STORAGE_ERROR_MAX]; /* of the last failure */
     bool captures; /* set by the owner, for a task that executes a program: its output is kept, not logged */
     /* private */
-    int output, messages; /* files in memory, while such a one runs */
+    int output, messages; /* in-memory files, while a task with `captures` runs */
     uint64_t retry_ms;
     char last_words[STORAGE_ERROR_MAX];
     struct note notes[WORKER_NOTES_MAX];
     _Atomic unsigned n_sent, n_received;
 };
 
-/* It does not run, and the wait after a failure is over. */
+/* True if the worker is not running, and its back-off after a failure is over. */
 bool worker_may_start(const struct worker *worker);
-/* `task` gets a repository of its own, and leaves its error there. */
+/* Forks a child that runs `task` with its own handle of the repository, in which the task leaves its error. */
 void worker_start(struct worker *worker, const struct storage *repository,
                   bool (*task)(struct storage *repository, void *ctx), void *ctx);
-/* True: it has ended just now. The wait after a failure doubles up to `retry_ms_max`. */
+/* True if the worker has just ended. The back-off after a failure doubles up to `retry_ms_max`. */
 bool worker_reap(struct worker *worker, const struct storage *repository, unsigned retry_ms_max);
-/* The same for a worker that captures. `check` gets the standard output and error of a program that has succeeded, and
- * may make that a failure. The error of one that has failed is its last message. */
+/* For reaping a worker with `captures`. If the program has succeeded, this gets its standard output and error, and may
+ * turn the result into a failure. If the program has failed, its last message is the error. */
 typedef bool worker_check(void *ctx, const char *output, const char *messages, char error[STORAGE_ERROR_MAX]);
 bool worker_reap_checked(struct worker *worker, const struct storage *repository, unsigned retry_ms_max,
                          worker_check *check, void *ctx);
@@ -55,9 +55,9 @@ void worker_kill(struct worker *worker, const struct storage *repository);
 /* Counts a failure of a worker that does not run. */
 void worker_fail(struct worker *worker, const char *why, unsigned retry_ms_max);
 
-/* In the worker. Waits while the service has not received the earlier notes. */
+/* Called in the worker. Blocks until the service has received the earlier notes. */
 void worker_send(struct worker *worker, const struct note *note);
-/* In the service, also after the worker has ended. False: there is none. */
+/* Called in the service, also after the worker has ended. False: no note is pending. */
 bool worker_receive(struct worker *worker, struct note *note);
 
 #endif

@@ -41,21 +41,21 @@ struct bench_counters {
     _Atomic uint64_t errors;     /* error replies and requests lost with a connection, in the measured phase */
 };
 
-struct bench; /* see below */
+struct bench; /* defined below */
 
 struct bench_worker {
     struct bench *bench;
     unsigned index;
     pthread_t thread;
     struct bench_counters counters;
-    /* Results, the main thread's after join. */
+    /* Results, which the main thread reads after joining the worker. */
     struct histogram histograms[WORKLOAD_OPS_MAX];
     uint64_t misses;     /* null replies */
     uint64_t unsent;     /* open loop: due by the end, never sent */
     uint64_t unanswered; /* sent, no reply by the end */
     uint64_t disconnects;
     uint64_t retries;                      /* with spares: requests that a server refused, sent again to another one */
-    uint64_t last_ns;                      /* of the last successful reply in the measured phase */
+    uint64_t last_ns;                      /* time of the last successful reply in the measured phase */
     uint64_t longest_gap_ns;               /* between two successful replies of this worker */
     char error_text[BENCH_ERROR_TEXT_MAX]; /* text of the first error */
     char failure[BENCH_ERROR_TEXT_MAX];    /* why the worker had to stop; empty: it did not */

@@ -62,9 +62,9 @@ bool workload_init(struct workload *workload, const struct workload_options *opt
 void workload_fini(struct workload *workload);
 uint32_t workload_key_bytes_needed(uint64_t keys);
 
-/* Adds an operation. In the template spaces separate words; {key} and {value} stand for a key and a value, {counter}
- * for a key of its own kind, and {id} for a text of its own in each request, as long as the seed
- * is another one. Text may precede these in a word. False: *why says what is wrong. */
+/* Adds an operation. Spaces separate the template's arguments; {key} and {value} stand for a key and a value, {counter}
+ * for a counter's key, and {id} for a text that is unique to each request and seed. Text may precede these in an
+ * argument. False: *why says what is wrong. */
 bool workload_add(struct workload *workload, const char *name, const char *template, uint32_t weight, const char **why);
 /* Adds the operations of a mix such as "set:1,get:9". workload_names lists the names. */
 bool workload_add_mix(struct workload *workload, const char *mix, const char **why);

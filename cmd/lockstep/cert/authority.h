@@ -8,14 +8,14 @@
 #define AUTHORITY_ERROR_MAX 512u
 #define AUTHORITY_HOSTS_MAX 16u
 #define AUTHORITY_NAME_MAX 64u
-#define AUTHORITY_DAYS 3650 /* that its own certificate is valid */
+#define AUTHORITY_DAYS 3650 /* validity of the CA's own certificate */
 
 struct certificate_request {
     const char *name;         /* of the files, and the first name of the certificate: letters, digits, '-', '.', '_' */
     const char *const *hosts; /* further names: host names, and IP addresses */
     unsigned n_hosts;
     bool is_client; /* the certificate has no names that count, so it does not serve for a node */
-    int days;       /* that it is valid; a negative number makes one that has expired */
+    int days;       /* validity; a negative number makes an expired certificate */
 };
 
 /* Make the directory, if it is not there, and an authority in it. False: `error` says why. */

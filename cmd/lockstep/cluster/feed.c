@@ -1,5 +1,5 @@
 /* `lockstep feed`: prints the changes of keys, and goes on after whatever fails. It reads them with XREAD, from any
- * node of each shard. A file keeps the places up to which they were printed, or were handled by another program. */
+ * node of each shard. A file keeps the positions up to which they were printed, or were handled by another program. */
 #include <errno.h>
 #include <getopt.h>
 #include <signal.h>

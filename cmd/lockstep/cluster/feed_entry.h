@@ -23,7 +23,7 @@ struct feed_entry {
 int64_t feed_entries_begin(struct reply_cursor *cursor, const char *data, size_t len);
 /* False: it is malformed. */
 bool feed_entry_read(struct reply_cursor *cursor, struct feed_entry *entry);
-/* One line. `shard` is its name; "": the cluster has only one. */
+/* Prints the entry on one line. `shard` is the name of its shard; "": the cluster has only one. */
 void feed_entry_print(FILE *out, const struct feed_entry *entry, const char *shard, bool as_json);
 
 /* The keys that the flush of one shard has removed. */

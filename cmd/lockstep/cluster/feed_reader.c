@@ -18,7 +18,7 @@
 #define POLL_MS 5u
 #define STUCK_MS 30000u
 #define MEASURE_MS 500u
-#define HISTORY_POLL_MS 10000u /* a place without a history id gets one with the next connection */
+#define HISTORY_POLL_MS 10000u /* a position without a history id gets one with the next connection */
 
 static void note_error(struct feed_reader *f, const char *format, ...) __attribute__((format(printf, 2, 3)));
 static void note_error(struct feed_reader *f, const char *format, ...)
@@ -198,7 +198,7 @@ static bool have_same_slots(const json_t *one, const json_t *other)
     return same && shard_list_covers_slots(one);
 }
 
-/* No slots may change hands meanwhile: the places must have both the `give` and the `open` of a move, or neither. */
+/* No slots may change hands meanwhile: the positions must have both the `give` and the `open` of a move, or neither. */
 static enum feed_outcome begin_in_shards(struct feed_reader *f)
 {
     struct feed_places places;
@@ -233,8 +233,9 @@ static enum feed_outcome begin_in_shards(struct feed_reader *f)
 
 /* --- Following ---------------------------------------------------------------------------------------------------- */
 
-/* A prefix may have changed its group, so any group of the node can vouch for the place. After a restore or a recovery,
- * the node itself knows whether changes were lost. A further shard without slots may be a new one with this number. */
+/* A prefix may have changed its group, so any group of the node can vouch for the position. After a restore or a
+ * recovery, the node itself knows whether changes were lost. A further shard without slots may be a new one with this
+ * number. */
 static enum feed_outcome check_history(struct feed_reader *f, unsigned number)
 {
     struct feed_source *source = &f->at[number].source;
@@ -334,7 +335,7 @@ static enum feed_outcome connect_only(struct feed_reader *f, struct cluster_view
     return outcome == FEED_SOME ? check_history(f, 0) : outcome;
 }
 
-/* FEED_SOME: it is connected, or the places were just found. */
+/* FEED_SOME: it is connected, or the positions were just found. */
 static enum feed_outcome connect_next(struct feed_reader *f, unsigned number)
 {
     struct cluster_view view;
@@ -443,7 +444,7 @@ enum feed_outcome feed_reader_begin(struct feed_reader *f)
     return note_outcome(f, 0, outcome);
 }
 
-/* FEED_NONE: it is asked. FEED_SOME: the places were just found. */
+/* FEED_NONE: it is asked. FEED_SOME: the positions were just found. */
 static enum feed_outcome ask(struct feed_reader *f, unsigned number)
 {
     struct feed_shard *at = &f->at[number];

@@ -1,5 +1,5 @@
 /* Follows the change feed of all shards, also new ones, so that the changes of each key stay in order. Owns the
- * connections, and knows nothing of what becomes of the changes and the places. One thread. */
+ * connections, and knows nothing of what becomes of the changes and the positions. One thread. */
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_FEED_READER_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_FEED_READER_H
 
@@ -11,11 +11,11 @@
 struct feed_shard {
     struct feed_source source;
     uint64_t connected_ms;
-    bool is_adopting;             /* a stored place has got a history id, and no node has accepted its position yet */
-    uint64_t retry_ms;            /* it is not asked before */
+    bool is_adopting;             /* a stored position has got a history id, and no node has accepted it yet */
+    uint64_t retry_ms;            /* the shard is not asked before this time */
     uint64_t asked, held, at_end; /* each is true while it equals the reader's `round` */
-    uint64_t end, end_ms;         /* its revision at a Unix time */
-    uint64_t current_ms;          /* the last such time whose revision was reached */
+    uint64_t end, end_ms;         /* the shard's revision, and the Unix time at which it was read */
+    uint64_t current_ms;          /* the latest end_ms whose revision the reader has reached */
 };
 
 enum feed_failure {
@@ -23,11 +23,11 @@ enum feed_failure {
     FEED_FAILURE_DOWN,   /* for a long time no node has answered that may have the next change */
     FEED_FAILURE_OFF,    /* the nodes keep no changes */
     FEED_FAILURE_GAP,    /* changes are gone for good */
-    FEED_FAILURE_FOREIGN /* the places are of another history */
+    FEED_FAILURE_FOREIGN /* the stored positions belong to another history */
 };
 
-/* Starts as zeros, but for the public fields. Texts are borrowed. Stored places are set before feed_reader_init, after
- * which it must not move. */
+/* Starts as zeros, but for the public fields. Texts are borrowed. Set stored positions before feed_reader_init; after
+ * that call the struct must not move. */
 struct feed_reader {
     /* public */
     struct seeds seeds;
@@ -37,13 +37,13 @@ struct feed_reader {
     bool once;         /* it reads from the leaders, and does not wait for changes */
     bool is_connector; /* it prints nothing, and measures its lag */
     struct feed_places places;
-    bool has_begun;                     /* the places were stored, or are from a node */
-    const char *remedy;                 /* for places of another history, as in continuity.h */
-    void (*warns)(const char *message); /* that stored places have no history id. Is called at most once */
+    bool has_begun;                     /* the positions were loaded, or came from a node */
+    const char *remedy;                 /* advice if the positions belong to another history (continuity.h) */
+    void (*warns)(const char *message); /* called at most once, if stored positions have no history id */
     /* public, read only */
     unsigned shard;              /* of the last reply */
     struct reply_cursor entries; /* before the next entry of that reply */
-    int64_t n_entries;           /* that are left */
+    int64_t n_entries;           /* entries left in that reply */
     struct feed_shard at[STORE_SHARDS_MAX];
     json_t *shards; /* the last reply to LOCKSTEP SHARD STATUS; NULL: there is one shard */
     enum feed_failure failure;
@@ -51,24 +51,24 @@ struct feed_reader {
     /* private */
     char group[NODE_GROUP_NAME_MAX]; /* with regions: it owns the prefix, and `shards` is narrowed to it */
     bool may_warn;
-    uint64_t round;    /* goes up when a move is passed: then each shard may have something to say again */
+    uint64_t round;    /* incremented after each move, since any shard may then have changes again */
     uint64_t stuck_ms; /* since when a move has waited while no shard had changes; 0: that is not so */
 };
 
 void feed_reader_init(struct feed_reader *reader);
 void feed_reader_fini(struct feed_reader *reader);
 
-/* Optional: one attempt to ask the first shard's leader for its end. With FEED_SOME, no place is FEED_NOW any more, and
- * the first shard's source names the cluster. The other outcomes are as below. */
+/* Optional: one attempt to ask the first shard's leader for the end of its feed. With FEED_SOME, no position is
+ * FEED_NOW any more, and the first shard's source names the cluster. Other outcomes are as for feed_reader_poll. */
 enum feed_outcome feed_reader_begin(struct feed_reader *reader);
-/* Waits at most about `wait_ms` for a reply, when no entries are left. FEED_SOME: there are entries, or only new
- * places to store. FEED_LOST, FEED_GONE: `error` says why a node was left; call again. FEED_FAILED: `failure` and
+/* If no entries are left, waits at most about `wait_ms` for a reply. FEED_SOME: there are entries, or only new
+ * positions to store. FEED_LOST, FEED_GONE: `error` says why a node was left; call again. FEED_FAILED: `failure` and
  * `error` say why. */
 enum feed_outcome feed_reader_poll(struct feed_reader *reader, unsigned wait_ms);
-/* Advances the places past the next entry, which ends at `after`. A move that has to wait ends the reply instead. */
+/* Advances the positions past the next entry, which ends at `after`. A move that has to wait ends the reply instead. */
 void feed_reader_pass(struct feed_reader *reader, const struct feed_entry *entry, const struct reply_cursor *after);
 
-/* Has each shard said that it has no further changes? */
+/* True if every shard has reported that it has no further changes. */
 bool feed_reader_is_at_end(const struct feed_reader *reader);
 /* With `is_connector`: all changes before this Unix time were passed (0: unknown), and so many revisions are known to
  * follow. */

@@ -9,11 +9,11 @@
 #define SHARD_WORDS_MAX 66u
 
 struct shard_asker {
-    struct seeds seeds;  /* the one that has answered last is moved to the front */
+    struct seeds seeds;  /* the seed that answered last is moved to the front */
     uint32_t wait_s;     /* how long to retry; 0: each seed is asked once */
     uint32_t timeout_ms; /* to connect, and for a reply; 0: long enough for a node that waits for the first shard */
     bool takes_unknown;  /* accept the status of a node that knows no shards, and can't confirm that there are none */
-    /* After a failure, as the reply of leader_ask. */
+    /* Set after a failure, in the format of leader_ask's `reply`. */
     char error[2 * LEADER_REPLY_MAX];
 };
 
@@ -21,17 +21,17 @@ struct shard_asker {
  * strings, or true for OK. NULL: see `error`. */
 json_t *shard_ask(struct shard_asker *asker, const char *const *words, unsigned n);
 json_t *shard_ask_status(struct shard_asker *asker);
-/* For a caller that acts on the status. If its state is "unknown", the nodes of the first shard are asked, too. It
- * stays so if none of them has a confirmed one. */
+/* Gets the shard status for a caller that acts on it. If its state is "unknown", the nodes of the first shard are
+ * asked, too. The state stays "unknown" if none of them has a confirmed status. */
 json_t *shard_ask_current(struct shard_asker *asker);
 
 /* Members of a reply; "" and 0 if they are missing. */
 const char *shard_text(const json_t *object, const char *name);
 uint64_t shard_number(const json_t *object, const char *name);
 bool shard_is(const json_t *object, const char *name, const char *text);
-/* In a reply to STATUS; borrowed. NULL: there is no such shard. */
+/* Finds a shard in a reply to LOCKSTEP SHARD STATUS; borrowed. NULL: there is no such shard. */
 json_t *shard_find(const json_t *status, const char *name);
-/* Add the nodes of a shard of such a reply, as far as there is room. */
+/* Adds the nodes of a shard from shard_find to `seeds`, as many as fit. */
 void shard_add_seeds(const json_t *shard, struct seeds *seeds);
 
 #endif

@@ -7,8 +7,8 @@
 
 /* Print why the last request has failed. Returns EXIT_FAILED. */
 int shard_fail(const struct shard_asker *asker);
-/* Send the words of shard_ask, and wait for the outcome unless `detaches`. Gives up when the work has been paused for
- * asker->wait_s. Returns the exit code. If the goal is reached and `done` is not NULL, gives the last status there
+/* Sends `words` as shard_ask does, and waits for the outcome unless `detaches`. Gives up when the work has been paused
+ * for asker->wait_s. Returns the exit code. If the goal is reached and `done` is not NULL, gives the last status there
  * (json_decref). */
 int shard_pursue(struct shard_asker *asker, const char *const *words, unsigned n, bool detaches, json_t **done);
 

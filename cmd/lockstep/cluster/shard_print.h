@@ -6,11 +6,11 @@
 
 #define SHARD_PROGRESS_MAX 160u
 
-/* Of a reply to STATUS: the table of shards, what is wrong, and what the balancer does. */
+/* Prints a reply to STATUS: the table of shards, what is wrong, and what the balancer does. */
 void shard_print_status(const json_t *status);
-/* Of the same: "1024 of 8192 slots moved, 1.2 GiB to go, about 3m10s left"; "" without a plan. */
+/* Formats a STATUS reply as "1024 of 8192 slots moved, 1.2 GiB to go, about 3m10s left"; "" without a plan. */
 void shard_format_progress(const json_t *status, char text[SHARD_PROGRESS_MAX]);
-/* Of a reply to a dry run. */
+/* Prints the reply to a dry run. */
 void shard_print_plan(const json_t *plan);
 
 #endif

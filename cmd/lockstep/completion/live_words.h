@@ -1,4 +1,4 @@
-/* The words for completion that only the running cluster knows. */
+/* The names for shell completion that only the running cluster knows. */
 #ifndef LOCKSTEP_LOCKSTEP_COMPLETION_LIVE_WORDS_H
 #define LOCKSTEP_LOCKSTEP_COMPLETION_LIVE_WORDS_H
 

@@ -1,4 +1,4 @@
-/* Does a running group continue the data that a tool has stored of it? Backups, archives, repositories and the
+/* Checks that a running group continues the data that a tool has stored of it. Backups, archives, repositories and the
  * positions of consumers all decide that here, by history ids (consensus/members/history.h), and get their messages
  * here. Knows nothing of how they store an id. Blocks. One thread. */
 #ifndef LOCKSTEP_LOCKSTEP_CONTINUITY_CONTINUITY_H
@@ -16,8 +16,8 @@
 struct continuity {
     /* Set by the caller; texts are borrowed */
     const char *what;   /* "the archive" */
-    const char *remedy; /* if the group does not continue it: a sentence without its full stop */
-    uint64_t id;        /* of the stored data. 0: it was stored below HISTORY_FEATURE_LEVEL */
+    const char *remedy; /* advice if the group does not continue the data: a sentence without its full stop */
+    uint64_t id;        /* history id of the stored data. 0: it was stored below HISTORY_FEATURE_LEVEL */
     struct log_end end; /* only for continuity_ask, and only without an id */
     bool adopts;        /* the operator has confirmed what `end` can't prove */
     /* Results */
@@ -28,12 +28,12 @@ struct continuity {
 enum continuity_verdict {
     CONTINUITY_SAME,
     CONTINUITY_ADOPTED, /* the data has no id, and may be continued: show the message, and store live.id */
-    CONTINUITY_UNKNOWN, /* change nothing. Another node, or a later attempt, may tell */
+    CONTINUITY_UNKNOWN, /* change nothing; another node or a later attempt may decide it */
     CONTINUITY_FORKED,  /* the group was restored or recovered from this data, after entry live.index */
     CONTINUITY_FOREIGN
 };
 
-/* For a consumer's position. It deletes nothing, and has no entry to compare, so one without an id is adopted. */
+/* Checks a consumer's position. A consumer deletes nothing and has no entry to compare, so no id means adopted. */
 enum continuity_verdict continuity_compare(struct continuity *stored, const struct group_history *live);
 /* For a copy of a log: asks one node. Without an id, the copy is adopted only if the node's log has its last entry, or
  * if the node has dropped that entry and `adopts` is set. */

@@ -1,4 +1,4 @@
-/* Inside continuity/: both set the message. */
+/* Inside continuity/: helpers that set `message` of struct continuity. */
 #ifndef LOCKSTEP_LOCKSTEP_CONTINUITY_INTERNAL_H
 #define LOCKSTEP_LOCKSTEP_CONTINUITY_INTERNAL_H
 

@@ -10,8 +10,8 @@
 struct log_end {
     uint8_t uuid[16]; /* of the group */
     uint64_t index, term;
-    uint64_t digest;  /* of the entry. 0: the copy ends with a snapshot ... */
-    uint64_t time_ms; /* ... of this cluster time */
+    uint64_t digest;  /* of the entry. 0: the copy ends with a snapshot */
+    uint64_t time_ms; /* cluster time of that snapshot */
 };
 
 uint64_t log_entry_digest(const struct wal_entry *entry);

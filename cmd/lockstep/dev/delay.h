@@ -1,6 +1,6 @@
-/* Passes TCP connections on to other ports of this machine, and delays their bytes, as a long line does: the rate is
- * not limited. A route can be cut. `lockstep dev` puts it between nodes of different regions. Knows nothing of nodes.
- * Runs in a process of its own, or in a test's. */
+/* A TCP proxy to other ports of this machine that adds latency, but does not limit the rate. A route can be
+ * partitioned. `lockstep dev` puts the proxy between nodes of different regions. Knows nothing of nodes. Runs in a
+ * process of its own, or in a test's. */
 #ifndef LOCKSTEP_LOCKSTEP_DEV_DELAY_H
 #define LOCKSTEP_LOCKSTEP_DEV_DELAY_H
 

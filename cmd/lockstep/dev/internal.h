@@ -12,11 +12,11 @@
 #define DEV_NODES_MAX 48u
 #define DEV_SHARDS_MAX 16u
 #define DEV_REGIONS_MAX 5u
-#define DEV_PEER_PORT_OFFSET 10000u /* above the port for clients */
+#define DEV_PEER_PORT_OFFSET 10000u /* the peer port is this far above the client port */
 #define DEV_CONSOLE_PORT_OFFSET 1000u
 #define DEV_SENTINEL_PORT_OFFSET 2000u
 #define DEV_REDIRECT_PORT_OFFSET 2000u /* lockstepd's default; with shards there is no Sentinel port there */
-#define DEV_DELAY_PORT_OFFSET 5000u    /* there nodes of other regions reach the peer port */
+#define DEV_DELAY_PORT_OFFSET 5000u    /* of the proxy port at which other regions reach the peer port */
 #define DEV_PATH_BYTES_MAX 4096
 #define DEV_LINE_BYTES_MAX 4096
 
@@ -43,7 +43,7 @@ struct dev {
     uint32_t n_regions;                 /* 0: the cluster has no regions */
     uint32_t n_shards;                  /* from 1 */
     bool is_divided;                    /* the shards were admitted, and given their slots */
-    char obstacle[256];                 /* the last error on the way there */
+    char obstacle[256];                 /* the last error while setting up the shards */
     uint32_t rtt_ms;                    /* between regions */
     uint32_t n_nodes;                   /* in all */
     uint32_t port, election_timeout_ms; /* 0: not given */
@@ -56,7 +56,7 @@ struct dev {
     int n_flags;
     struct dev_node nodes[DEV_NODES_MAX];
     pid_t delay_pid;                      /* the process that delays what regions send each other; 0: none */
-    atomic_bool (*cuts)[DEV_REGIONS_MAX]; /* for each pair of regions; shared with that process */
+    atomic_bool (*cuts)[DEV_REGIONS_MAX]; /* is each pair of regions partitioned? Shared with the delay process */
     int signal_fd;
     bool has_input; /* standard input has not ended */
     bool stopping;
@@ -67,7 +67,7 @@ static inline unsigned dev_shard_nodes(const struct dev *dev)
     return dev->nodes_wanted * (dev->n_regions > 0 ? dev->n_regions : 1);
 }
 
-/* Are there links that cross regions? They take time, and can be cut. */
+/* True if there are links between regions, which have latency and can be partitioned. */
 static inline bool dev_has_delay(const struct dev *dev)
 {
     return dev->n_regions > 1;

@@ -6,7 +6,7 @@
 #include "cmd/lockstep/files/backup_set.h"
 #include "cmd/lockstep/files/fetch.h"
 
-/* Is each group known to continue its file in the set, if there is one? `fetch` gives the timeout, and the group
+/* True if each group is known to continue its file in the set, if it has one. `fetch` gives the timeout, and the group
  * of a set of shards. `adopts` is --adopt. False: the reason was printed. */
 bool backup_replace_is_safe(const struct backup_set *set, const struct fetch *fetch, const struct seeds *seeds,
                             bool adopts);

@@ -18,14 +18,14 @@
 /* What the list says of the file of a shard. */
 struct backup_shard {
     uint64_t index, term;
-    struct slot_set slots; /* whose keys count; each slot is in one file */
+    struct slot_set slots; /* the slots whose keys are taken from this file; each slot is in one file */
     bool commits;          /* it holds a prepared batch that was committed: for store_prepared_resolve */
 };
 
 struct backup_set {
     const char *name;                                   /* of the directory or prefix; borrowed */
     char groups[STORE_SHARDS_MAX][NODE_GROUP_NAME_MAX]; /* the first group or shard first */
-    unsigned n;                                         /* of groups: at most NODE_GROUPS_MAX */
+    unsigned n; /* number of members; at most NODE_GROUPS_MAX if they are groups */
     bool is_sharded;
     bool has_sets; /* its members are groups, and each is a set of all shards */
     bool is_newer; /* after backup_set_read has failed: a newer version wrote the list */
@@ -34,20 +34,21 @@ struct backup_set {
 
 /* Where the backup of group `i` is. */
 void backup_set_member(const struct backup_set *set, unsigned i, char path[PATH_MAX]);
-/* Is a snapshot the one that the list names as member `i`? False: `error` says why not. */
+/* True if the snapshot is the one that the list names as member `i`. False: `error` says why not. */
 bool backup_set_names(const struct backup_set *set, unsigned i, const struct snapshot_meta *meta,
                       char error[S3_ERROR_MAX]);
-/* Do the shards have each slot exactly once? */
+/* True if each slot belongs to exactly one shard of the set. */
 bool backup_set_covers_slots(const struct backup_set *set);
-/* Is this a set by its looks: the directory of one, or a prefix in object storage that ends with a slash? */
+/* True if the name looks like a set: the directory of one, or a prefix in object storage that ends with a slash. */
 bool backup_set_is_named(const char *name);
-/* Is this the directory of a set, complete or not? False for all objects. */
+/* True if this is the directory of a set, complete or not. Always false in object storage. */
 bool backup_set_is_local(const char *name);
 /* Reads the list of the set `name`. False: `error` says why. */
 bool backup_set_read(struct backup_set *set, const char *name, char error[S3_ERROR_MAX]);
 struct backup_set_visitor {
     void (*file)(void *ctx, const struct backup_set *set, unsigned i, const char *path);
-    void (*fault)(void *ctx, const struct backup_set *set, const char *error); /* its list can't be read */
+    /* Called for a set whose list can't be read */
+    void (*fault)(void *ctx, const struct backup_set *set, const char *error);
     void *ctx;
 };
 /* Reads the set `name`, and names each of its files, with the list that has it as member `i`. A partial backup is a
@@ -56,12 +57,12 @@ void backup_set_visit(const char *name, const struct backup_set_visitor *visitor
 /* Fails if the set is complete already, or can't be made; in object storage, also if an interrupted backup has begun
  * it. Makes the directory, unless an interrupted backup has. */
 bool backup_set_begin(const struct backup_set *set, char error[S3_ERROR_MAX]);
-/* Makes a complete set in a directory an interrupted one. Leaves objects alone. */
+/* Marks a complete set in a directory as interrupted. Does nothing in object storage. */
 void backup_set_reopen(const char *name);
 /* Writes the list, durably. */
 bool backup_set_end(const struct backup_set *set, char error[S3_ERROR_MAX]);
-/* In place of the list: names the files that were saved, relative to the set, and says what is missing. Borrows both
- * arrays of strings. */
+/* Ends a partial backup. Instead of the list, writes which files were saved, relative to the set, and what is missing.
+ * Borrows both arrays of strings. */
 bool backup_set_end_partial(const struct backup_set *set, json_t *saved, json_t *missing, char error[S3_ERROR_MAX]);
 
 #endif

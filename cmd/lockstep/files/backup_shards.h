@@ -12,10 +12,10 @@ struct shard_cut {
     uint64_t file_bytes;
 };
 
-/* Does the first seed that answers say that the cluster is sharded? */
+/* True if the first seed that answers reports a sharded cluster. */
 bool backup_shards_exist(const struct seeds *seeds, unsigned timeout_ms);
-/* Of fetch->group. Fills in the members of `set`, and `cuts` for each of them. Retries for some time. False:
- * fetch->error says why. */
+/* Takes a consistent snapshot of fetch->group in all shards. Fills in the members of `set`, and `cuts` for each of
+ * them. Retries for some time. False: fetch->error says why. */
 bool backup_shards_cut(struct fetch *fetch, const struct seeds *seeds, struct backup_set *set,
                        struct shard_cut cuts[STORE_SHARDS_MAX]);
 

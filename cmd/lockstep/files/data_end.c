@@ -36,7 +36,7 @@ bool data_ends_take(void *ctx, char *text)
     return ends->n > 0;
 }
 
-/* Builds of one version differ while it is developed. Those that make other content have another feature level. */
+/* Builds of one version differ while it is developed. Those that make other data have another feature level. */
 static void own_version(char text[DATA_ENDS_VERSION_MAX])
 {
     (void)snprintf(text, DATA_ENDS_VERSION_MAX, "%s-level%" PRIu32, LOCKSTEP_VERSION, feature_level_max);

@@ -1,6 +1,6 @@
 /* The option --data of `lockstep restore` and `lockstep recover`. All nodes of a new cluster must begin with the same
  * content. So the first command prints where its data end, and the commands for the other nodes check that. They also
- * check the version of Lockstep and its feature level: another one may make other content of the same data. It may
+ * check the version of Lockstep and its feature level: another one may make other dataset of the same data. It may
  * share the keys among the groups in another way, or choose other revisions. */
 #ifndef LOCKSTEP_LOCKSTEP_FILES_DATA_END_H
 #define LOCKSTEP_LOCKSTEP_FILES_DATA_END_H
@@ -16,17 +16,17 @@
 struct data_ends {
     struct point_end at[NEW_CLUSTER_GROUPS_MAX]; /* the first group first */
     unsigned n;                                  /* 0: the option was not given */
-    char version[DATA_ENDS_VERSION_MAX];         /* with the level, of the first command; "": it does not tell */
+    char version[DATA_ENDS_VERSION_MAX];         /* version and feature level of the first command; "": unknown */
 };
 
 /* Parses the option's value; `ctx` is the struct data_ends. False: a message was printed. */
 bool data_ends_take(void *ctx, char *text);
-/* Before anything is loaded: was the first node made by this version, or is that unknown since there is no --data?
- * False: `error` says what to do. */
+/* Call before loading. True if this version made the first node, or if there is no --data to compare with. False:
+ * `error` says what to do. */
 bool data_ends_same_version(const struct data_ends *wanted, char error[POINT_ERROR_MAX]);
 struct point_end data_end_of(const struct content *content);
 void data_ends_format(const struct data_ends *ends, char text[DATA_ENDS_TEXT_MAX]);
-/* Do the data that were loaded from `source` end where --data says? False: `error` says what to do. */
+/* True if the data loaded from `source` end where --data says. False: `error` says what to do. */
 bool data_ends_check(const struct data_ends *wanted, const struct data_ends *loaded, const char *source, bool recover,
                      char error[POINT_ERROR_MAX]);
 

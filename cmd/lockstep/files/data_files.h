@@ -1,4 +1,4 @@
-/* Finds the files that encryption covers in a place: a backup, a repository, an archive of a log or a ledger, or any
+/* Finds the files that encryption covers in a location: a backup, a repository, an archive of a log or a ledger, or any
  * directory or prefix that has such things. Leaves out control files, unfinished files, plain files in data
  * directories, and what Lockstep has not written. */
 #ifndef LOCKSTEP_LOCKSTEP_FILES_DATA_FILES_H

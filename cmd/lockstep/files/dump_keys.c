@@ -28,7 +28,7 @@ static void sink_clear(struct sink *s)
     s->n = 0;
 }
 
-/* A new string of `len` bytes, which may come in pieces. */
+/* A new string of `len` bytes, which may come in chunks. */
 static void sink_bulk_begin(struct store_reply *r, size_t len)
 {
     struct sink *s = (struct sink *)r;

@@ -1,6 +1,6 @@
-/* Asks the node for one window of the file after the other, cuts pieces out of it, and gives them to the receiver that
- * nodes use among themselves (consensus/snapshot/file/snapshot.h). The receiver checks each piece, continues a partial
- * file, and reads the whole file back. A stream can be neither continued nor read back, and gets the checked pieces
+/* Asks the node for one window of the file after the other, cuts chunks out of it, and gives them to the receiver that
+ * nodes use among themselves (consensus/snapshot/file/snapshot.h). The receiver checks each chunk, continues a partial
+ * file, and reads the whole file back. A stream can be neither continued nor read back, and gets the checked chunks
  * directly. */
 #include "cmd/lockstep/files/fetch.h"
 
@@ -342,7 +342,7 @@ static bool header_read(struct pull *p)
     return true;
 }
 
-/* Returns the length of the piece at `at` if the window holds all of it, otherwise 0. `*from` is where the piece
+/* Returns the length of the chunk at `at` if the window holds all of it, otherwise 0. `*from` is where the chunk
  * begins. */
 static size_t piece_in_window(const struct pull *p, const struct snapshot_position *at, uint64_t *from)
 {
@@ -401,7 +401,7 @@ static bool fail_damaged(struct pull *p, uint64_t number)
                 p->fetch->address.port, number);
 }
 
-/* Gives the receiver the next piece. */
+/* Gives the receiver the next chunk. */
 static bool piece_give(struct pull *p)
 {
     const struct snapshot_position at = snapshot_receiver_next(p->receiver);

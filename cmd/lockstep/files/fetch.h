@@ -17,9 +17,9 @@ struct fetch {
     unsigned timeout_ms;
     bool quiet;       /* no progress line */
     bool wants_all;   /* the copy is to stand for the whole cluster, not for one shard */
-    bool takes_stale; /* without a leader, fetch_take chooses the node that has applied most ... */
-    bool is_stale;    /* ... and then sets this */
-    bool is_hurried;  /* it does not wait for an election */
+    bool takes_stale; /* without a leader, fetch_take chooses the node that has applied most */
+    bool is_stale;    /* set if fetch_take has chosen a node without a leader */
+    bool is_hurried;  /* don't wait for an election */
     bool resumed;
     uint64_t received; /* bytes received by this process */
     char error[FETCH_ERROR_MAX];
@@ -36,8 +36,8 @@ bool fetch_find(struct fetch *fetch, const struct seeds *seeds, uint64_t index, 
  * file of the same snapshot. Verifies, syncs and renames it at the end. After an error the received part stays, and can
  * be continued. */
 bool fetch_run(struct fetch *fetch, struct env *env);
-/* Writes the snapshot to a stream instead, and verifies each piece before that. `head` becomes what content_read gives
- * for CONTENT_HEADERS; call content_fini in any case. */
+/* Like fetch_run, but writes to a stream, and verifies each chunk first. `head` becomes what content_read gives for
+ * CONTENT_HEADERS; call content_fini in any case. */
 bool fetch_stream(struct fetch *fetch, FILE *out, struct content *head);
 
 #endif

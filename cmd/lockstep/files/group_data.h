@@ -15,7 +15,7 @@ struct group_data {
     struct iovec key;   /* only the shard of this key is wanted; no iov_base: all are */
     /* Read only */
     struct backup_set set; /* the snapshots: one, unless it is sharded */
-    bool is_of_one_shard;  /* the backup is; known after group_data_load */
+    bool is_of_one_shard;  /* the backup covers only one shard; known after group_data_load */
     char error[PATH_MAX + S3_ERROR_MAX];
     /* Private */
     unsigned slot; /* of `key`. Only a loaded store tells whether the key stays together with others */
@@ -23,8 +23,8 @@ struct group_data {
 
 /* Copies the snapshots, or reads the backup's list. False: `error` says why. Call group_data_fini in any case. */
 bool group_data_init(struct group_data *dataset);
-/* Lends `use` a store with the keys of snapshot `i` of set.n; with `key`, those of its shard for 0 only. False: `error`
- * says why, or is empty if `use` has failed. */
+/* Lends `use` a store with the keys of snapshot `i` of set.n. With `key`, only i = 0 gives keys: those of the key's
+ * shard. False: `error` says why, or is empty if `use` has failed. */
 bool group_data_load(struct group_data *dataset, unsigned i, bool (*use)(void *ctx, struct store *store), void *ctx);
 /* Deletes the copies. */
 void group_data_fini(struct group_data *dataset);

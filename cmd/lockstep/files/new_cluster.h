@@ -24,7 +24,7 @@ struct new_cluster {
         unsigned peer_port;
     } nodes[REPLICA_SERVERS_MAX]; /* they are all voters */
     unsigned n_nodes;
-    bool votes_alone;             /* only this node has the data, and as leader it gives the votes */
+    bool votes_alone;             /* only this node has the data; as leader it promotes the others */
     uint32_t election_timeout_ms; /* 0: that of the old cluster */
     struct configuration_settings settings;
 };
@@ -33,7 +33,7 @@ struct new_cluster {
 struct new_cluster_group {
     char name[REGION_NAME_MAX + 1]; /* "": the only group, in a cluster without regions */
     uint8_t uuid[16];
-    struct configuration_settings settings; /* its voters stand at settings.placement.home */
+    struct configuration_settings settings; /* its voters are in the region settings.placement.home */
     struct content content;
 };
 
@@ -46,10 +46,10 @@ void new_cluster_settings(struct new_cluster *cluster, const struct content *con
 /* Writes the data directory, as target_dir_write does. The revision of the data is lifted (new_group_write). */
 bool new_cluster_write(const struct new_cluster *cluster, struct content *content, struct target_dir *to,
                        char error[NEW_CLUSTER_ERROR_MAX]);
-/* The same for a cluster with regions, the first group first. */
+/* Like new_cluster_write, for a cluster with regions. The first group comes first in the array. */
 bool new_cluster_write_groups(const struct new_cluster *cluster, struct new_cluster_group *groups, unsigned n,
                               struct target_dir *to, char error[NEW_CLUSTER_ERROR_MAX]);
-/* The same for a member that gets the data from its leader. `joined` is a member's reply to LOCKSTEP JOIN. */
+/* Like new_cluster_write, for a member that gets the data from its leader. `joined` is a reply to LOCKSTEP JOIN. */
 bool new_cluster_write_joiner(const struct new_cluster *cluster, const char *joined, struct target_dir *to,
                               char error[NEW_CLUSTER_ERROR_MAX]);
 /* Prints what to do next. `again` is the command for the other nodes, without --id and --to. It names the data COPY, if

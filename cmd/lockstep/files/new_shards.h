@@ -8,7 +8,7 @@
 #include "cmd/lockstep/files/new_cluster.h"
 #include "store/slots.h"
 
-/* Of the command for the other nodes. */
+/* Size limit of the command line that is printed for the other nodes. */
 #define NEW_SHARDS_AGAIN_BYTES (320u * 1024)
 
 struct new_shards {
@@ -19,25 +19,25 @@ struct new_shards {
     unsigned n;                     /* 1: the cluster is not sharded */
     unsigned own;
     bool has_regions;
-    bool has_source;          /* new_shards_take has had one with slots ... */
-    struct together together; /* ... and these prefixes */
+    bool has_source;          /* new_shards_take has seen a source with slots */
+    struct together together; /* the prefixes that stay together in that source */
 };
 
 /* Parses "ID[.SHARD]=HOST:PORT...,...", and puts the nodes of the shard `own` (NULL: the first) into `cluster`. Shards
  * are numbered as they appear. False: a message was printed. */
 bool new_shards_parse(struct new_shards *shards, const char *list, const char *own, struct new_cluster *cluster);
-/* Is the store of a cluster that is sharded, or once was? */
+/* True if the store belongs to a cluster that is sharded, or once was. */
 bool new_shards_were_there(const struct store *store);
-/* Adds to `content`, which is all zeros at first, what `source` has for this shard among the keys of `slots`. The first
- * source also gives users, options, functions and the header. Ends `source`. Call content_fini for `content` in any
+/* Adds to `dataset`, which is all zeros at first, what `source` has for this shard among the keys of `slots`. The first
+ * source also gives users, options, functions and the header. Ends `source`. Call content_fini for `dataset` in any
  * case. False: `error` says why. */
 bool new_shards_take(struct new_shards *shards, struct content *content, struct content *source,
                      const struct slot_set *slots, char error[POINT_ERROR_MAX]);
-/* Makes what new_shards_take has gathered the data of this node's shard. `group` is the one at this place among the
- * groups, with its settings, and with its uuid in the first shard, which is replaced. False: `error` says why. */
+/* Turns what new_shards_take has collected into the data of this node's shard. `group` is the one at this index among
+ * the groups, with its settings, and with its uuid in the first shard, which is replaced. False: `error` says why. */
 bool new_shards_settle(const struct new_shards *shards, struct new_cluster_group *group, unsigned place,
                        char error[NEW_CLUSTER_ERROR_MAX]);
-/* As new_cluster_write, for what new_shards_take has gathered. `cluster` has the first shard's uuid. */
+/* As new_cluster_write, for what new_shards_take has collected. `cluster` has the first shard's uuid. */
 bool new_shards_write(const struct new_shards *shards, const struct new_cluster *cluster, struct content *content,
                       struct target_dir *to, char error[NEW_CLUSTER_ERROR_MAX]);
 /* As new_cluster_advice, for several shards. */

@@ -137,7 +137,7 @@ struct restore {
     struct data_ends wanted, loaded; /* --data, and what was read */
     struct new_shards *shards;
     struct new_cluster cluster; /* this node's shard, with the uuid of the first one */
-    bool is_divided;            /* the content was made by new_shards_take */
+    bool is_divided;            /* the dataset was made by new_shards_take */
     bool accept, json;
 };
 

@@ -437,7 +437,7 @@ static bool make(struct work *w)
         }
     }
     for (unsigned i = 0; i < (r->instant != NULL ? r->instant->n_groups : r->n); i++) {
-        w->n = i + 1; /* its content is released in any case */
+        w->n = i + 1; /* its dataset is released in any case */
         if (!(r->instant != NULL ? load_instant(w, i) : load(w, i)) || !is_of_its_kind(w, i)) {
             return false;
         }

@@ -11,23 +11,23 @@
 struct restore_groups {
     char *const *sources; /* GROUP=FILE, the first group first */
     unsigned n;
-    const struct point *point;     /* of archives */
+    const struct point *point;     /* up to where archives are replayed */
     struct restore_point *instant; /* not NULL: all groups come from there, and `sources` is its repository */
     struct new_cluster *cluster;   /* this node's shard, with the uuid of the first one */
     struct new_shards *shards;
-    struct target_dir *to; /* prepared */
+    struct target_dir *to; /* after target_dir_prepare */
     const char *node_list; /* --nodes as it was given */
     bool json;
     const char *old_dir;          /* `lockstep recover`: the data directory of the node that is left; NULL otherwise */
-    bool accept;                  /* ... and writes may be lost */
+    bool accept;                  /* `lockstep recover`: the operator accepts that writes may be lost */
     const struct data_ends *data; /* --data */
 };
 
-/* Is this operand GROUP=FILE, and no file of that name? */
+/* True if the operand has the form GROUP=FILE, and no file has that name. */
 bool restore_groups_wanted(const char *operand);
 /* Returns the exit code. */
 int restore_groups_run(const struct restore_groups *r);
-/* The same for `old_dir`; `sources` is not used. */
+/* Like restore_groups_run, but reads `old_dir`; `sources` is not used. */
 int recover_groups_run(struct restore_groups *r);
 
 #endif

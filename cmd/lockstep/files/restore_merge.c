@@ -21,7 +21,7 @@ struct merge_work {
     const struct new_cluster *cluster;
     struct new_cluster_group *groups; /* of the new cluster; the merge groups come last, from `first` on */
     unsigned n, first, shard;
-    struct new_cluster_group old[NEW_CLUSTER_GROUPS_MAX]; /* a content that was moved to `groups` has no store */
+    struct new_cluster_group old[NEW_CLUSTER_GROUPS_MAX]; /* a dataset that was moved to `groups` has no store */
     unsigned n_old;
     uint32_t origins[NEW_CLUSTER_GROUPS_MAX]; /* of `old`; 0: it never had data */
     unsigned base;                            /* in `old`: the newest backup */

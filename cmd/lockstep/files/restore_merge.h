@@ -10,9 +10,9 @@
 /* A uuid that all nodes derive alike, for the group of this name in the new cluster. */
 void restore_uuid_of(const struct new_cluster *cluster, const char *name, uint8_t uuid[16]);
 
-/* Replaces the merge groups among the `*n` groups, which have their settings, by those of a new shard, and tells
- * the first group's content of them. There is room for NEW_CLUSTER_GROUPS_MAX. Without merge groups nothing changes.
- * False: `error` says why; the caller still releases the contents of `*n` groups. */
+/* Replaces the merge groups among the `*n` groups, which have their settings, by those of a new shard, and records them
+ * in the first group's dataset. The array holds NEW_CLUSTER_GROUPS_MAX. Without merge groups nothing changes. False:
+ * `error` says why; the caller still releases the datasets of `*n` groups. */
 bool restore_merge_groups(const struct new_cluster *cluster, unsigned shard, struct new_cluster_group *groups,
                           unsigned *n, char error[POINT_ERROR_MAX]);
 /* For a recovered shard, whose groups have their new uuids: each merge group takes its origin and retires all old ones,

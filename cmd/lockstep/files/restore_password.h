@@ -7,7 +7,7 @@
 
 /* `first` is the dataset of the new cluster's first group. */
 bool restore_password_is_kept(const struct store *first);
-/* Prints a warning, unless it is kept. */
+/* Prints a warning if the new cluster has no password. */
 void restore_password_warn(const struct store *first);
 
 #endif

@@ -85,7 +85,7 @@ void restore_point_fini(struct restore_point *p)
     storage_fini(&p->repository);
 }
 
-/* False: `content` is ended. */
+/* False: `dataset` is ended. */
 static bool load_log(struct restore_point *p, size_t log, struct content *content)
 {
     struct log_files files;

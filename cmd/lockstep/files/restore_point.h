@@ -10,7 +10,7 @@ struct restore_point {
     /* public, read only */
     struct storage repository; /* has the error */
     uint64_t time_ms;
-    char groups[NODE_GROUPS_MAX][NODE_GROUP_NAME_MAX]; /* the first one first; "" alone without regions */
+    char groups[NODE_GROUPS_MAX][NODE_GROUP_NAME_MAX]; /* the first group comes first; only "" without regions */
     unsigned n_groups;
     /* private */
     json_t *batch;
@@ -23,11 +23,11 @@ struct restore_point {
 /* Chooses the point as points_find does, and pins it. Call restore_point_fini in any case. */
 bool restore_point_init(struct restore_point *point, const char *repository, uint64_t time_ms);
 void restore_point_fini(struct restore_point *point);
-/* Fills `content`, which is all zeros. The index of `end` is the time of the point, so that --data names it. Call
+/* Fills `dataset`, which is all zeros. The index of `end` is the time of the point, so that --data names it. Call
  * content_fini in any case. False: point->repository.error says why. */
 bool restore_point_load(struct restore_point *point, const char *group, struct new_shards *shards,
                         struct content *content, struct point_end *end);
-/* The digest in that `end` covers the group's log in each old shard. This adds the one at `position`, from 0. */
+/* The digest in restore_point_load's `end` covers each old shard's log. Adds that of shard `position`, from 0. */
 uint64_t restore_point_digest(uint64_t so_far, unsigned position, uint64_t digest);
 
 /* Takes the steps of a restore of the newest point, but only opens the files, and of many only a sample. Writes

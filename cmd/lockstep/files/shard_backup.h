@@ -19,11 +19,11 @@ bool shard_backup_load(const char *source, const struct shard_wanted *wanted, st
                        char error[POINT_ERROR_MAX]);
 
 enum shard_backup_cover {
-    BACKUP_MAY_HAVE_GROUP, /* also if it is partial, or can't be read: shard_backup_load finds out */
-    BACKUP_PREDATES_GROUP, /* it has all groups of its time */
-    BACKUP_OF_ONE_GROUP    /* which it does not name */
+    BACKUP_MAY_HAVE_GROUP, /* also if the backup is partial or unreadable: shard_backup_load finds out */
+    BACKUP_PREDATES_GROUP, /* the backup has all groups of its time, and not this one */
+    BACKUP_OF_ONE_GROUP    /* the backup is of a single group, which it does not name */
 };
-/* For another group than the first. */
+/* Finds out whether a backup can contain `group`, which is not the first group. */
 enum shard_backup_cover shard_backup_cover(const char *source, const char *group);
 
 #endif

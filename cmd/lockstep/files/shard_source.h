@@ -8,11 +8,11 @@
 #define SHARD_SOURCE_ONE_INSTANT                                                                                       \
     "a backup of all shards shows one instant. Other moments take a repository of lockstep autobackup"
 
-/* `content` was loaded from the file or archive `name`, and becomes that of this node's shard. Warns if it lacks slots.
+/* `dataset` was loaded from the file or archive `name`, and becomes that of this node's shard. Warns if it lacks slots.
  * False: `error` says why. */
 bool shard_source_divide(struct new_shards *shards, const char *name, struct content *content,
                          char error[POINT_ERROR_MAX]);
-/* Fills `content`, which is all zeros, from a backup of all shards. The data end as those of the first shard, with a
+/* Fills `dataset`, which is all zeros, from a backup of all shards. The data end as those of the first shard, with a
  * digest of all. Call content_fini in any case. False: as above. */
 bool shard_source_load(struct new_shards *shards, const struct backup_set *set, struct content *content,
                        struct point_end *end, char error[POINT_ERROR_MAX]);

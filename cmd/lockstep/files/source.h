@@ -23,7 +23,7 @@ void source_fini(struct source *source);
 /* Replaces the path of the copy in a message with the source's name. `source` may be NULL. */
 void source_reword(const struct source *source, char *text, size_t size);
 
-/* Is this a prefix in object storage, with its last slash, that has files of a log archive? */
+/* True if the name is a prefix in object storage, with its last slash, that has files of a log archive. */
 bool source_is_remote_archive(const char *name);
 /* point_load for a source. */
 bool source_load(const char *name, const struct point *point, struct content *content, char error[POINT_ERROR_MAX]);

@@ -20,10 +20,10 @@ struct target_dir {
 
 /* All functions that return false have written the reason to `error`. */
 
-/* Can the directory be used? Changes nothing. */
+/* True if the directory can be used. Changes nothing. */
 bool target_dir_check(const struct target_dir *target, char error[TARGET_DIR_ERROR_MAX]);
-/* The same, but first undoes what an interrupted command has done there. Call it before the source is read, which may
- * be in the same directory. */
+/* Like target_dir_check, but first undoes what an interrupted command has done there. Call it before the source is
+ * read, which may be in the same directory. */
 bool target_dir_prepare(const struct target_dir *target, char error[TARGET_DIR_ERROR_MAX]);
 /* Creates the directory if it is missing. False also if this user can't write to it. */
 bool target_dir_make(const struct target_dir *target, char error[TARGET_DIR_ERROR_MAX]);

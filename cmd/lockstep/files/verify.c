@@ -180,7 +180,7 @@ static void snapshot_file(struct verify *v, const char *path)
 
 struct walk {
     uint64_t first, last, n, bytes, term;
-    uint64_t replayed; /* entries applied to the content */
+    uint64_t replayed; /* entries applied to the dataset */
 };
 
 /* Unless the result is RESULT_OK, `why` explains it. */
@@ -204,7 +204,7 @@ static enum result entry_judge(const struct wal_entry *entry, char why[200])
     return RESULT_OK;
 }
 
-/* Checks all entries, and applies those that follow `content` (may be NULL). Calls `passed` after each applied entry,
+/* Checks all entries, and applies those that follow `dataset` (may be NULL). Calls `passed` after each applied entry,
  * to compare snapshots. False: something is wrong, and was reported. */
 static bool walk_entries(struct verify *v, struct entries *entries, enum artifact kind, const char *path,
                          struct walk *walk, struct content *content,

@@ -1,4 +1,4 @@
-/* The actions of `lockstep ledger`. Each returns an exit code. With EXIT_FAILED, the caller prints books->error. */
+/* The actions of `lockstep ledger`. Each returns an exit code. With EXIT_FAILED, the caller prints client->error. */
 #ifndef LOCKSTEP_LOCKSTEP_LEDGER_ACTIONS_H
 #define LOCKSTEP_LOCKSTEP_LEDGER_ACTIONS_H
 
@@ -10,14 +10,14 @@
 #include "cmd/lockstep/ledger/listing.h"
 #include "cmd/lockstep/ledger/period.h"
 
-/* Stands for each key in the place of several ledgers' archives. */
+/* In the archive location of several ledgers, this placeholder stands for each ledger's key. */
 #define LEDGER_KEY_MARK "{key}"
-/* Gives `place`: the pattern, with the key for its mark. */
+/* Writes the pattern to `place`, with the key instead of LEDGER_KEY_MARK, and returns `place`. */
 const char *ledger_place(char place[PATH_MAX], const char *pattern, const char *key);
 
 /* Texts that were not given are NULL. */
 struct ledger_options {
-    const char *operand; /* the one after the keys */
+    const char *operand; /* the operand after the keys */
     char *archive, *backup, *consumer, *match, *from, *to, *clearing, *head_text;
     char **keys; /* of an audit or a replay */
     unsigned n_keys;

@@ -4,7 +4,7 @@
 
 #include "cmd/lockstep/ledger/journal.h"
 
-/* The first member of what is in a tree of search.h. Free a tree with tdestroy(tree, free). */
+/* The first member of each item in a tsearch(3) tree. Free a tree with tdestroy(tree, free). */
 struct named {
     struct iovec name;
     uint64_t leg; /* of a hold: how many of its legs follow */
@@ -14,7 +14,7 @@ void *named_find(void *const *tree, struct named key);
 /* Adds `size` bytes of zeros with a copy of the key, unless it is there. */
 void *named_add(void **tree, struct named key, size_t size);
 void named_remove(void **tree, struct named key);
-/* In the order of legs and names. */
+/* Calls `each` for all items, ordered by leg and name. */
 void named_each(const void *tree, void (*each)(void *ctx, void *item), void *ctx);
 
 struct balance {
@@ -22,29 +22,29 @@ struct balance {
     money_t amount;
 };
 
-/* One leg. */
+/* One leg of an open hold. */
 struct hold {
     struct named key;
     money_t amount;
     struct iovec payer, memo;
-    bool is_inferred; /* from its end: the memo is unknown, and the amount may be too low */
+    bool is_inferred; /* inferred from the entry that ends the hold: no memo, and the amount may be too low */
 };
 
 /* Starts as zeros. */
 struct balances {
     void *accounts, *holds;
-    /* Only the first entry of a transfer or hold has its DATA. This is that of the last entry that was followed. */
+    /* The DATA of the transfer or hold that the last applied entry belongs to. Only its first entry carries it. */
     struct lines memo;
-    bool lacks_memo; /* it ends a hold that is not known */
-    bool is_within;  /* more legs follow it */
+    bool lacks_memo; /* the last entry ends a hold that is not known */
+    bool is_within;  /* more legs follow the last entry */
 };
-/* Leaves zeros. */
+/* Frees the balances and zeroes the struct. */
 void balances_fini(struct balances *balances);
 void balances_set(struct balances *balances, struct iovec account, money_t amount);
 /* Copies the hold. */
 void balances_hold(struct balances *balances, const struct hold *hold);
 struct named balances_hold_key(const struct record *entry);
-/* Follows an entry: only with holds and memo, or also with balances. */
+/* Apply a journal entry: this one only to the holds and the memo, the next function also to the balances. */
 void balances_follow_holds(struct balances *balances, const struct record *entry, const struct journal_leg *leg);
 bool balances_follow(struct balances *balances, struct books *books, const struct record *entry);
 

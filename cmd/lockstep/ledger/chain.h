@@ -24,7 +24,7 @@ struct chain_text {
 struct chain_text chain_format(const struct chain *chain);
 /* Appends "id", "chain-start" and "hash", which borrow `text`. */
 void chain_append(struct record *record, const struct chain *chain, struct chain_text *text);
-/* Reads "N:HASH". It has no identity. */
+/* Parses "N:HASH". The result has no chain id. */
 bool chain_parse_head(const char *text, struct chain *head);
 
 bool chain_is_same_ledger(const struct chain *a, const struct chain *b);

@@ -8,7 +8,7 @@
 #include "cmd/lockstep/ledger/actions.h"
 #include "cmd/lockstep/ledger/journal.h"
 
-/* The halves have the cluster times of their shards, which may differ by so much. */
+/* Each half has the cluster time of its own shard. The two times may differ by this much. */
 #define CLEARING_SKEW_MS UINT64_C(60000)
 
 /* The units of one ledger's clearing accounts. A key may contain colons, so only the unit tells where the partner's key
@@ -26,8 +26,8 @@ bool clearing_partner(struct clearing_units *units, struct books *books, struct 
 /* The position of a key in options->keys; options->n_keys if it is not there. */
 unsigned clearing_key_index(const struct ledger_options *options, struct iovec key);
 
-/* Do the clearing accounts between options->keys cancel? `with_partners`: also those with ledgers that are not named,
- * as far as they exist and this user may read them. Gives the audit's JSON report (json_decref), or NULL. */
+/* Checks that the clearing accounts between options->keys cancel out. `with_partners`: also those with ledgers that are
+ * not named, if they exist and this user may read them. Gives the audit's JSON report (json_decref), or NULL. */
 json_t *clearing_compare_sums(struct books *books, const struct ledger_options *options, bool with_partners);
 
 #endif

@@ -12,15 +12,15 @@ struct history {
     /* public, read only */
     struct record entry;                 /* the current one, borrowed until the next call */
     uint64_t n, ms;                      /* its number and time; 0: none was read yet */
-    uint64_t known_ms;                   /* after the first history_next: no entry from this time on was passed over */
-    struct chain chain;                  /* after the entry, unless chain.n is lower */
-    struct chain before;                 /* before it */
-    const struct index_node *checkpoint; /* of the state before it; NULL: there is none */
+    uint64_t known_ms;                   /* after the first history_next: no entry from this time on was skipped */
+    struct chain chain;                  /* the hash chain after the entry, unless chain.n is lower */
+    struct chain before;                 /* the hash chain before the entry */
+    const struct index_node *checkpoint; /* the checkpoint of the state before the entry; NULL: there is none */
     struct journal_info info;            /* when reading began */
     struct segments segments;
-    struct segment segment; /* the last one that was read */
+    struct segment segment; /* the last segment that was read */
     uint64_t journal_n;     /* the last entry that was read from the journal */
-    bool is_sealed;         /* that one is in the index */
+    bool is_sealed;         /* `segment` is in the sealed index */
     /* private */
     struct books *books;
     struct index index;
@@ -38,7 +38,7 @@ struct history {
 enum history_status {
     HISTORY_ENTRY,
     HISTORY_END,
-    HISTORY_FAULT, /* entries are missing or damaged, as books->error says; reading can continue after them */
+    HISTORY_FAULT, /* entries are missing or damaged, as client->error says; reading can continue after them */
     HISTORY_FAILED
 };
 
@@ -47,19 +47,18 @@ enum history_status {
 bool history_init(struct history *history, struct books *books, const char *archive, bool is_strict);
 void history_fini(struct history *history);
 
-/* One of these comes before the first entry. This one begins at or before the time, if the history reaches back so far.
- */
+/* Call one seek function before the first entry. This one starts at or before `ms`, if entries reach back so far. */
 bool history_seek(struct history *history, uint64_t ms);
 /* Begins with the last checkpoint before the time. `*found` is false if there is none: then nothing has changed. */
 bool history_seek_checkpoint(struct history *history, uint64_t ms, bool *found);
 void history_seek_segment(struct history *history, uint64_t number);
 
 enum history_status history_next(struct history *history);
-/* The same, but ends with the entry that was the newest at history_init. */
+/* Like history_next, but ends with the entry that was the newest at history_init. */
 enum history_status history_next_past(struct history *history);
 /* The `late` of the sealed index (archive/index.h). */
 uint64_t history_late_segment(const struct history *history);
-/* Are files left to read, or entries unproven? */
+/* True if files are left to read, or entries are still unproven. */
 bool history_has_more_files(const struct history *history);
 /* Reads on until the entries so far are proven. Call it before anything is reported. */
 bool history_prove(struct history *history);

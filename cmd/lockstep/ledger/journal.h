@@ -20,7 +20,7 @@ struct journal_position {
 void journal_position_set(struct journal_position *position, const struct record *entry);
 /* The time in an entry id; 0 for null. */
 uint64_t journal_id_ms(struct iovec id);
-/* The same bytes for all spellings of a transfer's id: a UUID if it is one. Borrows from `id` or from `text`. */
+/* Normalizes a transfer's id, so that all spellings of a UUID give the same bytes. Borrows from `id` or `text`. */
 struct iovec journal_canonical_id(struct iovec id, char text[TIMED_ID_TEXT_MAX]);
 
 #define JOURNAL_SEAL_MAX 129u
@@ -43,7 +43,7 @@ enum journal_status {
     JOURNAL_OK,
     JOURNAL_TRIMMED,  /* the entry after the position is gone */
     JOURNAL_DIVERGED, /* the journal never had the entry at the position */
-    JOURNAL_FAILED    /* books->error says why */
+    JOURNAL_FAILED    /* client->error says why */
 };
 /* The ledger's chain after entry `n`. It does not exist if the journal does not reach that entry. */
 bool journal_chain_at(struct books *books, uint64_t n, struct chain *chain);
@@ -51,7 +51,7 @@ bool journal_chain_at(struct books *books, uint64_t n, struct chain *chain);
 /* Limits pages to the month of the first entry. Starts as zeros. */
 struct journal_month {
     uint64_t end_ms;
-    bool is_over; /* the next entry is in a later one */
+    bool is_over; /* the next entry is in a later month */
 };
 /* Appends a line for each entry of the next whole transfers, if there are any, and advances the position. `month` may
  * be NULL. */
@@ -67,7 +67,7 @@ enum journal_side { JOURNAL_FROM, JOURNAL_TO, JOURNAL_SIDES };
 
 /* What an entry does. Borrows from its record. */
 struct journal_leg {
-    bool moves, reserves, releases; /* none of them: it changes a setting */
+    bool moves, reserves, releases; /* if none is set, the entry changes a setting */
     money_t amount;
     struct iovec accounts[JOURNAL_SIDES];
     money_t before[JOURNAL_SIDES], after[JOURNAL_SIDES]; /* balances */

@@ -110,7 +110,7 @@ static bool takes_several(const struct action *action)
     return action->run == action_audit || action->run == action_replay;
 }
 
-/* NULL: books->error says what is wrong. */
+/* NULL: client->error says what is wrong. */
 static const struct action *choose_action(struct books *books, int argc, char **argv)
 {
     for (const struct action *action = actions; action < actions + sizeof actions / sizeof actions[0]; action++) {

@@ -1,5 +1,5 @@
-/* The DATA for a statement's rows. Only the first entry of a transfer or hold has it, and that one may be about other
- * accounts, or from before the period. */
+/* Finds the memo (DATA) for each row of a statement. Only the first entry of a transfer or hold has the memo, and that
+ * entry may concern other accounts, or precede the period. */
 #ifndef LOCKSTEP_LOCKSTEP_LEDGER_MEMOS_H
 #define LOCKSTEP_LOCKSTEP_LEDGER_MEMOS_H
 

@@ -22,7 +22,7 @@ struct lines {
 void lines_add(struct lines *lines, const void *data, size_t len);
 /* Borrows the line at *at, without its line feed, and advances. False: there is none. */
 bool lines_next(const struct lines *lines, size_t *at, struct iovec *line);
-/* The same for the line that ends before *at. */
+/* Like lines_next, for the line that ends before *at. */
 bool lines_previous(const struct lines *lines, size_t *at, struct iovec *line);
 /* Returns the result of an allocation, unless it is NULL. */
 void *record_allocated(void *memory);
@@ -49,7 +49,7 @@ int record_compare(struct iovec a, struct iovec b);
 bool record_take_value(struct reply_cursor *reply, struct iovec *value);
 /* Appends the next two elements as a name and its value. */
 bool record_take_field(struct reply_cursor *reply, struct record *record);
-/* A cursor over such an array. */
+/* Returns a cursor over the elements of an array that record_take_value has returned. */
 struct reply_cursor record_inside(struct iovec array);
 /* Adds the names and values that alternate in such an array. False: it has something else, or too many. */
 bool record_append_reply(struct record *record, struct iovec array);
@@ -61,7 +61,7 @@ void record_to_json(struct lines *to, const struct record *record);
 /* Parses a JSON object, and leaves out its nulls. The record borrows from `line` and from `room`, which is overwritten.
  */
 bool record_from_json(struct record *record, struct iovec line, struct lines *room, char error[RECORD_ERROR_MAX]);
-/* The same for the line at *at, and advances. False: there is none, or it is invalid. */
+/* Like record_from_json for the line at *at, and advances. False: there is no line, or it is invalid. */
 bool record_from_lines(struct record *record, const struct lines *lines, size_t *at, struct lines *room);
 
 #endif

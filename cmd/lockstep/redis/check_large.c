@@ -1,4 +1,4 @@
-/* The digest of a value in the cluster that is too large for one reply. It is read piece by piece. */
+/* The digest of a value in the cluster that is too large for one reply. It is read chunk by chunk. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,7 +18,7 @@ struct walk {
     struct import *import;
     const struct rdb_item *key;
     struct value_digest *digest;
-    uint64_t count;            /* elements in a piece */
+    uint64_t count;            /* elements in a chunk */
     char from[NUMBER_BYTES];   /* an index, a cursor, or an id */
     struct reply_cursor piece; /* the elements of the last reply */
     bool is_done;
@@ -118,7 +118,7 @@ static bool walk_ordered(struct walk *w, enum rdb_kind kind)
     return w->is_done;
 }
 
-/* `piece` holds `n` fields with their values. It is copied, since the question for their deadlines overwrites it. */
+/* `chunk` holds `n` fields with their values. It is copied, since the question for their deadlines overwrites it. */
 static bool add_fields(struct walk *w, unsigned n)
 {
     const size_t len = (size_t)(w->piece.end - w->piece.at);

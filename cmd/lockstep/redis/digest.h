@@ -9,12 +9,12 @@ struct value_digest {
     uint64_t elements; /* of a string or a JSON document: its bytes; of a Bloom filter: 0 */
     uint64_t digest;
 };
-/* `reader` is behind the byte of the type. Fields whose deadline lies behind `now_ms` don't count. False: malformed. */
+/* `reader` stands after the type byte. Fields that have expired at `now_ms` don't count. False: malformed. */
 bool value_digest(struct rdb_reader *reader, const struct rdb_type *type, uint64_t now_ms, struct value_digest *digest);
-/* The same for the reply of a DUMP. */
+/* Like value_digest, for the reply of a DUMP. */
 bool value_digest_dumped(struct iovec payload, uint64_t now_ms, struct value_digest *digest);
 
-/* For values that are read in pieces. `digest` begins as zeros. That of a string is XXH3 of its bytes, and likewise for
+/* For values that are read in chunks. `digest` begins as zeros. That of a string is XXH3 of its bytes, and likewise for
  * the text of a document and the chunks of a filter. */
 void value_digest_add(struct value_digest *digest, enum rdb_kind kind, const struct rdb_element *element);
 void value_digest_add_entry(struct value_digest *digest, const struct rdb_entry *entry);

@@ -1,4 +1,4 @@
-/* Inside cmd/lockstep/redis/: what the ways of an import share. */
+/* Inside cmd/lockstep/redis/: the state that imports from files and from running servers share. */
 #ifndef LOCKSTEP_LOCKSTEP_REDIS_IMPORT_H
 #define LOCKSTEP_LOCKSTEP_REDIS_IMPORT_H
 
@@ -17,12 +17,12 @@ struct import_key {
     size_t len;
     unsigned database;
     uint64_t deadline_ms; /* 0: none */
-    uint64_t at;          /* where the file goes on behind it ... */
+    uint64_t at;          /* the file offset after this key */
     struct import_passed passed;
     struct value_digest digest;
     bool is_function, differs, is_refused;
 };
-/* More than target.h sends before it waits for answers. */
+/* Must exceed the number of commands that target.h sends before it waits for replies. */
 #define IMPORT_KEYS_MAX 4096u
 
 struct topology_query;
@@ -30,7 +30,7 @@ struct topology_query;
 struct import {
     /* Options */
     bool replaces, checks, restarts, follows, json, quiet, wants_part, copies_users, avoids_psync;
-    /* Figures */
+    /* Statistics */
     uint64_t keys, keys_before;         /* before: copied by an earlier attempt */
     uint64_t functions, bytes, refused; /* refused: by the cluster */
     struct import_passed passed;
@@ -43,16 +43,16 @@ struct import {
     const char *incomplete; /* why the cluster may lack data although no key differs; NULL: no reason */
     unsigned reported;      /* problems that were printed one by one */
     uint64_t begun_ms, ended_ms;
-    /* Keys under way, by their tag */
+    /* Keys in flight, by their tag */
     struct target target;
     struct put put;
     struct import_key pending[IMPORT_KEYS_MAX];
     uint64_t next_tag, answered_tag;
     struct names *again;       /* keys that differ go there; NULL: they are reported */
     int64_t deadline_slack_ms; /* deadlines may differ by so much */
-    uint64_t at;               /* the file is done up to here ... */
+    uint64_t at;               /* the file is imported up to this offset */
     unsigned database;
-    struct import_passed passed_at; /* ... and `passed` was this */
+    struct import_passed passed_at; /* the value of `passed` at that offset */
     char cluster[33];               /* uuid; "": not known */
 };
 
@@ -70,7 +70,7 @@ __attribute__((format(printf, 1, 2))) void import_fail(const char *format, ...);
 
 /* Sets target.error. Returns false. */
 bool import_no_memory(struct import *import);
-/* The source has only some of the data, for this reason. NULL: nothing says so. */
+/* Records why the source has only some of the data. NULL: no such reason is known. */
 void import_is_part(struct import *import, const char *why);
 
 /* If a file has indexes, warns once that they are not copied, and makes the import incomplete. */
@@ -86,7 +86,7 @@ bool import_functions_parse(struct iovec payload, struct names *libraries);
 bool import_function_put(struct import *import, struct iovec code, unsigned database, uint64_t at);
 /* Deletes and loads libraries in the cluster, which has those of `before`, so that it has those of `now`. */
 bool import_functions_update(struct import *import, const struct names *before, const struct names *now);
-/* Reports those that the cluster lacks. */
+/* Reports the libraries that the cluster lacks. */
 bool import_functions_check(struct import *import, const struct names *libraries);
 
 /* users.c. Each user is a line as in ACL LIST, in database 0. False: a message was printed. */
@@ -105,7 +105,7 @@ int import_file(struct import *import, const char *path);
 int import_live(struct import *import, const struct topology_query *from);
 int import_check_file(struct import *import, struct rdb_file *file);
 
-/* check_large.c: is the value too large for DUMP? */
+/* check_large.c: true if the value is too large for DUMP. */
 bool import_is_large(const struct rdb_item *item, unsigned version);
 /* The digest of the cluster's value, which should have so many elements. Of a stream it covers the entries alone.
  * False: target.error says why. */

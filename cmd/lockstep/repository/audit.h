@@ -10,8 +10,8 @@ struct audit {
     struct storage *repository;
     const struct catalog *known; /* borrowed */
     bool is_bounded;             /* ignores the files before and after the known ones, which a writer is working on */
-    bool reads_all;              /* also finds damage that has left a file's stamp unchanged */
-    bool reads_damaged;          /* a failing disk may have made a good file look so */
+    bool reads_all;              /* also finds damage that has left a file's fingerprint unchanged */
+    bool reads_damaged;          /* re-reads damaged files: a failing disk may have made a good file look damaged */
     bool repairs;                /* writes lost names and runs of logs again, and deletes duplicates of entries */
     uint64_t until_ms;           /* fails if there are files left to read at this time (now_ms); 0: never */
     char *denied;                /* as in log_files.h */
@@ -22,7 +22,7 @@ struct audit {
     size_t n_files;
     uint64_t cost;                      /* requests that the next audit will have to repeat */
     char loss[STORAGE_ERROR_MAX];       /* names a file that was good, and is missing or damaged; "": none is */
-    char unreadable[STORAGE_ERROR_MAX]; /* names one that counts as missing because it can't be read */
+    char unreadable[STORAGE_ERROR_MAX]; /* names a file that counts as missing because it can't be read */
 };
 
 /* Fills in only the logs of `found` and their names. */

@@ -18,7 +18,7 @@ struct span {
     char key_id[KEY_ID_DIGITS + 1]; /* of entries: all the files have this key; "": they are plain, or it is unknown */
 };
 
-/* Ascending, and without overlaps. */
+/* A list of spans, ascending and without overlaps. */
 struct series {
     struct span *at;
     size_t n;
@@ -41,7 +41,7 @@ struct catalog {
 struct span span_of_file(const struct listed *file, uint64_t end);
 /* Gives `needs` (json_decref). */
 struct span span_of_batch(const json_t *batch, uint64_t stamp);
-/* Does the listing have exactly the span's files between its keys, and unchanged? */
+/* True if the listing has exactly the span's files between its keys, all unchanged. */
 bool span_matches(const struct span *span, const struct listing *listing);
 
 void catalog_fini(struct catalog *catalog);
@@ -53,7 +53,7 @@ void catalog_remove_log(struct catalog *catalog, struct catalog_log *log);
 
 /* Adds base backups or entries. A file that is known already replaces only a span of its own. */
 void catalog_add_files(struct catalog_log *log, enum log_file kind, struct span span);
-/* The same for points, after the files that they need. Takes span.needs, and sets is_lost. */
+/* Adds restore points, after the files that they need. Takes span.needs, and sets is_lost. */
 void catalog_add_points(struct catalog *catalog, struct span span);
 void catalog_remove_base(struct catalog_log *log, uint64_t index);
 /* Makes the next audit read the log's files for these indexes again. */
@@ -72,7 +72,7 @@ uint64_t catalog_need(const struct catalog *catalog, const char *folder, uint64_
 uint64_t catalog_last_need(const struct catalog *catalog, const char *folder);
 /* The newest points that can be restored; NULL: there are none. */
 const struct span *catalog_newest(const struct catalog *catalog);
-/* The log is older than the newest restore point, and that lacks it. */
+/* True if the log is older than the newest restore point, and that point does not include it. */
 bool catalog_has_ended(const struct catalog *catalog, const struct catalog_log *log);
 
 /* --- catalog_json.c --- */

@@ -8,7 +8,7 @@
 #include "consensus/little_endian.h"
 
 #define PIECE_BYTES "1048576"
-#define ANSWER_BYTES_MAX ((size_t)80 << 20) /* a piece may hold one entry of the largest size */
+#define ANSWER_BYTES_MAX ((size_t)80 << 20) /* a chunk may hold one entry of the largest size */
 
 static bool fail(const struct follower *f, const char *why)
 {
@@ -152,7 +152,7 @@ static bool append(struct follower *f, const struct wal_entry *entry)
     return archive_writer_bytes(f->writer) < ARCHIVE_FILE_BYTES || follower_seal(f);
 }
 
-/* A piece begins with its magic and its version (docs/internals/FORMATS.md, section Log piece). */
+/* A chunk begins with its magic and its version (docs/internals/FORMATS.md, section Log chunk). */
 static bool piece_is_newer(const uint8_t *bytes, size_t len)
 {
     return len >= 12 && memcmp(bytes, "LSTPLOGP", 8) == 0 && le_get32(bytes + 8) > LOG_PIECE_VERSION;

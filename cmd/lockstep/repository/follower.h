@@ -21,7 +21,7 @@ struct follower {
     void (*stored)(void *ctx, const struct listed *file, uint64_t last);
     void *ctx;
     /* Read only, but the caller moves `next` over a gap, after follower_seal */
-    struct archive_head next;      /* of a file that would begin now */
+    struct archive_head next;      /* the header of a file that would begin now */
     struct connection *connection; /* NULL: none */
     bool has_more;                 /* the node had more entries at the last pull */
     uint64_t pending_ms;           /* when the oldest entry arrived that is not durable (now_ms); 0: all are */
@@ -39,7 +39,7 @@ enum follower_pulled {
     FOLLOWER_FAILED /* only follower_fini may follow */
 };
 
-/* Continues after the last file of entries, and advances `end` to its last entry. STORAGE_DAMAGED: that file is. */
+/* Continues after the last file of entries, and advances `end` to its last entry. STORAGE_DAMAGED: that file is bad. */
 bool follower_resume(struct follower *follower, struct log_end *end);
 bool follower_connect(struct follower *follower, const struct address *node);
 void follower_disconnect(struct follower *follower);
@@ -47,9 +47,9 @@ void follower_disconnect(struct follower *follower);
 enum follower_pulled follower_pull(struct follower *follower);
 /* Makes all entries durable. */
 bool follower_flush(struct follower *follower);
-/* The same, and ends their file. */
+/* Like follower_flush, and seals the current file. */
 bool follower_seal(struct follower *follower);
-/* Entries that are not durable may be lost. */
+/* Frees the tailer. Entries that are not durable may be lost. */
 void follower_fini(struct follower *follower);
 
 #endif

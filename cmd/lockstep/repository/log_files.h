@@ -35,32 +35,32 @@ void log_files_fini(struct log_files *files);
 const char *log_files_file(const struct log_files *files, enum log_file kind, size_t i, char file[STORAGE_FILE_MAX]);
 
 bool log_files_is_ours(const struct log_files *files, const uint8_t cluster[16]);
-/* Has the last failure shown a file to be missing or damaged? */
+/* True if the last failure has shown a file to be missing or damaged. */
 bool log_files_is_loss(const struct storage *repository);
 /* Makes an error of archive_file.h that of the storage: STORAGE_NEWER or STORAGE_DAMAGED. Returns false. */
 bool log_files_fail_entries(const struct log_files *files, const char *file, const char *error);
 
 /* Notes that a run begins with entry `first`, above all that is archived. */
 bool log_files_begin_run(struct log_files *files, uint64_t first);
-/* Moves a base backup or a file of entries there from the scratch directory. */
+/* Moves a base backup or a file of entries from the scratch directory into the repository. */
 bool log_files_put(const struct log_files *files, const char *name);
 
 /* Reads the header of a base backup or a file of entries. A process without a key file may find it encrypted:
  * monitoring needs no key. */
 bool log_files_open(const struct log_files *files, enum log_file kind, size_t i);
-/* True: the last failure is one for `denied`, which has got it. */
+/* If the last failure was a denied access and `denied` is set, copies the error there and returns true. */
 bool log_files_excuse(const struct storage *repository, char *denied);
 /* Reads base backup `i`. Call content_fini in any case. */
 bool log_files_read_base(const struct log_files *files, size_t i, enum content_depth depth, struct content *content);
-/* Applies entries up to index `last`, or to the next gap. If the content has no store, only checks them, and notes
+/* Applies entries up to index `last`, or to the next gap. If the dataset has no store, only checks them, and notes
  * index and term of the last one. */
 bool log_files_replay(const struct log_files *files, struct content *content, uint64_t last);
-/* The same for file `i` alone. */
+/* Like log_files_replay, for file `i` alone. */
 bool log_files_replay_file(const struct log_files *files, size_t i, struct content *content, uint64_t last);
 /* Loads the data after entry `last`; UINT64_MAX: the newest. Falls back to an older base backup if one is damaged. Call
  * content_fini in any case. */
 bool log_files_load(const struct log_files *files, uint64_t last, struct content *content);
-/* `replayed` has reached the index of the base backup `base`: do they hold the same data? */
+/* True if `replayed`, which has reached the index of the base backup `base`, holds the same data as `base`. */
 bool log_files_compare(const struct log_files *files, const struct content *replayed, const struct content *base);
 
 #endif

@@ -23,7 +23,7 @@ struct log_name {
 json_t *log_name_pack(const struct log_name *name);
 /* False: the object is no name. */
 bool log_name_unpack(const json_t *object, struct log_name *name);
-/* Is it a log of this group? The first group has had no name before its region got one. */
+/* True if the log belongs to this group. The first group had no name before its region got one. */
 bool log_name_is_of(const struct log_name *name, const char *group, bool is_first);
 void log_name_uuid(const struct log_name *name, uint8_t uuid[16]);
 /* For messages: "shard blue, group eu". Returns `title`. */

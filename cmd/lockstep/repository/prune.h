@@ -15,9 +15,9 @@ struct prune {
     bool is_pinned; /* a running restore keeps files that are due */
     /* private */
     struct listing backups;
-    size_t n_backups, n_points; /* so many of the oldest go */
-    uint64_t *bases;            /* for each log, the oldest one that stays; 0: all do */
-    json_t *surplus;            /* names of newer base backups that go */
+    size_t n_backups, n_points; /* how many of the oldest are deleted */
+    uint64_t *bases;            /* for each log, the oldest base backup that stays; 0: all stay */
+    json_t *surplus;            /* names of newer base backups that are deleted */
     const struct log_files *forgotten;
 };
 

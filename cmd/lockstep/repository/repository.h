@@ -23,7 +23,7 @@ struct repository_settings {
 enum repository_state {
     REPOSITORY_FAILED,
     REPOSITORY_EMPTY,
-    REPOSITORY_OCCUPIED, /* by files with the names of ours, but no base backup */
+    REPOSITORY_OCCUPIED, /* it has files with a repository's names, but no base backup */
     REPOSITORY_REMAINS,  /* it has base backups, which may be read, but it may have been emptied under its writer */
     REPOSITORY_UNMARKED, /* the file with the settings is missing or damaged; they are those of the last status */
     REPOSITORY_INTACT
@@ -35,14 +35,14 @@ bool repository_save(struct storage *repository, const struct repository_setting
 /* Adds the settings to a status. */
 void repository_describe(const struct repository_settings *settings, json_t *status);
 
-/* Is there a repository? In object storage, only a name that ends with a slash is looked up. */
+/* True if `name` is a repository. In object storage, only a name that ends with a slash is looked up. */
 bool repository_is_named(const char *name);
 /* storage_init for a repository that this version can read. Call storage_fini in any case. */
 bool repository_open(struct storage *repository, const char *name);
 
 /* Sets the member "checksum". Takes the object, and gives it back. NULL: out of memory. */
 json_t *repository_seal(json_t *object);
-/* Checks and removes that member. */
+/* Checks and removes the member "checksum". */
 bool repository_unseal(json_t *object);
 
 #endif

@@ -1,7 +1,6 @@
-/* Requests to an object storage that speaks the protocol of Amazon S3, one after the other. libcurl sends them.
- * All clients of a process share its credentials and the place of the storage (credentials/cache.h).
- *
- * A request that fails for a reason that may pass is tried again. One thread only. */
+/* Requests to an object storage that speaks the protocol of Amazon S3, one after the other. libcurl sends them. All
+ * clients of a process share its credentials and the storage's endpoint (credentials/cache.h). A request that fails for
+ * a transient reason is retried. One thread only. */
 #ifndef LOCKSTEP_LOCKSTEP_S3_CLIENT_H
 #define LOCKSTEP_LOCKSTEP_S3_CLIENT_H
 
@@ -22,22 +21,22 @@ struct s3_request {
     size_t body_bytes;
     const char *header; /* a condition, "if-...: value" in lower case; NULL: none */
     uint64_t from;      /* GET: the content from this byte on */
-    bool connects;      /* on a connection of its own: on an old one, libcurl repeats a request without telling */
+    bool connects;      /* use a new connection: on a reused one, libcurl may silently retry the request */
     const char *wants;  /* the answer must be XML with this element, such as "/UploadId"; NULL: any answer */
     /* GET: takes the content. Answers of errors don't come here. False ends the request. NULL: see `text`. */
     bool (*take)(void *ctx, const void *bytes, size_t len);
     void *ctx;
     /* public, set by s3_try: what the storage has answered. `take` may read the first three. */
     long status;   /* 0: no complete answer */
-    uint64_t size; /* of the content; HEAD: of the object; 0 also if it is not told */
+    uint64_t size; /* of the body; HEAD: of the object; 0 also if it is unknown */
     char etag[S3_ETAG_MAX];
     char found[1024]; /* the text of `wants` */
     char code[80];    /* of an error; "": none */
-    char text[16384]; /* the content, cut if it is longer */
+    char text[16384]; /* the response body, truncated if it is longer */
     size_t text_len;
     unsigned attempts; /* set by s3_call */
     /* private */
-    char region[64]; /* of the bucket; "": not told */
+    char region[64]; /* of the bucket; "": unknown */
 };
 
 /* The first call of a process gets the credentials. NULL: `error` says what is missing. The name is copied. */
@@ -48,7 +47,7 @@ void s3_select(struct s3 *s3, const char *key);
 
 /* One attempt, and a second one if the credentials were refused and there are new ones. */
 bool s3_try(struct s3 *s3, struct s3_request *request);
-/* May another attempt succeed? Then waits before it; longer after more attempts. */
+/* True if another attempt may succeed. In that case, first sleeps for a back-off that grows with `attempts`. */
 bool s3_waits(const struct s3_request *request, unsigned attempts);
 #define S3_ATTEMPTS 5u
 /* Up to S3_ATTEMPTS attempts. For requests without `take`. */
@@ -57,11 +56,11 @@ bool s3_call(struct s3 *s3, struct s3_request *request);
 const char *s3_error(const struct s3 *s3);
 
 enum s3_refusal {
-    S3_OTHER,  /* or none */
-    S3_ABSENT, /* the object, not its bucket, as far as the answer tells */
+    S3_OTHER,  /* any other failure, or none */
+    S3_ABSENT, /* the object is missing, not its bucket, as far as the response shows */
     S3_EXISTS,
     S3_FULL,
-    S3_EXPIRED /* credentials from the environment have, so only a new process can get others */
+    S3_EXPIRED /* credentials from the environment have expired; only a new process can get others */
 };
 struct s3_outcome {
     enum s3_refusal refusal; /* of the last call or transfer since s3_select */

@@ -24,7 +24,7 @@ bool s3_name_parse(const char *text, struct s3_name *name);
  * encoded already, and may be "". False: it is too long. */
 bool s3_url(const struct s3_name *name, const char *endpoint, const char *region, const char *query,
             char url[S3_URL_MAX]);
-/* The same for the Security Token Service. */
+/* Writes the URL of the Security Token Service. */
 void s3_sts_url(const char *endpoint, const char *region, char url[S3_URL_MAX]);
 /* Writes the text as it may stand in a URL. False: it is too long. */
 bool s3_encode(const char *text, bool keeps_slashes, char *to, size_t size);

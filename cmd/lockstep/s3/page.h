@@ -8,7 +8,7 @@
 #define S3_TOKEN_MAX 2048u
 
 struct s3_page {
-    const char *prefix;                                          /* that was asked for */
+    const char *prefix;                                          /* the prefix that was listed */
     void (*each)(void *ctx, const char *name, const char *etag); /* as for s3_list; NULL: only checks */
     void *ctx;
     char next[S3_TOKEN_MAX]; /* result: the continuation token; "": this is the last page */

@@ -16,7 +16,7 @@
 bool s3_can_create(struct s3 *s3, char error[S3_ERROR_MAX]);
 /* Never replaces an object, if the storage knows conditional writes. `quiet`: shows no progress. */
 bool s3_upload(struct s3 *s3, const char *path, bool quiet, char error[S3_ERROR_MAX]);
-/* The same for an object that exists. Does not bring it back if it is deleted meanwhile. */
+/* Like s3_upload, for an object that exists. Does not bring it back if it is deleted meanwhile. */
 bool s3_replace(struct s3 *s3, const char *path, bool quiet, char error[S3_ERROR_MAX]);
 /* Creates the file. After a failure, its content is incomplete. */
 bool s3_download(struct s3 *s3, const char *path, char error[S3_ERROR_MAX]);

@@ -15,14 +15,14 @@ enum cipher_status {
     CIPHER_OK,
     CIPHER_DAMAGED,
     CIPHER_NO_KEY,
-    CIPHER_PLAIN,       /* and the keys don't allow that */
+    CIPHER_PLAIN,       /* the file is not encrypted, and the keys don't allow that */
     CIPHER_NEWER,       /* of a later version */
     CIPHER_READ_FAILED, /* errno says why */
-    CIPHER_WRITE_FAILED /* the same */
+    CIPHER_WRITE_FAILED /* errno says why */
 };
 
-/* Can a file that begins so be read with these keys? `len` is less than a header only if the file is. `id` gets the id
- * of its key; "": it is plain, or the header can't be read. */
+/* Checks that a file with these first bytes can be read with these keys. `len` is less than a header only if the file
+ * is that short. `id` gets the id of its key; "": the file is plain, or the header can't be read. */
 enum cipher_status cipher_check(const struct keys *keys, const void *start, size_t len, char id[KEY_ID_DIGITS + 1]);
 /* Writes the content of a file, which may be plain if the keys allow that. After a failure, `out` may have got a part
  * of it, which the caller must discard. */

@@ -16,7 +16,7 @@ struct claim {
     /* private */
     struct claim_state *state; /* shared with the child */
     pid_t renewer;
-    int pipe; /* the child waits for its end */
+    int pipe; /* the child waits for this pipe to close */
 };
 
 /* Takes the lease, and makes all changes through `storage` depend on it. Waits for another writer's lease to expire,
@@ -31,7 +31,7 @@ void claim_pin(struct claim *claim, struct storage *storage, uint64_t from);
 /* The lowest `from` of all pins; UINT64_MAX: there is none. The writer also removes expired ones. */
 bool claim_find_pins(struct storage *storage, uint64_t *from);
 
-/* After that, the storage of a lease must not be changed any more. */
+/* Ends the lease or pin. After a lease has ended, its storage must not be changed any more. */
 void claim_release(struct claim *claim);
 
 #endif

@@ -33,7 +33,7 @@ struct key {
 
 struct keys {
     const char *path;        /* borrowed */
-    struct key at[KEYS_MAX]; /* the first encrypts */
+    struct key at[KEYS_MAX]; /* the first key encrypts; all decrypt */
     unsigned n;              /* 0: there is no key file */
     bool allows_plain;
 };

@@ -13,9 +13,9 @@
 bool scratch_prepare(struct storage *storage, const char *model);
 /* In a child process: gives `own` subdirectories of the parent's. False: they could not be made. */
 bool scratch_inherit(struct storage *own, const struct storage *of_parent);
-/* Removes those of a child that has ended. */
+/* Removes the scratch directories of a child process that has ended. */
 void scratch_remove(const struct storage *storage, pid_t child);
-/* The storage's name, whatever the working directory is. Returns `place`. */
+/* Writes the storage's absolute path or URL to `place`, and returns `place`. */
 const char *scratch_place(const struct storage *storage, char place[PATH_MAX]);
 
 #endif

@@ -26,9 +26,9 @@ enum storage_failure {
     STORAGE_DAMAGED,
     STORAGE_NEWER, /* a newer version wrote the file, which may be intact */
     STORAGE_FULL,
-    STORAGE_DENIED, /* to this user; others may be allowed. Object storage tells it only for storage_check_key */
+    STORAGE_DENIED, /* this user has no access. Object storage reports it only for storage_check_key */
     STORAGE_KEY,    /* the key file is missing or unreadable, lacks the file's key, or does not allow a plain file */
-    STORAGE_EXPIRED /* the credentials have, and only a new process can get others: a service should end */
+    STORAGE_EXPIRED /* the credentials have expired, and only a new process can get others: a service should end */
 };
 
 struct storage {
@@ -36,7 +36,7 @@ struct storage {
     char name[S3_KEY_MAX - STORAGE_FILE_MAX]; /* without a slash at its end */
     char error[STORAGE_ERROR_MAX];
     enum storage_failure failure;
-    uint64_t stamp;                  /* of the file that was stored last */
+    uint64_t stamp;                  /* fingerprint of the file that was stored last */
     char key_id[KEY_ID_DIGITS + 1];  /* of the data file that was read or stored last; "": it is plain */
     char start[CIPHER_HEADER_BYTES]; /* its first bytes, after storage_check_key */
     /* public */
@@ -56,7 +56,7 @@ struct storage {
     char path[PATH_MAX], copy[PATH_MAX];
 };
 
-/* A stamp changes when its file is written to. 0: a folder, or the storage does not tell. */
+/* `stamp` is a fingerprint that changes when the file is written to. 0: a folder, or the storage has none. */
 typedef void storage_each(void *ctx, const char *name, uint64_t stamp);
 
 /* Reads nothing. Call storage_fini in any case. */
@@ -64,11 +64,11 @@ bool storage_init(struct storage *storage, const char *name);
 /* For files that are named in full, as `name` is, and are in the same bucket if that is an object or a prefix. No
  * folders are made, and errors don't name the file. */
 bool storage_init_absolute(struct storage *storage, const char *name);
-/* Is this the name of an object or a prefix? */
+/* True if the name is that of an object or a prefix in object storage. */
 bool storage_name_is_remote(const char *name);
 void storage_fini(struct storage *storage);
 bool storage_is_remote(const struct storage *storage);
-/* To object storage, so far. */
+/* The number of requests to object storage so far. */
 uint64_t storage_requests(const struct storage *storage);
 /* Time since 1970, by the clock of the object storage as of its last answer, or else by that of this host. */
 uint64_t storage_time_ms(const struct storage *storage);
@@ -89,13 +89,13 @@ bool storage_remove(struct storage *storage, const char *file);
 
 /* --- Data files, which are written once --- */
 
-/* Has this process a key file (keys.h)? Then data files are encrypted, and plain copies are only in `scratch` or a
- * spool. */
+/* True if this process has a key file (keys.h). Then data files are encrypted, and plain copies are only in `scratch`
+ * or a spool. */
 bool storage_encrypts(void);
 
 /* The path of the file or of a local copy, which is valid until the next call of any function here. */
 const char *storage_get(struct storage *storage, const char *file);
-/* Moves a synced local file there. For a directory, it is in the same file system. Fails if `file` exists. */
+/* Moves the synced local file `path` to `file`, which must not exist. For a directory, both are in one file system. */
 bool storage_put(struct storage *storage, const char *file, const char *path);
 
 enum storage_mode {

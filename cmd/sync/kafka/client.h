@@ -20,7 +20,7 @@ struct kafka_client {
     rd_kafka_resp_err_t undelivered; /* why the first record was not delivered; 0: all were */
     /* private */
     bool is_refused;   /* the password, or the broker's certificate */
-    char trouble[400]; /* of a connection; librdkafka's calls say only that they timed out */
+    char trouble[400]; /* the last connection error; librdkafka's calls report only a timeout */
 };
 
 /* A consumer belongs to no group, reads committed records only, and reports the end of a partition. */
@@ -35,7 +35,7 @@ enum sync_status kafka_fail(struct kafka_client *client, rd_kafka_resp_err_t err
                             const char *object);
 /* Asks a broker. `*n` 0: there is no such topic. */
 enum sync_status kafka_count_partitions(struct kafka_client *client, const char *topic, unsigned *n);
-/* The same, but SYNC_STOP if there is none. */
+/* Like kafka_count_partitions, but returns SYNC_STOP if there is no such topic. */
 enum sync_status kafka_find_topic(struct kafka_client *client, const char *topic, unsigned *n);
 
 #endif

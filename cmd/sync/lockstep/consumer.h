@@ -24,7 +24,7 @@ struct consumer {
 void consumer_init(struct consumer *consumer, struct link *link, const struct sync_settings *settings);
 /* Reads the ledger's state, and sets `is_archive` and `is_wide` of the link's sync. Changes nothing. */
 enum sync_status consumer_inspect(struct consumer *consumer);
-/* The same; then creates the consumer if the ledger wants one, or rewinds it if it is ahead of entry number `sent`. */
+/* Calls consumer_inspect; then creates the consumer if the ledger wants one, or rewinds it if it is past `sent`. */
 enum sync_status consumer_attach(struct consumer *consumer, uint64_t sent);
 /* `*is_foreign`: it has failed because the ledger has no entry with this number and id. */
 enum sync_status consumer_acknowledge(struct consumer *consumer, uint64_t n, const char *id, bool *is_foreign);

@@ -10,7 +10,7 @@
 struct mirror {
     struct link link;
     const char *prefix;
-    struct batch unread;            /* its keys are to be read */
+    struct batch unread;            /* the keys that are still to be read */
     char cursor[LINK_CURSOR_BYTES]; /* of SCAN */
 };
 
@@ -19,7 +19,7 @@ enum sync_status mirror_open(struct mirror *mirror, struct sync *sync, const cha
 /* Allowed if it is all zero. */
 void mirror_close(struct mirror *mirror);
 
-/* Is it the lease or the position of this connector? */
+/* True if the key holds the lease or the position of this connector. */
 bool mirror_is_own_key(const struct sync *sync, struct iovec key);
 
 /* For an entry of database 0 that has a key. mirror_read must follow before the batch is written. */

@@ -24,8 +24,8 @@ enum sync_status link_open_linearizable(struct link *link, struct sync *sync, co
 /* Allowed if it is all zero, or closed. */
 void link_close(struct link *link);
 
-/* Sends one command and reads its reply, which is borrowed until the next call. `lens` NULL: the words are C strings.
- * An error reply is in `reply` too, and gives the status of link_refused. */
+/* Sends one command and reads its reply, which is borrowed until the next call. `lens` NULL: the arguments are C
+ * strings. An error reply is in `reply` too, and gives the status of link_refused. */
 enum sync_status link_call(struct link *link, int argc, const char *const *argv, const size_t *lens,
                            struct reply_item *reply);
 /* The second half of link_call, for commands that were sent with connection_write. */
@@ -36,7 +36,7 @@ enum sync_status link_scan(struct link *link, struct iovec prefix, const char *c
                            struct batch *keys);
 /* Gives (free) the pattern of all keys with the prefix, for SCAN and ACL SETUSER. */
 char *link_pattern(struct iovec prefix);
-/* Sets the message for an error reply. SYNC_AGAIN if the error may pass, such as -TRYAGAIN, -UNKNOWN or -FENCED. */
+/* Sets the message for an error reply. SYNC_AGAIN if the error is transient, such as -TRYAGAIN, -UNKNOWN or -FENCED. */
 enum sync_status link_refused(struct link *link, const struct reply_item *error);
 /* Sets the message for a connection that has failed. Always SYNC_AGAIN. */
 enum sync_status link_broken(struct link *link);

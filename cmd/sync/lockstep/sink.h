@@ -4,13 +4,13 @@
 
 #include "cmd/sync/lockstep/link.h"
 
-/* Is one transaction to hold the state and the keys of all templates? Invalidation uses none across shards. SYNC_STOP:
- * it can't, and the form needs that. A group that has only some keys of a template is not noticed before one of them is
- * written. */
+/* Finds out whether one transaction can cover the state and the keys of all templates. Invalidation uses no transaction
+ * across shards. SYNC_STOP: it can't, and the form needs that. A group that has only some keys of a template is not
+ * noticed before one of them is written. */
 enum sync_status sink_find_layout(struct link *link, bool *is_spread);
 /* Sets the advice for keys that got -CROSSSLOT. Always SYNC_STOP. */
 enum sync_status sink_refuse_spread(struct sync *sync);
-/* Is it the reply of a cluster that is too old for the command? */
+/* True if the reply means that the cluster is too old for the command. */
 bool sink_is_unsupported(const struct reply_item *reply);
 enum sync_status sink_check(struct sync *sync);
 

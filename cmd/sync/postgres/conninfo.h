@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-/* Is it a connection string, a URI or the name of a database? libpq's reason is withheld: it may quote the password. */
+/* True for a connection string, a URI or a database name. libpq's error is withheld: it may quote the password. */
 bool conninfo_is_valid(const char *text);
 /* How many hosts it lists; at least 1. */
 unsigned conninfo_hosts(const char *text);

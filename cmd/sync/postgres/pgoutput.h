@@ -49,7 +49,7 @@ struct pgoutput_message {
 
 /* The content of one CopyData message. False: it is malformed. */
 bool pgoutput_decode(const void *bytes, size_t len, struct pgoutput_message *message);
-/* Does a TRUNCATE name the relation? */
+/* True if the TRUNCATE message names the relation. */
 bool pgoutput_truncates(const struct pgoutput_message *message, uint32_t relation);
 /* A status update. It lets the server release the WAL before `flushed`, which may be 0. */
 void pgoutput_status(uint8_t bytes[PGOUTPUT_STATUS_BYTES], uint64_t received, uint64_t flushed, uint64_t unix_ms);

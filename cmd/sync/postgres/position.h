@@ -16,7 +16,7 @@ struct pg_position {
     struct shapes shapes;
     uint64_t lsn;        /* every transaction whose commit record begins before it is done */
     uint64_t split_lsn;  /* of the commit record of a transaction that is partly done; 0: none */
-    uint64_t split_done; /* how many of its changes */
+    uint64_t split_done; /* how many changes of that transaction are done */
 };
 
 void pg_position_store(const struct pg_position *position, struct batch *batch);

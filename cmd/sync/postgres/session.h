@@ -11,7 +11,7 @@ enum pg_purpose {
     PG_CATALOG,
     PG_REPLICATION, /* takes no parameters, and the server does not limit its time */
     PG_WRITING,
-    PG_STANDBY /* all others want the primary */
+    PG_STANDBY /* only this purpose connects to a standby */
 };
 
 struct pg_session {
@@ -44,7 +44,7 @@ enum sync_status pg_wait(struct pg_session *session, unsigned wait_ms);
 /* Waits for the outcome of what was sent with one of libpq's PQsend calls, or for the start of its COPY. Gives
  * `*result` as pg_run does. */
 enum sync_status pg_finish(struct pg_session *session, PGresult **result);
-/* Sets the message for a failed statement, or with NULL for the connection. SYNC_AGAIN if the failure may pass. */
+/* Sets the message for a failed statement, or with NULL for the connection. SYNC_AGAIN if the failure is transient. */
 enum sync_status pg_failed(struct pg_session *session, const PGresult *result);
 
 #endif

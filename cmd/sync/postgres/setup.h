@@ -9,7 +9,8 @@ enum setup_mode {
     SETUP_PRINT,  /* prints what is missing to standard output */
     SETUP_VERIFY, /* changes and prints nothing */
     SETUP_CREATE, /* provides what the connector may, if nothing else is missing */
-    SETUP_MEND /* the same while it runs: a table whose changes are incomplete gets `is_blocked`, and stops no other */
+    /* Like SETUP_CREATE while running: a table with incomplete changes gets `is_blocked`, and stops no other */
+    SETUP_MEND
 };
 
 /* SYNC_STOP: something is missing that the connector cannot provide itself; the message has the SQL. */

@@ -7,7 +7,7 @@
 /* Transactions with ids below `ended` have ended, and those from `next` on have not begun. */
 struct horizon {
     uint64_t ended, next;
-    bool has_standbys; /* synchronous ones */
+    bool has_standbys; /* the server has synchronous standbys */
 };
 
 enum sync_status slot_horizon(struct tables *tables, struct horizon *horizon);
@@ -16,7 +16,7 @@ enum sync_status slot_horizon(struct tables *tables, struct horizon *horizon);
 enum sync_status slot_identify(struct pg_session *replication, struct sync *sync, struct pg_position *server);
 /* SYNC_STOP if somebody keeps using the slot. For a connector that has no claim to it. */
 enum sync_status slot_await_unused(struct tables *tables);
-/* The same for a connector without a position. It warns of an idle slot, which may be that of a stopped connector. */
+/* Like slot_await_unused, for a connector without a position. Warns of an idle slot: a stopped connector may own it. */
 enum sync_status slot_check_unclaimed(struct tables *tables);
 /* Ends the connections of earlier copies, and marks `replication` as the slot's user, also while it copies. */
 enum sync_status slot_take(struct tables *tables, struct pg_session *replication);

@@ -21,15 +21,15 @@ struct table_column {
     enum value_kind kind;
 };
 
-/* Hashes of what the catalog says about a table. Its rows have changed, or its changes were lost, without a message in
- * the stream if `meaning` differs, or if both others do: that is a rewrite by ALTER TABLE. */
+/* Hashes of what the catalog says about a table. If `meaning` differs, or both other hashes do (a rewrite by ALTER
+ * TABLE), rows have changed or changes were lost without a message in the stream. */
 struct shape {
     uint64_t meaning; /* columns, types, partitions and publication */
     uint64_t entries; /* the versions of their catalog rows, which harmless DDL changes, too */
-    uint64_t files;   /* which VACUUM FULL and TRUNCATE change, too */
+    uint64_t files;   /* the data files, which VACUUM FULL and TRUNCATE change, too */
 };
 
-/* Of the tables whose keys are right, in any order. */
+/* The shapes of the tables whose keys are up to date, in any order. */
 struct shapes {
     struct shape at[SYNC_MAPS_MAX];
     struct copy {
@@ -54,7 +54,7 @@ struct table {
     bool is_blocked;                 /* the stream lacks some of its changes until the set-up is mended */
     uint64_t retry_ms;               /* after a copy has failed, it is blocked until then */
     unsigned n_failures;             /* of copies, since the last complete one */
-    /* Of its last copy. */
+    /* The state of the table's last copy. */
     char *snapshot;                     /* the transactions that it shows are in the copy */
     uint64_t flushed_lsn, inserted_lsn; /* the end of the WAL just after that snapshot */
 };
@@ -84,7 +84,7 @@ enum sync_status tables_describe(struct tables *tables, unsigned t);
 /* The first one with `must_copy`; NULL: there is none. */
 struct table *tables_to_copy(struct tables *tables);
 
-/* Was the relation the table, or one of its partitions, at the last refresh? */
+/* True if the relation was the table, or one of its partitions, at the last refresh. */
 bool table_has(const struct table *table, uint32_t relation);
 /* Column `i` with a value in PostgreSQL's text form, which it borrows; iov_base NULL: NULL. */
 struct column table_column(const struct table *table, unsigned i, struct iovec text);

@@ -10,11 +10,11 @@
 
 /* The region of the merge group of this name; NULL: none of its nodes answers. */
 const struct region *ending_living_region(const struct regions *regions, const char *name);
-/* Does another merge group serve, which would keep the keys? */
+/* True if another merge group is serving, and so would keep the keys. */
 bool ending_has_heir(const struct cluster_view *view, const struct regions *regions, const char *name);
 
-/* Does a node say that its copy is of a group of this name that has ended? Then `uuid` is that group's, unless it is
- * NULL. */
+/* True if a node reports a copy of an ended group of this name. Then `uuid`, unless it is NULL, gets that group's
+ * uuid. */
 bool ending_has_begun(const struct cluster_view *view, const char *name, char uuid[NODE_GROUP_UUID_BYTES]);
 
 /* ANSWER_OK: the merge group `into` has merged all of the group that ends, as this node sees both. ANSWER_OTHER_SLOTS:
@@ -24,7 +24,7 @@ enum answer_kind ending_ask(struct plan *plan, const struct lost_group *ending, 
 /* `heir` gets the shares of bounded counters; NULL: sales may be lost, so they freeze. DONE: all nodes that answer have
  * retired their copies. */
 enum verdict ending_close(struct plan *plan, const struct lost_group *ending, const struct region_group *heir);
-/* DONE: they have dropped them, and have caught up again. */
+/* Restarts the nodes without their retired copies. DONE: all have dropped them, and have caught up again. */
 enum verdict ending_drop_copies(struct plan *plan, const struct lost_group *ending);
 
 #endif

@@ -5,8 +5,8 @@
 
 #include "cmd/topology/planners/planner.h"
 
-/* Does every node that has a group wait for its first copy? The group was added, and the node on which it began is
- * lost: `lockstep group add` lets it begin again. */
+/* True if every node that has the group waits for its first copy. That happens if the group was added and its bootstrap
+ * node is lost: `lockstep group add` then starts it again. */
 bool losses_is_awaited(const struct plan *p, const struct region_group *group);
 const struct lost_group *losses_find(const struct plan *p, const char *name);
 /* The node with the newest copy of a group, except those that are not to be used; view.n: nobody has a copy. */
@@ -17,11 +17,11 @@ void losses_adopt_successor(const struct plan *p, struct lost_group *lost);
  * in the first group. If that one is lost, it comes first. The groups with which the cluster began have the names of
  * regions. They can't begin again, but nodes keep the files of older copies. */
 bool losses_await_addition(struct plan *p);
-/* Can't it be said yet whether a group is lost, or what is left of it? */
+/* True if it is not known yet whether a group is lost, or what is left of it. */
 bool losses_are_unclear(struct plan *p);
-/* Would the recovery give up a node that may be alive? The job's `visit` is that of a running one, or zeros. */
+/* True if the recovery would give up a node that may be alive. The job's `visit` is that of a running job, or zeros. */
 bool losses_await_node(struct plan *p);
-/* Is a group lost, and has no other one a leader that could record that? An election may be under way. */
+/* True if a group is lost and no surviving group has a leader to record the loss. An election may be under way. */
 bool losses_lack_leader(const struct plan *p);
 
 /* Of a recovery in several shards; otherwise both are NULL. */

@@ -8,7 +8,7 @@
 
 #include "cmd/topology/plan.h"
 
-/* DONE: the phase is, in this shard. */
+/* DONE: the phase is complete in this shard. */
 enum verdict { WAITS, DONE, REFUSED };
 
 #define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
@@ -25,14 +25,14 @@ enum verdict plan_refuse(struct plan *plan, const char *format, ...) __attribute
 const struct answer *plan_query(struct plan *plan, uint64_t node, const char *const *words);
 /* Sends a change, which is the job's commit point unless it surely had no effect. */
 const struct answer *plan_ask(struct plan *plan, uint64_t node, const char *const *words);
-/* For an answer whose effect the next reports show: REFUSED or WAITS. */
+/* Handles the answer to an action whose effect will show in the next status reports. Returns REFUSED or WAITS. */
 enum verdict plan_await(struct plan *plan, const struct answer *answer);
-/* Lets every led group but `about` record a step: RECOVER `words` GROUP name. Returns WAITS or REFUSED. */
+/* Sends RECOVER `words` GROUP name to the leader of every group but `about`. Returns WAITS or REFUSED. */
 enum verdict plan_record(struct plan *plan, const char *about, const char *const *words);
 
 /* What node `i` of the view says of a group. NULL: it does not answer, or lacks the group. */
 const struct node_group *plan_said(const struct plan *plan, unsigned i, const char *group);
-/* Has the operator named this node of the shard as lost? */
+/* True if the operator has declared this node of the shard lost. */
 bool plan_is_without(const struct plan *plan, uint64_t node);
 /* The uuid for a new group of this name in this shard. */
 void plan_uuid(const struct plan *plan, const char *group, char uuid[NODE_GROUP_UUID_BYTES]);

@@ -9,8 +9,8 @@
 const struct answer *restart_ask(struct plan *plan, uint64_t node, const char *const *words);
 /* False: the recorded node is not back, and the job says so. Planners run only afterwards. */
 bool restart_is_over(struct plan *plan);
-/* Do the nodes that were up at first answer, with current copies of the groups for which `is_awaited` holds? Otherwise
- * the job says who does not. */
+/* True if the nodes that were up at first answer, with current copies of the groups for which `is_awaited` holds.
+ * Otherwise the job names a node that does not. */
 bool restart_is_calm(struct plan *plan, bool (*is_awaited)(const struct plan *plan, const struct node_group *said));
 
 #endif

@@ -5,9 +5,9 @@
 
 #include "cmd/topology/report/regions.h"
 
-/* Do most voters of a group not answer, which no recovery has closed? */
+/* True if most voters of some group don't answer, and no recovery has closed that group. */
 bool absence_lacks_voters(const struct cluster_view *view, const struct regions *regions);
-/* Has the node announced a restart, and not returned? Versions before 0.5.0 announce none. */
+/* True if the node has announced a restart, and has not returned. Versions before 0.5.0 announce none. */
 bool absence_is_restart(const struct cluster_view *view, uint64_t id);
 /* Returns the evidence, as words that follow "node N"; static. NULL: there is none, or the node answers. `closing` is a
  * group that a recovery is about to close, or NULL. */

@@ -4,16 +4,16 @@
 
 #include "cmd/topology/report/regions.h"
 
-/* Has the node given up its copy for that of a new group? */
+/* True if the node has given up its copy for that of a new group. */
 bool copy_is_retired(const struct node_group *group);
-/* Others have refused the node, since its group was lost. It has not caught up with the groups that say which one takes
- * the place. An interrupted repair looks the same. */
+/* True if other nodes have refused the node because its group was lost, and it has not yet caught up with the groups
+ * that name the successor. An interrupted repair looks the same. */
 bool copy_is_uninformed(const struct node_group *group);
-/* Is the first copy newer? That of a later group is, whatever the entries are. */
+/* True if copy `a` is newer than `b`. The copy of a later group is newer, whatever its entries are. */
 bool copy_is_newer(const struct node_group *a, const struct node_group *b);
-/* Has a node just begun to retire a copy? In a moment it will say more. */
+/* True if a node has just begun to retire a copy. Its status will soon say more. */
 bool copy_any_is_retiring(const struct cluster_view *view);
-/* Is the group being replaced already? */
+/* True if the group is being replaced already. */
 bool copy_any_is_retired(const struct cluster_view *view, const struct region_group *group);
 
 #endif

@@ -14,8 +14,8 @@ struct node_damage {
     enum replica_repair_state repair; /* the most serious of its groups */
     uint64_t files, recent_repairs;
     char last[256];
-    bool is_scrubbed;     /* each group has completed a pass ... */
-    uint64_t scrub_age_s; /* ... at most so long ago */
+    bool is_scrubbed;     /* each group has completed a scrub pass */
+    uint64_t scrub_age_s; /* age of the oldest of those passes */
 };
 
 const char *node_repair_name(enum replica_repair_state repair);

@@ -18,7 +18,7 @@ struct node_group {
     char name[NODE_GROUP_NAME_MAX];
     char home[NODE_GROUP_NAME_MAX]; /* region */
     char role[16];                  /* of this node: leader, follower, learner, candidate, loading, retired ... */
-    bool survives_region;           /* and not only a node */
+    bool survives_region;           /* the group survives the loss of a region, not only of a node */
     bool reads_everywhere;          /* every region answers linearizable reads from memory */
     bool is_sharded;                /* the node's copy has a table of slots */
     bool change_pending;
@@ -28,7 +28,7 @@ struct node_group {
     uint64_t commit, applied, last;
     uint64_t feature_level;
     uint64_t election_timeout_ms;        /* 0: an older version, which does not say */
-    uint64_t election_timeout_next_ms;   /* what it is being changed to, else the same */
+    uint64_t election_timeout_next_ms;   /* the value that a pending change will set; else the current one */
     char cluster[NODE_GROUP_UUID_BYTES]; /* uuid of the group */
     struct group_history history;
     enum replica_repair_state repair;
@@ -39,14 +39,14 @@ struct node_group {
         bool voter;
         unsigned copy;   /* of the group on that node, as far as the answering node knows; 0: not known */
         uint64_t rtt_us; /* leader: the shortest round trip to this member of late; 0: not known */
-        bool heard;      /* leader: it has heard from this member of late */
+        bool heard;      /* leader: it has had recent contact with this member */
         bool restarting; /* it has announced a restart, and has not connected since */
     } members[NODE_GROUP_MEMBERS_MAX];
     unsigned n_members;
     unsigned copy;      /* of the group on the answering node: 1, 2, ... */
     uint64_t last_term; /* of the entry `last` */
     uint64_t time_ms;   /* cluster time of this node's copy */
-    /* The group that takes the place of this one, which was lost. */
+    /* The group that replaces this one, which was lost. */
     struct group_successor {
         char uuid[NODE_GROUP_UUID_BYTES]; /* "": the group was not lost, as far as the node knows */
         char home[NODE_GROUP_NAME_MAX];
@@ -57,7 +57,7 @@ struct node_group {
     } successor;
 };
 
-/* `array` may be NULL: then there are none. False: it makes no sense. */
+/* `array` may be NULL: then there are no groups. False: it is malformed. */
 bool node_groups_read(const json_t *array, struct node_group groups[NODE_GROUPS_MAX], unsigned *n);
 bool node_group_is_loading(const struct node_group *group);
 /* The region of node `id`, "": it has none. */

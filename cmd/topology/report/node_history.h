@@ -1,4 +1,4 @@
-/* What a node says of its history, or of its wait to found a cluster: part of the reply of LOCKSTEP STATUS. */
+/* A node's history id, and its state while it waits to bootstrap a cluster: part of the reply of LOCKSTEP STATUS. */
 #ifndef LOCKSTEP_TOPOLOGY_REPORT_NODE_HISTORY_H
 #define LOCKSTEP_TOPOLOGY_REPORT_NODE_HISTORY_H
 
@@ -10,14 +10,14 @@
 #define NODE_FOUNDERS_MAX 15u
 
 struct node_founding {
-    /* refused, listening, incomplete, ready or electing. "": the node has data, joins a cluster, or is older than 0.5
-     */
+    /* The bootstrap stage: refused, listening, incomplete, ready or electing. "": the node has data, joins a cluster,
+     * or is older than 0.5 */
     char stage[16];
     char why[400];
     struct node_founder {
         uint64_t id;
         struct address address;
-    } founders[NODE_FOUNDERS_MAX]; /* by its member lines */
+    } founders[NODE_FOUNDERS_MAX]; /* the initial members, from the node's `member` options */
     unsigned n_founders;
     bool lacks_option; /* with an empty directory it would not wait for `lockstep init` */
 };

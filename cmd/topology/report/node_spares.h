@@ -13,7 +13,7 @@ struct node_spares {
         char region[NODE_GROUP_NAME_MAX];
     } at[NODE_SPARES_MAX];
     unsigned n;
-    struct node_spare refused; /* the first that is not admitted; without an address: there is none */
+    struct node_spare refused; /* the first spare that is not admitted; without an address: none */
     char refused_why[168];
     struct node_replacement {
         char state[16];          /* running, done or cancelled; "": there was none */

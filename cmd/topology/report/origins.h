@@ -10,7 +10,7 @@ struct origins {
     struct origin {
         char name[NODE_GROUP_NAME_MAX];
         char digits[9]; /* the end of the first uuid that was noted */
-        bool differs;   /* in a later one */
+        bool differs;   /* a later shard has another origin */
     } at[NODE_GROUPS_MAX];
     unsigned n;
 };

@@ -23,7 +23,7 @@ struct region_group {
     uint64_t outdated; /* a node that still has an earlier merge group of this name, which has ended; 0: none */
     uint64_t lacking;  /* a node that answers, and has no group of this name; 0: none */
     unsigned n_voters;
-    bool is_served; /* most of them answer, and have a copy */
+    bool is_served; /* most voters answer, and have a copy */
 };
 
 struct regions {
@@ -41,16 +41,16 @@ void regions_of(const struct cluster_view *view, struct regions *regions);
 const struct region_group *regions_group(const struct regions *regions, const char *name);
 /* The address of the node that leads a group; NULL: it has no leader. */
 const struct address *regions_leader(const struct cluster_view *view, const struct region_group *group);
-/* Does a node answer that has a copy of a group? A node that can't use the files of its copy, or can't repair them, has
+/* True if the node answers and has a copy of the group. A node that can't use or repair the files of its copy has
  * none. */
 bool regions_has_copy(const struct cluster_view *view, const char *group, uint64_t node);
 /* A node that answers, but can't use its copy of a group that has a leader; 0: there is none. */
 uint64_t regions_stand_in(const struct cluster_view *view, const struct region_group *group);
-/* Do most of the voters that `state` names answer, and have a copy? */
+/* True if most of the voters that `state` names answer, and have a copy. */
 bool regions_is_served(const struct cluster_view *view, const struct node_group *state);
-/* The same for the group of this name and uuid, by any node's copy of it. */
+/* Like regions_is_served, for the group of this name and uuid, by any node's copy of it. */
 bool regions_is_served_as(const struct cluster_view *view, const char *group, const char *uuid);
-/* The leader of any group that hears from a node; 0: none does. */
+/* Returns the leader of any group that is in contact with node `id`; 0: none is. */
 uint64_t regions_who_hears(const struct cluster_view *view, uint64_t id);
 /* A set of nodes. */
 struct node_set {
@@ -61,12 +61,12 @@ bool node_set_has(const struct node_set *up, uint64_t id);
 void node_set_add(struct node_set *set, uint64_t id);
 /* Replaces the set with the nodes that answer. */
 void node_set_note(struct node_set *up, const struct cluster_view *view);
-/* Has the node that says this caught up with the group? Then the next one may restart. */
+/* True if the node that reported `said` has caught up with the group, so that the next node may restart. */
 bool regions_is_fresh(const struct node_group *said);
 /* The index of a region; regions->n: there is none of this name. */
 unsigned regions_find(const struct regions *regions, const char *name);
 
-/* Is it a region without a merge group, in a cluster that has some? Then its clients can't use merge prefixes. */
+/* True if the region has no merge group although the cluster has some. Its clients then can't use merge prefixes. */
 bool regions_lacks_merge_group(const struct regions *regions, const struct region *region);
 
 /* The region that takes over if region `lost` is gone; regions->n: none, since the others have no majority. */

@@ -23,10 +23,10 @@ struct node_member {
     uint64_t id;
     struct address address; /* for clients */
     bool voter;
-    bool is_linked; /* with the node that has named it */
+    bool is_linked; /* it has a link to the node that reports it */
 };
 
-/* The node gave leadership away by itself. */
+/* A leadership transfer that the node began by itself. */
 struct node_handover {
     uint64_t to; /* 0: it never did */
     uint64_t time_ms;
@@ -47,7 +47,7 @@ struct node_status {
     /* Older versions don't send the following fields. Then they are "" and 0. */
     char local_reads[NODE_STATUS_ROLE_MAX]; /* "yes": the node answers linearizable reads from memory; otherwise the
                                                reason why not */
-    uint64_t local_left_us;                 /* how long it may do so unless the permission is renewed */
+    uint64_t local_left_us;                 /* how long its read lease lasts unless it is renewed */
     uint64_t exposed;                       /* last log entry that may be shown to clients */
     uint64_t reads[NODE_STATUS_READS];      /* number of reads answered in each way */
     uint64_t transfers;                     /* transfers of leadership that the node began */
@@ -67,13 +67,13 @@ struct node_status {
     char shard[NODE_SHARD_BYTES]; /* "": the cluster has only one, or this one is not admitted */
     bool is_unconfirmed;          /* its shard waits for another one to confirm it */
     struct node_stalls {
-        uint64_t pipeline_waits, pipeline_us; /* at changes of shard */
+        uint64_t pipeline_waits, pipeline_us; /* waits of pipelines that switch shards */
         uint64_t script_us;                   /* of long scripts across shards */
     } stalls;                                 /* in the last minute */
-    uint64_t routed, crossing; /* requests of plain clients in the last minute, and those that crossed shards */
+    uint64_t routed, crossing; /* requests of non-cluster clients in the last minute, and those that crossed shards */
     uint64_t locked_slots, locked_s;
     uint64_t restore_point_s, restore_point_age_s; /* the newest one, since 1970; 0: none is known */
-    uint64_t rehearsal_s, rehearsal_age_s;         /* the same for the last good rehearsal of a restore */
+    uint64_t rehearsal_s, rehearsal_age_s;         /* likewise for the last good test restore */
     uint64_t process;                              /* differs after each restart */
     bool is_restarting;
     char version[32];
@@ -90,7 +90,7 @@ static inline const struct node_group *node_status_group(const struct node_statu
     }
     return NULL;
 }
-/* Do two nodes that claim to be of one shard belong to different histories? False if one has no history id. */
+/* True if two nodes that claim to be of one shard have different history ids. False if one has none. */
 bool node_status_histories_differ(const struct node_status *a, const struct node_status *b);
 /* Parses the JSON text of the reply. */
 bool node_status_parse(const char *text, size_t len, struct node_status *status, char error[NODE_STATUS_ERROR_MAX]);

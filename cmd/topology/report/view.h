@@ -11,7 +11,7 @@ struct cluster_node {
     bool moved;      /* it answers at member.address, but the cluster expects it at `expected` */
     struct address expected;
     struct node_status status;         /* valid if up */
-    char error[NODE_STATUS_ERROR_MAX]; /* why the node is down, otherwise */
+    char error[NODE_STATUS_ERROR_MAX]; /* why the node is down */
 };
 
 struct cluster_view {
@@ -31,7 +31,7 @@ const char *cluster_view_region(const struct cluster_view *view, uint64_t id);
 uint64_t cluster_view_lag(const struct cluster_view *view, const struct cluster_node *node);
 /* Its role, or "down". */
 const char *cluster_node_role(const struct cluster_node *node);
-/* Does this node answer? */
+/* True if this node answers. */
 bool cluster_view_is_up(const struct cluster_view *view, uint64_t id);
 /* The node to copy data from: a follower or learner that is up to date, otherwise the leader. NULL: no node is up. */
 const struct cluster_node *cluster_view_follower(const struct cluster_view *view);
@@ -39,7 +39,8 @@ const struct cluster_node *cluster_view_follower(const struct cluster_view *view
 void cluster_view_settle(struct cluster_view *view);
 /* The name of the shard of these nodes, borrowed from the view. NULL: the cluster has only one. */
 const char *cluster_view_shard(const struct cluster_view *view);
-/* Also true if no node can name its shard, having restarted while its first group is lost: its other groups tell. */
+/* True if the cluster is sharded, also if no node can name its shard because its first group is lost and it
+ * restarted. */
 bool cluster_view_is_sharded(const struct cluster_view *view);
 
 #endif

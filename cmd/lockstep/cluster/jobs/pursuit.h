@@ -13,7 +13,7 @@ struct pursuit {
     unsigned wait_s;    /* how long to go on without progress */
     struct job job;     /* the request, `without` and the timeout; later its state, and why a function has failed */
     /* public, read only */
-    char shard[NODE_SHARD_BYTES]; /* that runs it */
+    char shard[NODE_SHARD_BYTES]; /* the shard that runs the job */
     struct {
         uint64_t number;
         char name[NODE_SHARD_BYTES];
@@ -27,20 +27,20 @@ struct pursuit {
 
 /* Reads the node of --without, unless it is NULL. A plain id is in the shard of the seeds. Returns an exit code. */
 int pursuit_leave_out(struct pursuit *pursuit, const char *command, const char *node);
-/* The three steps below. True: the job is done. */
+/* Calls pursuit_init, pursuit_submit and pursuit_follow. True: the job is done. */
 bool pursuit_run(struct pursuit *pursuit);
-/* Draws the token. */
+/* Generates the job's random token. */
 bool pursuit_init(struct pursuit *pursuit);
 /* True: the cluster has the job, or it is done. */
 bool pursuit_submit(struct pursuit *pursuit);
-/* For a job with an id, or one that is done. False: it has failed, was refused an action, or makes no progress. */
+/* Follows a submitted job to its end. False: the job has failed, a node refused an action, or there is no progress. */
 bool pursuit_follow(struct pursuit *pursuit);
 
 /* Names `shards[i]` on standard output, if there is one. */
 void pursuit_print_heading(const struct pursuit *pursuit, unsigned i);
-/* Does the cluster still run the job? */
+/* True if the cluster still runs the job. */
 bool pursuit_goes_on(const struct pursuit *pursuit);
-/* After the caller's message: says so if it does. Returns the exit code. */
+/* Call after printing an error. Adds a note if the cluster still runs the job. Returns the exit code. */
 int pursuit_fail(const struct pursuit *pursuit);
 
 #endif

@@ -7,7 +7,7 @@
 
 #define JOB_RECORDS_MAX 128u
 
-/* The newest version of each, by id. Too large for the stack. */
+/* The newest version of each job, by id. Too large for the stack. */
 struct job_records {
     struct job at[JOB_RECORDS_MAX];
     unsigned n;
@@ -18,7 +18,7 @@ struct job_records {
  * why. Nodes of a version without jobs have none. */
 bool job_records_get(struct job_records *records, const struct cluster_view *view, unsigned timeout_ms,
                      char error[CONNECTION_ERROR_MAX]);
-/* The job with the id and kind of `like`. Without an id: that with its token, or the running one with its request. */
+/* Finds the job with the id and kind of `like`. Without an id: the one with its token, or a running equal request. */
 bool job_records_find(const struct cluster_view *view, const struct job *like, struct job *found);
 /* The leader of the group that runs the job. NULL: it has none. */
 const struct cluster_node *job_records_runner(const struct cluster_view *view, const struct job *job);

@@ -1,4 +1,4 @@
-/* What the living shards know of a lost one. */
+/* Collects what the surviving shards know about a lost shard. */
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_RECOVERY_LOST_SHARD_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_RECOVERY_LOST_SHARD_H
 
@@ -24,8 +24,8 @@ struct lost_shard {
     struct new_cluster members; /* only its nodes */
     char *list;                 /* the text of the newest list */
     struct together together;
-    struct address witness;    /* a node that has that list ... */
-    struct node_status status; /* ... with its groups */
+    struct address witness;    /* a node that has the newest list */
+    struct node_status status; /* the status of `witness`, with its groups */
     json_t *shards;            /* that node's reply to LOCKSTEP SHARD STATUS */
     json_t *down;              /* the names of other shards that have no leader */
     uint64_t running;          /* a node of the lost shard that still answers; 0: none does */
@@ -34,13 +34,13 @@ struct lost_shard {
 
 /* These return false with `error` set. Call lost_shard_fini in any case. */
 bool lost_shard_find(struct lost_shard *lost, const struct seeds *seeds, const char *name);
-/* Has the first shard put this row in the place of a further shard's. */
+/* Asks the first shard to replace the lost shard's row with this one. The lost shard is not the first. */
 bool lost_shard_replace(struct lost_shard *lost, const char *row, uint32_t wait_s);
 /* Gives a store of this group the prefixes that the living shards have. */
 bool lost_shard_copy_prefixes(struct lost_shard *lost, const char *group, struct store *store);
 bool lost_shard_fail(struct lost_shard *lost, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* Its slots, as far as the others have heard. `group` is "" without regions. */
+/* Gets the lost shard's slots, as the other shards last knew them. `group` is "" without regions. */
 void lost_shard_slots(const struct lost_shard *lost, const char *group, struct slot_set *slots);
 void lost_shard_fini(struct lost_shard *lost);
 

@@ -1,4 +1,4 @@
-/* Loads the data with which one group of a lost shard begins again. */
+/* Loads the dataset from which one group of a lost shard is recovered. */
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_RECOVERY_SHARD_COPY_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_RECOVERY_SHARD_COPY_H
 
@@ -7,14 +7,14 @@
 struct shard_copy {
     /* Set by the caller; the rest starts as zeros */
     const char *from;                /* a data directory, or as for shard_backup_load. NULL: there is no copy */
-    struct new_cluster_group *group; /* with its name and its new uuid. Its content is filled in, and recovers */
-    const struct shard_copy *first;  /* that of the first group, which is loaded. NULL: this is it */
+    struct new_cluster_group *group; /* has its name and new uuid; its dataset is filled in and put into recovery */
+    const struct shard_copy *first;  /* the loaded copy of the first group; NULL: this is the first group */
     /* Read only */
     bool has_given_prefixes;      /* at the time of the copy, so other groups had keys */
     struct group_history history; /* of the new group */
     uint64_t time_ms, keys;       /* where the copy ends, and its keys in `kept` */
-    struct slot_set kept;         /* slots of the shard that the copy has ... */
-    struct slot_set missing;      /* ... and lacks */
+    struct slot_set kept;         /* slots of the shard that the copy has */
+    struct slot_set missing;      /* slots of the shard that the copy lacks */
     struct slot_set moved;        /* slots of the copy that other shards own */
 };
 

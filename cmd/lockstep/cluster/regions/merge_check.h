@@ -15,14 +15,14 @@ struct merge_vector {
 struct merge_check {
     struct merge_check_group {
         char name[NODE_GROUP_NAME_MAX];
-        struct merge_vector summed; /* when its sums were taken */
-        struct merge_vector after;  /* when those of all groups had been taken */
+        struct merge_vector summed; /* the group's vector when its sums were taken */
+        struct merge_vector after;  /* its vector after the sums of all groups were taken */
     } groups[NODE_GROUPS_MAX];
     unsigned n;                           /* 0: the cluster has no merge groups */
-    char why[CONNECTION_ERROR_MAX + 100]; /* they could not be compared; "": they were */
+    char why[CONNECTION_ERROR_MAX + 100]; /* why the groups could not be compared; "": they were */
 };
 
-/* Must all groups have equal sums, by their vectors? Otherwise sets `why`. A pure function. */
+/* True if the version vectors imply that all groups must have equal sums. Otherwise sets `why`. Pure. */
 bool merge_check_is_comparable(struct merge_check *check);
 /* Tries for `wait_ms` to find a moment at which the regions have converged. `view` gives the groups and the nodes. */
 void merge_check_run(struct merge_check *check, const struct cluster_view *view, unsigned timeout_ms, uint64_t wait_ms);

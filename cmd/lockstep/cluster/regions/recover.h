@@ -7,19 +7,19 @@
 #include "cmd/topology/planners/losses.h"
 
 struct recover_options {
-    struct pursuit pursuit; /* with the request */
+    struct pursuit pursuit; /* holds the request */
     bool yes;               /* the operator has confirmed that the lost nodes are stopped */
     struct losses_origins origins;
 };
 
-/* In the shard of the seeds. If that has nothing to recover, the job has no lost groups afterwards. */
+/* Recovers the shard of the seeds. If that has nothing to recover, the job has no lost groups afterwards. */
 int recover_begin(struct recover_options *options);
-/* The two halves of that. The first changes nothing. */
+/* The two halves of recover_begin. The first changes nothing. */
 int recover_choose(struct recover_options *options);
 int recover_submit(struct pursuit *pursuit);
 bool recover_has_work(const struct job *job);
 int recover_finish(struct pursuit *pursuit);
-/* In all shards, whose merge groups then have equal origins. */
+/* Recovers all shards, so that their merge groups have equal origins. */
 int region_recover_shards(const struct recover_options *options);
 
 #endif

@@ -7,7 +7,7 @@
 void region_status_print(const struct regions *regions);
 /* Gives an object (json_decref). */
 json_t *region_status_json(const struct regions *regions);
-/* Are all nodes up, and has each group a leader and no warning? */
+/* True if all nodes are up, and each group has a leader and no warning. */
 bool region_status_is_well(const struct regions *regions);
 
 #endif

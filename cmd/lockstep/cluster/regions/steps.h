@@ -1,5 +1,5 @@
-/* For commands that change a cluster in several steps, and restart no node. Each step looks at what the nodes answer,
- * and does what comes next. So such a command can be interrupted, and run again. */
+/* For commands that change a cluster in several steps, and restart no node. Each step polls the nodes, and derives the
+ * next action from their replies. So such a command can be interrupted, and run again. */
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_REGIONS_STEPS_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_REGIONS_STEPS_H
 

@@ -11,7 +11,7 @@ struct thaw_options {
     const char *whose; /* a region, an origin, or "all". NULL: only list them */
     const char *to;    /* a region; NULL: they are written off */
     bool yes;          /* the operator has confirmed it */
-    bool json;         /* the shares that remain frozen are printed so in the end */
+    bool json;         /* print the shares that remain frozen as JSON */
 };
 /* Returns the exit code. */
 int region_thaw(const struct thaw_options *options);

@@ -6,7 +6,7 @@
 #include "cmd/lockstep/cluster/view/census.h"
 
 void crossing_print(const struct census *census);
-/* Adds its fields to a copy of census->list, which may be NULL. */
+/* Adds the statistics of cross-shard requests to `sharding`, a copy of cluster_status->list, which may be NULL. */
 void crossing_add_json(const struct census *census, json_t *sharding);
 
 #endif

@@ -1,4 +1,4 @@
-/* Judges a census. */
+/* Finds the health problems in the status of all nodes. */
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_STATUS_HEALTH_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_STATUS_HEALTH_H
 

@@ -6,8 +6,8 @@
 
 /* Gives a sample (json_decref). */
 json_t *cluster_load_sample(const struct census *census, unsigned timeout_ms);
-/* Gives the object that `lockstep top --json` prints (json_decref). `now` is the sample of this census; `before` may be
- * NULL. The nodes are sorted by their field `order`, the highest first; "": as in the census. */
+/* Gives the object that `lockstep top --json` prints (json_decref). `now` is the sample of `cluster_status`; `before`
+ * may be NULL. The nodes are sorted by their field `order`, the highest first; "": they keep their order. */
 json_t *cluster_load_compare(const struct census *census, const json_t *before, const json_t *now, const char *order);
 
 #endif

@@ -8,11 +8,11 @@ struct status_report {
     const struct census *census;
     json_t *problems; /* health.h, twins.h, and the warnings that are violations; NULL: out of memory */
     json_t *warnings; /* warnings.h */
-    bool has_twin;    /* or may have one: the memory did not suffice to look */
+    bool has_twin;    /* a second cluster exists (twins.h), or memory ran out during the check */
 };
 
-/* Asks the nodes for what the census lacks. `seeds` are all that the operator has named. The report borrows the census.
- */
+/* Asks the nodes for what `cluster_status` lacks. `seeds` are all that the operator has named. The report borrows
+ * `cluster_status`. */
 struct status_report status_report_make(const struct census *census, const struct seeds *seeds, unsigned timeout_ms);
 void status_report_free(const struct status_report *report);
 

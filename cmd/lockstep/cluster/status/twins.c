@@ -14,12 +14,12 @@
 struct search {
     const struct census *census;
     unsigned timeout_ms;
-    struct cluster_node *strays; /* nodes that are not in the census */
+    struct cluster_node *strays; /* nodes that are not in the cluster status */
     unsigned n_strays, n_asked;
     json_t *found;
 };
 
-/* --- Nodes outside the census ------------------------------------------------------------------------------------- */
+/* --- Nodes that are not members ----------------------------------------------------------------------------------- */
 
 static bool is_at(const struct cluster_node *node, const struct address *address)
 {

@@ -1,5 +1,5 @@
-/* Looks for a second cluster beside the one of a census: two histories in one group, or two leaders that each have a
- * quorum. The two have no links with each other, so only a tool that asks both can compare them. */
+/* Detects a split brain: two history ids in one group, or two leaders that each have a quorum. The two clusters have no
+ * links with each other, so only a tool that asks both can compare them. */
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_STATUS_TWINS_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_STATUS_TWINS_H
 

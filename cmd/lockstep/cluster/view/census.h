@@ -13,27 +13,27 @@
 struct census_shard {
     struct cluster_view view; /* if no node answers: the nodes that the list of shards names, all down */
     struct seeds seeds;       /* to ask the shard again */
-    json_t *row;              /* borrowed from the list; NULL: there is none */
+    json_t *row;              /* the shard's row, borrowed from `list`; NULL: there is none */
 };
 
 struct census {
     struct census_shard *shards; /* the first shard comes first */
     unsigned n;
-    struct census_shard *own; /* that of the seed that has answered */
+    struct census_shard *own; /* the shard of the seed that has answered */
     json_t *list;             /* the reply to LOCKSTEP SHARD STATUS; NULL: no shards, or not complete */
-    bool is_complete;         /* otherwise further shards were not asked, or `error` says why they are not known */
+    bool is_complete;         /* false: other shards were not asked, or `error` says why they are unknown */
     char error[CONNECTION_ERROR_MAX];
 };
 
 /* False: no seed answers, and `error` says why. Call census_free in either case. */
 bool census_take(struct census *census, const struct seeds *seeds, unsigned timeout_ms);
-/* The same in two steps: the shard of the seeds, and then all others. `list_ms` is the timeout for the list of shards,
- * as in shard_ask.h. */
+/* census_take in two steps: the shard of the seeds, and then all others. `list_ms` is the timeout for the list of
+ * shards, as in shard_ask.h. */
 bool census_take_own(struct census *census, const struct seeds *seeds, unsigned timeout_ms);
 void census_take_others(struct census *census, unsigned timeout_ms, unsigned list_ms);
-/* For a caller that acts on all shards: does a current leader confirm that there are no others? A node that replays its
- * log may not know of them yet. It may take the census again, through the first shard. False: `error` says why, and a
- * later census may do. */
+/* For a caller that acts on all shards: has a current leader confirm that there are no others, since a node that
+ * replays its log may not know of them yet. May poll all nodes again, through the first shard. False: `error` says why,
+ * and a later attempt may succeed. */
 bool census_confirm(struct census *census, unsigned timeout_ms);
 /* NULL: there is no shard of this name. */
 struct census_shard *census_find(const struct census *census, const char *name);

@@ -15,15 +15,14 @@ bool leader_find(const struct seeds *seeds, unsigned timeout_ms, struct node_sta
 
 struct leader_search {
     const struct seeds *seeds;
-    const char *shard; /* that it must lead; "": any */
+    const char *shard; /* the shard whose leader is wanted; "": any */
     unsigned timeout_ms;
 };
-/* The same for a caller that acts on the status: a deposed leader, or one that replays its log, may show old members.
- */
+/* Like leader_find, for a caller that acts on the status: a deposed or replaying leader may show old members. */
 bool leader_find_current(const struct leader_search *search, struct node_status *leader, struct address *address,
                          char error[CONNECTION_ERROR_MAX]);
 
-/* Sends one command. `reply` gets the text of the reply behind its RESP type, for example "-ERR ..."; or '!' and the
+/* Sends one command. `reply` gets the RESP type and the text of the reply, for example "-ERR ..."; or '!' and the
  * reason why there was no reply. True: the reply is no error. */
 bool leader_ask(const struct address *address, unsigned timeout_ms, int argc, const char *const *argv,
                 char reply[LEADER_REPLY_MAX]);

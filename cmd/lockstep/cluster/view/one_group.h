@@ -8,7 +8,7 @@
 /* From now on, role, term, log, level, uuid and history are those of this group. "" stands for the only group. False:
  * the node does not have it, or has several. */
 bool node_status_choose(struct node_status *status, const char *group);
-/* The same for all nodes, and for the leader. False: `error` names the groups. */
+/* Applies node_status_choose to all nodes, and finds the group's leader. False: `error` names the groups. */
 bool cluster_view_choose(struct cluster_view *view, const char *group, char error[CONNECTION_ERROR_MAX]);
 
 /* The names of all groups that any node has, "" alone in a cluster without regions. Returns how many there are. */
@@ -18,11 +18,11 @@ unsigned cluster_view_groups(const struct cluster_view *view, char names[NODE_GR
  * why that is not known. */
 bool cluster_view_owner(const struct cluster_view *view, unsigned timeout_ms, const char *prefix,
                         char group[NODE_GROUP_NAME_MAX], char error[CONNECTION_ERROR_MAX]);
-/* Is that the owner of a merge prefix? */
+/* True if `owner`, as cluster_view_owner returns it, denotes a merge prefix. */
 bool group_merges(const char *owner);
 
-/* Ends a command of `argc` words with the name of the group, if it has one. `argv` needs room for two more words.
- * Returns the number of words. */
+/* Appends the name of the group, if it has one, to a command of `argc` arguments. `argv` needs space for two more.
+ * Returns the new number of arguments. */
 int group_words(const char **argv, int argc, const char *group);
 
 #endif

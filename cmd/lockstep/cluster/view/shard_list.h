@@ -15,16 +15,16 @@ bool cluster_view_confirm_unsharded(const struct cluster_view *view, unsigned ti
 json_t *shard_list_get(const struct cluster_view *view, unsigned timeout_ms, char error[CONNECTION_ERROR_MAX]);
 /* Gives a copy of the reply (json_decref) in which state, leader and slots of each shard are those of one group. */
 json_t *shard_list_narrow(const json_t *status, const char *group);
-/* Does the reply show each slot at exactly one shard? It need not while slots are being handed over. */
+/* True if the reply shows each slot at exactly one shard, which need not hold during a migration. */
 bool shard_list_covers_slots(const json_t *status);
-/* True if it does not for some group, although all shards have answered and no slots move. */
+/* True if a slot of some group has no owner or several, although all shards have answered and no slots move. */
 bool shard_list_has_wrong_owners(const json_t *status);
 /* For a command that concerns one shard. False: the seeds are of different shards, where node ids repeat, and that was
  * printed. */
 bool shard_of_seeds_check(const char *command, const struct seeds *seeds, unsigned timeout_ms);
-/* The same, and says on standard error which shard it is, if there are several. */
+/* Like shard_of_seeds_check, and names the shard on standard error if there are several. */
 bool shard_of_seeds_tell(const char *command, const struct seeds *seeds, unsigned timeout_ms);
-/* The same, and sets `shard` to its name, or to "". */
+/* Like shard_of_seeds_check, and sets `shard` to its name, or to "". */
 bool shard_of_seeds_name(const char *command, const struct seeds *seeds, unsigned timeout_ms,
                          char shard[NODE_SHARD_BYTES]);
 
@@ -33,7 +33,7 @@ struct shard_visit {
     const struct seeds *seeds;
     unsigned timeout_ms;
     bool is_quiet; /* no line names the shard before each run */
-    bool goes_on;  /* after a run that has failed */
+    bool goes_on;  /* continue with the next shard after a run has failed */
     /* Returns an exit code. `shard` is NULL if the cluster has only one. It may be run twice for the same nodes. */
     int (*run)(const void *ctx, const struct seeds *seeds, const char *shard);
     const void *ctx;

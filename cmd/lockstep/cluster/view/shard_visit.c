@@ -1,4 +1,4 @@
-/* shard_list_visit: runs a command on each shard of a census. */
+/* shard_list_visit: runs a command on each shard of a cluster status. */
 #include <stdio.h>
 
 #include "cmd/lockstep/cluster/view/census.h"

@@ -9,8 +9,8 @@
  * added to a cluster is shown alone. False: `error` says why. */
 bool cluster_view_get(struct cluster_view *view, const struct seeds *seeds, unsigned timeout_ms,
                       char error[CONNECTION_ERROR_MAX]);
-/* The same for a caller that needs only this group. For a merge group, it leaves out the nodes of other regions, except
- * the first group's leader: in a partition, each look at them would take the whole timeout. */
+/* Like cluster_view_get, for a caller that needs only this group. For a merge group, it leaves out the nodes of other
+ * regions, except the first group's leader: in a partition, each poll of them would take the whole timeout. */
 bool cluster_view_get_for(struct cluster_view *view, const struct seeds *seeds, const char *group, unsigned timeout_ms,
                           char error[CONNECTION_ERROR_MAX]);
 /* As cluster_view_get, for a shard whose nodes another shard has listed. If none of them answers, the view has them as

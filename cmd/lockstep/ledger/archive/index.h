@@ -12,7 +12,7 @@
 #define INDEX_LINK_MAX JOURNAL_SEAL_MAX
 #define INDEX_DEPTH_MAX 66u
 
-/* The files of nodes and checkpoints. */
+/* Read or write the file of an index node or of a checkpoint part. */
 bool index_file_read(struct segments *segments, const char *link, struct lines *content);
 bool index_file_write(struct segments *segments, uint64_t number, const struct lines *content,
                       char link[INDEX_LINK_MAX]);
@@ -23,10 +23,10 @@ struct index_node {
     char digest[TRAILER_DIGEST_MAX]; /* of the segment */
     uint64_t number;
     uint64_t n, ms;        /* of the segment's last entry */
-    struct chain chain;    /* after it */
+    struct chain chain;    /* the hash chain after that entry */
     uint64_t first;        /* the segment with which the index begins */
-    uint64_t checkpoint;   /* the newest one so far that has a checkpoint; 0: none */
-    uint64_t due_bytes;    /* of further segments until the next one */
+    uint64_t checkpoint;   /* the newest segment so far that has a checkpoint; 0: none */
+    uint64_t due_bytes;    /* bytes of further segments until the next checkpoint */
     uint64_t watermark_ms; /* the highest of all segments so far */
     /* The newest segment so far that has a transfer whose id is below that watermark; 0: none. A replay makes such
      * transfers, and the watermarks of earlier segments don't hold for them. */

@@ -9,7 +9,7 @@
 struct indexer {
     /* public, read only */
     struct segments *segments; /* NULL: it has not begun */
-    struct index_node node;    /* the last one; without a link, it stands for what precedes the index */
+    struct index_node node;    /* the last index node; without a link, it stands for what precedes the index */
     /* private */
     struct balances balances;
     bool has_balances;
@@ -19,7 +19,7 @@ struct indexer {
  * begins one at the first. `segments` are listed, and the ledger has a chain. */
 bool indexer_begin(struct indexer *indexer, struct segments *segments, const struct journal_info *info,
                    bool from_first);
-/* Leaves zeros. Needed after any failure. */
+/* Frees the indexer and zeroes it. Needed after any failure. */
 void indexer_fini(struct indexer *indexer);
 /* Adds the segment, after those that the index still lacks before it. If it is the last one already, only compares it.
  */

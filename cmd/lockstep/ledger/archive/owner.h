@@ -11,8 +11,8 @@ struct owner {
 };
 bool owner_read(struct segments *segments, struct owner *owner);
 enum owner_claim { OWNER_NEVER, OWNER_IF_NONE, OWNER_ALWAYS };
-/* Makes the ledger's cluster the owner as `claim` says, if its history id is known. Fails if another one is. `checked`
- * is the result of the last check, or zeros: that stands while the first shard is down. */
+/* Makes the ledger's cluster the owner as `claim` says, if its history id is known. Fails if another cluster is the
+ * owner. `checked` is the result of the last check, or zeros; it stays valid while the first shard is down. */
 bool owner_check(struct segments *segments, enum owner_claim claim, struct owner *checked);
 
 #endif

@@ -9,15 +9,15 @@
 #define REFUSAL_FIELDS 5u
 extern const char *const refusal_fields[REFUSAL_FIELDS];
 
-/* What an archiver knows of them. Starts as zeros but for `owner`. */
+/* What an archiver knows of the ledger's refusals. Starts as zeros but for `owner`. */
 struct refusals {
     /* public */
     struct owner *owner; /* checked before each file is written */
     /* private */
-    bool are_stored; /* the last refusals_store could read the ledger's */
+    bool are_stored; /* the last refusals_store could read the ledger's refusals */
     bool has_resumed, has_warned;
     uint64_t until_ms;     /* the archive has all refusals before this time */
-    uint64_t watermark_ms; /* the highest that it has */
+    uint64_t watermark_ms; /* the highest watermark in the archive */
     char newest[STORAGE_FILE_MAX];
 };
 
@@ -25,7 +25,7 @@ struct refusals {
  * have or will have. Succeeds without doing so if the cluster is too old, or the user lacks the permission. */
 bool refusals_store(struct refusals *refusals, struct segments *segments, uint64_t archived_watermark_ms);
 
-/* For segment.refusals. */
+/* Returns the name of the newest file of refusals, for segment.refusals. */
 const char *refusals_newest(const struct refusals *refusals);
 
 struct refusals_reader {

@@ -1,5 +1,5 @@
-/* Finds a ledger's balances and open holds at an earlier entry, without a checkpoint: scans the ledger, and takes back
- * the later entries. Transfers may continue meanwhile. */
+/* Finds a ledger's balances and open holds at an earlier entry, without a checkpoint: scans the ledger, and undoes the
+ * later entries. Transfers may continue meanwhile. */
 #ifndef LOCKSTEP_LOCKSTEP_LEDGER_ARCHIVE_REWIND_H
 #define LOCKSTEP_LOCKSTEP_LEDGER_ARCHIVE_REWIND_H
 

@@ -27,8 +27,8 @@ struct segment {
     struct lines content; /* without the trailer */
     size_t entries_at;
     /* From its header, if the ledger had a chain */
-    struct chain chain;           /* before its entries */
-    char index[JOURNAL_SEAL_MAX]; /* the seal of the file before */
+    struct chain chain;           /* the hash chain before the segment's entries */
+    char index[JOURNAL_SEAL_MAX]; /* the index seal (index.h) of the previous segment */
     uint64_t watermark_ms, added; /* no transfer after this entry has a timed id up to this time */
     /* The newest file of refusals (refusals.h) when it was written, or "none". Empty: its archiver stored no refusals.
      */
@@ -52,7 +52,7 @@ bool segments_next(struct segments *segments, uint64_t from, uint64_t *number);
  * takes those in cold storage for older ones. */
 bool segments_seek(struct segments *segments, uint64_t ms, uint64_t n, uint64_t *number);
 
-/* For other files. An error is transient unless the file is missing or damaged. Reading overwrites `content`. */
+/* Reads a file other than a segment into `content`. An error is transient unless the file is missing or damaged. */
 bool segments_read_file(struct segments *segments, const char *name, struct lines *content);
 /* Succeeds also if the file exists, so its name must determine its content. */
 bool segments_add_file(struct segments *segments, const char *name, const struct lines *content);

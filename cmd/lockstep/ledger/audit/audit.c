@@ -51,7 +51,7 @@ struct audit {
     struct progress progress;
 };
 
-/* Records books->error. */
+/* Records client->error. */
 static void note_fault(void *audit)
 {
     struct audit *a = audit;

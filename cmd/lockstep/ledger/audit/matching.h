@@ -12,8 +12,9 @@ struct matching {
     const struct ledger_options *options;
     struct books *books;
     struct matching_ledger {
-        uint64_t added;    /* before any ledger was read: the partners have the halves of all entries up to this one */
-        uint64_t known_ms; /* none of its entries from this time on was passed over */
+        /* Counted before any ledger was read: the partners have the halves of all entries up to this one */
+        uint64_t added;
+        uint64_t known_ms; /* no entry of the ledger from this time on was skipped */
     } * ledgers;
     unsigned current;
     struct clearing_units units;
@@ -25,7 +26,7 @@ struct matching {
 bool matching_init(struct matching *matching, struct books *books, const struct ledger_options *options);
 void matching_fini(struct matching *matching);
 
-/* The ledgers are read in the order of their keys: this for each entry, and then matching_end_ledger. */
+/* Call for each entry of a ledger, and then matching_end_ledger. Ledgers come in the order of their keys. */
 bool matching_add(struct matching *matching, const struct history *history, const struct journal_leg *leg);
 void matching_end_ledger(struct matching *matching, uint64_t known_ms);
 

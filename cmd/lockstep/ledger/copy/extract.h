@@ -9,7 +9,7 @@
 /* Asks the cluster which group has the key: "" without regions. */
 bool extract_group(struct books *books, const struct group_data *dataset, char group[NODE_GROUP_NAME_MAX]);
 bool extract_has_key(const struct books *books, struct store *store);
-/* `each` borrows the record, and sets books->error if it returns false. */
+/* `each` borrows the record, and sets client->error if it returns false. */
 bool extract_records(struct books *books, struct store *store, bool (*each)(void *ctx, const struct record *record),
                      void *ctx);
 

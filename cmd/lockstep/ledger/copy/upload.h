@@ -8,11 +8,11 @@
 struct upload {
     /* public, read only */
     uint64_t records;
-    uint64_t refused_line; /* of the record that books->error is about; 0: none */
+    uint64_t refused_line; /* of the record that client->error is about; 0: none */
     bool existed;
     /* private */
     struct books *books;
-    char token[RECORD_DIGITS_MAX]; /* tells it from other imports; "": the cluster is below feature level 10 */
+    char token[RECORD_DIGITS_MAX]; /* identifies this import; "": the cluster is below feature level 10 */
     uint64_t sum;                  /* of the records' hashes: their order differs between clusters */
 };
 
@@ -21,7 +21,7 @@ bool upload_begin(struct upload *upload, struct books *books);
 /* `line` counts from 1. Records are pipelined, so a failure may be that of an earlier one. */
 bool upload_add(struct upload *upload, const struct record *record, uint64_t line);
 bool upload_commit(struct upload *upload);
-/* Keeps books->error, unless an earlier record turns out to be refused. */
+/* Keeps client->error, unless an earlier record turns out to be refused. */
 void upload_abort(struct upload *upload);
 
 #endif

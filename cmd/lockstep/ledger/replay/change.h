@@ -12,8 +12,8 @@ struct change {
     struct iovec key;
     uint32_t hold_s;
     bool is_exact;
-    struct journal_position previous; /* the entry before it; advances */
-    /* public, read only: once it is whole */
+    struct journal_position previous; /* the entry before the change; advances */
+    /* public, read only: valid once `is_whole` is set */
     bool is_whole;
     unsigned argc;
     struct iovec argv[CHANGE_WORDS_MAX];

@@ -9,7 +9,7 @@
 struct conflicts {
     /* private */
     void *subjects, *settings; /* of the journal's entries since the fork */
-    void *ids;                 /* that were judged */
+    void *ids;                 /* the ids that conflicts_judge has seen */
     struct lines name;
 };
 

@@ -7,14 +7,14 @@
 #include "cmd/lockstep/ledger/history.h"
 
 struct fork {
-    struct journal_position common, end; /* `end` is the archive's */
-    bool is_same_chain;                  /* both have one, with the same id */
-    bool has_other_chain;                /* the archive has one that the ledger lacks */
+    struct journal_position common, end; /* the last common entry, and the archive's last entry */
+    bool is_same_chain;                  /* ledger and archive have a hash chain with the same id */
+    bool has_other_chain;                /* the archive has a hash chain that the ledger lacks */
     bool has_consumer;
     bool is_used;                    /* the journal has more than timeouts after `common` */
-    bool lacks_refusals;             /* a file with lost entries is from an archiver that stored none */
+    bool lacks_refusals;             /* a file with lost entries is from an archiver that stored no refusals */
     uint64_t lost_ms;                /* of the archive's entry after `common`; UINT64_MAX: it has none */
-    uint64_t restored_ms;            /* the same, as it was before any replay, or somewhat earlier */
+    uint64_t restored_ms;            /* lost_ms as it was before any replay, or somewhat earlier */
     char refusals[STORAGE_FILE_MAX]; /* the last segment's */
     uint64_t watermark_ms;           /* the highest in the files from `common` on */
 };

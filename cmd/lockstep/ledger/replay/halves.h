@@ -7,7 +7,7 @@
 
 enum half_state { HALF_LOST, HALF_MADE, HALF_LEFT_OUT };
 
-/* What a partner that has no such half in its archive says of the id. */
+/* If the partner ledger's archive lacks the other half, what the partner itself reports about the id. */
 enum half_answer {
     ANSWER_LACKS,
     ANSWER_HAS,
@@ -52,7 +52,8 @@ struct iovec half_id(const struct replay *replay, const struct half *half);
 struct iovec half_partner_key(const struct replay *replay, const struct half *half);
 /* What follows the partner's key in the name of the clearing account: ":UNIT", or nothing. */
 struct iovec half_suffix(const struct replay *replay, const struct half *half);
-/* The other half is not older. A replay can append a half long after its payment, which only a timed id shows. */
+/* A lower bound on the other half's time. A replay can append a half long after its payment; only a timed id shows
+ * it. */
 uint64_t half_earliest_ms(const struct replay *replay, const struct half *half);
 
 /* After the changes: names each payment that only one ledger has, and compares the sums of the clearing accounts. */

@@ -12,7 +12,7 @@ struct replay_ledger {
     /* The plan */
     bool is_exact;       /* its changes get their old numbers and times. Otherwise they are appended */
     uint64_t cut_n;      /* the entry from which on changes are left out; UINT64_MAX: none is */
-    struct lines halves; /* of struct half (halves.h), in the order of their entries */
+    struct lines halves; /* an array of struct half (halves.h), in the order of their entries */
     /* The result */
     uint64_t n_replayed, n_present, n_left_out;
     uint64_t exact_n;      /* the last entry that was sent with its old number */
@@ -27,7 +27,7 @@ struct replay {
     struct replay_ledger *ledgers;
     unsigned n;
     bool is_side_by_side;               /* a half may be refused, so it is sent together with its mate */
-    const struct replay_ledger *failed; /* whose error `books` has */
+    const struct replay_ledger *failed; /* the ledger whose error was passed on by replay_fail */
     struct lines texts;                 /* of the halves */
     uint64_t n_halves;                  /* payments that only one ledger has in the end */
     bool is_unchecked;                  /* a partner could not be asked */
@@ -49,7 +49,7 @@ __attribute__((format(printf, 3, 4))) void replay_note(const struct replay *repl
 
 /* Sends the changes of all ledgers, as planned (sender.c). */
 bool replay_changes(struct replay *replay);
-/* Brings back what the lost ledger had refused, or had let expire (refusals.c). */
+/* Restores the ids that the lost ledger had refused, or had let expire (refusals.c). */
 bool replay_refusals(struct replay *replay, struct replay_ledger *ledger);
 /* Prints the result, and gives the exit code (report.c). */
 int replay_report(const struct replay *replay);

@@ -7,7 +7,7 @@
 
 struct names;
 
-/* Do these first bytes of a file look like an ACL file? A NUL must follow them. */
+/* True if these first bytes of a file look like an ACL file. A NUL must follow them. */
 bool acl_file_begins(const char *head, size_t len);
 /* Adds the line of each user, in database 0. False: a message was printed. */
 bool acl_file_read(const char *path, struct names *users);

@@ -12,7 +12,7 @@ struct command_file {
     /* public */
     int fd;             /* borrowed */
     uint64_t at;        /* where the next command begins */
-    struct iovec *argv; /* of the last command, until the next call; the caller may change it, and add a word */
+    struct iovec *argv; /* of the last command, until the next call; the caller may change it, and add an argument */
     unsigned argc;
     /* private */
     size_t argv_capacity;
@@ -26,7 +26,7 @@ enum command_file_next {
     COMMAND_FILE_MALFORMED,
     COMMAND_FILE_FAILED /* errno says why */
 };
-/* Looks at no byte from `end` on. Skips empty lines, and annotations such as "#TS:1700000000". */
+/* Reads the next command before offset `end`. Skips empty lines, and annotations such as "#TS:1700000000". */
 enum command_file_next command_file_next(struct command_file *file, uint64_t end);
 void command_file_fini(struct command_file *file);
 

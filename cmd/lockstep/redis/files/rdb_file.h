@@ -42,14 +42,14 @@ struct rdb_item {
     uint64_t deadline_ms; /* 0: none */
     unsigned type_number;
     const struct rdb_type *type;
-    struct iovec value; /* behind the byte of the type */
+    struct iovec value; /* the bytes after the type byte */
     /* private */
     struct rdb_text text;
 };
 
 /* False: file->error says why. `path` is borrowed until rdb_file_close, which must follow after true. */
 bool rdb_file_open(struct rdb_file *file, const char *path);
-/* The same for the first bytes of an open file. Messages call it `path`. */
+/* Like rdb_file_open, for the first bytes of an open file. Messages call it `path`. */
 bool rdb_file_map(struct rdb_file *file, int fd, uint64_t bytes, const char *path);
 void rdb_file_close(struct rdb_file *file);
 /* Compares the checksum at the end, and reads all items. False: the file can't be read whole, and file->error says why.

@@ -8,13 +8,12 @@
 /* Begins as zeros. */
 struct replay {
     unsigned database; /* may be one that Lockstep does not have */
-    bool has_indexes;  /* commands about them were skipped */
+    bool has_indexes;  /* commands about search indexes were skipped */
     bool in_transaction;
 };
 
-/* False: there is nothing to write. Otherwise `write` borrows `argv`, which may have been changed, and must have room
- * for one more word. The commands of a
- * transaction are written one by one: no client reads the data yet. */
+/* False: there is nothing to write. Otherwise `write` borrows `argv`, which may have been changed, and needs space for
+ * one more argument. The commands of a transaction are written one by one: no client reads the data yet. */
 bool replay_command(struct replay *replay, struct iovec *argv, unsigned argc, struct target_request *write);
 /* The number of a database, or a count; UINT_MAX: the argument is none. */
 unsigned replay_number(struct iovec argument);

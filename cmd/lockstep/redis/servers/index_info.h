@@ -9,7 +9,7 @@
 
 #define INDEX_INFO_WORDS_MAX 4096u
 
-/* The words are borrowed from the reply and from the struct. */
+/* The arguments are borrowed from the reply and from the struct. */
 struct index_command {
     struct iovec argv[INDEX_INFO_WORDS_MAX];
     unsigned argc;
@@ -18,7 +18,7 @@ struct index_command {
     char numbers[INDEX_INFO_WORDS_MAX][24];
 };
 
-/* `info` is at the elements of the reply. False: it has another shape, or too many words. */
+/* `info` is at the elements of the reply. False: it has another shape, or too many arguments. */
 bool index_info_read(struct index_command *command, struct reply_cursor info);
 
 #endif

@@ -30,30 +30,30 @@ struct live {
     const struct topology_query *query;
     struct topology topology;
     struct live_server *servers; /* as in the topology */
-    const char *part;            /* what the operator was told */
+    const char *part;            /* the reason for a partial import that was last reported */
     enum live_mode mode;
     struct names changed;     /* still to be copied */
     struct names streams;     /* to be copied again at the end */
     struct names ledgers;     /* to be copied at the end */
-    struct names libraries;   /* that were copied */
-    struct names indexes;     /* that the source had at the start */
-    struct names aliases;     /* that were copied */
-    struct names definitions; /* hashes of those that the cluster has accepted */
+    struct names libraries;   /* function libraries that were copied */
+    struct names indexes;     /* search indexes that the source had at the start */
+    struct names aliases;     /* index aliases that were copied */
+    struct names definitions; /* hashes of the index definitions that the cluster has accepted */
     struct unconfirmed copied;
-    uint64_t changes;                /* that were followed */
+    uint64_t changes;                /* how many changes were followed */
     bool was_used[SOURCE_DATABASES]; /* at a server */
     bool has_written[STORE_DATABASES];
     bool is_cut;         /* a pass was stopped before the last key */
-    bool has_late_write; /* in LIVE_WATCHING, one that names no key */
+    bool has_late_write; /* in LIVE_WATCHING, a write that names no key has arrived */
     bool told_refusal;
 };
 
 /* A source_reader's `each`; `ctx` is the live import. */
 bool live_copy_key(void *ctx, const struct rdb_item *item, unsigned version);
 bool live_copy_functions(struct live *live);
-/* Before the first key, and again at the end, for what has changed. Both times it reports what it leaves out. */
+/* Copies search indexes: before the first key, and again at the end if they changed. Reports what it leaves out. */
 bool live_copy_indexes(struct live *live);
-/* Reports and counts those that it has to leave out. */
+/* Copies the ledgers. Reports and counts those that it has to leave out. */
 void live_copy_ledgers(struct live *live);
 /* The comparison deletes this key from the cluster if the source lacks it. False: not enough memory. */
 bool live_note_written(struct live *live, unsigned database, struct iovec name);

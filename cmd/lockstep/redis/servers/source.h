@@ -1,5 +1,5 @@
-/* Reads the keys of a running Redis or Valkey, and hears which of them change meanwhile. Works with any server that
- * knows SCAN and DUMP; changes are told by Redis 6 and later. One thread. */
+/* Reads the keys of a running Redis or Valkey, and tracks which of them change meanwhile. Works with any server that
+ * has SCAN and DUMP; tracking needs Redis 6 or later. One thread. */
 #ifndef LOCKSTEP_LOCKSTEP_REDIS_SERVERS_SOURCE_H
 #define LOCKSTEP_LOCKSTEP_REDIS_SERVERS_SOURCE_H
 
@@ -11,7 +11,7 @@
 #define SOURCE_ERROR_MAX 600u
 #define SOURCE_DATABASES 256u
 
-/* How to reach and enter the server. */
+/* The address of the server, and the credentials for it. */
 struct source_access {
     struct address address;
     char *user;           /* NULL: `default` */
@@ -30,7 +30,7 @@ struct source {
                           */
     enum source_kind kind;
     const char *part;                /* why the server may have only some of the data; NULL: no reason */
-    bool tells_deadlines;            /* exactly; otherwise they are off by some milliseconds */
+    bool tells_deadlines;            /* the server reports exact expiry times; otherwise they are off by some ms */
     uint64_t keys[SOURCE_DATABASES]; /* in each database: see source_sizes */
     /* private */
     struct connection *data, *changes;
@@ -51,11 +51,11 @@ bool source_open(struct source *source, const struct source_access *access, unsi
 void source_close(struct source *source);
 /* Sets `kind` and `part` anew. */
 bool source_describe(struct source *source);
-/* May the user read keys? */
+/* True if the user may read keys. */
 bool source_is_readable(struct source *source);
 bool source_select(struct source *source, unsigned database);
 bool source_sizes(struct source *source);
-/* Its replication offset. */
+/* Gets the server's replication offset. */
 bool source_offset(struct source *source, uint64_t *offset);
 /* A reply that is a text, such as a section of INFO; free() it. NULL: source->error says why. */
 char *source_ask_text(struct source *source, const char *command, const char *argument);
@@ -63,7 +63,7 @@ char *source_ask_text(struct source *source, const char *command, const char *ar
 bool source_ask_array(struct source *source, const char *const *words, struct reply_cursor *inside);
 /* Sets source->error. Returns false. */
 __attribute__((format(printf, 2, 3))) bool source_fail(struct source *source, const char *format, ...);
-/* The same, with error_is_final. */
+/* Like source_fail, and sets error_is_final. */
 bool source_fail_finally(struct source *source, const char *error);
 
 /* A walk over the names in a database begins and ends with the cursor "0". */
@@ -81,9 +81,9 @@ bool source_read(struct source *source, const struct name *names, size_t n, cons
 bool source_stream_info(struct source *source, const struct name *name, struct iovec *elements);
 /* The payload of FUNCTION DUMP, borrowed until the next call. It is empty if the server knows no functions. */
 bool source_functions(struct source *source, struct iovec *payload);
-/* From now on the server tells which keys change (CLIENT TRACKING). */
+/* Has the server report changed keys from now on (CLIENT TRACKING). */
 bool source_track(struct source *source);
-/* Keeps a server with an idle `timeout` from ending that. Call it often, also during other calls. */
+/* Keeps a server with an idle `timeout` from closing the connections. Call it often, also during other calls. */
 void source_keep_alive(struct source *source);
 /* Adds the names that were changed, in whatever database, since the last call or source_track. With `all`, every change
  * before this call is among them. */

@@ -12,7 +12,7 @@
 struct topology_query {
     struct source_access access;
     char *primary;      /* its name at a Sentinel; NULL: the only one */
-    bool is_for_a_part; /* of a Redis Cluster, this node alone */
+    bool is_for_a_part; /* import only this node of a Redis Cluster */
     unsigned timeout_ms;
 };
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Most arguments of a command for a piece. */
+/* Most arguments of a command for a chunk. */
 #define PIECE_ARGUMENTS 4096u
 #define NUMBER_BYTES 40u
 
@@ -55,7 +55,7 @@ static bool put_whole(struct put *put, struct target *target, const struct rdb_i
     return target_add(target, &request);
 }
 
-/* --- In pieces ---------------------------------------------------------------------------------------------------- */
+/* --- In chunks ---------------------------------------------------------------------------------------------------- */
 
 /* A command that adds elements to a key. Owns copies of their texts. */
 struct piece {
@@ -63,7 +63,7 @@ struct piece {
     const struct rdb_item *key;
     struct iovec argv[PIECE_ARGUMENTS + 4];
     unsigned argc;
-    uint64_t bytes, elements; /* elements: that were sent before this piece */
+    uint64_t bytes, elements; /* elements: that were sent before this chunk */
 };
 
 static bool send(struct target *target, const struct rdb_item *key, const struct iovec *argv, unsigned argc)
@@ -96,7 +96,7 @@ static bool piece_add(struct piece *piece, struct iovec text)
 }
 
 /* Elements that are pushed twice would be there twice. So the command before this one removes what may be there from a
- * first attempt, and both are repeated together. Before the first piece that is the DEL. */
+ * first attempt, and both are repeated together. Before the first chunk that is the DEL. */
 static bool piece_push(struct piece *piece)
 {
     char last[NUMBER_BYTES];

@@ -1,18 +1,18 @@
-/* Writes a key from an RDB file or a DUMP to a cluster: with RESTORE, or in pieces if the value is too large for one
- * log entry. Executing the commands again does no harm. */
+/* Writes a key from an RDB file or a DUMP to a cluster: with RESTORE, or in chunks if the value is too large for one
+ * log entry. The commands are idempotent. */
 #ifndef LOCKSTEP_LOCKSTEP_REDIS_TARGET_PUT_H
 #define LOCKSTEP_LOCKSTEP_REDIS_TARGET_PUT_H
 
 #include "cmd/lockstep/redis/files/rdb_file.h"
 #include "cmd/lockstep/redis/target/target.h"
 
-/* A value in the RDB format above this size goes in pieces of about PUT_PIECE_BYTES. So does a collection that may take
+/* A value in the RDB format above this size goes in chunks of about PUT_PIECE_BYTES. So does a collection that may take
  * more than PUT_COLLECTION_BYTES in memory: RESTORE refuses very many elements in few bytes. */
 #define PUT_WHOLE_BYTES ((size_t)4 << 20)
 #define PUT_COLLECTION_BYTES ((uint64_t)2 << 20)
 #define PUT_PIECE_BYTES ((size_t)1 << 20)
 
-/* Uses the memory again for the next key. Begins as zeros. */
+/* Buffers that are reused from key to key. Begins as zeros. */
 struct put {
     uint8_t *payload;
     size_t capacity;
@@ -20,7 +20,7 @@ struct put {
 void put_fini(struct put *put);
 /* The last command for the key has `tag`, the others have 0. False: target->error says why. */
 bool put_key(struct put *put, struct target *target, const struct rdb_item *key, unsigned version, uint64_t tag);
-/* All of a large stream, behind a DEL of the key. */
+/* Deletes the key, and then writes a large stream to it. */
 bool put_stream(struct target *target, const struct rdb_item *key, unsigned version);
 
 /* --- put_deleted.c: pending entries that were deleted from a stream --- */
@@ -41,7 +41,7 @@ bool put_deleted_payload(const struct put_deleted *deleted, const struct rdb_ite
                          struct iovec *payload);
 void put_deleted_free(struct put_deleted *deleted);
 
-/* Is this the error of a command that was executed before? */
+/* True if this error reply means that the command had been executed before. */
 bool put_is_repeated(const struct reply_item *reply);
 
 #endif

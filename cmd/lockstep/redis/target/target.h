@@ -1,6 +1,5 @@
-/* Sends commands to a cluster, many at a time, and looks at the replies in order. If a connection breaks, or the leader
- * changes, the commands that are not answered yet are sent again, also to another node. So they must be such that
- * executing them twice does no harm. One thread. */
+/* Pipelines commands to a cluster, and handles the replies in order. If a connection breaks, or the leader changes, the
+ * unanswered commands are sent again, possibly to another node. So they must be idempotent. One thread. */
 #ifndef LOCKSTEP_LOCKSTEP_REDIS_TARGET_TARGET_H
 #define LOCKSTEP_LOCKSTEP_REDIS_TARGET_TARGET_H
 
@@ -22,25 +21,25 @@ struct target {
     /* public */
     struct seeds seeds;
     unsigned timeout_ms;  /* to connect */
-    unsigned patience_ms; /* to try again, while no command is answered */
+    unsigned patience_ms; /* how long to retry while no command is answered */
     /* Gets each reply, with the tag of its command. The reply is borrowed. */
     void (*answered)(void *ctx, uint64_t tag, const struct reply_item *reply);
     void *ctx;
-    /* Called a few times a second while replies are awaited. NULL: nobody wants to know. */
+    /* Called a few times a second while replies are awaited. May be NULL. */
     void (*waits)(void *owner);
     /* Executes each command at once, in place of a cluster; `answered` is not called. NULL: there is a cluster. */
     bool (*executes)(void *owner, const struct target_request *request);
     bool is_sharded;            /* commands keep their order only within a slot. Set it when nothing is under way */
-    bool is_linearizable;       /* reads are, whatever the read-mode of the nodes is */
+    bool is_linearizable;       /* makes reads linearizable, whatever the nodes' read-mode is */
     void *owner;                /* for `waits` and `executes` */
     struct reply_cursor inside; /* while `answered` runs: the items inside a reply that is an array */
     char error[TARGET_ERROR_MAX];
     /* private */
     struct connection *connection;
-    unsigned seed; /* which one the connection is to */
+    unsigned seed; /* index of the seed that `connection` goes to */
     bool any_answer;
-    bool refused;      /* a database, or the keys of a shard */
-    bool orders_slots; /* the connection was told of `is_sharded` */
+    bool refused;      /* the cluster has refused a database, or the keys of a shard */
+    bool orders_slots; /* `is_sharded` is in effect on this connection */
     struct target_batch batches[2], *filling, *flying;
 };
 
@@ -57,7 +56,7 @@ struct target_request {
 };
 /* False: target->error says why, and what was not answered may have been executed. */
 bool target_add(struct target *target, const struct target_request *request);
-/* Until everything is answered. */
+/* Waits until all commands are answered. */
 bool target_finish(struct target *target);
 /* Finishes, then sends one command and waits for its reply, which is borrowed until the next call, as is `inside`.
  * `answered` does not get it. */

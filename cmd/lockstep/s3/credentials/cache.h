@@ -27,11 +27,11 @@ struct aws_cache {
 bool aws_cache_load(struct aws_cache *cache, char error[S3_ERROR_MAX]);
 /* Call before a request: renews credentials that expire soon. */
 void aws_cache_refresh(struct aws_cache *cache);
-/* Call after the storage has accepted them. */
+/* Call after the storage has accepted the credentials. */
 void aws_cache_accepted(struct aws_cache *cache);
-/* Call after a verdict. True: there are other credentials now. */
+/* Call after the storage has rejected the credentials. True: there are new credentials now. */
 bool aws_cache_refused(struct aws_cache *cache);
-/* True if they come from the environment, where they can't be renewed, and the verdict shows that they have expired. */
+/* True if the credentials come from the environment, where they can't be renewed, and were rejected as expired. */
 bool aws_cache_is_spent(const struct aws_cache *cache, enum aws_verdict verdict);
 
 #endif

@@ -4,8 +4,8 @@
 
 #include "cmd/lockstep/s3/credentials/keys.h"
 
-/* Runs it with /bin/sh, and kills its process group after the timeout. Neither the command nor anything that it prints
- * is shown: both may hold secrets. */
+/* Runs the command with /bin/sh, and kills its process group after the timeout. Neither the command nor anything that
+ * it prints is shown: both may hold secrets. */
 bool aws_process_run(const char *command, unsigned timeout_ms, struct aws_keys *keys, char error[S3_ERROR_MAX]);
 
 #endif
