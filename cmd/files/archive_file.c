@@ -159,8 +159,8 @@ static enum archive_end unreadable(struct archive_reader *r, const char *why)
     return r->end = ARCHIVE_DAMAGED;
 }
 
-/* What follows the last good record? Nothing, or the rest of a cut write, is fine. A whole record means that something
- * before it is damaged. */
+/* Classifies what follows the last good record. Nothing, or the rest of a torn write, is fine. A whole record means
+ * that something before it is damaged. */
 static enum archive_end judge_end(struct archive_reader *r)
 {
     uint8_t *buf = malloc(READ_BYTES);

@@ -364,7 +364,7 @@ static void emit_cb(void *ctx, const void *data, size_t len)
 
 static void writer_ready_cb(void *ctx)
 {
-    (void)ctx; /* nothing to do: append is tried after each turn */
+    (void)ctx; /* nothing to do: append is tried after each file_env_turn */
 }
 
 static void writer_done_cb(void *ctx, enum snapshot_status status, const char *error, const struct snapshot_end *end)

@@ -116,7 +116,7 @@ bool entries_open_segment(struct entries *e, const char *path)
     return true;
 }
 
-/* If an intact record of this segment follows behind its end, something before that record is damaged. */
+/* If an intact record of this segment follows after its end, something before that record is damaged. */
 static enum entries_state judge_segment(struct entries *e)
 {
     struct wal_record record;

@@ -1,4 +1,4 @@
-/* Loads the newest backup or snapshot that is not beyond the point, then applies the entries behind it one by one. */
+/* Loads the newest backup or snapshot that is not beyond the point, then applies the later entries one by one. */
 #include "cmd/files/point.h"
 
 #include <errno.h>
@@ -28,7 +28,7 @@ struct search {
     void (*progress)(uint64_t done, uint64_t of);
     struct base bases[BASES_MAX]; /* newest first */
     unsigned n_bases;
-    uint64_t index_max;      /* entries behind this one are left out */
+    uint64_t index_max;      /* entries after this one are left out */
     uint64_t next_time_ms;   /* time of the first entry that was left out; 0: none was */
     struct datadir *datadir; /* NULL: the source is none */
     bool is_damaged;         /* the log or a snapshot */

@@ -198,7 +198,7 @@ static int operands_check(const struct command_line *line, int argc, char **argv
     return OPTIONS_OK;
 }
 
-/* Does the command connect to nodes? */
+/* True if the command connects to nodes. */
 static bool has_addr(const struct option_rule *rules)
 {
     while (rules->name != NULL && strcmp(rules->name, "addr") != 0) {

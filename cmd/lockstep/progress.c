@@ -12,7 +12,7 @@
 static time_t last_s; /* of the last line, or of the first call; 0: there was none */
 static bool shown;
 
-/* Is it time for a new line? */
+/* True if it is time for a new progress line. */
 static bool is_due(void)
 {
     const time_t now = time(NULL);

@@ -31,7 +31,7 @@ static _Noreturn void fail(const char *what, const char *which)
 
 /* --- Asking the program ------------------------------------------------------------------------------------------- */
 
-/* Its output, with a NUL behind it, in `text`. */
+/* Runs the program, and puts its output into `text`, with a NUL at the end. */
 static void ask(const char *program, const char *first, const char *second, char text[TEXT_MAX])
 {
     int ends[2];
@@ -176,7 +176,7 @@ static void synopses_put(const char *help)
     }
 }
 
-/* "name \- what it does", from the first sentence behind the synopsis. */
+/* "name \- what it does", from the first sentence after the synopsis. */
 static void name_put(const char *name, const char *help)
 {
     while (strncmp(help, usage_word, 7) == 0 || strncmp(help, usage_blanks, 7) == 0 || *help == '\n') {

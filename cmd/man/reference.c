@@ -305,7 +305,7 @@ static void redis_row_put(const bool *exists, size_t first)
     printf(" | %s | %s |\n", exists[first] ? "differs" : "missing", redis_commands[first].remark);
 }
 
-/* Whether a command is there is asked of the server's table, so the page can't fall behind. */
+/* The server's command table decides which commands are listed as supported, so the page can't get outdated. */
 static void redis_put(void)
 {
     struct command_table *table = command_table_new(&own_commands);

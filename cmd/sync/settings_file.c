@@ -25,7 +25,7 @@ static char *skip_blanks(char *at)
     return at;
 }
 
-/* Do only blanks follow, and perhaps a comment? */
+/* True if only blanks follow, and perhaps a comment. */
 static bool is_end(char *at)
 {
     const char *next = skip_blanks(at);

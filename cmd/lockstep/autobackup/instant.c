@@ -21,7 +21,7 @@ static bool fail(struct survey *s, const struct surveyed_log *log, const char *w
     return false;
 }
 
-/* `words` has room for the group. */
+/* `words` must have space for the group's name. */
 static bool send_to(struct survey *s, struct surveyed_log *log, const char **words, int n)
 {
     char error[CONNECTION_ERROR_MAX];

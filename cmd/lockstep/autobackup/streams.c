@@ -197,7 +197,8 @@ unsigned streams_tend(struct service *s, bool restarts)
         s->is_confirmed = s->is_confirmed || are_confirmed(s);
         if (has_failed) {
             s->survey_at_ms = 0;
-            stream->is_confirmed = stream->is_confirmed && stream->name.history != 0; /* a survey can't tell */
+            /* Polling the cluster can't confirm this */
+            stream->is_confirmed = stream->is_confirmed && stream->name.history != 0;
         }
         if (stream->state != STREAM_LED && stream->tail.pid == 0 && stream->stored < stream->base_goal) {
             worker_kill(&stream->backup, &s->repository); /* it would wait in vain, and hold up the other backups */

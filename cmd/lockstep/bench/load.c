@@ -50,7 +50,7 @@
 struct flight {
     uint64_t start_ns; /* when the request was sent or, at a fixed rate, due */
     uint8_t op;
-    bool failed; /* the reply was an error, so the WAIT behind it counts nothing for this request */
+    bool failed; /* the reply was an error, so the WAIT after it counts nothing for this request */
 };
 
 enum conn_state { CONN_CLOSED, CONN_CONNECTING, CONN_OPEN };
@@ -389,7 +389,7 @@ static bool is_refusal(const struct resp_scan_stream *reply)
                                   strncmp(reply->text, "TRYAGAIN", 8) == 0 || strncmp(reply->text, "SKIPPED", 7) == 0);
 }
 
-/* The request is due again. `again` has room, since refused requests are sent before new ones. */
+/* Queues a refused request for a retry. `again` can't overflow, since refused requests are sent before new ones. */
 static void load_repeat(struct bench_load *load, const struct flight *flight)
 {
     assert(load->n_again < (size_t)load->n_conns * load->options->depth);
@@ -569,7 +569,7 @@ static uint64_t load_due_ns(const struct bench_load *load, uint64_t number)
     return load->worker->bench->start_ns + (uint64_t)((double)number * load->period_ns);
 }
 
-/* Returns the next connection that can take a request, in turn. NULL: none can. */
+/* Returns the next connection that can take a request, round-robin. NULL: none can. */
 static struct load_conn *load_conn_with_room(struct bench_load *load)
 {
     uint32_t room_below = load->options->depth;

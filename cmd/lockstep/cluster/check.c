@@ -221,7 +221,7 @@ static bool have_one_formula(const struct check *c)
     return true;
 }
 
-/* Can the two be compared, and are they different? */
+/* True if the two replicas can be compared, and differ. */
 static bool differ(const struct replica_check *a, const struct replica_check *b)
 {
     return a->outcome == OUTCOME_DIGEST && b->outcome == OUTCOME_DIGEST && a->formula == b->formula &&
@@ -406,7 +406,7 @@ static int groups_run(struct check *c, const struct cluster_view *view)
 
 /* --- Shards ------------------------------------------------------------------------------------------------------- */
 
-/* Has the leader of each shard named its slots? Otherwise the list has only hints. */
+/* True if the leader of each shard has reported its slots. Otherwise the list has only hints. */
 static bool all_have_reported(const json_t *status)
 {
     const json_t *shards = json_object_get(status, "shards");
@@ -453,7 +453,7 @@ static int owners_run(const struct check *c, const json_t *status)
     return code;
 }
 
-/* Had all merge groups of the shard the same slots, in both lists? Regions move slots one by one. */
+/* True if all merge groups of the shard had the same slots, in both lists. Regions move slots one by one. */
 static bool had_same_slots(const struct merge_check *merged, const char *shard, const json_t *before,
                            const json_t *after)
 {

@@ -61,7 +61,7 @@ static bool is_of_further_shard(const struct node_status *status)
     return ok && shard_uuid_is_further(uuid);
 }
 
-/* Were these nodes started for a further shard, which is not part of the cluster? */
+/* True if these nodes were started for an additional shard, which is not part of the cluster. */
 static bool is_outside(const struct cluster_view *view)
 {
     bool is = false;
@@ -509,7 +509,7 @@ void feed_reader_pass(struct feed_reader *f, const struct feed_entry *entry, con
     f->n_entries--;
 }
 
-/* Of the shards that are followed. */
+/* Counts over the shards that are followed. */
 struct counts {
     unsigned all, held, at_end;
 };

@@ -45,8 +45,8 @@ static bool is_gone_at(const struct feed_source *s, uint64_t id)
     return found;
 }
 
-/* Followers first: they have less to do. But the leader has every change that a client was told of, so it knows where
- * the end is. Nodes that lack the next change are left out while there are others. */
+/* Prefers followers, which have less load. But only the leader has every acknowledged change, so it knows where the end
+ * is. Nodes that lack the next change are left out while there are others. */
 static const struct cluster_node *choose(struct feed_source *s, const struct cluster_view *view)
 {
     const struct cluster_node *best =

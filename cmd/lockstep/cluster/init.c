@@ -100,7 +100,7 @@ static void survey(struct init *init)
     }
 }
 
-/* A founder may have heard of a leader by then, also through a concurrent command: the election shows the result. */
+/* An initial member may know a leader by now, also through a concurrent command: the election shows the result. */
 static bool permit(const struct init *init)
 {
     static const char *const words[] = {"LOCKSTEP", "INIT"};

@@ -82,7 +82,7 @@ static size_t client_part(const char *word)
     return second != NULL ? (size_t)(second - word) : strlen(word);
 }
 
-/* Is the member where the command says? */
+/* True if the member has the address that the command names. */
 static bool is_at(const struct node_member *member, const char *word)
 {
     struct address address;

@@ -26,7 +26,7 @@ static bool is_voter(const struct cluster_view *view, const struct cluster_node 
     return group == NULL && node->member.voter;
 }
 
-/* Could a write be committed with this node's help? During an election, candidates count. */
+/* True if this node could help to commit a write. During an election, candidates count. */
 static bool may_help(const struct cluster_view *view, const struct cluster_node *node)
 {
     const struct node_status *s = &node->status;
@@ -46,7 +46,7 @@ static bool is_healthy(const struct cluster_view *view, const struct cluster_nod
            !node_repair_has_vote_floor(node->status.damage.repair);
 }
 
-/* Will it have a full vote again if one waits? */
+/* True if the node will regain a full vote by itself. */
 static bool is_returning(const struct node_status *status)
 {
     return strcmp(status->role, "loading") == 0 ||
@@ -65,7 +65,8 @@ static bool is_linked(const struct cluster_view *view, uint64_t id)
     return false;
 }
 
-/* May it run, though it has given no status? It may be slow, refuse this user, or be out of this machine's reach. */
+/* True if the node may run although it gave no status: it may be slow, refuse this user, or be unreachable from
+ * here. */
 static bool is_hidden(const struct cluster_view *view, const struct cluster_node *node)
 {
     const bool is_absent =

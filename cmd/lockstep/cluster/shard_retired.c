@@ -28,7 +28,7 @@ static enum verdict ask_node(const struct address *node)
                                                   : UNSURE;
     }
     json_decref(self);
-    /* Without a name it has never joined, or has just heard of its retirement. */
+    /* A shard without a name has never joined, or has just learned of its retirement. */
     return node_status_fetch(node, TIMEOUT_MS, &status, error) && status.shard[0] != '\0' ? IN_USE : UNSURE;
 }
 

@@ -35,7 +35,7 @@ static struct progress_of progress_of(const struct cluster_node *node, const cha
     return said != NULL ? (struct progress_of){said->applied, said->commit} : progress;
 }
 
-/* Does the node still lack what was committed at the last look? Takes down what is committed now. */
+/* True if the node still lacks what was committed at the last poll. Records what is committed now. */
 static bool is_behind(struct stall *stall, const struct cluster_view *view, const struct cluster_node *node, bool *lags)
 {
     char names[NODE_GROUPS_MAX][NODE_GROUP_NAME_MAX];
@@ -70,7 +70,7 @@ static const char *look(struct stall *stall, const struct cluster_view *view, ui
         return "it is no member of the cluster any more";
     }
     if (!node->up) {
-        return NULL; /* the connection will tell */
+        return NULL; /* the connection will report the failure */
     }
     const struct node_group *group = node_status_group(&node->status, stall->group);
     if ((group != NULL ? group->leader : node->status.leader) == 0) {

@@ -184,7 +184,7 @@ void dev_regions_explain(const struct dev *dev)
                               : "");
 }
 
-/* A killed node may have ended, or be about to, before this program was told. */
+/* A killed node may have ended, or be about to, before this program has noticed. */
 static void await_killed(struct dev_node *node)
 {
     if (node->asked && node->pid != 0 && waitpid(node->pid, NULL, 0) == node->pid) {

@@ -263,7 +263,7 @@ static bool store_base(struct archive *a, struct fetch *fetch, bool jump)
     return ok;
 }
 
-/* Takes a base backup. With `jump` the archive continues behind it, even if that leaves a gap. `found` says whether a
+/* Takes a base backup. With `jump` the archive continues after it, even if that leaves a gap. `found` says whether a
  * part of a backup is there already. */
 static bool take_base(struct archive *a, const struct found *found, bool jump)
 {
@@ -379,7 +379,7 @@ static enum follower_pulled pull(struct archive *a)
     return is_current && !covers_enough(a) ? FOLLOWER_FAILED : pulled;
 }
 
-/* All nodes have dropped the next entry: takes a new base backup and continues behind it. */
+/* All nodes have dropped the next entry: takes a new base backup and continues after it. */
 static bool bridge_gap(struct archive *a)
 {
     const uint64_t due = a->follower.next.first_index;

@@ -75,8 +75,8 @@ static bool slots_read(struct reply_cursor *cursor, struct slot_set *slots)
 
 /* --- The leaders -------------------------------------------------------------------------------------------------- */
 
-/* Asks the seeds in turn. Gives the connection whose reply `cursor` is in, behind the number of shards; NULL: no seed
- * names a shard. One that knows none may lag, or be cut off, so the others are asked too. */
+/* Asks the seeds in turn. Gives the connection whose reply `cursor` is in, after the number of shards; NULL: no seed
+ * names a shard. A seed that knows none may lag, or be partitioned, so the others are asked too. */
 static struct connection *ask_for_shards(const struct seeds *seeds, const char *group, unsigned timeout_ms,
                                          struct reply_cursor *cursor, int64_t *n)
 {

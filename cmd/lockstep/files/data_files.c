@@ -95,7 +95,7 @@ static bool is_new_directory(struct search *s, const struct stat *st)
     return is_new;
 }
 
-/* An object storage need not tell files from folders: there, a name with nothing under it is a file. */
+/* An object storage need not distinguish files from folders: there, a name with nothing under it is a file. */
 static bool visit(struct search *s, const char *path)
 {
     const bool is_remote = storage_is_remote(&s->storage);

@@ -66,7 +66,7 @@ static unsigned count_nodes_at(const struct new_shards *shards, const struct add
     return n;
 }
 
-/* Has `b` nodes in all regions of `a`? */
+/* True if `b` has nodes in all regions of `a`. */
 static bool has_regions_of(const struct new_cluster *a, const struct new_cluster *b)
 {
     bool has_all = true;
@@ -237,7 +237,7 @@ static void row_format(const struct new_shards *shards, unsigned number, const u
     }
 }
 
-/* Replaces the old cluster's list of shards. False: the settings have no room. */
+/* Replaces the old cluster's list of shards. False: the list does not fit into the settings. */
 static bool list_write(const struct new_shards *shards, const uint8_t first[16], struct store *store)
 {
     char name[24], text[STORE_SETTING_VALUE_MAX], uuid[33];

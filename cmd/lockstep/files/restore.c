@@ -292,8 +292,8 @@ static bool target_is_outside(const struct restore *r)
     return false;
 }
 
-/* Can the data be read from one path, and written to the other? `source` gets the path of the group's data. False: the
- * reason has been printed. */
+/* Checks that the data can be read from one path, and written to the other. `source` gets the path of the group's data.
+ * False: the reason has been printed. */
 static bool paths_are_right(const struct restore *r, char source[DATADIR_PATH_MAX])
 {
     char no_group[DATADIR_ERROR_MAX];

@@ -215,7 +215,8 @@ static bool miss(struct work *w, struct iovec name)
     return false;
 }
 
-/* Do these records say that the merge group of a setting `group-NAME` has ended (node/groups/lost/successors.h)? */
+/* True if the store records that the merge group of a setting `group-NAME` has ended
+ * (node/groups/lost/successors.h). */
 static bool has_ended(const struct store *store, struct store_setting setting)
 {
     char uuid[33] = "", name[64];
@@ -230,7 +231,7 @@ static bool has_ended(const struct store *store, struct store_setting setting)
     return merge_uuid_text_is_tombstone(uuid);
 }
 
-/* Is there a backup of each group that this one knows of? The first group has all keys without a prefix. */
+/* True if each group that group `i` knows of has a backup. The first group has all keys without a prefix. */
 static bool is_complete(struct work *w, unsigned i)
 {
     const struct store *store = w->groups[i].content.store;

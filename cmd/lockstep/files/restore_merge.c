@@ -28,8 +28,7 @@ struct merge_work {
     char *error;
 };
 
-/* That of the first group is the cluster's, which is given to the command. If that one tells the time, so do the
- * others. */
+/* The first group gets the cluster's uuid, as given to the command. If that contains a time, so do the others. */
 void restore_uuid_of(const struct new_cluster *cluster, const char *name, uint8_t uuid[16])
 {
     char text[2 * 16 + 1 + REGION_NAME_MAX + 1];

@@ -216,7 +216,7 @@ static bool walk_entries(struct verify *v, struct entries *entries, enum artifac
     while ((state = entries_next(entries, &entry)) == ENTRIES_MORE || state == ENTRIES_GAP) {
         if (state == ENTRIES_GAP) {
             row(v, RESULT_GAP, kind, path, "%s", entries->error);
-            content = NULL; /* the entries behind the gap need a later backup */
+            content = NULL; /* the entries after the gap need a later backup */
             continue;
         }
         const enum result result = entry_judge(&entry, why);
@@ -394,7 +394,7 @@ static void slots_row(struct verify *v, const struct datadir *d, const char *pat
             d->slots_error);
         return;
     }
-    /* A message tells of a slot that was repaired from the other one. Snapshots get rows of their own. */
+    /* A note reports a slot that was repaired from the other one. Snapshots get rows of their own. */
     if (d->notes[0] != '\0' && strncmp(d->notes, "snapshot: ", strlen("snapshot: ")) != 0) {
         row(v, RESULT_DAMAGED, ARTIFACT_SLOTS, file, "%.*s", (int)strcspn(d->notes, "\n"), d->notes);
         return;

@@ -9,7 +9,7 @@
 #define BLANKS " \t\r\n"
 #define DROPPED_BYTES 300u
 
-/* ACL SETUSER NAME reset RULE..., with room for one more word. */
+/* ACL SETUSER NAME reset RULE..., with space for one more argument. */
 struct user {
     struct iovec *argv;
     unsigned argc;

@@ -138,7 +138,7 @@ static size_t spans_up_to(const struct series *series, uint64_t key)
     return n;
 }
 
-/* The span before the new one, if it has room for that; else NULL. */
+/* Returns the span before the new one if it can absorb the new one; else NULL. */
 static struct span *extensible(const struct series *series, const struct span *span)
 {
     const size_t n = spans_up_to(series, span->first);

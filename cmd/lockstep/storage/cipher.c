@@ -47,7 +47,7 @@ enum cipher_status cipher_check(const struct keys *keys, const void *start, size
     const bool has_magic = len > 0 && memcmp(h.magic, MAGIC, len < sizeof h.magic ? len : sizeof h.magic) == 0;
     const bool has_sum = len >= sizeof h && h.sum == sum_of(&h);
     if (!has_magic && !has_sum) {
-        /* What does not begin as any plain file does has lost its header. Without keys, its reader judges it. */
+        /* A file that begins like no plain file has lost its header. Without keys, its reader decides that. */
         const bool is_plain = keys->n == 0 || memcmp(h.magic, "LSTP", 4) == 0 || memcmp(h.magic, "{\"", 2) == 0;
         return !is_plain ? CIPHER_DAMAGED : keys->allows_plain ? CIPHER_OK : CIPHER_PLAIN;
     }

@@ -86,7 +86,7 @@ static bool decrypt(struct storage *s, const char *file, FILE *in, FILE *out)
     return ok;
 }
 
-/* The same, but takes both streams. */
+/* Decrypts `in` to `out`, and closes both streams. */
 static bool decrypt_and_close(struct storage *s, const char *file, FILE *in, FILE *out)
 {
     bool ok = decrypt(s, file, in, out);

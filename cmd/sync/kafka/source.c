@@ -278,7 +278,7 @@ static enum sync_status start(struct source *source, const char *position)
             status = check_range(source, topic, i);
         }
     }
-    /* Only now: a question would wait behind the fetches on its connection. */
+    /* Only now: an earlier request would have waited for the fetches on its connection. */
     source->queue = rd_kafka_queue_new(source->client.handle);
     for (struct topic *topic = source->topics; status == SYNC_OK && topic < source->topics + source->n_topics;
          topic++) {
@@ -309,7 +309,7 @@ static enum sync_status source_open(struct sync *sync, const char *position, voi
     return SYNC_OK;
 }
 
-/* Asks the leaders for their ends, since what fetches have told may be old. They name the first record of an open
+/* Asks the leaders for their end offsets, since those from fetches may be old. They name the first record of an open
  * transaction, so the high watermark counts, too. If one does not answer there is no mark, and the lag grows. */
 static void set_marks(struct source *source)
 {

@@ -162,8 +162,8 @@ static enum sync_status write_position(struct sink *sink, const char *position)
     return commit(sink, NULL);
 }
 
-/* After a transaction that has failed: can its keys be deleted one by one instead? That needs no fence, since an extra
- * DEL does invalidation no harm. Full memory must not keep stale values alive. */
+/* True if the keys of a failed transaction can be deleted one by one instead. That needs no fencing, since an extra DEL
+ * does invalidation no harm. Full memory must not keep stale values alive. */
 static bool may_delete_singly(struct sink *sink)
 {
     if (sink->sync->settings->form != FORM_INVALIDATE) {

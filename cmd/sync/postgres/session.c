@@ -214,7 +214,7 @@ static enum sync_status execute(struct pg_session *session, const char *sql, int
     return is_sent ? pg_finish(session, result) : pg_failed(session, NULL);
 }
 
-/* For the session, or behind a pooler for the transaction. */
+/* Applies the settings to the session, or with a connection pooler to the transaction. */
 static enum sync_status configure(struct pg_session *session)
 {
     const unsigned timeout_ms = session->purpose == PG_REPLICATION ? 0 : session->sync->settings->timeout_ms;

@@ -325,7 +325,7 @@ static enum sync_status map_row(struct pg_stream *stream, const struct relation 
     return mapping_row(table->mapping, old->is_present ? &before : NULL, new->is_present ? &after : NULL, batch);
 }
 
-/* Does the transaction change the relation's table, and is it not in that table's copy? */
+/* True if the transaction changes the relation's table, and is not in that table's copy. */
 static bool counts(const struct pg_stream *stream, const struct relation *relation)
 {
     const struct table *table = &stream->tables->all[relation->table];

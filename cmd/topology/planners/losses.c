@@ -6,7 +6,7 @@
 #include "cmd/topology/report/absence.h"
 #include "cmd/topology/report/copy.h"
 
-/* Is it a merge group of whose region no node answers? */
+/* True for a merge group in whose region no node answers. */
 static bool is_deserted(const struct plan *p, const struct region_group *group)
 {
     return store_is_merge_group(group->state->name) && ending_living_region(&p->regions, group->state->name) == NULL;
@@ -29,8 +29,8 @@ static bool is_lost(const struct plan *p, const struct region_group *group)
            (!regions_is_served(p->view, group->state) && !losses_is_awaited(p, group));
 }
 
-/* Most of the voters don't answer this command, but node `i` hears of a leader. Either it was lost a moment ago, or it
- * can only not be reached from here. */
+/* Most of the voters don't answer this command, but node `i` is in contact with a leader. Either the group was lost a
+ * moment ago, or it is only unreachable from here. */
 static bool is_heard(struct plan *p, const struct region_group *group, unsigned i)
 {
     const struct node_group *said = plan_said(p, i, group->state->name);
@@ -85,7 +85,7 @@ bool losses_are_unclear(struct plan *p)
     return false;
 }
 
-/* Could the repair of a voter's copy go on if an absent node returned? */
+/* True if the repair of a voter's copy could continue if an absent node returned. */
 static bool awaits_copy(const struct plan *p, const struct region_group *group)
 {
     for (unsigned i = 0; i < p->view->n; i++) {
@@ -231,7 +231,7 @@ static void choose_fate(struct plan *p, const struct region_group *group, struct
     }
 }
 
-/* Has this run of the command given the merge group its origin? */
+/* True if this run of the command has given the merge group its origin. */
 static bool has_new_origin(const struct losses_origins *o, const struct region_group *group)
 {
     const struct origin *new = origins_find(o->successors, group->state->name);

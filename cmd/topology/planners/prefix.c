@@ -45,7 +45,7 @@ static const struct answer *ask_to_merge(struct plan *p)
                               r->rules[1][0] != '\0' ? r->rules[1] : NULL));
 }
 
-/* Finds all obstacles before any node restarts. Even if it succeeds, other nodes may lack a merge group. */
+/* Checks all preconditions before any node restarts. Even if they hold, other nodes may lack a merge group. */
 enum verdict prefix_try_merge(struct plan *p)
 {
     const struct answer *answer = ask_to_merge(p);
@@ -61,7 +61,7 @@ enum verdict prefix_try_merge(struct plan *p)
     return verdict;
 }
 
-/* The first shard hears of the others' new groups a moment after they have them. */
+/* The first shard learns of the other shards' new groups a moment after they have them. */
 enum verdict prefix_merge(struct plan *p)
 {
     const struct answer *answer = ask_to_merge(p);

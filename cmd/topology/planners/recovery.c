@@ -27,7 +27,7 @@ static enum verdict renew(struct plan *p, unsigned i, const struct lost_group *l
                      answer->text[0] != '\0' ? ": " : "", answer->text);
 }
 
-/* Does every node that answers know that the group is lost, or have the new one? */
+/* True if every node that answers knows that the group is lost, or has the new group. */
 static bool is_closed(const struct plan *p, struct lost_group *lost)
 {
     bool all = true;
@@ -47,8 +47,8 @@ static enum verdict close_group(struct plan *p, const struct lost_group *lost)
                        WORDS(lost->is_alive ? "REPLACE" : "CLOSE", lost->uuid, lost->successor, lost->home));
 }
 
-/* Has every other group recorded all that was decided? Groups that were lost, too, record it when they have been
- * replaced. */
+/* True if every other group has recorded all that was decided. Groups that were lost, too, record it when they have
+ * been replaced. */
 static bool is_agreed(const struct plan *p, const struct lost_group *lost)
 {
     bool all = true;
@@ -103,7 +103,7 @@ static bool all_answer(struct plan *p)
     return n == 0;
 }
 
-/* Does the node have a new copy of every group that serves? From these it learns which prefixes the lost group had
+/* True if the node has a new copy of every group that serves. From these it learns which prefixes the lost group had
  * given away. A node that was down while a group was added lacks it until it is started again. */
 static bool knows_all_groups(struct plan *p, const struct cluster_node *source, const struct lost_group *lost)
 {
@@ -148,7 +148,7 @@ static bool is_awaited_cb(const struct plan *p, const struct node_group *said)
                         : !losses_is_awaited(p, regions_group(&p->regions, said->name));
 }
 
-/* Has the new group a leader? */
+/* True if the new group has a leader. */
 static bool has_leader(const struct plan *p, const struct lost_group *lost)
 {
     const struct region_group *group = regions_group(&p->regions, lost->name);
@@ -258,7 +258,7 @@ static enum verdict close_for_good(struct plan *p, struct lost_group *lost)
     return ending_close(p, lost, NULL);
 }
 
-/* Has the group a leader again, before any node has learned of its successor? */
+/* True if the group has a leader again, before any node has learned of its successor. */
 static bool has_returned(const struct plan *p, const struct lost_group *lost)
 {
     bool is_led = false;

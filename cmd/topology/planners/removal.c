@@ -162,8 +162,8 @@ static enum verdict move_out(struct plan *p, const struct region_group *own)
                : WAITS;
 }
 
-/* Have the other merge groups all writes of the group, by a leader that confirms its copy? Once the group has ended in
- * a shard, its slots stay behind those that move. The phase before has seen them merged. */
+/* True if the other merge groups have all writes of the group, according to a leader that confirms its copy. Once the
+ * group has ended in a shard, its slots stay behind those that move. The phase before has seen them merged. */
 static bool is_merged(struct plan *p, const struct region_group *own, const struct lost_group *ending)
 {
     const enum answer_kind confirmed =

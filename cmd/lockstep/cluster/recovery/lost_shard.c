@@ -88,7 +88,7 @@ static uint64_t ask_list(struct lost_shard *lost, const struct address *node)
     return found;
 }
 
-/* Any node may have heard of a change that the others have missed. The first shard's come last, and know best. */
+/* Any node may know of a change that the others have missed. The first shard's nodes come last, and know best. */
 static bool ask_all(struct lost_shard *lost, const char *name)
 {
     for (unsigned number = STORE_SHARDS_MAX; number-- > 0;) {

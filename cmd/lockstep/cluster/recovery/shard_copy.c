@@ -113,7 +113,7 @@ static void note_prefixes(struct shard_copy *copy, const struct store *store)
     }
 }
 
-/* Was the group added after the backup? A backup of the first group alone must not pass for an older one. */
+/* True if the group was added after the backup. A backup of the first group alone must not pass for an older one. */
 static bool is_younger(const struct shard_copy *copy)
 {
     if (copy->from == NULL || copy->first == NULL || folder_number(copy->from, copy->group->name) != 0) {

@@ -39,8 +39,8 @@ static bool is_living(const struct merge_check *check, uint64_t origin)
     return found;
 }
 
-/* Had `group` all that `other` has, when its sums were taken? Nobody says when a lost origin wrote last, so there the
- * entries of the vectors must agree. */
+/* True if `group` had all writes of `other` when its sums were taken. The time of a lost origin's last write is
+ * unknown, so for such origins the entries of the vectors must agree. */
 static bool covers(const struct merge_check *check, const struct merge_vector *group, const struct merge_vector *other)
 {
     bool all = stamp_of(group, other->origin) >= other->last_write;

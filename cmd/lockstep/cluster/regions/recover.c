@@ -17,7 +17,7 @@
 /* Nodes forget a leader that is silent for two election timeouts. */
 #define SILENCE_S 15
 
-/* A node that has restarted does not know the time before it hears what is committed. */
+/* A node that has restarted does not know the cluster time until it learns the commit index. */
 static void format_end(const struct node_group *copy, char *text, size_t size)
 {
     const time_t at = copy != NULL ? (time_t)(copy->time_ms / 1000) : 0;

@@ -216,7 +216,7 @@ struct setting {
     const char *group, *name, *value;
 };
 
-/* Are the voters and the leader where the settings want them? */
+/* True if the voters and the leader are where the settings want them. */
 static bool is_reached(const struct region_group *group)
 {
     return !group->state->change_pending && group->leader != 0 && strcmp(group->state->move, "reached") == 0 &&
@@ -310,7 +310,7 @@ static int change_step(const struct region_options *o, const struct setting *s, 
     return result;
 }
 
-/* The same for the election timeout of a cluster without regions, whose only group has no name. */
+/* One step of changing the election timeout of a cluster without regions, whose only group has no name. */
 static int timeout_step(const struct region_options *o, const struct setting *s, char text[LEADER_REPLY_MAX])
 {
     struct cluster_view view;

@@ -16,7 +16,7 @@ struct naming {
     char text[LEADER_REPLY_MAX];
 };
 
-/* DONE: the node is no obstacle. */
+/* DONE: the node does not block the naming. */
 static enum verdict check_node(struct naming *n, const struct cluster_node *node)
 {
     const struct node_status *status = &node->status;

@@ -86,7 +86,7 @@ static enum verdict ask_holders(struct thaw *t, const struct address *node)
     return result;
 }
 
-/* Asks the leader of a merge group: the heir's, if there is one. */
+/* Asks the leader of a merge group: that of the receiving region, if there is one. */
 static enum verdict look(void *ctx)
 {
     struct thaw *t = ctx;

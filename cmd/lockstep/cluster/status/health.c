@@ -22,7 +22,7 @@ static void add(json_t *problems, const char *format, ...)
     (void)json_array_append_new(problems, json_bytes(text, strlen(text), &(bool){false}));
 }
 
-/* Does a node in this role count for the cluster? One that is loading, for example, has no vote yet. */
+/* True if a node in this role counts for the cluster. One that is loading, for example, has no vote yet. */
 static bool takes_part(const char *role)
 {
     return strcmp(role, "leader") == 0 || strcmp(role, "follower") == 0 || strcmp(role, "learner") == 0;

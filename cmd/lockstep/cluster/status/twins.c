@@ -113,7 +113,7 @@ static const struct group_history *history_at(const struct node_status *status, 
     return i == 0 ? &status->history : &status->groups[i].history;
 }
 
-/* Was one made from the data of the other, or were both made from the same data? Any group may have been the source. */
+/* True if one was made from the data of the other, or both from the same data. Any group may have been the source. */
 static bool are_forks(const struct node_status *a, const struct node_status *b)
 {
     const bool may_be_siblings = !are_of_one_cluster(a, b); /* the shards of a restored cluster have one parent */
@@ -131,7 +131,7 @@ static bool are_forks(const struct node_status *a, const struct node_status *b)
     return false;
 }
 
-/* Do both claim the same keys? */
+/* True if both nodes claim the same keys. */
 static bool are_akin(const struct node_status *a, const struct node_status *b)
 {
     return (are_of_one_cluster(a, b) && are_of_one_shard(a, b)) || are_forks(a, b);

@@ -137,7 +137,7 @@ static bool claim(struct archiver *a)
                        labelled));
 }
 
-/* Has another archiver written a further segment? If not, the caller's suspicion stands. */
+/* Checks whether another archiver has written a further segment. If not, the caller's suspicion stands. */
 static enum step check_overtaken(struct archiver *a)
 {
     return !segments_list(&a->segments)          ? STEP_FAILED

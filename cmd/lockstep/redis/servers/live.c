@@ -1,10 +1,9 @@
-/* The import from running servers. First all keys are copied. The servers tell which of them change meanwhile, and
+/* The import from running servers. First all keys are copied. The servers report which of them change meanwhile, and
  * those are copied again, until none is left, or for as long as the operator wants. A key is always copied whole, so it
- * does no harm to copy it twice. With --follow, live_replica.c replays the changes instead where it can.
- *
- * Neither way is exact: tracking does not tell of SWAPDB, functions and consumer groups, and a replay may go wrong. So
- * functions and streams are copied again at the end, and the comparison mends the rest: it finds keys that differ or
- * that the cluster lacks, and keys that were copied and are gone from the server. */
+ * does no harm to copy it twice. With --follow, live_replica.c replays the changes instead where it can. Neither way is
+ * exact: tracking does not report SWAPDB, functions and consumer groups, and a replay may go wrong. So functions and
+ * streams are copied again at the end, and the comparison repairs the rest: it finds keys that differ or that the
+ * cluster lacks, and keys that were copied and are gone from the server. */
 #include "cmd/lockstep/redis/servers/live.h"
 
 #include <errno.h>
@@ -22,7 +21,7 @@
 #define ROUNDS_MAX 20u
 #define ROUND_MS 50u
 #define NAMES_AT_ONCE 1000u
-/* PTTL tells a lifetime at a moment that is not known exactly. */
+/* PTTL gives a lifetime as of a moment that is not known exactly. */
 #define DEADLINE_SLACK_MS 5000
 
 static volatile sig_atomic_t stopped;
@@ -96,7 +95,7 @@ static bool collect_changes(struct live *live, bool all)
     return ok;
 }
 
-/* Those of the names that one server has. */
+/* Reads those of the keys in `names` that this server owns. */
 static bool read_owned(struct live *live, unsigned server, const struct names *names,
                        const struct source_reader *reader)
 {
@@ -185,8 +184,8 @@ static bool pass(struct live *live, bool (*each)(void *, const struct rdb_item *
 
 /* --- Changes ------------------------------------------------------------------------------------------------------ */
 
-/* The server tells the name of a key, and not its database: so the name is looked up in all that are in use, here or
- * there. */
+/* Tracking reports the name of a key, but not its database. So the name is looked up in all databases that the source
+ * or the cluster uses. */
 static bool copy_changed(struct live *live)
 {
     struct names names = live->changed;
@@ -355,7 +354,7 @@ bool live_copy_functions(struct live *live)
     return ok;
 }
 
-/* Tracking does not tell when a consumer group reads or acknowledges. The replication stream of Redis 7.0 lacks a
+/* Tracking does not report when a consumer group reads or acknowledges. The replication stream of Redis 7.0 lacks a
  * group's count of read entries. */
 static bool copy_streams_again(struct live *live)
 {

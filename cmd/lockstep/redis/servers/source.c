@@ -454,8 +454,7 @@ bool source_changed(struct source *s, struct names *changed, bool all)
         return true;
     }
     source_keep_alive(s);
-    /* Changes are told at the end of a turn of the server's loop. The second PING comes in a later turn than the
-     * first. */
+    /* The server sends invalidations at the end of a loop iteration. The second PING comes in a later iteration. */
     bool ok = take_messages(s, changed);
     for (unsigned i = 0; ok && all && i < 2; i++) {
         ping(s);

@@ -104,7 +104,7 @@ static void write_length(FILE *to, uint64_t length)
     fwrite(&bytes, sizeof bytes, 1, to);
 }
 
-/* Copy a text, and `n` lengths behind it. */
+/* Copies a text, and the `n` lengths after it. */
 static bool copy_head(struct rdb_reader *r, unsigned n, FILE *to)
 {
     const uint8_t *from = r->at;
@@ -161,7 +161,7 @@ static bool copy_consumer(const struct put_deleted *deleted, struct rdb_reader *
     return rdb_skip_bytes(r, times) && copy_ids(deleted, r, to);
 }
 
-/* The groups, and the producers behind them. */
+/* Copies the consumer groups, and the producers after them. */
 static bool copy_groups(const struct put_deleted *deleted, unsigned form, FILE *to)
 {
     struct rdb_reader r = deleted->groups;

@@ -332,7 +332,7 @@ bool target_call(struct target *t, const struct target_request *request, struct 
     return ok;
 }
 
-/* The number behind a text in a reply to INFO; 0: there is none. */
+/* The number after `name` in a reply to INFO; 0: there is none. */
 static uint64_t info_number(const struct reply_item *reply, const char *name)
 {
     const char *at = reply->type == '$' && !reply->is_null ? memmem(reply->text, reply->len, name, strlen(name)) : NULL;
