@@ -12,6 +12,7 @@ from cluster import HOST, Cluster, RespError, wait_for
 from faults import ONLY_LOG, ONLY_SNAPSHOTS, ONLY_STATE, FaultyDisks
 from harness import TRIES, Load, attempts, expect, expect_equal, expect_refuses_start, test, undisturbed_with
 from test_backup import run
+from test_client_state import expect_state_is_set
 from test_disk import check_values, find_bytes, flip_byte, wait_repaired, write_values
 from test_groups import refusal
 from test_install import FLAGS as INSTALL_FLAGS
@@ -237,6 +238,7 @@ def expect_replays(node, disk, what):
             except RespError as error:
                 reply = error
             expect(str(reply).startswith("LOADING"), "%r gives %r", command, reply)
+    expect_state_is_set(node)
     before = persistence()
     expect_equal(before["loading_from"], "log", "what it loads from")
     total = int(before["loading_total_bytes"])
