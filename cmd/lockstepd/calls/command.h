@@ -28,7 +28,7 @@ struct call {
     const struct iovec *argv; /* the arity is checked already */
     unsigned argc;
     struct group *group; /* that a LOCKSTEP command is about; NULL for other commands */
-    bool in_exec;        /* as part of a transaction: answer now, as far as that goes */
+    bool in_exec;        /* the command runs inside EXEC, so it must answer without waiting */
     bool is_last_try;    /* the command has waited until this node's copy was new enough (again.h) */
 };
 
@@ -56,9 +56,9 @@ static inline bool arg_is_http(struct iovec name)
 {
     return arg_is(name, "post") || arg_is(name, "host:");
 }
-/* May a client have this name? Otherwise the error is written. */
+/* True if `name` is a valid client name. Otherwise replies with an error. */
 bool call_takes_name(struct call *call, struct iovec name);
-/* Is argv[i] a password, or a rule of access control? It is shown nowhere. */
+/* True if argv[i] is a password or an ACL rule, which must never be shown. */
 bool arg_is_secret(const struct iovec *argv, unsigned argc, unsigned i);
 /* Copies at least one argument, with its bytes, into one block: free(). NULL: out of memory. */
 struct iovec *args_copy(const struct iovec *argv, unsigned argc);

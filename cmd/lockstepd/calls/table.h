@@ -13,14 +13,14 @@ struct call;
 
 /* What must be confirmed as current before a subcommand runs (session/confirm.h). */
 enum confirm_flag {
-    /* This node's copy of ... */
+    /* The groups whose local replicas must be current */
     CONFIRM_FIRST = 1u << 0,     /* the first group */
     CONFIRM_OPTIONS = 1u << 1,   /* the same, if an argument names an option of the whole cluster, or has a '*' */
     CONFIRM_UNSHARDED = 1u << 2, /* the same, unless the copy shows shards: then their leaders are asked */
     CONFIRM_NAMED = 1u << 3,     /* the group that GROUP names, or else the first one */
     CONFIRM_ALL = 1u << 4,       /* all groups but merge groups */
     CONFIRM_LED = 1u << 5,       /* the groups that this node leads: a deposed leader decides nothing */
-    /* Besides */
+    /* Modifiers */
     CONFIRM_READ = 1u << 6,         /* like a read of keys, it follows earlier requests, and READMODE STALE opts out */
     CONFIRM_OR_RUN = 1u << 7,       /* it is never refused, and waits for no election: see confirm_has_failed */
     CONFIRM_OR_LEADERLESS = 1u << 8 /* it runs unconfirmed if the wait ends without a leader of the first group */
@@ -72,7 +72,7 @@ const struct command_entry *command_table_at(const struct command_table *table, 
 unsigned command_table_index(const struct command_table *table, const struct command_entry *entry);
 unsigned command_table_count(const struct command_table *table);
 
-/* Bits of store_category. The flags of a container are about its way through the log, and say nothing here. */
+/* Bits of store_category. A container's flags are ignored: they only describe how it is replicated. */
 uint32_t command_categories(const struct command_entry *command);
 
 /* True if the command reads or writes the dataset, or uses the channels of pub/sub. */
@@ -86,7 +86,7 @@ static inline bool command_needs_data(const struct command_entry *entry)
 const struct command_entry *command_find_sub(const struct command_entry *command, struct iovec word);
 /* The subcommand that a call names, or else the command itself. */
 const struct command_entry *command_leaf(const struct command_entry *command, const struct iovec *argv, unsigned argc);
-/* The entry behind `at`, which is `container` or one of its subcommands, if that is one too; else NULL. */
+/* The next subcommand of `container` after `at`, which is the container or one of its subcommands; NULL at the end. */
 const struct command_entry *command_next_sub(const struct command_entry *container, const struct command_entry *at);
 
 /* Bits of confirm_flag for a call; 0: it runs at once. */

@@ -58,7 +58,7 @@ void run_select(struct call *call)
     }
 }
 
-/* False: the error has been replied, or the command is tried again. */
+/* False if an error was replied, or the command will be retried later. */
 static bool log_in(struct call *call, struct iovec user, struct iovec password)
 {
     if (login_asks_leader(call, user, password)) {

@@ -43,7 +43,7 @@ static void begin_line(struct resp_buffer *line, const struct sessions *owner, c
                                                 .event = event});
 }
 
-/* Lines were lost before: the file says how many. */
+/* If lines were lost, write their number to the audit file. */
 static void tell_lost(struct sessions *owner)
 {
     struct audit_stats stats;
@@ -84,7 +84,7 @@ static void put_command(struct resp_buffer *line, const char *name)
 
 /* --- Logins and refusals ------------------------------------------------------------------------------------------ */
 
-/* Half of the memory is kept for what clients without rights can't cause. */
+/* Half of the buffer is reserved for events that unauthorized clients can't cause. */
 static bool has_room_for_refusal(const struct sessions *owner)
 {
     return audit_file_waiting(owner->config->audit) < AUDIT_WAITING_MAX / 2;
@@ -207,8 +207,8 @@ static const struct group *group_of(const struct sessions *owner, const struct i
     return arg_is(argv[argc - 2], "group") ? node_group_named(owner->node, argv[argc - 1]) : owner->first_group;
 }
 
-/* A snapshot is read in many pieces, an archive reads the log for ever, and a backup service marks its end every
- * second. They need one line in a connection. */
+/* A snapshot is read in many chunks, an archiver tails the log for ever, and a backup service marks its end every
+ * second. Each is logged only once per connection. */
 static struct audit_read read_of(const struct session *s, const struct command_entry *entry, const struct iovec *argv,
                                  unsigned argc)
 {

@@ -1,9 +1,7 @@
-/* What the audit log is told of: logins, refusals, emptied databases, changes of users, options, members and groups,
- * backups, and all commands of the users that the option `audit-users` names. Each node writes what its own clients do.
- * Never writes passwords or values. Writes keys only for those users. Does nothing without the option `audit-log`. Loop
- * thread only.
- *
- * A change has one line, when it has been answered: the line tells the result. */
+/* Decides what the audit log records: logins, refusals, emptied databases, changes of users, options, members and
+ * groups, backups, and all commands of the users that the option `audit-users` names. Each node logs what its own
+ * clients do. Never logs passwords or values, and logs keys only for those users. A change is logged once, with its
+ * result, when it has been answered. Does nothing without the option `audit-log`. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_AUDIT_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_AUDIT_H
 
@@ -14,7 +12,7 @@ struct group;
 struct session;
 struct sessions;
 
-/* Lines about failed logins and refusals in a second: clients without a password must not fill the disk. */
+/* Most lines per second about failed logins and refusals, so that unauthenticated clients can't fill the disk. */
 #define AUDIT_REFUSALS_MAX 100u
 
 /* What a client reads for a backup. */
@@ -27,41 +25,41 @@ struct audit_read {
 struct audit {
     bool fails; /* public, read only: the file can't be written, and the log of the node has a warning */
     /* private */
-    uint64_t lost_written; /* the file has a line about so many lost lines ... */
-    uint64_t lost_warned;  /* ... and the log of the node has a warning */
-    unsigned refusals;     /* lines about failed logins and refusals since the last tick ... */
-    uint64_t left_out;     /* ... and how many were left out, which no line has told yet */
+    uint64_t lost_written; /* lost lines that the audit file has reported */
+    uint64_t lost_warned;  /* lost lines that the node's log has warned of */
+    unsigned refusals;     /* lines about failed logins and refusals since the last tick */
+    uint64_t left_out;     /* such lines that were suppressed, and not reported yet */
 };
 
-/* Has AUTH or HELLO succeeded? */
+/* Log the result of AUTH or HELLO. */
 void audit_login(struct session *session, struct iovec user, bool ok);
-/* An event of a client without a session (rights_admit), such as "login". NULL: its login has failed. */
+/* Log an event, such as "login", of a client without a session (rights_admit). `event` NULL: a failed login. */
 void audit_elsewhere(struct sessions *sessions, struct iovec user, const char *from, const char *at, const char *event);
 /* `session` is NULL for a command of a script. */
 void audit_refusal(struct sessions *sessions, const struct session *session, const char *user,
                    const struct acl_decision *decision);
 
-/* The session has another user, or the option `audit-users` another value. */
+/* Call these after the session's user, or the option `audit-users`, has changed. */
 void audit_update_session(struct session *session);
 void audit_users_changed(struct sessions *sessions);
-/* Does every client's call of this command have a line? It empties or swaps databases. */
+/* True if the command is logged for every user, because it empties or swaps databases. */
 static inline bool audit_is_always_told(const struct store_command *command)
 {
     const uint32_t all = COMMAND_WRITE | COMMAND_ALL_KEYS;
 
     return (command->flags & all) == all;
 }
-/* A session with `is_audited` gives this command, or it is always told. */
+/* Log a command of a session with `is_audited`, or one for which audit_is_always_told is true. */
 void audit_command(struct session *session, const struct command_entry *entry, const struct iovec *argv, unsigned argc);
 
-/* Scripts of a request have called such commands: bits of enum exec_clears. `by_user`: the session still has the user
- * who has sent the request. */
+/* Log that a request's scripts have emptied or swapped databases (bits of enum exec_clears). `by_user`: the session's
+ * user is still the one who sent the request. */
 void audit_script(struct session *session, uint8_t clears, bool by_user);
 
-/* Around a command that the node runs by itself: `entry` is its subcommand, if it has one. */
+/* Call these before and after a command that the node runs itself. `entry` is its subcommand, if it has one. */
 void audit_change_begin(const struct call *call, const struct command_entry *entry);
 void audit_change_end(const struct call *call, size_t reply_begin);
-/* The same for a command that is answered later. An empty reply: its client has gone before. */
+/* Log the result of a change that is answered later. `reply` is empty if the client has disconnected. */
 #define AUDIT_NO_REPLY ((struct iovec){(void *)(uintptr_t) "+", 1}) /* the command has none */
 void audit_change_answered(struct session *session, struct iovec reply);
 
@@ -72,10 +70,10 @@ struct audit_admission {
     bool is_checked;        /* it has described itself */
     const char *refusal;    /* NULL: it is admitted */
 };
-/* It becomes part of the line of the session's command. `session` NULL: it is a spare's, and has a line of its own. */
+/* Add the decision to the line of the session's command. For a spare, `session` is NULL and a new line is written. */
 void audit_admission(struct sessions *sessions, struct session *session, const struct audit_admission *admission);
 
-/* Call it once a second: tells how many refusals were left out, and warns in the log of the node if the file can't be
+/* Call once a second. Logs how many refusals were suppressed, and warns in the node's log if the audit file can't be
  * written. */
 void audit_tick(struct sessions *sessions);
 

@@ -11,15 +11,16 @@ struct client_request;
 struct group;
 struct session;
 
-/* Of a session's latest request with such a row. */
+/* The barrier state of a session's latest request with a CONFIRMED row. */
 struct confirmation {
     uint32_t unconfirmed; /* a bit for each group whose barrier was not passed, in the order of node_group */
     bool has_waited;      /* the request is being routed again */
 };
 
-/* The last reason for a request to wait. True: it is routed again later. False: it may have got a refusal. */
+/* Call after all other reasons to defer a request. True: the request waits for a read barrier, and is routed again
+ * later. False: it goes on now, possibly with request->refusal set. */
 bool confirm_takes(struct session *session, struct client_request *request);
-/* For a command that may run unconfirmed: may this node's copy of the group be stale? NULL: that of any group. */
+/* For a command that may run unconfirmed: true if this node's replica of `group` (NULL: of any group) may be stale. */
 bool confirm_has_failed(const struct call *call, const struct group *group);
 
 #endif

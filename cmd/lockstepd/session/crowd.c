@@ -44,7 +44,7 @@ static void evict(struct session *s)
     }
 }
 
-/* Clients of about one size go in one pass: memory that thousands of them share is free only when all have gone. */
+/* Clients of similar size are evicted in one pass: memory that thousands share is freed only when all have gone. */
 void crowd_disperse(void *ctx)
 {
     struct sessions *owner = ctx;

@@ -8,7 +8,7 @@ struct session;
 
 #define CLIENT_FLAGS_BYTES 16u
 
-/* Redis's letters, in its order. */
+/* Write the flag letters of CLIENT LIST, in the same order as Redis. */
 void client_flags(const struct session *session, char flags[CLIENT_FLAGS_BYTES]);
 void client_describe(struct resp_buffer *out, struct session *session);
 

@@ -267,7 +267,7 @@ static void answer(struct session *s, const struct client_request *r, const stru
     }
 }
 
-/* The same while replies are off (CLIENT REPLY OFF or SKIP). */
+/* Answer a request while replies are off (CLIENT REPLY OFF or SKIP). */
 static void answer_muted(struct session *s, const struct client_request *r, const struct check_refusal *refusal)
 {
     const struct reply_place place = replies_place(s);
@@ -377,7 +377,7 @@ bool dispatch_request(void *data, struct conn *conn, const struct iovec *argv, u
     return s->paused == 0;
 }
 
-/* The first argument of most commands is a key. To find out for sure would cost more than a fetch in vain. */
+/* Assume that the first argument is a key, as in most commands. Checking would cost more than a wasted prefetch. */
 void dispatch_preview(void *sessions, const struct server_preview *previews, unsigned n)
 {
     const struct session *s = previews[0].session;

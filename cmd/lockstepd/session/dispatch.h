@@ -18,8 +18,8 @@ struct client_request {
     unsigned argc;
     unsigned conditions; /* bits of enum condition (checks.h) */
     const char *refusal; /* an error, for reasons that the command can't know; NULL: none */
-    bool is_forwarded;   /* it goes to whichever shard owns its keys ... */
-    unsigned slot;       /* ... by this result of store_request_slot */
+    bool is_forwarded;   /* the request goes to whichever shard owns its keys */
+    unsigned slot;       /* if it is forwarded: the result of store_request_slot */
 };
 
 /* One request of a session; server_config.request. */
@@ -28,14 +28,14 @@ bool dispatch_request(void *session, struct conn *conn, const struct iovec *argv
 void dispatch_preview(void *sessions, const struct server_preview *previews, unsigned n);
 /* Run a command that the node answers by itself, and count it. */
 void dispatch_run(const struct command_entry *entry, struct call *call);
-/* Keep the request in a wait, whose `run` is dispatch_again or leads to it. False: out of memory, and the request has
- * that refusal. */
+/* Defer the request in a wait, whose `run` is dispatch_again or leads to it. False: out of memory, and request->refusal
+ * says so. */
 bool dispatch_later(struct session *session, struct client_request *request, void (*run)(struct wait *wait));
 /* End the wait, and route its request. */
 void dispatch_again(struct wait *wait);
 /* True unless the request is forwarded to another shard. */
 bool dispatch_is_for_own_shard(const struct session *session, const struct client_request *request);
-/* After a request was submitted: take no further one while the executor has too much to do. */
+/* Call after submitting a request. Pauses the session while the executor is congested. */
 void dispatch_check_load(struct session *session);
 
 #endif

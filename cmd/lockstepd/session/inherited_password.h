@@ -8,10 +8,10 @@
 
 struct group;
 
-/* At the start. `is_new`: the node has just joined, or begins a shard. True: it inherits, and `config` has the password
- * as far as it is known. */
+/* Call at startup. `is_new`: the node has just joined, or bootstraps a shard. True if the node inherits the password;
+ * `config` then has it, if it is known. */
 bool inherited_password_load(struct config *config, bool is_new);
-/* For a node that inherits. True: `config` has another password now. */
+/* Copy the cluster's current password into `config`, on a node that inherits it. True if it has changed. */
 bool inherited_password_follow(struct config *config, struct group *first);
 
 #endif

@@ -19,7 +19,7 @@
 #include "store/libraries.h"
 
 #define COMMANDS_MAX 65536u
-#define TURN_US 5000u /* the node runs its own commands of one EXEC for so long before other clients have a turn */
+#define TURN_US 5000u        /* how long the node runs its own commands of one EXEC before it yields */
 #define COUNTED_PER_CHECK 8u /* commands whose receivers are counted between two checks of that time */
 
 struct queued {
@@ -32,8 +32,8 @@ struct multi {
     struct group *group; /* of the keys of queued commands; NULL: there are none */
     struct queued *commands;
     unsigned n, capacity;
-    unsigned n_stored; /* those that the store executes ... */
-    unsigned n_guards; /* ... and IDMP and CHECK among them, which come first */
+    unsigned n_stored; /* commands that the store executes */
+    unsigned n_guards; /* IDMP and CHECK among those; they come first */
     bool is_once;      /* there is an IDMP, or a transfer of a ledger */
     size_t bytes;      /* of arguments: at most max-entry-size */
     unsigned database; /* of the next command: that of the session, until a SELECT is queued */
@@ -42,9 +42,9 @@ struct multi {
     /* For EXEC, if the node has commands to run by itself. They stay in `commands` until all have run. */
     struct wait wait; /* each try runs more of them */
     unsigned n_answered;
-    struct resp_buffer out;     /* their replies, and those to the commands of the store ... */
-    struct reply_reader stored; /* ... of which these are left ... */
-    struct reply_record record; /* ... in this record, after the first turn */
+    struct resp_buffer out;     /* the replies to all commands so far */
+    struct reply_reader stored; /* the store's replies that are still to be copied */
+    struct reply_record record; /* holds the store's replies after the first iteration */
     struct resp_buffer behind;  /* messages that came since: they may be about what the transaction has read */
 };
 
@@ -197,7 +197,7 @@ static bool is_within(const struct session *s, const struct store_command *comma
     return !keys.are_spread && (keys.group == NULL || keys.group == group);
 }
 
-/* Have the watched keys and those of all queued commands been given to this group since? */
+/* True if the watched keys and those of all queued commands have since migrated to this group. */
 static bool has_moved(struct session *s, const struct group *to)
 {
     const struct multi *m = s->multi;
@@ -258,7 +258,7 @@ static const char *check_guard(struct multi *m, const struct iovec *argv, unsign
     return error;
 }
 
-/* Of another shard this node knows only the limit. If the command could fit, EXEC finds out whether it does. */
+/* This node knows only the memory limit of another shard. If the command could fit, EXEC finds out whether it does. */
 static bool lacks_memory_for(struct session *s, const struct store_command *command, const struct iovec *argv,
                              unsigned argc)
 {
@@ -287,7 +287,7 @@ static const char *queue(struct session *s, const struct command_entry *entry, c
     if (error != NULL) {
         return error;
     }
-    /* With an id the transaction may have been executed before. Only the leader can tell. */
+    /* A transaction with an idempotency id may have been executed before. Only the leader knows. */
     s->multi->is_once = s->multi->is_once || (entry->row->traits & TRAIT_TRANSFER) != 0;
     if (entry->stored && !s->multi->is_once && lacks_memory_for(s, entry->row, argv, argc)) {
         return ERROR_OOM;
@@ -295,8 +295,8 @@ static const char *queue(struct session *s, const struct command_entry *entry, c
     return s->multi->aborted ? NULL : append(s, entry, argv, argc);
 }
 
-/* The transaction may be a retry, with a transfer further on. So the commands stay until EXEC, and of this one the
- * name. */
+/* The transaction may be a retry that contains a ledger transfer further on. So the queued commands are kept until
+ * EXEC, and of the refused command only the name. */
 static void refuse_for_memory(struct session *s, const struct command_entry *entry, const struct iovec *argv)
 {
     s->multi->lacks_memory = true;
@@ -535,7 +535,7 @@ static void read_with_receivers(struct session *s, struct reply_view *reply, voi
     }
 }
 
-/* The commands for the store. Their words are borrowed. */
+/* The commands for the store. Their arguments are borrowed. */
 static unsigned list_stored(const struct multi *m, struct store_queued *stored)
 {
     unsigned n = 0;
@@ -613,8 +613,8 @@ static const char *check_again(struct session *s)
 
 static const char aborted_error[] = "EXECABORT Transaction discarded because of previous errors.";
 
-/* The transaction is refused for want of memory. If it is a retry, its client must hear that a transfer was made.
- * False: there is no transfer in it, or no memory to ask. */
+/* The transaction is refused for lack of memory. If it is a retry, the client must still learn of transfers that were
+ * already made. False: it contains no transfer, or there is no memory to look them up. */
 static bool ask_for_transfers(struct session *s)
 {
     const struct multi *m = s->multi;

@@ -17,7 +17,7 @@ void multi_queue(struct session *session, const struct command_entry *entry, con
 /* The command of this name was refused. An open transaction will not be executed, and a refused EXEC ends it. */
 void multi_reject(struct session *session, struct iovec name);
 #define MULTI_EXEC_ARITY "wrong number of arguments for 'exec' command"
-/* EXEC is refused by itself: ends the transaction in Redis's words. */
+/* Refuse EXEC itself, and end the transaction with the same error as Redis. */
 void multi_refuse_exec(struct session *session, const char *why, struct resp_buffer *out);
 /* End the transaction, if there is one, and forget watched keys. */
 void multi_discard(struct session *session);
@@ -25,9 +25,9 @@ void multi_free(struct multi *multi); /* NULL is fine */
 
 /* The group of the keys that the open transaction watches and uses; the first group while there are none. */
 struct group *multi_group(const struct session *session);
-/* The words of a queued command; borrowed. One that was refused for want of memory has only its name. */
+/* The arguments of a queued command; borrowed. A command that was refused for lack of memory has only its name. */
 struct store_queued multi_command(const struct session *session, unsigned i);
-/* Of the open transaction: commands, and bytes of their arguments. */
+/* The number of commands in the open transaction, and the bytes of their arguments. */
 unsigned multi_count(const struct session *session);
 size_t multi_bytes(const struct session *session);
 /* NULL, or the error for a command of the store that can't be queued in a transaction, since all shards need it. */

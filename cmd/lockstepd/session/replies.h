@@ -12,14 +12,14 @@
 
 struct session;
 
-/* Bounds of one session. Above them its connection is read no further until half of them is left. */
+/* Limits per session. Above either, the connection is not read until both are down to half. */
 #define REPLIES_PENDING_MAX 4096u
-#define REPLIES_WAITING_BYTES_MAX ((size_t)1024 * 1024) /* that wait behind requests */
+#define REPLIES_WAITING_BYTES_MAX ((size_t)1024 * 1024) /* of replies that wait behind requests */
 
 struct replies {
     /* public, read only */
-    unsigned n_pending;       /* requests that have not ended. The executor has their queue ... */
-    struct pending *youngest; /* ... of which this is the last; NULL: there are none */
+    unsigned n_pending;       /* unfinished requests; the executor has their queue */
+    struct pending *youngest; /* the last of those requests; NULL: there are none */
     size_t waiting_bytes;
     struct resp_buffer *behind; /* what comes behind a reply that is half written: replies_wait. NULL: there is none */
     struct reply_record record; /* the reply for a replies_reader */
@@ -31,17 +31,17 @@ struct reply_view {
     struct reply_element first;
     struct reply_reader whole, rest; /* `rest` stands behind `first` */
 };
-/* The record has not failed. */
+/* Requires a record that has not failed. */
 struct reply_view reply_view_of(const struct reply_record *record);
 /* Write the reader's next reply, with all elements inside it, as RESP. */
 void replies_render(struct reply_reader *reader, struct resp_buffer *out, int proto);
 
-/* Reads the reply to a request, instead of the client, and writes what the client is told. The request has ended.
- * `reply` NULL: there was no memory for it. `data` is exec_request.data. */
+/* A callback that receives the reply to a finished request in the client's stead, and writes the client's reply.
+ * `reply` is NULL if there was no memory for it. `data` is exec_request.data. */
 typedef void replies_reader(struct session *session, struct reply_view *reply, void *data, struct resp_buffer *out);
 
-/* A request for submit.h, whose reply takes the next place. `reader` NULL: the client gets the reply. NULL: out of
- * memory. */
+/* Create a request for submit.h, whose reply is next in order. `reader` NULL: the client gets the reply. Returns NULL
+ * if out of memory. */
 struct exec_request *replies_expect(struct session *session, replies_reader *reader);
 /* Takes `data`, which is freed when the request has ended. */
 void replies_give_data(struct exec_request *request, void *data);
@@ -49,8 +49,8 @@ void replies_give_data(struct exec_request *request, void *data);
 /* The connection closes. */
 void replies_closed(struct session *session);
 
-/* The reply to a request that has ended takes several turns of the loop. Until replies_go_on, what comes behind it
- * waits in `behind`, which is empty and borrowed. */
+/* Call when writing a finished request's reply takes several loop iterations. Until replies_go_on, later output is
+ * buffered in `behind`, which must be empty and is borrowed. */
 void replies_wait(struct session *session, struct resp_buffer *behind);
 /* The reply has been written, or the connection closes. Frees what `behind` holds. */
 void replies_go_on(struct session *session);
@@ -64,12 +64,12 @@ struct reply_place {
     /* private */
     size_t begin; /* of the reply in `out` */
 };
-/* The next place. Call replies_written when the reply is there. */
+/* Reserve the next position in the order of replies. Call replies_written after writing the reply. */
 struct reply_place replies_place(struct session *session);
 void replies_written(struct session *session, const struct reply_place *place);
 /* The same as replies_place, for a remote session that adds the header by itself. */
 struct reply_place replies_next(struct session *session);
-/* Write an error in the next place, unless replies are off. */
+/* Write an error as the next reply, unless replies are off. */
 void replies_error(struct session *session, const char *text);
 
 /* The text of a rendered reply that is an error, or else null. */

@@ -20,7 +20,7 @@
 
 /* --- Sessions and their users ------------------------------------------------------------------------------------- */
 
-/* Tells the rules of a user from those before, nearly always. 0: they can't be compared. */
+/* A fingerprint of a user's rules, which nearly always differs after a change. 0: the rules can't be compared. */
 static uint16_t mark_of(const struct rights *rights, const struct acl_user *user)
 {
     const bool is_own = rights->users.own_default && user == rights->users.standard;
@@ -41,7 +41,7 @@ static void apply_user(struct session *s)
     session_update_slow(s);
 }
 
-/* Does the user let in everybody? */
+/* True if anybody can log in as this user. */
 static bool is_open(const struct acl_user *user)
 {
     return user->enabled && user->no_password;
@@ -202,8 +202,8 @@ bool rights_permit(const struct rights *rights, const struct acl_user *user, con
 
 /* --- Users change ------------------------------------------------------------------------------------------------- */
 
-/* The user has changed. A client that is trusted no longer may still send requests, and is told to log in. It must not
- * go on listening. */
+/* Call after the session's user has changed. A client that is no longer authenticated may still send requests, and is
+ * asked to log in, but it must not receive further push messages. */
 static void trust_again(struct session *s)
 {
     const bool listens = !list_empty(&s->subscriptions) || !list_empty(&s->monitor_link) || s->tracking != NULL;
@@ -293,7 +293,7 @@ static void saving_cb(struct timeout *timeout)
     save(LIST_OWNER(timeout, struct rights, saving));
 }
 
-/* Does the node have to wait until its copy of the users is newer? */
+/* True if the node must wait for its replica of the users to catch up. */
 static bool is_behind(const struct rights *rights)
 {
     struct replica *replica = group_replica(rights->sessions->first_group);
@@ -346,8 +346,7 @@ static void check_cb(struct watcher *watcher)
     rights_follow(LIST_OWNER(watcher, struct rights, watcher));
 }
 
-/* Once the node knows all passwords that were set before the doubtful clients came, they are clients like all others.
- */
+/* Provisional logins become final once the node knows all passwords that were set before them. */
 void rights_tick(struct rights *rights)
 {
     if (rights->doubtful_us == 0 || lacks_cluster_users(rights->sessions) || is_behind(rights) ||

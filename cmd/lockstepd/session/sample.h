@@ -4,7 +4,7 @@
 
 #include "cmd/lockstepd/session/session.h"
 
-/* After pace_is_due. */
+/* Sample the request. Call only if pace_is_due has returned true. */
 void session_sample_now(struct session *session, const struct store_request *request);
 
 /* Either replies_expect, which takes the trace, or pace_routed must follow. */

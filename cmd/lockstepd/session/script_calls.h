@@ -1,6 +1,6 @@
-/* What the node does for the commands of scripts that run on it: it answers those that need neither keys nor a
- * connection, counts them, and shows them to monitors. So it does for its clients' scripts that run on
- * the leader. Loop thread only, mostly on the scripts' stack. */
+/* The node's hooks for commands that scripts call: it answers those that need neither keys nor a connection, counts
+ * them, and shows them to monitors. That includes its clients' scripts that run on the leader. Loop thread only, mostly
+ * on the scripts' stack. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_SCRIPT_CALLS_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_SCRIPT_CALLS_H
 

@@ -18,10 +18,10 @@ static inline bool sent_scripts_concern(const struct store_command *command)
 {
     return (command->flags & (COMMAND_SCRIPT | COMMAND_GUARD)) != 0;
 }
-/* The request is valid, allowed, and about to be executed or queued. Keeps the script that it sends or uses. */
+/* Cache the script that a request sends or uses. The request is valid, allowed, and about to be executed or queued. */
 void sent_scripts_note(const struct session *session, const struct client_request *request);
-/* The same, and makes it an EVAL if its destination may lack the script. Gives the new words, to be freed before the
- * next request is dispatched. NULL: the request is unchanged. */
+/* Like sent_scripts_note, and rewrites the request as EVAL if its destination may lack the script. Returns the new
+ * arguments, to be freed before the next request is dispatched, or NULL if the request is unchanged. */
 struct iovec *sent_scripts_supply(const struct session *session, struct client_request *request);
 /* Borrowed until the next request is dispatched. Its base is NULL if the script is not known. */
 struct iovec sent_scripts_text(struct sent_scripts *all, struct iovec sha);

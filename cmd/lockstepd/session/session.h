@@ -1,23 +1,16 @@
 /* One client's session: its settings, and its unfinished requests. Knows nothing of sockets (net/server.h), nor of how
  * commands of the store are executed (executor/request.h). Loop thread only.
  *
- *   dispatch      decides where a request goes: to the executor, to a command of the node itself, or into a transaction
- *   submit        hands requests to the executor or the router
- *   replies       the order of replies
- *   multi, watch  transactions, and the keys on which they depend
- *   rights        whether the user may execute a command
- *   sent_scripts  texts for EVALSHA in groups and shards that lack them
- *   busy          whether a long script keeps the command out
- *   audit         what the audit log is told of
- *   slow_calls    commands that took long, or were large
- *   save          snapshots that clients ask for
- *   sessions      all sessions of a node
- *   crowd         the memory of all clients together
- *   groups/       nodes with several groups: the session in each of them, and the group of a request
- *   gather/       commands over the keys of all groups and shards
- *   shards/       clusters with several shards: redirects, forwarding, and what all shards share
- *   waiting/      commands that are answered later, such as BLPOP; and CLIENT PAUSE
- *   messages/     what clients are told without asking: channels, changes of keys, MONITOR */
+ *   dispatch.c      the entry point: sends a request to the executor, to a command of the node, or into a transaction
+ *   checks.c        the ordered checks that may first defer or refuse it; skipped on the fast path
+ *   client_state.h  remembers a failed SELECT, AUTH or WATCH, so that the checks refuse what depends on it
+ *   rights.h        whether the user may execute a command
+ *   submit.h        hands requests to the executor or the router
+ *   replies.h       keeps replies in the order of their requests
+ *   multi.h         transactions; watch.h has the keys on which they depend
+ *   sessions.h      all sessions of a node
+ *
+ * README.md describes the sub-folders. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_SESSION_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_SESSION_H
 
@@ -41,11 +34,11 @@ struct watch;
 
 /* Why a session takes no requests; several reasons may hold. */
 enum session_pause {
-    SESSION_PAUSE_CONGESTED = 1u << 0, /* the executor is */
-    SESSION_PAUSE_REPLIES = 1u << 1,   /* too many of them are outstanding: the bounds of replies.h */
+    SESSION_PAUSE_CONGESTED = 1u << 0, /* the executor is congested */
+    SESSION_PAUSE_REPLIES = 1u << 1,   /* too many replies are outstanding: the limits of replies.h */
     SESSION_PAUSE_WAIT = 1u << 2,      /* a command is answered later (wait.h) */
     SESSION_PAUSE_CLOSING = 1u << 3,   /* nothing further is read */
-    SESSION_PAUSE_ORDER = 1u << 4,     /* a request that was kept is being routed (dispatch_again) */
+    SESSION_PAUSE_ORDER = 1u << 4,     /* a deferred request is being routed (dispatch_again) */
     SESSION_PAUSE_ROUTER = 1u << 5     /* its queue in the router takes no more */
 };
 
@@ -53,7 +46,7 @@ enum session_reply_mode {
     SESSION_REPLY_ON,
     SESSION_REPLY_OFF,
     SESSION_REPLY_SKIP,   /* the next request gets no reply */
-    SESSION_REPLY_SKIPPED /* ... and this is it */
+    SESSION_REPLY_SKIPPED /* the current request gets no reply */
 };
 
 struct session {
@@ -67,22 +60,22 @@ struct session {
     struct conn *conn;          /* NULL: closed, and the session only waits for its requests to end */
     unsigned paused;            /* bits of session_pause; 0: requests are taken */
     struct replies replies;
-    struct render render;      /* of the reply that is being given */
-    struct list subscriptions; /* channels and patterns that the client listens to (subscribe.h) ... */
-    unsigned n_subscriptions[SUBSCRIPTION_KINDS]; /* ... how many of each kind ... */
-    size_t subscription_bytes;                    /* ... and their memory */
-    struct tracking *tracking;                    /* NULL: the client is told of no changes */
+    struct render render;                         /* of the reply that is being given */
+    struct list subscriptions;                    /* the client's channels and patterns (subscribe.h) */
+    unsigned n_subscriptions[SUBSCRIPTION_KINDS]; /* by kind */
+    size_t subscription_bytes;                    /* memory of the subscriptions */
+    struct tracking *tracking;                    /* NULL: client-side caching is off */
     struct list redirected;                       /* trackings of other clients, whose messages go to this one */
-    struct catch_up catch_up;                     /* with what the client is to be told */
+    struct catch_up catch_up;                     /* waits for push messages that are due */
     struct confirmation confirmation;             /* of an administrative command */
     struct wait *wait;                            /* the command that is answered later; NULL: none */
     struct multi *multi;                          /* NULL: there never was a transaction */
     struct watch *watch;                          /* NULL: no key was ever watched */
     struct session_routing *routing;              /* its queue in the router (submit.h); NULL: it has needed none */
-    struct remote *remote;  /* it stands for a client of any node (shards/remote.h); NULL: it does not */
+    struct remote *remote;  /* the client of any node that this session proxies (shards/remote.h), or NULL */
     struct acl_user *user;  /* whom the client has logged in as, or `default` */
     uint32_t logins;        /* how often the user changed */
-    uint64_t password_mark; /* acl_password_mark of a doubtful login; 0: none */
+    uint64_t password_mark; /* acl_password_mark of a provisional login; 0: none */
     /* Settings */
     int proto;         /* 2 or 3 */
     unsigned database; /* see parts_update */
@@ -93,20 +86,20 @@ struct session {
     bool in_multi;
     unsigned conditions; /* the session's bits of enum condition (checks.h); 0: requests can take the fast path */
     struct client_state state;
-    bool is_trusted;            /* the client has given the password of its user, or needed none when it came ... */
-    bool is_doubtful;           /* ... but this node's copy of the users was old then (rights.h) */
+    bool is_trusted;            /* authenticated: by password, or none was needed when the client connected */
+    bool is_doubtful;           /* authenticated while this node's users may have been stale (rights.h) */
     bool is_of_job;             /* it runs one command of a job, whose submitter was checked instead */
     bool is_audited;            /* the audit log has all commands of its user */
-    struct audit_read read;     /* the audit log has a line about that: further pieces need none */
-    struct audit_note *audited; /* the change that the audit log will tell of when it is answered; NULL: none */
+    struct audit_read read;     /* the backup read that was logged last: its further chunks need no line */
+    struct audit_note *audited; /* the change to be logged when it is answered; NULL: none */
     bool no_evict, no_touch, readonly, wants_rdb;
-    /* The client finds the shards by itself: it gets -MOVED for keys of others, and commands over all keys are about
-     * this shard. It has connected to redirect-port, or it is a node that forwards (shards/forward.h). */
+    /* The client is cluster-aware: it gets -MOVED for keys of other shards, and commands over all keys cover only this
+     * shard. It has connected to redirect-port, or it is a node that forwards (shards/forward.h). */
     bool is_routed;
-    bool pipeline_order_is_chosen;       /* CLIENT PIPELINE-ORDER ... */
-    uint8_t pipeline_order;              /* ... enum config_pipeline_order */
+    bool pipeline_order_is_chosen;       /* by CLIENT PIPELINE-ORDER */
+    uint8_t pipeline_order;              /* if chosen: enum config_pipeline_order */
     bool takes_redirects;                /* CLIENT CAPA */
-    bool closes;                         /* the connection, once all requests have been answered */
+    bool closes;                         /* close the connection once all requests are answered */
     bool input_ended;                    /* the client can send nothing more */
     char *name, *lib_name, *lib_version; /* NULL: none */
     /* For CLIENT LIST */
@@ -115,7 +108,7 @@ struct session {
     const struct command_entry *last; /* its command, or subcommand */
 };
 
-/* Does the node find the shard of each request for this client? */
+/* True if the node forwards this client's requests to their shards. */
 static inline bool session_forwards(const struct session *session)
 {
     return session->owner->is_sharded && !session->is_routed;
@@ -126,7 +119,7 @@ static inline unsigned session_pipeline_order(const struct session *session)
     return session->pipeline_order_is_chosen ? session->pipeline_order : session->owner->config->pipeline_order;
 }
 
-/* Take no requests for a reason, and take them again when no reason is left. */
+/* Add or remove a reason to pause. The session takes requests only while there is none. */
 void session_pause(struct session *session, enum session_pause reason);
 void session_unpause(struct session *session, enum session_pause reason);
 /* Take no further request, and close the connection once all earlier ones have been answered. */

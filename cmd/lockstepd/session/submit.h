@@ -20,17 +20,17 @@ static inline unsigned submit_count_routed(const struct session *session)
 {
     return session->routing != NULL ? session->routing->queue.n_requests + session->routing->staging.n_requests : 0;
 }
-/* Their memory, with replies and tunnels, in bytes. */
+/* The memory of the session's routed requests, with replies and tunnels, in bytes. */
 size_t submit_bytes(const struct session *session);
 /* Pause or resume the session, by how much waits in session.routing. */
 void submit_apply_backpressure(struct session *session);
 
 /* Creates session.routing if there is none. NULL: out of memory. */
 struct router_queue *submit_queue(struct session *session);
-/* For replies_expect: the next submission can't fail. False: out of memory. */
+/* For replies_expect: allocate what the next submission needs, so that it can't fail. False: out of memory. */
 bool submit_reserve(struct session *session);
-/* A request with the session's settings, for the group of session.at. With FORWARD_COMMAND a remote session gets the
- * words as a client's. `slot` is as in struct destination. */
+/* A request with the session's settings, for the group of session.at. With FORWARD_COMMAND a remote session treats the
+ * arguments as a client's command. `slot` is as in struct destination. */
 struct router_input submit_input(const struct session *session, enum forward_kind kind, const struct store_request *in,
                                  unsigned slot);
 
@@ -51,8 +51,8 @@ static inline void submit_command(struct session *s, struct exec_request *reques
     submit_here(s, request, s->at->exec.user, s->at->exec.mode, &in);
 }
 
-/* A transaction, or a command that the node has made, for whichever shard owns its keys. Its reply takes the next
- * place, as with replies_expect. Takes `data`, which may be NULL. False: out of memory. */
+/* Submit a transaction, or a command that the node has built, to the shard that owns its keys. Its reply is next in
+ * order, as with replies_expect. Takes `data`, which may be NULL. False: out of memory. */
 bool submit_record(struct session *session, const struct store_request *in, replies_reader *reader, void *data);
 
 #endif

@@ -13,7 +13,7 @@ struct watch;
 const struct store_watch *watch_keys(const struct session *session, unsigned *n);
 /* The group of these keys; NULL: there are none. */
 struct group *watch_group(const struct session *session);
-/* Have all of them been given to this other group since? Then EXEC replies null, as if they had changed. */
+/* True if all watched keys have since migrated to the group `to`. EXEC then replies null, as if they had changed. */
 bool watch_has_moved(const struct session *session, const struct group *to);
 size_t watch_bytes(const struct session *session); /* of the keys' names, and of the table that finds them */
 /* Forget all keys. */

@@ -9,7 +9,7 @@
 #include "store/recovery.h"
 #include "store/stamps.h"
 
-/* Without a leader this node can't know whether its copy is current. Then what it knows counts. */
+/* Without a leader this node can't know whether its replica is current, and decides by the users that it has. */
 #define WAIT_MS_MAX 1000u
 
 static bool is_ready(struct sessions *owner, uint64_t since_us)

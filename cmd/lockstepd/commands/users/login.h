@@ -8,8 +8,8 @@
 
 /* True: the command is tried again later, and gets its answer then. False: it is to be refused now. */
 bool login_waits(struct call *call);
-/* The other way round: the password fits, but this node lags, and the user may have been changed or deleted. True: the
- * leader is asked first. Without a leader, what this node knows counts. */
+/* For a correct password on a node that lags, where the user may have been changed or deleted. True if the login is
+ * deferred until the leader has been asked. Without a leader, this node's own users decide. */
 bool login_asks_leader(struct call *call, struct iovec name, struct iovec password);
 
 #endif
