@@ -19,7 +19,7 @@ import plot
 
 ROOT = Path(__file__).resolve().parents[2]
 RESULTS = ROOT / "docs/benchmarks/results.json"
-PAGES = ("README.md", "docs/BENCHMARKS.md", "docs/internals/ARCHITECTURE.md")
+PAGES = ("README.md", "docs/BENCHMARKS.md", "docs/internals/CPU.md")
 PART = re.compile(r"(<!-- measured: (\w+) -->\n).*?(<!-- end -->\n)", re.S)
 GET, SET, KILL = "GET", "SET", "the leader is killed (`kill -9`)"  # what the README quotes
 PEERS = ("valkey", "redis")
