@@ -7,7 +7,7 @@
  *
  * Request ids don't change what an entry does to keys. The store only keeps the highest applied number of each session,
  * for nodes that get a snapshot instead of the entries, and the closed tunnels. Format: docs/internals/FORMATS.md,
- * section Stamps. Any thread. */
+ * section Request ids. Any thread. */
 #ifndef LOCKSTEP_STORE_STAMPS_H
 #define LOCKSTEP_STORE_STAMPS_H
 

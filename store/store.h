@@ -429,7 +429,7 @@ void store_unobserve(struct store *store, struct store_observer *observer);
 uint64_t store_revision(const struct store *store); /* gap-free count of mutations, the same on all replicas */
 uint64_t store_time_ms(const struct store *store);  /* cluster time of the last applied entry */
 /* The digest of keys, values, deadlines, settings, prefixes, slots, revisions and time (docs/internals/FORMATS.md,
- * section Digest of the content). Digests are compared only if they are of the same formula. */
+ * section Digest of the dataset). Digests are compared only if they are of the same formula. */
 uint64_t store_digest(const struct store *store);
 #define STORE_DIGEST_FORMULA 1u
 /* The number of keys in all databases. Unlike DBSIZE, it includes expired keys that are not removed yet. Hidden keys

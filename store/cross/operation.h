@@ -1,5 +1,5 @@
 /* Inside store/: what the coordinator asks of the shard that owns some keys, which may be itself. A frame is a sequence
- * of operations (docs/internals/FORMATS.md, section Frames of a trial). */
+ * of operations (docs/internals/FORMATS.md, section Frames of a speculation). */
 #ifndef LOCKSTEP_STORE_CROSS_OPERATION_H
 #define LOCKSTEP_STORE_CROSS_OPERATION_H
 

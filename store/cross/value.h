@@ -1,5 +1,5 @@
 /* Inside store/: a whole value with its deadline, on its way to another shard (docs/internals/FORMATS.md, section
- * Frames of a trial). Unlike DUMP, it keeps every type exactly. */
+ * Frames of a speculation). Unlike DUMP, it keeps every type exactly. */
 #ifndef LOCKSTEP_STORE_CROSS_VALUE_H
 #define LOCKSTEP_STORE_CROSS_VALUE_H
 

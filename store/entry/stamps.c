@@ -1,4 +1,4 @@
-/* The request ids at the end of an entry (docs/internals/FORMATS.md, section Stamps). */
+/* The request ids at the end of an entry (docs/internals/FORMATS.md, section Request ids). */
 #include "store/stamps.h"
 
 #include <assert.h>

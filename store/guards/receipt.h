@@ -1,7 +1,7 @@
 /* Inside store/: idempotency records, which remember that an IDMP request was executed, and its reply. Each is a key of
  * DATABASE_RECEIPTS, so that expiry, memory, digest and snapshots include it. Its name holds producer and id. Its value
- * (docs/internals/FORMATS.md, section Receipts) holds a hash of the command, the *subject* (the beginning of the
- * command's first key), and the reply. */
+ * (docs/internals/FORMATS.md, section Idempotency records) holds a hash of the command, the *subject* (the beginning of
+ * the command's first key), and the reply. */
 #ifndef LOCKSTEP_STORE_GUARDS_RECEIPT_H
 #define LOCKSTEP_STORE_GUARDS_RECEIPT_H
 

@@ -50,7 +50,7 @@ START_TEST(stream_has_the_bytes_of_the_golden_file)
 }
 END_TEST
 
-/* As docs/internals/FORMATS.md tells it, section Digest of the content. */
+/* As docs/internals/FORMATS.md tells it, section Digest of the dataset. */
 START_TEST(digest_is_the_sum_over_pieces)
 {
     static uint8_t value[10000];

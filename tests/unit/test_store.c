@@ -293,7 +293,7 @@ static uint64_t digest_words(uint64_t a, uint64_t b, uint64_t c, uint64_t d)
 
 START_TEST(digest_has_the_documented_value)
 {
-    /* docs/internals/FORMATS.md, Digest of the content: nodes of different builds compare it. */
+    /* docs/internals/FORMATS.md, Digest of the dataset: nodes of different builds compare it. */
     struct probe probe;
     probe_init(&probe);
     probe_script(&probe, "set k value; set volatile v px 1000");

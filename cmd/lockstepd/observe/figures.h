@@ -1,5 +1,5 @@
 /* The metrics that each node sends to the others every second, so that any node can show and check the whole cluster.
- * Pure functions. Format: docs/internals/FORMATS.md, section Figures. */
+ * Pure functions. Format: docs/internals/FORMATS.md, section Node metrics. */
 #ifndef LOCKSTEP_LOCKSTEPD_OBSERVE_FIGURES_H
 #define LOCKSTEP_LOCKSTEPD_OBSERVE_FIGURES_H
 

@@ -1,5 +1,5 @@
 /* Inside store/: long strings have a digest that is a sum over numbered chunks (docs/internals/FORMATS.md, section
- * Digest of the content). So a change costs as much as the chunks in which it lies, and not as the whole string.
+ * Digest of the dataset). So a change costs as much as the chunks in which it lies, and not as the whole string.
  * Strings that were written last below feature level STORE_LEVEL_PIECES have the digest of short ones. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_DIGEST_PIECES_H
 #define LOCKSTEP_STORE_KEYSPACE_DIGEST_PIECES_H

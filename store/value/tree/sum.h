@@ -1,4 +1,4 @@
-/* Inside store/: what digests of collections are made of (docs/internals/FORMATS.md, section Digest of the content).
+/* Inside store/: what digests of collections are made of (docs/internals/FORMATS.md, section Digest of the dataset).
  * The sum of a collection depends on its elements alone, not on how they are kept. For lists their order counts too.
  * Pure. */
 #ifndef LOCKSTEP_STORE_VALUE_TREE_SUM_H
