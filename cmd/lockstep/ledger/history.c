@@ -26,7 +26,7 @@ static bool check_history(struct history *h)
     const struct group_history live = books_history(h->books);
     struct continuity stored = {.what = "the archive",
                                 .remedy = "It may show transfers that the ledger lacks: --offline reads it alone",
-                                .id = owner.history};
+                                .id = owner.history_id};
     const enum continuity_verdict verdict = continuity_compare(&stored, &live);
     if (verdict == CONTINUITY_FORKED || verdict == CONTINUITY_FOREIGN) {
         return books_fail(h->books, "%s", stored.message);

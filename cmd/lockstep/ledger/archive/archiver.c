@@ -204,7 +204,7 @@ static bool enrol(struct archiver *a)
     if (a->is_registered) {
         return true;
     }
-    if (a->owner.history == 0 && !a->options->reindex && a->info.start.exists) {
+    if (a->owner.history_id == 0 && !a->options->reindex && a->info.start.exists) {
         fputs("lockstep ledger archive: warning: a copy of the ledger could take over the archive, until the first "
               "shard is at feature level 10 and this user may run LOCKSTEP STATUS\n",
               stderr);

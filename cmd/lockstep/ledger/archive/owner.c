@@ -15,9 +15,9 @@ static void name_cb(void *ctx, const char *rest, uint64_t stamp)
     char *end;
     (void)stamp;
     owner.number = strtoull(rest, &end, 10);
-    owner.history = *end == '-' ? strtoull(end + 1, &end, 16) : 0;
+    owner.history_id = *end == '-' ? strtoull(end + 1, &end, 16) : 0;
     if (strcmp(end, SUFFIX) == 0 &&
-        (owner.number != newest->number ? owner.number > newest->number : owner.history > newest->history)) {
+        (owner.number != newest->number ? owner.number > newest->number : owner.history_id > newest->history_id)) {
         *newest = owner;
     }
 }
@@ -31,21 +31,22 @@ bool owner_read(struct segments *segments, struct owner *owner)
 static bool owner_write(struct segments *segments, struct owner owner)
 {
     char name[SEGMENT_NAME_MAX], text[] = "{\"type\":\"owner\"}\n";
-    snprintf(name, sizeof name, STEM "%06" PRIu64 "-%016" PRIx64 SUFFIX, owner.number, owner.history);
+    snprintf(name, sizeof name, STEM "%06" PRIu64 "-%016" PRIx64 SUFFIX, owner.number, owner.history_id);
     return segments_add_file(segments, name, &(struct lines){.data = text, .len = strlen(text)});
 }
 
 bool owner_check(struct segments *segments, enum owner_claim claim, struct owner *checked)
 {
     const struct group_history live = books_history(segments->books);
-    const uint64_t own = live.id != 0 ? live.id : checked->history;
+    const uint64_t own = live.id != 0 ? live.id : checked->history_id;
     struct owner owner;
     if (!owner_read(segments, &owner) ||
-        (live.id != 0 && live.id != owner.history && claim >= (owner.history == 0 ? OWNER_IF_NONE : OWNER_ALWAYS) &&
+        (live.id != 0 && live.id != owner.history_id &&
+         claim >= (owner.history_id == 0 ? OWNER_IF_NONE : OWNER_ALWAYS) &&
          !(owner_write(segments, (struct owner){owner.number + 1, live.id}) && owner_read(segments, &owner)))) {
         return false;
     }
-    if (own == owner.history || owner.history == 0) {
+    if (own == owner.history_id || owner.history_id == 0) {
         *checked = owner;
         return true;
     }
@@ -58,7 +59,7 @@ bool owner_check(struct segments *segments, enum owner_claim claim, struct owner
         return false;
     }
     struct continuity stored = {.what = segments->storage.name,
-                                .id = owner.history,
+                                .id = owner.history_id,
                                 .remedy = "A copy of a ledger needs an archive of its own. If this ledger has replaced "
                                           "the original, run the command with --once --adopt"};
     (void)continuity_compare(&stored, &live);

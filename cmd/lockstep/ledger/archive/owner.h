@@ -7,7 +7,7 @@
 
 /* All zeros: there is none. */
 struct owner {
-    uint64_t number, history;
+    uint64_t number, history_id;
 };
 bool owner_read(struct segments *segments, struct owner *owner);
 enum owner_claim { OWNER_NEVER, OWNER_IF_NONE, OWNER_ALWAYS };
