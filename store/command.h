@@ -66,7 +66,51 @@ enum command_traits {
     TRAIT_WATCH = 1u << 5,
     TRAIT_EXEC = 1u << 6,
     TRAIT_DISCARD = 1u << 7,
-    TRAIT_PING = 1u << 8
+    TRAIT_PING = 1u << 8,
+    /* Properties of data commands */
+    TRAIT_ISSUES_TOKEN = 1u << 9,    /* it issues a fencing token or a fill token */
+    TRAIT_ACCEPTS_TOKEN = 1u << 10,  /* it has the option IFFILL, which checks a fill token */
+    TRAIT_READS_VALUE = 1u << 11,    /* it is flagged as a write, but clients use it to read a key */
+    TRAIT_BLOCKING_POP = 1u << 12,   /* it pops an element, and has a timeout argument in seconds */
+    TRAIT_MULTI_POP = 1u << 13,      /* its arguments end with: numkeys key... end [COUNT count] */
+    TRAIT_NAMES_ENDS = 1u << 14,     /* its arguments name the ends of both lists, LEFT or RIGHT */
+    TRAIT_RELATIVE_IDS = 1u << 15,   /* its stream ids may be $ or +, which refer to the end of the stream */
+    TRAIT_KEY_PATTERNS = 1u << 16,   /* its options BY and GET take patterns of key names */
+    TRAIT_BULK_DELETE = 1u << 17,    /* it may delete all keys of a database or of an index */
+    TRAIT_DECREMENTS = 1u << 18,     /* it subtracts from a counter */
+    TRAIT_LOCAL_REPLY = 1u << 19,    /* the replies of its subcommands may differ between replicas */
+    TRAIT_IDMP_LOOKUP = 1u << 20,    /* it looks up the result of an earlier request or transfer by its id */
+    TRAIT_SCRIPT_BY_TEXT = 1u << 21, /* it runs the script in its first argument */
+    TRAIT_SCRIPT_BY_SHA = 1u << 22,  /* it runs a cached script by its SHA-1 */
+    TRAIT_FUNCTIONS = 1u << 23       /* it calls or manages functions */
+};
+
+/* Identifies the few commands that code must tell from all others. Unlike `number`, an id is never stored or sent. */
+enum command_id {
+    COMMAND_ID_NONE,
+    COMMAND_ID_ACL_SETUSER,
+    COMMAND_ID_ARRIVE,
+    COMMAND_ID_BATCH,
+    COMMAND_ID_CLIENT,
+    COMMAND_ID_CLUSTER,
+    COMMAND_ID_CONFIG_SET,
+    COMMAND_ID_DEL,
+    COMMAND_ID_FLUSHALL,
+    COMMAND_ID_IDMP_RECORD,
+    COMMAND_ID_INCRBY,
+    COMMAND_ID_LOCK,
+    COMMAND_ID_LOG,
+    COMMAND_ID_MERGE,
+    COMMAND_ID_PUBLISH,
+    COMMAND_ID_RESTORE,
+    COMMAND_ID_SCRIPT,
+    COMMAND_ID_SCRIPT_WRITES,
+    COMMAND_ID_SET,
+    COMMAND_ID_SLOTS,
+    COMMAND_ID_SNAPSHOT,
+    COMMAND_ID_SWAPDB,
+    COMMAND_ID_USERS,
+    COMMAND_ID_XREADGROUP
 };
 
 /* Categories of access control, in Redis's order. A row names those that its flags don't imply. */
@@ -163,6 +207,7 @@ struct store_command {
     uint8_t name_len;      /* of the store's own rows */
     uint8_t options_level; /* below this level, its arity was exact; 0: the arity never changed */
     uint32_t flags, traits;
+    enum command_id id;
     uint32_t categories; /* in addition to those implied by the flags: see store_command_categories */
     struct store_key_range keys[COMMAND_KEY_RANGES];
     /* For a write: an upper bound on what a call adds to the dataset (store/growth.h). If NULL, a COMMAND_DENYOOM
@@ -203,6 +248,11 @@ bool store_command_contains(const struct store_command *command, const struct st
 
 /* --- What follows from a row -------------------------------------------------------------------------------------- */
 
+/* True if the command has any of these bits of command_traits. */
+static inline bool store_command_has(const struct store_command *command, uint32_t traits)
+{
+    return (command->traits & traits) != 0;
+}
 /* Redis's arity check. */
 static inline bool store_command_arity_ok(const struct store_command *command, unsigned argc)
 {
@@ -217,8 +267,7 @@ static inline unsigned store_command_level(const struct store_command *command, 
 #define STORE_USERS_COMMAND "lockstep.users"
 static inline bool store_changes_users(const struct store_command *command)
 {
-    return command != NULL && (command->flags & COMMAND_INTERNAL) != 0 &&
-           strcmp(command->name, STORE_USERS_COMMAND) == 0;
+    return command != NULL && command->id == COMMAND_ID_USERS;
 }
 /* All of Redis's checks before a command may be queued or executed: its arity and, for a container, the subcommand and
  * its arity. Returns the error reply and false if one fails. */

@@ -44,8 +44,8 @@ static const char *read_milliseconds(struct iovec arg, uint64_t *ms)
 const char *store_block_time(const struct store_command *command, const struct iovec *argv, unsigned argc, bool *waits,
                              uint64_t *ms)
 {
-    const bool counts_keys = strcmp(command->name, "blmpop") == 0 || strcmp(command->name, "bzmpop") == 0;
-    *waits = (command->flags & COMMAND_BLOCKING) != 0 && command->name[0] == 'b';
+    const bool counts_keys = store_command_has(command, TRAIT_MULTI_POP);
+    *waits = store_command_has(command, TRAIT_BLOCKING_POP);
     if (*waits) {
         return read_seconds(argv[counts_keys ? 1 : argc - 1], ms);
     }

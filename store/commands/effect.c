@@ -212,7 +212,7 @@ static void write_rotation(const struct store_call *call, struct store_effect *e
     add_text(effect, "LMOVE");
     add(effect, call->argv[1]);
     add(effect, call->argv[2]);
-    if (strstr(call->command->name, "lmove") != NULL) {
+    if (store_command_has(call->command, TRAIT_NAMES_ENDS)) {
         add(effect, call->argv[3]);
         add(effect, call->argv[4]);
     } else {
@@ -240,9 +240,9 @@ static void write_push(const struct store_change *change, const struct store_cal
 /* LMPOP, ZMPOP and their like may have a count after the keys and the end: [timeout] n key... LEFT [COUNT count]. */
 static bool has_count(const struct store_call *call)
 {
-    const unsigned at = call->command->name[0] == 'b' ? 2 : 1;
+    const unsigned at = store_command_has(call->command, TRAIT_BLOCKING_POP) ? 2 : 1;
     int64_t n;
-    return strstr(call->command->name, "mpop") != NULL && arg_integer(call->argv[at], &n) &&
+    return store_command_has(call->command, TRAIT_MULTI_POP) && arg_integer(call->argv[at], &n) &&
            (int64_t)call->argc > at + n + 2;
 }
 

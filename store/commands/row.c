@@ -238,9 +238,9 @@ bool store_command_keys(const struct store_command *command, const struct iovec 
             continue;
         }
         int end;
-        const unsigned use = (range->use & KEY_VARIABLE) == 0    ? range->use
-                             : strcmp(command->name, "set") == 0 ? use_of_set(argv, argc)
-                                                                 : use_of_bitfield(argv, argc);
+        const unsigned use = (range->use & KEY_VARIABLE) == 0 ? range->use
+                             : command->id == COMMAND_ID_SET  ? use_of_set(argv, argc)
+                                                              : use_of_bitfield(argv, argc);
         for (int at = keys_begin(range, argv, argc, &end); at < end; at += range->step) {
             each(ctx, argv[at], use);
         }

@@ -119,9 +119,9 @@ void cross_send(const struct cross_call *call, struct operation operation, unsig
 static bool uses_tokens(const struct store_request *r)
 {
     if ((r->command->flags & COMMAND_BLOCKING) != 0) {
-        return strcmp(r->command->name, "lock") == 0 || strcmp(r->command->name, "getfill") == 0;
+        return store_command_has(r->command, TRAIT_ISSUES_TOKEN);
     }
-    for (unsigned i = 3; i + 1 < r->argc && strcmp(r->command->name, "set") == 0; i++) {
+    for (unsigned i = 3; i + 1 < r->argc && store_command_has(r->command, TRAIT_ACCEPTS_TOKEN); i++) {
         if (arg_is(r->argv[i], "iffill")) {
             return true;
         }
@@ -131,8 +131,7 @@ static bool uses_tokens(const struct store_request *r)
 
 static bool is_recall(const struct store_command *row)
 {
-    return (row->flags & COMMAND_INTERNAL) != 0 &&
-           (strcmp(row->name, TRANSFERRED_COMMAND) == 0 || strcmp(row->name, RECALL_COMMAND) == 0);
+    return store_command_has(row, TRAIT_IDMP_LOOKUP);
 }
 
 /* Checks memory in advance, since a command over several shards can't be refused once one has done its part. False: the

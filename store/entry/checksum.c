@@ -135,7 +135,7 @@ void reply_hash_init(struct reply_hash *hash, struct store_reply *to)
 
 bool checksum_counts(const struct store_command *command)
 {
-    return (command->flags & COMMAND_INTERNAL) == 0 || strcmp(command->name, RECEIPT_COMMAND) != 0;
+    return command->id != COMMAND_ID_IDMP_RECORD;
 }
 
 uint32_t checksum_add(uint32_t checksum, const struct store_command *command, uint64_t reply_hash)

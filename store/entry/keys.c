@@ -30,7 +30,7 @@ static void walk_key(void *ctx, struct iovec key, unsigned use)
 static bool changes_shared_state(const struct store_command *command)
 {
     return (command->flags & (COMMAND_INTERNAL | COMMAND_WRITE)) == (COMMAND_INTERNAL | COMMAND_WRITE) &&
-           command->keys[0].use == 0 && strcmp(command->name, RECEIPT_COMMAND) != 0;
+           command->keys[0].use == 0 && command->id != COMMAND_ID_IDMP_RECORD;
 }
 
 static void walk_command(struct walk *walk, const struct store_command *command, const struct iovec *argv,
@@ -38,7 +38,7 @@ static void walk_command(struct walk *walk, const struct store_command *command,
 {
     if (walk->is_for_trial && changes_shared_state(command)) {
         walk->named = false;
-    } else if ((command->flags & COMMAND_INTERNAL) != 0 && strcmp(command->name, STORE_MERGE_COMMAND) == 0) {
+    } else if (command->id == COMMAND_ID_MERGE) {
         walk->named = payload_command_keys(argv, argc, walk_key, walk) && walk->named;
     } else if ((command->flags & COMMAND_WRITE) != 0 && !slots_command_is_quiet(command, argv)) {
         walk->named = store_command_keys(command, argv, argc, walk_key, walk) && walk->named;
@@ -71,7 +71,7 @@ static void walk_batch(struct walk *walk, const struct store_request *step)
 
 static bool is_batch(const struct store_command *command)
 {
-    return (command->flags & COMMAND_INTERNAL) != 0 && strcmp(command->name, STORE_BATCH_COMMAND) == 0;
+    return command->id == COMMAND_ID_BATCH;
 }
 
 static bool walk_entry(struct walk walk, const void *data, size_t len)

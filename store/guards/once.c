@@ -65,10 +65,9 @@ bool store_request_is_once(const struct store_request *request)
 
 static bool command_has_id(const struct store_command *command)
 {
-    return command != NULL &&
-           ((command->flags & COMMAND_LEDGER) != 0 ||
-            (command->flags & (COMMAND_SCRIPT | COMMAND_READ)) == COMMAND_SCRIPT ||
-            strcmp(command->name, RECALL_COMMAND) == 0 || strcmp(command->name, TRANSFERRED_COMMAND) == 0);
+    return command != NULL && ((command->flags & COMMAND_LEDGER) != 0 ||
+                               (command->flags & (COMMAND_SCRIPT | COMMAND_READ)) == COMMAND_SCRIPT ||
+                               store_command_has(command, TRAIT_IDMP_LOOKUP));
 }
 
 bool store_request_has_id(const struct store_request *request)

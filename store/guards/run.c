@@ -28,7 +28,7 @@ static void reply_error_text(struct store_reply *reply, const char *text)
 static bool is_repeatable(const struct store_command *command)
 {
     const bool walks = (command->flags & (COMMAND_READ | COMMAND_ALL_KEYS)) == (COMMAND_READ | COMMAND_ALL_KEYS);
-    return !walks && strcmp(command->name, "object") != 0 && strcmp(command->name, "memory") != 0;
+    return !walks && !store_command_has(command, TRAIT_LOCAL_REPLY);
 }
 
 bool guard_accepts(const struct guard *guard, const struct store_command *command, const struct iovec *argv,

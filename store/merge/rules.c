@@ -368,7 +368,7 @@ uint64_t merge_growth(const struct store *store, const struct store_request *req
         return 0;
     }
     const struct rule rule = rule_of(store->merge, request);
-    const bool copies = request->command->keys[1].use != 0 || strcmp(request->command->name, "restore") == 0;
+    const bool copies = request->command->keys[1].use != 0 || request->command->id == COMMAND_ID_RESTORE;
     uint64_t bytes = rule.follow == FOLLOW_REPLACE && copies ? COPIED_TIMES * growth : 0;
     if (rule.follow == FOLLOW_REFUSED || rule.follow == FOLLOW_NOTHING) {
         return 0;

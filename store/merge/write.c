@@ -328,11 +328,11 @@ static const char *bounded_refusal(struct write *w)
     const struct store_call *call = w->call;
     struct merged *key = &w->merge->key;
     w->by = 1;
-    if (call->argc > 2 &&
-        (!arg_integer(call->argv[2], &w->by) || (w->by == INT64_MIN && call->command->name[0] == 'd'))) {
+    if (call->argc > 2 && (!arg_integer(call->argv[2], &w->by) ||
+                           (w->by == INT64_MIN && store_command_has(call->command, TRAIT_DECREMENTS)))) {
         return NULL;
     }
-    w->by = call->command->name[0] == 'd' ? -w->by : w->by;
+    w->by = store_command_has(call->command, TRAIT_DECREMENTS) ? -w->by : w->by;
     merged_open(key, call->store, w->database, call->argv[1]);
     bool has_demand;
     const char *error =
@@ -391,7 +391,7 @@ void merge_execute(struct store_call *call)
     }
     w.has_changed = store->revision != w.revision;
     if (w.rule.follow == FOLLOW_FLUSH) {
-        follow_flush(w.merge, strcmp(request.command->name, "flushall") == 0 ? STORE_DATABASES : selected);
+        follow_flush(w.merge, request.command->id == COMMAND_ID_FLUSHALL ? STORE_DATABASES : selected);
     } else if (w.written.n == 1) {
         follow_key_cb(&w, w.written.name, KEY_RW);
     } else {

@@ -90,7 +90,7 @@ static void search_prepared(struct store *store, struct search *search)
     const struct store_request *one = &reader.request;
     store_entry_reader_init(&reader, effects.iov_base, effects.iov_len);
     while (!search->found && store_entry_next_command(&reader)) {
-        if (one->command != NULL && strcmp(one->command->name, RECEIPT_COMMAND) == 0) {
+        if (one->command != NULL && one->command->id == COMMAND_ID_IDMP_RECORD) {
             search_name(search, one->argv[RECEIPT_SUBJECT]);
         } else if (one->command != NULL) {
             (void)store_command_keys(one->command, one->argv, one->argc, search_effect, search);

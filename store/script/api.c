@@ -69,7 +69,7 @@ static bool read_args(lua_State *lua, struct iovec *argv, int argc)
 /* BLPOP and its relatives, but for BLMPOP and BZMPOP. */
 static bool is_blocking_pop(const struct store_command *command)
 {
-    return (command->flags & COMMAND_BLOCKING) != 0 && command->name[0] == 'b' && command->keys[0].last != KEYS_COUNTED;
+    return store_command_has(command, TRAIT_BLOCKING_POP) && command->keys[0].last != KEYS_COUNTED;
 }
 
 /* XREAD and XREADGROUP. What is wrong before BLOCK is for the command to say. */

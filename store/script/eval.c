@@ -292,14 +292,14 @@ void eval_command(struct store_scripts *s, const struct store_command *command, 
     const size_t begin = reply->len;
     s->database = words->database;
     s->refusal = NULL;
-    s->read_only = strstr(command->name, "_ro") != NULL;
-    if (strncmp(command->name, "f", 1) == 0) {
+    s->read_only = (command->flags & (COMMAND_READ | COMMAND_INTERNAL)) == COMMAND_READ;
+    if (store_command_has(command, TRAIT_FUNCTIONS)) {
         functions_command(s, words, reply);
-    } else if (strncmp(command->name, "evalsha", 7) == 0) {
+    } else if (store_command_has(command, TRAIT_SCRIPT_BY_SHA)) {
         run_evalsha(s, argv, argc, reply);
-    } else if (strncmp(command->name, "eval", 4) == 0) {
+    } else if (store_command_has(command, TRAIT_SCRIPT_BY_TEXT)) {
         run_eval(s, argv, argc, reply);
-    } else if (strcmp(command->name, SCRIPT_WRITES_COMMAND) == 0) {
+    } else if (command->id == COMMAND_ID_SCRIPT_WRITES) {
         run_writes(s, argv, argc, reply);
     } else {
         run_script(s, argv, argc, reply);

@@ -107,8 +107,7 @@ unsigned store_request_slot(const struct store *store, const struct store_reques
 
 bool slots_command_flushes(const struct store_command *command)
 {
-    return command != NULL && (strcmp(command->name, "flushall") == 0 || strcmp(command->name, "flushdb") == 0 ||
-                               strcmp(command->name, "ft.dropindex") == 0);
+    return command != NULL && store_command_has(command, TRAIT_BULK_DELETE);
 }
 
 bool store_request_waits_for_move(const struct store *store, const struct store_request *request)
@@ -150,8 +149,8 @@ bool slots_command_is_quiet(const struct store_command *command, const struct io
     if ((command->flags & COMMAND_INTERNAL) == 0) {
         return false;
     }
-    if (strcmp(command->name, STORE_SLOTS_COMMAND) != 0) {
-        return strcmp(command->name, STORE_ARRIVE_COMMAND) == 0; /* its keys are hidden */
+    if (command->id != COMMAND_ID_SLOTS) {
+        return command->id == COMMAND_ID_ARRIVE; /* its keys are hidden */
     }
     return arg_is(argv[1], "drop") || arg_is(argv[1], "learn") || arg_is(argv[1], "walked") ||
            (STORE_PLANT(STORE_PLANT_MOVE_FREEZE_UNSEEN) && (arg_is(argv[1], "freeze") || arg_is(argv[1], "give")));

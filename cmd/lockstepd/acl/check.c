@@ -104,7 +104,8 @@ static struct acl_decision check_part(const struct acl_selector *part, const str
 {
     const struct command_entry *row = command_leaf(entry, argv, argc);
     const bool is_free = (row->row->flags & COMMAND_NO_AUTH) != 0;
-    struct key_check keys = {.part = part, .follows = context == ALONE && strcmp(entry->name, "xread") == 0};
+    struct key_check keys = {.part = part,
+                             .follows = context == ALONE && store_command_has(entry->row, TRAIT_RELATIVE_IDS)};
 
     *place = 0;
     if (!is_free && !acl_selector_has_command(part, table, row, argv, argc) &&

@@ -66,7 +66,7 @@ void command_container(struct call *call)
 {
     const struct command_entry *container = call->command;
     const struct command_entry *sub = command_find_sub(container, call->argv[1]);
-    if (call->session->owner->config->standalone && strcmp(container->name, "cluster") == 0 &&
+    if (call->session->owner->config->standalone && container->row->id == COMMAND_ID_CLUSTER &&
         !redirect_is_cluster_mode(call->session)) {
         call_error(call, "ERR This instance has cluster support disabled");
     } else if (sub == NULL && arg_is(call->argv[1], "help")) {

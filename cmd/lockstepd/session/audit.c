@@ -182,7 +182,7 @@ static const struct {
 /* A backup service reports every few seconds. */
 static bool is_notice(const struct command_entry *entry, const struct iovec *argv, unsigned argc)
 {
-    return strcmp(entry->name, "lockstep|snapshot") == 0 && argc > 2 &&
+    return entry->row->id == COMMAND_ID_SNAPSHOT && argc > 2 &&
            (arg_is(argv[2], "note") || arg_is(argv[2], "repositories"));
 }
 
@@ -214,11 +214,11 @@ static struct audit_read read_of(const struct session *s, const struct command_e
 {
     struct audit_read read = {.index = -1, .term = -1};
 
-    if (strcmp(entry->name, "lockstep|log") == 0 ||
-        (strcmp(entry->name, "lockstep|snapshot") == 0 && argc > 4 && arg_is(argv[2], "read") &&
+    if (entry->row->id == COMMAND_ID_LOG ||
+        (entry->row->id == COMMAND_ID_SNAPSHOT && argc > 4 && arg_is(argv[2], "read") &&
          arg_integer(argv[3], &read.index) && arg_integer(argv[4], &read.term))) {
         read.group = group_of(s->owner, argv, argc);
-    } else if (strcmp(entry->name, "lockstep|snapshot") == 0 && argc > 2 && arg_is(argv[2], "mark")) {
+    } else if (entry->row->id == COMMAND_ID_SNAPSHOT && argc > 2 && arg_is(argv[2], "mark")) {
         read = (struct audit_read){.group = group_of(s->owner, argv, argc), .index = -1, .term = 0};
     }
     return read;
@@ -253,10 +253,10 @@ static bool is_plain_value(struct iovec name)
 
 static bool is_shown(const struct command_entry *entry, const struct iovec *argv, unsigned i)
 {
-    if (strcmp(entry->name, "acl|setuser") == 0) {
+    if (entry->row->id == COMMAND_ID_ACL_SETUSER) {
         return i == 2 || is_plain_rule(argv[i]);
     }
-    if (strcmp(entry->name, "config|set") == 0) {
+    if (entry->row->id == COMMAND_ID_CONFIG_SET) {
         return i % 2 == 0 || is_plain_value(argv[i - 1]);
     }
     return true;
@@ -294,7 +294,7 @@ void audit_change_begin(const struct call *call, const struct command_entry *ent
         audit_file_lose(s->owner->config->audit);
         return;
     }
-    s->audited->hides_errors = strcmp(entry->name, "acl|setuser") == 0;
+    s->audited->hides_errors = entry->row->id == COMMAND_ID_ACL_SETUSER;
     s->audited->read = read;
     begin_line(&s->audited->line, s->owner, address_of(s), arg_of(s->is_of_job ? "" : s->user->name), event);
     put_command(&s->audited->line, entry->name);

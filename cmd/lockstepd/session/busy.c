@@ -13,7 +13,8 @@ static bool is_refused(const struct session *s, const struct command_entry *entr
     }
     const struct store_command *sub = store_subcommand_find(entry->row, argv, argc);
     if (sub != NULL && (sub->flags & COMMAND_ALLOW_BUSY) != 0) { /* SCRIPT KILL, FUNCTION KILL and FUNCTION STATS */
-        return strcmp(entry->name, running == EXEC_FUNCTION ? "function" : "script") != 0;
+        return running == EXEC_FUNCTION ? !store_command_has(entry->row, TRAIT_FUNCTIONS)
+                                        : entry->row->id != COMMAND_ID_SCRIPT;
     }
     return exec_is_write(store_command_as_read(entry->row, argv, argc)) || (entry->row->traits & TRAIT_PING) != 0;
 }

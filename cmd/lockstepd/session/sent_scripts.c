@@ -155,7 +155,7 @@ static const struct sent_script *note(const struct session *s, const struct clie
     if (command == NULL || (command->flags & COMMAND_SCRIPT) == 0 || argc < 2) {
         return NULL;
     }
-    if (strncmp(command->name, "evalsha", strlen("evalsha")) == 0) {
+    if (store_command_has(command, TRAIT_SCRIPT_BY_SHA)) {
         *at = r->argc - argc;
         return find(all, argv[1]);
     }

@@ -224,7 +224,7 @@ static bool is_for_reserve(const struct executor *ex, const struct store_request
         }
         if (is_cure(ex, command->name, &one)) {
             has_cure = true;
-        } else if (strcmp(command->name, "del") != 0) {
+        } else if (command->id != COMMAND_ID_DEL) {
             return false;
         }
     }
@@ -319,7 +319,7 @@ static bool affords_rough(const struct executor *ex, uint64_t bound)
 /* The other regions get the keys of a move from their own source, and need not merge them. */
 static bool is_batch_of_move(const struct store_request *in)
 {
-    return in->command != NULL && strcmp(in->command->name, STORE_ARRIVE_COMMAND) == 0;
+    return in->command != NULL && in->command->id == COMMAND_ID_ARRIVE;
 }
 
 /* A large write is copied to the batch, the log and each link. The node has a margin for one, so it waits only while

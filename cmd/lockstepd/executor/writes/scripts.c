@@ -86,7 +86,7 @@ static void calls_cb(void *ctx, const struct store_command *command)
     } rows[] = {{"flushall", EXEC_FLUSHALL}, {"flushdb", EXEC_FLUSHDB}, {"swapdb", EXEC_SWAPDB}};
     const struct executor *ex = ctx;
 
-    if ((command->flags & COMMAND_READ) != 0 || strcmp(command->name, "getfill") == 0) {
+    if ((command->flags & COMMAND_READ) != 0 || store_command_has(command, TRAIT_READS_VALUE)) {
         ex->scripts.request->clears &= (uint8_t)~EXEC_NO_READS;
     }
     for (size_t i = 0; i < sizeof rows / sizeof rows[0] && (command->flags & COMMAND_ALL_KEYS) != 0; i++) {

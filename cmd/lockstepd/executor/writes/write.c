@@ -84,7 +84,7 @@ static enum error_code admit(struct executor *ex, const struct store_request **i
         replica_accepts_growth(ex->replica)) {
         return ERROR_NONE;
     }
-    if ((*in)->command != NULL && strcmp((*in)->command->name, STORE_MERGE_COMMAND) == 0) {
+    if ((*in)->command != NULL && (*in)->command->id == COMMAND_ID_MERGE) {
         return ERROR_NONE; /* another region has acknowledged the write. The merger checks that it fits */
     }
     const enum error_code error = admission_check(ex, *in, admitted);

@@ -96,7 +96,7 @@ const char *gather_shards_refusal(const struct session *s, const struct store_re
     if (command == NULL || (command->flags & COMMAND_ALL_KEYS) == 0) {
         return NULL;
     }
-    if (strcmp(command->name, "swapdb") == 0) {
+    if (command->id == COMMAND_ID_SWAPDB) {
         return ERROR_SWAPDB_SHARDED;
     }
     if (node_groups(s->owner->node) == 1 && forward_spans(s)) {
@@ -135,7 +135,7 @@ static bool may_leave_out(const struct gather *g)
 
     return own != NULL && group_of(g) != own && (g->command->flags & COMMAND_SCRIPT) != 0 &&
            (arg_is_one_of(g->wait.argv[1], partial, sizeof partial / sizeof partial[0]) ||
-            (strcmp(g->command->name, "script") == 0 && arg_is(g->wait.argv[1], "load")));
+            (g->command->id == COMMAND_ID_SCRIPT && arg_is(g->wait.argv[1], "load")));
 }
 
 /* Records an error. After a lost flush, the read sent before it fails too, with a misleading "not executed". */

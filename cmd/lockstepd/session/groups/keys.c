@@ -31,7 +31,7 @@ static const char *merge_refusal(const struct session *s, const struct client_re
     if (!group_merges(keys->group)) {
         return ERROR_NO_MERGE_GROUP;
     }
-    if (strcmp(r->entry->name, "watch") == 0) {
+    if (store_command_has(r->entry->row, TRAIT_WATCH)) {
         return keys->lack_regional ? ERROR_REGIONAL : NULL;
     }
     if (!r->entry->stored || (!s->in_multi && (command->flags & COMMAND_BLOCKING) == 0)) {
@@ -63,7 +63,7 @@ struct group *keys_channel_group(struct session *s, const struct client_request 
 {
     struct destination_keys keys = {.node = s->owner->node, .wants_rules = true};
 
-    if (s->owner->has_merge_groups && strcmp(r->entry->name, "publish") == 0) {
+    if (s->owner->has_merge_groups && r->entry->row->id == COMMAND_ID_PUBLISH) {
         destination_add_key(&keys, r->argv[1]);
     }
     return keys.merge && group_merges(keys.group) ? keys.group : NULL;
@@ -89,7 +89,7 @@ static struct choice choose_for_exec(struct session *s, const struct client_requ
     struct choice choice = {.group = multi_group(s)};
 
     if (!s->owner->has_merge_groups || choice.group != s->owner->first_group || watch_group(s) != NULL ||
-        exec->argc > 1 || strcmp(exec->entry->name, "exec") != 0) {
+        exec->argc > 1 || !store_command_has(exec->entry->row, TRAIT_EXEC)) {
         return choice;
     }
     choice.is_movable = true;
@@ -119,7 +119,7 @@ static struct choice choose(struct session *s, struct client_request *request)
     if (s->in_multi) {
         return (entry->row->flags & COMMAND_IN_MULTI) != 0 ? choose_for_exec(s, request) : (struct choice){0};
     }
-    if (gather_spans_groups(s, entry->row) || strcmp(entry->name, "exec") == 0) {
+    if (gather_spans_groups(s, entry->row) || store_command_has(entry->row, TRAIT_EXEC)) {
         return (struct choice){0};
     }
     request->refusal = keys_check(s, request, &group);

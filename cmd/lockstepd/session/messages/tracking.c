@@ -235,7 +235,7 @@ static void take_key(void *ctx, struct iovec name, unsigned use)
 static bool reads_keys(const struct store_command *command)
 {
     return command->keys[0].use != 0 &&
-           ((command->flags & (COMMAND_READ | COMMAND_SCRIPT)) != 0 || strcmp(command->name, "getfill") == 0);
+           ((command->flags & (COMMAND_READ | COMMAND_SCRIPT)) != 0 || store_command_has(command, TRAIT_READS_VALUE));
 }
 
 /* Keeps (`stay`) or drops the reads that the client's latest command has added. */
@@ -331,7 +331,7 @@ void tracking_routed(struct session *s, const struct command_entry *entry)
     if (s->tracking == NULL) {
         return;
     }
-    if (!s->in_multi && (entry == NULL || strcmp(entry->name, "client") != 0)) {
+    if (!s->in_multi && (entry == NULL || entry->row->id != COMMAND_ID_CLIENT)) {
         s->tracking->is_exception = false;
     }
 }

@@ -102,10 +102,9 @@ static bool copies_values(const struct store_request *one)
 
 static bool uses_token(const struct store_request *one)
 {
-    const char *name = one->command->name;
-    bool uses = strcmp(name, "lock") == 0 || strcmp(name, "getfill") == 0;
+    bool uses = store_command_has(one->command, TRAIT_ISSUES_TOKEN);
 
-    for (unsigned i = 3; !uses && i + 1 < one->argc && strcmp(name, "set") == 0; i++) {
+    for (unsigned i = 3; !uses && i + 1 < one->argc && store_command_has(one->command, TRAIT_ACCEPTS_TOKEN); i++) {
         uses = arg_is(one->argv[i], "iffill");
     }
     return uses;
@@ -135,7 +134,7 @@ static struct finding find_in_command(struct store_request one, bool is_queued)
         one.command != NULL ? store_command_guarded(one.command, &one.argv, &one.argc) : NULL;
     const char *name = command != NULL ? command->name : "";
 
-    if (strcmp(name, "swapdb") == 0) {
+    if (command != NULL && command->id == COMMAND_ID_SWAPDB) {
         return (struct finding){.command = name, .reason = &swaps};
     }
     if (command != NULL && (is_queued || command != one.command)) {
@@ -146,7 +145,7 @@ static struct finding find_in_command(struct store_request one, bool is_queued)
             return (struct finding){.command = name, .reason = &wrapped};
         }
     }
-    for (unsigned i = 2; (strcmp(name, "sort") == 0 || strcmp(name, "sort_ro") == 0) && i + 1 < one.argc; i++) {
+    for (unsigned i = 2; command != NULL && store_command_has(command, TRAIT_KEY_PATTERNS) && i + 1 < one.argc; i++) {
         const struct iovec next = one.argv[i + 1];
         const bool has_pattern = arg_is(one.argv[i], "by") || arg_is(one.argv[i], "get");
         const char *star = has_pattern && next.iov_len > 0 ? memchr(next.iov_base, '*', next.iov_len) : NULL;

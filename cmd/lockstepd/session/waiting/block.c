@@ -408,7 +408,7 @@ static bool look_at_once(struct blocked *b)
  * but the last. */
 static void pin_empty_streams(struct blocked *b)
 {
-    const bool is_xread = strcmp(b->command->name, "xread") == 0;
+    const bool is_xread = store_command_has(b->command, TRAIT_RELATIVE_IDS);
 
     for (unsigned i = b->wait.argc - b->waiter.n_keys; is_xread && i < b->wait.argc; i++) {
         if (arg_is(b->wait.argv[i], "+")) {
@@ -449,7 +449,7 @@ static unsigned find_end_mark(const struct blocked *b, unsigned *key)
 {
     const unsigned first = b->wait.argc - b->waiter.n_keys;
 
-    for (unsigned i = first; strcmp(b->command->name, "xread") == 0 && i < b->wait.argc; i++) {
+    for (unsigned i = first; store_command_has(b->command, TRAIT_RELATIVE_IDS) && i < b->wait.argc; i++) {
         *key = i - first;
         if (arg_equal(b->wait.argv[i], arg_of("$"))) {
             return i;
@@ -687,7 +687,7 @@ static bool make_look(struct blocked *b)
 static struct blocked *blocked_new(struct call *call)
 {
     const struct store_command *command = call->command->row;
-    struct key_list count = {.is_lock = strcmp(command->name, "lock") == 0};
+    struct key_list count = {.is_lock = command->id == COMMAND_ID_LOCK};
 
     (void)store_command_keys(command, call->argv, call->argc, key_cb, &count);
     struct blocked *b = wait_new_for(call, sizeof *b + count.n * sizeof b->keys[0]);
@@ -724,7 +724,7 @@ static bool lock_is_valid(struct call *call)
     struct render render;
 
     render_init(&render, call->out, call->proto);
-    return strcmp(call->command->row->name, "lock") != 0 ||
+    return call->command->row->id != COMMAND_ID_LOCK ||
            store_lock_check(group_store(s->at->group), call->argv, call->argc, &render.reply);
 }
 

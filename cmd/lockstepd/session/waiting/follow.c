@@ -37,7 +37,7 @@ bool follow_is_wanted(const struct command_entry *entry, const struct iovec *arg
     unsigned n = 0, at;
     bool found = false;
 
-    if (strcmp(entry->name, "xread") != 0) {
+    if (!store_command_has(entry->row, TRAIT_RELATIVE_IDS)) {
         return false;
     }
     at = store_command_streams(argv, argc, &n);

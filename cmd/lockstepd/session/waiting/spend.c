@@ -23,13 +23,13 @@ struct spender {
 /* What the command subtracts. 0: it is no decrement, or the store will refuse its argument. */
 static uint64_t units_of(const struct client_request *r)
 {
-    const bool adds = strcmp(r->entry->name, "incrby") == 0;
-    int64_t by;
+    const bool adds = r->entry->row->id == COMMAND_ID_INCRBY;
+    int64_t by = 1; /* DECR has no argument */
 
-    if (!adds && strcmp(r->entry->name, "decrby") != 0) {
-        return strcmp(r->entry->name, "decr") == 0;
+    if (!adds && !store_command_has(r->entry->row, TRAIT_DECREMENTS)) {
+        return 0;
     }
-    if (!arg_integer(r->argv[2], &by) || by == INT64_MIN || adds != (by < 0)) {
+    if ((r->entry->row->arity > 2 && !arg_integer(r->argv[2], &by)) || by == INT64_MIN || adds != (by < 0)) {
         return 0;
     }
     return (uint64_t)(adds ? -by : by);

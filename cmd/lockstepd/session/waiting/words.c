@@ -5,16 +5,15 @@
 
 void words_find_kind(struct waiter *w, const struct store_command *command)
 {
-    const char *name = command->name;
-
-    w->kind = name[0] == 'l'   ? WAITS_FOR_LOCK
-              : name[0] == 'x' ? WAITS_FOR_STREAM
-              : name[1] == 'z' ? WAITS_FOR_ZSET
-                               : WAITS_FOR_LIST;
+    w->kind = command->id == COMMAND_ID_LOCK                    ? WAITS_FOR_LOCK
+              : (command->categories & CATEGORY_STREAM) != 0    ? WAITS_FOR_STREAM
+              : (command->categories & CATEGORY_SORTEDSET) != 0 ? WAITS_FOR_ZSET
+                                                                : WAITS_FOR_LIST;
     const struct iovec *argv = w->wait.argv;
     int64_t idle_ms;
 
-    for (unsigned i = 1; strcmp(name, "xreadgroup") == 0 && i + 1 < w->wait.argc && !arg_is(argv[i], "STREAMS"); i++) {
+    for (unsigned i = 1; command->id == COMMAND_ID_XREADGROUP && i + 1 < w->wait.argc && !arg_is(argv[i], "STREAMS");
+         i++) {
         if (arg_is(argv[i], "GROUP")) {
             w->consumers = argv[i + 1];
             i += 2;
@@ -38,10 +37,10 @@ bool words_need_first_try(const struct waiter *w, const struct store_command *co
     const unsigned end = 3 + w->n_keys, argc = w->wait.argc;
     int64_t count;
 
-    if (strcmp(command->name, "blmove") == 0) {
+    if (store_command_has(command, TRAIT_NAMES_ENDS)) {
         return !w->wait.spans_shards || !is_end(argv[3], kind) || !is_end(argv[4], kind);
     }
-    if (strstr(command->name, "mpop") == NULL) {
+    if (!store_command_has(command, TRAIT_MULTI_POP)) {
         return kind == WAITS_FOR_LOCK;
     }
     const bool has_count =
@@ -52,7 +51,7 @@ bool words_need_first_try(const struct waiter *w, const struct store_command *co
 bool words_pick(struct picked_words *picked, const struct waiter *w, const struct store_command *command,
                 struct reply_reader *types)
 {
-    const bool counts_keys = strstr(command->name, "mpop") != NULL, has_ids = w->kind == WAITS_FOR_STREAM;
+    const bool counts_keys = store_command_has(command, TRAIT_MULTI_POP), has_ids = w->kind == WAITS_FOR_STREAM;
     const unsigned first = counts_keys ? 3 : has_ids ? w->wait.argc - 2 * w->n_keys : 1;
     const struct iovec *behind = w->wait.argv + first + w->n_keys; /* ids, one for each key, or other words */
     struct iovec *to = picked->argv + first;

@@ -20,11 +20,6 @@
 
 /* --- Which requests ----------------------------------------------------------------------------------------------- */
 
-static bool is_named(const struct client_request *r, const char *name)
-{
-    return strcmp(r->entry->name, name) == 0;
-}
-
 /* True if the command uses no executor and changes no remote session, so it need not wait for earlier requests. */
 static bool needs_no_order(const struct session *s, const struct client_request *r)
 {
@@ -32,7 +27,7 @@ static bool needs_no_order(const struct session *s, const struct client_request 
 
     return (s->in_multi && (r->entry->row->flags & COMMAND_IN_MULTI) == 0) ||
            (r->entry->run != NULL && arg_is_one_of(r->argv[0], names, sizeof names / sizeof names[0])) ||
-           (is_named(r, "client") && arg_is(r->argv[1], "caching"));
+           (r->entry->row->id == COMMAND_ID_CLIENT && arg_is(r->argv[1], "caching"));
 }
 
 bool forward_spans(const struct session *s)
@@ -85,7 +80,7 @@ bool forward_must_wait(const struct session *s, const struct client_request *r)
         return true;
     }
     return n_routed > 0 && !r->entry->stored && !list_empty(&s->routing->link) && !needs_no_order(s, r) &&
-           !is_named(r, "exec") && !is_named(r, "watch");
+           !store_command_has(r->entry->row, TRAIT_EXEC | TRAIT_WATCH);
 }
 
 void forward_command(struct session *s, const struct client_request *r, bool needs_session, struct resp_buffer *out)

@@ -17,7 +17,7 @@ unsigned positions_count(const struct store_request *in)
 {
     unsigned n_keys = 0, n = 0;
     const unsigned keys =
-        strcmp(in->command->name, "xread") == 0 ? store_command_streams(in->argv, in->argc, &n_keys) : 0;
+        store_command_has(in->command, TRAIT_RELATIVE_IDS) ? store_command_streams(in->argv, in->argc, &n_keys) : 0;
 
     for (unsigned i = 0; keys != 0 && i < n_keys; i++) {
         n += is_relative(in->argv[keys + n_keys + i]);
