@@ -1,4 +1,4 @@
-"""Commands that set the state of a connection, in each state of a node. They succeed, or nothing that depends on them runs."""
+"""Commands that set a connection's state, in each state of a node. They succeed, or nothing that depends on them runs."""
 
 import contextlib
 import signal
@@ -10,7 +10,8 @@ from test_members import Joiner, member
 
 # Each command, and what CLIENT INFO shows after it.
 SETTERS = [(("SELECT", 3), " db=3 "), (("HELLO", 3), " resp=3"), (("AUTH", "default", "any"), " user=default "),
-           (("READMODE", "STALE"), ""), (("CLIENT", "TRACKING", "ON"), " flags=t "), (("CLIENT", "NO-TOUCH", "ON"), " flags=T "),
+           (("READMODE", "STALE"), ""), (("CLIENT", "TRACKING", "ON"), " flags=t "),
+           (("CLIENT", "NO-TOUCH", "ON"), " flags=T "),
            (("CLIENT", "NO-EVICT", "ON"), " flags=e "), (("CLIENT", "PIPELINE-ORDER", "SLOT"), ""),
            (("CLIENT", "CAPA", "redirect"), ""), (("CLIENT", "REPLY", "ON"), ""), (("READONLY",), ""), (("READWRITE",), "")]
 GUARDED = [("MULTI",), ("SET", "unguarded", 1), ("EXEC",)]
@@ -26,7 +27,7 @@ def expect_state_is_set(node):
             reply, info = client.pipeline([command, ("CLIENT", "INFO")])
             expect(not isinstance(reply, RespError) and shown in str(info), "%r gives %r, and then %r", command, reply, info)
     with node.client() as client:
-        expect_equal(client.pipeline([("MULTI",), ("DISCARD",), ("UNWATCH",), ("RESET",)]), ["OK", "OK", "OK", "RESET"], "replies")
+        expect_equal(codes(client.pipeline([("MULTI",), ("DISCARD",), ("UNWATCH",), ("RESET",)])), ["ok"] * 4, "replies")
 
 
 def expect_closed(client, command):
@@ -38,7 +39,8 @@ def expect_closed(client, command):
 
 def expect_exec_needs_its_watch(client, key):
     """The client's WATCH of this key has failed, and the node serves again."""
-    expect_equal(codes(client.pipeline([("WATCH", "{" + key + "}other"), *GUARDED])), ["ok", "ok", "ok", "EXECABORT"], "replies")
+    replies = client.pipeline([("WATCH", "{" + key + "}other"), *GUARDED])
+    expect_equal(codes(replies), ["ok", "ok", "ok", "EXECABORT"], "the replies")
     expect_equal(client.call("EXISTS", "unguarded"), 0, "the transaction's key")
     expect_equal(codes(client.pipeline(GUARDED)), ["ok"] * 3, "the next transaction")
     client.call("DEL", "unguarded")
@@ -54,14 +56,17 @@ def a_restarted_node_without_a_quorum_sets_the_state_of_connections(cluster):
     cluster.kill_all()
     wait_for(node.start().status, what="the node to answer")
     expect_state_is_set(node)
-    with node.client() as selecting, node.client() as watching, node.client() as retrying:
+    with contextlib.ExitStack() as stack:
+        selecting, watching, retrying, queuing = (stack.enter_context(node.client()) for _ in range(4))
         expect_equal(selecting.once("SELECT", 3), "OK", "the reply to SELECT")
         for client in (watching, retrying):
             client.send("WATCH", "k")
         expect_equal(codes([watching.read(), retrying.read()]), ["CLUSTERDOWN"] * 2, "WATCH without a leader")
+        expect_equal(codes(queuing.pipeline([("MULTI",), ("SELECT", 3), ("GET", "k"), ("EXEC",)]))[-1], "CLUSTERDOWN", "EXEC")
         for other in others:
             other.start()
         cluster.wait_serving()
+        expect_closed(queuing, ("INCR", "counter"))
         expect_equal(selecting.call("INCR", "counter"), 101, "the counter of database 3")
         expect_exec_needs_its_watch(watching, "k")
         retrying.call("WATCH", "k")
@@ -99,6 +104,30 @@ def a_joining_node_sets_the_state_of_connections_or_closes_them():
             client.call(*command)
             client.call("SET", "retried", 1)
         expect_exec_needs_its_watch(watching, "k")
+
+
+@test
+def no_other_command_makes_up_for_one_that_has_failed():
+    with Cluster(1) as cluster, contextlib.ExitStack() as stack:
+        cluster.nodes[0].call("ACL", "SETUSER", "ann", "on", ">secret", "~*", "+@all")
+        cluster.nodes[0].call("ACL", "SETUSER", "default", "-select")
+        joiner = Joiner(cluster, 2, free_ports(2))
+        joiner.seed = cluster.wait_leader()
+        cluster.nodes.append(joiner.start())
+        wait_for(joiner.status, what="the node to answer")
+        login, write = ("AUTH", "ann", "secret"), ("INCR", "n")
+        stories = [(login, [("HELLO", 2)], write), (("HELLO", 3), [login], write), (login, [("SELECT", 3), login], write),
+                   (login, [], ("WATCH", "n")), (login, [], ("CONFIG", "RESETSTAT"))]
+        *clients, whole = (stack.enter_context(joiner.client()) for _ in range(len(stories) + 1))
+        for client, (first, _, _) in zip([*clients, whole], [*stories, stories[0]], strict=True):
+            expect_equal(codes(client.pipeline([first])), ["LOADING"], "the reply before the node is added")
+        member(cluster, "add", 2, f"127.0.0.1:{joiner.port}:{joiner.peer_port}")
+        wait_for(lambda: joiner.call("SET", "joined", 1), what="the node to serve")
+        for client, (_, later, last) in zip(clients, stories, strict=True):
+            client.pipeline(later)
+            expect_closed(client, last)
+        whole.call("HELLO", 2, *login)
+        expect_equal(whole.call(*write), 1, "the only write")
 
 
 @test

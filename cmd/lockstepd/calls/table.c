@@ -12,6 +12,7 @@ struct command_table {
     unsigned count;
     const struct command_entry **slots; /* by the hash of the name */
     uint32_t mask;
+    unsigned n_state_bits;
 };
 
 /* Length and three bytes tell names apart well enough; this is on every request's path. Setting bit 5 folds the case of
@@ -53,6 +54,10 @@ static void table_add(struct command_table *table, const struct command_entry *l
     *entry = *like;
     entry->name = like->row->name;
     entry->name_len = strlen(entry->name);
+    if ((entry->row->traits & TRAIT_SETS_STATE) != 0) {
+        assert(table->n_state_bits < 32);
+        entry->state_bit = 1u << table->n_state_bits++;
+    }
     if (memchr(entry->name, '|', entry->name_len) != NULL) {
         return; /* found through its container */
     }

@@ -41,6 +41,7 @@ struct command_entry {
     const struct confirm_rule *rules; /* own_commands.rules, from the first one for this row on; NULL: none */
     bool stored;                      /* the store can execute it, so it may stand in the log */
     bool is_container;                /* `run` only chooses a subcommand */
+    uint32_t state_bit;               /* a bit of its own if the row has TRAIT_SETS_STATE; otherwise 0 */
     unsigned number; /* of the row: first come those of the store, in the order of store_command_at, then the others */
 };
 

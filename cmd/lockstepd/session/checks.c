@@ -16,7 +16,8 @@
 /* All clients of a node wait while it runs a command of its own, so such a command has at most so many arguments. */
 #define OWN_ARGS_MAX 65535u
 /* How long a command that sets the connection's state waits for a joining node to learn the cluster's users. A login
- * fails sooner, since tools that ask such a node for its status log in first. */
+ * waits only briefly, and only once the node has a leader, since tools that ask such a node for its status log in
+ * first. */
 #define USERS_WAIT_MS 5000u
 #define USERS_LOGIN_WAIT_MS 500u
 
@@ -134,16 +135,17 @@ static void users_waited_cb(struct wait *wait)
 static enum check_result await_users(struct session *s, struct client_request *r, struct check_refusal *refusal)
 {
     const struct store_command *leaf = leaf_of(r);
+    const bool is_login = (leaf->flags & COMMAND_NO_AUTH) != 0;
 
     (void)refusal;
     if (!s->owner->rights->is_ignorant || s->in_multi || (leaf->traits & TRAIT_SETS_STATE) == 0 ||
-        auth_error(s, r) == NULL || !dispatch_later(s, r, users_waited_cb)) {
+        auth_error(s, r) == NULL || (is_login && !executor_has_leader(s->owner->executor)) ||
+        !dispatch_later(s, r, users_waited_cb)) {
         return CHECK_PASS;
     }
     s->wait->is_ready = users_are_known_cb;
     s->wait->looks = true; /* the client is not blocked */
-    s->wait->deadline_ms =
-        uv_now(s->owner->loop) + ((leaf->flags & COMMAND_NO_AUTH) != 0 ? USERS_LOGIN_WAIT_MS : USERS_WAIT_MS);
+    s->wait->deadline_ms = uv_now(s->owner->loop) + (is_login ? USERS_LOGIN_WAIT_MS : USERS_WAIT_MS);
     return CHECK_DEFER;
 }
 
@@ -178,9 +180,9 @@ bool checks_would_permit(const struct session *s, const struct command_entry *en
 static enum check_result check_state(struct session *s, struct client_request *r, struct check_refusal *refusal)
 {
     const struct store_command *leaf = leaf_of(r);
+    const bool administers = (leaf->flags & COMMAND_ADMIN) != 0 && (leaf->traits & TRAIT_SETS_STATE) == 0;
 
-    if (!client_state_has_failed(&s->state) || (leaf->traits & TRAIT_SETS_STATE) != 0 ||
-        (!command_needs_data(r->entry) && (leaf->flags & COMMAND_ADMIN) == 0)) {
+    if (s->state.failed == 0 || (!command_needs_data(r->entry) && !administers)) {
         return CHECK_PASS;
     }
     refusal->closes = true;
@@ -367,7 +369,7 @@ unsigned checks_session_conditions(const struct session *s)
     const bool is_routed = node_groups(owner->node) > 1 || session_forwards(s) || s->routing != NULL;
     const bool is_indirect = s->tracking != NULL || s->is_audited || s->reply_mode != SESSION_REPLY_ON ||
                              owner->config->prefix_modes.n > 0 || redirect_checks_together(s);
-    const bool has_failed = client_state_has_failed(&s->state) || s->state.failed_watch != 0;
+    const bool has_failed = s->state.failed != 0 || s->state.failed_watch != 0;
 
     return (s->is_trusted ? 0u : WHEN_UNAUTHENTICATED) | (list_empty(&s->subscriptions) ? 0u : WHEN_SUBSCRIBED) |
            (s->in_multi ? WHEN_IN_MULTI : 0u) | (has_failed ? WHEN_STATE_FAILED : 0u) |

@@ -32,7 +32,7 @@ enum condition {
 };
 
 /* A request that meets no other conditions than these goes straight to the executor, once it has passed its checks. */
-#define CHECKS_ONLY ((unsigned)(WHEN_RESTRICTED | WHEN_MAY_BE_BUSY))
+#define CHECKS_ONLY ((unsigned)(WHEN_RESTRICTED | WHEN_MAY_BE_BUSY | WHEN_ALL_KEYS))
 
 /* The session's part of the conditions. */
 unsigned checks_session_conditions(const struct session *session);

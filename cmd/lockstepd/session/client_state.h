@@ -10,31 +10,19 @@
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_CLIENT_STATE_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_CLIENT_STATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/uio.h>
 
 struct client_request;
 struct session;
-struct store_command;
 
-#define CLIENT_STATE_FAILURES_MAX 4u
-
-/* Starts as zeros. */
+/* Starts as zeros. A set of commands has the `state_bit` of each (calls/table.h). */
 struct client_state {
-    /* The command whose reply is due, and a hash of its arguments. NULL: no command is setting the state. */
-    const struct store_command *running;
-    uint64_t running_hash;
-    /* Commands that have failed. `n_failed` above the maximum: more have, and only RESET helps. */
-    const struct store_command *failed[CLIENT_STATE_FAILURES_MAX];
-    unsigned n_failed;
-    uint64_t failed_watch; /* the hash of a WATCH that has failed; UINT64_MAX: several have; 0: none has */
+    uint32_t running;       /* the command whose reply is due */
+    uint32_t failed;        /* the commands other than WATCH that have failed */
+    uint64_t running_watch; /* a hash of the keys, if the running command is WATCH; otherwise 0 */
+    uint64_t failed_watch;  /* that hash of a WATCH that has failed; UINT64_MAX: several have; 0: none has */
 };
-
-static inline bool client_state_has_failed(const struct client_state *state)
-{
-    return state->n_failed > 0;
-}
 
 /* Call it before the checks for each valid request for a command of the node, also when it is dispatched again. */
 void client_state_begin(struct session *session, const struct client_request *request);
@@ -42,5 +30,7 @@ void client_state_begin(struct session *session, const struct client_request *re
 void client_state_end(struct session *session, struct iovec error);
 /* The running command fails for a reason that Redis does not have, although the error begins with "ERR". */
 void client_state_fail(struct session *session);
+/* Call it for each queued command when EXEC has failed with this error. */
+void client_state_end_queued(struct session *session, const struct client_request *request, struct iovec error);
 
 #endif

@@ -490,6 +490,11 @@ static void read_reply(struct session *s, struct reply_view *reply, void *data, 
             return;
         }
         give_reply(m, out);
+    } else if (reply == NULL || reply->first.kind == REPLY_ERROR) {
+        for (const struct queued *q = m->commands; q < m->commands + m->n; q++) {
+            const struct client_request r = {.entry = q->entry, .argv = q->words.argv, .argc = q->words.argc};
+            client_state_end_queued(s, &r, reply != NULL ? reply->first.text : arg_of(ERROR_REPLIES_LOST));
+        }
     }
     clear(m);
     wait_end(&m->wait);
