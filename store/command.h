@@ -55,7 +55,7 @@ enum command_flags {
     COMMAND_SETS_STRINGS = 1u << 27  /* arguments become whole strings, so they may be compressed */
 };
 
-/* What the server must know of a command beyond its flags. Code tests these bits, and never a command's name. */
+/* What the server must know of a command beyond its flags. Test these bits rather than a name. */
 enum command_traits {
     TRAIT_SETS_STATE = 1u << 0,       /* later commands of the connection depend on it, as on SELECT */
     TRAIT_BEFORE_USERS = 1u << 1,     /* a joining node accepts it before it knows the cluster's users */

@@ -62,7 +62,8 @@ def a_restarted_node_without_a_quorum_sets_the_state_of_connections(cluster):
         for client in (watching, retrying):
             client.send("WATCH", "k")
         expect_equal(codes([watching.read(), retrying.read()]), ["CLUSTERDOWN"] * 2, "WATCH without a leader")
-        expect_equal(codes(queuing.pipeline([("MULTI",), ("SELECT", 3), ("GET", "k"), ("EXEC",)]))[-1], "CLUSTERDOWN", "EXEC")
+        replies = queuing.pipeline([("MULTI",), ("SELECT", 3), ("GET", "k"), ("EXEC",)])
+        expect_equal(codes(replies)[-1], "CLUSTERDOWN", "the reply to EXEC")
         for other in others:
             other.start()
         cluster.wait_serving()

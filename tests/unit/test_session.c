@@ -599,13 +599,18 @@ START_TEST(second_watch_keeps_the_first_revision)
 }
 END_TEST
 
-START_TEST(failed_watch_watches_nothing)
+START_TEST(failed_watch_aborts_one_transaction)
 {
     static const char *const answers[] = {"-CLUSTERDOWN", "*1 :1", "*2 :1 $x", "*3 :1 :2 :3", "*2 :1 :-2", ":1", "_"};
     for (size_t i = 0; i < sizeof answers / sizeof answers[0]; i++) {
         (void)client_send(&a, "WATCH x y");
         fake_finish_elements(answers[i]);
         ck_assert_int_eq(client_output(&a)[0], '-');
+        (void)client_send(&a, "MULTI");
+        (void)client_output(&a);
+        client_assert(&a, "EXEC",
+                      "-EXECABORT Transaction discarded because of: a WATCH has failed, so the transaction would not "
+                      "be guarded\r\n");
         (void)client_send(&a, "MULTI");
         (void)client_output(&a);
         client_assert(&a, "EXEC", "*0\r\n");
@@ -823,7 +828,7 @@ static Suite *session_suite(void)
         too_large_transaction_is_refused,
         watch_reads_revisions_and_pauses_meanwhile,
         second_watch_keeps_the_first_revision,
-        failed_watch_watches_nothing,
+        failed_watch_aborts_one_transaction,
         unwatch_exec_and_discard_forget_watched_keys,
         muted_watch_still_watches,
         connection_may_close_with_a_watch_under_way,

@@ -199,6 +199,7 @@ static void read_reply(struct session *s, struct reply_view *reply, void *data, 
         reply_other_group(wait_call(wait), ERROR_CROSSSLOT);
         wait_end(wait);
     } else if (!take_revisions(w, reply)) {
+        client_state_fail(s);
         wait_fail(wait, "ERR unexpected answer to the read of revisions");
     } else {
         confirm(w);
