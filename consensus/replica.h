@@ -52,17 +52,17 @@ struct proposal {
 };
 
 /* Describes a snapshot view: the state machine's dataset at one index. */
-struct replica_cut {
+struct replica_view {
     uint64_t revision, time_ms;
     uint64_t digest; /* replica_fsm.digest: the same on all replicas at the same index */
 };
 
-enum replica_cut_state {
-    REPLICA_CUT_MORE,     /* call cut_step again */
-    REPLICA_CUT_DONE,     /* the stream is complete */
-    REPLICA_CUT_OVERFLOW, /* entries changed more than can be kept for the snapshot: end it, and try again later */
-    REPLICA_CUT_BROKEN,   /* the dataset is not what its digest says: this node's memory or code is at fault */
-    REPLICA_CUT_WAITS     /* the stream is complete, but the state machine is not ready yet: ask again after a while */
+enum replica_view_state {
+    REPLICA_VIEW_MORE,     /* call view_step again */
+    REPLICA_VIEW_DONE,     /* the stream is complete */
+    REPLICA_VIEW_OVERFLOW, /* entries changed more than can be kept for the snapshot: end it, and try again later */
+    REPLICA_VIEW_BROKEN,   /* the dataset is not what its digest says: this node's memory or code is at fault */
+    REPLICA_VIEW_WAITS     /* the stream is complete, but the state machine is not ready yet: ask again after a while */
 };
 
 /* The state machine's dataset as a stream of bytes, and back. store/snapshot.h says more about each function. At most
@@ -71,18 +71,18 @@ struct replica_fsm_snapshots {
     void *ctx;
 
     /* Begin a snapshot of the state after the last applied entry. Further entries may be applied meanwhile. Costs
-     * microseconds. Gives a handle, which cut_end frees; NULL: out of memory. */
-    void *(*cut_begin)(void *ctx, struct replica_cut *cut);
+     * microseconds. Gives a handle, which view_end frees; NULL: out of memory. */
+    void *(*view_begin)(void *ctx, struct replica_view *cut);
     /* Emit about `bytes_max` of the stream; that takes some 0.1 ms per 64 KiB. `data` is borrowed until emit returns.
      * emit must not touch the state machine. */
-    enum replica_cut_state (*cut_step)(void *cut, size_t bytes_max,
-                                       void (*emit)(void *emit_ctx, const void *data, size_t len), void *emit_ctx);
+    enum replica_view_state (*view_step)(void *cut, size_t bytes_max,
+                                         void (*emit)(void *emit_ctx, const void *data, size_t len), void *emit_ctx);
     /* Bytes that entries have overwritten since, and that are kept until they are emitted. After each applied entry,
-     * call cut_step until this is small. */
-    size_t (*cut_pending)(const void *cut);
-    void (*cut_end)(void *cut);
+     * call view_step until this is small. */
+    size_t (*view_pending)(const void *cut);
+    void (*view_end)(void *cut);
     /* The size of the live dataset, in bytes. Optional. */
-    uint64_t (*content_bytes)(void *ctx);
+    uint64_t (*dataset_bytes)(void *ctx);
     /* True if the next entries will shrink the dataset, whatever commands they contain. Optional. */
     bool (*is_shrinking)(void *ctx);
     /* The work of all entries so far, as the bytes of an ordinary log that take as long to replay. Optional. */
@@ -101,7 +101,7 @@ struct replica_fsm_snapshots {
     bool (*load_feed)(void *load, const void *data, size_t len);
     /* After the last byte: check that the stream was complete, and that the dataset is what the stream says. False:
      * load_error says why, and only load_abort may follow. */
-    bool (*load_finish)(void *load, struct replica_cut *cut);
+    bool (*load_finish)(void *load, struct replica_view *cut);
     uint64_t (*load_keys)(const void *load, uint64_t *total); /* keys loaded so far; `total`: of how many, 0: not known
                                                                * yet */
 
@@ -122,8 +122,8 @@ struct replica_fsm {
      * replica_apply_finished. Until then the replica asks for nothing but `time_ms` and `digest`, which are those from
      * before the entry. */
     bool (*apply)(void *ctx, uint64_t index, uint64_t term, const void *data, size_t len, struct proposal *proposal);
-    /* True if another entry may be applied in this loop iteration. If not, the replica continues in replica_turn_end.
-     * Optional. */
+    /* True if another entry may be applied in this loop iteration. If not, the replica continues in
+     * replica_iteration_end. Optional. */
     bool (*may_apply)(void *ctx);
     /* True while the dataset is being read, so that load_displace and load_install must wait. Called again after each
      * event. Optional. */
@@ -194,7 +194,7 @@ struct replica_config {
     bool join;
     bool is_alone; /* it has never met another node: damage that needs a peer is refused, and nothing is changed */
     enum replica_founding founding;
-    bool founds_implicitly; /* bootstrap needs no operator; recorded with the history id, if this node draws it */
+    bool bootstraps_implicitly; /* bootstrap needs no operator; recorded with the history id, if this node draws it */
     /* The initial configuration, for an empty data directory: the same on all nodes, in the same order. */
     const struct replica_server *servers;
     unsigned n_servers;
@@ -261,7 +261,7 @@ void replica_apply_finished(struct replica *replica);
 /* Pause while `is_held` returns true: no further entry is applied, and no snapshot installed. The log
  * continues, and entries wait on disk. Asked before each entry and at the end of each loop iteration. NULL: it never
  * is. */
-void replica_hold_content(struct replica *replica, bool (*is_held)(void *ctx), void *ctx);
+void replica_pause_apply(struct replica *replica, bool (*is_held)(void *ctx), void *ctx);
 /* While this node leads, tell learners of each commit within milliseconds, not only with the next entry or heartbeat.
  */
 void replica_announce_commits(struct replica *replica);
@@ -299,7 +299,7 @@ void replica_peer_renewed(struct replica *replica, uint64_t peer);
 bool replica_is_linked(const struct replica *replica, uint64_t peer);
 
 /* The end of a loop iteration: write what was appended, and continue with snapshots. */
-void replica_turn_end(struct replica *replica);
+void replica_iteration_end(struct replica *replica);
 
 /* Cluster time for the next entry, milliseconds since 1970. Never below that of any entry in the log. */
 uint64_t replica_cluster_time(struct replica *replica);
@@ -320,7 +320,7 @@ void replica_pull(struct replica *replica, uint64_t index);
 bool replica_reads_refused(struct replica *replica);
 /* True if this node has dropped its dataset to free memory for a snapshot from another node, and has not installed one
  * yet. It logs entries and votes, but applies nothing. */
-bool replica_lacks_content(const struct replica *replica);
+bool replica_lacks_dataset(const struct replica *replica);
 bool replica_is_quarantined(const struct replica *replica);
 /* Turn leases, and the reads of followers from memory, on or off: replica_config.leases_off and grants_off. */
 void replica_leases_configure(struct replica *replica, bool leases, bool grants);
@@ -406,7 +406,7 @@ bool replica_feature_level_may_be(const struct replica *replica, uint32_t level)
  * configuration. Once a majority of the other voters says so, this node neither campaigns, nor votes, nor answers
  * reads. For REPLICA_REMOVED_GRACE_MS more, and as long as their link lasts, replica_leader() still names the leader it
  * knew, so that clients' commands can be passed on. */
-void replica_told_removed(struct replica *replica, uint64_t by);
+void replica_report_removal(struct replica *replica, uint64_t by);
 bool replica_is_removed(const struct replica *replica);
 #define REPLICA_REMOVED_GRACE_MS 30000u
 
@@ -442,7 +442,7 @@ bool replica_snapshot_is_taken(const struct replica *replica); /* a snapshot is 
 void replica_snapshot_configure(struct replica *replica, const struct replica_snapshot_config *config);
 
 /* The snapshots in the data directory (snapshot/file/snapshot.h), NULL: the state machine has none. Borrowed. Whoever
- * reads a file holds it while it is open: snapshot_dir_hold. */
+ * reads a file holds it while it is open: snapshot_dir_pin. */
 struct snapshot_dir *replica_snapshots(struct replica *replica);
 
 struct replica_loading_info {
@@ -464,7 +464,7 @@ struct replica_peer_info {
     bool connected;
     bool voter;
     uint64_t match;         /* leader only: its log matches up to here */
-    uint64_t echo_age_us;   /* leader only: since the last heartbeat response, UINT64_MAX if none */
+    uint64_t ack_age_us;    /* leader only: since the last heartbeat response, UINT64_MAX if none */
     uint64_t applied;       /* as last reported */
     uint64_t rtt_us;        /* smoothed, 0 if unknown */
     uint64_t rtt_min_us;    /* leader only: the recent minimum, 0 if unknown */

@@ -81,7 +81,7 @@ static struct conn *conn_new(struct server *server, struct server_port *port)
     conn->server = server;
     list_init(&conn->ready);
     list_init(&conn->dirty);
-    list_init(&conn->greeting);
+    list_init(&conn->handshaking);
     list_init(&conn->intake);
     list_push(&server->conns, &conn->all);
     server->handles++;
@@ -124,7 +124,7 @@ void conn_accept(struct server *server, struct server_port *port, int fd)
     if (conn->state == CONN_OPEN && port->takes_plain) {
         conn_begin(conn);
     } else if (conn->state == CONN_OPEN) {
-        conn_greeting_begin(conn);
+        conn_handshake_begin(conn);
     }
 }
 
@@ -150,7 +150,7 @@ void conn_close(struct conn *conn, const char *why)
     conn->server->stats.current--;
     list_remove(&conn->ready);
     list_remove(&conn->dirty);
-    conn_greeting_end(conn);
+    conn_handshake_end(conn);
     conn_intake_leave(conn);
     conn_output_uncount(conn);
     conn_count(conn);

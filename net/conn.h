@@ -7,7 +7,7 @@
 #include "net/listener.h"
 #include "net/server.h"
 #include "net/socket.h"
-#include "net/turn.h"
+#include "net/iteration.h"
 #include "net/transport/transports.h"
 
 #define SERVER_PORTS_MAX 16u
@@ -28,7 +28,7 @@ struct server_port {
 struct server {
     struct server_config config;
     struct server_stats stats;
-    struct turn turn;
+    struct iteration iteration;
     struct transports *transports;
     struct server_port *ports;
     unsigned n_ports;
@@ -37,10 +37,10 @@ struct server {
     struct list conns;
     struct list ready; /* connections with requests for the next iteration */
     struct list lingering;
-    struct list intake;   /* connections with large input, the oldest first */
-    uint64_t promised;    /* bytes granted to those connections that have not arrived yet */
-    struct list greeting; /* connections in the TLS handshake */
-    unsigned n_greeting;
+    struct list intake;      /* connections with large input, the oldest first */
+    uint64_t promised;       /* bytes granted to those connections that have not arrived yet */
+    struct list handshaking; /* connections in the TLS handshake */
+    unsigned n_handshake;
     uv_timer_t sweep;  /* of the connections that linger, handshake or have large input, and of late reports */
     struct list dirty; /* connections with output to write at the end of this iteration */
     struct resp_buffer spare[SERVER_SPARE_OUTPUTS];
@@ -77,7 +77,7 @@ struct conn {
     enum conn_state state;
     uint32_t credit_owed; /* bytes that the transport has read, and has got no new credit for */
     bool write_busy;      /* the transport has `transport.lent` */
-    bool held;            /* conn_hold: the output ends in the middle of a reply */
+    bool held;            /* conn_cork: the output ends in the middle of a reply */
     bool eof;             /* the client sends nothing more */
     bool waits_session;   /* for conn_resume */
     bool waits_output;    /* until the client has taken enough of the output */
@@ -87,13 +87,13 @@ struct conn {
     size_t counted; /* in server.stats.memory, where shared bytes count once for all */
     uint64_t id, created_ms;
     uint64_t linger_ms, heard_ms; /* when lingering began; when the client last sent data since */
-    uint64_t turn;                /* the loop iteration to which `turn_requests` applies */
-    uint32_t turn_requests;       /* requests that may still be delivered in that iteration */
+    uint64_t iteration;           /* the loop iteration to which `iteration_requests` applies */
+    uint32_t iteration_requests;  /* requests that may still be delivered in that iteration */
     bool waits_memory;            /* waits for a grant of input memory (conn_intake.c) */
     size_t granted;               /* bytes of input that it may buffer */
     uint64_t stride_ms;           /* when the client last made progress in the intake */
     size_t stride_end;            /* buffered bytes at which `stride_ms` is renewed */
-    struct list all, greeting, intake;
+    struct list all, handshaking, intake;
     union { /* owns the socket, which the transport reads and writes; both begin as a uv_stream_t */
         uv_tcp_t tcp;
         uv_pipe_t pipe;
@@ -148,17 +148,17 @@ void conn_output_fini(struct conn *conn);
 /* conn_count in the middle of a turn: does nothing if the end of the iteration is early enough. */
 void conn_count_early(struct conn *conn);
 
-/* --- The beginning (conn_greeting.c) and the end (conn_linger.c) ------------------------------------------------ */
+/* --- The beginning (conn_handshake.c) and the end (conn_linger.c) ------------------------------------------------ */
 
 /* The connection begins with a TLS handshake. */
-void conn_greeting_begin(struct conn *conn);
+void conn_handshake_begin(struct conn *conn);
 /* Call when the TLS handshake has ended, or the connection has closed. */
-void conn_greeting_end(struct conn *conn);
+void conn_handshake_end(struct conn *conn);
 /* The client does not speak TLS, or TLS has failed. */
 void conn_refuse_plain(struct conn *conn);
 void conn_tls_failed(struct conn *conn, const char *why);
 /* Close the connections whose handshake takes too long. */
-void conn_greeting_sweep(struct server *server);
+void conn_handshake_sweep(struct server *server);
 /* All output is written: close the connection, now or when the client has stopped sending. */
 void conn_linger(struct conn *conn);
 /* Start the timer that checks connections which linger, handshake or are served by I/O threads, until there are

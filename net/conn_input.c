@@ -17,24 +17,24 @@
 /* A connection that waits for its session still reads this many bytes, since only a read detects a disconnect. */
 #define READ_AHEAD_BYTES (32u * 1024)
 
-static void turn_begin(struct conn *conn)
+static void iteration_begin(struct conn *conn)
 {
-    if (conn->turn == conn->server->turn.number) {
+    if (conn->iteration == conn->server->iteration.number) {
         return;
     }
-    conn->turn = conn->server->turn.number;
-    conn->turn_requests = conn->server->config.requests_per_turn;
+    conn->iteration = conn->server->iteration.number;
+    conn->iteration_requests = conn->server->config.requests_per_iteration;
 }
 
 /* True if the client has sent so much that it probably won't read a reply before it has sent everything. */
-static bool client_insists(const struct conn *conn)
+static bool client_writes_before_reading(const struct conn *conn)
 {
     return resp_reader_buffered(conn->reader) >= conn->server->config.output_bytes_max;
 }
 
 size_t conn_backlog(const struct conn *conn)
 {
-    return client_insists(conn) ? 0 : conn_output_bytes(conn);
+    return client_writes_before_reading(conn) ? 0 : conn_output_bytes(conn);
 }
 
 /* True if reading should pause. It never does while the session waits for the client to read replies. */
@@ -66,7 +66,7 @@ void conn_make_ready(struct conn *conn)
         return;
     }
     list_push(&conn->server->ready, &conn->ready);
-    turn_wake(&conn->server->turn);
+    iteration_schedule(&conn->server->iteration);
 }
 
 /* --- Requests --------------------------------------------------------------------------------------------------- */
@@ -161,7 +161,7 @@ static bool requests_hand_out(struct conn *conn)
     const uint64_t pause = conn->server->config.output_bytes_pause;
     const struct iovec *argv;
     unsigned argc;
-    for (unsigned n = 0; conn->state == CONN_OPEN && !conn->waits_session && conn->turn_requests > 0; n++) {
+    for (unsigned n = 0; conn->state == CONN_OPEN && !conn->waits_session && conn->iteration_requests > 0; n++) {
         if (conn_backlog(conn) > pause) {
             conn->waits_output = true;
             return false;
@@ -171,7 +171,7 @@ static bool requests_hand_out(struct conn *conn)
         }
         switch (resp_reader_next(conn->reader, &argv, &argc)) {
         case RESP_OK:
-            conn->turn_requests--;
+            conn->iteration_requests--;
             if (argc > 0) {
                 conn_request(conn, argv, argc);
             }
@@ -191,10 +191,10 @@ static bool requests_hand_out(struct conn *conn)
 
 void conn_process(struct conn *conn)
 {
-    turn_begin(conn);
+    iteration_begin(conn);
     conn->waits_output = false;
     const bool drained = requests_hand_out(conn);
-    if (resp_reader_settle(conn->reader) != RESP_OK) {
+    if (resp_reader_end_borrow(conn->reader) != RESP_OK) {
         conn_close(conn, "out of memory");
     }
     if (conn->state != CONN_OPEN) {
@@ -282,8 +282,8 @@ static void report_handle(struct conn *conn, struct transport_report *report)
     case TRANSPORT_SENT:
         conn_sent(conn);
         break;
-    case TRANSPORT_GREETED:
-        conn_greeting_end(conn);
+    case TRANSPORT_HANDSHAKE_DONE:
+        conn_handshake_end(conn);
         if (conn->state == CONN_OPEN && conn->session == NULL) { /* handshake done, on a port that requires TLS */
             conn_begin(conn);
         }

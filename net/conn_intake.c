@@ -18,7 +18,7 @@ static size_t unused_grant(const struct conn *conn)
 }
 
 /* Input takes at most half of the clients' memory, so that replies don't push them above the limit. */
-static bool has_room(const struct server *server, size_t bytes)
+static bool has_memory(const struct server *server, size_t bytes)
 {
     const struct server_config *config = &server->config;
     const uint64_t all = server->promised + bytes;
@@ -33,7 +33,7 @@ static bool grant(struct conn *conn)
     const size_t buffered = resp_reader_buffered(conn->reader), missing = resp_reader_missing(conn->reader);
     const size_t wanted = missing > 0 ? missing + CONN_LARGE_BYTES : buffered;
     const size_t bytes = wanted < GRANT_BYTES_MAX ? wanted : GRANT_BYTES_MAX;
-    if (server->intake.next != &conn->intake && !has_room(server, bytes)) {
+    if (server->intake.next != &conn->intake && !has_memory(server, bytes)) {
         return false;
     }
     conn->granted = buffered + bytes;
@@ -72,7 +72,7 @@ void conn_intake_leave(struct conn *conn)
     list_remove(&conn->intake);
     set_waiting(conn, false);
     conn->granted = 0;
-    turn_wake(&conn->server->turn);
+    iteration_schedule(&conn->server->iteration);
 }
 
 static void drop_finished(struct server *server)

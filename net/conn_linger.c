@@ -29,10 +29,10 @@ static void sweep_cb(uv_timer_t *timer)
             conn_close(conn, conn->why);
         }
     }
-    conn_greeting_sweep(server);
+    conn_handshake_sweep(server);
     conn_intake_advance(server);
     transports_receive(server->transports);
-    if (list_empty(&server->lingering) && list_empty(&server->greeting) && list_empty(&server->intake) &&
+    if (list_empty(&server->lingering) && list_empty(&server->handshaking) && list_empty(&server->intake) &&
         (server->config.threads == 0 || list_empty(&server->conns))) {
         uv_timer_stop(timer);
     }

@@ -120,7 +120,7 @@ static bool mark_dirty(struct conn *conn)
         return false;
     }
     list_push(&conn->server->dirty, &conn->dirty);
-    turn_wake(&conn->server->turn);
+    iteration_schedule(&conn->server->iteration);
     return true;
 }
 
@@ -167,17 +167,17 @@ void conn_sent(struct conn *conn)
     }
 }
 
-static void hold_carried(struct conn *conn, bool held)
+static void cork_carried(struct conn *conn, bool held)
 {
     conn->carrier->is_held = held;
     conn->carrier->output.max = held ? conn->server->config.output_bytes_max : 0;
     conn->carrier->wake(conn->carrier);
 }
 
-void conn_hold(struct conn *conn)
+void conn_cork(struct conn *conn)
 {
     if (conn->carrier != NULL) {
-        hold_carried(conn, true);
+        cork_carried(conn, true);
         return;
     }
     conn->held = true;
@@ -187,10 +187,10 @@ void conn_hold(struct conn *conn)
     }
 }
 
-void conn_let_go(struct conn *conn)
+void conn_uncork(struct conn *conn)
 {
     if (conn->carrier != NULL) {
-        hold_carried(conn, false);
+        cork_carried(conn, false);
         return;
     }
     conn->held = false;

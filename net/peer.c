@@ -63,9 +63,9 @@ void peers_text_clean(char *to, size_t capacity, const void *text, size_t len)
     to[n] = '\0';
 }
 
-static bool peers_turn_flush(struct turn *turn)
+static bool peers_iteration_flush(struct iteration *iteration)
 {
-    peers_flush(turn->data);
+    peers_flush(iteration->data);
     return false;
 }
 
@@ -90,9 +90,9 @@ struct peers *peers_new(const struct peers_config *config)
     config_default(&peers->config);
     list_init(&peers->links);
     list_init(&peers->accepted);
-    peers->turn.data = peers;
-    peers->turn.flush = peers_turn_flush;
-    turn_init(&peers->turn, config->loop);
+    peers->iteration.data = peers;
+    peers->iteration.flush = peers_iteration_flush;
+    iteration_init(&peers->iteration, config->loop);
     uv_timer_init(config->loop, &peers->sweep);
     peers->sweep.data = peers;
     peers->swept_ms = uv_now(config->loop);
@@ -210,9 +210,9 @@ void peers_handle_closed(struct peers *peers)
     free(peers);
 }
 
-static void peers_turn_closed(struct turn *turn)
+static void peers_iteration_closed(struct iteration *iteration)
 {
-    peers_handle_closed(turn->data);
+    peers_handle_closed(iteration->data);
 }
 
 void peers_close(struct peers *peers, void (*closed)(void *ctx), void *ctx)
@@ -230,5 +230,5 @@ void peers_close(struct peers *peers, void (*closed)(void *ctx), void *ctx)
     }
     peers->listening = false;
     uv_close((uv_handle_t *)&peers->sweep, peers_closed_cb);
-    turn_close(&peers->turn, peers_turn_closed);
+    iteration_close(&peers->iteration, peers_iteration_closed);
 }

@@ -19,14 +19,14 @@
 #define READ_BYTES_WANT (64u * 1024)
 #define READ_BYTES_MAX (1024u * 1024)
 /* Bytes read from one connection in one loop iteration. */
-#define TURN_BYTES_MAX (4u * 1024 * 1024)
+#define ITERATION_BYTES_MAX (4u * 1024 * 1024)
 /* A partly received frame is reported to the owner from this size on, and then at this interval. */
 #define LARGE_BYTES (64u * 1024)
 #define ARRIVING_MS 10u
 /* TLS handshakes take much CPU time: this many steps of them are made in one loop iteration. */
-#define TURN_GREETING_STEPS 8u
+#define ITERATION_HANDSHAKE_STEPS 8u
 
-enum accepted_state { ACCEPTED_GREETING, ACCEPTED_UP, ACCEPTED_CLOSING };
+enum accepted_state { ACCEPTED_HANDSHAKE, ACCEPTED_UP, ACCEPTED_CLOSING };
 
 struct accepted {
     uv_tcp_t tcp;
@@ -40,8 +40,8 @@ struct accepted {
     uint64_t id, connection;
     uint64_t heard_ms;
     uint64_t told_ms; /* when `arriving` was last called */
-    uint64_t turn;
-    uint32_t turn_bytes;
+    uint64_t iteration;
+    uint32_t iteration_bytes;
     struct frame_reader reader;
     char name[SOCKET_NAME_MAX];
 };
@@ -130,7 +130,7 @@ static void accepted_supersede(struct accepted *in)
 }
 
 /* True if another connection fits. If not, closes the oldest one without a hello, to free a slot for the next. */
-static bool accepted_room(struct peers *peers)
+static bool accepted_capacity(struct peers *peers)
 {
     const unsigned further = peers->n_links > PEER_LINKS_MAX ? peers->n_links - PEER_LINKS_MAX : 0;
     if (peers->n_accepted < PEER_ACCEPTED_MAX + further) {
@@ -141,7 +141,7 @@ static bool accepted_room(struct peers *peers)
         if (in->state == ACCEPTED_CLOSING) {
             return false;
         }
-        if (in->state == ACCEPTED_GREETING) {
+        if (in->state == ACCEPTED_HANDSHAKE) {
             accepted_refuse(in, "too many connections, and no hello on this one");
             accepted_end(in, "too many connections");
             return false;
@@ -155,7 +155,7 @@ static void accepted_hand_over(struct accepted *in, const void *hello, size_t le
 {
     struct peers *from = in->peers;
     struct peers *to = from->config.owner != NULL ? from->config.owner(from->config.ctx, hello, len) : NULL;
-    if (to == NULL || to == from || to->closing || !accepted_room(to)) {
+    if (to == NULL || to == from || to->closing || !accepted_capacity(to)) {
         return;
     }
     list_remove(&in->all);
@@ -168,7 +168,7 @@ static void accepted_hand_over(struct accepted *in, const void *hello, size_t le
 }
 
 /* Refuse the peer, tell it why, and close the connection. */
-static void accepted_turn_down(struct accepted *in, const char *why)
+static void accepted_send_refusal(struct accepted *in, const char *why)
 {
     const size_t len = strlen(why) < PEER_REASON_MAX ? strlen(why) : PEER_REASON_MAX;
     accepted_refuse(in, why);
@@ -190,23 +190,23 @@ static bool accepted_answer(struct accepted *in, const void *frame, size_t len)
     return true;
 }
 
-static void accepted_greet(struct accepted *in, const void *hello, size_t len)
+static void accepted_handshake(struct accepted *in, const void *hello, size_t len)
 {
     accepted_hand_over(in, hello, len);
     struct peers *peers = in->peers;
     char answer[PEER_HELLO_BYTES_MAX];
     const char *why = in->tls.tls != NULL ? peers->config.certified(peers->config.ctx, hello, len, in->tls.tls) : NULL;
     if (why != NULL) {
-        accepted_turn_down(in, why);
+        accepted_send_refusal(in, why);
         return;
     }
     why = "hello not accepted";
     const uint64_t id = peers->config.judge(peers->config.ctx, 0, hello, len, &why);
-    if (in->state != ACCEPTED_GREETING) {
+    if (in->state != ACCEPTED_HANDSHAKE) {
         return;
     }
     if (id == 0) {
-        accepted_turn_down(in, why);
+        accepted_send_refusal(in, why);
         return;
     }
     const size_t answer_len = peers->config.hello(peers->config.ctx, id, answer, sizeof(answer));
@@ -228,12 +228,12 @@ static void accepted_greet(struct accepted *in, const void *hello, size_t len)
 static void accepted_frame(struct accepted *in, enum frame_kind kind, const void *payload, size_t len)
 {
     struct peers *peers = in->peers;
-    if (in->state == ACCEPTED_GREETING && kind == FRAME_HELLO) {
+    if (in->state == ACCEPTED_HANDSHAKE && kind == FRAME_HELLO) {
         if (accepted_answer(in, payload, len)) {
             return;
         }
         if (peers->config.judge != NULL) {
-            accepted_greet(in, payload, len);
+            accepted_handshake(in, payload, len);
         } else {
             accepted_end(in, "no query");
         }
@@ -264,7 +264,7 @@ static void accepted_frames(struct accepted *in)
     if (in->state == ACCEPTED_CLOSING || status == FRAME_AGAIN) {
         return;
     }
-    if (in->state == ACCEPTED_GREETING) {
+    if (in->state == ACCEPTED_HANDSHAKE) {
         accepted_refuse(in, frame_strerror(status));
     } else {
         peers_log(in->peers, PEER_LOG_WARNING, "bad frame from peer %llu (%s): %s", (unsigned long long)in->id,
@@ -274,13 +274,13 @@ static void accepted_frames(struct accepted *in)
 }
 
 /* True if one more TLS handshake step may be made in this iteration. */
-static bool accepted_may_greet(struct peers *peers)
+static bool accepted_may_handshake(struct peers *peers)
 {
-    if (peers->greeting_turn != peers->turn.number) {
-        peers->greeting_turn = peers->turn.number;
-        peers->greeting_turn_steps = 0;
+    if (peers->handshake_iteration != peers->iteration.number) {
+        peers->handshake_iteration = peers->iteration.number;
+        peers->handshake_iteration_steps = 0;
     }
-    return peers->greeting_turn_steps++ < TURN_GREETING_STEPS;
+    return peers->handshake_iteration_steps++ < ITERATION_HANDSHAKE_STEPS;
 }
 
 /* True if this connection must wait for a later iteration, because its owner is busy. None waits twice in a row:
@@ -305,16 +305,16 @@ static void accepted_alloc_cb(uv_handle_t *handle, size_t suggested, uv_buf_t *b
     size_t len;
     (void)suggested;
     *buf = uv_buf_init(NULL, 0);
-    if (in->turn != in->peers->turn.number) {
-        in->turn = in->peers->turn.number;
-        in->turn_bytes = TURN_BYTES_MAX;
+    if (in->iteration != in->peers->iteration.number) {
+        in->iteration = in->peers->iteration.number;
+        in->iteration_bytes = ITERATION_BYTES_MAX;
     }
     const bool had_waited = in->has_waited;
-    if (in->turn_bytes == 0 || accepted_waits(in)) {
+    if (in->iteration_bytes == 0 || accepted_waits(in)) {
         return; /* libuv skips this read; the next iteration continues */
     }
     if (accepted_is_sealed(in)) {
-        if (in->tls.ready || accepted_may_greet(in->peers)) {
+        if (in->tls.ready || accepted_may_handshake(in->peers)) {
             *buf = uv_buf_init(in->peers->sealed, PEER_SEALED_BYTES);
         }
         return;
@@ -353,11 +353,11 @@ static bool accepted_begin(struct accepted *in, char first)
     struct peers *peers = in->peers;
     in->has_begun = true;
     if (tls_begins(first) && peers->config.keys == NULL) {
-        accepted_turn_down(in, "it speaks TLS, and this node has no certificate");
+        accepted_send_refusal(in, "it speaks TLS, and this node has no certificate");
         return false;
     }
     if (!tls_begins(first) && peers->config.keys != NULL && !peers->config.plain_too) {
-        accepted_turn_down(in, "it does not speak TLS, and this node wants a certificate");
+        accepted_send_refusal(in, "it does not speak TLS, and this node wants a certificate");
         return false;
     }
     if (tls_begins(first) && (in->tls.tls = tls_new(peers->config.keys, TLS_SERVER)) == NULL) {
@@ -384,14 +384,14 @@ static bool accepted_receive(struct accepted *in, const char *bytes, size_t len)
     if (why == NULL) {
         return true;
     }
-    if (in->state == ACCEPTED_GREETING) {
+    if (in->state == ACCEPTED_HANDSHAKE) {
         accepted_refuse(in, why);
     }
     accepted_end(in, why);
     return false;
 }
 
-static void accepted_tell_arriving(struct accepted *in)
+static void accepted_report_arriving(struct accepted *in)
 {
     const struct peers_config *config = &in->peers->config;
     if (in->state != ACCEPTED_UP || frame_reader_held(&in->reader) < LARGE_BYTES || config->arriving == NULL ||
@@ -413,18 +413,18 @@ static void accepted_read_cb(uv_stream_t *stream, ssize_t nread, const uv_buf_t 
         return;
     }
     in->heard_ms = uv_now(in->peers->config.loop);
-    in->turn_bytes -= (uint32_t)nread < in->turn_bytes ? (uint32_t)nread : in->turn_bytes;
+    in->iteration_bytes -= (uint32_t)nread < in->iteration_bytes ? (uint32_t)nread : in->iteration_bytes;
     if (!accepted_receive(in, buf->base, (size_t)nread)) {
         return;
     }
     accepted_frames(in);
-    accepted_tell_arriving(in);
+    accepted_report_arriving(in);
 }
 
 void accepted_connection_cb(struct listener *listener, int fd)
 {
     struct peers *peers = listener->data;
-    struct accepted *in = accepted_room(peers) ? calloc(1, sizeof(*in)) : NULL;
+    struct accepted *in = accepted_capacity(peers) ? calloc(1, sizeof(*in)) : NULL;
     if (in == NULL || uv_tcp_init(peers->config.loop, &in->tcp) != 0) {
         free(in);
         (void)close(fd);
@@ -463,7 +463,7 @@ void accepted_sweep_cb(uv_timer_t *timer)
         if (in->state == ACCEPTED_CLOSING || now - in->heard_ms < peers->config.idle_ms) {
             continue;
         }
-        if (in->state == ACCEPTED_GREETING) {
+        if (in->state == ACCEPTED_HANDSHAKE) {
             accepted_refuse(in, "no hello in time");
         }
         accepted_end(in, "silent for too long");

@@ -42,7 +42,7 @@ struct chunk {
 };
 static_assert(sizeof(struct chunk) == CHUNK_HEADER_BYTES, "chunks are sized in whole pages");
 
-enum link_state { LINK_WAITING, LINK_RESOLVING, LINK_CONNECTING, LINK_GREETING, LINK_UP, LINK_CLOSING };
+enum link_state { LINK_WAITING, LINK_RESOLVING, LINK_CONNECTING, LINK_HANDSHAKE, LINK_UP, LINK_CLOSING };
 
 struct link {
     struct peers *peers;
@@ -134,7 +134,7 @@ static void chunks_free(struct link *link, struct list *chunks)
 }
 
 /* A chunk with space for a whole frame of `bytes`: the last one, or a new one. */
-static struct chunk *chunk_room(struct link *link, size_t bytes)
+static struct chunk *chunk_space(struct link *link, size_t bytes)
 {
     struct chunk *chunk = NULL;
     if (!list_empty(&link->chunks)) {
@@ -164,14 +164,14 @@ static struct chunk *chunk_room(struct link *link, size_t bytes)
 static bool frame_queue(struct link *link, enum frame_kind kind, const struct iovec *pieces, unsigned n, size_t len)
 {
     const size_t bytes = frame_wire_bytes(len);
-    struct chunk *chunk = chunk_room(link, bytes);
+    struct chunk *chunk = chunk_space(link, bytes);
     if (chunk == NULL) {
         return false;
     }
     frame_write(chunk->data + chunk->len, kind, pieces, n, len);
     chunk->len += (uint32_t)bytes;
     link->queue_bytes += bytes;
-    turn_wake(&link->peers->turn);
+    iteration_schedule(&link->peers->iteration);
     return true;
 }
 
@@ -182,7 +182,7 @@ static bool frame_send_now(struct link *link, const struct iovec *pieces, unsign
     unsigned char header[FRAME_HEADER_BYTES];
     struct iovec wire[WRITE_CHUNKS_MAX];
     memcpy(wire + 1, pieces, n * sizeof *pieces);
-    struct chunk *chunk = frame_wrap(header, wire, n, len) ? chunk_room(link, frame_wire_bytes(len)) : NULL;
+    struct chunk *chunk = frame_wrap(header, wire, n, len) ? chunk_space(link, frame_wire_bytes(len)) : NULL;
     if (chunk == NULL) {
         return false;
     }
@@ -199,7 +199,7 @@ static bool frame_send_now(struct link *link, const struct iovec *pieces, unsign
     if (chunk->len == 0) {
         chunk_free(link, chunk);
     } else {
-        turn_wake(&link->peers->turn);
+        iteration_schedule(&link->peers->iteration);
     }
     return true;
 }
@@ -314,7 +314,7 @@ static void link_complain(struct link *link, const char *why)
 /* Close the connection, or give up the attempt. The close callback schedules the next attempt. */
 static void link_drop(struct link *link, const char *why)
 {
-    assert(link->state == LINK_CONNECTING || link->state == LINK_GREETING || link->state == LINK_UP ||
+    assert(link->state == LINK_CONNECTING || link->state == LINK_HANDSHAKE || link->state == LINK_UP ||
            link->state == LINK_CLOSING);
     if (link->state == LINK_CLOSING) {
         return;
@@ -327,7 +327,7 @@ static void link_drop(struct link *link, const char *why)
     link->failures++;
     link->tried_in_vain = link->state != LINK_UP;
     link_complain(link, why);
-    if (link->state == LINK_GREETING && link->peers->config.plain_too) {
+    if (link->state == LINK_HANDSHAKE && link->peers->config.plain_too) {
         link->plain = !link->plain;
     }
     link->state = LINK_CLOSING;
@@ -339,7 +339,7 @@ static void link_drop(struct link *link, const char *why)
 
 static void link_write_cb(uv_write_t *req, int status);
 
-static unsigned buffers_gather(struct list *chunks, uv_buf_t *bufs, size_t bytes_max)
+static unsigned buffers_collect(struct list *chunks, uv_buf_t *bufs, size_t bytes_max)
 {
     unsigned n = 0;
     size_t bytes = 0;
@@ -374,7 +374,7 @@ static void chunks_sent(struct link *link, size_t bytes)
 static void link_write_rest(struct link *link)
 {
     uv_buf_t bufs[WRITE_CHUNKS_MAX];
-    unsigned n = buffers_gather(&link->chunks, bufs, WRITE_BYTES_MAX);
+    unsigned n = buffers_collect(&link->chunks, bufs, WRITE_BYTES_MAX);
     assert(list_empty(&link->writing));
     for (unsigned i = 0; i < n; i++) {
         struct list *first = link->chunks.next;
@@ -432,7 +432,7 @@ void link_flush(struct link *link)
     }
     while (link->state == LINK_UP && !link->write_busy && !list_empty(&link->chunks)) {
         size_t bytes = 0;
-        unsigned n = buffers_gather(&link->chunks, bufs, SIZE_MAX / 2);
+        unsigned n = buffers_collect(&link->chunks, bufs, SIZE_MAX / 2);
         for (unsigned i = 0; i < n; i++) {
             bytes += bufs[i].len;
         }
@@ -477,7 +477,7 @@ static void link_ping_schedule(struct link *link)
     link_timer_set(link, ping < silence ? ping : silence);
 }
 
-static void link_greeted(struct link *link, const void *hello, size_t len)
+static void link_hello_received(struct link *link, const void *hello, size_t len)
 {
     const struct peers_config *config = &link->peers->config;
     const char *why = link->tls.tls != NULL ? config->certified(config->ctx, hello, len, link->tls.tls) : NULL;
@@ -488,7 +488,7 @@ static void link_greeted(struct link *link, const void *hello, size_t len)
     }
     why = "hello not accepted";
     const uint64_t id = config->judge(config->ctx, link->id, hello, len, &why);
-    if (link->state != LINK_GREETING) {
+    if (link->state != LINK_HANDSHAKE) {
         return;
     }
     if (id != link->id) {
@@ -525,7 +525,7 @@ static void link_refused(struct link *link, const void *text, size_t len)
 
 static void link_frames(struct link *link)
 {
-    while (link->state == LINK_GREETING || link->state == LINK_UP) {
+    while (link->state == LINK_HANDSHAKE || link->state == LINK_UP) {
         enum frame_kind kind;
         const void *payload;
         size_t len;
@@ -535,9 +535,9 @@ static void link_frames(struct link *link)
         }
         if (status != FRAME_OK) {
             link_drop(link, frame_strerror(status));
-        } else if (link->state == LINK_GREETING && kind == FRAME_HELLO) {
-            link_greeted(link, payload, len);
-        } else if (link->state == LINK_GREETING && kind == FRAME_REFUSAL) {
+        } else if (link->state == LINK_HANDSHAKE && kind == FRAME_HELLO) {
+            link_hello_received(link, payload, len);
+        } else if (link->state == LINK_HANDSHAKE && kind == FRAME_REFUSAL) {
             link_refused(link, payload, len);
         } else if (link->state != LINK_UP || kind != FRAME_PONG) {
             link_drop(link, "frame out of place");
@@ -649,7 +649,7 @@ static void link_connect_cb(uv_connect_t *req, int status)
         return;
     }
     if (status == 0) {
-        link->state = LINK_GREETING;
+        link->state = LINK_HANDSHAKE;
         link->heard_ms = link_now(link);
         link_timer_set(link, link->heard_ms + link->peers->config.idle_ms);
         link_socket_options(link);
@@ -798,7 +798,7 @@ static void link_timer_cb(uv_timer_t *timer)
     case LINK_CONNECTING:
         link_drop(link, "no answer to the connection attempt");
         break;
-    case LINK_GREETING:
+    case LINK_HANDSHAKE:
         link_drop(link, "no hello in time");
         break;
     case LINK_UP:
@@ -842,7 +842,7 @@ struct link *link_new(struct peers *peers, uint64_t id, const char *host, unsign
 
 static bool link_has_socket(const struct link *link)
 {
-    return link->state == LINK_CONNECTING || link->state == LINK_GREETING || link->state == LINK_UP;
+    return link->state == LINK_CONNECTING || link->state == LINK_HANDSHAKE || link->state == LINK_UP;
 }
 
 void link_readdress(struct link *link, const char *host, unsigned port)
@@ -867,7 +867,7 @@ void link_readdress(struct link *link, const char *host, unsigned port)
 void link_poke(struct link *link)
 {
     const uint64_t now = link_now(link);
-    if (link->state == LINK_GREETING && now - link->heard_ms >= link->peers->config.backoff_max_ms) {
+    if (link->state == LINK_HANDSHAKE && now - link->heard_ms >= link->peers->config.backoff_max_ms) {
         link_drop(link, "no hello, and the peer has connected to this node again");
         return;
     }

@@ -11,7 +11,7 @@
 #include "net/peer.h"
 #include "net/socket.h"
 #include "net/tls/tls.h"
-#include "net/turn.h"
+#include "net/iteration.h"
 
 #define PEER_HOST_MAX 255u
 #define PEER_REASON_MAX 192u
@@ -28,7 +28,7 @@ enum { PEER_LOG_ERROR = 0, PEER_LOG_WARNING = 1, PEER_LOG_INFO = 2, PEER_LOG_DEB
 
 struct peers {
     struct peers_config config;
-    struct turn turn;
+    struct iteration iteration;
     uv_timer_t sweep; /* closes accepted connections on which nothing arrives */
     uint64_t swept_ms;
     struct listener listener;
@@ -41,10 +41,10 @@ struct peers {
     uint64_t connection;                   /* number of the newest accepted connection that said hello */
     uint64_t refusals[PEER_REFUSALS_KEPT]; /* hashes of remote host and reason */
     unsigned next_refusal;
-    char *sealed;                 /* PEER_SEALED_BYTES for reading encrypted bytes; NULL: without TLS */
-    uint64_t greeting_turn;       /* the loop iteration to which `greeting_turn_steps` applies */
-    unsigned greeting_turn_steps; /* TLS handshake steps of accepted connections in that iteration */
-    unsigned handles;             /* on the loop: turn, sweep timer, listener, links, accepted connections */
+    char *sealed;                       /* PEER_SEALED_BYTES for reading encrypted bytes; NULL: without TLS */
+    uint64_t handshake_iteration;       /* the loop iteration to which `handshake_iteration_steps` applies */
+    unsigned handshake_iteration_steps; /* TLS handshake steps of accepted connections in that iteration */
+    unsigned handles;                   /* on the loop: turn, sweep timer, listener, links, accepted connections */
     bool closing;
     void (*closed)(void *ctx);
     void *closed_ctx;

@@ -27,7 +27,7 @@ void resp_buffer_move_back(struct resp_buffer *b, size_t from, size_t to);
 #define RESP_HEAD_MAX 32u
 void resp_buffer_clear(struct resp_buffer *b); /* frees the memory only if it is large */
 /* Keep the first `len` bytes, and free the memory after them. */
-void resp_buffer_cut(struct resp_buffer *b, size_t len);
+void resp_buffer_truncate(struct resp_buffer *b, size_t len);
 char *resp_buffer_grow(struct resp_buffer *b, size_t len);
 /* Where to write `len` more bytes; the caller then adds them to b->len. NULL: out of memory, and the buffer has failed.
  */
@@ -77,14 +77,14 @@ enum resp_status resp_reader_space(struct resp_reader *reader, size_t want, char
 void resp_reader_fed(struct resp_reader *reader, size_t len);
 /* Instead of resp_reader_space and _fed: lend the reader bytes that were read elsewhere, so that a connection without
  * an unfinished request needs no memory. `batch` is NULL, or what resp_batch_parse has made of them. Both are borrowed
- * until resp_reader_settle. If the reader holds bytes already, it copies the new ones and ignores the batch. */
+ * until resp_reader_end_borrow. If the reader holds bytes already, it copies the new ones and ignores the batch. */
 enum resp_status resp_reader_lend(struct resp_reader *reader, char *bytes, size_t len, const struct resp_batch *batch);
 /* Parse the next requests together, so that the caller can look at them before resp_reader_next gives them. The batch
- * is borrowed until resp_reader_settle. False: there are none, or those of another batch are left. */
+ * is borrowed until resp_reader_end_borrow. False: there are none, or those of another batch are left. */
 bool resp_reader_parse_ahead(struct resp_reader *reader, struct resp_batch *batch);
 /* After the requests have been taken: move the rest of the bytes from a lent buffer into the reader's own, or free that
  * one if nothing is left. The arguments of the last request are no longer valid. */
-enum resp_status resp_reader_settle(struct resp_reader *reader);
+enum resp_status resp_reader_end_borrow(struct resp_reader *reader);
 /* The next complete request. argc is 0 for an empty line, which is to be skipped. The arguments are borrowed until the
  * next call of a function of this reader. After an error every further call gives the same error. */
 enum resp_status resp_reader_next(struct resp_reader *reader, const struct iovec **argv, unsigned *argc);

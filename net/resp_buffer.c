@@ -93,7 +93,7 @@ void resp_buffer_clear(struct resp_buffer *b)
     b->full = false;
 }
 
-void resp_buffer_cut(struct resp_buffer *b, size_t len)
+void resp_buffer_truncate(struct resp_buffer *b, size_t len)
 {
     assert(len <= b->len);
     char *data = realloc(b->data, len + FIRST_BYTES);

@@ -30,7 +30,7 @@
 
 #define NO_BULK (-1)
 /* Limits for clients that have not authenticated, as in Redis. */
-#define STRANGER_ARGS_MAX 10
+#define UNAUTHENTICATED_ARGS_MAX 10
 #define STRANGER_BULK_BYTES_MAX (16 * 1024)
 
 #define PLAIN_DIGITS_MAX 9
@@ -166,7 +166,7 @@ enum resp_status resp_reader_space(struct resp_reader *r, size_t want, char **sp
 {
     request_release(r);
     r->n_ahead = 0;
-    if (r->lent && resp_reader_settle(r) != RESP_OK) {
+    if (r->lent && resp_reader_end_borrow(r) != RESP_OK) {
         return RESP_NO_MEMORY;
     }
     const size_t held = r->end - r->start;
@@ -258,7 +258,7 @@ static void buffer_drop(struct resp_reader *r)
     }
 }
 
-enum resp_status resp_reader_settle(struct resp_reader *r)
+enum resp_status resp_reader_end_borrow(struct resp_reader *r)
 {
     request_release(r);
     r->n_ahead = 0;
@@ -469,7 +469,7 @@ static enum resp_status reader_count(struct resp_reader *r)
     if (!valid || value > (int64_t)r->limits.args_max) {
         return reader_fail(r, "invalid multibulk length");
     }
-    if (r->strict && value > STRANGER_ARGS_MAX) {
+    if (r->strict && value > UNAUTHENTICATED_ARGS_MAX) {
         return reader_fail(r, "unauthenticated multibulk length");
     }
     r->cursor = (size_t)(p - r->data);
@@ -498,7 +498,7 @@ static bool is_space(char c)
     return c == ' ' || (c >= '\t' && c <= '\r');
 }
 
-static bool ends_word(char c)
+static bool ends_arg(char c)
 {
     return c == ' ' || c == '\n' || c == '\r' || c == '\t';
 }
@@ -580,7 +580,7 @@ static enum resp_status line_split(struct resp_reader *r, char *line, size_t len
             return RESP_NO_MEMORY;
         }
         char *const word = to;
-        while (p != end && !ends_word(*p)) {
+        while (p != end && !ends_arg(*p)) {
             if (*p != '"' && *p != '\'') {
                 *to++ = *p++;
             } else if (!quoted_take(&p, end, &to)) {

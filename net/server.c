@@ -10,8 +10,8 @@ static void config_default(struct server_config *config)
     if (config->clients_max == 0) {
         config->clients_max = 10000;
     }
-    if (config->requests_per_turn == 0) {
-        config->requests_per_turn = 64;
+    if (config->requests_per_iteration == 0) {
+        config->requests_per_iteration = 64;
     }
     if (config->output_bytes_max == 0) {
         config->output_bytes_max = 256u * 1024 * 1024;
@@ -32,9 +32,9 @@ static void config_default(struct server_config *config)
 
 /* Continue with connections that have requests left from the last turn. A connection that still has some after that
  * waits for the next iteration. */
-static void server_work(struct turn *turn)
+static void server_work(struct iteration *iteration)
 {
-    struct server *server = turn->data;
+    struct server *server = iteration->data;
     struct list ready;
     list_take(&ready, &server->ready);
     while (!list_empty(&ready)) {
@@ -45,9 +45,9 @@ static void server_work(struct turn *turn)
     }
 }
 
-static bool server_flush(struct turn *turn)
+static bool server_flush(struct iteration *iteration)
 {
-    struct server *server = turn->data;
+    struct server *server = iteration->data;
     struct list dirty;
     list_take(&dirty, &server->dirty);
     while (!list_empty(&dirty)) {
@@ -94,16 +94,16 @@ struct server *server_new(const struct server_config *config)
     list_init(&server->ready);
     list_init(&server->dirty);
     list_init(&server->lingering);
-    list_init(&server->greeting);
+    list_init(&server->handshaking);
     list_init(&server->intake);
     uv_timer_init(config->loop, &server->sweep);
     server->sweep.data = server;
     uv_unref((uv_handle_t *)&server->sweep);
     server->next_id = config->first_id != 0 ? config->first_id : 1;
-    server->turn.data = server;
-    server->turn.work = server_work;
-    server->turn.flush = server_flush;
-    turn_init(&server->turn, config->loop);
+    server->iteration.data = server;
+    server->iteration.work = server_work;
+    server->iteration.flush = server_flush;
+    iteration_init(&server->iteration, config->loop);
     server->handles = 2; /* the iteration and the timer */
     return server;
 }
@@ -253,9 +253,9 @@ static void sweep_closed_cb(uv_handle_t *handle)
     server_handle_closed(handle->data);
 }
 
-static void server_turn_closed(struct turn *turn)
+static void server_iteration_closed(struct iteration *iteration)
 {
-    server_handle_closed(turn->data);
+    server_handle_closed(iteration->data);
 }
 
 void server_close(struct server *server, void (*closed)(void *ctx), void *ctx)
@@ -269,7 +269,7 @@ void server_close(struct server *server, void (*closed)(void *ctx), void *ctx)
         conn_close(LIST_OWNER(l, struct conn, all), "server is shutting down");
     }
     uv_close((uv_handle_t *)&server->sweep, sweep_closed_cb);
-    turn_close(&server->turn, server_turn_closed);
+    iteration_close(&server->iteration, server_iteration_closed);
 }
 
 void server_stats(const struct server *server, struct server_stats *stats)

@@ -2,8 +2,8 @@
  * takes the bytes of replies. Knows nothing of commands, keys or Raft. Loop thread only: the I/O threads that
  * serve the sockets under load (net/transport/transports.h) never call the owner.
  *
- * No client can hold up the others: in one iteration of the loop the owner gets at most `requests_per_turn` requests of
- * each connection, and only a bounded amount of output is written. */
+ * No client can hold up the others: in one iteration of the loop the owner gets at most `requests_per_iteration`
+ * requests of each connection, and only a bounded amount of output is written. */
 #ifndef LOCKSTEP_NET_SERVER_H
 #define LOCKSTEP_NET_SERVER_H
 
@@ -27,8 +27,8 @@ struct server_preview {
 struct server_config {
     uv_loop_t *loop;
     struct resp_limits limits;
-    uint32_t clients_max;       /* default 10000; above: "-ERR max number of clients reached" and close */
-    uint32_t requests_per_turn; /* default 64 */
+    uint32_t clients_max;            /* default 10000; above: "-ERR max number of clients reached" and close */
+    uint32_t requests_per_iteration; /* default 64 */
     /* Bytes of replies that a connection has not taken. Above the first bound its requests wait, until there are more
      * bytes of them than the second. Above the second bound the connection is closed. Default 1 MiB and 256 MiB; at
      * most 1 GiB. */
@@ -119,10 +119,10 @@ void conn_count(struct conn *conn);
 /* The output buffer, for writing a reply in place. Ask for it again for each reply: this call also checks the limits,
  * and writes early when there is much output. */
 struct resp_buffer *conn_output(struct conn *conn);
-/* The reply that is being written in place continues in a later iteration: write nothing until conn_let_go. If it grows
+/* The reply that is being written in place continues in a later iteration: write nothing until conn_uncork. If it grows
  * beyond output_bytes_max, the connection is closed at the end of the iteration. */
-void conn_hold(struct conn *conn);
-void conn_let_go(struct conn *conn);
+void conn_cork(struct conn *conn);
+void conn_uncork(struct conn *conn);
 /* Strict: only small requests are read (resp_reader_set_strict). */
 void conn_set_strict(struct conn *conn, bool strict);
 /* Resume delivering this connection's requests. They come later, never from inside this call. */
@@ -157,7 +157,7 @@ struct conn_carrier {
     size_t unsent_bytes;                        /* that the owner has taken from `output`, and still has */
     size_t memory;                              /* for conn_count: all bytes that the owner keeps for it */
     /* public, read only */
-    bool is_held;   /* conn_hold */
+    bool is_held;   /* conn_cork */
     bool is_closed; /* by conn_close or conn_close_after_write. The output stays */
 };
 /* NULL: out of memory. */

@@ -11,7 +11,7 @@ ORDER = [
     ["commands"],
     ["console"],
     ["metrics"],
-    ["admission", "control"],
+    ["join", "control"],
     ["session"],
     ["router"],
     ["node", "acl"],

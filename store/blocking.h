@@ -24,7 +24,7 @@ uint64_t store_elements_of(const struct store *store, unsigned database, struct 
 /* True if XREAD from this id would return entries of the stream. */
 bool store_stream_has_after(const struct store *store, unsigned database, struct iovec key, struct iovec id);
 /* True if XREADGROUP with ">" may return new entries of this key, or an error. */
-bool store_group_has_news(const struct store *store, unsigned database, struct iovec key, struct iovec group);
+bool store_group_has_new_entries(const struct store *store, unsigned database, struct iovec key, struct iovec group);
 /* The time from which XREADGROUP with CLAIM may get a pending entry of this key. UINT64_MAX: none is pending. */
 uint64_t store_group_claim_ms(const struct store *store, unsigned database, struct iovec key, struct iovec group,
                               uint64_t idle_min_ms);

@@ -162,16 +162,16 @@ extern const char *const store_key_use_names[KEY_USES]; /* by bit */
 /* Some keys of a command: every `step`-th argument from `first` to `last`, which counts from the end if it is negative.
  * If `last` is KEYS_COUNTED, the argument before the first key says how many there are. `use` is 0 in rows that are not
  * used.
- * If `last` is KEYS_BEHIND_STORE, the key follows the last token STORE or STOREDIST from `first` on, if there is
+ * If `last` is KEYS_AFTER_STORE, the key follows the last token STORE or STOREDIST from `first` on, if there is
  * one.
- * If `last` is KEYS_BEHIND_STREAMS, the first half of the arguments after the token STREAMS are keys. Clients are told
+ * If `last` is KEYS_AFTER_STREAMS, the first half of the arguments after the token STREAMS are keys. Clients are told
  * to look for that token from `first` on.
- * If `last` is KEYS_BEHIND_GUARDS, the keys are those of the conditions, and of the wrapped command.
+ * If `last` is KEYS_AFTER_GUARDS, the keys are those of the conditions, and of the wrapped command.
  * If `last` is KEYS_OF_CONDITIONS, the arguments are the conditions of EXEC, and the keys are theirs. */
 #define KEYS_COUNTED INT16_MAX
-#define KEYS_BEHIND_STORE (INT16_MAX - 1)
-#define KEYS_BEHIND_STREAMS (INT16_MAX - 2)
-#define KEYS_BEHIND_GUARDS (INT16_MAX - 3)
+#define KEYS_AFTER_STORE (INT16_MAX - 1)
+#define KEYS_AFTER_STREAMS (INT16_MAX - 2)
+#define KEYS_AFTER_GUARDS (INT16_MAX - 3)
 #define KEYS_OF_CONDITIONS (INT16_MAX - 4)
 struct store_key_range {
     int16_t first, last, step;
@@ -179,7 +179,7 @@ struct store_key_range {
 };
 #define COMMAND_KEY_RANGES 2u
 
-/* An upper bound on a command's reply, which IDMP must store (store/guards/receipt.h). Errors are always short. */
+/* An upper bound on a command's reply, which IDMP must store (store/guards/idmp_record.h). Errors are always short. */
 enum store_reply_size {
     REPLY_SIZE_ANY,     /* but a command without KEY_ACCESS replies only a number or a word */
     REPLY_SIZE_NUMBER,  /* an integer, or the text of a `double` */
@@ -320,16 +320,16 @@ enum store_argument_type {
 extern const char *const store_argument_type_names[]; /* by store_argument_type: "string", "pure-token" */
 
 /* A substring of a row's syntax text; not NUL-terminated. */
-struct store_word {
+struct store_substring {
     const char *text;
     size_t len; /* 0: there is none */
 };
 
 /* One argument of a command's syntax. */
 struct store_argument {
-    struct store_word name;  /* for a pure token, the token itself; reported in lower case */
-    struct store_word token; /* stands before the argument */
-    struct store_word since; /* version of Redis that introduced it, if it is younger than the command */
+    struct store_substring name;  /* for a pure token, the token itself; reported in lower case */
+    struct store_substring token; /* stands before the argument */
+    struct store_substring since; /* version of Redis that introduced it, if it is younger than the command */
     enum store_argument_type type;
     bool optional;
     bool multiple;       /* the argument may be repeated */

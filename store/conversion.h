@@ -37,7 +37,7 @@ bool store_marker_next(const struct store *store, unsigned *cursor, struct store
 /* The attempt of the marker with this prefix; 0: there is none. */
 uint64_t store_marker_attempt(const struct store *store, struct iovec prefix);
 /* Counts the prefixes that are open or away. Shards of a group that have seen the same assignments agree on it. */
-unsigned store_settled_prefixes(const struct store *store);
+unsigned store_count_unfrozen_prefixes(const struct store *store);
 
 /* --- Passes over the keys of a prefix ----------------------------------------------------------------------------- */
 

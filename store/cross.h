@@ -5,10 +5,10 @@
  * frames in a speculation of its own. Nothing is ever undone: after a failure the hosts drop the speculations of all
  * shards.
  *
- *   coordinator   store_trial_begin, store_trial_coordinate, store_trial_reach and store_trial_run for each request,
- *                 store_trial_finish, store_trial_end
- *   participant   store_trial_begin, store_trial_serve for each frame, store_trial_locks, store_trial_end,
- *                 store_trial_rehearse
+ *   coordinator   store_speculation_begin, store_speculation_coordinate, store_speculation_reach and
+ * store_speculation_run for each request, store_speculation_finish, store_speculation_end participant
+ * store_speculation_begin, store_speculation_serve for each frame, store_speculation_locks, store_speculation_end,
+ *                 store_speculation_verify
  *
  * Knows nothing of Raft, sockets and the commit protocol. Loop thread only. */
 #ifndef LOCKSTEP_STORE_CROSS_H
@@ -34,10 +34,10 @@
 enum store_reach {
     STORE_REACH_SLOT,   /* those of one slot, as in Redis Cluster */
     STORE_REACH_SHARD,  /* those of this shard. A script that needs others fails with STORE_FAILURE_FOREIGN */
-    STORE_REACH_CLUSTER /* all. Only at the coordinator; the request is never STORE_TRIAL_LOGGED */
+    STORE_REACH_CLUSTER /* all. Only at the coordinator; the request is never STORE_SPECULATION_LOGGED */
 };
 /* Sets which keys the following requests may use. A speculation begins with STORE_REACH_SLOT. */
-void store_trial_reach(struct store_scripts *scripts, enum store_reach reach);
+void store_speculation_reach(struct store_scripts *scripts, enum store_reach reach);
 
 /* Why a speculation failed. The values are part of the wire format of replies to frames. */
 enum store_failure_kind {
@@ -53,22 +53,23 @@ enum store_failure_kind {
 
 struct store_failure {
     enum store_failure_kind kind;
-    unsigned request; /* counts calls of store_trial_run from 0; may be an earlier one than the last */
+    unsigned request; /* counts calls of store_speculation_run from 0; may be an earlier one than the last */
     unsigned slot, shard;
     const char *error; /* constant, or one that the host has supplied */
 };
-/* Why store_trial_run or store_trial_finish failed. Borrowed until the next speculation begins. */
-const struct store_failure *store_trial_failure(const struct store_scripts *scripts);
+/* Why store_speculation_run or store_speculation_finish failed. Borrowed until the next speculation begins. */
+const struct store_failure *store_speculation_failure(const struct store_scripts *scripts);
 /* The span of time in which expiry changes none of the keys that the speculation has used so far. */
-struct lifespan store_trial_lifespan(const struct store_scripts *scripts);
+struct lifespan store_speculation_lifespan(const struct store_scripts *scripts);
 /* From STORE_LEVEL_RELEASE on: true if the speculation has changed no key so far, nor sent another shard a write. */
-bool store_trial_only_reads(const struct store_scripts *scripts);
+bool store_speculation_only_reads(const struct store_scripts *scripts);
 /* False if the speculation called a Lua function with upvalues, which a second run would change again. */
-bool store_trial_is_repeatable(const struct store_scripts *scripts);
+bool store_speculation_is_repeatable(const struct store_scripts *scripts);
 /* True if the speculation may have treated something as expired that a read of the store would still find. */
-bool store_trial_anticipates(const struct store_scripts *scripts);
-/* Sets a later store_trial.time_ms and a new store_trial.origin_ms. The speculation must not have used a key yet. */
-void store_trial_move(struct store_scripts *scripts, uint64_t time_ms, uint64_t origin_ms);
+bool store_speculation_expired_early(const struct store_scripts *scripts);
+/* Sets a later store_speculation.time_ms and a new store_speculation.origin_ms. The speculation must not have used a
+ * key yet. */
+void store_speculation_set_time(struct store_scripts *scripts, uint64_t time_ms, uint64_t origin_ms);
 
 /* --- The coordinator ---------------------------------------------------------------------------------------------- */
 
@@ -87,33 +88,34 @@ struct store_cross_host {
      * every shard that got a frame before. False: the speculation fails with STORE_FAILURE_BROKEN. */
     bool (*exchange)(void *ctx, struct store_frame *frames, unsigned n, bool is_last);
     void *ctx;
-    size_t copy_bytes_max;            /* of a value that is copied between shards */
-    const char *no_memory, *no_space; /* errors for a participant whose store_trial.no_memory is -OOM, or another one */
+    size_t copy_bytes_max; /* of a value that is copied between shards */
+    const char *no_memory,
+        *no_space; /* errors for a participant whose store_speculation.no_memory is -OOM, or another one */
 };
 
 /* Allows STORE_REACH_CLUSTER in this speculation. Copies `host`. */
-void store_trial_coordinate(struct store_scripts *scripts, const struct store_cross_host *host);
+void store_speculation_coordinate(struct store_scripts *scripts, const struct store_cross_host *host);
 /* Call before the first request to make `shards` participants, with an empty frame. False: the speculation failed. */
-bool store_trial_invite(struct store_scripts *scripts, uint64_t shards);
+bool store_speculation_invite(struct store_scripts *scripts, uint64_t shards);
 /* Call after the last request to send the queued operations, so the last frames are empty. False: speculation
  * failed. */
-bool store_trial_flush(struct store_scripts *scripts);
-/* Makes the last exchange, if there are participants. `replies` is the record of all calls of store_trial_run: it has
- * gaps until now, so offsets in it change. False: the speculation has failed. */
-bool store_trial_finish(struct store_scripts *scripts, struct reply_record *replies);
+bool store_speculation_flush(struct store_scripts *scripts);
+/* Makes the last exchange, if there are participants. `replies` is the record of all calls of store_speculation_run: it
+ * has gaps until now, so offsets in it change. False: the speculation has failed. */
+bool store_speculation_finish(struct store_scripts *scripts, struct reply_record *replies);
 
 /* --- A participant ------------------------------------------------------------------------------------------------ */
 
 /* Runs a frame, whose bytes need not be valid, and fills the empty record `reply` for the coordinator, within its
  * `max`. `effects` is the same batch for all frames, and gets one record for each request that has changed something;
  * it is complete after the last frame. False: send the reply, which says why, and drop the speculation. */
-bool store_trial_serve(struct store_scripts *scripts, struct iovec frame, bool is_last, struct store_batch *effects,
-                       struct reply_record *reply);
+bool store_speculation_serve(struct store_scripts *scripts, struct iovec frame, bool is_last,
+                             struct store_batch *effects, struct reply_record *reply);
 /* The slots that the frames have read or written. Borrowed until the next speculation begins. */
-const struct slot_set *store_trial_locks(const struct store_scripts *scripts);
+const struct slot_set *store_speculation_locks(const struct store_scripts *scripts);
 /* Call before the participant votes, once `prepare` is applied and before another speculation begins. Runs the prepared
  * effects on an overlay, as `finish` will on the store. False: the replies differ from the speculation's. May pause. */
-bool store_trial_rehearse(struct store_scripts *scripts);
+bool store_speculation_verify(struct store_scripts *scripts);
 
 /* --- Splitting a command; needs no store -------------------------------------------------------------------------- */
 

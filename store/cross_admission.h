@@ -1,5 +1,5 @@
-/* The host's rules for memory beyond store_trial.memory_left, for requests across shards (store/cross.h). The host
- * applies them to other requests before the speculation, but the coordinator can't do that for other shards. Loop
+/* The host's rules for memory beyond store_speculation.memory_left, for requests across shards (store/cross.h). The
+ * host applies them to other requests before the speculation, but the coordinator can't do that for other shards. Loop
  * thread only. */
 #ifndef LOCKSTEP_STORE_CROSS_ADMISSION_H
 #define LOCKSTEP_STORE_CROSS_ADMISSION_H

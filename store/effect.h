@@ -13,14 +13,14 @@ enum store_effect_kind {
     STORE_EFFECT_TOO_LARGE /* the value is too large to include: the consumer must read the key */
 };
 
-#define STORE_EFFECT_WORDS 8u
+#define STORE_EFFECT_ARGS 8u
 
 /* Everything is borrowed from the store and from this struct, which must not be moved. */
 struct store_effect {
     enum store_effect_kind kind;
     struct iovec value;
     /* The command's arguments: `head`, followed by `tail`. */
-    struct iovec head[STORE_EFFECT_WORDS];
+    struct iovec head[STORE_EFFECT_ARGS];
     unsigned n_head;
     const struct iovec *tail;
     unsigned n_tail;

@@ -23,7 +23,7 @@ enum store_policy {
     STORE_ALLKEYS_RANDOM
 };
 /* The policies' names, in the order of the enum. */
-#define STORE_POLICY_WORDS                                                                                             \
+#define STORE_POLICY_NAMES                                                                                             \
     "noeviction, volatile-lru, volatile-lfu, volatile-random, volatile-ttl, allkeys-lru, allkeys-lfu, allkeys-random"
 
 static inline bool store_policy_is_volatile(enum store_policy policy)

@@ -27,13 +27,13 @@ size_t glob_element(const char *pattern, size_t len);
 /* The state of an incremental glob_match, for long patterns and texts. */
 struct glob {
     struct iovec pattern, text;
-    size_t taken; /* steps of the last glob_go_on. A set takes as many as it has bytes, all at once */
+    size_t taken; /* steps of the last glob_continue. A set takes as many as it has bytes, all at once */
     /* private */
     size_t pattern_at, text_at;
     size_t star, star_text; /* offset after the last `*` (SIZE_MAX: none); where its match ends so far */
 };
 void glob_begin(struct glob *glob, struct iovec pattern, struct iovec text);
 /* Continue matching for about `steps` steps. GLOB_MORE: not finished, call again. */
-enum glob_result glob_go_on(struct glob *glob, size_t steps);
+enum glob_result glob_continue(struct glob *glob, size_t steps);
 
 #endif

@@ -18,7 +18,7 @@ void store_growth_free(struct store_growth *growth);
  * estimate of the new postings is added. */
 uint64_t store_growth_bound(struct store_growth *growth, const struct store_request *request, uint64_t entry);
 /* True if the last bound is *rough*: a worst case that may be far above what the write adds. Speculative execution can
- * measure such a write instead (store_trial_measure). */
+ * measure such a write instead (store_speculation_measure). */
 bool store_growth_is_rough(const struct store_growth *growth);
 /* The last request will be measured, so no memory is reserved for it: later writes must not count on any. */
 void store_growth_measured(struct store_growth *growth);
@@ -27,10 +27,10 @@ uint64_t store_growth_worst(struct store_growth *growth, const struct store_requ
 /* Forget the last request passed to store_growth_bound: it will not be logged. */
 void store_growth_refused(struct store_growth *growth);
 /* The entries up to this number are applied, or never will be. */
-void store_growth_settled(struct store_growth *growth, uint64_t entry);
+void store_growth_applied(struct store_growth *growth, uint64_t entry);
 /* True if the bound of an unapplied write excludes the memory that its value has already. If an earlier write deletes
  * that value, the write needs the memory again, so the freed memory must not be promised to other writes. */
-bool store_growth_relies(const struct store_growth *growth);
+bool store_growth_relies_on_values(const struct store_growth *growth);
 
 /* Memory that a command may use while it runs, beyond its bound. Nodes keep that much free for large requests. */
 #define STORE_GROWTH_WORKING_BYTES ((uint64_t)16 * 1024 * 1024)

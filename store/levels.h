@@ -17,8 +17,8 @@
 #define STORE_LEVEL_JOURNAL 6u
 /* The level from which on SPOP's picks depend on the key. */
 #define STORE_LEVEL_PICKS 6u
-/* The level from which on digests of long strings are sums over their chunks (store/keyspace/digest/pieces.h). */
-#define STORE_LEVEL_PIECES 6u
+/* The level from which on digests of long strings are sums over their chunks (store/keyspace/digest/chunks.h). */
+#define STORE_LEVEL_CHUNKS 6u
 /* From this level on
  * - INCREX takes NX and XX;
  * - IDMP does not remember -NOLEDGER;

@@ -94,13 +94,13 @@ const char *store_merge_regional_refusal(const struct store *store, const struct
 /* Origins that a cluster can ever have, the retired ones included. */
 #define STORE_MERGE_ORIGINS_MAX 64u
 /* A CRDT timestamp is the cluster time in milliseconds, shifted left by this many bits, plus a counter. */
-#define STORE_MERGE_STAMP_SHIFT 12u
+#define STORE_MERGE_TIMESTAMP_SHIFT 12u
 #define STORE_MERGE_SEALED ((UINT64_C(1) << 56) - 1)
 
 struct store_merge_origin {
     uint32_t origin;
-    uint64_t stamp;    /* the entry of the version vector; STORE_MERGE_SEALED above all others */
-    uint64_t heard_ms; /* this group's cluster time when `stamp` last rose */
+    uint64_t timestamp; /* the entry of the version vector; STORE_MERGE_SEALED above all others */
+    uint64_t heard_ms;  /* this group's cluster time when `stamp` last rose */
     bool is_retired;
     bool has_heir;
     uint32_t heir;

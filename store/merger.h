@@ -66,7 +66,7 @@ void store_merger_ended(struct store_merger *merger, bool is_ok);
 /* True if copy `i` must not change, because its queue is full or it is being compared. The node then applies no entry
  * to it, and installs no snapshot. Only true on the leader; may be called at any time. The node must not pin an absent
  * copy: only a comparison may empty its queue, and that needs the dataset. */
-bool store_merger_holds(const struct store_merger *merger, unsigned i);
+bool store_merger_pins_copy(const struct store_merger *merger, unsigned i);
 
 /* The memory that this region's clients must leave to other regions, so that the merged data stays within `limit`. May
  * be called at any time. Call it after each store_merger_next, since it decides which regions are partitioned. */

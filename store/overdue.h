@@ -12,10 +12,10 @@
 /* From this level on, a record first expires all that is overdue in the keys that it names or watches. */
 #define STORE_LEVEL_OVERDUE 10u
 
-#define STORE_STEP_WORDS_MAX 7u
+#define STORE_EXPIRY_OP_ARGS_MAX 7u
 /* Build an expiry op for a ledger, or for all overdue fields of a hash. Any feature level. Borrows `argv`, `name`. */
-struct store_request store_overdue_step(struct iovec argv[STORE_STEP_WORDS_MAX], unsigned database, struct iovec name,
-                                        bool is_hash);
+struct store_request store_overdue_op(struct iovec argv[STORE_EXPIRY_OP_ARGS_MAX], unsigned database, struct iovec name,
+                                      bool is_hash);
 
 /* False only if the store certainly has no ledger. Takes a few instructions. */
 bool store_may_have_ledgers(const struct store *store);

@@ -5,13 +5,13 @@
 
 enum store_plant {
     STORE_PLANT_NONE,
-    STORE_PLANT_SKIP_SAVE,      /* writes don't save what the snapshot has not walked; its own check is left in place */
-    STORE_PLANT_NOT_A_CUT,      /* snapshots include later writes, and neither writer nor loader checks them */
-    STORE_PLANT_GIVE_UNSCANNED, /* a prefix is given away although there are keys */
+    STORE_PLANT_SKIP_SAVE, /* writes don't save what the snapshot has not walked; its own check is left in place */
+    STORE_PLANT_INCONSISTENT_VIEW,      /* snapshots include later writes, and neither writer nor loader checks them */
+    STORE_PLANT_GIVE_UNSCANNED,         /* a prefix is given away although there are keys */
     STORE_PLANT_PREFIX_UNCHECKED_READS, /* reads are executed wherever the key belongs */
     STORE_PLANT_EFFECTS_REVERSED,       /* the last effect of a script is logged first */
-    STORE_PLANT_TRIAL_UNSETTLED,        /* speculation does not expire a key's overdue parts first */
-    STORE_PLANT_TRIAL_UNCHECKED,        /* speculation ignores overdue parts, and logs no checksum */
+    STORE_PLANT_SPECULATION_NO_EXPIRY,  /* speculation does not expire a key's overdue parts first */
+    STORE_PLANT_SPECULATION_UNCHECKED,  /* speculation ignores overdue parts, and logs no checksum */
     STORE_PLANT_DIGEST_MISSES,          /* an element that leaves a large collection stays in its digest */
     STORE_PLANT_SHARED_CHANGES,         /* nodes of a collection are changed although a snapshot shares them */
     STORE_PLANT_EVICT_BLINDLY,          /* a key is evicted although it has changed since it was chosen */
@@ -20,9 +20,9 @@ enum store_plant {
     STORE_PLANT_LEDGER_NO_TOMBSTONE,    /* with KEEP, an id is forgotten with its entries */
     STORE_PLANT_LEDGER_NO_WATERMARK,    /* a timed id is accepted however old it is */
     STORE_PLANT_TOKEN_REUSED,           /* tokens don't follow the time: after a restore they come again */
-    STORE_PLANT_PICK_BY_PLACE,          /* what SPOP takes depends on where the set lies in memory */
-    STORE_PLANT_RECEIPT_EARLY,          /* an idempotency record expires too early */
-    STORE_PLANT_RECEIPTS_STAY,          /* idempotency records don't migrate with their prefix */
+    STORE_PLANT_PICK_BY_ADDRESS,        /* what SPOP takes depends on where the set lies in memory */
+    STORE_PLANT_IDMP_EXPIRES_EARLY,     /* an idempotency record expires too early */
+    STORE_PLANT_IDMP_STAYS,             /* idempotency records don't migrate with their prefix */
     STORE_PLANT_FENCE_OF_ANYBODY,       /* a FENCE condition passes whichever client has the lock (jepsen/) */
     STORE_PLANT_REFUSE_UNSEEN,          /* an IDMP request is refused without an idempotency lookup */
     STORE_PLANT_CANCEL_KEEPS_FILLS,     /* CANCELFILLS ends no fills */
@@ -39,7 +39,7 @@ enum store_plant {
     STORE_PLANT_MOVE_ANY_BATCH,        /* batches are applied whatever their number is */
     STORE_PLANT_MOVE_TRUSTS,           /* `ready` compares neither batches nor checksums */
     STORE_PLANT_MOVE_LOSES_CHANGES,    /* changes behind the walk are not sent; `ready` should notice that */
-    STORE_PLANT_MOVE_LEAVES_RECEIPTS,  /* idempotency records are not sent */
+    STORE_PLANT_MOVE_LEAVES_IDMP,      /* idempotency records are not sent */
     STORE_PLANT_MOVE_OPENS_EARLY,      /* `open` does not wait for the time of `give` */
     STORE_PLANT_MOVE_KEEPS_REVISION,   /* the target's revision is not raised above the source's */
     STORE_PLANT_MOVE_KEEPS_TOKEN,      /* the target's fencing token is not raised above the source's */
@@ -57,54 +57,54 @@ enum store_plant {
     STORE_PLANT_PREFIX_FOLLOWS_OLD,    /* a secondary shard takes an outdated table of prefixes */
     STORE_PLANT_PREFIX_OWN_COUNTERS,   /* a prefix migrates with only the first shard's revision and token */
     /* Merge prefixes (docs/internals/MERGE.md) */
-    STORE_PLANT_RECOVERY_TRUSTS_COPY,      /* a recovered shard takes all slots of its copy */
-    STORE_PLANT_RECOVERY_IGNORES_MOVE,     /* the keys at the living end of a move don't count as a copy */
-    STORE_PLANT_MERGE_REFRESH_REVIVES,     /* a write renews the life under `delete-wins`, too */
-    STORE_PLANT_MERGE_EXPIRY_DELETES,      /* a hidden key is purged without waiting for other regions */
-    STORE_PLANT_MERGE_DEL_SKIPS_EXPIRED,   /* DEL leaves a hidden key */
-    STORE_PLANT_MERGE_DEADLINE_FORGOTTEN,  /* a write that survives a DEL has no deadline */
-    STORE_PLANT_MERGE_NO_MARKER,           /* removing another origin's total leaves no marker */
-    STORE_PLANT_MERGE_MARKER_EARLY,        /* a third region drops a marker */
-    STORE_PLANT_MERGE_CLEANUP_UNSTAMPED,   /* cleaning up after a CRDT join takes no timestamp */
-    STORE_PLANT_MERGE_GAP_IGNORED,         /* a delta is merged although its dependencies are missing */
-    STORE_PLANT_MERGE_JUMP_AS_STEP,        /* the end of a comparison is treated as an ordinary delta */
-    STORE_PLANT_MERGE_ONE_SIDED,           /* a comparison walks only the source */
-    STORE_PLANT_MERGE_NO_CONTEXT,          /* compared keys get no context */
-    STORE_PLANT_MERGE_CONTEXT_NOT_SENT,    /* the source's contexts are not inherited */
-    STORE_PLANT_MERGE_NEEDS_NO_CONTEXT,    /* a delta does not depend on the contexts of its keys */
-    STORE_PLANT_MERGE_CONTEXT_SHARED,      /* the context of one key of a delta counts for all */
-    STORE_PLANT_MERGE_STEPS_IN_COMPARISON, /* deltas are merged during a comparison, which goes on */
-    STORE_PLANT_MERGE_SEAL_EARLY,          /* a retired origin is sealed without comparisons */
-    STORE_PLANT_MERGE_SPEND_TOTAL,         /* a region spends the shares of others */
-    STORE_PLANT_MERGE_ONE_WINNER,          /* a command with one winner is accepted in each region */
-    STORE_PLANT_MERGE_RESET_REVIVES,       /* units that were rebalanced survive a concurrent delete */
-    STORE_PLANT_MERGE_IGNORES_MEMORY,      /* a merge is proposed although it does not fit */
-    STORE_PLANT_MERGE_COMPARES_BACKLOG,    /* a copy is compared before it has applied its backlog */
-    STORE_PLANT_MERGE_STAGES_FREELY,       /* the chunks of a staged merge skip the memory check */
-    STORE_PLANT_MERGE_RESERVES_NOTHING,    /* clients of each region may fill all free memory */
-    STORE_PLANT_MERGE_ANY_SLOTS,           /* a group merges from a copy that lacks some of its slots */
-    STORE_PLANT_MERGE_OLD_STEPS,           /* old deltas count for slots that their group got later */
-    STORE_PLANT_MERGE_VECTOR_STAYS,        /* the target's vector counts for the slots that arrive */
-    STORE_PLANT_MERGE_MOVES_NO_CONTEXT,    /* slots arrive without the source's vector */
-    STORE_PLANT_MERGE_WHILE_UNDECIDED,     /* frozen sources and ready targets merge */
-    STORE_PLANT_MERGE_STAMPS_REPEAT,       /* the target may repeat the source's timestamps */
-    STORE_PLANT_READ_IGNORES_LOCK,         /* a read does not wait for a locked slot */
-    STORE_PLANT_WRITE_IGNORES_LOCK,        /* a write does not wait for a locked slot */
-    STORE_PLANT_MOVE_IGNORES_LOCK,         /* a locked slot is frozen and given away */
-    STORE_PLANT_SCAN_IGNORES_LOCK,         /* commands over all keys don't wait for locked slots */
-    STORE_PLANT_CUT_IGNORES_LOCK,          /* a restore discards a batch that was committed */
-    STORE_PLANT_EXPIRY_IGNORES_LOCK,       /* locked keys expire */
-    STORE_PLANT_BATCH_ID_REUSED,           /* a batch is prepared again after its `finish` */
-    STORE_PLANT_RECOVERY_KEEPS_ERA,        /* a recovered coordinator repeats ids */
-    STORE_PLANT_PREPARE_UNSEEN,            /* a pending prepare touches no keys */
-    STORE_PLANT_READ_SLOTS_UNLOCKED,       /* slots that a batch has only read are not locked */
-    STORE_PLANT_FINISH_OWN_TIME,           /* finish applies the effects at its own time */
-    STORE_PLANT_PREPARE_UNRESERVED,        /* a prepared batch reserves no memory */
-    STORE_PLANT_EARLY_PASSES_BARRIER,      /* pipelined speculation overtakes a flush or an internal command */
-    STORE_PLANT_EARLY_TOKENS,              /* pipelined speculation hands out fencing tokens */
-    STORE_PLANT_EARLY_RECEIPTS,            /* pipelined speculation reads idempotency records */
-    STORE_PLANT_EARLY_STEPS,               /* pipelined speculation expires overdue holds */
-    STORE_PLANT_MERGE_ADOPT_EARLY          /* shares are inherited before their origin is sealed */
+    STORE_PLANT_RECOVERY_TRUSTS_COPY,       /* a recovered shard takes all slots of its copy */
+    STORE_PLANT_RECOVERY_IGNORES_MOVE,      /* the keys at the living end of a move don't count as a copy */
+    STORE_PLANT_MERGE_REFRESH_REVIVES,      /* a write renews the life under `delete-wins`, too */
+    STORE_PLANT_MERGE_EXPIRY_DELETES,       /* a hidden key is purged without waiting for other regions */
+    STORE_PLANT_MERGE_DEL_SKIPS_EXPIRED,    /* DEL leaves a hidden key */
+    STORE_PLANT_MERGE_DEADLINE_FORGOTTEN,   /* a write that survives a DEL has no deadline */
+    STORE_PLANT_MERGE_NO_MARKER,            /* removing another origin's total leaves no marker */
+    STORE_PLANT_MERGE_MARKER_EARLY,         /* a third region drops a marker */
+    STORE_PLANT_MERGE_CLEANUP_NO_TIMESTAMP, /* cleaning up after a CRDT join takes no timestamp */
+    STORE_PLANT_MERGE_GAP_IGNORED,          /* a delta is merged although its dependencies are missing */
+    STORE_PLANT_MERGE_JUMP_AS_DELTA,        /* the end of a comparison is treated as an ordinary delta */
+    STORE_PLANT_MERGE_ONE_SIDED,            /* a comparison walks only the source */
+    STORE_PLANT_MERGE_NO_CONTEXT,           /* compared keys get no context */
+    STORE_PLANT_MERGE_CONTEXT_NOT_SENT,     /* the source's contexts are not inherited */
+    STORE_PLANT_MERGE_NEEDS_NO_CONTEXT,     /* a delta does not depend on the contexts of its keys */
+    STORE_PLANT_MERGE_CONTEXT_SHARED,       /* the context of one key of a delta counts for all */
+    STORE_PLANT_MERGE_DELTAS_IN_COMPARISON, /* deltas are merged during a comparison, which goes on */
+    STORE_PLANT_MERGE_SEAL_EARLY,           /* a retired origin is sealed without comparisons */
+    STORE_PLANT_MERGE_SPEND_TOTAL,          /* a region spends the shares of others */
+    STORE_PLANT_MERGE_ONE_WINNER,           /* a command with one winner is accepted in each region */
+    STORE_PLANT_MERGE_RESET_REVIVES,        /* units that were rebalanced survive a concurrent delete */
+    STORE_PLANT_MERGE_IGNORES_MEMORY,       /* a merge is proposed although it does not fit */
+    STORE_PLANT_MERGE_COMPARES_BACKLOG,     /* a copy is compared before it has applied its backlog */
+    STORE_PLANT_MERGE_STAGES_FREELY,        /* the chunks of a staged merge skip the memory check */
+    STORE_PLANT_MERGE_RESERVES_NOTHING,     /* clients of each region may fill all free memory */
+    STORE_PLANT_MERGE_ANY_SLOTS,            /* a group merges from a copy that lacks some of its slots */
+    STORE_PLANT_MERGE_OLD_DELTAS,           /* old deltas count for slots that their group got later */
+    STORE_PLANT_MERGE_VECTOR_STAYS,         /* the target's vector counts for the slots that arrive */
+    STORE_PLANT_MERGE_MOVES_NO_CONTEXT,     /* slots arrive without the source's vector */
+    STORE_PLANT_MERGE_WHILE_UNDECIDED,      /* frozen sources and ready targets merge */
+    STORE_PLANT_MERGE_TIMESTAMPS_REPEAT,    /* the target may repeat the source's timestamps */
+    STORE_PLANT_READ_IGNORES_LOCK,          /* a read does not wait for a locked slot */
+    STORE_PLANT_WRITE_IGNORES_LOCK,         /* a write does not wait for a locked slot */
+    STORE_PLANT_MOVE_IGNORES_LOCK,          /* a locked slot is frozen and given away */
+    STORE_PLANT_SCAN_IGNORES_LOCK,          /* commands over all keys don't wait for locked slots */
+    STORE_PLANT_RESTORE_IGNORES_LOCK,       /* a restore discards a batch that was committed */
+    STORE_PLANT_EXPIRY_IGNORES_LOCK,        /* locked keys expire */
+    STORE_PLANT_BATCH_ID_REUSED,            /* a batch is prepared again after its `finish` */
+    STORE_PLANT_RECOVERY_KEEPS_ERA,         /* a recovered coordinator repeats ids */
+    STORE_PLANT_PREPARE_UNSEEN,             /* a pending prepare touches no keys */
+    STORE_PLANT_READ_SLOTS_UNLOCKED,        /* slots that a batch has only read are not locked */
+    STORE_PLANT_FINISH_OWN_TIME,            /* finish applies the effects at its own time */
+    STORE_PLANT_PREPARE_UNRESERVED,         /* a prepared batch reserves no memory */
+    STORE_PLANT_EARLY_PASSES_BARRIER,       /* pipelined speculation overtakes a flush or an internal command */
+    STORE_PLANT_EARLY_TOKENS,               /* pipelined speculation hands out fencing tokens */
+    STORE_PLANT_EARLY_IDMP,                 /* pipelined speculation reads idempotency records */
+    STORE_PLANT_EARLY_EXPIRY,               /* pipelined speculation expires overdue holds */
+    STORE_PLANT_MERGE_ADOPT_EARLY           /* shares are inherited before their origin is sealed */
 };
 
 #ifdef LOCKSTEP_PLANT

@@ -66,7 +66,7 @@
 #define STORE_PREFIXES_MAX 1024u         /* rows of a group */
 
 /* `until_ms` of a frozen prefix in any shard but the first. It never times out: the first shard ends the freeze. */
-#define STORE_PREFIX_HELD ((uint64_t)INT64_MAX)
+#define STORE_PREFIX_NO_TIMEOUT ((uint64_t)INT64_MAX)
 
 enum store_prefix_state { STORE_PREFIX_OPEN = 1, STORE_PREFIX_FROZEN = 2, STORE_PREFIX_AWAY = 3 };
 
@@ -102,22 +102,22 @@ struct store_prefix_opening {
  * nobody could ever open the prefix, and its keys would be unreachable. STORE_PREFIXES_FREE rows stay free, since other
  * groups may assign prefixes to the receiver at the same time. */
 #define STORE_PREFIXES_FREE 32u
-bool store_prefix_has_room(const struct store *giver, const struct store *receiver, struct iovec prefix);
+bool store_prefix_has_capacity(const struct store *giver, const struct store *receiver, struct iovec prefix);
 #define STORE_PREFIX_OPENING_MAX (6u + 2 * STORE_PREFIXES_MAX)
-/* Idempotency records (store/once.h) move with a prefix: before the receiver opens it, it copies the records of
+/* Idempotency records (store/idmp.h) move with a prefix: before the receiver opens it, it copies the records of
  * commands on its keys. This struct holds some records that the receiver lacks. */
-#define STORE_PREFIX_RECEIPTS_MAX 256u /* at a time */
-struct store_prefix_receipts {
+#define STORE_PREFIX_IDMP_RECORDS_MAX 256u /* at a time */
+struct store_prefix_idmp_records {
     /* public: the command that takes them; argc is 0 if none was found. Borrows from the giver's copy. */
     unsigned argc;
-    struct iovec argv[1 + 3 * STORE_PREFIX_RECEIPTS_MAX];
+    struct iovec argv[1 + 3 * STORE_PREFIX_IDMP_RECORDS_MAX];
     /* private */
     size_t bytes;
-    char deadlines[STORE_PREFIX_RECEIPTS_MAX][24];
+    char deadlines[STORE_PREFIX_IDMP_RECORDS_MAX][24];
 };
 /* Scans for such records for a bounded time, from `*cursor`, which is 0 at the start and at the end of the scan. */
-void store_prefix_receipts_next(const struct store_prefix_opening *opening, struct iovec prefix, uint64_t *cursor,
-                                struct store_prefix_receipts *found);
+void store_prefix_idmp_records_next(const struct store_prefix_opening *opening, struct iovec prefix, uint64_t *cursor,
+                                    struct store_prefix_idmp_records *found);
 #define STORE_PREFIX_NUMBER_BYTES 24u
 /* Builds the command that opens the next assigned prefix, and returns its argc, or 0 if there is none. The arguments
  * are borrowed from the two stores, except for two numbers, which are written to `numbers`. */

@@ -36,7 +36,7 @@ struct store_prepared {
 /* --- What is logged ----------------------------------------------------------------------------------------------- */
 
 /* A STORE_BATCH_COMMAND. `request` points into the struct, which therefore must not be copied. */
-struct store_batch_step {
+struct store_batch_op {
     struct store_request request;
     /* private */
     struct iovec argv[5];
@@ -47,16 +47,16 @@ struct store_batch_step {
 /* Build the `prepare` command; borrows the effects. It must be alone in an entry that has the speculation's time, and
  * that directly follows the state on which the speculation ran, or the entries that a pipelined one has missed. That
  * entry may be logged in parts (store/parts.h). It is refused, and changes nothing, unless store_may_prepare. */
-void store_step_prepare(struct store_batch_step *step, const struct store_prepared *batch);
+void store_batch_op_prepare(struct store_batch_op *step, const struct store_prepared *batch);
 /* Build the `commit` command, for the entry with the coordinator's own effects. `participants`: a bit per shard. */
-void store_step_commit(struct store_batch_step *step, struct store_batch_id id, uint64_t participants);
+void store_batch_op_commit(struct store_batch_op *step, struct store_batch_id id, uint64_t participants);
 /* Build the `finish` command. A prepared batch below `horizon` is applied at its speculation's time if its id is
  * `committed`, and else discarded. Other batches, and a recovering store, are left alone. The command is never refused,
  * so it may be repeated or late. */
-void store_step_finish(struct store_batch_step *step, struct store_batch_id horizon, struct store_batch_id committed);
+void store_batch_op_finish(struct store_batch_op *step, struct store_batch_id horizon, struct store_batch_id committed);
 /* From STORE_LEVEL_CHECKSUMS on: the batch's idempotency records keep -UNKNOWN in place of the speculation's
  * replies. */
-void store_step_doubt(struct store_batch_step *finish);
+void store_batch_op_doubt(struct store_batch_op *finish);
 
 /* --- What the owner may ask: of any store, also while an entry is paused ------------------------------------------ */
 

@@ -168,13 +168,13 @@ bool rdb_take_bloom(struct rdb_reader *reader, bool (*each)(void *ctx, uint64_t 
 
 /* Turns a document or a filter into commands that create `key`, which must not exist. Executing them again from any
  * command on does no harm, unless that command `is_joined` to the one before, or to the removal of the key. */
-struct rdb_pieces {
+struct rdb_chunks {
     struct iovec key;
     size_t bytes; /* of the data in a command. Only a longer string in a document exceeds it */
     bool (*each)(void *ctx, const struct iovec *argv, unsigned argc, bool is_joined);
     void *ctx;
 };
-bool rdb_take_pieces(struct rdb_reader *reader, const struct rdb_type *type, const struct rdb_pieces *to);
+bool rdb_take_chunks(struct rdb_reader *reader, const struct rdb_type *type, const struct rdb_chunks *to);
 
 /* --- Writing ------------------------------------------------------------------------------------------------------ */
 

@@ -35,27 +35,28 @@ void store_recovery_table(struct store *store, unsigned shard, const struct toge
 void store_recovery_widen(struct store *store, const struct store *of, const struct slot_set *added);
 
 /* Decides from the reports of all shards who owns each slot. */
-struct store_verdict;
+struct store_recovery_plan;
 
-struct store_verdict_round {
+struct store_recovery_round {
     uint64_t ballot;
     unsigned shard;        /* that is to resume */
     uint64_t listed, lost; /* a bit for each shard of the cluster, and for each that recovers */
 };
 /* The caller frees the result with free(). NULL: out of memory. */
-struct store_verdict *store_verdict_new(const struct store_verdict_round *round);
+struct store_recovery_plan *store_recovery_plan_new(const struct store_recovery_round *round);
 /* Takes a shard's reply to `fence`. False: it is malformed, or contradicts `lost`. */
-bool store_verdict_hear(struct store_verdict *verdict, unsigned shard, struct iovec report);
+bool store_recovery_plan_add_report(struct store_recovery_plan *verdict, unsigned shard, struct iovec report);
 
-struct store_verdict_summary {
+struct store_recovery_summary {
     unsigned kept, empty; /* slots that the shard will own: with the keys of its copy, and without keys */
     unsigned left;        /* slots of its copy that other shards own */
 };
 /* Call once, after all reports have been added. */
-struct store_verdict_summary store_verdict_decide(struct store_verdict *verdict);
+struct store_recovery_summary store_recovery_plan_decide(struct store_recovery_plan *verdict);
 
-#define STORE_VERDICT_WORDS 8u
+#define STORE_RECOVERY_PLAN_ARGS 8u
 /* Build `settle` for another shard, `resume` for the own one. argv is borrowed until the next call. Returns argc. */
-unsigned store_verdict_command(struct store_verdict *verdict, unsigned shard, struct iovec argv[STORE_VERDICT_WORDS]);
+unsigned store_recovery_plan_command(struct store_recovery_plan *verdict, unsigned shard,
+                                     struct iovec argv[STORE_RECOVERY_PLAN_ARGS]);
 
 #endif

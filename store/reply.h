@@ -42,9 +42,9 @@ struct store_reply_ops {
     void (*integer)(struct store_reply *r, int64_t value);
     void (*real)(struct store_reply *r, double value); /* RESP3 double, RESP2 bulk */
     void (*bulk)(struct store_reply *r, const void *data, size_t len);
-    /* A bulk string of `len` bytes in chunks: `len` bytes follow in calls of bulk_piece, before anything else. */
+    /* A bulk string of `len` bytes in chunks: `len` bytes follow in calls of bulk_chunk, before anything else. */
     void (*bulk_begin)(struct store_reply *r, size_t len);
-    void (*bulk_piece)(struct store_reply *r, const void *data, size_t len);
+    void (*bulk_chunk)(struct store_reply *r, const void *data, size_t len);
     void (*boolean)(struct store_reply *r, bool value); /* RESP3 boolean, RESP2 integer. NULL: an integer is given */
     void (*null)(struct store_reply *r);                /* RESP2 $-1, RESP3 _ */
     void (*null_array)(struct store_reply *r);          /* RESP2 *-1, RESP3 _ */

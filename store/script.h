@@ -84,14 +84,14 @@ void store_scripts_describe(const struct store_scripts *scripts, uint64_t durati
 bool store_request_has_script(const struct store_request *request);
 
 /* The outcome of speculatively executing one request. */
-enum store_trial_result {
-    STORE_TRIAL_LOGGED,   /* it goes into the log as it is, and gets its reply when it is applied */
-    STORE_TRIAL_ANSWERED, /* the log gets its effects; `replies` has got its reply */
-    STORE_TRIAL_LATER,    /* neither it nor later requests have run: they need another speculation */
-    STORE_TRIAL_FAILED    /* drop the speculation (store/cross.h); with STORE_REACH_SLOT only for a backlog */
+enum store_speculation_result {
+    STORE_SPECULATION_LOGGED,   /* it goes into the log as it is, and gets its reply when it is applied */
+    STORE_SPECULATION_ANSWERED, /* the log gets its effects; `replies` has got its reply */
+    STORE_SPECULATION_LATER,    /* neither it nor later requests have run: they need another speculation */
+    STORE_SPECULATION_FAILED    /* drop the speculation (store/cross.h); with STORE_REACH_SLOT only for a backlog */
 };
 
-struct store_trial {
+struct store_speculation {
     /* The requests that will run, as an entry, which the caller keeps until the end: keys are fetched into the cache
      * ahead of them. NULL: unknown. */
     const void *data;
@@ -109,29 +109,30 @@ struct store_trial {
      * keys, while other groups own some of them. */
     const char *no_memory, *not_here, *other_group, *all_groups;
 };
-void store_trial_begin(struct store_scripts *scripts, const struct store_trial *trial);
+void store_speculation_begin(struct store_scripts *scripts, const struct store_speculation *speculation);
 /* What the requests have added to store_memory so far. */
-uint64_t store_trial_growth(const struct store_scripts *scripts);
-/* Runs the next request, and adds one record to the entry `effects`, unless the result is STORE_TRIAL_LATER. The first
- * request gets that result only in a pipelined speculation. */
-enum store_trial_result store_trial_run(struct store_scripts *scripts, const struct store_request *request,
-                                        struct store_batch *effects, struct reply_record *replies);
-/* As store_trial_run, for a request without scripts whose memory bound is too rough to reserve (store/growth.h). The
- * request is refused as a whole if it exceeds `memory_left`. Not with STORE_REACH_CLUSTER. */
-enum store_trial_result store_trial_measure(struct store_scripts *scripts, const struct store_request *request,
-                                            struct store_batch *effects, struct reply_record *replies);
-/* After STORE_TRIAL_ANSWERED: the checksum of the replies to the request's effects; 0 if it has none. */
-uint32_t store_trial_checksum(const struct store_scripts *scripts);
-void store_trial_end(struct store_scripts *scripts);
+uint64_t store_speculation_growth(const struct store_scripts *scripts);
+/* Runs the next request, and adds one record to the entry `effects`, unless the result is STORE_SPECULATION_LATER. The
+ * first request gets that result only in a pipelined speculation. */
+enum store_speculation_result store_speculation_run(struct store_scripts *scripts, const struct store_request *request,
+                                                    struct store_batch *effects, struct reply_record *replies);
+/* As store_speculation_run, for a request without scripts whose memory bound is too rough to reserve (store/growth.h).
+ * The request is refused as a whole if it exceeds `memory_left`. Not with STORE_REACH_CLUSTER. */
+enum store_speculation_result store_speculation_measure(struct store_scripts *scripts,
+                                                        const struct store_request *request,
+                                                        struct store_batch *effects, struct reply_record *replies);
+/* After STORE_SPECULATION_ANSWERED: the checksum of the replies to the request's effects; 0 if it has none. */
+uint32_t store_speculation_checksum(const struct store_scripts *scripts);
+void store_speculation_end(struct store_scripts *scripts);
 
 /* As store_entry_keys, for an unapplied entry that a pipelined speculation would not see. False: a speculation may
  * depend on more of the entry than these keys, and must wait until it is applied. */
-bool store_entry_allows_trial(const struct store *store, const void *data, size_t len,
-                              void (*each)(void *ctx, uint64_t hash), void *ctx);
+bool store_entry_allows_speculation(const struct store *store, const void *data, size_t len,
+                                    void (*each)(void *ctx, uint64_t hash), void *ctx);
 /* If store_script_host.ask returns this text, the running request is postponed. */
-extern const char store_trial_postponed[];
-/* After STORE_TRIAL_LATER, or a participant's frame: true if the request or frame was postponed. It may have run in
- * part, but has left no effect. */
-bool store_trial_is_postponed(const struct store_scripts *scripts);
+extern const char store_speculation_postponed[];
+/* After STORE_SPECULATION_LATER, or a participant's frame: true if the request or frame was postponed. It may have run
+ * in part, but has left no effect. */
+bool store_speculation_is_postponed(const struct store_scripts *scripts);
 
 #endif

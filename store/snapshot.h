@@ -16,7 +16,7 @@
 struct store_snapshot;
 
 /* The instant that a snapshot shows. */
-struct store_cut {
+struct store_view {
     uint64_t revision, time_ms;
     uint64_t keys;
     uint64_t logical_bytes; /* store_memory */
@@ -57,7 +57,7 @@ enum store_snapshot_state store_snapshot_step(struct store_snapshot *snapshot, s
  * describes. Costs microseconds, or up to about 1 ms if side_bytes_max is full of blocks of 4 KiB. */
 void store_snapshot_end(struct store_snapshot *snapshot);
 
-void store_snapshot_cut(const struct store_snapshot *snapshot, struct store_cut *cut);
+void store_snapshot_view(const struct store_snapshot *snapshot, struct store_view *cut);
 /* Keys emitted so far. */
 uint64_t store_snapshot_keys(const struct store_snapshot *snapshot);
 /* Bytes of old values that writes have replaced, and that the snapshot has yet to emit. */

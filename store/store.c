@@ -50,9 +50,9 @@ bool store_tidy(struct store *store)
 {
     assert(!store->applying);
     keyspace_tidy(store);
-    const bool nodes = nodes_step(&store->nodes, STORE_GIVE_BACK_NODES);
+    const bool nodes = nodes_free_dead(&store->nodes, STORE_GIVE_BACK_NODES);
     const bool compacts = !nodes && compaction_step(store);
-    return memory_step(store->memory, STORE_GIVE_BACK_BYTES) || nodes || compacts;
+    return memory_give_back(store->memory, STORE_GIVE_BACK_BYTES) || nodes || compacts;
 }
 
 void store_footprint(const struct store *store, struct store_footprint *footprint)
@@ -79,7 +79,7 @@ void store_read(struct store *store, const struct store_command *command, const 
     command->exec(&call);
 }
 
-void store_read_given_up(struct store *store)
+void store_read_aborted(struct store *store)
 {
     assert(store->given_up);
     store->given_up = false;
@@ -158,7 +158,7 @@ uint64_t store_digest(const struct store *store)
 {
     const struct database_sums sums = database_sums(store);
     const uint64_t digests = sums.digests + tables_digests(store);
-    return digest_content(digests, sums.n_keys, store->revision, store->time_ms);
+    return digest_dataset(digests, sums.n_keys, store->revision, store->time_ms);
 }
 
 /* While an entry is paused, the two numbers may be of different moments. */
@@ -170,14 +170,14 @@ static uint64_t without(uint64_t all, uint64_t hidden)
 uint64_t store_keys(const struct store *store)
 {
     const uint64_t internal =
-        database_table(store, DATABASE_RECEIPTS)->n_keys + database_table(store, DATABASE_CELLS)->n_keys;
+        database_table(store, DATABASE_IDMP)->n_keys + database_table(store, DATABASE_CELLS)->n_keys;
     return without(store->table.n_keys + store->others.n_keys, internal + store->hidden_keys);
 }
 
 uint64_t store_keys_with_deadline(const struct store *store)
 {
     const uint64_t internal =
-        database_deadlines(store, DATABASE_RECEIPTS)->n + database_deadlines(store, DATABASE_CELLS)->n;
+        database_deadlines(store, DATABASE_IDMP)->n + database_deadlines(store, DATABASE_CELLS)->n;
     uint64_t n = without(store->deadlines.n + store->others.n_deadlines, internal);
     for (unsigned i = 0; store->hidden_keys > 0 && i < STORE_DATABASES; i++) {
         n = without(n, slots_hidden(store, i).with_deadline);

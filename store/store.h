@@ -153,7 +153,7 @@ enum store_status store_batch_add_effects(struct store_batch *batch, const struc
 /* Forget what was added. Keeps a moderate amount of memory. */
 void store_batch_clear(struct store_batch *batch);
 /* Truncate the batch to an earlier state, in which it had `count` commands and `bytes` bytes. */
-void store_batch_cut(struct store_batch *batch, unsigned count, size_t bytes);
+void store_batch_truncate(struct store_batch *batch, unsigned count, size_t bytes);
 unsigned store_batch_count(const struct store_batch *batch);
 size_t store_batch_bytes(const struct store_batch *batch);
 /* Finish the entry with its cluster time and the feature level that is in force; gives malloc'd *data (free()) and
@@ -213,7 +213,7 @@ struct store_apply_hooks {
      * `executed` all that the client has sent. All is borrowed until return. Set both or neither. */
     void (*executes)(void *ctx, const struct store_command *command);
     void (*executed)(void *ctx, const struct store_command *command, const struct iovec *argv, unsigned argc);
-    /* Called after `begin` below STORE_LEVEL_CHECKSUMS: gives store_trial_checksum, or 0. NULL allowed. */
+    /* Called after `begin` below STORE_LEVEL_CHECKSUMS: gives store_speculation_checksum, or 0. NULL allowed. */
     uint32_t (*checksum)(void *ctx);
     /* Called before `end` if the effects' replies differ from those of their speculation. The speculative replies to
      * this record and to all later ones of the entry may then be wrong. NULL allowed. */
@@ -271,12 +271,12 @@ void store_seed_reads(struct store *store, uint64_t seed);
  * the outcome. */
 struct store_pause {
     /* Return true to continue. False aborts a read, which then ends soon with an incomplete reply; afterwards the owner
-     * calls store_read_given_up. Must not return false while a command of an entry is executing. */
+     * calls store_read_aborted. Must not return false while a command of an entry is executing. */
     bool (*ask)(void *ctx);
     void *ctx;
 };
 void store_set_pause(struct store *store, const struct store_pause *pause);
-void store_read_given_up(struct store *store);
+void store_read_aborted(struct store *store);
 /* Charge work equal to touching `bytes`, so that `ask` is called sooner. May be called from an observer. */
 void store_add_work(struct store *store, uint64_t bytes);
 /* An estimate of the work of all entries that were applied, as the bytes of an ordinary log that take at least as long

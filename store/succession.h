@@ -13,7 +13,7 @@ bool store_succession_away(struct store *store, struct iovec prefix, struct iove
 bool store_succession_open(struct store *store, struct iovec prefix);
 /* A secondary shard may have missed a prefix assignment, so freeze all its open prefixes until the first shard sends
  * its table. Does nothing to other stores. False: there are too many prefixes. */
-bool store_succession_hold(struct store *store);
+bool store_succession_freeze(struct store *store);
 /* Remove the keys that belong to other groups. Returns how many there were. Idempotency records stay: the other group
  * may not have opened the prefix yet, and takes them before it does (store/prefixes.h). */
 uint64_t store_succession_drop(struct store *store);
@@ -26,8 +26,8 @@ uint64_t store_succession_drop(struct store *store);
 uint64_t store_succession_revision(uint64_t revision, uint64_t known_ms, uint64_t now_ms);
 /* Raise the store's revision to store_succession_revision, so that none is issued twice. The store records `now_ms`:
  * its own time advances only with the next entry, and until then the revision would seem to be ahead of the clock. */
-void store_succession_lift(struct store *store, uint64_t now_ms);
-/* After `to` has taken the revision of `from`, copy the time that store_succession_lift has recorded, too. */
+void store_succession_raise_revision(struct store *store, uint64_t now_ms);
+/* After `to` has taken the revision of `from`, copy the time that store_succession_raise_revision has recorded, too. */
 void store_succession_inherit(struct store *to, const struct store *from);
 
 #endif

@@ -161,7 +161,7 @@ static enum archive_end unreadable(struct archive_reader *r, const char *why)
 
 /* Classifies what follows the last good record. Nothing, or the rest of a torn write, is fine. A whole record means
  * that something before it is damaged. */
-static enum archive_end judge_end(struct archive_reader *r)
+static enum archive_end classify_end(struct archive_reader *r)
 {
     uint8_t *buf = malloc(READ_BYTES);
     uint64_t at = r->offset, rest = 0;
@@ -242,7 +242,7 @@ enum archive_end archive_reader_next(struct archive_reader *r, struct wal_entry 
         if (ferror(r->file)) {
             return unreadable(r, strerror(errno));
         }
-        return r->unreadable ? r->end : judge_end(r);
+        return r->unreadable ? r->end : classify_end(r);
     }
     if (record.type > WAL_CHANGE && record.type != TYPE_SEAL) {
         return unreadable(r, newer_text);

@@ -91,7 +91,7 @@ static void failed_cb(void *ctx, enum env_status status)
     log_cb(ctx, 0, "a write failed");
 }
 
-static void slots_look(struct datadir *d)
+static void inspect_slots(struct datadir *d)
 {
     struct slots *slots = NULL;
     const char *error = "";
@@ -121,7 +121,7 @@ static bool open_folder(struct datadir *d, const char *folder, bool lock, char e
         snprintf(error, DATADIR_ERROR_MAX, "%s", why);
         return false;
     }
-    slots_look(d);
+    inspect_slots(d);
     if (d->env->ops->list(d->env, count_cb, d) != ENV_OK || snapshot_dir_open(d->env, &d->snapshots) != SNAPSHOT_OK) {
         datadir_close(d);
         snprintf(error, DATADIR_ERROR_MAX, "can't list the directory %s", folder);
@@ -140,7 +140,7 @@ bool datadir_open_locked(struct datadir *d, const char *folder, char error[DATAD
     return open_folder(d, folder, false, error);
 }
 
-enum wal_status datadir_gather_evidence(struct datadir *d, struct wal_config *config, bool *suffices)
+enum wal_status datadir_collect_evidence(struct datadir *d, struct wal_config *config, bool *suffices)
 {
     struct log_position damaged = {0};
     const struct snapshot_info *info;
@@ -151,7 +151,7 @@ enum wal_status datadir_gather_evidence(struct datadir *d, struct wal_config *co
             damaged = log_position_max(damaged, (struct log_position){info->term, info->index});
         }
     }
-    const enum wal_status status = wal_evidence_gather(d->env, &d->state, damaged, config, &checkpoints);
+    const enum wal_status status = wal_evidence_collect(d->env, &d->state, damaged, config, &checkpoints);
     *suffices = wal_evidence_suffices(&d->state, checkpoints, !d->has_peers);
     return status;
 }
@@ -163,7 +163,7 @@ enum wal_status datadir_open_wal(struct datadir *d, uint64_t index, uint64_t ter
     const char *why = "the files checkpoint-* can't be read";
     bool suffices;
 
-    enum wal_status status = datadir_gather_evidence(d, &config, &suffices);
+    enum wal_status status = datadir_collect_evidence(d, &config, &suffices);
     if (datadir_is_repairing(d)) {
         why = "the node has found its log damaged, and has not finished the repair";
         status = WAL_CORRUPT;

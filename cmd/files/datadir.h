@@ -39,8 +39,8 @@ struct datadir {
 bool datadir_open(struct datadir *d, const char *folder, char error[DATADIR_ERROR_MAX]);
 /* Like datadir_open, for a process that has locked the data directory already. */
 bool datadir_open_locked(struct datadir *d, const char *folder, char error[DATADIR_ERROR_MAX]);
-/* As wal_evidence_gather and wal_evidence_suffices. */
-enum wal_status datadir_gather_evidence(struct datadir *d, struct wal_config *config, bool *suffices);
+/* As wal_evidence_collect and wal_evidence_suffices. */
+enum wal_status datadir_collect_evidence(struct datadir *d, struct wal_config *config, bool *suffices);
 /* Recovers the log after the snapshot that ends with (index, term); 0: there is no snapshot. WAL_CORRUPT: the log is
  * damaged, or its repair is not finished; salvage.h reads what is left. */
 enum wal_status datadir_open_wal(struct datadir *d, uint64_t index, uint64_t term, char error[DATADIR_ERROR_MAX]);

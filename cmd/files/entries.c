@@ -117,7 +117,7 @@ bool entries_open_segment(struct entries *e, const char *path)
 }
 
 /* If an intact record of this segment follows after its end, something before that record is damaged. */
-static enum entries_state judge_segment(struct entries *e)
+static enum entries_state check_segment_end(struct entries *e)
 {
     struct wal_record record;
     for (uint64_t at = e->offset; at + WAL_RECORD_BYTES <= e->segment_bytes; at += 8) {
@@ -154,7 +154,7 @@ static enum entries_state next_of_segment(struct entries *e, struct wal_entry *e
             return ENTRIES_MORE;
         }
     }
-    return judge_segment(e);
+    return check_segment_end(e);
 }
 
 /* --- Archives ---------------------------------------------------------------------------------------------------- */

@@ -362,7 +362,7 @@ static void timer_fini(struct env *base, struct env_timer *timer)
 }
 
 /* Waits for the earliest timer and fires it. */
-static bool timer_turn(struct file_env *env)
+static bool fire_next_timer(struct file_env *env)
 {
     struct timer_impl *first = env->timers;
     for (struct timer_impl *t = env->timers; t != NULL; t = t->next) {
@@ -381,12 +381,12 @@ static bool timer_turn(struct file_env *env)
     return true;
 }
 
-bool file_env_turn(struct env *base)
+bool file_env_run_one(struct env *base)
 {
     struct file_env *env = (struct file_env *)base;
     struct env_disk_req *req = env->head;
     if (req == NULL) {
-        return timer_turn(env);
+        return fire_next_timer(env);
     }
     env->head = req->impl;
     req->cb(req, run(base, req)); /* the callback may reuse the request */
@@ -520,7 +520,7 @@ void file_env_free(struct env *base)
         return;
     }
     while (env->head != NULL) {
-        (void)file_env_turn(base);
+        (void)file_env_run_one(base);
     }
     assert(env->timers == NULL);
     if (env->lock_fd >= 0) {

@@ -1,5 +1,5 @@
 /* An env (consensus/env.h) for tools that work on files while no node runs. It has one directory or one file, and no
- * event loop, threads or peers. Everything blocks: a request runs when its owner calls file_env_turn.
+ * event loop, threads or peers. Everything blocks: a request runs when its owner calls file_env_run_one.
  *
  * In the mode FILE_ENV_FROZEN nothing changes on disk. Writes are accepted and dropped. So the code with which a node
  * recovers can show what the node would find. */
@@ -32,7 +32,7 @@ struct file_env_config {
  * file_env_free. */
 struct env *file_env_new(const struct file_env_config *config, char error[FILE_ENV_ERROR_MAX]);
 /* Runs one waiting request, or waits for the earliest timer and fires it. False: there is neither. */
-bool file_env_turn(struct env *env);
+bool file_env_run_one(struct env *env);
 /* Runs the waiting requests, then frees the env. All files and timers must be closed before. */
 void file_env_free(struct env *env);
 

@@ -13,7 +13,7 @@
 #define MERGE_TOMBSTONE_TEXT "0000000000000000656e6473"
 /* A tombstone's `home` names the lost region. If the region was removed instead, `home` is this prefix and 8
  * hexadecimal digits: the origin that receives the shares of bounded counters. */
-#define MERGE_TOMBSTONE_HEIR "heir-"
+#define MERGE_TOMBSTONE_RECIPIENT "heir-"
 
 static inline bool merge_uuid_is_tombstone(const uint8_t uuid[16])
 {

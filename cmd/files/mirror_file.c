@@ -70,7 +70,8 @@ static struct text read_text(const char *dir, const char *prefix, const char *na
     return text;
 }
 
-static enum mirror_pair judge(const struct mirrored_file *file, const struct text *mirror, const struct text *own)
+static enum mirror_pair compare_pair(const struct mirrored_file *file, const struct text *mirror,
+                                     const struct text *own)
 {
     char sum[MIRROR_SUM_BYTES + 1], head[64];
 
@@ -101,7 +102,7 @@ static enum mirror_pair judge(const struct mirrored_file *file, const struct tex
 enum mirror_pair mirror_pair_inspect(const char *dir, const struct mirrored_file *file)
 {
     const struct text mirror = read_text(dir, MIRROR_PREFIX, file->name), own = read_text(dir, "", file->name);
-    const enum mirror_pair pair = judge(file, &mirror, &own);
+    const enum mirror_pair pair = compare_pair(file, &mirror, &own);
 
     free(mirror.bytes);
     free(own.bytes);

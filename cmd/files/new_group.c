@@ -43,19 +43,19 @@ uint64_t new_group_made_ms(const uint8_t uuid[16])
     return uuid[6] >> 4 == 7 && uuid[8] >> 6 == 2 ? ms : 0;
 }
 
-bool new_group_take_origin(const uint8_t uuid[16], struct content *content)
+bool new_group_take_origin(const uint8_t uuid[16], struct dataset *dataset)
 {
-    const uint32_t old = store_merge_origin(content->store), origin = store_merge_origin_of(uuid);
+    const uint32_t old = store_merge_origin(dataset->store), origin = store_merge_origin_of(uuid);
     char text[16];
 
     snprintf(text, sizeof text, "%" PRIu32, origin);
     const struct iovec argv[] = {arg_of(STORE_MERGE_COMMAND), arg_of("become"), arg_of(text)};
-    return old == 0 || old == origin || content_command(content, argv, 3);
+    return old == 0 || old == origin || dataset_command(dataset, argv, 3);
 }
 
-bool new_group_check(const struct content *content, char error[NEW_GROUP_ERROR_MAX])
+bool new_group_check(const struct dataset *dataset, char error[NEW_GROUP_ERROR_MAX])
 {
-    const struct snapshot_meta *meta = &content->meta;
+    const struct snapshot_meta *meta = &dataset->meta;
     struct configuration_settings settings = {0};
     const bool is_readable =
         meta->configuration_len == 0 || configuration_check(meta->configuration, meta->configuration_len,
@@ -68,10 +68,10 @@ bool new_group_check(const struct content *content, char error[NEW_GROUP_ERROR_M
     return false;
 }
 
-static bool snapshot_write(const struct new_group *g, struct content *content, struct env *env,
+static bool snapshot_write(const struct new_group *g, struct dataset *dataset, struct env *env,
                            char error[NEW_GROUP_ERROR_MAX])
 {
-    struct snapshot_meta meta = content->meta;
+    struct snapshot_meta meta = dataset->meta;
     const size_t len = configuration_bytes(g->servers, g->n_servers, g->settings);
     void *configuration = malloc(len);
     if (configuration == NULL) {
@@ -84,9 +84,9 @@ static bool snapshot_write(const struct new_group *g, struct content *content, s
     meta.configuration_len = (uint32_t)len;
     meta.configuration_index = meta.index; /* as if the last entry had made this configuration */
     meta.feature_level = g->settings->feature_level;
-    const bool ok = content_write(content, env, &meta);
+    const bool ok = dataset_write(dataset, env, &meta);
     if (!ok) {
-        snprintf(error, NEW_GROUP_ERROR_MAX, "%.600s", content->error);
+        snprintf(error, NEW_GROUP_ERROR_MAX, "%.600s", dataset->error);
     }
     free(configuration);
     return ok;
@@ -108,14 +108,14 @@ bool new_group_write_state(const struct new_group *g, uint64_t term, struct env 
     return true;
 }
 
-bool new_group_write(const struct new_group *group, struct content *content, struct env *env,
+bool new_group_write(const struct new_group *group, struct dataset *dataset, struct env *env,
                      char error[NEW_GROUP_ERROR_MAX])
 {
-    if (!new_group_take_origin(group->uuid, content)) {
-        snprintf(error, NEW_GROUP_ERROR_MAX, "%.600s", content->error);
+    if (!new_group_take_origin(group->uuid, dataset)) {
+        snprintf(error, NEW_GROUP_ERROR_MAX, "%.600s", dataset->error);
         return false;
     }
-    content->meta.revision = store_revision(content->store);
-    store_succession_lift(content->store, group->made_ms);
-    return snapshot_write(group, content, env, error) && new_group_write_state(group, content->meta.term, env, error);
+    dataset->meta.revision = store_revision(dataset->store);
+    store_succession_raise_revision(dataset->store, group->made_ms);
+    return snapshot_write(group, dataset, env, error) && new_group_write_state(group, dataset->meta.term, env, error);
 }

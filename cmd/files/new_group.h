@@ -3,7 +3,7 @@
 #ifndef LOCKSTEP_FILES_NEW_GROUP_H
 #define LOCKSTEP_FILES_NEW_GROUP_H
 
-#include "cmd/files/content.h"
+#include "cmd/files/dataset.h"
 #include "consensus/members/configuration.h"
 
 #define NEW_GROUP_ERROR_MAX 800
@@ -24,10 +24,10 @@ uint64_t new_group_made_ms(const uint8_t uuid[16]);
 
 /* If the dataset is a merge group's, sets its origin to that of this uuid, and retires the old origin. False:
  * dataset->error says why. new_group_write does this, too. */
-bool new_group_take_origin(const uint8_t uuid[16], struct content *content);
+bool new_group_take_origin(const uint8_t uuid[16], struct dataset *dataset);
 
 /* False: a newer version has written the dataset, and a group of this one would silently lose some of its rules. */
-bool new_group_check(const struct content *content, char error[NEW_GROUP_ERROR_MAX]);
+bool new_group_check(const struct dataset *dataset, char error[NEW_GROUP_ERROR_MAX]);
 
 /* Writes the snapshot, and then the file `state`, into the empty folder of `env`. Both are durable when this returns
  * true. There is no log: the node creates one that begins after the snapshot (docs/internals/FORMATS.md, section
@@ -36,7 +36,7 @@ bool new_group_check(const struct content *content, char error[NEW_GROUP_ERROR_M
  * No revision is given a second time: clients keep revisions, as places in the change feed for example. So the data get
  * a higher revision than any earlier group with keys of the same history can have given. It depends on made_ms and the
  * data, so that all nodes of a restored cluster come to the same one. dataset->meta.revision keeps the old one. */
-bool new_group_write(const struct new_group *group, struct content *content, struct env *env,
+bool new_group_write(const struct new_group *group, struct dataset *dataset, struct env *env,
                      char error[NEW_GROUP_ERROR_MAX]);
 /* Writes only `state`, for which id and uuid are enough. A node without data has the term 0. */
 bool new_group_write_state(const struct new_group *group, uint64_t term, struct env *env,

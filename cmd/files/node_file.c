@@ -12,7 +12,7 @@
 #define HEX4 "[0-9a-f][0-9a-f][0-9a-f][0-9a-f]"
 #define HEX8 HEX4 HEX4
 
-static void cut_suffixes(char *name)
+static void strip_suffixes(char *name)
 {
     static const char *const suffixes[] = {".tmp", ".part", ".new", ".mark", ".stand-in"};
 
@@ -42,7 +42,7 @@ enum node_file node_file_kind(const char *name)
     int len = 0;
 
     (void)snprintf(base, sizeof base, "%s", name);
-    cut_suffixes(base);
+    strip_suffixes(base);
     for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
         if (fnmatch(files[i].pattern, base, 0) == 0) {
             return files[i].kind;

@@ -23,7 +23,7 @@ struct base {
 struct search {
     const char *path;
     const struct point *point;
-    struct content *content;
+    struct dataset *dataset;
     char *error;
     void (*progress)(uint64_t done, uint64_t of);
     struct base bases[BASES_MAX]; /* newest first */
@@ -57,12 +57,12 @@ void point_format_time(char text[40], uint64_t ms)
     snprintf(text, 40, "%s.%03uZ", date, (unsigned)(ms % 1000));
 }
 
-void point_print_loss(FILE *out, const struct content *content)
+void point_print_loss(FILE *out, const struct dataset *dataset)
 {
     char loss[SALVAGE_LOSS_BYTES];
 
-    if (content->lost_last != 0) {
-        salvage_format_loss(loss, content->meta.index, content->lost_last);
+    if (dataset->lost_last != 0) {
+        salvage_format_loss(loss, dataset->meta.index, dataset->lost_last);
         fprintf(out, "The log is damaged: %s.\n", loss);
     }
 }
@@ -79,21 +79,21 @@ static bool is_beyond(const struct search *s, const struct snapshot_meta *meta)
 
 static bool is_reached(const struct search *s)
 {
-    return s->next_time_ms != 0 || s->content->meta.index >= s->index_max ||
-           (s->point->by_revision && store_revision(s->content->store) == s->point->revision);
+    return s->next_time_ms != 0 || s->dataset->meta.index >= s->index_max ||
+           (s->point->by_revision && store_revision(s->dataset->store) == s->point->revision);
 }
 
 static bool take_entry(struct search *s, const struct wal_entry *entry)
 {
-    struct content *content = s->content;
+    struct dataset *dataset = s->dataset;
     const uint64_t time_ms = entry->type == WAL_COMMAND ? store_entry_time_ms(entry->data, entry->len) : 0;
     if (s->point->by_time && time_ms > s->point->time_ms) {
         s->next_time_ms = time_ms;
         return true;
     }
     const bool ok =
-        s->point->by_revision ? content_apply_until(content, entry, s->point->revision) : content_apply(content, entry);
-    return ok || fail(s, "%.500s", content->error);
+        s->point->by_revision ? dataset_apply_until(dataset, entry, s->point->revision) : dataset_apply(dataset, entry);
+    return ok || fail(s, "%.500s", dataset->error);
 }
 
 static bool take_entries(struct search *s, struct entries *entries)
@@ -101,13 +101,13 @@ static bool take_entries(struct search *s, struct entries *entries)
     struct wal_entry entry;
     enum entries_state state = ENTRIES_END;
     while (!is_reached(s) && (state = entries_next(entries, &entry)) == ENTRIES_MORE) {
-        if (entry.index == s->content->meta.index && entry.term != s->content->meta.term) {
+        if (entry.index == s->dataset->meta.index && entry.term != s->dataset->meta.term) {
             return fail(s,
                         "%s: entry %" PRIu64 " is of term %" PRIu64 ", and the base backup up to it of term %" PRIu64
                         ": they are not of one history; report this",
-                        s->path, entry.index, entry.term, s->content->meta.term);
+                        s->path, entry.index, entry.term, s->dataset->meta.term);
         }
-        if (entry.index > s->content->meta.index && !take_entry(s, &entry)) {
+        if (entry.index > s->dataset->meta.index && !take_entry(s, &entry)) {
             return false;
         }
     }
@@ -118,13 +118,13 @@ static bool take_entries(struct search *s, struct entries *entries)
 }
 
 /* All entries were applied: checks whether the point was reached. */
-static bool judge(struct search *s)
+static bool check_point_reached(struct search *s)
 {
     char last[40];
-    const struct snapshot_meta *meta = &s->content->meta;
-    if (s->point->by_revision && store_revision(s->content->store) != s->point->revision) {
+    const struct snapshot_meta *meta = &s->dataset->meta;
+    if (s->point->by_revision && store_revision(s->dataset->store) != s->point->revision) {
         return fail(s, "%s ends with revision %" PRIu64 " (entry %" PRIu64 "): revision %" PRIu64 " is not in it",
-                    s->path, store_revision(s->content->store), meta->index, s->point->revision);
+                    s->path, store_revision(s->dataset->store), meta->index, s->point->revision);
     }
     if (s->point->by_time && s->next_time_ms == 0 && meta->index < s->index_max &&
         meta->cluster_time_ms != s->point->time_ms) {
@@ -148,9 +148,9 @@ static bool from_backup(struct search *s)
         return fail(s, "%s", why);
     }
     snprintf(name, sizeof name, "%s", artifact_basename(s->path));
-    bool ok = content_read(s->content, env, name, CONTENT_LOADED, s->progress) || fail(s, "%s", s->content->error);
+    bool ok = dataset_read(s->dataset, env, name, DATASET_LOADED, s->progress) || fail(s, "%s", s->dataset->error);
     file_env_free(env);
-    const struct snapshot_meta *meta = &s->content->meta;
+    const struct snapshot_meta *meta = &s->dataset->meta;
     if (ok && (is_beyond(s, meta) || (s->point->by_revision && meta->revision != s->point->revision) ||
                (s->point->by_time && meta->cluster_time_ms != s->point->time_ms))) {
         ok = fail(s,
@@ -189,11 +189,11 @@ static void note_failure(struct search *s, const struct base *base, enum snapsho
 /* Loads the newest backup that is intact and not beyond the point. */
 static bool load_base(struct search *s, struct env *env, uint64_t first)
 {
-    char name[SNAPSHOT_NAME_BYTES], skipped[CONTENT_ERROR_MAX + 4] = "", oldest[120] = "", when[40];
+    char name[SNAPSHOT_NAME_BYTES], skipped[DATASET_ERROR_MAX + 4] = "", oldest[120] = "", when[40];
     for (unsigned i = 0; i < s->n_bases; i++) {
-        struct content head;
+        struct dataset head;
         snapshot_name_format(name, s->bases[i].index, s->bases[i].term, "");
-        const bool readable = content_read(&head, env, name, CONTENT_HEADERS, NULL);
+        const bool readable = dataset_read(&head, env, name, DATASET_HEADERS, NULL);
         const bool fits = readable && !is_beyond(s, &head.meta);
         if (!readable) {
             snprintf(skipped, sizeof skipped, " (%s)", head.error);
@@ -202,22 +202,22 @@ static bool load_base(struct search *s, struct env *env, uint64_t first)
             point_format_time(when, head.meta.cluster_time_ms);
             snprintf(oldest, sizeof oldest, ": the oldest is of revision %" PRIu64 ", %s", head.meta.revision, when);
         }
-        content_fini(&head);
+        dataset_fini(&head);
         if (!fits) {
             continue;
         }
-        if (content_read(s->content, env, name, CONTENT_LOADED, s->progress)) {
+        if (dataset_read(s->dataset, env, name, DATASET_LOADED, s->progress)) {
             if (skipped[0] != '\0') {
                 fprintf(stderr, "lockstep: using an older base backup%s\n", skipped);
             }
             return true;
         }
-        snprintf(skipped, sizeof skipped, " (%s)", s->content->error);
-        note_failure(s, &s->bases[i], s->content->status);
-        content_fini(s->content);
+        snprintf(skipped, sizeof skipped, " (%s)", s->dataset->error);
+        note_failure(s, &s->bases[i], s->dataset->status);
+        dataset_fini(s->dataset);
     }
     if (first == 1) {
-        return content_empty(s->content) || fail(s, "out of memory");
+        return dataset_empty(s->dataset) || fail(s, "out of memory");
     }
     return fail(s, "%s has no base backup from before that point%s%s", s->path, oldest, skipped);
 }
@@ -235,14 +235,14 @@ static bool from_archive(struct search *s)
     qsort(s->bases, s->n_bases, sizeof s->bases[0], base_compare);
     bool ok = load_base(s, env, 0);
     if (ok) {
-        const struct snapshot_meta *base = &s->content->meta;
+        const struct snapshot_meta *base = &s->dataset->meta;
         ok = entries_open_archive_behind(&entries, s->path, base->index + 1, base->cluster, base->term)
                  ? take_entries(s, &entries)
                  : fail(s, "%s", entries.error);
         entries_close(&entries);
     }
     file_env_free(env);
-    return ok && judge(s);
+    return ok && check_point_reached(s);
 }
 
 static bool from_log(struct search *s, struct datadir *d)
@@ -260,11 +260,11 @@ static bool from_log(struct search *s, struct datadir *d)
     if (!load_base(s, d->env, wal_first(d->wal))) {
         return false;
     }
-    if (s->content->meta.index + 1 < wal_first(d->wal)) {
+    if (s->dataset->meta.index + 1 < wal_first(d->wal)) {
         return fail(s, "%s: no good snapshot reaches entry %" PRIu64 ", with which the log begins", s->path,
                     wal_first(d->wal));
     }
-    entries_open_log(&entries, d, s->content->meta.index + 1);
+    entries_open_log(&entries, d, s->dataset->meta.index + 1);
     const bool ok = take_entries(s, &entries);
     entries_close(&entries);
     return ok;
@@ -273,11 +273,11 @@ static bool from_log(struct search *s, struct datadir *d)
 /* Unless there is a new reason, a failure leaves the error of from_log. */
 static bool from_salvage(struct search *s, struct datadir *d)
 {
-    const struct snapshot_meta *meta = &s->content->meta;
+    const struct snapshot_meta *meta = &s->dataset->meta;
     struct salvage salvage;
     struct entries entries;
 
-    content_fini(s->content);
+    dataset_fini(s->dataset);
     if (!load_base(s, d->env, 1)) {
         return false;
     }
@@ -290,7 +290,7 @@ static bool from_salvage(struct search *s, struct datadir *d)
         entries_open_salvage(&entries, &salvage);
         ok = take_entries(s, &entries);
         entries_close(&entries);
-        s->content->lost_last = salvage.lost_last;
+        s->dataset->lost_last = salvage.lost_last;
     }
     salvage_close(&salvage);
     return ok;
@@ -313,26 +313,26 @@ static bool from_datadir(struct search *s)
     const bool ok = from_log(s, &d) || (salvages && s->is_damaged && from_salvage(s, &d));
     s->datadir = NULL;
     if (ok && d.slots_status == SLOTS_OK) {
-        memcpy(s->content->meta.cluster, d.state.cluster, sizeof d.state.cluster);
-        s->content->node = d.state.id;
+        memcpy(s->dataset->meta.cluster, d.state.cluster, sizeof d.state.cluster);
+        s->dataset->node = d.state.id;
     }
     datadir_close(&d);
-    return ok && judge(s);
+    return ok && check_point_reached(s);
 }
 
-bool point_load(const char *path, const struct point *point, struct content *content, char error[POINT_ERROR_MAX],
+bool point_load(const char *path, const struct point *point, struct dataset *dataset, char error[POINT_ERROR_MAX],
                 void (*progress)(uint64_t done, uint64_t of))
 {
     struct search *s = calloc(1, sizeof *s);
     bool ok = false;
-    memset(content, 0, sizeof *content);
+    memset(dataset, 0, sizeof *dataset);
     snprintf(error, POINT_ERROR_MAX, "out of memory");
     if (s == NULL) {
         return false;
     }
     s->path = path;
     s->point = point;
-    s->content = content;
+    s->dataset = dataset;
     s->error = error;
     s->progress = progress;
     s->index_max = UINT64_MAX;

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "cmd/files/content.h"
+#include "cmd/files/dataset.h"
 
 #define POINT_ERROR_MAX 1200
 
@@ -29,11 +29,11 @@ struct point {
     bool locked;                 /* the source is a data directory, which this process has locked already */
 };
 
-/* Fills in `dataset`; call content_fini in any case. False: `error` says why and what to do. `progress` may be NULL. */
-bool point_load(const char *path, const struct point *point, struct content *content, char error[POINT_ERROR_MAX],
+/* Fills in `dataset`; call dataset_fini in any case. False: `error` says why and what to do. `progress` may be NULL. */
+bool point_load(const char *path, const struct point *point, struct dataset *dataset, char error[POINT_ERROR_MAX],
                 void (*progress)(uint64_t done, uint64_t of));
 /* Prints a line that names the lost entries, if the dataset comes from a damaged log. */
-void point_print_loss(FILE *out, const struct content *content);
+void point_print_loss(FILE *out, const struct dataset *dataset);
 void point_format_time(char text[40], uint64_t ms);
 
 #endif

@@ -20,7 +20,7 @@ static bool plan(const struct salvage *salvage, struct repair_step *step)
 
 /* Without the file `state`, only the log itself tells where it ended. */
 static struct log_position floor_of(const struct datadir *d, const struct wal_config *config,
-                                    const struct wal_survey *survey)
+                                    const struct wal_last_entry *survey)
 {
     if (d->slots_status == SLOTS_OK) {
         return wal_evidence_floor(&d->state, config, survey);
@@ -32,12 +32,12 @@ enum wal_status salvage_open(struct salvage *salvage, struct datadir *d, struct 
 {
     struct repair_step step = {.target = base};
     struct wal_config config = {0};
-    struct wal_survey survey = {0};
+    struct wal_last_entry survey = {0};
     bool suffices = false;
 
     *salvage = (struct salvage){.at = base};
-    enum wal_status status = datadir_gather_evidence(d, &config, &suffices);
-    status = status == WAL_OK ? wal_survey(d->env, &config, &survey) : status;
+    enum wal_status status = datadir_collect_evidence(d, &config, &suffices);
+    status = status == WAL_OK ? wal_last_entry_find(d->env, &config, &survey) : status;
     survey.salt = d->state.sets_aside ? d->state.log.salt : survey.salt;
     survey.is_complete = survey.is_complete && suffices;
     status = status == WAL_OK ? wal_salvage_open(d->env, &survey.salt, &salvage->files) : status;

@@ -9,7 +9,7 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "cmd/lockstepd/admission/gate.h"
+#include "cmd/lockstepd/join/gate.h"
 #include "cmd/lockstepd/audit/file.h"
 #include "cmd/lockstepd/config/config.h"
 #include "cmd/lockstepd/config/convert.h"
@@ -24,8 +24,8 @@
 #include "cmd/lockstepd/node/groups/lost/failures.h"
 #include "cmd/lockstepd/control/regions/renewal.h"
 #include "cmd/lockstepd/node/certificates.h"
-#include "cmd/lockstepd/node/founding/twin.h"
-#include "cmd/lockstepd/node/join.h"
+#include "cmd/lockstepd/node/bootstrap/twin.h"
+#include "cmd/lockstepd/node/join/join.h"
 #include "cmd/lockstepd/node/leave.h"
 #include "cmd/lockstepd/node/node.h"
 #include "cmd/lockstepd/node/node_dir.h"
@@ -42,7 +42,7 @@
 #include "store/search.h"
 
 /* How long a node with an empty data directory tries to reach the member that --join names. */
-#define JOIN_PATIENCE_S 30u
+#define JOIN_TIMEOUT_S 30u
 #define IDENTITY_CHECK_MS 250u
 
 struct program {
@@ -228,7 +228,7 @@ static void identity_check_cb(uv_timer_t *timer)
         log_write(program->log, LOG_LEVEL_WARNING, 0,
                   "this node has no data, and the cluster refuses its id: starting again as a spare");
         program->becomes_spare = true;
-        program->claimant = node_founding(program->node)->claimant;
+        program->claimant = node_bootstrap(program->node)->claimant;
         program_stop(program);
     }
 }
@@ -427,7 +427,7 @@ static int prepare(struct program *program)
         return exit_code(status);
     }
     if (twin_is_marked(node_dir_group(program->dir, 0), error) ||
-        !join_prepare(&program->config, program->dir, JOIN_PATIENCE_S, error)) {
+        !join_prepare(&program->config, program->dir, JOIN_TIMEOUT_S, error)) {
         fprintf(stderr, "lockstepd: %s\n", error);
         return EXIT_CONFIG;
     }

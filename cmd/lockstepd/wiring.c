@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
-#include "cmd/lockstepd/commands/figures/hotkeys.h"
-#include "cmd/lockstepd/commands/lockstep/snapshot_hold.h"
+#include "cmd/lockstepd/commands/diagnostics/hotkeys.h"
+#include "cmd/lockstepd/commands/lockstep/snapshot_pin.h"
 #include "cmd/lockstepd/commands/own.h"
 #include "cmd/lockstepd/commands/users/acl.h"
 #include "cmd/lockstepd/console/document.h"
@@ -34,12 +34,12 @@ static bool attach_cb(struct sessions *sessions)
            relay_attach(sessions) && forward_attach(sessions) && list_snapshot_attach(sessions->node);
 }
 
-static void turn_end_cb(void *sessions)
+static void iteration_end_cb(void *sessions)
 {
     struct control *control = ((struct sessions *)sessions)->services->control;
 
     if (control != NULL) {
-        control_turn_end(control);
+        control_iteration_end(control);
     }
 }
 
@@ -58,10 +58,10 @@ static void tick_cb(struct sessions *sessions)
     overview_tick(sessions);
 }
 
-static bool figures_cb(struct sessions *sessions, uint64_t id, const void *frame, size_t len)
+static bool metrics_cb(struct sessions *sessions, uint64_t id, const void *frame, size_t len)
 {
-    return *(const uint8_t *)frame == FIGURES_CHANNEL ? overview_hear(sessions, id, frame, len)
-                                                      : notices_receive(sessions->services->notices, frame, len);
+    return *(const uint8_t *)frame == NODE_METRICS_CHANNEL ? overview_receive(sessions, id, frame, len)
+                                                           : notices_receive(sessions->services->notices, frame, len);
 }
 
 static bool job_frame_cb(struct sessions *sessions, struct group *group, uint64_t peer, struct iovec frame)
@@ -76,8 +76,8 @@ struct sessions *wiring_new(void (*stop)(void *ctx), void *ctx)
     struct sessions *sessions = sessions_new(&(struct sessions_hooks){.commands = &own_commands,
                                                                       .attach = attach_cb,
                                                                       .tick = tick_cb,
-                                                                      .turn_end = turn_end_cb,
-                                                                      .figures = figures_cb,
+                                                                      .iteration_end = iteration_end_cb,
+                                                                      .figures = metrics_cb,
                                                                       .job_frame = job_frame_cb,
                                                                       .close_when_answered = acl_close_when_answered,
                                                                       .stop = stop,
@@ -87,7 +87,7 @@ struct sessions *wiring_new(void (*stop)(void *ctx), void *ctx)
         return NULL;
     }
     struct services *s = sessions->services = calloc(1, sizeof *s);
-    if (s == NULL || (s->snapshot_holds = snapshot_holds_new(&sessions->timeouts)) == NULL ||
+    if (s == NULL || (s->snapshot_pins = snapshot_pins_new(&sessions->timeouts)) == NULL ||
         (s->overview = calloc(1, sizeof *s->overview)) == NULL) {
         wiring_free(sessions);
         return NULL;
@@ -104,7 +104,7 @@ void wiring_free(struct sessions *sessions)
         free(s->gate);
         free(s->notices);
         free(s->overview);
-        snapshot_holds_free(s->snapshot_holds);
+        snapshot_pins_free(s->snapshot_pins);
         free(s);
     }
     sessions_free(sessions);

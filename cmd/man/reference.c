@@ -58,7 +58,7 @@ static void allowed_put(const struct config_option *option)
     case CONFIG_AUTH:
     case CONFIG_ORDER:
     case CONFIG_BALANCE:
-        printf("%s", config_words(option->type));
+        printf("%s", config_choices(option->type));
         break;
     case CONFIG_PASSWORD:
         printf("text");

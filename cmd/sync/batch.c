@@ -96,7 +96,7 @@ void batch_set_position(struct batch *batch, const char *position)
     batch->position = allocated(strdup(position));
 }
 
-void batch_cut(struct batch *batch, size_t n)
+void batch_truncate(struct batch *batch, size_t n)
 {
     assert(n <= batch->n);
     while (batch->n > n) {

@@ -51,7 +51,7 @@ struct batch {
 void batch_add(struct batch *batch, const struct change *change);
 void batch_set_position(struct batch *batch, const char *position);
 /* Forgets the changes from number `n` on. Their memory is kept until batch_clear. */
-void batch_cut(struct batch *batch, size_t n);
+void batch_truncate(struct batch *batch, size_t n);
 /* Gives (free) the changes in the order of their keys; those of one key keep their order. They borrow the batch's
  * bytes. */
 struct change *batch_sorted(const struct batch *batch);

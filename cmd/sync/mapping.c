@@ -167,7 +167,7 @@ const char *mapping_prefix(const struct mapping *mapping)
 
 void mapping_clear(const struct mapping *mapping, struct batch *batch)
 {
-    batch_add(batch, &(struct change){.kind = CHANGE_CLEAR, .key = request_word(mapping_prefix(mapping))});
+    batch_add(batch, &(struct change){.kind = CHANGE_CLEAR, .key = request_arg(mapping_prefix(mapping))});
 }
 
 /* --- Keys --------------------------------------------------------------------------------------------------------- */
@@ -206,7 +206,7 @@ static enum sync_status key_build(const struct mapping *mapping, const struct ro
     key->len = 0;
     text_add(key, t->literals[0], strlen(t->literals[0]));
     for (unsigned i = 0; i < t->n; i++) {
-        const struct column *column = column_resolve(row_find(row, request_word(t->columns[i])), before);
+        const struct column *column = column_resolve(row_find(row, request_arg(t->columns[i])), before);
         const char *separator = t->literals[i + 1];
         const size_t start = key->len, len = strlen(separator);
         if (column != NULL && column->type == COLUMN_NULL) {
@@ -289,7 +289,7 @@ static void hash_build(struct mapping *mapping, const struct row *before, const 
         const struct column *column = column_resolve(&after->columns[i], before);
         if (has_value(column)) {
             mapping->fields[change->n_fields++] =
-                (struct change_field){column->name, column->value.iov_len > 0 ? column->value : request_word("")};
+                (struct change_field){column->name, column->value.iov_len > 0 ? column->value : request_arg("")};
         } else if (column->type == COLUMN_NULL && change->kind == CHANGE_PATCH) {
             mapping->fields[change->n_fields++] = (struct change_field){.name = column->name};
         }

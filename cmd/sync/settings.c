@@ -43,13 +43,13 @@ static const struct {
 
 static const char *const forms[] = {[FORM_INVALIDATE] = "invalidate", [FORM_HASH] = "hash", [FORM_JSON] = "json"};
 
-enum place { ANYWHERE, REPEATED, LINE_ONLY, FILE_ONLY };
+enum option_scope { ANYWHERE, REPEATED, LINE_ONLY, FILE_ONLY };
 
 static const struct rule {
     const char *name;
     const char *value; /* what the help calls it; NULL: a flag */
     unsigned directions;
-    enum place place;
+    enum option_scope place;
     const char *variable; /* of the environment, which gets the value */
     const char *help;
 } rules[] = {

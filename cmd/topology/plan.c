@@ -49,7 +49,7 @@ bool plan_has_begun_adding(const struct job *job, uint64_t shard)
 
 /* --- For planners ------------------------------------------------------------------------------------------------- */
 
-enum verdict plan_wait(struct plan *p, enum job_reason reason, const char *format, ...)
+enum plan_result plan_wait(struct plan *p, enum job_reason reason, const char *format, ...)
 {
     va_list args;
 
@@ -65,7 +65,7 @@ enum verdict plan_wait(struct plan *p, enum job_reason reason, const char *forma
     return WAITS;
 }
 
-enum verdict plan_refuse(struct plan *p, const char *format, ...)
+enum plan_result plan_refuse(struct plan *p, const char *format, ...)
 {
     va_list args;
 
@@ -91,7 +91,7 @@ const struct answer *plan_query(struct plan *p, uint64_t id, const char *const *
     p->action = (struct plan_action){.node = cluster_view_node(p->view, id),
                                      .timeout_ms = is_long ? LONG_ACTION_MS : p->job.timeout_ms};
     for (; *words != NULL; words++) {
-        assert(p->action.n_words < PLAN_WORDS_MAX);
+        assert(p->action.n_words < PLAN_ARGS_MAX);
         (void)snprintf(p->action.words[p->action.n_words++], sizeof *p->action.words, "%s", *words);
     }
     p->at_action = p->job;
@@ -112,14 +112,14 @@ const struct answer *plan_ask(struct plan *p, uint64_t node, const char *const *
     return answer;
 }
 
-enum verdict plan_await(struct plan *p, const struct answer *answer)
+enum plan_result plan_await(struct plan *p, const struct answer *answer)
 {
     return answer_is_refusal(answer) ? plan_refuse(p, "%s", answer->text) : WAITS;
 }
 
-enum verdict plan_record(struct plan *p, const char *about, const char *const *words)
+enum plan_result plan_record(struct plan *p, const char *about, const char *const *words)
 {
-    const char *all[PLAN_WORDS_MAX + 1] = {"RECOVER"};
+    const char *all[PLAN_ARGS_MAX + 1] = {"RECOVER"};
     unsigned n = 1;
 
     for (; *words != NULL; words++) {
@@ -135,7 +135,7 @@ enum verdict plan_record(struct plan *p, const char *about, const char *const *w
     return plan_wait(p, JOB_AWAITS_STEP, "%s: the other groups record what is to be done", about);
 }
 
-const struct node_group *plan_said(const struct plan *p, unsigned i, const char *group)
+const struct node_group *plan_group_report(const struct plan *p, unsigned i, const char *group)
 {
     return p->view->nodes[i].up ? node_status_group(&p->view->nodes[i].status, group) : NULL;
 }
@@ -186,12 +186,12 @@ static void advance(struct plan *p, const struct phase *phase)
     memset(&job->visit, 0, sizeof job->visit);
 }
 
-static enum verdict run(struct plan *p, const struct phase *phase)
+static enum plan_result run(struct plan *p, const struct phase *phase)
 {
     if (!restart_is_over(p)) {
         return WAITS;
     }
-    if (cluster_view_speaker(p->view) == NULL) {
+    if (cluster_view_best_node(p->view) == NULL) {
         return plan_wait(p, JOB_AWAITS_NODE, "no node%s%s answers", p->view->shard[0] != '\0' ? " of shard " : "",
                          p->view->shard);
     }
@@ -206,7 +206,7 @@ bool plan_continue(struct plan *p)
     p->job = p->at_begin;
     p->n_asked = 0;
     p->stop = PLAN_RUNS;
-    const enum verdict verdict = run(p, phase);
+    const enum plan_result verdict = run(p, phase);
     if (p->stop == PLAN_HAS_ACTION) {
         p->job = p->at_action;
         (void)plan_wait(p, p->at_begin.reason, "%s", p->at_begin.text);

@@ -14,7 +14,7 @@
 #include "cmd/topology/job.h"
 
 #define PLAN_ACTIONS_MAX 64u
-#define PLAN_WORDS_MAX 8u
+#define PLAN_ARGS_MAX 8u
 
 struct plan_input {
     const struct cluster_view *view; /* of the job's shard; borrowed for the round */
@@ -29,7 +29,7 @@ struct plan_input {
 /* A LOCKSTEP command, without the leading "LOCKSTEP". */
 struct plan_action {
     const struct cluster_node *node;
-    char words[PLAN_WORDS_MAX][ANSWER_TEXT_BYTES];
+    char words[PLAN_ARGS_MAX][ANSWER_TEXT_BYTES];
     unsigned n_words;
     uint64_t timeout_ms;
 };

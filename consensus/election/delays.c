@@ -70,7 +70,7 @@ void replica_delays_lead_begins(struct replica *r)
     }
 }
 
-void replica_delays_heard(struct replica_peer *peer, const struct message_delays *delays)
+void replica_delays_receive(struct replica_peer *peer, const struct message_delays *delays)
 {
     peer->delays.delays = *delays;
 }
@@ -78,8 +78,8 @@ void replica_delays_heard(struct replica_peer *peer, const struct message_delays
 /* True if this peer is as fit to lead as this node, latencies aside. */
 static bool is_fit(const struct replica *r, const struct replica_peer *peer, uint64_t now_us)
 {
-    return peer->id != 0 && peer->voter && peer->connected && peer->space.has_room && !peer->verdicts.differs &&
-           now_us < peer->echo.us + replica_timeout_us(r) && peer->delays.delays.write_us != 0 &&
+    return peer->id != 0 && peer->voter && peer->connected && peer->space.has_space && !peer->comparison.differs &&
+           now_us < peer->heartbeat_ack.us + replica_timeout_us(r) && peer->delays.delays.write_us != 0 &&
            placement_is_home(&replica_settings_newest(r)->placement, peer->address);
 }
 
@@ -133,7 +133,7 @@ static void hand_over(struct replica *r, const struct replica_peer *peer, uint64
     d->slow_since_us = 0;
 }
 
-static void judge(struct replica *r, uint64_t now_us)
+static void check_handover(struct replica *r, uint64_t now_us)
 {
     struct replica_delays *d = &r->delays;
     const struct replica_peer *peer = replica_transfer_target(r) == 0 ? faster(r, now_us) : NULL;
@@ -154,7 +154,7 @@ static void judge(struct replica *r, uint64_t now_us)
  */
 static void leave_if_stuck(struct replica *r, uint64_t now_us)
 {
-    const uint64_t successor = replica_transfer_target(r) == 0 ? replica_transfer_successor_with_room(r) : 0;
+    const uint64_t successor = replica_transfer_target(r) == 0 ? replica_transfer_successor_with_space(r) : 0;
     struct replica_delays *d = &r->delays;
     struct wal_stats log;
 
@@ -174,7 +174,7 @@ static void leave_if_stuck(struct replica *r, uint64_t now_us)
     }
 }
 
-void replica_delays_turn_end(struct replica *r, uint64_t now_us)
+void replica_delays_iteration_end(struct replica *r, uint64_t now_us)
 {
     if (now_us < r->delays.next_us) {
         return;
@@ -185,7 +185,7 @@ void replica_delays_turn_end(struct replica *r, uint64_t now_us)
         leave_if_stuck(r, now_us);
     }
     if (replica_is_leader(r) && !r->config.keeps_leading) {
-        judge(r, now_us);
+        check_handover(r, now_us);
     }
 }
 

@@ -54,9 +54,9 @@ struct replica_delays {
 
 void replica_delays_lead_begins(struct replica *r);
 /* Record the delays that a peer has reported in a heartbeat response. */
-void replica_delays_heard(struct replica_peer *peer, const struct message_delays *delays);
+void replica_delays_receive(struct replica_peer *peer, const struct message_delays *delays);
 /* The delays that this node reports to the leader. */
 const struct message_delays *replica_delays_own(const struct replica *r);
-void replica_delays_turn_end(struct replica *r, uint64_t now_us);
+void replica_delays_iteration_end(struct replica *r, uint64_t now_us);
 
 #endif

@@ -38,7 +38,7 @@ void replica_election_refresh(struct replica *r)
 
 /* How long this node waits for a leader before it campaigns. To avoid split votes, the voters campaign one after the
  * other: first those in the home region, then in the order of the configuration. */
-static unsigned patience_ms(const struct replica *r, uint64_t leader)
+static unsigned wait_limit_ms(const struct replica *r, uint64_t leader)
 {
     const unsigned timeout_ms = core_raft(r)->election_timeout;
     const unsigned step_ms = timeout_ms / STEPS > 0 ? timeout_ms / STEPS : 1;
@@ -46,28 +46,28 @@ static unsigned patience_ms(const struct replica *r, uint64_t leader)
     unsigned step = 1;
     /* If the link to the leader broke, voters without a link are probably gone as well: a region may be down. */
     const bool leader_is_gone = !replica_is_linked(r, leader);
-    bool home_may_stand = false;
+    bool home_may_campaign = false;
 
     for (unsigned i = 0; i < r->election.n_first; i++) {
         const uint64_t id = r->election.first[i];
         if (id != leader && (!leader_is_gone || replica_is_linked(r, id))) {
             step++;
-            home_may_stand = home_may_stand || r->election.first_at_home[i];
+            home_may_campaign = home_may_campaign || r->election.first_at_home[i];
         }
     }
     /* Voters outside the home region leave the voters at home the time to reach them. */
-    step += r->election.abroad && home_may_stand;
+    step += r->election.abroad && home_may_campaign;
     return timeout_ms + (step < STEPS ? step : STEPS) * step_ms;
 }
 
-void replica_election_heard(struct replica *r)
+void replica_election_leader_contact(struct replica *r)
 {
-    r->election.heard_us = replica_now_us(r);
+    r->election.contact_us = replica_now_us(r);
     r->election.yields_until_us = 0;
     r->election.out_of_touch = false;
     r->election.gives_way_until_us = 0;
     if (replica_settings_newest(r)->placement.home[0] != '\0') {
-        core_raft(r)->follower_state.randomized_election_timeout = patience_ms(r, r->core.leader);
+        core_raft(r)->follower_state.randomized_election_timeout = wait_limit_ms(r, r->core.leader);
     }
 }
 
@@ -85,7 +85,7 @@ bool replica_election_is_out_of_touch(const struct replica *r)
 bool replica_election_is_leaderless(const struct replica *r)
 {
     const struct replica_election *e = &r->election;
-    const uint64_t last_us = e->heard_us > e->arriving_us ? e->heard_us : e->arriving_us;
+    const uint64_t last_us = e->contact_us > e->arriving_us ? e->contact_us : e->arriving_us;
 
     return !replica_leads(r) && replica_now_us(r) >= last_us + replica_timeout_us(r);
 }
@@ -94,7 +94,7 @@ static uint64_t touch_ends_us(const struct replica *r)
 {
     const struct replica_election *e = &r->election;
     const bool follows = !r->members.is_voter && r->core.leader != 0 && !e->out_of_touch;
-    const uint64_t last_us = e->heard_us > e->arriving_us ? e->heard_us : e->arriving_us;
+    const uint64_t last_us = e->contact_us > e->arriving_us ? e->contact_us : e->arriving_us;
 
     return follows ? last_us + TOUCH_TIMEOUTS * replica_timeout_us(r) : UINT64_MAX;
 }
@@ -111,8 +111,8 @@ void replica_election_deposed(struct replica *r, uint64_t until_us)
     if (until_us > e->no_vote_until_us && !PLANT(PLANT_DEPOSED_VOTES)) {
         e->no_vote_until_us = until_us;
     }
-    if (until_us > e->no_standing_until_us) {
-        e->no_standing_until_us = until_us;
+    if (until_us > e->no_campaign_until_us) {
+        e->no_campaign_until_us = until_us;
     }
 }
 
@@ -120,7 +120,7 @@ void replica_election_deposed(struct replica *r, uint64_t until_us)
  * split them. This node yields only once, since the other one may never receive the answers. */
 void replica_election_gives_way(struct replica *r)
 {
-    const uint64_t turn_ms = patience_ms(r, 0) - r->timeouts.promise_ms;
+    const uint64_t turn_ms = wait_limit_ms(r, 0) - r->timeouts.promise_ms;
 
     if (replica_settings_newest(r)->placement.home[0] != '\0' && r->election.gives_way_until_us == 0) {
         r->election.gives_way_until_us = replica_now_us(r) + replica_timeout_us(r) / 4 + turn_ms * 1000;
@@ -155,13 +155,13 @@ static void ask_again_soon(struct replica *r)
 
     if (r->core.role == CORE_CANDIDATE && replica_settings_newest(r)->placement.home[0] != '\0') {
         const unsigned timeout_ms = raft->election_timeout, first_ms = timeout_ms / STEPS;
-        const unsigned later_ms = patience_ms(r, 0) - timeout_ms - first_ms; /* T/STEPS for each that goes before */
+        const unsigned later_ms = wait_limit_ms(r, 0) - timeout_ms - first_ms; /* T/STEPS for each that goes before */
         raft->candidate_state.randomized_election_timeout =
             timeout_ms / 2 + first_ms + later_ms * STEPS / 4 + jitter_ms(r);
     }
 }
 
-void replica_election_settle(struct replica *r)
+void replica_election_advance(struct replica *r)
 {
     ask_again_soon(r);
     const uint64_t core_us = (uint64_t)raft_timeout(core_raft(r)) * 1000, touch_us = touch_ends_us(r);
@@ -199,7 +199,7 @@ void replica_election_lead_begins(struct replica *r)
 /* At each heartbeat libraft considers a peer unreachable if nothing has arrived from it since an earlier heartbeat, and
  * then sends it new entries only with heartbeats. Replies from another region take longer than that, so extend the
  * window to one election timeout. */
-static void look_back(struct replica *r, uint64_t now_us)
+static void extend_contact_window(struct replica *r, uint64_t now_us)
 {
     struct raft *raft = core_raft(r);
     const uint64_t since_ms = r->election.led_since_ms, now_ms = now_us / 1000;
@@ -234,22 +234,22 @@ static void timer_cb(struct env_timer *timer)
     const uint64_t now_us = replica_now_us(r);
     if (now_us >= touch_ends_us(r)) {
         r->election.out_of_touch = true;
-        replica_settle(r); /* notifies the owner, and sets the timer */
+        replica_advance(r); /* notifies the owner, and sets the timer */
         return;
     }
     if (now_us / 1000 < raft_timeout(core_raft(r))) {
-        replica_election_settle(r);
+        replica_election_advance(r);
         return;
     }
-    if (!replica_leads(r) && now_us < r->election.no_standing_until_us) {
-        r->env->ops->timer_set(r->env, &r->election.timer, r->election.no_standing_until_us);
+    if (!replica_leads(r) && now_us < r->election.no_campaign_until_us) {
+        r->env->ops->timer_set(r->env, &r->election.timer, r->election.no_campaign_until_us);
         return;
     }
     if (r->core.role == CORE_FOLLOWER && now_us < r->election.gives_way_until_us) {
         r->env->ops->timer_set(r->env, &r->election.timer, r->election.gives_way_until_us);
         return;
     }
-    if (replica_founding_is_held(r)) {
+    if (replica_founding_is_blocked(r)) {
         r->env->ops->timer_set(r->env, &r->election.timer, now_us + replica_timeout_us(r) / STEPS);
         return;
     }
@@ -258,7 +258,7 @@ static void timer_cb(struct env_timer *timer)
         return;
     }
     replica_leases_watch(r);
-    look_back(r, now_us);
+    extend_contact_window(r, now_us);
     ask_gently(r);
     if (replica_is_repairing(r) && !PLANT(PLANT_VOTE_FLOOR_STANDS)) {
         replica_append_nothing(r, 0);
@@ -268,7 +268,7 @@ static void timer_cb(struct env_timer *timer)
         (void)replica_step(r, &event, CORE_FROM_CALLER);
     }
     replica_quarantine_tick(r);
-    replica_settle(r);
+    replica_advance(r);
 }
 
 /* The link to the leader broke, so its process has probably ended. Campaign as soon as the others' promises
@@ -279,8 +279,8 @@ void replica_election_leader_lost(struct replica *r, uint64_t leader)
     if (!r->members.is_voter || r->core.role != CORE_FOLLOWER) {
         return;
     }
-    core_raft(r)->follower_state.randomized_election_timeout = patience_ms(r, leader);
-    replica_settle(r); /* sets the timer */
+    core_raft(r)->follower_state.randomized_election_timeout = wait_limit_ms(r, leader);
+    replica_advance(r); /* sets the timer */
 }
 
 bool replica_election_init(struct replica *r)

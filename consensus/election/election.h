@@ -12,11 +12,11 @@ struct replica_peer;
 struct replica_election {
     /* private */
     struct env_timer timer;                  /* fires when libraft waits for an election or a heartbeat */
-    uint64_t heard_us;                       /* last AppendEntries of the current leader */
+    uint64_t contact_us;                     /* last AppendEntries of the current leader */
     uint64_t arriving_us;                    /* when part of a large frame last arrived from the leader */
     uint64_t led_since_ms;                   /* leader: time of its election */
     uint64_t no_vote_until_us;               /* vote requests are dropped before this instant */
-    uint64_t no_standing_until_us;           /* this node does not campaign before this instant */
+    uint64_t no_campaign_until_us;           /* this node does not campaign before this instant */
     uint64_t asked_term;                     /* term of the last TimeoutNow received, 0: none */
     uint64_t yields_until_us;                /* until then voters with free disk space campaign first; 0: not waiting */
     uint64_t first[REPLICA_SERVERS_MAX];     /* voters that campaign first if the leader fails */
@@ -31,7 +31,7 @@ struct replica_election {
 bool replica_election_init(struct replica *r); /* false: out of memory */
 void replica_election_fini(struct replica *r);
 /* Set the timer to libraft's next election or heartbeat timeout. */
-void replica_election_settle(struct replica *r);
+void replica_election_advance(struct replica *r);
 /* This node was removed, and does not campaign any more: let the timer fire at `at_us`, for removed.c. */
 void replica_election_end(struct replica *r, uint64_t at_us);
 
@@ -45,7 +45,7 @@ bool replica_election_is_out_of_touch(const struct replica *r);
 /* True if this node is not the leader, and has no unexpired promise to a leader not to vote. */
 bool replica_election_is_leaderless(const struct replica *r);
 /* An AppendEntries of the current leader was accepted. */
-void replica_election_heard(struct replica *r);
+void replica_election_leader_contact(struct replica *r);
 /* Part of a large frame has come from the current leader: wait for its next heartbeat as if this were one. Nothing is
  * promised to the leader. */
 void replica_election_frame_arriving(struct replica *r);

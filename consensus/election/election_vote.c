@@ -2,7 +2,7 @@
  * only assert is checked here: its packaged build has no assertions, and bytes from a peer must never trip one. */
 #include <assert.h>
 
-#include "consensus/integrity/fence.h"
+#include "consensus/integrity/restrictions.h"
 #include "consensus/members/founding.h"
 #include "consensus/replica/core_step.h"
 #include "consensus/election/election.h"
@@ -23,7 +23,7 @@ static void receive(struct replica *r, struct raft_message *m)
 static bool promise_has_ended(const struct replica *r)
 {
     const struct raft *raft = core_raft(r);
-    const uint64_t now_ms = replica_now_us(r) / 1000, heard_ms = (r->election.heard_us + 999) / 1000;
+    const uint64_t now_ms = replica_now_us(r) / 1000, heard_ms = (r->election.contact_us + 999) / 1000;
     /* libraft restarts the timer of a learner again and again. */
     const uint64_t voted_ms = r->members.is_voter ? raft->election_timer_start : 0;
 
@@ -85,7 +85,7 @@ void replica_vote_result_receive(struct replica *r, struct replica_peer *peer, c
 
     /* libraft reads its state as candidate before it looks at its role. A higher term in a refusal is learnt from the
      * next AppendEntries or vote request instead. */
-    if (r->core.role != CORE_CANDIDATE || replica_founding_is_held(r)) {
+    if (r->core.role != CORE_CANDIDATE || replica_founding_is_blocked(r)) {
         return;
     }
     /* A granted pre-vote can't be for a later term than the one asked for; libraft only asserts it. */
@@ -106,7 +106,7 @@ void replica_timeout_now_receive(struct replica *r, struct replica_peer *peer, c
     struct raft_message message = {.type = RAFT_TIMEOUT_NOW, .server_id = peer->id, .server_address = peer->address};
 
     if (m->term != r->core.term || m->timeout_now.last_term > m->term || replica_is_removed(r) ||
-        !replica_may_stand(r) || replica_now_us(r) < r->election.no_standing_until_us) {
+        !replica_may_campaign(r) || replica_now_us(r) < r->election.no_campaign_until_us) {
         return; /* delayed, or from a leader that this node does not follow yet */
     }
     r->election.asked_term = m->term;

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "consensus/integrity/fence.h"
+#include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 
 uint64_t replica_current_leader(const struct replica *r)
@@ -14,8 +14,9 @@ uint64_t replica_current_leader(const struct replica *r)
         return r->removed.leader;
     }
     if (r->core.role == CORE_LEADER) {
-        return replica_is_fenced(r) ? 0
-                                    : r->config.id; /* in quarantine it executes nothing, and transfers leadership */
+        return replica_quarantine_applies(r)
+                   ? 0
+                   : r->config.id; /* in quarantine it executes nothing, and transfers leadership */
     }
     return replica_election_is_out_of_touch(r) ? 0 : r->core.leader;
 }
@@ -35,17 +36,17 @@ bool replica_is_ready(const struct replica *r)
 
 bool replica_is_leader(const struct replica *r)
 {
-    return replica_is_ready(r) && !replica_is_fenced(r);
+    return replica_is_ready(r) && !replica_quarantine_applies(r);
 }
 
 static void begins(struct replica *r)
 {
     replica_election_lead_begins(r);
     replica_replicate_lead_begins(r);
-    replica_echo_lead_begins(r);
+    replica_heartbeat_ack_lead_begins(r);
     replica_exposure_lead_begins(r);
     replica_freshness_lead_begins(r);
-    replica_verdicts_lead_begins(r);
+    replica_comparison_lead_begins(r);
     replica_quarantine_lead_begins(r);
     replica_schedule_lead_begins(r);
     replica_space_lead_begins(r);
@@ -64,7 +65,7 @@ static void ends(struct replica *r)
     replica_leases_lead_ends(r);
     replica_time_lead_ends(r);
     replica_transfer_lead_ends(r);
-    replica_verdicts_end_dispute(r);
+    replica_comparison_end_dispute(r);
     replica_votes_lead_ends(r);
     r->leadership.term_start = 0;
     for (unsigned i = 0; i < r->peers.n; i++) {
@@ -134,7 +135,7 @@ static bool submit_barrier(struct replica *r)
     return true;
 }
 
-void replica_leadership_settle(struct replica *r)
+void replica_leadership_advance(struct replica *r)
 {
     const uint64_t wanted = r->leadership.entry_wanted;
 
@@ -142,7 +143,7 @@ void replica_leadership_settle(struct replica *r)
         if (!submit_barrier(r)) {
             replica_fail_stop(r, ENV_CAUSE_GROUP, "the consensus core refused a barrier", REPLICA_ADVICE_REPORT);
         }
-    } else if (wanted != 0 && !replica_is_fenced(r)) {
+    } else if (wanted != 0 && !replica_quarantine_applies(r)) {
         const uint64_t last = wal_last(r->log.wal);
         if (last >= wanted || (last == r->apply.index && submit_barrier(r))) {
             r->leadership.entry_wanted = 0;
@@ -155,7 +156,7 @@ void replica_leadership_want_entry(struct replica *r, uint64_t index)
     r->leadership.entry_wanted = index;
 }
 
-void replica_leadership_tell(struct replica *r)
+void replica_leadership_notify(struct replica *r)
 {
     struct replica_leadership *l = &r->leadership;
     const uint64_t leader = replica_current_leader(r);

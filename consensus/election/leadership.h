@@ -25,11 +25,11 @@ struct replica_leadership {
 void replica_leadership_stepped(struct replica *r);
 void replica_leadership_appended(struct replica *r, uint64_t index, uint64_t term);
 /* Leader: append a barrier (no-op entry) if one is wanted, or the term has no entry yet (Raft thesis, section 6.4). */
-void replica_leadership_settle(struct replica *r);
+void replica_leadership_advance(struct replica *r);
 /* Leader: append an entry of this index, even if nobody writes, so that a newer snapshot can be taken. */
 void replica_leadership_want_entry(struct replica *r, uint64_t index);
 /* Call replica_config.changed if the role, term or leader has changed. */
-void replica_leadership_tell(struct replica *r);
+void replica_leadership_notify(struct replica *r);
 
 /* The node to which clients' commands are sent, 0: no leader is known. */
 uint64_t replica_current_leader(const struct replica *r);

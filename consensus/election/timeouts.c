@@ -82,7 +82,7 @@ static void propose_own(struct replica *r)
     const struct configuration_settings settings = replica_own_settings(r);
     const char *why;
 
-    if (replica_timeouts_promised_from(r) == UINT64_MAX || replica_history_is_due(r)) {
+    if (replica_timeouts_promised_from(r) == UINT64_MAX || replica_history_id_is_due(r)) {
         (void)!replica_change_submit(r, r->members.servers, r->members.n, &settings, &why);
     }
 }
@@ -96,7 +96,7 @@ static uint32_t heartbeat_for(const struct replica *r, const struct configuratio
     return heartbeat_ms <= timeout_ms / 3 ? heartbeat_ms : timeout_ms / 10;
 }
 
-void replica_timeouts_settle(struct replica *r)
+void replica_timeouts_advance(struct replica *r)
 {
     const uint32_t former_ms = replica_settings_newest(r)->former_timeout_ms;
     struct configuration_settings settings;

@@ -35,7 +35,7 @@ void replica_timeouts_init(struct replica *r);
 void replica_timeouts_refresh(struct replica *r);
 void replica_timeouts_lead_begins(struct replica *r);
 /* Leader, at each event: propose the first configuration of a leader, or finish a change of T, if it is time. */
-void replica_timeouts_settle(struct replica *r);
+void replica_timeouts_advance(struct replica *r);
 /* A voter that has stored this index promises for at least as long as leases last. UINT64_MAX: none does. */
 uint64_t replica_timeouts_promised_from(const struct replica *r);
 /* The leader is about to propose a configuration with these settings. */

@@ -13,7 +13,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "consensus/integrity/fence.h"
+#include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 
 /* A voter in the home region is preferred as successor, unless its log is shorter by more than this. */
@@ -48,7 +48,7 @@ static bool successor_is_behind(struct replica *r)
     const struct replica_peer *peer = replica_peer_by_id(r, r->transfer.to);
     uint64_t match;
 
-    return (peer != NULL && !peer->is_heard) ||
+    return (peer != NULL && !peer->has_contact) ||
            (replica_core_match(r, r->transfer.to, &match) && match < wal_last(r->log.wal));
 }
 
@@ -57,14 +57,14 @@ static uint64_t score(const struct replica *r, const struct replica_peer *peer, 
 {
     const bool at_home = placement_is_home(&replica_settings_newest(r)->placement, peer->address);
 
-    return peer->is_heard ? match + (at_home ? HOME_ENTRIES : 0) : 0;
+    return peer->has_contact ? match + (at_home ? HOME_ENTRIES : 0) : 0;
 }
 
 /* The voters from which a successor is chosen. */
 struct candidates {
-    uint64_t only;  /* 0: all */
-    uint64_t but;   /* 0: nobody is left out */
-    bool with_room; /* those whose disks are not full */
+    uint64_t only;   /* 0: all */
+    uint64_t but;    /* 0: nobody is left out */
+    bool with_space; /* those whose disks are not full */
 };
 
 /* The voter with the longest log, 0: nobody can take over. */
@@ -74,9 +74,9 @@ static uint64_t choose(const struct replica *r, const struct candidates *from)
 
     for (unsigned i = 0; i < r->peers.n; i++) {
         const struct replica_peer *peer = &r->peers.list[i];
-        if (peer->voter && peer->connected && !peer->verdicts.differs && (!from->with_room || peer->space.has_room) &&
-            (from->only == 0 || peer->id == from->only) && peer->id != from->but &&
-            replica_core_match(r, peer->id, &match) && score(r, peer, match) >= best_score) {
+        if (peer->voter && peer->connected && !peer->comparison.differs &&
+            (!from->with_space || peer->space.has_space) && (from->only == 0 || peer->id == from->only) &&
+            peer->id != from->but && replica_core_match(r, peer->id, &match) && score(r, peer, match) >= best_score) {
             best = peer->id;
             best_score = score(r, peer, match);
         }
@@ -89,7 +89,7 @@ static void try_another(struct replica *r, uint64_t now)
 {
     struct replica_transfer *t = &r->transfer;
 
-    if (replica_core_transferee(r) != 0 || replica_is_fenced(r) ||
+    if (replica_core_transferee(r) != 0 || replica_quarantine_applies(r) ||
         lease_check(&r->leases.lease, now) != LEASE_OFF_TRANSFER) {
         return;
     }
@@ -108,7 +108,7 @@ static void try_another(struct replica *r, uint64_t now)
     }
 }
 
-void replica_transfer_settle(struct replica *r)
+void replica_transfer_advance(struct replica *r)
 {
     const uint64_t now = now_of(r);
 
@@ -152,9 +152,9 @@ void replica_transfer_lead_ends(struct replica *r)
     r->transfer.failed = 0;
 }
 
-uint64_t replica_transfer_successor_with_room(const struct replica *r)
+uint64_t replica_transfer_successor_with_space(const struct replica *r)
 {
-    return choose(r, &(struct candidates){.with_room = true});
+    return choose(r, &(struct candidates){.with_space = true});
 }
 
 bool replica_transfer_away(struct replica *r, uint64_t to, enum replica_handover_cause cause, const char *format, ...)
@@ -189,7 +189,7 @@ enum replica_status replica_transfer(struct replica *r, uint64_t id)
     if (replica_transfer_target(r) != 0) {
         return REPLICA_BUSY;
     }
-    uint64_t successor = id == 0 ? replica_transfer_successor_with_room(r) : 0;
+    uint64_t successor = id == 0 ? replica_transfer_successor_with_space(r) : 0;
     if (successor == 0) {
         successor = choose(r, &(struct candidates){.only = id});
     }
@@ -203,6 +203,6 @@ enum replica_status replica_transfer(struct replica *r, uint64_t id)
     r->transfer.transfers++;
     lease_grants_stop(&r->leases.lease, true);
     replica_print(r, 2, "handing leadership to node %llu", (unsigned long long)successor);
-    replica_settle(r);
+    replica_advance(r);
     return REPLICA_OK;
 }

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "consensus/integrity/fence.h"
+#include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 
 /* Bytes of entries read from disk at a time. */
@@ -22,7 +22,7 @@ static void apply_change(struct replica *r, uint64_t index, const void *data, si
         return;
     }
     (void)replica_core_configured(r, &configuration);
-    r->settle_again = true; /* a leader may have waited for this with its next change */
+    r->advance_again = true; /* a leader may have waited for this with its next change */
 }
 
 static void move_to(struct replica *r, uint64_t index, uint64_t term)
@@ -43,7 +43,7 @@ static void note_applied(struct replica *r, const struct wal_entry *entry)
 }
 
 /* Pass the entry to the state machine. False: it will finish asynchronously. */
-static bool give(struct replica *r, const struct wal_entry *entry, struct proposal *proposal)
+static bool apply_to_fsm(struct replica *r, const struct wal_entry *entry, struct proposal *proposal)
 {
     const struct replica_fsm *fsm = r->config.fsm;
 
@@ -67,7 +67,7 @@ static bool apply_one(struct replica *r, const struct wal_entry *entry, struct p
     r->apply.busy = true; /* sending replies may re-enter this function */
     r->apply.entry = *entry;
     move_to(r, entry->index, entry->term);
-    if (entry->type == WAL_COMMAND && !give(r, entry, proposal)) {
+    if (entry->type == WAL_COMMAND && !apply_to_fsm(r, entry, proposal)) {
         if (!PLANT(PLANT_APPLY_HALF)) {
             move_to(r, index, term);
         }
@@ -94,7 +94,7 @@ void replica_apply_finished(struct replica *r)
     r->apply.busy = false;
     if (!r->dead) {
         note_applied(r, &r->apply.entry);
-        replica_settle(r);
+        replica_advance(r);
     }
 }
 
@@ -160,7 +160,7 @@ static void read_cb(struct wal_read *read, enum wal_status status, const struct 
     }
     r->apply.entries = entries;
     r->apply.n_entries = n;
-    replica_settle(r);
+    replica_advance(r);
 }
 
 static void apply_from_disk(struct replica *r)
@@ -185,13 +185,13 @@ static void read_more(struct replica *r)
     r->apply.reading = true;
 }
 
-void replica_hold_content(struct replica *r, bool (*is_held)(void *ctx), void *ctx)
+void replica_pause_apply(struct replica *r, bool (*is_held)(void *ctx), void *ctx)
 {
     r->apply.is_held = is_held;
     r->apply.held_ctx = ctx;
 }
 
-bool replica_apply_is_held(const struct replica *r)
+bool replica_apply_is_paused(const struct replica *r)
 {
     return r->apply.is_held != NULL && r->apply.is_held(r->apply.held_ctx);
 }
@@ -199,7 +199,7 @@ bool replica_apply_is_held(const struct replica *r)
 bool replica_apply_is_due(const struct replica *r)
 {
     return r->apply.index < r->exposure.index && !r->apply.busy && !r->apply.reading && !replica_awaits_snapshot(r) &&
-           !replica_apply_is_held(r);
+           !replica_apply_is_paused(r);
 }
 
 /* Free the in-memory entries that are applied and durable. While applying is stopped, durable is enough, since they can
@@ -208,7 +208,7 @@ static void trim(struct replica *r)
 {
     const uint64_t durable = wal_durable(r->log.wal);
     const bool waits = (r->apply.busy && r->apply.data != NULL) || r->apply.reading || replica_apply_is_due(r) ||
-                       replica_apply_is_held(r);
+                       replica_apply_is_paused(r);
     const bool late = replica_awaits_snapshot(r) || (waits && !replica_leads(r));
 
     log_tail_trim(&r->log.tail, r->config.tail_bytes_max, late || r->apply.index >= durable ? durable : r->apply.index);
@@ -221,7 +221,7 @@ bool replica_apply_begins(const struct replica *r)
     return replica_apply_is_due(r) && (fsm->may_apply == NULL || fsm->may_apply(fsm->ctx));
 }
 
-void replica_apply_settle(struct replica *r)
+void replica_apply_advance(struct replica *r)
 {
     while (!r->dead && replica_apply_begins(r)) {
         if (r->apply.n_entries > 0) {

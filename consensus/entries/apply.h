@@ -20,16 +20,16 @@ struct replica_apply {
     const struct wal_entry *entries; /* the result of `read` that is not applied yet */
     unsigned n_entries;
     bool reading;
-    bool (*is_held)(void *ctx); /* replica_hold_content */
+    bool (*is_held)(void *ctx); /* replica_pause_apply */
     void *held_ctx;
 };
 
 /* Apply all entries that are ready, and free the in-memory entries that are no longer needed. */
-void replica_apply_settle(struct replica *r);
-/* True if replica_apply_settle would apply an entry now. */
+void replica_apply_advance(struct replica *r);
+/* True if replica_apply_advance would apply an entry now. */
 bool replica_apply_begins(const struct replica *r);
-/* True if applying is paused (replica_hold_content). */
-bool replica_apply_is_held(const struct replica *r);
+/* True if applying is paused (replica_pause_apply). */
+bool replica_apply_is_paused(const struct replica *r);
 /* Discard the entries read from disk, and cancel a pending read. Must not be called while `busy`. */
 void replica_apply_stop(struct replica *r);
 /* A snapshot has replaced the dataset: continue after entry (index, term). Must not be called while `busy`. */

@@ -31,7 +31,7 @@ static void persisted_cb(void *ctx, uint64_t index, uint64_t term)
     if (!r->started) {
         assert(index == 1); /* the first entry of a new directory */
         replica_start(r);
-        replica_settle(r);
+        replica_advance(r);
         return;
     }
     assert(index <= wal_last(r->log.wal));
@@ -43,7 +43,7 @@ static void persisted_cb(void *ctx, uint64_t index, uint64_t term)
         r->log.stored = index;
         replica_core_persisted(r, index);
     }
-    replica_settle(r);
+    replica_advance(r);
 }
 
 /* Do not try again. After a failed sync the system may drop what was not written, and report success for the next
@@ -170,7 +170,7 @@ void replica_log_close(struct replica *r)
     log_tail_fini(&r->log.tail);
 }
 
-bool replica_log_holds(const struct replica *r, uint64_t index, uint64_t term)
+bool replica_log_contains(const struct replica *r, uint64_t index, uint64_t term)
 {
     return index <= r->log.commit || wal_term_of(r->log.wal, index) == term;
 }
@@ -181,7 +181,7 @@ static bool is_new(const struct replica *r, const struct wal_entry *record)
     return record->term == r->log.sender.term && record->index > r->log.sender.commit;
 }
 
-static void tell_clock(struct replica *r, const struct wal_entry *record, const void *data)
+static void update_clock(struct replica *r, const struct wal_entry *record, const void *data)
 {
     const uint64_t ms = r->config.fsm->entry_time_ms(r->config.fsm->ctx, data, record->len);
 
@@ -205,7 +205,7 @@ static void *copy_received(struct replica *r, const struct wal_entry *record)
         memcpy(data, record->data, record->len);
     }
     if (record->type == WAL_COMMAND) {
-        tell_clock(r, record, data);
+        update_clock(r, record, data);
         if (fsm->received != NULL) {
             fsm->received(fsm->ctx, record->index, data, record->len);
         }
@@ -329,7 +329,7 @@ static bool quorum_is_ahead(const struct replica *r)
     return quorum_reached(reached, n) > r->log.stored;
 }
 
-void replica_log_turn_end(struct replica *r, uint64_t now_us)
+void replica_log_iteration_end(struct replica *r, uint64_t now_us)
 {
     if (now_us >= r->log.checkpoint_us && r->log.checkpoints != NULL) {
         const struct wal_end end = wal_end(r->log.wal);

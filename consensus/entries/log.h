@@ -41,7 +41,7 @@ void replica_log_started(struct replica *r);
 void replica_log_close(struct replica *r);
 
 /* True if the entry (index, term) is in the log or already committed, so that a snapshot at that entry is useless. */
-bool replica_log_holds(const struct replica *r, uint64_t index, uint64_t term);
+bool replica_log_contains(const struct replica *r, uint64_t index, uint64_t term);
 /* Append an entry. `owned`: `record->data` is malloc'd and taken; otherwise it is copied, and announced to the state
  * machine. False: this node has stopped. */
 bool replica_log_append(struct replica *r, const struct wal_entry *record, bool owned);
@@ -60,6 +60,6 @@ bool replica_log_is_stuck(const struct replica *r);
  * leader's, which is what a leader may have in flight to a healthy disk. */
 bool replica_log_fills_memory(const struct replica *r);
 /* The end of a loop iteration: start writing what was appended. */
-void replica_log_turn_end(struct replica *r, uint64_t now_us);
+void replica_log_iteration_end(struct replica *r, uint64_t now_us);
 
 #endif

@@ -80,7 +80,7 @@ enum replica_status replica_propose(struct replica *r, void *data, size_t len, s
     log_tail_at(&r->log.tail, index)->proposal = proposal;
     r->proposals.bytes += len;
     r->proposals.proposed++;
-    replica_settle(r);
+    replica_advance(r);
     return REPLICA_OK;
 }
 

@@ -1,11 +1,11 @@
 #include "consensus/entries/replay.h"
 
-#include "consensus/integrity/fence.h"
+#include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 
 /* A replay of fewer bytes is too short to count as loading. */
 #define REPLAY_BYTES_MIN (4u << 20)
-#define TELL_US 2000000u
+#define LOG_INTERVAL_US 2000000u
 
 static uint64_t now_of(const struct replica *r)
 {
@@ -46,22 +46,22 @@ static void begin(struct replica *r)
     struct replica_replay *p = &r->replay;
 
     p->running = true;
-    p->start_us = p->told_us = now_of(r);
+    p->start_us = p->logged_us = now_of(r);
     p->bytes_total -= p->bytes;
     p->bytes = 0;
     replica_print(r, 2, "replaying the log: entries %llu to %llu, %llu MB", (unsigned long long)r->apply.index + 1,
                   (unsigned long long)p->last, (unsigned long long)p->bytes_total >> 20);
 }
 
-static void tell(struct replica *r)
+static void log_progress(struct replica *r)
 {
     struct replica_replay *p = &r->replay;
     const uint64_t now_us = now_of(r);
 
-    if (now_us < p->told_us + TELL_US || p->bytes_total == 0) {
+    if (now_us < p->logged_us + LOG_INTERVAL_US || p->bytes_total == 0) {
         return;
     }
-    p->told_us = now_us;
+    p->logged_us = now_us;
     const uint64_t rate = p->bytes * 1000 / ((now_us - p->start_us) / 1000 + 1); /* per second */
     replica_print(r, 2, "replaying the log: %llu %% of %llu MB, up to entry %llu, %llu MB/s, %llu s left",
                   (unsigned long long)(p->bytes * 100 / p->bytes_total), (unsigned long long)p->bytes_total >> 20,
@@ -86,7 +86,7 @@ void replica_replay_over(struct replica *r)
     r->replay.last = 0;
 }
 
-void replica_replay_turn_end(struct replica *r)
+void replica_replay_iteration_end(struct replica *r)
 {
     struct replica_replay *p = &r->replay;
 
@@ -98,7 +98,7 @@ void replica_replay_turn_end(struct replica *r)
     } else if (p->running && r->apply.index >= target(r)) {
         stop(r); /* the entries after that may not be committed */
     } else if (p->running) {
-        tell(r);
+        log_progress(r);
     } else if (r->apply.index < target(r) && is_much(r)) {
         begin(r);
     }

@@ -16,14 +16,14 @@ struct replica_replay {
     /* private */
     uint64_t last; /* last index when the log was opened, 0: nothing is left to replay */
     uint64_t bytes, bytes_total;
-    uint64_t start_us, told_us;
+    uint64_t start_us, logged_us;
 };
 
 /* The log is open, and nothing in it was applied yet. */
 void replica_replay_started(struct replica *r);
 /* An entry of `len` bytes was applied. */
 void replica_replay_applied(struct replica *r, size_t len);
-void replica_replay_turn_end(struct replica *r);
+void replica_replay_iteration_end(struct replica *r);
 /* A snapshot has replaced what was to be replayed. */
 void replica_replay_over(struct replica *r);
 void replica_replay_info(const struct replica *r, struct replica_loading_info *info);

@@ -30,9 +30,9 @@
 /* After this many errors of the disk in a row, a peer gets a snapshot instead of old entries. */
 #define FAILED_READS_MAX 3u
 /* Minimum interval between log messages about such disk errors, for each peer. */
-#define TELL_US 60000000u
+#define LOG_INTERVAL_US 60000000u
 /* Timers that are due at once all fire in the same iteration; this one has to fire in the next. */
-#define NEXT_TURN_US 1000u
+#define NEXT_ITERATION_US 1000u
 /* A commit is announced to a learner only after this long without a frame: under load the next entry carries it. */
 #define ANNOUNCE_US 5000u
 
@@ -49,12 +49,12 @@ static bool send_append(struct replica *r, struct replica_peer *peer, uint64_t p
                                        .prev_index = prev_index,
                                        .prev_term = prev_index == 0 ? 0 : wal_term_of(r->log.wal, prev_index),
                                        .commit = core_raft(r)->commit_index,
-                                       .stamp = replica_echo_ask(r, peer, now_us, n > 0),
+                                       .send_time = replica_heartbeat_ack_request(r, peer, now_us, n > 0),
                                        .exposed = r->exposure.index,
                                        .permit = replica_schedule_permit_of(r, peer->id),
                                        .n_entries = n};
     assert(prev_index == 0 || m.append.prev_term != 0);
-    if (m.append.stamp != 0) {
+    if (m.append.send_time != 0) {
         replica_leases_grant(r, peer, now_us, &m.append);
     }
     peer->replicate.frame_us = now_us;
@@ -75,7 +75,7 @@ static bool send_next(struct replica *r, struct replica_peer *peer, unsigned n)
 {
     struct peer_replicate *p = &peer->replicate;
 
-    p->sent_stamp = r->echo.last_stamp;
+    p->sent_send_time = r->heartbeat_ack.last_send_time;
     if (!send_append(r, peer, p->next - 1, r->send.entries, n)) {
         replica_replicate_forget(peer);
         return false;
@@ -152,8 +152,8 @@ static void read_failed(struct replica *r, struct replica_peer *peer, enum wal_s
 
     replica_replicate_forget(peer);
     p->failed_reads = status == WAL_IO ? p->failed_reads + 1 : 0;
-    if (p->told_us == 0 || now_us >= p->told_us + TELL_US) {
-        p->told_us = now_us;
+    if (p->logged_us == 0 || now_us >= p->logged_us + LOG_INTERVAL_US) {
+        p->logged_us = now_us;
         replica_print(r, 0, "can't read entry %llu of the log for node %llu, which lags: %s", (unsigned long long)next,
                       (unsigned long long)peer->id, replica_log_reason(status));
     }
@@ -219,7 +219,7 @@ static void read_more(struct replica *r, struct replica_peer *peer, uint64_t las
 }
 
 /* Collect the entries from `first` on that are in memory and fit one frame. Gives their number. */
-static unsigned gather(struct replica *r, uint64_t first, uint64_t last, size_t *bytes)
+static unsigned collect_frame(struct replica *r, uint64_t first, uint64_t last, size_t *bytes)
 {
     unsigned n = 0;
 
@@ -247,13 +247,13 @@ static void pump(struct replica *r, struct replica_peer *peer)
     }
     for (uint64_t last = sendable_last(r, peer); p->next <= last && !flight_is_full(r, p);) {
         size_t bytes;
-        const unsigned n = gather(r, p->next, last, &bytes);
+        const unsigned n = collect_frame(r, p->next, last, &bytes);
         if (n == 0) {
             read_more(r, peer, last);
             return;
         }
         if (bytes >= LARGE_BYTES && r->replicate.large_copied) {
-            r->env->ops->timer_set(r->env, &r->replicate.timer, replica_now_us(r) + NEXT_TURN_US);
+            r->env->ops->timer_set(r->env, &r->replicate.timer, replica_now_us(r) + NEXT_ITERATION_US);
             return;
         }
         replica_replicate_copied(r, bytes);
@@ -271,7 +271,7 @@ static bool is_under_way(const struct replica *r, const struct peer_replicate *p
 }
 
 /* True if it is too early to resend the entries after `prev`, which the peer has refused (its disk may be full). */
-static bool is_put_off(const struct replica *r, const struct peer_replicate *p, uint64_t prev, uint64_t now_us)
+static bool is_backing_off(const struct replica *r, const struct peer_replicate *p, uint64_t prev, uint64_t now_us)
 {
     const unsigned shift = p->refused < REFUSED_SHIFT_MAX ? p->refused : REFUSED_SHIFT_MAX;
 
@@ -287,11 +287,11 @@ void replica_replicate(struct replica *r, struct replica_peer *peer, uint64_t pr
     if (wants(peer) && p->next < r->compaction.log_start) {
         replica_replicate_forget(peer); /* they were dropped meanwhile, and a heartbeat can't refer to them */
     }
-    if (peer->echo.stamp <= p->sent_stamp) {
+    if (peer->heartbeat_ack.send_time <= p->sent_send_time) {
         p->sent_last_us = now_us; /* a large entry may take long on its way */
     }
     const bool under_way = is_under_way(r, p, prev, now_us);
-    const bool nothing_new = n == 0 || (under_way && prev + n <= p->sent_last) || is_put_off(r, p, prev, now_us);
+    const bool nothing_new = n == 0 || (under_way && prev + n <= p->sent_last) || is_backing_off(r, p, prev, now_us);
 
     if (!nothing_new && ((wants(peer) && prev == p->last) || (under_way && p->sent_last + 1 == p->next))) {
         p->last = prev + n > p->last ? prev + n : p->last;
@@ -308,7 +308,7 @@ void replica_replicate(struct replica *r, struct replica_peer *peer, uint64_t pr
     }
     /* Entries serve as heartbeats, unless they have to be read from disk first: that may take long. When too many
      * entries are in flight, libraft sends an empty message at each proposal; one every half heartbeat is enough. */
-    if (now_us >= p->frame_us + replica_heartbeat_us(r) / 2 || peer->echo.stamp == 0) {
+    if (now_us >= p->frame_us + replica_heartbeat_us(r) / 2 || peer->heartbeat_ack.send_time == 0) {
         replica_replicate_heartbeat(r, peer, wants(peer) ? p->next - 1 : prev);
     }
 }
@@ -402,7 +402,7 @@ static void announce(struct replica *r)
     }
 }
 
-void replica_replicate_turn_end(struct replica *r)
+void replica_replicate_iteration_end(struct replica *r)
 {
     if (r->replicate.announces && replica_leads(r)) {
         announce(r);

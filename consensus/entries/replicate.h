@@ -21,7 +21,7 @@ struct peer_replicate {
     /* The last index sent since the last rejection or disconnection, and when it was sent or last seen in transit.
      * libraft asks to resend entries at each heartbeat until they are acknowledged, which is slow for large ones. */
     uint64_t sent_last, sent_last_us;
-    uint64_t sent_stamp; /* once the peer echoes a later send time, the entries up to `sent_last` have arrived */
+    uint64_t sent_send_time; /* once the peer echoes a later send time, the entries up to `sent_last` have arrived */
     /* Bytes of the entries after `confirmed` and before `next`. At inflight_bytes_max no more are sent. */
     uint64_t flight_bytes, confirmed;
     uint64_t confirmed_over; /* the connection on which `confirmed` was acknowledged, 0: none */
@@ -30,7 +30,7 @@ struct peer_replicate {
     uint64_t begun;
     unsigned refused;
     unsigned failed_reads; /* consecutive disk errors while reading old entries */
-    uint64_t told_us;      /* when such an error was last logged; 0: never */
+    uint64_t logged_us;    /* when such an error was last logged; 0: never */
 };
 
 struct replica_replicate {
@@ -59,7 +59,7 @@ void replica_replicate_rejected(struct replica_peer *peer);
 
 /* An entry of `bytes` was copied in this loop iteration. */
 void replica_replicate_copied(struct replica *r, size_t bytes);
-void replica_replicate_turn_end(struct replica *r);
+void replica_replicate_iteration_end(struct replica *r);
 
 void replica_replicate_lead_begins(struct replica *r);
 void replica_replicate_begin(struct replica_peer *peer);  /* for a new peer; the buffers of its slot are kept */

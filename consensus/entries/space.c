@@ -13,7 +13,7 @@
  */
 #define RETURN_US 2000000u
 /* Minimum interval between log messages about refused commands. */
-#define TELL_US 60000000u
+#define LOG_INTERVAL_US 60000000u
 
 static uint64_t pause_us(const struct replica *r)
 {
@@ -24,7 +24,7 @@ static uint64_t pause_us(const struct replica *r)
 
 static void measure(struct replica *r)
 {
-    const uint64_t room = wal_room(r->log.wal);
+    const uint64_t room = wal_free_bytes(r->log.wal);
 
     /* The next snapshot may be larger than the last one. */
     wal_leave_free(r->log.wal,
@@ -49,7 +49,7 @@ bool replica_space_was_full(const struct replica *r)
 
 bool replica_space_allows(const struct replica *r, size_t len)
 {
-    return wal_room(r->log.wal) >= r->config.space_reserve_bytes / LAST_SHARE + len;
+    return wal_free_bytes(r->log.wal) >= r->config.space_reserve_bytes / LAST_SHARE + len;
 }
 
 bool replica_space_may_return(const struct replica *r)
@@ -65,10 +65,10 @@ void replica_space_lend(struct replica *r)
 
 /* --- The leader --------------------------------------------------------------------------------------------------- */
 
-void replica_space_heard(struct replica_peer *peer, const struct message_echo *echo)
+void replica_space_receive(struct replica_peer *peer, const struct message_heartbeat_ack *heartbeat_ack)
 {
-    peer->space.is_full = echo->disk_full;
-    peer->space.has_room = !echo->disk_full;
+    peer->space.is_full = heartbeat_ack->disk_full;
+    peer->space.has_space = !heartbeat_ack->disk_full;
 }
 
 void replica_space_lead_begins(struct replica *r)
@@ -80,18 +80,18 @@ void replica_space_lead_begins(struct replica *r)
 
 /* True if a majority of the voters can store new proposals without using the reserve. A voter that is down does not
  * count as full: it may be back before the others notice. */
-static bool majority_has_room(const struct replica *r)
+static bool majority_has_space(const struct replica *r)
 {
-    unsigned full = 0, with_room = r->members.is_voter;
+    unsigned full = 0, with_space = r->members.is_voter;
 
     for (unsigned i = 0; i < r->peers.n; i++) {
         const struct replica_peer *peer = &r->peers.list[i];
         if (peer->id != 0 && peer->voter && peer->connected) {
             full += peer->space.is_full;
-            with_room += !peer->space.is_full;
+            with_space += !peer->space.is_full;
         }
     }
-    return full == 0 || with_room > r->members.n_voters / 2;
+    return full == 0 || with_space > r->members.n_voters / 2;
 }
 
 /* Try to transfer leadership to a voter with free space. True: a transfer is in progress. */
@@ -100,7 +100,7 @@ static bool hand_over(struct replica *r, uint64_t now_us)
     if (replica_transfer_target(r) != 0) {
         return true;
     }
-    const uint64_t successor = now_us >= r->space.try_us ? replica_transfer_successor_with_room(r) : 0;
+    const uint64_t successor = now_us >= r->space.try_us ? replica_transfer_successor_with_space(r) : 0;
     if (successor == 0) {
         return false;
     }
@@ -116,8 +116,8 @@ static void set_refuses(struct replica *r, bool refuses, bool is_full, uint64_t 
 {
     struct replica_space *s = &r->space;
 
-    if (refuses && !s->refuses && (s->told_us == 0 || now_us >= s->told_us + TELL_US)) {
-        s->told_us = now_us;
+    if (refuses && !s->refuses && (s->logged_us == 0 || now_us >= s->logged_us + LOG_INTERVAL_US)) {
+        s->logged_us = now_us;
         replica_print(r, 1, "commands that add data are refused: less than disk-reserve (%llu MB) is free on %s",
                       (unsigned long long)(r->config.space_reserve_bytes >> 20),
                       is_full ? "this node's disk, and no other voter has disk space" : "the disks of too many voters");
@@ -132,7 +132,7 @@ bool replica_accepts_growth(const struct replica *r)
     return !r->space.refuses;
 }
 
-void replica_space_turn_end(struct replica *r, uint64_t now_us)
+void replica_space_iteration_end(struct replica *r, uint64_t now_us)
 {
     if (now_us < r->space.next_us) {
         return;
@@ -152,6 +152,6 @@ void replica_space_turn_end(struct replica *r, uint64_t now_us)
         const bool leaves = hand_over(r, now_us); /* until then the reserve has space for what comes */
         set_refuses(r, !leaves, true, now_us);
     } else {
-        set_refuses(r, !majority_has_room(r), false, now_us);
+        set_refuses(r, !majority_has_space(r), false, now_us);
     }
 }

@@ -114,7 +114,7 @@ enum env_status env_uv_file_write(const struct env_uv *env, int fd, uint64_t off
 
 /* Decide how many of the `n` bytes read at `offset` are kept. Only whole blocks, since O_DIRECT can't read on from the
  * middle of one. Less than a block is fine only at the end of the file: then `*ended`. */
-static int judge_part(int fd, uint64_t offset, size_t n, size_t *kept, bool *ended)
+static int check_partial_io(int fd, uint64_t offset, size_t n, size_t *kept, bool *ended)
 {
     struct stat stat;
 
@@ -144,7 +144,7 @@ static enum env_status read_all(int fd, uint64_t offset, void *buf, size_t len)
             }
             return env_status_of_errno(errno);
         }
-        int error = judge_part(fd, offset, (size_t)n, &kept, &ended);
+        int error = check_partial_io(fd, offset, (size_t)n, &kept, &ended);
         if (error != 0) {
             return env_status_of_errno(error);
         }

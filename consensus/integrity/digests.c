@@ -82,7 +82,7 @@ void replica_digests_forget(struct replica *r)
 bool replica_digest_watch(struct replica *r, struct replica_digest_watch *watch, uint64_t index)
 {
     *watch = (struct replica_digest_watch){.index = index};
-    if (r->dead || !r->started || index < r->apply.index + replica_lacks_content(r)) {
+    if (r->dead || !r->started || index < r->apply.index + replica_lacks_dataset(r)) {
         const struct digest_point *point = r->started ? find(r, index) : NULL;
         if (point != NULL) {
             watch_done(watch, point);

@@ -1,6 +1,6 @@
 #include "consensus/integrity/quarantine.h"
 
-#include "consensus/integrity/fence.h"
+#include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 
 void replica_quarantine_begin(struct replica *r, const struct digest_point *majority, uint64_t own)
@@ -11,7 +11,7 @@ void replica_quarantine_begin(struct replica *r, const struct digest_point *majo
         return;
     }
     *q = (struct replica_quarantine){.index = majority->index, .majority = *majority};
-    replica_verdicts_end_dispute(r);
+    replica_comparison_end_dispute(r);
     grant_drop(&r->leases.grant);
     replica_take_refuse(r);
     replica_print(r, 0,
@@ -19,7 +19,7 @@ void replica_quarantine_begin(struct replica *r, const struct digest_point *majo
                   "%016llx there). It answers no reads and takes no snapshots. %s. Check this machine's memory",
                   (unsigned long long)majority->index, (unsigned long long)own, (unsigned long long)majority->digest,
                   replica_rebuild_begin(r));
-    if (replica_leads(r) && replica_is_fenced(r)) {
+    if (replica_leads(r) && replica_quarantine_applies(r)) {
         replica_proposals_unknown(r, 0);
         replica_read_index_fail(r);
     }
@@ -34,20 +34,20 @@ bool replica_reads_refused(struct replica *r)
 {
     const uint64_t disputed_until_us = r->quarantine.disputed_until_us;
 
-    return replica_is_fenced(r) || (r->install.dropped && !PLANT(PLANT_DROPPED_READS)) ||
-           r->verdicts.dispute_index != 0 || (disputed_until_us != 0 && replica_now_us(r) < disputed_until_us);
+    return replica_quarantine_applies(r) || (r->install.dropped && !PLANT(PLANT_DROPPED_READS)) ||
+           r->comparison.dispute_index != 0 || (disputed_until_us != 0 && replica_now_us(r) < disputed_until_us);
 }
 
-void replica_quarantine_receive(struct replica *r, const struct message_verdict *verdict)
+void replica_quarantine_receive(struct replica *r, const struct message_digest_result *digest_result)
 {
-    const struct digest_point majority = {verdict->index, verdict->digest, verdict->formula};
+    const struct digest_point majority = {digest_result->index, digest_result->digest, digest_result->formula};
     uint64_t own;
 
-    if (verdict->disputed && PLANT(PLANT_REBUILD_DISPUTED)) {
+    if (digest_result->disputed && PLANT(PLANT_REBUILD_DISPUTED)) {
         replica_quarantine_begin(r, &majority, 0);
         return;
     }
-    if (verdict->disputed) {
+    if (digest_result->disputed) {
         r->quarantine.disputed_until_us = replica_now_us(r) + replica_timeout_us(r);
         grant_drop(&r->leases.grant);
         return;
@@ -60,7 +60,7 @@ void replica_quarantine_receive(struct replica *r, const struct message_verdict 
 
 void replica_quarantine_tick(struct replica *r)
 {
-    if (replica_is_fenced(r) && replica_leads(r)) {
+    if (replica_quarantine_applies(r) && replica_leads(r)) {
         const enum replica_status status = replica_transfer(r, 0); /* asked again at each heartbeat */
         (void)status;
     }

@@ -25,7 +25,7 @@ struct replica_quarantine {
 /* Enter quarantine: this node's digest `own` differs from the majority's. */
 void replica_quarantine_begin(struct replica *r, const struct digest_point *majority, uint64_t own);
 /* Follower: handle the result of the leader's comparison of digests. */
-void replica_quarantine_receive(struct replica *r, const struct message_verdict *verdict);
+void replica_quarantine_receive(struct replica *r, const struct message_digest_result *digest_result);
 /* At each heartbeat: a leader in quarantine hands leadership over. */
 void replica_quarantine_tick(struct replica *r);
 /* The dataset was replaced by that of a peer's snapshot of (index, term). */

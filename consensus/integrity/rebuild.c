@@ -26,7 +26,7 @@
 
 #include <assert.h>
 
-#include "consensus/integrity/fence.h"
+#include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 
 /* This node asks once per election timeout, which is long enough for a leader to take a small snapshot. After this many
@@ -109,7 +109,7 @@ static void ask(struct replica *r)
     (void)replica_send(r, r->core.leader, &m);
 }
 
-void replica_rebuild_settle(struct replica *r)
+void replica_rebuild_advance(struct replica *r)
 {
     struct replica_rebuild *b = &r->rebuild;
 
@@ -141,7 +141,7 @@ bool replica_rebuild_may_switch(const struct replica *r, uint64_t index, uint64_
 }
 
 /* No entries were applied in quarantine, so libraft may not know of a committed configuration: report it. */
-static bool tell_core_configuration(struct replica *r, const struct snapshot_meta *meta)
+static bool notify_core_configuration(struct replica *r, const struct snapshot_meta *meta)
 {
     const struct configuration_entry c = {meta->configuration_index, meta->configuration, meta->configuration_len};
 
@@ -161,7 +161,7 @@ bool replica_rebuild_switch(struct replica *r, const struct replica_load_result 
     replica_apply_jump(r, PLANT(PLANT_REBUILD_SKIPS) ? r->exposure.index : meta->index, meta->term);
     replica_exposure_at_least(r, meta->index);
     replica_log_unannounce(r);
-    return tell_core_configuration(r, meta) && replica_compaction_adopt(r, meta, result->end->file_bytes);
+    return notify_core_configuration(r, meta) && replica_compaction_adopt(r, meta, result->end->file_bytes);
 }
 
 void replica_rebuild_done(struct replica *r, uint64_t index, uint64_t term)

@@ -25,7 +25,7 @@ struct replica_rebuild {
 
 /* Call on entering quarantine. Returns a text that explains to the operator what happens next. */
 const char *replica_rebuild_begin(struct replica *r);
-void replica_rebuild_settle(struct replica *r);
+void replica_rebuild_advance(struct replica *r);
 /* True if a snapshot at `index` would replace the dataset, although the log already has that entry. */
 bool replica_rebuild_wants(const struct replica *r, uint64_t index);
 bool replica_rebuild_is_due(const struct replica *r, uint64_t index); /* the same for a fetched snapshot */

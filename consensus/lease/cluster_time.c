@@ -51,7 +51,7 @@ static struct wall_clocks sample_voters(const struct replica *r, uint64_t now_us
 
 /* A lag persists, since cluster time catches up slowly. So if the first samples would leave the time far below
  * its upper bound, a new leader waits for those of all voters, as long as a node that is up needs to send one. */
-void replica_time_settle(struct replica *r)
+void replica_time_advance(struct replica *r)
 {
     if (r->time.is_set) {
         return;
@@ -101,21 +101,22 @@ static bool exchanges_time(const struct replica *r, uint64_t id)
     return replica_features_shared(r, id) >= CLUSTER_TIME_FEATURE_LEVEL && !PLANT(PLANT_TIME_STALLS);
 }
 
-void replica_time_echoed(struct replica *r, struct replica_peer *peer, const struct message_echo *echo)
+void replica_time_receive_ack(struct replica *r, struct replica_peer *peer,
+                              const struct message_heartbeat_ack *heartbeat_ack)
 {
     const uint64_t now_us = replica_now_us(r);
     struct peer_time *t = &peer->time;
     const bool is_due = t->sent_us <= r->leadership.began_us || t->sent_connection != peer->connection ||
                         now_us - t->sent_us >= replica_timeout_us(r);
 
-    t->wall_ms = echo->wall_ms;
-    t->asked_us = echo->stamp < now_us ? echo->stamp : now_us;
+    t->wall_ms = heartbeat_ack->wall_ms;
+    t->asked_us = heartbeat_ack->send_time < now_us ? heartbeat_ack->send_time : now_us;
     t->arrived_us = now_us;
-    replica_time_settle(r);
+    replica_time_advance(r);
     if (is_due && r->time.is_set && exchanges_time(r, peer->id)) {
         const struct message m = {.type = MESSAGE_TIME,
                                   .term = r->core.term,
-                                  .time = {.instant = echo->instant, .ms = replica_cluster_time(r)}};
+                                  .time = {.instant = heartbeat_ack->instant, .ms = replica_cluster_time(r)}};
         (void)replica_send(r, peer->id, &m);
         t->sent_us = now_us;
         t->sent_connection = peer->connection;

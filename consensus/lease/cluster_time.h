@@ -30,9 +30,10 @@ struct replica_time {
     bool is_set; /* this node leads, and has sampled a majority of the wall clocks. Until then the time may step */
 };
 
-void replica_time_echoed(struct replica *r, struct replica_peer *peer, const struct message_echo *echo);
+void replica_time_receive_ack(struct replica *r, struct replica_peer *peer,
+                              const struct message_heartbeat_ack *heartbeat_ack);
 /* Leader: set the time, once enough samples have come. */
-void replica_time_settle(struct replica *r);
+void replica_time_advance(struct replica *r);
 void replica_time_lead_ends(struct replica *r);
 
 /* Follower: `leader` has sent an entry of this time that it had not committed yet. */

@@ -41,7 +41,7 @@ void replica_exposure_lead_begins(struct replica *r)
     }
 }
 
-void replica_exposure_told(struct replica *r, uint64_t index)
+void replica_exposure_receive(struct replica *r, uint64_t index)
 {
     r->exposure.told = index > r->exposure.told ? index : r->exposure.told;
 }
@@ -63,7 +63,7 @@ void replica_exposure_at_least(struct replica *r, uint64_t index)
     r->exposure.index = index > r->exposure.index ? index : r->exposure.index;
 }
 
-void replica_exposure_settle(struct replica *r)
+void replica_exposure_advance(struct replica *r)
 {
     struct replica_exposure *e = &r->exposure;
     const uint64_t commit = r->log.commit;

@@ -22,9 +22,9 @@ struct replica_exposure {
 };
 
 /* Advance the exposed index, and notify the peers whose readers wait for it. */
-void replica_exposure_settle(struct replica *r);
+void replica_exposure_advance(struct replica *r);
 /* Follower: the leader has exposed entries up to `index`. */
-void replica_exposure_told(struct replica *r, uint64_t index);
+void replica_exposure_receive(struct replica *r, uint64_t index);
 /* Raise the exposed index to `index`, the index of a loaded snapshot, which was exposed on some node. */
 void replica_exposure_at_least(struct replica *r, uint64_t index);
 /* Leader: handle a MESSAGE_PULL, which says that a reader on the peer waits for an index. */

@@ -4,7 +4,7 @@
 
 /* The leader sent `exposed` after our heartbeat response of time `instant` had arrived. The oldest such pair is kept
  * until that index is applied: otherwise a stream of frames could postpone the update for ever. */
-void replica_freshness_told(struct replica *r, uint64_t instant, uint64_t exposed)
+void replica_freshness_receive(struct replica *r, uint64_t instant, uint64_t exposed)
 {
     if (r->freshness.next_us == 0) {
         r->freshness.next_us = instant;
@@ -12,7 +12,7 @@ void replica_freshness_told(struct replica *r, uint64_t instant, uint64_t expose
     }
 }
 
-void replica_freshness_settle(struct replica *r)
+void replica_freshness_advance(struct replica *r)
 {
     struct replica_freshness *f = &r->freshness;
 
@@ -37,13 +37,13 @@ uint64_t replica_freshness_instant(struct replica *r, struct replica_peer *peer,
     if (lease_check(&r->leases.lease, now_us) == LEASE_NONE) {
         return newest;
     }
-    if (f->asked != 0 && replica_echo_quorum(r) > f->stamp) {
+    if (f->asked != 0 && replica_heartbeat_ack_quorum(r) > f->send_time) {
         f->answered = f->asked;
         f->asked = 0;
     }
     if (f->asked == 0) {
         f->asked = newest;
-        f->stamp = r->echo.last_stamp;
+        f->send_time = r->heartbeat_ack.last_send_time;
     }
     return f->answered;
 }
@@ -60,7 +60,7 @@ uint64_t replica_fresh_us(struct replica *r)
     const uint64_t now = replica_now_us(r);
     uint64_t received;
 
-    replica_freshness_settle(r);
+    replica_freshness_advance(r);
     if (!replica_is_leader(r)) {
         return r->freshness.us;
     }
@@ -71,8 +71,8 @@ uint64_t replica_fresh_us(struct replica *r)
     /* A majority still followed this leader after it gave out that send time: until then nobody else acknowledged
      * anything.
      */
-    const uint64_t quorum = replica_echo_quorum(r);
-    const uint64_t stamp = quorum < now ? quorum : now;
-    r->freshness.us = stamp > r->freshness.us ? stamp : r->freshness.us;
+    const uint64_t quorum = replica_heartbeat_ack_quorum(r);
+    const uint64_t send_time = quorum < now ? quorum : now;
+    r->freshness.us = send_time > r->freshness.us ? send_time : r->freshness.us;
     return r->freshness.us;
 }

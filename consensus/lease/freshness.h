@@ -10,7 +10,7 @@ struct replica_peer;
 /* A leader without a lease confirms the peer's time `asked` once a majority has echoed a send time above `stamp`. */
 struct peer_freshness {
     /* private */
-    uint64_t asked, stamp;
+    uint64_t asked, send_time;
     uint64_t answered; /* the peer's newest time confirmed that way, 0: none */
 };
 
@@ -21,8 +21,8 @@ struct replica_freshness {
 };
 
 /* Follower: everything acknowledged before our instant `instant` is at or below `exposed`. */
-void replica_freshness_told(struct replica *r, uint64_t instant, uint64_t exposed);
-void replica_freshness_settle(struct replica *r);
+void replica_freshness_receive(struct replica *r, uint64_t instant, uint64_t exposed);
+void replica_freshness_advance(struct replica *r);
 void replica_freshness_leader_changed(struct replica *r);
 
 /* Leader: a time on the peer's clock, for an AppendEntries, such that all writes acknowledged before it are exposed

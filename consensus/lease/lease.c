@@ -9,7 +9,7 @@
 #define PPM 1000000u
 /* Send times are unique: if two would be equal, the second is one more. So send times may be a little ahead of the
  * clock, which the slack covers. */
-#define LEASE_STAMP_AHEAD_US 1000u
+#define LEASE_SEND_TIME_AHEAD_US 1000u
 /* What rounding to milliseconds may cost at either end of a grant. */
 #define GRANT_SLACK_US 2000u
 
@@ -40,7 +40,7 @@ const char *lease_off_name(enum lease_off off)
 
 void lease_init(struct lease *l, const struct lease_config *config)
 {
-    assert(config->slack_us >= 2000 + LEASE_STAMP_AHEAD_US);
+    assert(config->slack_us >= 2000 + LEASE_SEND_TIME_AHEAD_US);
     assert(config->rho_ppm >= 1);
     assert(config->rho_ppm <= 100000);
     *l = (struct lease){.config = *config};
@@ -61,7 +61,7 @@ void lease_set_timeout(struct lease *l, uint64_t timeout_us)
     l->loss_us = drift + l->config.slack_us;
 }
 
-void lease_turn(struct lease *l, bool leases, bool grants)
+void lease_enable(struct lease *l, bool leases, bool grants)
 {
     l->config.leases = leases;
     l->config.grants = leases && grants;
@@ -78,7 +78,7 @@ static struct lease_peer *peer_of(struct lease *l, uint64_t id)
 }
 
 /* A slot for a new member: a free one, else that of the removed server whose grant ends first. */
-static struct lease_peer *take_place(struct lease *l)
+static struct lease_peer *take_slot(struct lease *l)
 {
     struct lease_peer *p = NULL;
 
@@ -114,7 +114,7 @@ void lease_members(struct lease *l, const uint64_t *ids, const bool *voters, uns
     for (unsigned i = 0; i < n; i++) {
         struct lease_peer *p = peer_of(l, ids[i]);
         if (p == NULL) {
-            p = take_place(l);
+            p = take_slot(l);
             *p = (struct lease_peer){.id = ids[i], .member = true, .expected = UINT64_MAX};
         }
         p->voter = voters[i];
@@ -137,15 +137,15 @@ void lease_doubt_self(struct lease *l, bool doubt)
 
 static void forget_term(struct lease_peer *p)
 {
-    p->stamp = 0;
-    p->echo_instant = 0;
-    p->echo_us = 0;
+    p->send_time = 0;
+    p->ack_instant = 0;
+    p->ack_us = 0;
     p->received = 0;
-    p->watched_stamp = 0;
+    p->watched_send_time = 0;
     p->expected = UINT64_MAX;
 }
 
-void lease_place(struct lease *l, uint64_t id, enum lease_reach reach)
+void lease_set_reach(struct lease *l, uint64_t id, enum lease_reach reach)
 {
     struct lease_peer *p = peer_of(l, id);
 
@@ -193,10 +193,10 @@ struct drift_config lease_drift_config(const struct lease_config *config)
     return (struct drift_config){.window_us = config->timeout_us / 2, .rho_ppm = config->rho_ppm};
 }
 
-static void watch_drift(struct lease *l, struct lease_peer *p, uint64_t stamp, uint64_t instant, uint64_t now)
+static void watch_drift(struct lease *l, struct lease_peer *p, uint64_t send_time, uint64_t instant, uint64_t now)
 {
     const struct drift_config config = lease_drift_config(&l->config);
-    const struct drift_exchange exchange = {.before = stamp, .after = now, .theirs = instant};
+    const struct drift_exchange exchange = {.before = send_time, .after = now, .theirs = instant};
     const bool seen = drift_is_seen(&p->drift);
 
     drift_note(&p->drift, &config, &exchange);
@@ -227,8 +227,8 @@ static bool drift_seen(const struct lease *l, uint64_t now)
     return false;
 }
 
-void lease_echo(struct lease *l, uint64_t id, uint64_t connection, uint64_t stamp, uint64_t instant, uint64_t received,
-                uint64_t now)
+void lease_heartbeat_ack(struct lease *l, uint64_t id, uint64_t connection, uint64_t send_time, uint64_t instant,
+                         uint64_t received, uint64_t now)
 {
     struct lease_peer *p = peer_of(l, id);
 
@@ -238,39 +238,39 @@ void lease_echo(struct lease *l, uint64_t id, uint64_t connection, uint64_t stam
     if (connection > p->connection) { /* what was received over an earlier connection may be lost with a restart */
         p->connection = connection;
         p->received = 0;
-        p->echo_us = 0;
-        p->echo_instant = 0;
-        p->watched_stamp = 0;
+        p->ack_us = 0;
+        p->ack_instant = 0;
+        p->watched_send_time = 0;
         p->expected = UINT64_MAX;
         drift_restart(&p->drift); /* it may have been restarted, on another machine */
     }
     if (received > p->received) {
         p->received = received;
     }
-    if (stamp == 0 || stamp > now + LEASE_STAMP_AHEAD_US) {
+    if (send_time == 0 || send_time > now + LEASE_SEND_TIME_AHEAD_US) {
         return;
     }
-    if (stamp > p->stamp) {
-        if (p->echo_us != 0 && instant > p->echo_instant + (stamp - p->stamp) + LATE_US / 2) {
+    if (send_time > p->send_time) {
+        if (p->ack_us != 0 && instant > p->ack_instant + (send_time - p->send_time) + LATE_US / 2) {
             p->late_us = now;
         }
-        p->stamp = stamp;
-        p->echo_instant = instant;
-        p->echo_us = now;
-        watch_drift(l, p, stamp, instant, now);
+        p->send_time = send_time;
+        p->ack_instant = instant;
+        p->ack_us = now;
+        watch_drift(l, p, send_time, instant, now);
     }
-    if (p->watched_stamp != 0 && stamp >= p->watched_stamp) {
+    if (p->watched_send_time != 0 && send_time >= p->watched_send_time) {
         p->expected = p->watched_commit;
-        p->watched_stamp = 0;
+        p->watched_send_time = 0;
     }
 }
 
-void lease_asks(struct lease *l, uint64_t id, uint64_t stamp, uint64_t commit)
+void lease_ack_requested(struct lease *l, uint64_t id, uint64_t send_time, uint64_t commit)
 {
     struct lease_peer *p = peer_of(l, id);
 
-    if (p != NULL && p->reach == LEASE_FAR && p->watched_stamp == 0) {
-        p->watched_stamp = stamp;
+    if (p != NULL && p->reach == LEASE_FAR && p->watched_send_time == 0) {
+        p->watched_send_time = send_time;
         p->watched_commit = commit;
     }
 }
@@ -278,7 +278,7 @@ void lease_asks(struct lease *l, uint64_t id, uint64_t stamp, uint64_t commit)
 /* The largest send time that a majority of voters has echoed. This server counts as having echoed all, if it votes. A
  * voter whose clock was not compared yet, in this term and connection, does not count: its promise may be worth
  * nothing. Nor does one that may promise for less time than the lease lasts. */
-static uint64_t quorum_stamp(const struct lease *l, uint64_t now)
+static uint64_t quorum_send_time(const struct lease *l, uint64_t now)
 {
     uint64_t v[LEASE_PEERS_MAX + 1];
     unsigned n = 0;
@@ -288,7 +288,7 @@ static uint64_t quorum_stamp(const struct lease *l, uint64_t now)
     }
     for (unsigned i = 0; i < l->n_peers; i++) {
         if (l->peers[i].voter) {
-            v[n++] = is_compared(l, &l->peers[i]) && !l->peers[i].doubted ? l->peers[i].stamp : 0;
+            v[n++] = is_compared(l, &l->peers[i]) && !l->peers[i].doubted ? l->peers[i].send_time : 0;
         }
     }
     return quorum_reached(v, n);
@@ -296,12 +296,12 @@ static uint64_t quorum_stamp(const struct lease *l, uint64_t now)
 
 uint64_t lease_end(const struct lease *l, uint64_t now)
 {
-    const uint64_t stamp = quorum_stamp(l, now);
+    const uint64_t send_time = quorum_send_time(l, now);
 
-    if (!l->leading || !l->config.leases || l->transfer || stamp == 0 || l->loss_us >= l->config.timeout_us) {
+    if (!l->leading || !l->config.leases || l->transfer || send_time == 0 || l->loss_us >= l->config.timeout_us) {
         return 0;
     }
-    return stamp + l->config.timeout_us - l->loss_us;
+    return send_time + l->config.timeout_us - l->loss_us;
 }
 
 enum lease_off lease_check(const struct lease *l, uint64_t now)
@@ -346,18 +346,18 @@ uint64_t lease_grant(struct lease *l, uint64_t id, uint64_t commit, uint64_t now
     const uint64_t length = grant_length(l);
 
     *instant = 0;
-    if (p == NULL || !p->member || p->echo_us == 0) {
+    if (p == NULL || !p->member || p->ack_us == 0) {
         return 0;
     }
-    *instant = p->echo_instant;
+    *instant = p->ack_instant;
     if (!may_have_grants(l, p, now) || now < p->withheld_until || !keeps_up(p, commit) ||
-        p->echo_us + length > lease_end(l, now) || p->echo_us + length <= now) {
+        p->ack_us + length > lease_end(l, now) || p->ack_us + length <= now) {
         return 0;
     }
-    /* The holder counts the grant's length G on its own clock, from before echo_us. On our clock that takes at most G
+    /* The holder counts the grant's length G on its own clock, from before ack_us. On our clock that takes at most G
      * (1 + rho) / (1 - rho). */
     const uint64_t rho = l->config.rho_ppm;
-    const uint64_t until = p->echo_us + length + length * 2 * rho / (PPM - rho) + 1 + GRANT_SLACK_US;
+    const uint64_t until = p->ack_us + length + length * 2 * rho / (PPM - rho) + 1 + GRANT_SLACK_US;
     if (until > p->grant_until) {
         p->grant_until = until;
         p->grant_us = length;
@@ -410,7 +410,7 @@ uint64_t lease_watch_delays(struct lease *l, uint64_t commit, uint64_t now)
         if (p->held_us != 0 && p->late_us >= p->held_us) {
             p->held_us = 0;
             banned = note_delay(p, now) ? p->id : banned;
-        } else if (p->held_us != 0 && p->echo_us > p->held_us + LATE_US && p->received >= commit) {
+        } else if (p->held_us != 0 && p->ack_us > p->held_us + LATE_US && p->received >= commit) {
             p->held_us = 0; /* it has answered in time */
         }
         if (p->awaited == 0 && p->reach == LEASE_NEAR && now < p->grant_until && p->received < commit) {
@@ -421,7 +421,7 @@ uint64_t lease_watch_delays(struct lease *l, uint64_t commit, uint64_t now)
     return banned;
 }
 
-bool lease_wants_echo(const struct lease *l, uint64_t id, uint64_t now)
+bool lease_wants_ack(const struct lease *l, uint64_t id, uint64_t now)
 {
     for (unsigned i = 0; i < l->n_peers; i++) {
         const struct lease_peer *p = &l->peers[i];

@@ -51,16 +51,16 @@ struct lease_peer {
     /* private */
     uint64_t id;
     bool member, voter;
-    bool doubted;          /* its promise not to vote may be shorter than a lease */
-    uint64_t stamp;        /* largest send time that it echoed in this term, after its core had accepted the frame */
-    uint64_t echo_instant; /* the peer's clock when it sent its newest heartbeat response */
-    uint64_t echo_us;      /* our clock when that response arrived; 0: none in this term and connection */
-    uint64_t received;     /* it has received our log up to here, in this term and connection */
+    bool doubted;         /* its promise not to vote may be shorter than a lease */
+    uint64_t send_time;   /* largest send time that it echoed in this term, after its core had accepted the frame */
+    uint64_t ack_instant; /* the peer's clock when it sent its newest heartbeat response */
+    uint64_t ack_us;      /* our clock when that response arrived; 0: none in this term and connection */
+    uint64_t received;    /* it has received our log up to here, in this term and connection */
     uint64_t connection;
     enum lease_reach reach;
     /* For a LEASE_FAR peer: the send time of one frame, and the commit index when it was sent. Once the peer echoes
      * that send time, `received` should have reached that index. */
-    uint64_t watched_stamp, watched_commit;
+    uint64_t watched_send_time, watched_commit;
     uint64_t expected;       /* `watched_commit` of the newest frame that was echoed; UINT64_MAX: none yet */
     uint64_t grant_until;    /* it may answer reads until this instant of ours; outlives the term */
     uint64_t grant_us;       /* length of the grant that ends then */
@@ -95,7 +95,7 @@ struct drift_config lease_drift_config(const struct lease_config *config);
 void lease_init(struct lease *lease, const struct lease_config *config);
 /* Turn leases and grants on or off. Grants that are out last until they end. The promises of followers don't depend on
  * it, so it is safe at any time, also if the nodes disagree for a while. */
-void lease_turn(struct lease *lease, bool leases, bool grants);
+void lease_enable(struct lease *lease, bool leases, bool grants);
 /* Leases and grants last for another T from now on. The caller makes sure that promises do (election/timeouts.h). */
 void lease_set_timeout(struct lease *lease, uint64_t timeout_us);
 
@@ -105,7 +105,7 @@ void lease_set_timeout(struct lease *lease, uint64_t timeout_us);
  * ended. */
 void lease_members(struct lease *lease, const uint64_t *ids, const bool *voters, unsigned n, bool self_votes);
 /* Set a member's distance from the leader. The default is LEASE_NEAR. */
-void lease_place(struct lease *lease, uint64_t id, enum lease_reach reach);
+void lease_set_reach(struct lease *lease, uint64_t id, enum lease_reach reach);
 /* Exclude a member, or this node, from the lease's quorum: its promise not to vote may be shorter than a lease, or may
  * be lost in a crash. */
 void lease_doubt(struct lease *lease, uint64_t id, bool doubt);
@@ -117,10 +117,10 @@ void lease_lead_ends(struct lease *lease);
 void lease_assume_grants(struct lease *lease, uint64_t until);
 /* A heartbeat response arrived at `now`: `stamp` is our send instant, 0 if the echo only confirms the term (PING);
  * `instant` the peer's send instant; `received` its verified index; `connection` its connection. */
-void lease_echo(struct lease *lease, uint64_t id, uint64_t connection, uint64_t stamp, uint64_t instant,
-                uint64_t received, uint64_t now);
+void lease_heartbeat_ack(struct lease *lease, uint64_t id, uint64_t connection, uint64_t send_time, uint64_t instant,
+                         uint64_t received, uint64_t now);
 /* A frame with this send time leaves for `id`, while entries up to `commit` are committed. */
-void lease_asks(struct lease *lease, uint64_t id, uint64_t stamp, uint64_t commit);
+void lease_ack_requested(struct lease *lease, uint64_t id, uint64_t send_time, uint64_t commit);
 /* When the lease ends; 0: there is none. */
 uint64_t lease_end(const struct lease *lease, uint64_t now);
 /* LEASE_NONE if the leader may answer reads from memory at `now`. The caller has to check that an entry of its term is
@@ -143,7 +143,7 @@ uint64_t lease_watch_delays(struct lease *lease, uint64_t commit, uint64_t now);
 /* True if frames with entries should ask `id` for a heartbeat response. While grants are out, a write may be shown once
  * every grantee has said that it received the write. And a peer that answers only now and then never seems to be up to
  * date under load, so it would get no grant. */
-bool lease_wants_echo(const struct lease *lease, uint64_t id, uint64_t now);
+bool lease_wants_ack(const struct lease *lease, uint64_t id, uint64_t now);
 /* The highest index that may be exposed: at most `commit`, and received by every grantee. */
 uint64_t lease_exposed(const struct lease *lease, uint64_t commit, uint64_t now);
 /* The next expiry of a grant after `now`, which may advance lease_exposed. UINT64_MAX: no grant is outstanding. */

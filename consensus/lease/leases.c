@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "consensus/integrity/fence.h"
+#include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 
 /* The leader's lease ends this much before what the arithmetic allows: libraft counts milliseconds. */
@@ -19,7 +19,7 @@ static enum lease_reach reach_of(const struct placement *placement, const char *
     return placement->reads_everywhere ? LEASE_FAR : LEASE_BARRED;
 }
 
-static void place(struct replica *r)
+static void update_reach(struct replica *r)
 {
     const struct placement *placement = &replica_settings_newest(r)->placement;
     const char *own = "";
@@ -29,7 +29,7 @@ static void place(struct replica *r)
     }
     for (unsigned i = 0; i < r->members.n; i++) {
         const struct replica_server *s = &r->members.servers[i];
-        lease_place(&r->leases.lease, s->id, reach_of(placement, own, s->address));
+        lease_set_reach(&r->leases.lease, s->id, reach_of(placement, own, s->address));
     }
 }
 
@@ -73,16 +73,16 @@ void replica_leases_refresh(struct replica *r)
     }
     lease_members(&r->leases.lease, ids, voters, n, r->members.is_voter);
     doubt_all(r);
-    place(r);
+    update_reach(r);
 }
 
 void replica_leases_grant(struct replica *r, struct replica_peer *peer, uint64_t now_us, struct message_append *append)
 {
     uint64_t newest;
 
-    lease_asks(&r->leases.lease, peer->id, append->stamp, r->log.commit);
+    lease_ack_requested(&r->leases.lease, peer->id, append->send_time, r->log.commit);
     /* Before its barrier is applied a leader may not know all that earlier ones had exposed: it promises nothing. */
-    if (!replica_is_leader(r) || peer->verdicts.differs || replica_reads_refused(r)) {
+    if (!replica_is_leader(r) || peer->comparison.differs || replica_reads_refused(r)) {
         return;
     }
     append->grant_us = (uint32_t)lease_grant(&r->leases.lease, peer->id, r->log.commit, now_us, &newest);
@@ -90,15 +90,16 @@ void replica_leases_grant(struct replica *r, struct replica_peer *peer, uint64_t
     append->instant = append->grant_us != 0 ? newest : replica_freshness_instant(r, peer, newest, now_us);
 }
 
-void replica_leases_echoed(struct replica *r, const struct replica_peer *peer, const struct message_echo *echo,
-                           uint64_t now_us)
+void replica_leases_receive_ack(struct replica *r, const struct replica_peer *peer,
+                                const struct message_heartbeat_ack *heartbeat_ack, uint64_t now_us)
 {
     const uint64_t last = wal_last(r->log.wal);
 
     doubt(r, peer->id);
-    lease_set_idle(&r->leases.lease, peer->id, echo->is_idle);
-    lease_echo(&r->leases.lease, peer->id, peer->connection, echo->accepted ? echo->stamp : 0, echo->instant,
-               echo->received < last ? echo->received : last, now_us);
+    lease_set_idle(&r->leases.lease, peer->id, heartbeat_ack->is_idle);
+    lease_heartbeat_ack(&r->leases.lease, peer->id, peer->connection,
+                        heartbeat_ack->accepted ? heartbeat_ack->send_time : 0, heartbeat_ack->instant,
+                        heartbeat_ack->received < last ? heartbeat_ack->received : last, now_us);
 }
 
 void replica_leases_lead_ends(struct replica *r)
@@ -114,9 +115,9 @@ static void watch_leader(struct replica *r, const struct message_append *append)
 {
     const struct drift_config config = lease_drift_config(&r->leases.lease.config);
     const struct drift_exchange exchange = {
-        .before = append->instant, .after = replica_now_us(r), .theirs = append->stamp};
+        .before = append->instant, .after = replica_now_us(r), .theirs = append->send_time};
 
-    if (append->stamp != 0) {
+    if (append->send_time != 0) {
         drift_note(&r->leases.leader_drift, &config, &exchange);
     }
 }
@@ -126,18 +127,18 @@ static bool is_idle(const struct replica_leases *l, uint64_t now_us)
     return now_us >= l->read_us + IDLE_US && now_us < l->received_us + IDLE_US;
 }
 
-void replica_leases_report(struct replica *r, struct message_echo *echo)
+void replica_leases_report(struct replica *r, struct message_heartbeat_ack *heartbeat_ack)
 {
     struct replica_leases *l = &r->leases;
 
-    if (echo->received != l->received) {
-        l->received = echo->received;
-        l->received_us = echo->instant;
+    if (heartbeat_ack->received != l->received) {
+        l->received = heartbeat_ack->received;
+        l->received_us = heartbeat_ack->instant;
     }
-    echo->is_idle = is_idle(l, echo->instant);
+    heartbeat_ack->is_idle = is_idle(l, heartbeat_ack->instant);
 }
 
-void replica_leases_told(struct replica *r, const struct message_append *append)
+void replica_leases_receive_append(struct replica *r, const struct message_append *append)
 {
     /* An instant of an earlier run of this process says nothing of what this one holds. */
     if (append->instant == 0 || append->instant < r->leases.start_us || append->instant > replica_now_us(r)) {
@@ -150,7 +151,7 @@ void replica_leases_told(struct replica *r, const struct message_append *append)
                !replica_is_repairing(r)) {
         grant_take(&r->leases.grant, r->core.term, append->instant, append->grant_us, append->needs);
     }
-    replica_freshness_told(r, append->instant, append->exposed);
+    replica_freshness_receive(r, append->instant, append->exposed);
 }
 
 void replica_leases_leader_changed(struct replica *r)
@@ -182,7 +183,7 @@ bool replica_read_local(struct replica *r, uint64_t *received)
     return grant_is_valid(&r->leases.grant, r->core.term, replica_core_received(r), r->leases.read_us);
 }
 
-void replica_leases_settle(struct replica *r)
+void replica_leases_advance(struct replica *r)
 {
     struct replica_leases *l = &r->leases;
     uint64_t at = replica_transfer_next_us(r);
@@ -209,7 +210,7 @@ static void timer_cb(struct env_timer *timer)
 
     r->leases.timer_at = UINT64_MAX;
     if (!r->dead && r->started) {
-        replica_settle(r);
+        replica_advance(r);
     }
 }
 
@@ -239,7 +240,7 @@ bool replica_leases_init(struct replica *r)
 
 void replica_leases_configure(struct replica *r, bool leases, bool grants)
 {
-    lease_turn(&r->leases.lease, leases, grants);
+    lease_enable(&r->leases.lease, leases, grants);
 }
 
 void replica_leases_fini(struct replica *r)
@@ -249,11 +250,11 @@ void replica_leases_fini(struct replica *r)
 
 static enum lease_off off_reason(struct replica *r, uint64_t now)
 {
-    if (replica_lacks_content(r) && !replica_is_fenced(r)) {
+    if (replica_lacks_dataset(r) && !replica_quarantine_applies(r)) {
         return LEASE_OFF_ROLE;
     }
     if (replica_reads_refused(r)) {
-        return replica_is_fenced(r) ? LEASE_OFF_QUARANTINE : LEASE_OFF_DISPUTE;
+        return replica_quarantine_applies(r) ? LEASE_OFF_QUARANTINE : LEASE_OFF_DISPUTE;
     }
     if (r->core.role == CORE_LEADER) {
         return replica_is_leader(r) ? lease_check(&r->leases.lease, now) : LEASE_OFF_TERM;

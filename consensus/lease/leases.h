@@ -32,7 +32,7 @@ uint64_t replica_leases_started(struct replica *r);
 /* Call when the members or the voters have changed. */
 void replica_leases_refresh(struct replica *r);
 /* Set the timer to the next expiry of a grant that exposure or a leadership transfer waits for. */
-void replica_leases_settle(struct replica *r);
+void replica_leases_advance(struct replica *r);
 /* Log why reads are not local, if that has changed. */
 void replica_leases_watch(struct replica *r);
 void replica_leases_info(struct replica *r, uint64_t now_us, struct replica_info *info);
@@ -41,16 +41,16 @@ void replica_leases_info(struct replica *r, uint64_t now_us, struct replica_info
 
 /* Add to an outgoing AppendEntries a read grant, if the peer may have one, and the peer's time that it answers. */
 void replica_leases_grant(struct replica *r, struct replica_peer *peer, uint64_t now_us, struct message_append *append);
-void replica_leases_echoed(struct replica *r, const struct replica_peer *peer, const struct message_echo *echo,
-                           uint64_t now_us);
+void replica_leases_receive_ack(struct replica *r, const struct replica_peer *peer,
+                                const struct message_heartbeat_ack *heartbeat_ack, uint64_t now_us);
 void replica_leases_lead_ends(struct replica *r);
 
 /* Follower */
 
 /* Record in an outgoing heartbeat response whether this node wants read grants. */
-void replica_leases_report(struct replica *r, struct message_echo *echo);
+void replica_leases_report(struct replica *r, struct message_heartbeat_ack *heartbeat_ack);
 /* Take the read grant, if any, from an accepted AppendEntries. */
-void replica_leases_told(struct replica *r, const struct message_append *append);
+void replica_leases_receive_append(struct replica *r, const struct message_append *append);
 /* There is another leader, or none: what the last one granted is void. */
 void replica_leases_leader_changed(struct replica *r);
 

@@ -7,7 +7,7 @@
  * count as well. */
 #include "consensus/lease/read_index.h"
 
-#include "consensus/integrity/fence.h"
+#include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 
 /* Placeholder index of a read that arrived before the term had an entry; replaced once there is one. */
@@ -18,13 +18,13 @@ enum replica_status replica_read_start(struct replica *r, struct replica_read *r
     struct replica_read_index *q = &r->read_index;
     const uint64_t barrier = r->leadership.term_start;
 
-    if (r->dead || !replica_leads(r) || replica_is_fenced(r) || replica_lacks_content(r)) {
+    if (r->dead || !replica_leads(r) || replica_quarantine_applies(r) || replica_lacks_dataset(r)) {
         return REPLICA_NOT_LEADER;
     }
     if (replica_reads_refused(r)) {
         return REPLICA_DISPUTED;
     }
-    read->start_us = r->echo.last_stamp;
+    read->start_us = r->heartbeat_ack.last_send_time;
     read->index = r->exposure.index > barrier ? r->exposure.index : barrier;
     if (barrier == 0) {
         read->index = INDEX_OF_BARRIER;
@@ -60,13 +60,13 @@ void replica_read_cancel(struct replica *r, struct replica_read *read)
     }
 }
 
-bool replica_read_index_wants(const struct replica *r, uint64_t stamp)
+bool replica_read_index_wants(const struct replica *r, uint64_t send_time)
 {
-    return r->read_index.last != NULL && r->read_index.last->start_us >= stamp;
+    return r->read_index.last != NULL && r->read_index.last->start_us >= send_time;
 }
 
 /* Reads are in order of arrival, so both conditions hold for those at the front. */
-void replica_read_index_settle(struct replica *r)
+void replica_read_index_advance(struct replica *r)
 {
     struct replica_read_index *q = &r->read_index;
 
@@ -74,10 +74,10 @@ void replica_read_index_settle(struct replica *r)
         return;
     }
     const bool lease = lease_check(&r->leases.lease, replica_now_us(r)) == LEASE_NONE && replica_is_leader(r);
-    const uint64_t stamp = PLANT(PLANT_STALE_READ) || lease ? UINT64_MAX : replica_echo_quorum(r);
+    const uint64_t send_time = PLANT(PLANT_STALE_READ) || lease ? UINT64_MAX : replica_heartbeat_ack_quorum(r);
     /* A lease does not end the round: reads that wait for an entry would start another one in each loop iteration. */
-    if (q->round_stamp != 0 && replica_echo_quorum(r) >= q->round_stamp) {
-        q->round_stamp = 0;
+    if (q->round_send_time != 0 && replica_heartbeat_ack_quorum(r) >= q->round_send_time) {
+        q->round_send_time = 0;
     }
     for (struct replica_read *read = q->first; read != NULL && r->leadership.term_start != 0; read = read->next) {
         if (read->index != INDEX_OF_BARRIER) {
@@ -85,7 +85,7 @@ void replica_read_index_settle(struct replica *r)
         }
         read->index = r->leadership.term_start;
     }
-    while (q->first != NULL && q->first->start_us < stamp && q->first->index <= r->apply.index) {
+    while (q->first != NULL && q->first->start_us < send_time && q->first->index <= r->apply.index) {
         struct replica_read *read = q->first;
         q->first = read->next;
         if (q->first == NULL) {
@@ -98,7 +98,7 @@ void replica_read_index_settle(struct replica *r)
 
 void replica_read_index_lead_begins(struct replica *r)
 {
-    r->read_index.round_stamp = 0;
+    r->read_index.round_send_time = 0;
 }
 
 void replica_read_index_fail(struct replica *r)
@@ -107,7 +107,7 @@ void replica_read_index_fail(struct replica *r)
 
     r->read_index.first = NULL;
     r->read_index.last = NULL;
-    r->read_index.round_stamp = 0;
+    r->read_index.round_send_time = 0;
     while (read != NULL) {
         struct replica_read *next = read->next;
         read->cb(read, REPLICA_NOT_LEADER);
@@ -115,7 +115,7 @@ void replica_read_index_fail(struct replica *r)
     }
 }
 
-void replica_read_index_turn_end(struct replica *r)
+void replica_read_index_iteration_end(struct replica *r)
 {
     struct replica_read_index *q = &r->read_index;
     const uint64_t now_us = replica_now_us(r);
@@ -124,12 +124,12 @@ void replica_read_index_turn_end(struct replica *r)
         return;
     }
     /* A lost round is repeated after a heartbeat. */
-    const bool under_way = q->round_stamp != 0 && now_us < q->round_us + replica_heartbeat_us(r);
-    if (under_way || q->last->start_us < replica_echo_quorum(r)) {
+    const bool under_way = q->round_send_time != 0 && now_us < q->round_us + replica_heartbeat_us(r);
+    if (under_way || q->last->start_us < replica_heartbeat_ack_quorum(r)) {
         return;
     }
-    q->round_stamp = replica_echo_stamp(r);
+    q->round_send_time = replica_heartbeat_ack_send_time(r);
     q->round_us = now_us;
     q->rounds++;
-    replica_echo_ask_all(r, q->round_stamp);
+    replica_heartbeat_ack_request_all(r, q->round_send_time);
 }

@@ -9,16 +9,16 @@ struct replica_read_index {
     uint64_t confirmed, rounds; /* since the start */
     /* private */
     struct replica_read *first, *last; /* pending reads, oldest first */
-    uint64_t round_stamp;              /* of the round of PINGs under way, 0: none */
+    uint64_t round_send_time;          /* of the round of PINGs under way, 0: none */
     uint64_t round_us;
 };
 
 /* True if a pending read needs a peer to echo a later send time than `stamp`. */
-bool replica_read_index_wants(const struct replica *r, uint64_t stamp);
+bool replica_read_index_wants(const struct replica *r, uint64_t send_time);
 /* Answer the reads that are confirmed and applied. */
-void replica_read_index_settle(struct replica *r);
+void replica_read_index_advance(struct replica *r);
 /* Start a round of PINGs if reads are pending that no frame in flight can confirm. */
-void replica_read_index_turn_end(struct replica *r);
+void replica_read_index_iteration_end(struct replica *r);
 void replica_read_index_lead_begins(struct replica *r);
 /* Leadership has ended: no read can be confirmed. */
 void replica_read_index_fail(struct replica *r);

@@ -26,13 +26,13 @@ static struct replica_server *find(struct replica_server *servers, unsigned n, u
     return NULL;
 }
 
-bool replica_change_answers(struct replica *r, uint64_t id)
+bool replica_change_is_responsive(struct replica *r, uint64_t id)
 {
     const struct replica_peer *peer = replica_peer_by_id(r, id);
     const uint64_t now_us = replica_now_us(r);
 
-    return id == r->config.id ||
-           (peer != NULL && peer->connected && peer->echo.us != 0 && now_us - peer->echo.us < replica_timeout_us(r));
+    return id == r->config.id || (peer != NULL && peer->connected && peer->heartbeat_ack.us != 0 &&
+                                  now_us - peer->heartbeat_ack.us < replica_timeout_us(r));
 }
 
 /* True if the cluster could still commit after the change, given which servers respond now. */
@@ -43,7 +43,7 @@ static bool keeps_quorum(struct replica *r, const struct replica_server *servers
     for (unsigned i = 0; i < n; i++) {
         if (servers[i].voter) {
             voters++;
-            healthy += replica_change_answers(r, servers[i].id);
+            healthy += replica_change_is_responsive(r, servers[i].id);
         }
     }
     return voters > 0 && healthy > voters / 2;
@@ -78,7 +78,7 @@ uint64_t replica_change_timeout_us(struct replica *r, uint64_t id)
 {
     const struct replica_peer *peer = replica_peer_by_id(r, id);
 
-    return peer != NULL ? peer->echo.rtt_min_us * TIMEOUT_TRIPS : 0;
+    return peer != NULL ? peer->heartbeat_ack.rtt_min_us * TIMEOUT_TRIPS : 0;
 }
 
 /* While T is being changed, the shorter value counts: it may be the new one. */
@@ -87,11 +87,11 @@ bool replica_change_is_far(struct replica *r, uint64_t id)
     return replica_change_timeout_us(r, id) > (uint64_t)r->timeouts.lease_ms * 1000;
 }
 
-bool replica_change_is_close(struct replica *r, uint64_t id)
+bool replica_change_is_caught_up(struct replica *r, uint64_t id)
 {
     uint64_t match;
 
-    return replica_change_answers(r, id) && replica_core_match(r, id, &match) &&
+    return replica_change_is_responsive(r, id) && replica_core_match(r, id, &match) &&
            match + CAUGHT_UP_ENTRIES >= wal_last(r->log.wal);
 }
 
@@ -103,11 +103,11 @@ const char *replica_change_not_ready(struct replica *r, uint64_t id)
     if (peer != NULL && peer->renewed_term == r->core.term) {
         return "it has a new copy of the data, which only another leader can complete: transfer leadership";
     }
-    if (!replica_change_is_close(r, id) || !replica_core_match(r, id, &match) ||
+    if (!replica_change_is_caught_up(r, id) || !replica_core_match(r, id, &match) ||
         match < replica_core_configuration(r)) {
         return "it has not caught up with the log yet: promote it when its lag is small";
     }
-    if (peer != NULL && peer->verdicts.differs) {
+    if (peer != NULL && peer->comparison.differs) {
         return "its data differs from the others': see its log, and restart it";
     }
     return NULL;
@@ -188,7 +188,7 @@ enum replica_status replica_change_submit(struct replica *r, const struct replic
         return REPLICA_BUSY;
     }
     replica_timeouts_proposed(r, &proposed);
-    replica_history_proposed(r, &proposed);
+    replica_history_id_proposed(r, &proposed);
     const enum replica_status encoded = replica_configuration_encode(servers, n, &proposed, &data, &len);
     if (encoded != REPLICA_OK) {
         *why = encoded == REPLICA_CONFIG ? "the address is in use by another member" : "out of memory";
@@ -202,7 +202,7 @@ enum replica_status replica_change_submit(struct replica *r, const struct replic
         return REPLICA_BUSY;
     }
     assert(proposed.promised_from == settings->promised_from || proposed.promised_from == wal_last(r->log.wal));
-    replica_settle(r);
+    replica_advance(r);
     return REPLICA_OK;
 }
 

@@ -48,11 +48,11 @@ static_assert(CONFIGURATION_SETTINGS_BYTES_TIMEOUT + sizeof(struct wire_replacem
               "entry format");
 
 /* Follows in version 5, which is written from HISTORY_FEATURE_LEVEL on. */
-struct wire_history {
+struct wire_history_id {
     uint64_t id, parent, index;
     uint32_t founders, is_implicit;
 };
-static_assert(CONFIGURATION_SETTINGS_BYTES_REPLACEMENT + sizeof(struct wire_history) ==
+static_assert(CONFIGURATION_SETTINGS_BYTES_REPLACEMENT + sizeof(struct wire_history_id) ==
                   CONFIGURATION_SETTINGS_BYTES_MAX,
               "entry format");
 
@@ -78,7 +78,7 @@ uint32_t configuration_lease_ms(const struct configuration_settings *s)
 
 void configuration_begin(struct configuration_settings *s, uint64_t index)
 {
-    s->history = history_fork(&s->history, index);
+    s->history = history_id_fork(&s->history, index);
     s->former_timeout_ms = 0;
     s->promised_from = 0;
     s->replacement = (struct replacement){0};
@@ -125,9 +125,9 @@ static void replacement_encode(const struct replacement *r, uint8_t *out)
     memcpy(out, &w, sizeof w);
 }
 
-static void history_encode(const struct group_history *h, uint8_t *out)
+static void history_id_encode(const struct history_id *h, uint8_t *out)
 {
-    const struct wire_history w = {h->id, h->parent, h->index, h->founders, h->is_implicit};
+    const struct wire_history_id w = {h->id, h->parent, h->index, h->founders, h->is_implicit};
 
     memcpy(out, &w, sizeof w);
 }
@@ -155,7 +155,7 @@ static void settings_encode(const struct configuration_settings *s, uint8_t *out
         replacement_encode(&s->replacement, out + CONFIGURATION_SETTINGS_BYTES_TIMEOUT);
     }
     if (version >= 5) {
-        history_encode(&s->history, out + CONFIGURATION_SETTINGS_BYTES_REPLACEMENT);
+        history_id_encode(&s->history, out + CONFIGURATION_SETTINGS_BYTES_REPLACEMENT);
     }
 }
 
@@ -209,12 +209,12 @@ static bool replacement_decode(const uint8_t *data, bool may_be_none, struct rep
     return true;
 }
 
-static bool history_decode(const uint8_t *data, struct group_history *h)
+static bool history_id_decode(const uint8_t *data, struct history_id *h)
 {
-    struct wire_history w;
+    struct wire_history_id w;
 
     memcpy(&w, data, sizeof w);
-    *h = (struct group_history){w.id, w.parent, w.index, w.founders, w.is_implicit == 1};
+    *h = (struct history_id){w.id, w.parent, w.index, w.founders, w.is_implicit == 1};
     return (w.id != 0 || w.parent != 0) && w.is_implicit <= 1;
 }
 
@@ -252,7 +252,7 @@ static bool settings_decode(const uint8_t *data, size_t len, struct configuratio
         !replacement_decode(data + CONFIGURATION_SETTINGS_BYTES_TIMEOUT, w.version >= 5, &settings->replacement)) {
         return false;
     }
-    return w.version < 5 || history_decode(data + CONFIGURATION_SETTINGS_BYTES_REPLACEMENT, &settings->history);
+    return w.version < 5 || history_id_decode(data + CONFIGURATION_SETTINGS_BYTES_REPLACEMENT, &settings->history);
 }
 
 /* Bytes of one server at `at`; 0: malformed. */

@@ -8,7 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "consensus/members/history.h"
+#include "consensus/members/history_id.h"
 #include "consensus/members/region.h"
 
 /* A configuration entry, as it is in the log. */
@@ -41,7 +41,7 @@ struct configuration_settings {
     uint64_t next_id;       /* lowest id that no server has ever had */
     struct placement placement;
     struct replacement replacement;
-    struct group_history history;
+    struct history_id history;
 };
 
 /* Bounds of the election timeout. A heartbeat is at most a third of it. */

@@ -34,7 +34,7 @@ void replica_departed_returns(struct replica *r, uint64_t id)
     }
 }
 
-void replica_departed_settle(struct replica *r)
+void replica_departed_advance(struct replica *r)
 {
     struct replica_departed *d = &r->departed;
     const uint64_t now_us = d->n > 0 ? replica_now_us(r) : 0;

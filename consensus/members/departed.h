@@ -21,6 +21,6 @@ void replica_departed_add(struct replica *r, uint64_t id);
 /* `id` is in the newest configuration: its removal may have been rolled back. */
 void replica_departed_returns(struct replica *r, uint64_t id);
 /* Notify the servers whose removal is committed. Repeated at each heartbeat, since frames can be lost. */
-void replica_departed_settle(struct replica *r);
+void replica_departed_advance(struct replica *r);
 
 #endif

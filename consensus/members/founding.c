@@ -19,20 +19,20 @@ bool replica_is_empty(const struct replica *r)
 void replica_set_founding(struct replica *r, enum replica_founding founding)
 {
     r->config.founding = founding;
-    if (r->start_is_held && !r->dead && !replica_founding_is_held(r)) {
+    if (r->start_is_held && !r->dead && !replica_founding_is_blocked(r)) {
         replica_start(r);
-        replica_settle(r);
+        replica_advance(r);
     }
 }
 
-bool replica_founding_is_held(const struct replica *r)
+bool replica_founding_is_blocked(const struct replica *r)
 {
     return r->config.founding != REPLICA_FOUNDS && replica_is_empty(r) && !PLANT(PLANT_FOUND_ANEW);
 }
 
 bool replica_founding_permits_vote(const struct replica *r, uint64_t last_index)
 {
-    return !replica_founding_is_held(r) ||
+    return !replica_founding_is_blocked(r) ||
            (r->config.founding == REPLICA_FOLLOWS &&
             (last_index > FIRST_CONFIGURATION || PLANT(PLANT_FIRST_LEADER_UNPERMITTED)));
 }
@@ -50,7 +50,7 @@ static uint32_t hash_of_founders(const struct replica_server *servers, unsigned 
 
 bool replica_was_always_alone(const struct replica *r, const char *address)
 {
-    const struct group_history *history = &replica_settings_newest(r)->history;
+    const struct history_id *history = &replica_settings_newest(r)->history;
     const uint64_t index = replica_settings_index(r);
     struct replica_server self = {0};
 
@@ -58,16 +58,16 @@ bool replica_was_always_alone(const struct replica *r, const char *address)
     return index == FIRST_CONFIGURATION || (index == history->index && history->founders == hash_of_founders(&self, 1));
 }
 
-bool replica_history_is_due(const struct replica *r)
+bool replica_history_id_is_due(const struct replica *r)
 {
     return replica_settings_newest(r)->history.id == 0 && replica_feature_level(r) >= HISTORY_FEATURE_LEVEL;
 }
 
-void replica_history_proposed(struct replica *r, struct configuration_settings *settings)
+void replica_history_id_proposed(struct replica *r, struct configuration_settings *settings)
 {
-    struct group_history *history = &settings->history;
+    struct history_id *history = &settings->history;
 
-    if (!replica_history_is_due(r)) {
+    if (!replica_history_id_is_due(r)) {
         return;
     }
     history->id = r->env->ops->wall_ms(r->env) / 1000 << 32 | (uint32_t)r->env->ops->random(r->env) | 1u;
@@ -76,11 +76,11 @@ void replica_history_proposed(struct replica *r, struct configuration_settings *
     }
     if (replica_settings_index(r) == FIRST_CONFIGURATION && !r->config.join) {
         history->founders = hash_of_founders(r->members.servers, r->members.n);
-        history->is_implicit = r->config.founds_implicitly;
+        history->is_implicit = r->config.bootstraps_implicitly;
     }
 }
 
-const struct group_history *replica_history(const struct replica *r)
+const struct history_id *replica_history_id(const struct replica *r)
 {
     return &replica_settings_committed(r)->history;
 }

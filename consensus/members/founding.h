@@ -11,7 +11,7 @@ bool replica_is_empty(const struct replica *replica);
 /* Changes replica_config.founding. Not from inside a callback of the replica: a sole voter may begin to lead. */
 void replica_set_founding(struct replica *replica, enum replica_founding founding);
 /* True if the replica neither campaigns nor leads, because it is empty and may not bootstrap the group. */
-bool replica_founding_is_held(const struct replica *replica);
+bool replica_founding_is_blocked(const struct replica *replica);
 /* True if the bootstrap rules let the replica vote for a candidate whose log ends at `last_index`. */
 bool replica_founding_permits_vote(const struct replica *replica, uint64_t last_index);
 /* The newest configuration has one server, at `address`. True if no configuration had another one: the newest is the
@@ -20,11 +20,11 @@ bool replica_was_always_alone(const struct replica *replica, const char *address
 
 /* True if the next configuration gets a history id. The one that raises the feature level gets none yet, so that older
  * versions can read it and report why they stop. */
-bool replica_history_is_due(const struct replica *replica);
+bool replica_history_id_is_due(const struct replica *replica);
 /* The leader is about to propose `settings`. */
-void replica_history_proposed(struct replica *replica, struct configuration_settings *settings);
+void replica_history_id_proposed(struct replica *replica, struct configuration_settings *settings);
 /* The history id of the newest configuration which is known to be committed. After a start, that may be an older one
  * until a leader is heard. */
-const struct group_history *replica_history(const struct replica *replica);
+const struct history_id *replica_history_id(const struct replica *replica);
 
 #endif

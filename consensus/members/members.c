@@ -30,7 +30,7 @@ void replica_members_refresh(struct replica *r)
     replica_peers_refresh(r);
     replica_leases_refresh(r);
     replica_election_refresh(r);
-    replica_ship_settle(r);
+    replica_ship_advance(r);
     if (r->config.servers_changed != NULL && r->started) {
         r->config.servers_changed(r->config.ctx);
     }

@@ -8,11 +8,11 @@
 static_assert(PLAN_SERVERS_MAX == REPLICA_SERVERS_MAX, "a plan is about all servers of a group");
 
 /* A leader outside the home region keeps its leadership for this many election timeouts before it hands over. */
-#define PATIENCE_TIMEOUTS 2u
+#define WAIT_TIMEOUTS 2u
 /* If it leads again so soon after that, the voter at home could not keep a majority. Then it waits twice as long the
  * next time, up to the maximum. */
 #define AGAIN_TIMEOUTS 8u
-#define PATIENCE_TIMEOUTS_MAX 64u
+#define WAIT_TIMEOUTS_MAX 64u
 /* An operator who takes a vote does something with that node next. */
 #define WITHHOLD_US 5000000u
 
@@ -22,9 +22,9 @@ void replica_moves_lead_begins(struct replica *r)
     const uint64_t now_us = replica_now_us(r), t_us = replica_timeout_us(r);
     const bool again = m->handed_us != 0 && now_us < m->handed_us + AGAIN_TIMEOUTS * t_us;
 
-    m->patience_us = again ? 2 * m->patience_us : PATIENCE_TIMEOUTS * t_us;
-    m->patience_us = m->patience_us < PATIENCE_TIMEOUTS_MAX * t_us ? m->patience_us : PATIENCE_TIMEOUTS_MAX * t_us;
-    m->transfer_us = now_us + m->patience_us;
+    m->keep_lead_us = again ? 2 * m->keep_lead_us : WAIT_TIMEOUTS * t_us;
+    m->keep_lead_us = m->keep_lead_us < WAIT_TIMEOUTS_MAX * t_us ? m->keep_lead_us : WAIT_TIMEOUTS_MAX * t_us;
+    m->transfer_us = now_us + m->keep_lead_us;
     m->next_us = now_us + t_us; /* by then all live servers have responded */
 }
 
@@ -38,7 +38,7 @@ static bool is_fit(struct replica *r, uint64_t id)
 {
     const struct replica_peer *peer = replica_peer_by_id(r, id);
 
-    return peer == NULL || (peer->space.has_room && !peer->verdicts.differs);
+    return peer == NULL || (peer->space.has_space && !peer->comparison.differs);
 }
 
 void replica_withhold_vote(struct replica *r, uint64_t id)
@@ -54,7 +54,7 @@ static bool may_vote(struct replica *r, uint64_t id)
 }
 
 /* Describe the servers for plan.h. Returns the position of this node, the leader. */
-static unsigned look(struct replica *r, struct plan_server servers[PLAN_SERVERS_MAX])
+static unsigned describe_servers(struct replica *r, struct plan_server servers[PLAN_SERVERS_MAX])
 {
     unsigned self = 0;
 
@@ -62,10 +62,10 @@ static unsigned look(struct replica *r, struct plan_server servers[PLAN_SERVERS_
         const struct replica_server *s = &r->members.servers[i];
         servers[i] = (struct plan_server){.region = region_of(s->address),
                                           .voter = s->voter,
-                                          .answers = replica_change_answers(r, s->id),
+                                          .answers = replica_change_is_responsive(r, s->id),
                                           .caught_up = may_vote(r, s->id) && replica_change_not_ready(r, s->id) == NULL,
                                           .far = replica_change_is_far(r, s->id),
-                                          .nearly = may_vote(r, s->id) && replica_change_is_close(r, s->id)};
+                                          .nearly = may_vote(r, s->id) && replica_change_is_caught_up(r, s->id)};
         self = s->id == r->config.id ? i : self;
     }
     return self;
@@ -88,13 +88,13 @@ static void take(struct replica *r, const struct plan_step *step, uint64_t now_u
     case PLAN_TRANSFER:
         if (now_us >= r->moves.transfer_us && replica_transfer(r, id) == REPLICA_OK) {
             r->moves.handed_us = now_us;
-            r->moves.transfer_us = now_us + r->moves.patience_us;
+            r->moves.transfer_us = now_us + r->moves.keep_lead_us;
         }
         return;
     }
 }
 
-void replica_moves_settle(struct replica *r)
+void replica_moves_advance(struct replica *r)
 {
     struct plan_server servers[PLAN_SERVERS_MAX];
 
@@ -107,7 +107,7 @@ void replica_moves_settle(struct replica *r)
         return;
     }
     r->moves.next_us = now_us + replica_heartbeat_us(r);
-    const unsigned self = look(r, servers);
+    const unsigned self = describe_servers(r, servers);
     const struct plan_step step = plan_next(placement_of(r), servers, r->members.n, self);
     if (step.waits == NULL) {
         take(r, &step, now_us);
@@ -124,7 +124,7 @@ void replica_moves_info(struct replica *r, struct replica_info *info)
     if (placement_of(r)->home[0] == '\0' || !replica_is_leader(r)) {
         return;
     }
-    const unsigned self = look(r, servers);
+    const unsigned self = describe_servers(r, servers);
     const struct plan_step step = plan_next(placement_of(r), servers, r->members.n, self);
     info->move = names[step.kind];
     info->move_node = step.kind != PLAN_REACHED ? r->members.servers[step.server].id : 0;

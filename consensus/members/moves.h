@@ -10,17 +10,17 @@
 
 struct replica_moves {
     /* private */
-    uint64_t next_us;     /* when this leader looks for a step again */
-    uint64_t transfer_us; /* no leadership transfer before this time */
-    uint64_t patience_us; /* how long a leader outside the home region keeps leadership at first */
-    uint64_t handed_us;   /* when it last handed leadership over, 0: never */
+    uint64_t next_us;      /* when this leader looks for a step again */
+    uint64_t transfer_us;  /* no leadership transfer before this time */
+    uint64_t keep_lead_us; /* how long a leader outside the home region keeps leadership at first */
+    uint64_t handed_us;    /* when it last handed leadership over, 0: never */
     /* A node that is not promoted to voter before that time: replica_withhold_vote. */
     uint64_t withheld, withheld_until_us;
 };
 
 void replica_moves_lead_begins(struct replica *r);
 /* Leader, at each event: take the next step, if it is time and the step can be taken. */
-void replica_moves_settle(struct replica *r);
+void replica_moves_advance(struct replica *r);
 void replica_moves_info(struct replica *r, struct replica_info *info);
 
 /* True if acknowledged writes now survive the loss of any one region, but would not with these servers. */

@@ -90,11 +90,11 @@ void replica_removed_receive(struct replica *r, const struct replica_peer *peer,
     note(r, peer->id);
 }
 
-void replica_told_removed(struct replica *r, uint64_t by)
+void replica_report_removal(struct replica *r, uint64_t by)
 {
     note(r, by);
     if (r->removed.is && !r->dead) {
-        replica_settle(r);
+        replica_advance(r);
     }
 }
 
@@ -114,7 +114,7 @@ bool replica_is_removed(const struct replica *r)
 static void leader_lost(struct replica *r)
 {
     r->removed.leader = 0;
-    replica_settle(r);
+    replica_advance(r);
 }
 
 void replica_removed_timer(struct replica *r)

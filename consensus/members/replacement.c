@@ -191,7 +191,7 @@ static bool most_answer(struct replica *r)
     unsigned n = 0;
 
     for (unsigned i = 0; i < r->members.n; i++) {
-        n += r->members.servers[i].voter && replica_change_answers(r, r->members.servers[i].id);
+        n += r->members.servers[i].voter && replica_change_is_responsive(r, r->members.servers[i].id);
     }
     return n > r->members.n_voters / 2;
 }

@@ -40,7 +40,7 @@ static bool has_quorum(struct replica *r, const struct replacement_group *group)
 }
 
 /* A group without a quorum gets it back only if its voters return, so they must remain members. */
-static void judge_group(struct replica *r, const struct replacement_group *group, struct member_health *health)
+static void check_group(struct replica *r, const struct replacement_group *group, struct member_health *health)
 {
     if (group->replica == NULL || group->replica->members.n == 0) {
         health->must_stay = "the leader lacks its copy of a group: see `lockstep region status`";
@@ -72,7 +72,7 @@ void replica_spares_tick(struct replica *r, const struct replacement_groups *oth
             health[i].down_us = down_us;
         }
         for (unsigned g = 0; g < others->n; g++) {
-            judge_group(r, &others->list[g], &health[i]);
+            check_group(r, &others->list[g], &health[i]);
         }
     }
     memcpy(r->spares.health, health, sizeof health);

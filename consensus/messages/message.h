@@ -22,7 +22,7 @@
 #define MESSAGE_RANGES_MAX 256u
 /* Bounds of a snapshot file's chunks: its header, and one of its blocks. */
 #define MESSAGE_SNAPSHOT_HEADER_MAX 69632u
-#define MESSAGE_SNAPSHOT_PIECE_MAX 262208u
+#define MESSAGE_SNAPSHOT_CHUNK_MAX 262208u
 
 enum message_type {
     MESSAGE_APPEND = 1,
@@ -31,17 +31,17 @@ enum message_type {
     MESSAGE_VOTE_RESULT,
     MESSAGE_TIMEOUT_NOW,
     MESSAGE_PING, /* asks for a heartbeat response, carries nothing else */
-    MESSAGE_ECHO,
+    MESSAGE_HEARTBEAT_ACK,
     MESSAGE_PULL, /* a reader waits for an index: expose it as soon as possible */
     /* Shipping a snapshot file. The receiver asks for chunks; any node that has the file may answer, whether it leads
      * or not. */
     MESSAGE_SNAPSHOT_OFFER,   /* leader: the entries that you need are not in my log any more: take this file */
     MESSAGE_SNAPSHOT_ASK,     /* receiver: send the chunks of the file, from this position on */
-    MESSAGE_SNAPSHOT_PIECE,   /* the answer: one chunk */
+    MESSAGE_SNAPSHOT_CHUNK,   /* the answer: one chunk */
     MESSAGE_SNAPSHOT_DONE,    /* receiver: installed, or not needed any more */
     MESSAGE_SNAPSHOT_REFUSED, /* either side: this file can't be shipped */
     MESSAGE_REMOVED,          /* leader: you were removed from the cluster by this committed configuration */
-    MESSAGE_VERDICT,          /* leader: your digest differs from the majority's */
+    MESSAGE_DIGEST_RESULT,    /* leader: your digest differs from the majority's */
     MESSAGE_TIME,             /* leader: the cluster time at which your echo arrived */
     /* Repairing logs without a leader (repair/exchange.h). */
     MESSAGE_INVENTORY,   /* I can supply these entries */
@@ -64,11 +64,11 @@ struct message_delays {
 
 struct message_append {
     uint64_t prev_index, prev_term, commit;
-    uint64_t stamp;    /* the leader's send instant, larger than any before; 0: send no heartbeat response */
-    uint64_t exposed;  /* highest exposed index */
-    uint64_t instant;  /* on the receiver's clock: all writes acknowledged before it are exposed; 0: unknown */
-    uint32_t grant_us; /* for this long from `instant` the receiver may answer reads; 0: no grant */
-    uint64_t needs;    /* the grant is valid once the receiver has this index */
+    uint64_t send_time; /* the leader's send instant, larger than any before; 0: send no heartbeat response */
+    uint64_t exposed;   /* highest exposed index */
+    uint64_t instant;   /* on the receiver's clock: all writes acknowledged before it are exposed; 0: unknown */
+    uint32_t grant_us;  /* for this long from `instant` the receiver may answer reads; 0: no grant */
+    uint64_t needs;     /* the grant is valid once the receiver has this index */
     enum snapshot_permit permit; /* who may write a snapshot, as the receiver should know it */
     bool wants_delays; /* the heartbeat response may have the receiver's delays: older versions don't understand that */
     unsigned n_entries;
@@ -96,15 +96,15 @@ struct message_timeout_now {
 };
 
 struct message_ping {
-    uint64_t stamp;
+    uint64_t send_time;
 };
 
-struct message_echo {
-    uint64_t stamp;    /* of the frame being answered */
-    bool accepted;     /* libraft has accepted an APPEND: the sender promises to elect nobody for T */
-    uint64_t instant;  /* the sender's own send instant */
-    uint64_t received; /* it has received the leader's log up to here */
-    uint64_t wall_ms;  /* a sample of the sender's wall clock */
+struct message_heartbeat_ack {
+    uint64_t send_time; /* of the frame being answered */
+    bool accepted;      /* libraft has accepted an APPEND: the sender promises to elect nobody for T */
+    uint64_t instant;   /* the sender's own send instant */
+    uint64_t received;  /* it has received the leader's log up to here */
+    uint64_t wall_ms;   /* a sample of the sender's wall clock */
     uint64_t applied;
     uint64_t digest_index; /* the newest digest that the sender has noted, 0: none */
     uint64_t digest;
@@ -118,7 +118,7 @@ struct message_echo {
 };
 
 struct message_time {
-    uint64_t instant; /* message_echo.instant of the response being answered */
+    uint64_t instant; /* message_heartbeat_ack.instant of the response being answered */
     uint64_t ms;
 };
 
@@ -130,7 +130,7 @@ struct message_removed {
     uint64_t index; /* of the configuration */
 };
 
-struct message_verdict {
+struct message_digest_result {
     uint64_t index, digest; /* the digest that a majority of voters has at `index` */
     uint32_t formula;       /* of the digest, from 1 */
     bool disputed;          /* no digest has a majority: refuse reads for an election timeout */
@@ -159,18 +159,18 @@ struct message_snapshot_offer {
 struct message_snapshot_ask {
     struct message_file file;
     struct message_position at;
-    uint64_t stamp;   /* an instant of the receiver's: it comes back with the chunks */
-    uint32_t window;  /* send the chunks that begin less than this many bytes after `at`; 0: none now, but keep the
-                       * file */
-    uint32_t round;   /* if it is higher than before, begin again at `at`; else only the window has moved. From 1 */
-    uint32_t formula; /* from 1 */
+    uint64_t send_time; /* an instant of the receiver's: it comes back with the chunks */
+    uint32_t window;    /* send the chunks that begin less than this many bytes after `at`; 0: none now, but keep the
+                         * file */
+    uint32_t round;     /* if it is higher than before, begin again at `at`; else only the window has moved. From 1 */
+    uint32_t formula;   /* from 1 */
 };
 
-struct message_snapshot_piece {
+struct message_snapshot_chunk {
     uint8_t file_id[16];
     struct message_position at;
-    uint64_t stamp; /* of the newest ask */
-    uint32_t round; /* of that ask; the receiver ignores chunks of older rounds */
+    uint64_t send_time; /* of the newest ask */
+    uint32_t round;     /* of that ask; the receiver ignores chunks of older rounds */
     uint32_t len;
     const void *data;
 };
@@ -186,7 +186,7 @@ enum message_refusal {
     MESSAGE_REFUSED_VERSION,  /* receiver: its version can't read the header, or the feature level */
     MESSAGE_REFUSED_SETTINGS, /* receiver: it runs with other timeouts than the cluster */
     MESSAGE_REFUSED_NO_SPACE, /* receiver: its disk is too full, or it has too little memory for the dataset */
-    MESSAGE_REFUSED_CONTENT,  /* receiver: the file is complete, but its dataset can't be loaded */
+    MESSAGE_REFUSED_DATASET,  /* receiver: the file is complete, but its dataset can't be loaded */
     MESSAGE_REFUSED_OTHER,    /* receiver: it is fetching another file, up to `index` */
     MESSAGE_REFUSALS
 };
@@ -215,14 +215,14 @@ struct message {
         struct message_vote_result vote_result;
         struct message_timeout_now timeout_now;
         struct message_ping ping;
-        struct message_echo echo;
+        struct message_heartbeat_ack heartbeat_ack;
         struct message_pull pull;
         struct message_removed removed;
-        struct message_verdict verdict;
+        struct message_digest_result digest_result;
         struct message_time time;
         struct message_snapshot_offer snapshot_offer;
         struct message_snapshot_ask snapshot_ask;
-        struct message_snapshot_piece snapshot_piece;
+        struct message_snapshot_chunk snapshot_chunk;
         struct message_snapshot_done snapshot_done;
         struct message_snapshot_refused snapshot_refused;
         struct message_inventory inventory;
@@ -231,12 +231,12 @@ struct message {
 };
 
 /* The largest head of a message. After it an APPEND has MESSAGE_ENTRY_HEAD bytes per entry and the padded data; a
- * SNAPSHOT_OFFER and a SNAPSHOT_PIECE have their padded data, and an INVENTORY its ranges. */
+ * SNAPSHOT_OFFER and a SNAPSHOT_CHUNK have their padded data, and an INVENTORY its ranges. */
 #define MESSAGE_HEAD_MAX 96u
 #define MESSAGE_ENTRY_HEAD 16u
 
 /* Encode the head of a message into `head` (MESSAGE_HEAD_MAX bytes): everything but the entries of an APPEND, and the
- * data of a SNAPSHOT_OFFER or SNAPSHOT_PIECE. Gives its length. */
+ * data of a SNAPSHOT_OFFER or SNAPSHOT_CHUNK. Gives its length. */
 size_t message_encode(const struct message *message, void *head);
 /* Encode the head of one log entry (MESSAGE_ENTRY_HEAD bytes). In the frame the heads of all entries come first, then
  * the data of each, padded to message_padded(len). */

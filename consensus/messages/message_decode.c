@@ -44,7 +44,7 @@ static bool decode_append(struct cursor *c, const struct wire_head *h, struct me
     m->append = (struct message_append){.prev_index = w.prev_index,
                                         .prev_term = w.prev_term,
                                         .commit = w.commit,
-                                        .stamp = w.stamp,
+                                        .send_time = w.send_time,
                                         .exposed = w.exposed,
                                         .instant = w.instant,
                                         .grant_us = w.grant_us,
@@ -113,7 +113,7 @@ static bool decode_ask(struct cursor *c, struct message *m)
     }
     *ask = (struct message_snapshot_ask){.file = {.index = w.index, .term = w.term},
                                          .at = decode_position(&w.at),
-                                         .stamp = w.stamp,
+                                         .send_time = w.send_time,
                                          .window = w.window,
                                          .round = w.round};
     memcpy(ask->file.id, w.file_id, sizeof w.file_id);
@@ -161,17 +161,17 @@ static bool decode_offer(struct cursor *c, uint32_t len, struct message *m)
     return take_data(c, len, &m->snapshot_offer.header);
 }
 
-static bool decode_piece(struct cursor *c, uint32_t len, struct message *m)
+static bool decode_chunk(struct cursor *c, uint32_t len, struct message *m)
 {
-    struct wire_piece w;
+    struct wire_chunk w;
 
-    if (!take(c, &w, sizeof w) || len == 0 || len > MESSAGE_SNAPSHOT_PIECE_MAX || w.round == 0) {
+    if (!take(c, &w, sizeof w) || len == 0 || len > MESSAGE_SNAPSHOT_CHUNK_MAX || w.round == 0) {
         return false;
     }
-    m->snapshot_piece =
-        (struct message_snapshot_piece){.at = decode_position(&w.at), .stamp = w.stamp, .round = w.round, .len = len};
-    memcpy(m->snapshot_piece.file_id, w.file_id, sizeof w.file_id);
-    return take_data(c, len, &m->snapshot_piece.data);
+    m->snapshot_chunk = (struct message_snapshot_chunk){
+        .at = decode_position(&w.at), .send_time = w.send_time, .round = w.round, .len = len};
+    memcpy(m->snapshot_chunk.file_id, w.file_id, sizeof w.file_id);
+    return take_data(c, len, &m->snapshot_chunk.data);
 }
 
 static bool decode_time(struct cursor *c, struct message *m)
@@ -194,31 +194,31 @@ static bool decode_lease(struct cursor *c, uint8_t flags, struct message *m)
         if (!take(c, &w, sizeof w)) {
             return false;
         }
-        m->ping = (struct message_ping){w.stamp};
-        return w.stamp != 0;
+        m->ping = (struct message_ping){w.send_time};
+        return w.send_time != 0;
     }
-    case MESSAGE_ECHO: {
-        struct wire_echo w;
+    case MESSAGE_HEARTBEAT_ACK: {
+        struct wire_heartbeat_ack w;
         struct wire_delays delays = {0};
         const bool has_delays = (flags & FLAG_DELAYS) != 0;
         if (!take(c, &w, sizeof w) || (has_delays && !take(c, &delays, sizeof delays))) {
             return false;
         }
-        m->echo = (struct message_echo){.stamp = w.stamp,
-                                        .accepted = (flags & FLAG_ACCEPTED) != 0,
-                                        .instant = w.instant,
-                                        .received = w.received,
-                                        .wall_ms = w.wall_ms,
-                                        .applied = w.applied,
-                                        .digest_index = w.digest_index,
-                                        .digest = w.digest,
-                                        .snapshot_waits = (flags & FLAG_WAITS) != 0,
-                                        .snapshot_writes = (flags & FLAG_WRITES) != 0,
-                                        .disk_full = (flags & FLAG_FULL) != 0,
-                                        .is_idle = (flags & FLAG_IDLE) != 0,
-                                        .has_delays = has_delays,
-                                        .delays = {delays.write_us, delays.core_us}};
-        return w.stamp != 0;
+        m->heartbeat_ack = (struct message_heartbeat_ack){.send_time = w.send_time,
+                                                          .accepted = (flags & FLAG_ACCEPTED) != 0,
+                                                          .instant = w.instant,
+                                                          .received = w.received,
+                                                          .wall_ms = w.wall_ms,
+                                                          .applied = w.applied,
+                                                          .digest_index = w.digest_index,
+                                                          .digest = w.digest,
+                                                          .snapshot_waits = (flags & FLAG_WAITS) != 0,
+                                                          .snapshot_writes = (flags & FLAG_WRITES) != 0,
+                                                          .disk_full = (flags & FLAG_FULL) != 0,
+                                                          .is_idle = (flags & FLAG_IDLE) != 0,
+                                                          .has_delays = has_delays,
+                                                          .delays = {delays.write_us, delays.core_us}};
+        return w.send_time != 0;
     }
     case MESSAGE_TIME:
         return decode_time(c, m);
@@ -238,13 +238,13 @@ static bool decode_lease(struct cursor *c, uint8_t flags, struct message *m)
         m->removed = (struct message_removed){w.index};
         return w.index != 0;
     }
-    case MESSAGE_VERDICT: {
-        struct wire_verdict w;
+    case MESSAGE_DIGEST_RESULT: {
+        struct wire_digest_result w;
         if (!take(c, &w, sizeof w)) {
             return false;
         }
-        m->verdict =
-            (struct message_verdict){.index = w.index, .digest = w.digest, .disputed = (flags & FLAG_DISPUTED) != 0};
+        m->digest_result = (struct message_digest_result){
+            .index = w.index, .digest = w.digest, .disputed = (flags & FLAG_DISPUTED) != 0};
         return w.index != 0;
     }
     default:
@@ -302,11 +302,11 @@ static bool decode_formula(uint32_t count, struct message *m)
     const uint32_t formula = count != 0 ? count : 1;
 
     switch (m->type) {
-    case MESSAGE_ECHO:
-        m->echo.formula = formula;
+    case MESSAGE_HEARTBEAT_ACK:
+        m->heartbeat_ack.formula = formula;
         return count != 1;
-    case MESSAGE_VERDICT:
-        m->verdict.formula = formula;
+    case MESSAGE_DIGEST_RESULT:
+        m->digest_result.formula = formula;
         return count != 1;
     case MESSAGE_SNAPSHOT_ASK:
         m->snapshot_ask.formula = formula;
@@ -339,8 +339,8 @@ bool message_decode(const void *frame, size_t len, struct message *m, struct mes
         return decode_append(&c, &h, m, entries) && c.left == 0;
     case MESSAGE_SNAPSHOT_OFFER:
         return decode_offer(&c, h.count, m) && c.left == 0;
-    case MESSAGE_SNAPSHOT_PIECE:
-        return decode_piece(&c, h.count, m) && c.left == 0;
+    case MESSAGE_SNAPSHOT_CHUNK:
+        return decode_chunk(&c, h.count, m) && c.left == 0;
     default:
         break;
     }

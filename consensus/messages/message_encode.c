@@ -17,12 +17,14 @@ static uint8_t encode_flags(const struct message *m)
         return (uint8_t)((m->vote.disrupt_leader ? FLAG_DISRUPT : 0) | (m->vote.pre_vote ? FLAG_PRE_VOTE : 0));
     case MESSAGE_VOTE_RESULT:
         return (uint8_t)((m->vote_result.granted ? FLAG_GRANTED : 0) | (m->vote_result.pre_vote ? FLAG_PRE_VOTE : 0));
-    case MESSAGE_ECHO:
-        return (uint8_t)((m->echo.accepted ? FLAG_ACCEPTED : 0) | (m->echo.snapshot_waits ? FLAG_WAITS : 0) |
-                         (m->echo.snapshot_writes ? FLAG_WRITES : 0) | (m->echo.disk_full ? FLAG_FULL : 0) |
-                         (m->echo.has_delays ? FLAG_DELAYS : 0) | (m->echo.is_idle ? FLAG_IDLE : 0));
-    case MESSAGE_VERDICT:
-        return m->verdict.disputed ? FLAG_DISPUTED : 0;
+    case MESSAGE_HEARTBEAT_ACK:
+        return (uint8_t)((m->heartbeat_ack.accepted ? FLAG_ACCEPTED : 0) |
+                         (m->heartbeat_ack.snapshot_waits ? FLAG_WAITS : 0) |
+                         (m->heartbeat_ack.snapshot_writes ? FLAG_WRITES : 0) |
+                         (m->heartbeat_ack.disk_full ? FLAG_FULL : 0) |
+                         (m->heartbeat_ack.has_delays ? FLAG_DELAYS : 0) | (m->heartbeat_ack.is_idle ? FLAG_IDLE : 0));
+    case MESSAGE_DIGEST_RESULT:
+        return m->digest_result.disputed ? FLAG_DISPUTED : 0;
     case MESSAGE_INVENTORY:
         return m->inventory.has_floor ? FLAG_FLOOR : 0;
     default:
@@ -39,10 +41,10 @@ static uint32_t encode_formula(uint32_t formula)
 static uint32_t encode_count(const struct message *m)
 {
     switch (m->type) {
-    case MESSAGE_ECHO:
-        return encode_formula(m->echo.formula);
-    case MESSAGE_VERDICT:
-        return encode_formula(m->verdict.formula);
+    case MESSAGE_HEARTBEAT_ACK:
+        return encode_formula(m->heartbeat_ack.formula);
+    case MESSAGE_DIGEST_RESULT:
+        return encode_formula(m->digest_result.formula);
     case MESSAGE_SNAPSHOT_ASK:
         return encode_formula(m->snapshot_ask.formula);
     case MESSAGE_APPEND:
@@ -52,8 +54,8 @@ static uint32_t encode_count(const struct message *m)
         return m->inventory.n_ranges;
     case MESSAGE_SNAPSHOT_OFFER:
         return m->snapshot_offer.header_len;
-    case MESSAGE_SNAPSHOT_PIECE:
-        return m->snapshot_piece.len;
+    case MESSAGE_SNAPSHOT_CHUNK:
+        return m->snapshot_chunk.len;
     default:
         return 0;
     }
@@ -77,15 +79,15 @@ static size_t encode_snapshot(const struct message *m, uint8_t *out, size_t n)
         struct wire_ask w = {.index = ask->file.index,
                              .term = ask->file.term,
                              .at = encode_position(&ask->at),
-                             .stamp = ask->stamp,
+                             .send_time = ask->send_time,
                              .window = ask->window,
                              .round = ask->round};
         memcpy(w.file_id, ask->file.id, sizeof w.file_id);
         return put(out, n, &w, sizeof w);
     }
-    case MESSAGE_SNAPSHOT_PIECE: {
-        const struct message_snapshot_piece *piece = &m->snapshot_piece;
-        struct wire_piece w = {.at = encode_position(&piece->at), .stamp = piece->stamp, .round = piece->round};
+    case MESSAGE_SNAPSHOT_CHUNK: {
+        const struct message_snapshot_chunk *piece = &m->snapshot_chunk;
+        struct wire_chunk w = {.at = encode_position(&piece->at), .send_time = piece->send_time, .round = piece->round};
         memcpy(w.file_id, piece->file_id, sizeof w.file_id);
         return put(out, n, &w, sizeof w);
     }
@@ -110,20 +112,20 @@ static size_t encode_lease(const struct message *m, uint8_t *out, size_t n)
 {
     switch (m->type) {
     case MESSAGE_PING: {
-        const struct wire_ping w = {m->ping.stamp};
+        const struct wire_ping w = {m->ping.send_time};
         return put(out, n, &w, sizeof w);
     }
-    case MESSAGE_ECHO: {
-        const struct wire_delays delays = {m->echo.delays.write_us, m->echo.delays.core_us};
-        const struct wire_echo w = {.stamp = m->echo.stamp,
-                                    .instant = m->echo.instant,
-                                    .received = m->echo.received,
-                                    .wall_ms = m->echo.wall_ms,
-                                    .applied = m->echo.applied,
-                                    .digest_index = m->echo.digest_index,
-                                    .digest = m->echo.digest};
+    case MESSAGE_HEARTBEAT_ACK: {
+        const struct wire_delays delays = {m->heartbeat_ack.delays.write_us, m->heartbeat_ack.delays.core_us};
+        const struct wire_heartbeat_ack w = {.send_time = m->heartbeat_ack.send_time,
+                                             .instant = m->heartbeat_ack.instant,
+                                             .received = m->heartbeat_ack.received,
+                                             .wall_ms = m->heartbeat_ack.wall_ms,
+                                             .applied = m->heartbeat_ack.applied,
+                                             .digest_index = m->heartbeat_ack.digest_index,
+                                             .digest = m->heartbeat_ack.digest};
         n = put(out, n, &w, sizeof w);
-        return m->echo.has_delays ? put(out, n, &delays, sizeof delays) : n;
+        return m->heartbeat_ack.has_delays ? put(out, n, &delays, sizeof delays) : n;
     }
     case MESSAGE_TIME: {
         const struct wire_time w = {m->time.instant, m->time.ms};
@@ -137,8 +139,8 @@ static size_t encode_lease(const struct message *m, uint8_t *out, size_t n)
         const struct wire_removed w = {m->removed.index};
         return put(out, n, &w, sizeof w);
     }
-    case MESSAGE_VERDICT: {
-        const struct wire_verdict w = {m->verdict.index, m->verdict.digest};
+    case MESSAGE_DIGEST_RESULT: {
+        const struct wire_digest_result w = {m->digest_result.index, m->digest_result.digest};
         return put(out, n, &w, sizeof w);
     }
     default:
@@ -168,7 +170,7 @@ size_t message_encode(const struct message *m, void *head)
         const struct wire_append w = {.prev_index = m->append.prev_index,
                                       .prev_term = m->append.prev_term,
                                       .commit = m->append.commit,
-                                      .stamp = m->append.stamp,
+                                      .send_time = m->append.send_time,
                                       .exposed = m->append.exposed,
                                       .instant = m->append.instant,
                                       .needs = m->append.needs,

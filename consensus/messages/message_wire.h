@@ -12,7 +12,7 @@ static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "frames are little-endi
 /* Wire structs: naturally aligned, no padding, reserved bytes zero. */
 struct wire_head {
     uint8_t channel, version, type, flags;
-    /* APPEND, ENTRIES: number of entries. INVENTORY: of ranges. SNAPSHOT_OFFER, SNAPSHOT_PIECE: bytes of data. ECHO,
+    /* APPEND, ENTRIES: number of entries. INVENTORY: of ranges. SNAPSHOT_OFFER, SNAPSHOT_CHUNK: bytes of data. ECHO,
      * VERDICT, SNAPSHOT_ASK: number of the digest's formula, 0 for the first one. Else 0. */
     uint32_t count;
     uint64_t term;
@@ -20,7 +20,7 @@ struct wire_head {
 static_assert(sizeof(struct wire_head) == 16, "wire format");
 
 struct wire_append {
-    uint64_t prev_index, prev_term, commit, stamp, exposed, instant, needs;
+    uint64_t prev_index, prev_term, commit, send_time, exposed, instant, needs;
     uint32_t grant_us, wants_delays; /* 0 or 1 */
 };
 static_assert(sizeof(struct wire_append) == 64, "wire format");
@@ -50,21 +50,22 @@ struct wire_timeout_now {
 static_assert(sizeof(struct wire_timeout_now) == 16, "wire format");
 
 struct wire_ping {
-    uint64_t stamp;
+    uint64_t send_time;
 };
 static_assert(sizeof(struct wire_ping) == 8, "wire format");
 
-struct wire_echo {
-    uint64_t stamp, instant, received, wall_ms, applied, digest_index, digest;
+struct wire_heartbeat_ack {
+    uint64_t send_time, instant, received, wall_ms, applied, digest_index, digest;
 };
-static_assert(sizeof(struct wire_echo) == 56, "wire format");
+static_assert(sizeof(struct wire_heartbeat_ack) == 56, "wire format");
 
-/* Follows a wire_echo with FLAG_DELAYS. */
+/* Follows a wire_heartbeat_ack with FLAG_DELAYS. */
 struct wire_delays {
     uint32_t write_us, core_us;
 };
 static_assert(sizeof(struct wire_delays) == 8, "wire format");
-static_assert(sizeof(struct wire_head) + sizeof(struct wire_echo) + sizeof(struct wire_delays) <= MESSAGE_HEAD_MAX,
+static_assert(sizeof(struct wire_head) + sizeof(struct wire_heartbeat_ack) + sizeof(struct wire_delays) <=
+                  MESSAGE_HEAD_MAX,
               "head bound");
 
 struct wire_time {
@@ -90,19 +91,19 @@ struct wire_ask {
     uint8_t file_id[16];
     uint64_t index, term;
     struct wire_position at;
-    uint64_t stamp;
+    uint64_t send_time;
     uint32_t window, round;
 };
 static_assert(sizeof(struct wire_ask) == 80, "wire format");
 static_assert(sizeof(struct wire_head) + sizeof(struct wire_ask) <= MESSAGE_HEAD_MAX, "head bound");
 
-struct wire_piece {
+struct wire_chunk {
     uint8_t file_id[16];
     struct wire_position at;
-    uint64_t stamp;
+    uint64_t send_time;
     uint32_t round, reserved;
 };
-static_assert(sizeof(struct wire_piece) == 64, "wire format");
+static_assert(sizeof(struct wire_chunk) == 64, "wire format");
 
 struct wire_done {
     uint8_t file_id[16];
@@ -121,10 +122,10 @@ struct wire_removed {
 };
 static_assert(sizeof(struct wire_removed) == 8, "wire format");
 
-struct wire_verdict {
+struct wire_digest_result {
     uint64_t index, digest;
 };
-static_assert(sizeof(struct wire_verdict) == 16, "wire format");
+static_assert(sizeof(struct wire_digest_result) == 16, "wire format");
 
 /* The head of an INVENTORY is two struct log_position. Its ranges, and that of an ENTRIES_ASK, are struct log_range. */
 static_assert(sizeof(struct log_position) == 16, "wire format");

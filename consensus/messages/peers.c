@@ -61,7 +61,7 @@ static bool is_needed(const struct replica *r, const struct replica_peer *peer)
     return needed;
 }
 
-static void give_up_place(struct replica_peer *peer)
+static void release_slot(struct replica_peer *peer)
 {
     peer->id = 0;
     replica_exposure_forget_peer(peer);
@@ -76,7 +76,7 @@ static void drop_removed(struct replica *r)
         peer->voter = false;
         if (!is_needed(r, peer)) {
             replica_departed_add(r, peer->id);
-            give_up_place(peer);
+            release_slot(peer);
         }
     }
 }
@@ -100,16 +100,16 @@ void replica_peers_refresh(struct replica *r)
     }
 }
 
-bool replica_peer_heard(struct replica_peer *peer, uint64_t connection)
+bool replica_peer_note_contact(struct replica_peer *peer, uint64_t connection)
 {
     if (connection < peer->connection) {
         return false;
     }
     if (connection > peer->connection) {
-        replica_verdicts_forget_peer(peer); /* it may have been restarted */
+        replica_comparison_forget_peer(peer); /* it may have been restarted */
     }
     peer->connection = connection;
-    peer->is_heard = true;
+    peer->has_contact = true;
     return true;
 }
 
@@ -129,7 +129,7 @@ static void note_link(struct replica_peers *p, uint64_t id, bool connected)
 
 static void unlinked(struct replica *r, struct replica_peer *peer)
 {
-    peer->is_heard = false;
+    peer->has_contact = false;
     replica_replicate_forget(peer);
     replica_schedule_unlinked(peer);
     replica_removed_unlinked(r, peer->id);
@@ -160,7 +160,7 @@ void replica_frame_arriving(struct replica *r, uint64_t id)
         (void)replica_send(r, id, &nothing_new);
     }
     if (!r->dead) {
-        replica_settle(r);
+        replica_advance(r);
     }
 }
 
@@ -181,7 +181,7 @@ void replica_peer_state(struct replica *r, uint64_t id, bool connected)
             replica_election_leader_lost(r, leader);
         }
         if (!is_needed(r, peer)) {
-            give_up_place(peer); /* or strangers could fill the table */
+            release_slot(peer); /* or strangers could fill the table */
         }
     } else if (r->started && !r->dead) {
         replica_fetch_connected(r, peer);

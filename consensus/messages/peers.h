@@ -3,12 +3,12 @@
 #ifndef LOCKSTEP_CONSENSUS_MESSAGES_PEERS_H
 #define LOCKSTEP_CONSENSUS_MESSAGES_PEERS_H
 
-#include "consensus/integrity/verdicts.h"
+#include "consensus/integrity/comparison.h"
 #include "consensus/lease/cluster_time.h"
 #include "consensus/lease/exposure.h"
 #include "consensus/lease/freshness.h"
 #include "consensus/replica.h"
-#include "consensus/messages/echo.h"
+#include "consensus/messages/heartbeat_ack.h"
 #include "consensus/entries/replicate.h"
 #include "consensus/entries/space.h"
 #include "consensus/election/delays.h"
@@ -25,16 +25,16 @@ struct replica_peer {
     char address[REPLICA_ADDRESS_MAX + 1];
     bool voter;
     bool connected;
-    bool is_heard;         /* a frame has arrived since the link came up. A peer that loads its snapshot sends none */
+    bool has_contact;      /* a frame has arrived since the link came up. A peer that loads its snapshot sends none */
     uint64_t renewed_term; /* term in which the peer restarted without a log (replica_peer_renewed), 0: none */
     uint64_t connection;   /* number of the newest incoming connection; frames of older ones are dropped */
 
     struct peer_replicate replicate;
-    struct peer_echo echo;
+    struct peer_heartbeat_ack heartbeat_ack;
     struct peer_time time;
     struct peer_exposure exposure;
     struct peer_freshness freshness;
-    struct peer_verdicts verdicts;
+    struct peer_comparison comparison;
     struct peer_schedule schedule;
     struct peer_terms terms;
     struct peer_space space;
@@ -59,6 +59,6 @@ struct replica_peer *replica_peer_add(struct replica *r, uint64_t id);
 /* Update the peers after a change of the members. */
 void replica_peers_refresh(struct replica *r);
 /* A frame arrived from this peer, over connection number `connection`. False: that is an old connection. */
-bool replica_peer_heard(struct replica_peer *peer, uint64_t connection);
+bool replica_peer_note_contact(struct replica_peer *peer, uint64_t connection);
 
 #endif

@@ -11,8 +11,8 @@ static void receive_snapshot(struct replica *r, struct replica_peer *peer, const
     case MESSAGE_SNAPSHOT_ASK:
         replica_ship_asked(r, peer, &m->snapshot_ask);
         break;
-    case MESSAGE_SNAPSHOT_PIECE:
-        replica_fetch_piece(r, peer, &m->snapshot_piece);
+    case MESSAGE_SNAPSHOT_CHUNK:
+        replica_fetch_chunk(r, peer, &m->snapshot_chunk);
         break;
     case MESSAGE_SNAPSHOT_DONE:
         replica_ship_done(r, peer, &m->snapshot_done);
@@ -46,11 +46,11 @@ static void dispatch(struct replica *r, struct replica_peer *peer, struct messag
         break;
     case MESSAGE_PING:
         if (replica_follows(r, peer->id, m->term)) {
-            replica_echo_send(r, peer, m->ping.stamp, false, false);
+            replica_heartbeat_ack_send(r, peer, m->ping.send_time, false, false);
         }
         break;
-    case MESSAGE_ECHO:
-        replica_echo_receive(r, peer, m);
+    case MESSAGE_HEARTBEAT_ACK:
+        replica_heartbeat_ack_receive(r, peer, m);
         break;
     case MESSAGE_TIME:
         if (replica_follows(r, peer->id, m->term)) {
@@ -63,9 +63,9 @@ static void dispatch(struct replica *r, struct replica_peer *peer, struct messag
     case MESSAGE_REMOVED:
         replica_removed_receive(r, peer, m);
         break;
-    case MESSAGE_VERDICT:
+    case MESSAGE_DIGEST_RESULT:
         if (replica_follows(r, peer->id, m->term)) {
-            replica_quarantine_receive(r, &m->verdict);
+            replica_quarantine_receive(r, &m->digest_result);
         }
         break;
     case MESSAGE_INVENTORY:
@@ -107,7 +107,7 @@ bool replica_receive(struct replica *r, uint64_t from, uint64_t connection, cons
     if (peer == NULL && r->started && may_listen_to(r, from, &m)) {
         peer = replica_peer_add(r, from);
     }
-    if (r->dead || !r->started || peer == NULL || !replica_peer_heard(peer, connection)) {
+    if (r->dead || !r->started || peer == NULL || !replica_peer_note_contact(peer, connection)) {
         return true; /* dropped, as the network may */
     }
     r->receive.frames++;
@@ -115,7 +115,7 @@ bool replica_receive(struct replica *r, uint64_t from, uint64_t connection, cons
         dispatch(r, peer, &m);
     }
     if (!r->dead) {
-        replica_settle(r);
+        replica_advance(r);
     }
     return true;
 }

@@ -58,7 +58,7 @@ static void append_run(struct replica *r, const struct replica_peer *peer, const
  * changes that it has not applied yet. If the second one were rolled back, libraft would go back too far. So before
  * libraft gets a further change, this function reports the one before as committed. That is true: a leader proposes a
  * change only after the one before is committed, and the leader's log equals ours up to `prev_index`. */
-static void settle_change(struct replica *r, uint64_t prev_index, uint64_t prev_term)
+static void commit_previous_change(struct replica *r, uint64_t prev_index, uint64_t prev_term)
 {
     const struct raft *raft = core_raft(r);
     struct raft_event event = {.type = RAFT_CONFIGURATION};
@@ -96,7 +96,7 @@ static void append_all(struct replica *r, const struct replica_peer *peer, const
         run.entries = entries + at;
         run.n = (end < n ? end : n) - at;
         if (run.n > 0 && entries[at].type == WAL_CHANGE && run.prev_index + 1 > replica_core_change(r)) {
-            settle_change(r, run.prev_index, run.prev_term);
+            commit_previous_change(r, run.prev_index, run.prev_term);
         }
         if (r->dead) {
             return;
@@ -193,7 +193,7 @@ static unsigned acceptable(struct replica *r, const struct replica_peer *peer, c
     while (good < n && check_entry(r, peer, &entries[good])) {
         bytes += entries[good++].len + REPLICA_RECORD_BYTES;
     }
-    return good > 0 && (wal_room(r->log.wal) < bytes || replica_log_fills_memory(r)) ? 0 : good;
+    return good > 0 && (wal_free_bytes(r->log.wal) < bytes || replica_log_fills_memory(r)) ? 0 : good;
 }
 
 void replica_append_receive(struct replica *r, struct replica_peer *peer, struct message *m,
@@ -220,13 +220,13 @@ void replica_append_receive(struct replica *r, struct replica_peer *peer, struct
     if (r->dead || !replica_follows(r, peer->id, m->term)) {
         return;
     }
-    replica_election_heard(r);
+    replica_election_leader_contact(r);
     replica_removed_disproved(r);
-    replica_exposure_told(r, m->append.exposed);
-    replica_leases_told(r, &m->append);
-    replica_schedule_told(r, m->append.permit);
-    if (m->append.stamp != 0) {
-        replica_echo_send(r, peer, m->append.stamp, true, m->append.wants_delays);
+    replica_exposure_receive(r, m->append.exposed);
+    replica_leases_receive_append(r, &m->append);
+    replica_schedule_receive_permit(r, m->append.permit);
+    if (m->append.send_time != 0) {
+        replica_heartbeat_ack_send(r, peer, m->append.send_time, true, m->append.wants_delays);
     }
 }
 

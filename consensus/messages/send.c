@@ -2,12 +2,12 @@
 
 #include <assert.h>
 
-#include "consensus/integrity/fence.h"
+#include "consensus/integrity/restrictions.h"
 #include "consensus/replica/core_step.h"
 
 static const uint8_t zeros[8];
 
-static bool send_pieces(struct replica *r, uint64_t to, const struct iovec *pieces, unsigned n)
+static bool send_chunks(struct replica *r, uint64_t to, const struct iovec *pieces, unsigned n)
 {
     if (!r->env->ops->send(r->env, to, pieces, n)) {
         r->send.dropped++;
@@ -22,7 +22,7 @@ bool replica_send(struct replica *r, uint64_t to, const struct message *message)
     uint8_t head[MESSAGE_HEAD_MAX];
     const struct iovec piece = {head, message_encode(message, head)};
 
-    return send_pieces(r, to, &piece, 1);
+    return send_chunks(r, to, &piece, 1);
 }
 
 bool replica_send_data(struct replica *r, uint64_t to, const struct message *message, const void *data, uint32_t len)
@@ -32,7 +32,7 @@ bool replica_send_data(struct replica *r, uint64_t to, const struct message *mes
                                    {(void *)(uintptr_t)data, len},
                                    {(void *)(uintptr_t)zeros, message_padded(len) - len}};
 
-    return send_pieces(r, to, pieces, 3);
+    return send_chunks(r, to, pieces, 3);
 }
 
 bool replica_send_entries(struct replica *r, uint64_t to, const struct message *message,
@@ -54,7 +54,7 @@ bool replica_send_entries(struct replica *r, uint64_t to, const struct message *
             s->pieces[k++] = (struct iovec){(void *)(uintptr_t)zeros, pad};
         }
     }
-    return send_pieces(r, to, s->pieces, k);
+    return send_chunks(r, to, s->pieces, k);
 }
 
 static struct message append_result(const struct raft_append_entries_result *result)
@@ -123,7 +123,7 @@ void replica_send_core(struct replica *r, const struct raft_message *m)
         out = append_result(&m->append_entries_result);
         break;
     case RAFT_REQUEST_VOTE:
-        if (!replica_may_stand(r)) {
+        if (!replica_may_campaign(r)) {
             return;
         }
         out = vote(r, &m->request_vote);

@@ -16,7 +16,7 @@
 #define WAITING_TIMEOUTS 6u
 /* No entries are fetched while so much waits for the disk. */
 #define PENDING_BYTES_MAX (8u << 20)
-#define NEXT_TURN_US 1000u
+#define NEXT_ITERATION_US 1000u
 
 /* What this node can get, and from whom. The first source is its own salvage. */
 struct supply {
@@ -25,9 +25,9 @@ struct supply {
     size_t n;
 };
 
-static bool is_fresh(const struct replica *r, uint64_t heard_us)
+static bool is_fresh(const struct replica *r, uint64_t contact_us)
 {
-    return heard_us != 0 && replica_now_us(r) < heard_us + FRESH_TIMEOUTS * replica_timeout_us(r);
+    return contact_us != 0 && replica_now_us(r) < contact_us + FRESH_TIMEOUTS * replica_timeout_us(r);
 }
 
 static bool has_stalled(const struct replica *r, unsigned timeouts)
@@ -37,7 +37,7 @@ static bool has_stalled(const struct replica *r, unsigned timeouts)
 
 static bool is_wanted(const struct replica *r)
 {
-    return replica_is_repairing(r) || is_fresh(r, r->exchange.floor_heard_us);
+    return replica_is_repairing(r) || is_fresh(r, r->exchange.floor_contact_us);
 }
 
 bool replica_exchange_is_on(const struct replica *r)
@@ -53,7 +53,7 @@ static void supply_of(const struct replica *r, struct supply *supply)
     }
     for (unsigned i = 0; i < REPLICA_SERVERS_MAX; i++) {
         const struct inventory *peer = r->exchange.peers[i];
-        if (peer != NULL && is_fresh(r, peer->heard_us)) {
+        if (peer != NULL && is_fresh(r, peer->contact_us)) {
             supply->ids[supply->n] = peer->id;
             supply->sources[supply->n++] = (struct repair_source){peer->ranges, peer->n};
         }
@@ -84,7 +84,7 @@ static void append(struct replica *r, const struct repair_step *step, const stru
                                n < wanted ? n : (unsigned)wanted)) {
         r->exchange.progress_us = replica_now_us(r);
         r->exchange.asked_until_us = 0;
-        arm(r, r->exchange.progress_us + NEXT_TURN_US);
+        arm(r, r->exchange.progress_us + NEXT_ITERATION_US);
     }
 }
 
@@ -112,7 +112,7 @@ static void fetch(struct replica *r, uint64_t now_us)
     struct repair_step step;
 
     if (wal_pending_bytes(r->log.wal) > PENDING_BYTES_MAX) {
-        arm(r, now_us + NEXT_TURN_US);
+        arm(r, now_us + NEXT_ITERATION_US);
         return;
     }
     if (now_us < x->asked_until_us || !plan(r, &supply, &step)) {
@@ -135,7 +135,7 @@ static void fetch(struct replica *r, uint64_t now_us)
     }
 }
 
-static void tell_waiting(struct replica *r)
+static void log_waiting(struct replica *r)
 {
     struct replica_damage_info info;
     char until[32] = "on";
@@ -145,13 +145,13 @@ static void tell_waiting(struct replica *r)
     if (info.missing_last != 0) {
         (void)snprintf(until, sizeof until, "to %llu", (unsigned long long)info.missing_last);
     }
-    if (waits && !r->exchange.has_told) {
+    if (waits && !r->exchange.has_logged) {
         replica_print(r, 0,
                       "there is no leader, and no node that answers has the entries from %llu %s, which this node may "
                       "have acknowledged. Start all other nodes, and see `lockstep status`",
                       (unsigned long long)info.missing_first, until);
     }
-    r->exchange.has_told = waits;
+    r->exchange.has_logged = waits;
 }
 
 static void forget_peers(struct replica *r)
@@ -178,7 +178,7 @@ static void timer_cb(struct env_timer *timer)
     arm(r, UINT64_MAX);
     if (announces) {
         (void)replica_floor_release(r);
-        tell_waiting(r);
+        log_waiting(r);
     }
     if (is_on && announces) {
         inventory_announce(r);
@@ -187,7 +187,7 @@ static void timer_cb(struct env_timer *timer)
         fetch(r, now_us);
     }
     if (!r->dead) {
-        replica_settle(r);
+        replica_advance(r);
     }
 }
 
@@ -210,7 +210,7 @@ static struct inventory *peer_of(struct replica *r, uint64_t id)
         if (*at != NULL && (*at)->id == id) {
             return *at;
         }
-        place = *at == NULL || (place == NULL && !is_fresh(r, (*at)->heard_us)) ? at : place;
+        place = *at == NULL || (place == NULL && !is_fresh(r, (*at)->contact_us)) ? at : place;
     }
     if (place == NULL) {
         return NULL;
@@ -226,10 +226,10 @@ static struct inventory *peer_of(struct replica *r, uint64_t id)
 
 static void inventory_receive(struct replica *r, struct inventory *peer, const struct message_inventory *inventory)
 {
-    if (!is_fresh(r, peer->heard_us)) {
+    if (!is_fresh(r, peer->contact_us)) {
         r->exchange.progress_us = replica_now_us(r); /* it may be elected soon */
     }
-    peer->heard_us = replica_now_us(r);
+    peer->contact_us = replica_now_us(r);
     peer->last = inventory->last;
     peer->n = inventory->n_ranges;
     memcpy(peer->ranges, inventory->ranges, peer->n * sizeof *peer->ranges);
@@ -261,7 +261,7 @@ void replica_exchange_receive(struct replica *r, uint64_t from, const struct mes
                               const struct message_entry *entries)
 {
     if (m->type == MESSAGE_INVENTORY && m->inventory.has_floor) {
-        r->exchange.floor_heard_us = replica_now_us(r);
+        r->exchange.floor_contact_us = replica_now_us(r);
     }
     struct inventory *peer = is_wanted(r) ? peer_of(r, from) : NULL;
     if (peer == NULL) {
@@ -295,7 +295,7 @@ static bool is_behind(const struct replica *r)
 {
     for (unsigned i = 0; i < REPLICA_SERVERS_MAX; i++) {
         const struct inventory *peer = r->exchange.peers[i];
-        if (peer != NULL && is_fresh(r, peer->heard_us) &&
+        if (peer != NULL && is_fresh(r, peer->contact_us) &&
             !log_position_reaches(wal_end(r->log.wal).last, peer->last)) {
             return true;
         }

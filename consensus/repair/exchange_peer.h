@@ -10,7 +10,7 @@ struct replica;
 struct inventory {
     struct replica *replica;
     uint64_t id;
-    uint64_t heard_us;
+    uint64_t contact_us;
     struct log_position last; /* of its log */
     struct log_range ranges[REPAIR_RANGES_MAX];
     size_t n;

@@ -39,12 +39,12 @@ void replica_floor_bound(struct replica *r, struct log_position led)
     if (floor->term == led.term && floor->index == UINT64_MAX) {
         floor->index = led.index;
         if (replica_votes_save(r)) {
-            replica_floor_settle(r);
+            replica_floor_advance(r);
         }
     }
 }
 
-void replica_floor_settle(struct replica *r)
+void replica_floor_advance(struct replica *r)
 {
     struct slots_state *state = &r->votes.state;
 

@@ -34,7 +34,7 @@ bool replica_floor_permits_vote(const struct replica *r, struct log_position can
 /* A term has ended with this entry, as its leader says. Nothing later was acknowledged in it. */
 void replica_floor_bound(struct replica *r, struct log_position led);
 /* End the floor if the durable log reaches it. */
-void replica_floor_settle(struct replica *r);
+void replica_floor_advance(struct replica *r);
 /* Remove one damaged file whose entries are all in the log or the snapshot. False: there is none. */
 bool replica_floor_release(struct replica *r);
 void replica_floor_fini(struct replica *r);

@@ -34,10 +34,10 @@ static struct log_position damaged_snapshot(const struct replica *r)
 }
 
 /* What is known of the log from other files. `*is_vouched`: they would show that the log has lost its end. */
-static enum wal_status gather_evidence(struct replica *r, struct wal_config *config, bool *is_vouched)
+static enum wal_status collect_evidence(struct replica *r, struct wal_config *config, bool *is_vouched)
 {
     unsigned intact;
-    const enum wal_status status = wal_evidence_gather(r->env, &r->votes.state, damaged_snapshot(r), config, &intact);
+    const enum wal_status status = wal_evidence_collect(r->env, &r->votes.state, damaged_snapshot(r), config, &intact);
 
     *is_vouched = wal_evidence_suffices(&r->votes.state, intact, r->config.is_alone);
     if (status == WAL_OK && intact < CHECKPOINT_FILES && *is_vouched) {
@@ -85,13 +85,13 @@ static enum wal_status raise_floor(struct replica *r, const struct wal_config *c
 {
     struct slots_state *state = &r->votes.state;
     char what[DAMAGE_TEXT_BYTES];
-    struct wal_survey survey;
+    struct wal_last_entry last_entry;
 
     (void)snprintf(what, sizeof what, "%s", *error);
-    enum wal_status status = wal_survey(r->env, config, &survey);
-    survey.is_complete = survey.is_complete && is_vouched;
-    const struct log_position floor = wal_evidence_floor(state, config, &survey);
-    if (status == WAL_OK && (replica_votes_are_new(r) || survey.last.term > state->term)) {
+    enum wal_status status = wal_last_entry_find(r->env, config, &last_entry);
+    last_entry.is_complete = last_entry.is_complete && is_vouched;
+    const struct log_position floor = wal_evidence_floor(state, config, &last_entry);
+    if (status == WAL_OK && (replica_votes_are_new(r) || last_entry.last.term > state->term)) {
         return refuse(error, what, "The file `state` is missing or older than the log, too. " REPLICA_ADVICE_NEW_ID);
     }
     if (status == WAL_OK && replica_damage_is_endless(r)) {
@@ -99,7 +99,7 @@ static enum wal_status raise_floor(struct replica *r, const struct wal_config *c
                       "This node has repaired its files again and again, and waits an hour before it tries once more. "
                       "Replace its disk. " REPLICA_ADVICE_NEW_ID);
     }
-    status = status == WAL_OK && r->config.is_alone ? check_alone(r, survey.salt, floor) : status;
+    status = status == WAL_OK && r->config.is_alone ? check_alone(r, last_entry.salt, floor) : status;
     if (status == WAL_CORRUPT) {
         return refuse(error, what,
                       "No other node has a copy. Do not delete or edit the files. Put them back if they were moved, "
@@ -111,7 +111,7 @@ static enum wal_status raise_floor(struct replica *r, const struct wal_config *c
     replica_damage_found(r, "%s", what);
     replica_damage_count_repair(r);
     state->floor = floor;
-    state->log = (struct wal_end){.salt = survey.salt};
+    state->log = (struct wal_end){.salt = last_entry.salt};
     state->is_checked = false;
     state->is_closed = state->sets_aside = true;
     return replica_votes_save(r) ? WAL_OK : WAL_IO;
@@ -169,7 +169,7 @@ static enum wal_status try_open(struct replica *r, struct wal_config *config, bo
     enum wal_status status = take_up_repair(r);
 
     *error = "can't read or rename the files of the log. Check the disk, then start this node again";
-    status = status == WAL_OK ? gather_evidence(r, config, is_vouched) : status;
+    status = status == WAL_OK ? collect_evidence(r, config, is_vouched) : status;
     if (status == WAL_OK && !*is_vouched) {
         *error = "both files checkpoint-* are damaged or gone, so the log may have lost its end unnoticed";
         return WAL_CORRUPT;
@@ -193,14 +193,14 @@ enum wal_status replica_floor_open_log(struct replica *r, struct wal_config *con
     return status == WAL_OK ? try_open(r, config, &is_vouched, error) : status;
 }
 
-static bool has_room(struct replica *r, const struct wal_entry *entries, unsigned n)
+static bool has_space(struct replica *r, const struct wal_entry *entries, unsigned n)
 {
     uint64_t bytes = ENV_BLOCK;
 
     for (unsigned i = 0; i < n; i++) {
         bytes += entries[i].len + REPLICA_RECORD_BYTES;
     }
-    return wal_room(r->log.wal) >= bytes;
+    return wal_free_bytes(r->log.wal) >= bytes;
 }
 
 bool replica_floor_copy(struct replica *r)
@@ -219,7 +219,7 @@ bool replica_floor_copy(struct replica *r)
             break;
         }
         const unsigned n = wal_salvage_read(r->floor.salvage, &step.wanted, MESSAGE_ENTRIES_MAX, &entries);
-        failures += n == 0 || !has_room(r, entries, n) || wal_append(wal, entries, n) != WAL_OK;
+        failures += n == 0 || !has_space(r, entries, n) || wal_append(wal, entries, n) != WAL_OK;
     }
     wal_flush(wal);
     r->floor.is_copying = wal_durable(wal) < wal_last(wal);

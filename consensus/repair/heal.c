@@ -32,7 +32,7 @@ static void begin(struct replica *r)
 
 void replica_heal_segment(struct replica *r, uint32_t generation, const char *what)
 {
-    if (wal_condemn(r->log.wal, generation) && !r->dead) {
+    if (wal_mark_damaged(r->log.wal, generation) && !r->dead) {
         replica_damage_found(r, "%s", what);
         begin(r);
     }
@@ -120,7 +120,7 @@ static void take(struct replica *r)
     h->state = replica_snapshot_take(r, &h->request) == REPLICA_OK ? HEAL_TAKING : HEAL_WAITING;
 }
 
-void replica_heal_turn_end(struct replica *r, uint64_t now_us)
+void replica_heal_iteration_end(struct replica *r, uint64_t now_us)
 {
     struct replica_heal *h = &r->heal;
     uint64_t needed = 0;
@@ -128,7 +128,7 @@ void replica_heal_turn_end(struct replica *r, uint64_t now_us)
     if (h->state == HEAL_NONE || h->state == HEAL_TAKING) {
         return;
     }
-    const bool is_condemned = wal_is_condemned(r->log.wal, &needed);
+    const bool is_condemned = wal_has_damaged_segment(r->log.wal, &needed);
     const bool is_covered = h->check.file.index >= needed && replica_snapshots_are_good(r);
     if (h->state == HEAL_WAITING && has_applied(r, needed) && now_us >= h->retry_us) {
         take(r);

@@ -33,7 +33,7 @@ void replica_heal_snapshot(struct replica *r, struct log_position file, const ch
 bool replica_is_healing(const struct replica *r);
 /* libraft starts. A damaged snapshot that the start has passed over is replaced, too. */
 void replica_heal_started(struct replica *r);
-void replica_heal_turn_end(struct replica *r, uint64_t now_us);
+void replica_heal_iteration_end(struct replica *r, uint64_t now_us);
 void replica_heal_fini(struct replica *r);
 
 #endif

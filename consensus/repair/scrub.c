@@ -19,7 +19,7 @@ static void wait_for(struct replica *r, uint64_t us)
 }
 
 /* Schedule the next read for when the scrub rate allows it, after a read of `bytes`. */
-static void pace(struct replica *r, uint64_t bytes)
+static void throttle(struct replica *r, uint64_t bytes)
 {
     const uint64_t rate = r->config.snapshots.scrub_rate, us = rate != 0 ? bytes * 1000000 / rate : 0;
 
@@ -115,7 +115,7 @@ static void read_cb(void *ctx, enum env_status status, const uint8_t *bytes)
     }
     s->bytes += len;
     if (tells) {
-        pace(r, len);
+        throttle(r, len);
     } else {
         end_pass(r, false);
     }
@@ -154,7 +154,7 @@ static void step_snapshots(struct replica *r)
     if (check->state == SNAPSHOT_CHECK_RUNNING && !is_on_its_way_out(r, check->file.index)) {
         const uint64_t bytes = snapshot_check_allow(check, PROBE_BYTES_MAX);
         s->bytes += bytes;
-        pace(r, PROBE_BYTES_MAX);
+        throttle(r, PROBE_BYTES_MAX);
         return;
     }
     snapshot_check_close(check);
@@ -164,7 +164,7 @@ static void step_snapshots(struct replica *r)
         return;
     }
     snapshot_check_open(check, r, (struct log_position){next->term, next->index});
-    pace(r, 0);
+    throttle(r, 0);
 }
 
 /* --- Passes ------------------------------------------------------------------------------------------------------- */

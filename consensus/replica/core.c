@@ -17,7 +17,7 @@
  * 4. Sole voter. If this node is the only voter in its newest configuration, it durably raises its term by one and
  *    votes for itself before RAFT_START. So a crash can't lead to two logs of one term. It does the same before
  * RAFT_TIMEOUT as a follower. A node with a vote floor does neither: its configuration may be outdated.
- * 5. Barrier. If an update makes this node leader and no entry of its term is in the log, replica_settle() submits
+ * 5. Barrier. If an update makes this node leader and no entry of its term is in the log, replica_advance() submits
  *    RAFT_BARRIER. Nothing is proposed or confirmed before an entry of this term is applied.
  * 6. Votes. Pre-vote is on, and the env seeds libraft's random numbers. Vote results are dropped unless this node is a
  *    candidate. The refusal of a pre-vote names the voter's term (election_vote.c, send.c).
@@ -33,7 +33,7 @@
  * 11. Installing a snapshot. RAFT_INSTALL_SNAPSHOT is sent only when the file is complete, verified and synced, and its
  *     dataset is loaded. RAFT_PERSISTED_SNAPSHOT follows before any other event (snapshot/install.c).
  * 12. RAFT_TRANSFER is sent when the successor has confirmed the last entry (transfer.c).
- * 13. raft_step is never called from inside the handling of another step. replica_settle() loops instead. */
+ * 13. raft_step is never called from inside the handling of another step. replica_advance() loops instead. */
 #include <assert.h>
 #include <stdlib.h>
 

@@ -42,7 +42,7 @@ static bool decode(struct replica *r, const void *data, size_t len, struct raft_
 }
 
 /* Send an event that libraft has no reason to refuse. */
-static bool step_surely(struct replica *r, struct raft_event *event, const char *refused)
+static bool step_or_stop(struct replica *r, struct raft_event *event, const char *refused)
 {
     if (replica_step(r, event, CORE_FROM_CALLER) != 0 && !r->dead) {
         replica_fail_stop(r, ENV_CAUSE_GROUP, refused, REPLICA_ADVICE_REPORT);
@@ -55,7 +55,7 @@ bool replica_core_configured(struct replica *r, const struct configuration_entry
     struct raft_event event = {.type = RAFT_CONFIGURATION, .configuration = {.index = c->index}};
 
     return decode(r, c->data, c->len, &event.configuration.conf) &&
-           step_surely(r, &event, "the consensus core refused a committed configuration");
+           step_or_stop(r, &event, "the consensus core refused a committed configuration");
 }
 
 bool replica_core_snapshot(struct replica *r, uint64_t index, uint64_t term, const struct configuration_entry *c,
@@ -68,7 +68,7 @@ bool replica_core_snapshot(struct replica *r, uint64_t index, uint64_t term, con
     event.snapshot.metadata.configuration_index = c->index;
     event.snapshot.trailing = (unsigned)(index - drop);
     return decode(r, c->data, c->len, &event.snapshot.metadata.configuration) &&
-           step_surely(r, &event, "the consensus core refused a snapshot");
+           step_or_stop(r, &event, "the consensus core refused a snapshot");
 }
 
 bool replica_core_install(struct replica *r, const struct snapshot_meta *meta)
@@ -89,7 +89,7 @@ bool replica_core_install(struct replica *r, const struct snapshot_meta *meta)
     args->conf_index = meta->configuration_index;
     core->install_accepted = false;
     return decode(r, meta->configuration, meta->configuration_len, &args->conf) &&
-           step_surely(r, &event, "the consensus core refused a snapshot") && core->install_accepted;
+           step_or_stop(r, &event, "the consensus core refused a snapshot") && core->install_accepted;
 }
 
 bool replica_core_installed(struct replica *r)
@@ -97,5 +97,5 @@ bool replica_core_installed(struct replica *r)
     struct raft_event event = {.type = RAFT_PERSISTED_SNAPSHOT,
                                .persisted_snapshot = {.metadata = r->core.private->install, .offset = 0, .last = true}};
 
-    return step_surely(r, &event, "the consensus core refused an installed snapshot");
+    return step_or_stop(r, &event, "the consensus core refused an installed snapshot");
 }

@@ -71,26 +71,26 @@ static void peer_info(struct replica *r, uint64_t now_us, uint64_t id, struct re
 {
     const struct replica_peer *peer = replica_peer_by_id(r, id);
 
-    *info = (struct replica_peer_info){.id = id, .echo_age_us = UINT64_MAX};
+    *info = (struct replica_peer_info){.id = id, .ack_age_us = UINT64_MAX};
     if (id == r->config.id) {
         info->connected = true;
         info->voter = r->members.is_voter;
         info->match = r->log.stored;
         info->applied = r->apply.index;
-        info->echo_age_us = 0;
+        info->ack_age_us = 0;
     } else if (peer != NULL) {
         if (replica_leads(r)) {
             const uint64_t until = lease_grant_until(&r->leases.lease, id);
             (void)replica_core_match(r, id, &info->match);
             info->grant_left_us = until > now_us ? until - now_us : 0;
-            info->rtt_min_us = peer->echo.rtt_min_us;
+            info->rtt_min_us = peer->heartbeat_ack.rtt_min_us;
         }
         info->connected = peer->connected;
         info->voter = peer->voter;
-        info->echo_age_us = peer->echo.us != 0 ? now_us - peer->echo.us : UINT64_MAX;
-        info->applied = peer->echo.applied;
-        info->rtt_us = peer->echo.rtt_us;
-        info->differs = peer->verdicts.differs;
+        info->ack_age_us = peer->heartbeat_ack.us != 0 ? now_us - peer->heartbeat_ack.us : UINT64_MAX;
+        info->applied = peer->heartbeat_ack.applied;
+        info->rtt_us = peer->heartbeat_ack.rtt_us;
+        info->differs = peer->comparison.differs;
     }
 }
 
@@ -177,7 +177,7 @@ void replica_info(struct replica *r, struct replica_info *info)
     };
     log_info(r, info);
     replica_leases_info(r, now_us, info);
-    replica_verdicts_info(r, info);
+    replica_comparison_info(r, info);
     replica_rebuild_info(r, info);
     replica_take_info(r, info);
     replica_schedule_info(r, info);

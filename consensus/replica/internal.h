@@ -7,7 +7,7 @@
 #include "consensus/integrity/digests.h"
 #include "consensus/integrity/quarantine.h"
 #include "consensus/integrity/rebuild.h"
-#include "consensus/integrity/verdicts.h"
+#include "consensus/integrity/comparison.h"
 #include "consensus/lease/cluster_time.h"
 #include "consensus/lease/exposure.h"
 #include "consensus/lease/freshness.h"
@@ -23,7 +23,7 @@
 #include "consensus/entries/apply.h"
 #include "consensus/replica/core.h"
 #include "consensus/members/departed.h"
-#include "consensus/messages/echo.h"
+#include "consensus/messages/heartbeat_ack.h"
 #include "consensus/election/election.h"
 #include "consensus/election/timeouts.h"
 #include "consensus/members/features.h"
@@ -59,7 +59,7 @@ struct replica {
     bool started;       /* the log is open, and libraft runs */
     bool start_is_held; /* libraft would lead at once, but may not bootstrap yet (members/founding.h) */
     bool dead;          /* stopped for good, by an error or by replica_close */
-    bool settling, settle_again;
+    bool advancing, advance_again;
 
     /* the modules that drive libraft */
     struct replica_core core;
@@ -85,7 +85,7 @@ struct replica {
     struct replica_receive receive;
     struct replica_send send;
     struct replica_replicate replicate;
-    struct replica_echo echo;
+    struct replica_heartbeat_ack heartbeat_ack;
     struct replica_space space;
 
     /* consensus/lease/: what may be shown, and read */
@@ -107,7 +107,7 @@ struct replica {
 
     /* consensus/integrity/: equal datasets */
     struct replica_digests digests;
-    struct replica_verdicts verdicts;
+    struct replica_comparison comparison;
     struct replica_quarantine quarantine;
     struct replica_rebuild rebuild;
 
@@ -125,7 +125,7 @@ struct replica {
 
 /* Call after any event: advances all modules as far as possible, then notifies the owner. May be called from anywhere;
  * a nested call only requests one more round. */
-void replica_settle(struct replica *r);
+void replica_advance(struct replica *r);
 /* Stop this node: what is in memory or on disk can't be trusted, or is not known. The caller must unwind. */
 void replica_fail_stop(struct replica *r, enum env_cause cause, const char *what, const char *advice);
 void replica_fail_no_memory(struct replica *r);

@@ -30,7 +30,7 @@ enum replica_status replica_open_no_memory(const char **error)
 
 enum replica_status replica_open_core(struct replica *r, const char **error)
 {
-    replica_floor_settle(r);
+    replica_floor_advance(r);
     enum replica_status status = r->dead ? REPLICA_IO : replica_recover(r, error);
 
     if (status == REPLICA_OK && !replica_core_open(r)) {
@@ -43,7 +43,7 @@ enum replica_status replica_open_core(struct replica *r, const char **error)
         return replica_bootstrap(r, error);
     }
     replica_start(r);
-    replica_settle(r);
+    replica_advance(r);
     return REPLICA_OK;
 }
 

@@ -1,4 +1,4 @@
-/* The replica's main loop: after each event, replica_settle() advances all modules until none can make progress. */
+/* The replica's main loop: after each event, replica_advance() advances all modules until none can make progress. */
 #include "consensus/replica.h"
 
 #include <stdarg.h>
@@ -60,7 +60,7 @@ void replica_fail_start(struct replica *r, enum replica_status status, const cha
 
 /* Applying a large entry takes longer than storing it, and others wait for this node. So before entries are applied,
  * the log is written and queued frames are sent. */
-static void send_off(struct replica *r)
+static void flush_before_apply(struct replica *r)
 {
     if (!replica_apply_begins(r)) {
         return;
@@ -72,94 +72,94 @@ static void send_off(struct replica *r)
 }
 
 /* Advance each module once. Any of them may stop this node. */
-static void settle_once(struct replica *r)
+static void advance_once(struct replica *r)
 {
     if (!r->dead) {
-        replica_floor_settle(r);
+        replica_floor_advance(r);
     }
     if (!r->dead) {
-        replica_rebuild_settle(r);
-        replica_fetch_settle(r);
-        replica_install_settle(r);
+        replica_rebuild_advance(r);
+        replica_fetch_advance(r);
+        replica_install_advance(r);
     }
     if (!r->dead && replica_leads(r)) {
-        replica_leadership_settle(r);
+        replica_leadership_advance(r);
     }
     if (!r->dead && replica_leads(r)) {
-        replica_transfer_settle(r);
-        replica_moves_settle(r);
-        replica_timeouts_settle(r);
+        replica_transfer_advance(r);
+        replica_moves_advance(r);
+        replica_timeouts_advance(r);
     }
     if (!r->dead) {
-        replica_exposure_settle(r);
-        replica_freshness_settle(r);
-        replica_leases_settle(r);
+        replica_exposure_advance(r);
+        replica_freshness_advance(r);
+        replica_leases_advance(r);
     }
     if (!r->dead) {
-        send_off(r);
-        replica_apply_settle(r);
+        flush_before_apply(r);
+        replica_apply_advance(r);
     }
     if (!r->dead) {
-        replica_read_index_settle(r);
-        replica_departed_settle(r);
+        replica_read_index_advance(r);
+        replica_departed_advance(r);
     }
     if (!r->dead && replica_leads(r)) {
-        replica_time_settle(r);
+        replica_time_advance(r);
     }
     if (!r->dead && r->config.progress != NULL) {
         r->config.progress(r->config.ctx);
     }
 }
 
-void replica_settle(struct replica *r)
+void replica_advance(struct replica *r)
 {
-    if (r->settling) {
-        r->settle_again = true; /* rule 11 of core.c */
+    if (r->advancing) {
+        r->advance_again = true; /* rule 11 of core.c */
         return;
     }
-    r->settling = true;
+    r->advancing = true;
     do {
-        r->settle_again = false;
-        settle_once(r);
-    } while (r->settle_again && !r->dead);
-    r->settling = false;
+        r->advance_again = false;
+        advance_once(r);
+    } while (r->advance_again && !r->dead);
+    r->advancing = false;
     if (!r->dead) {
-        replica_election_settle(r);
-        replica_leadership_tell(r);
+        replica_election_advance(r);
+        replica_leadership_notify(r);
     }
 }
 
-void replica_turn_end(struct replica *r)
+void replica_iteration_end(struct replica *r)
 {
-    replica_restore_turn_end(r);
+    replica_restore_iteration_end(r);
     if (r->dead || !r->started) {
         return;
     }
-    replica_read_index_settle(r);
-    replica_read_index_turn_end(r);
+    replica_read_index_advance(r);
+    replica_read_index_iteration_end(r);
     const uint64_t now_us = replica_now_us(r);
-    replica_space_turn_end(r, now_us);
-    replica_delays_turn_end(r, now_us);
+    replica_space_iteration_end(r, now_us);
+    replica_delays_iteration_end(r, now_us);
     if (r->dead) {
         return;
     }
-    replica_take_turn_end(r, now_us);
+    replica_take_iteration_end(r, now_us);
     if (!r->dead) {
-        replica_heal_turn_end(r, now_us);
+        replica_heal_iteration_end(r, now_us);
     }
     if (!r->dead) {
-        replica_compaction_turn_end(r);
+        replica_compaction_iteration_end(r);
     }
     if (r->dead) {
         return;
     }
-    replica_replay_turn_end(r);
+    replica_replay_iteration_end(r);
     if (replica_apply_is_due(r)) { /* the state machine had used up its budget for the iteration */
-        replica_settle(r);
+        replica_advance(r);
     }
     if (r->dead) {
         return;
     }
-    replica_log_turn_end(r, now_us);
-    replica_replicate_turn_end(r);
+    replica_log_iteration_end(r, now_us);
+    replica_replicate_iteration_end(r);
 }

@@ -157,7 +157,7 @@ static void start_with(struct replica *r, const struct log_entries *log)
     struct raft_event event = {.type = RAFT_START};
     struct raft_snapshot_metadata metadata;
 
-    r->start_is_held = sole_voter && replica_founding_is_held(r);
+    r->start_is_held = sole_voter && replica_founding_is_blocked(r);
     if (r->start_is_held) {
         return;
     }

@@ -23,10 +23,10 @@ static uint64_t quorum_rtt_us(const struct replica *r)
             continue;
         }
         unsigned at = n++;
-        for (; sorted[at - 1] > peer->echo.rtt_min_us; at--) {
+        for (; sorted[at - 1] > peer->heartbeat_ack.rtt_min_us; at--) {
             sorted[at] = sorted[at - 1];
         }
-        sorted[at] = peer->echo.rtt_min_us;
+        sorted[at] = peer->heartbeat_ack.rtt_min_us;
     }
     return sorted[n / 2];
 }

@@ -79,7 +79,7 @@ static void recount(struct replica *r)
 }
 
 /* True if there is space for entries that are kept only because they are pinned. */
-static bool has_room(const struct replica *r)
+static bool has_space(const struct replica *r)
 {
     struct wal_stats log;
 
@@ -91,7 +91,7 @@ static bool has_room(const struct replica *r)
 static uint64_t drop_to(const struct replica *r)
 {
     const struct replica_compaction *c = &r->compaction;
-    const uint64_t index = c->hold < c->covered && has_room(r) ? c->hold : c->covered;
+    const uint64_t index = c->hold < c->covered && has_space(r) ? c->hold : c->covered;
 
     return index >= c->log_start ? index : c->log_start - 1;
 }
@@ -101,17 +101,17 @@ static bool core_must_wait(const struct replica *r)
 {
     const struct replica_compaction *c = &r->compaction;
 
-    return c->core_index < c->log_start && replica_ship_needs_log_behind(r, c->core_index) && has_room(r);
+    return c->core_index < c->log_start && replica_ship_needs_log_after(r, c->core_index) && has_space(r);
 }
 
-static bool tell_core(struct replica *r, const struct replica_snapshot_info *snapshot,
-                      const struct configuration_entry *configuration, uint64_t drop)
+static bool notify_core(struct replica *r, const struct replica_snapshot_info *snapshot,
+                        const struct configuration_entry *configuration, uint64_t drop)
 {
     r->compaction.core_index = snapshot->index;
     return replica_core_snapshot(r, snapshot->index, snapshot->term, configuration, drop);
 }
 
-bool replica_compaction_leads_on(const struct replica *r, uint64_t index)
+bool replica_compaction_can_resume_after(const struct replica *r, uint64_t index)
 {
     return index >= r->compaction.log_start || index == r->compaction.core_index;
 }
@@ -124,22 +124,22 @@ static void drop_log(struct replica *r, uint64_t drop)
     }
 }
 
-void replica_compaction_hold(struct replica *r, uint64_t index)
+void replica_compaction_pin(struct replica *r, uint64_t index)
 {
     r->compaction.hold = index;
 }
 
-static bool tell_core_again(struct replica *r, uint64_t drop)
+static bool notify_core_again(struct replica *r, uint64_t drop)
 {
     if (r->snapshots.newest.index == r->compaction.core_index) {
         replica_core_forget_snapshot(r);
     }
-    return tell_core(r, &r->snapshots.newest, &r->snapshots.configuration, drop);
+    return notify_core(r, &r->snapshots.newest, &r->snapshots.configuration, drop);
 }
 
 void replica_compaction_drop(struct replica *r, uint64_t index)
 {
-    if (index >= r->compaction.log_start && !tell_core_again(r, index)) {
+    if (index >= r->compaction.log_start && !notify_core_again(r, index)) {
         return;
     }
     drop_log(r, index);
@@ -148,7 +148,7 @@ void replica_compaction_drop(struct replica *r, uint64_t index)
 
 /* Drop what a pin, now ended, or an earlier run of this node kept beyond the newest snapshot's tail: the next snapshot
  * may never come. The snapshot's last entry stays. */
-void replica_compaction_turn_end(struct replica *r)
+void replica_compaction_iteration_end(struct replica *r)
 {
     const struct replica_snapshot_info *newest = &r->snapshots.newest;
     const uint64_t dropped = r->compaction.log_start - 1;
@@ -161,7 +161,7 @@ void replica_compaction_turn_end(struct replica *r)
     if (is_known && drop <= dropped) {
         return;
     }
-    if (tell_core_again(r, drop) && drop > dropped) {
+    if (notify_core_again(r, drop) && drop > dropped) {
         drop_log(r, drop);
         replica_print(r, 2, "dropped a part of the log that no node needs any more: it begins at entry %llu",
                       (unsigned long long)r->compaction.log_start);
@@ -178,7 +178,7 @@ bool replica_compaction_taken(struct replica *r, const struct replica_snapshot_i
     r->compaction.covered = covered_by(r, info->index, log_bytes);
     const bool is_told = !core_must_wait(r);
     const uint64_t drop = drop_to(r);
-    if (is_told && !tell_core(r, info, configuration, drop)) {
+    if (is_told && !notify_core(r, info, configuration, drop)) {
         return false;
     }
     replica_snapshots_taken(r, info);
@@ -208,7 +208,7 @@ bool replica_compaction_adopt(struct replica *r, const struct snapshot_meta *met
         return false;
     }
     recount(r);
-    return tell_core(r, &r->snapshots.newest, &r->snapshots.configuration, r->compaction.log_start - 1);
+    return notify_core(r, &r->snapshots.newest, &r->snapshots.configuration, r->compaction.log_start - 1);
 }
 
 void replica_compaction_init(struct replica *r)

@@ -40,12 +40,12 @@ void replica_compaction_applied(struct replica *r, size_t len);
 /* Bytes of log applied since the newest snapshot began. */
 uint64_t replica_compaction_bytes_since(const struct replica *r);
 /* True if a follower that has all entries up to `index` can catch up from the log. */
-bool replica_compaction_leads_on(const struct replica *r, uint64_t index);
+bool replica_compaction_can_resume_after(const struct replica *r, uint64_t index);
 /* Drop no entry above `index` until the next call. */
-void replica_compaction_hold(struct replica *r, uint64_t index);
+void replica_compaction_pin(struct replica *r, uint64_t index);
 /* Drop the log up to `index`, which the newest snapshot covers, whoever may need it: it is damaged. */
 void replica_compaction_drop(struct replica *r, uint64_t index);
-void replica_compaction_turn_end(struct replica *r);
+void replica_compaction_iteration_end(struct replica *r);
 
 /* A snapshot was taken that began when `log_bytes` had been applied: it is the newest now. Tells libraft, and drops
  * what it makes superfluous. False: this node has stopped. */

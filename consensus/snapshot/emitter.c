@@ -7,13 +7,14 @@
 /* A step emits at most that much more than asked for. */
 #define STEP_MORE ((size_t)16 * 1024)
 
-bool snapshot_emitter_open(struct snapshot_emitter *e, const struct replica_fsm_snapshots *fsm, struct replica_cut *cut)
+bool snapshot_emitter_open(struct snapshot_emitter *e, const struct replica_fsm_snapshots *fsm,
+                           struct replica_view *cut)
 {
     *e = (struct snapshot_emitter){.fsm = fsm, .rest = malloc(EMITTER_STEP_BYTES + STEP_MORE)};
     if (e->rest == NULL) {
         return false;
     }
-    e->cut = fsm->cut_begin(fsm->ctx, cut);
+    e->cut = fsm->view_begin(fsm->ctx, cut);
     if (e->cut == NULL) {
         return false;
     }
@@ -76,18 +77,18 @@ enum emitter_status snapshot_emitter_step(struct snapshot_emitter *e, size_t byt
         return finish(e);
     }
     bytes_max = bytes_max < EMITTER_STEP_BYTES ? bytes_max : EMITTER_STEP_BYTES;
-    switch (e->fsm->cut_step(e->cut, bytes_max, emit_cb, e)) {
-    case REPLICA_CUT_MORE:
+    switch (e->fsm->view_step(e->cut, bytes_max, emit_cb, e)) {
+    case REPLICA_VIEW_MORE:
         return EMITTER_MORE;
-    case REPLICA_CUT_DONE:
-        e->fsm->cut_end(e->cut);
+    case REPLICA_VIEW_DONE:
+        e->fsm->view_end(e->cut);
         e->cut = NULL;
         return finish(e);
-    case REPLICA_CUT_OVERFLOW:
+    case REPLICA_VIEW_OVERFLOW:
         return EMITTER_OVERFLOW;
-    case REPLICA_CUT_WAITS:
+    case REPLICA_VIEW_WAITS:
         return EMITTER_WAITS;
-    case REPLICA_CUT_BROKEN:
+    case REPLICA_VIEW_BROKEN:
         break;
     }
     return EMITTER_BROKEN;
@@ -100,13 +101,13 @@ bool snapshot_emitter_is_full(const struct snapshot_emitter *e)
 
 size_t snapshot_emitter_pending(const struct snapshot_emitter *e)
 {
-    return e->cut != NULL ? e->fsm->cut_pending(e->cut) : 0;
+    return e->cut != NULL ? e->fsm->view_pending(e->cut) : 0;
 }
 
 void snapshot_emitter_close(struct snapshot_emitter *e)
 {
     if (e->cut != NULL) {
-        e->fsm->cut_end(e->cut);
+        e->fsm->view_end(e->cut);
         e->cut = NULL;
     }
     if (e->writer != NULL) {

@@ -32,7 +32,7 @@ enum emitter_status {
 
 /* Open a snapshot view of the current dataset. False: out of memory. */
 bool snapshot_emitter_open(struct snapshot_emitter *emitter, const struct replica_fsm_snapshots *fsm,
-                           struct replica_cut *cut);
+                           struct replica_view *cut);
 /* Set the writer for the output, and take ownership of it. Call this before the first step. */
 void snapshot_emitter_begin(struct snapshot_emitter *emitter, struct snapshot_writer *writer);
 /* Emit about `bytes_max`, at most EMITTER_STEP_BYTES. */

@@ -37,7 +37,7 @@ static void arm(struct replica *r)
         return;
     }
     if (f->phase == FETCH_PULLING) {
-        const uint64_t since = f->heard_us > f->asked_us ? f->heard_us : f->asked_us;
+        const uint64_t since = f->contact_us > f->asked_us ? f->contact_us : f->asked_us;
         at = since + (replica_timeout_us(r) << (f->quiet < QUIET_SHIFT_MAX ? f->quiet : QUIET_SHIFT_MAX));
     }
     r->env->ops->timer_set(r->env, &r->fetch.timer, at);
@@ -49,11 +49,11 @@ static void ask(struct replica *r)
     struct message m = {.type = MESSAGE_SNAPSHOT_ASK, .term = r->core.term};
 
     f->asked_us = replica_now_us(r);
-    m.snapshot_ask = (struct message_snapshot_ask){.file = f->file, .stamp = f->asked_us, .round = f->round};
+    m.snapshot_ask = (struct message_snapshot_ask){.file = f->file, .send_time = f->asked_us, .round = f->round};
     if (f->phase == FETCH_PULLING) {
         const struct snapshot_position next = snapshot_receiver_next(f->receiver);
         m.snapshot_ask.at = (struct message_position){next.number, next.offset, next.payload, next.check};
-        m.snapshot_ask.window = (uint32_t)snapshot_receiver_room(f->receiver, fetch_window_bytes(&f->window));
+        m.snapshot_ask.window = (uint32_t)snapshot_receiver_capacity(f->receiver, fetch_window_bytes(&f->window));
     }
     (void)replica_send(r, f->peer, &m);
     arm(r);
@@ -113,14 +113,14 @@ static void note_too_large(struct replica *r)
     limit->file_bytes = r->fetch.file_bytes;
 }
 
-void replica_fetch_installed(struct replica *r, enum message_refusal why, bool content_is_bad)
+void replica_fetch_installed(struct replica *r, enum message_refusal why, bool dataset_is_bad)
 {
     struct replica_fetch *f = &r->fetch;
 
     if (f->phase != FETCH_INSTALLING) {
         return;
     }
-    if (content_is_bad) {
+    if (dataset_is_bad) {
         memcpy(f->bad_id, f->file.id, sizeof f->bad_id);
     }
     if (why == MESSAGE_REFUSED_NO_SPACE) {
@@ -132,12 +132,12 @@ void replica_fetch_installed(struct replica *r, enum message_refusal why, bool c
     fetch_stop(r);
 }
 
-void replica_fetch_settle(struct replica *r)
+void replica_fetch_advance(struct replica *r)
 {
     const struct replica_fetch *f = &r->fetch;
 
-    if (f->phase != FETCH_IDLE && f->phase != FETCH_INSTALLING && replica_log_holds(r, f->file.index, f->file.term) &&
-        !replica_rebuild_wants(r, f->file.index)) {
+    if (f->phase != FETCH_IDLE && f->phase != FETCH_INSTALLING &&
+        replica_log_contains(r, f->file.index, f->file.term) && !replica_rebuild_wants(r, f->file.index)) {
         fetch_answer(r, f->peer, f->file.id, (enum message_refusal)0, 0);
         fetch_stop(r);
     }
@@ -187,7 +187,7 @@ static void opened_cb(void *ctx, const struct snapshot_meta *meta, const struct 
     }
     f->phase = FETCH_PULLING;
     f->position = next->offset;
-    f->heard_us = replica_now_us(r);
+    f->contact_us = replica_now_us(r);
     f->round++;
     f->dropped = false;
     f->broken = next->number > 0;
@@ -208,7 +208,7 @@ static void ready_cb(void *ctx)
     if (r->dead || f->phase != FETCH_PULLING) {
         return;
     }
-    f->heard_us = replica_now_us(r);
+    f->contact_us = replica_now_us(r);
     if (f->dropped) {
         begin_round(r);
         f->broken = false;
@@ -234,7 +234,7 @@ void fetch_begin(struct replica *r, const struct replica_peer *peer, const struc
     f->connection = 0;
     f->round++;
     f->quiet = 0;
-    f->heard_us = f->asked_us = replica_now_us(r);
+    f->contact_us = f->asked_us = replica_now_us(r);
     fetch_window_init(&f->window, replica_timeout_us(r));
     if (snapshot_dir_has(r->snapshots.dir, meta->index, meta->term)) {
         install(r); /* an earlier attempt got as far as the finished file, or this node took the same snapshot itself */
@@ -251,12 +251,12 @@ void fetch_begin(struct replica *r, const struct replica_peer *peer, const struc
     arm(r);
 }
 
-static void took(struct replica *r, uint64_t connection, const struct message_snapshot_piece *piece)
+static void took(struct replica *r, uint64_t connection, const struct message_snapshot_chunk *piece)
 {
     struct replica_fetch *f = &r->fetch;
     const struct snapshot_position next = snapshot_receiver_next(f->receiver);
 
-    f->heard_us = replica_now_us(r);
+    f->contact_us = replica_now_us(r);
     f->quiet = 0;
     f->bytes += piece->len;
     f->resumed += f->position > 0 && (f->broken || (f->connection != 0 && connection != f->connection));
@@ -267,12 +267,12 @@ static void took(struct replica *r, uint64_t connection, const struct message_sn
         f->position = f->file_bytes;
     } else {
         f->position = next.offset;
-        fetch_window_taken(&f->window, piece->len, piece->stamp, f->heard_us);
+        fetch_window_taken(&f->window, piece->len, piece->send_time, f->contact_us);
     }
     ask(r);
 }
 
-void replica_fetch_piece(struct replica *r, const struct replica_peer *peer, const struct message_snapshot_piece *piece)
+void replica_fetch_chunk(struct replica *r, const struct replica_peer *peer, const struct message_snapshot_chunk *piece)
 {
     struct replica_fetch *f = &r->fetch;
     const struct snapshot_position at = {piece->at.number, piece->at.offset, piece->at.payload, piece->at.check};
@@ -300,7 +300,7 @@ void replica_fetch_piece(struct replica *r, const struct replica_peer *peer, con
     case SNAPSHOT_BUSY:
         f->bytes_again += piece->len; /* more than was asked for: comes again, after ready_cb */
         f->dropped = true;
-        f->heard_us = replica_now_us(r);
+        f->contact_us = replica_now_us(r);
         break;
     default:
         f->bytes_again += piece->len; /* not what belongs there: the timer asks again */
@@ -339,8 +339,8 @@ static void timer_cb(struct env_timer *timer)
     }
     if (f->phase != FETCH_PULLING) {
         ask(r);
-    } else if (snapshot_receiver_room(f->receiver, 1) == 0) {
-        f->heard_us = replica_now_us(r); /* this node's disk is what is waited for */
+    } else if (snapshot_receiver_capacity(f->receiver, 1) == 0) {
+        f->contact_us = replica_now_us(r); /* this node's disk is what is waited for */
         ask(r);
     } else {
         f->quiet++;

@@ -33,8 +33,8 @@ struct replica_fetch {
     struct env_timer timer;
     struct fetch_window window;
     uint32_t round;
-    uint32_t quiet;    /* rounds in a row that brought nothing */
-    uint64_t heard_us; /* a chunk was taken, or fetching began */
+    uint32_t quiet;      /* rounds in a row that brought nothing */
+    uint64_t contact_us; /* a chunk was taken, or fetching began */
     uint64_t asked_us;
     uint64_t connection; /* that the newest chunk came by, 0: none yet */
     bool dropped;        /* a chunk came for which there was no space */
@@ -49,7 +49,7 @@ struct replica_fetch {
 bool replica_fetch_init(struct replica *r); /* false: out of memory */
 void replica_fetch_fini(struct replica *r);
 /* Abort the fetch if the log has caught up, so that the snapshot is no longer needed. */
-void replica_fetch_settle(struct replica *r);
+void replica_fetch_advance(struct replica *r);
 /* Nothing is being fetched, nor installed. */
 bool replica_fetch_is_idle(const struct replica *r);
 /* What has yet to arrive of the file. */
@@ -58,15 +58,15 @@ void replica_fetch_info(const struct replica *r, struct replica_info *info);
 
 /* Handlers of peers' messages. */
 void replica_fetch_offered(struct replica *r, const struct replica_peer *peer, const struct message *m);
-void replica_fetch_piece(struct replica *r, const struct replica_peer *peer,
-                         const struct message_snapshot_piece *piece);
+void replica_fetch_chunk(struct replica *r, const struct replica_peer *peer,
+                         const struct message_snapshot_chunk *piece);
 void replica_fetch_refused(struct replica *r, const struct replica_peer *peer,
                            const struct message_snapshot_refused *refused);
 /* The link to a peer came up. */
 void replica_fetch_connected(struct replica *r, const struct replica_peer *peer);
 
 /* install.c has finished with the file. `why` 0: it is installed, or not needed any more. */
-void replica_fetch_installed(struct replica *r, enum message_refusal why, bool content_is_bad);
+void replica_fetch_installed(struct replica *r, enum message_refusal why, bool dataset_is_bad);
 
 /* For fetch_offer.c. */
 

@@ -20,7 +20,7 @@ static bool is_too_large(struct replica *r, uint64_t file_bytes)
 }
 
 /* 0, or why a snapshot with this header can't be this node's. */
-static enum message_refusal judge(struct replica *r, const struct snapshot_meta *meta, uint64_t file_bytes)
+static enum message_refusal check_offer(struct replica *r, const struct snapshot_meta *meta, uint64_t file_bytes)
 {
     struct configuration_settings settings;
 
@@ -36,14 +36,14 @@ static enum message_refusal judge(struct replica *r, const struct snapshot_meta 
         return MESSAGE_REFUSED_SETTINGS;
     }
     if (memcmp(meta->file_id, r->fetch.bad_id, sizeof meta->file_id) == 0) {
-        return MESSAGE_REFUSED_CONTENT;
+        return MESSAGE_REFUSED_DATASET;
     }
     return is_too_large(r, file_bytes) ? MESSAGE_REFUSED_NO_SPACE : (enum message_refusal)0;
 }
 
 /* True if this file fits on the disk. `stopped`: bytes of the file that was being fetched until now, and is being
  * removed. A partial file either is the beginning of this one, or is removed. */
-static bool has_room(struct replica *r, const struct snapshot_meta *meta, uint64_t file_bytes, uint64_t stopped)
+static bool has_space(struct replica *r, const struct snapshot_meta *meta, uint64_t file_bytes, uint64_t stopped)
 {
     struct snapshot_dir *dir = r->snapshots.dir;
     const uint64_t needed = file_bytes + r->config.space_reserve_bytes;
@@ -63,7 +63,7 @@ static bool has_room(struct replica *r, const struct snapshot_meta *meta, uint64
 static void take_offer(struct replica *r, const struct replica_peer *peer, const struct message_snapshot_offer *offer,
                        const struct snapshot_meta *meta, uint64_t stopped)
 {
-    const bool fits = has_room(r, meta, offer->file_bytes, stopped);
+    const bool fits = has_space(r, meta, offer->file_bytes, stopped);
 
     snapshot_dir_keep_part(r->snapshots.dir, meta->index, meta->term);
     if (fits) {
@@ -78,7 +78,7 @@ static bool is_silent(struct replica *r)
     const struct replica_peer *peer = replica_peer_by_id(r, r->fetch.peer);
 
     return peer == NULL || !peer->connected ||
-           replica_now_us(r) >= r->fetch.heard_us + replica_timeout_us(r) * SILENT_TIMEOUTS;
+           replica_now_us(r) >= r->fetch.contact_us + replica_timeout_us(r) * SILENT_TIMEOUTS;
 }
 
 /* A snapshot is being fetched. False: it was given up for the one that is offered now. */
@@ -120,10 +120,10 @@ void replica_fetch_offered(struct replica *r, const struct replica_peer *peer, c
         return;
     }
     const uint64_t position = r->fetch.phase != FETCH_IDLE ? r->fetch.position : 0;
-    const enum message_refusal why = judge(r, &meta, offer->file_bytes);
+    const enum message_refusal why = check_offer(r, &meta, offer->file_bytes);
     if (why != 0) {
         fetch_answer(r, peer->id, meta.file_id, why, 0);
-    } else if (replica_log_holds(r, meta.index, meta.term) && !replica_rebuild_wants(r, meta.index)) {
+    } else if (replica_log_contains(r, meta.index, meta.term) && !replica_rebuild_wants(r, meta.index)) {
         fetch_answer(r, peer->id, meta.file_id, why, 0);
     } else if (r->fetch.phase == FETCH_IDLE || !goes_on(r, peer, offer, &meta)) {
         take_offer(r, peer, offer, &meta, position);

@@ -26,9 +26,9 @@ static void adapt(struct fetch_window *window, uint64_t interval_us)
     window->bytes = bytes < FETCH_WINDOW_MIN ? FETCH_WINDOW_MIN : (uint32_t)bytes;
 }
 
-void fetch_window_taken(struct fetch_window *window, uint32_t len, uint64_t stamp_us, uint64_t now_us)
+void fetch_window_taken(struct fetch_window *window, uint32_t len, uint64_t send_time_us, uint64_t now_us)
 {
-    const uint64_t rtt_us = now_us > stamp_us ? now_us - stamp_us : 1;
+    const uint64_t rtt_us = now_us > send_time_us ? now_us - send_time_us : 1;
 
     window->rtt_us = rtt_us < window->rtt_us ? rtt_us : window->rtt_us;
     if (window->begins_us == 0) {
@@ -48,9 +48,9 @@ void fetch_window_taken(struct fetch_window *window, uint32_t len, uint64_t stam
     assert(window->bytes <= FETCH_WINDOW_MAX);
 }
 
-uint64_t fetch_pace(uint64_t free_us, uint64_t now_us, uint64_t len, uint64_t rate)
+uint64_t fetch_next_send_us(uint64_t free_us, uint64_t now_us, uint64_t len, uint64_t rate)
 {
-    const uint64_t earliest_us = now_us > FETCH_PACE_LATE_US ? now_us - FETCH_PACE_LATE_US : 0;
+    const uint64_t earliest_us = now_us > FETCH_RATE_LATE_US ? now_us - FETCH_RATE_LATE_US : 0;
 
     assert(rate > 0);
     return (free_us > earliest_us ? free_us : earliest_us) + len * 1000000 / rate;

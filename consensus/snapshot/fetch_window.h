@@ -27,8 +27,8 @@ struct fetch_window {
 
 /* There is a new connection or sender: forget what was measured. */
 void fetch_window_init(struct fetch_window *window, uint64_t election_timeout_us);
-/* A chunk of `len` bytes was taken at `now_us`, sent after the ask with the send time `stamp_us` had arrived. */
-void fetch_window_taken(struct fetch_window *window, uint32_t len, uint64_t stamp_us, uint64_t now_us);
+/* A chunk of `len` bytes was taken at `now_us`, sent after the ask with the send time `send_time_us` had arrived. */
+void fetch_window_taken(struct fetch_window *window, uint32_t len, uint64_t send_time_us, uint64_t now_us);
 /* FETCH_WINDOW_MIN to FETCH_WINDOW_MAX. */
 static inline uint32_t fetch_window_bytes(const struct fetch_window *window)
 {
@@ -36,10 +36,10 @@ static inline uint32_t fetch_window_bytes(const struct fetch_window *window)
 }
 
 /* If the timer for the next chunk fires late, but by no more than this, the delay is made up for. */
-#define FETCH_PACE_LATE_US 5000u
+#define FETCH_RATE_LATE_US 5000u
 /* A chunk of `len` bytes left at `now_us`. `free_us` is what this function returned for the chunk before, 0 at first.
  * Gives the instant from which the next one may leave, so that on average `rate` bytes per second are sent; `rate` is
  * not 0. */
-uint64_t fetch_pace(uint64_t free_us, uint64_t now_us, uint64_t len, uint64_t rate);
+uint64_t fetch_next_send_us(uint64_t free_us, uint64_t now_us, uint64_t len, uint64_t rate);
 
 #endif

@@ -23,7 +23,7 @@
 #include "consensus/replica/internal.h"
 
 /* Forget what is being installed. */
-static void end(struct replica *r, enum message_refusal why, bool content_is_bad)
+static void end(struct replica *r, enum message_refusal why, bool dataset_is_bad)
 {
     struct replica_install *in = &r->install;
 
@@ -34,7 +34,7 @@ static void end(struct replica *r, enum message_refusal why, bool content_is_bad
     in->load = NULL;
     in->ready = false;
     in->index = in->term = 0;
-    replica_fetch_installed(r, why, content_is_bad);
+    replica_fetch_installed(r, why, dataset_is_bad);
 }
 
 /* Everything that knows of the old log forgets it. */
@@ -131,7 +131,7 @@ static bool is_read(const struct replica *r)
     return fsm->is_read != NULL && fsm->is_read(fsm->ctx);
 }
 
-static void drop_content(struct replica *r)
+static void drop_dataset(struct replica *r)
 {
     struct replica_install *in = &r->install;
 
@@ -144,19 +144,19 @@ static void drop_content(struct replica *r)
                   (unsigned long long)in->index);
 }
 
-void replica_install_settle(struct replica *r)
+void replica_install_advance(struct replica *r)
 {
     struct replica_install *in = &r->install;
 
-    if (in->index == 0 || r->apply.busy || is_read(r) || replica_apply_is_held(r)) {
+    if (in->index == 0 || r->apply.busy || is_read(r) || replica_apply_is_paused(r)) {
         return;
     }
-    const bool is_logged = replica_log_holds(r, in->index, in->term);
+    const bool is_logged = replica_log_contains(r, in->index, in->term);
     const bool has_supplier = r->core.leader != 0 || replica_exchange_is_on(r);
     if (is_logged && !replica_rebuild_is_due(r, in->index)) {
         end(r, (enum message_refusal)0, false); /* the log got there first */
-    } else if (replica_load_needs_room(in->load) && has_supplier) {
-        drop_content(r);
+    } else if (replica_load_needs_memory(in->load) && has_supplier) {
+        drop_dataset(r);
     } else if (in->ready && is_logged && replica_rebuild_may_switch(r, in->index, in->term)) {
         rebuild(r);
     } else if (in->ready && !is_logged && has_supplier) {
@@ -164,7 +164,7 @@ void replica_install_settle(struct replica *r)
     }
 }
 
-bool replica_lacks_content(const struct replica *r)
+bool replica_lacks_dataset(const struct replica *r)
 {
     return r->install.dropped;
 }
@@ -176,19 +176,19 @@ bool replica_install_hinders_leading(const struct replica *r)
     return r->install.dropped && !r->install.ready;
 }
 
-static void needs_room_cb(void *ctx)
+static void needs_memory_cb(void *ctx)
 {
     struct replica *r = ctx;
 
     if (!r->dead) {
-        replica_settle(r);
+        replica_advance(r);
     }
 }
 
 /* Another snapshot helps if this one's dataset is bad, but not if this node has too little memory. */
 static enum message_refusal refusal_of(enum snapshot_status status)
 {
-    return status == SNAPSHOT_NO_MEMORY ? MESSAGE_REFUSED_NO_SPACE : MESSAGE_REFUSED_CONTENT;
+    return status == SNAPSHOT_NO_MEMORY ? MESSAGE_REFUSED_NO_SPACE : MESSAGE_REFUSED_DATASET;
 }
 
 static void loaded_cb(void *ctx, enum snapshot_status status, const char *error,
@@ -205,7 +205,7 @@ static void loaded_cb(void *ctx, enum snapshot_status status, const char *error,
         return; /* replica_install_fini gives back what was loaded */
     }
     if (status == SNAPSHOT_OK) {
-        replica_settle(r);
+        replica_advance(r);
         return;
     }
     replica_print(r, 0, "the snapshot of index %llu can't be loaded: %s", (unsigned long long)in->index, error);
@@ -225,7 +225,7 @@ void replica_install_begin(struct replica *r, uint64_t index, uint64_t term)
                                                .index = index,
                                                .term = term,
                                                .off_loop = true,
-                                               .needs_room = needs_room_cb,
+                                               .needs_memory = needs_memory_cb,
                                                .done = loaded_cb,
                                                .ctx = r};
 

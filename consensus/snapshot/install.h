@@ -7,7 +7,7 @@
 
 struct replica_install {
     /* public: changed by install.c alone */
-    bool dropped; /* the dataset is gone: replica_lacks_content */
+    bool dropped; /* the dataset is gone: replica_lacks_dataset */
     /* private */
     uint64_t index, term; /* of the snapshot, 0: none is being installed */
     struct replica_load *load;
@@ -19,7 +19,7 @@ struct replica_install {
 
 /* This file is complete and verified, on stable storage and in the directory. */
 void replica_install_begin(struct replica *r, uint64_t index, uint64_t term);
-void replica_install_settle(struct replica *r);
+void replica_install_advance(struct replica *r);
 /* True if this node, if elected, would have to wait for its dataset. */
 bool replica_install_hinders_leading(const struct replica *r);
 void replica_install_fini(struct replica *r);

@@ -22,7 +22,7 @@
 #define SLICE_BYTES (1u << 20)
 #define WORK_BYTES (256u << 10)
 
-enum step { STEP_BEGIN, STEP_ROOM, STEP_FEED, STEP_FINISH };
+enum step { STEP_BEGIN, STEP_MEMORY, STEP_FEED, STEP_FINISH };
 
 struct replica_load {
     struct replica_load_config config;
@@ -44,7 +44,7 @@ struct replica_load {
     const void *data;
     size_t len;
     bool ok; /* what the state machine's function returned */
-    struct replica_cut cut;
+    struct replica_view cut;
 
     char error[SNAPSHOT_ERROR_BYTES];
 };
@@ -89,7 +89,7 @@ static void work(struct replica_load *load)
     assert(load->step >= STEP_FEED);
     switch (load->step) {
     case STEP_BEGIN:
-    case STEP_ROOM:
+    case STEP_MEMORY:
         break;
     case STEP_FEED:
         load->ok = fsm->load_feed(load->load, load->data, load->len);
@@ -216,8 +216,8 @@ static void timer_cb(struct env_timer *timer)
     struct replica_load *load = timer->data;
 
     if (load->step == STEP_BEGIN) {
-        load->step = STEP_ROOM;
-        load->config.needs_room(load->config.ctx);
+        load->step = STEP_MEMORY;
+        load->config.needs_memory(load->config.ctx);
     } else {
         go_on(load);
     }
@@ -235,7 +235,7 @@ static void opened_cb(void *ctx, const struct snapshot_meta *meta, const struct 
                        "this node has too little memory for the data, which takes more than %llu MB",
                        (unsigned long long)(end_->payload_bytes >> 20));
         end(load, SNAPSHOT_NO_MEMORY, load->error);
-    } else if (load->config.needs_room != NULL) { /* this is inside a call of the reader */
+    } else if (load->config.needs_memory != NULL) { /* this is inside a call of the reader */
         load->config.env->ops->timer_set(load->config.env, &load->timer, 0);
     } else {
         load->step = STEP_FEED;
@@ -300,14 +300,14 @@ enum snapshot_status replica_load_open(const struct replica_load_config *config,
     return SNAPSHOT_OK;
 }
 
-bool replica_load_needs_room(const struct replica_load *load)
+bool replica_load_needs_memory(const struct replica_load *load)
 {
-    return load->step == STEP_ROOM && !load->finished;
+    return load->step == STEP_MEMORY && !load->finished;
 }
 
 void replica_load_displace(struct replica_load *load)
 {
-    assert(replica_load_needs_room(load));
+    assert(replica_load_needs_memory(load));
     load->config.fsm->load_displace(load->load);
     load->step = STEP_FEED;
     load->config.env->ops->timer_set(load->config.env, &load->timer, 0);

@@ -25,7 +25,7 @@ struct replica_load_config {
     bool off_loop;
     /* The file is open, and the state machine is willing to take it. The load waits until replica_load_displace. Never
      * called from inside a function of this header. NULL: there is no live dataset, so the load does not wait. */
-    void (*needs_room)(void *ctx);
+    void (*needs_memory)(void *ctx);
     /* Called once, never from inside a function of this header. SNAPSHOT_OK: the whole file was checked, and the
      * dataset is what header and trailer say. `result->load` is the callee's; the rest is valid until close. Otherwise
      * `error` says what is wrong. SNAPSHOT_DAMAGED: it is the file's fault. */
@@ -36,9 +36,9 @@ struct replica_load_config {
 /* SNAPSHOT_NO_MEMORY, _NOT_FOUND: nothing was opened. */
 enum snapshot_status replica_load_open(const struct replica_load_config *config, struct replica_load **load)
     __attribute__((warn_unused_result));
-/* True if `needs_room` has been called, and the load is still waiting. */
-bool replica_load_needs_room(const struct replica_load *load);
-/* After `needs_room`: drop the live dataset (replica_fsm_snapshots.load_displace), and continue. */
+/* True if `needs_memory` has been called, and the load is still waiting. */
+bool replica_load_needs_memory(const struct replica_load *load);
+/* After `needs_memory`: drop the live dataset (replica_fsm_snapshots.load_displace), and continue. */
 void replica_load_displace(struct replica_load *load);
 /* Allowed at any time, also inside `done`. Dataset that was not given away is dropped. `load` may be NULL. */
 void replica_load_close(struct replica_load *load);

@@ -11,19 +11,19 @@
 #include "consensus/replica/open.h"
 #include "consensus/snapshot/load.h"
 
-#define TELL_US 2000000u
+#define LOG_INTERVAL_US 2000000u
 
 static enum replica_status begin(struct replica *r, const char **error);
 
-static void tell_progress(struct replica *r)
+static void log_progress(struct replica *r)
 {
     struct replica_loading_info info;
     const uint64_t now_us = replica_now_us(r);
 
-    if (now_us < r->restore.told_us + TELL_US) {
+    if (now_us < r->restore.logged_us + LOG_INTERVAL_US) {
         return;
     }
-    r->restore.told_us = now_us;
+    r->restore.logged_us = now_us;
     replica_load_progress(r->restore.load, &info);
     if (info.bytes == 0 || info.bytes_total == 0 || info.elapsed_us == 0) {
         return;
@@ -35,10 +35,10 @@ static void tell_progress(struct replica *r)
                   (unsigned long long)((info.bytes_total - info.bytes) / (rate > 0 ? rate : 1)));
 }
 
-void replica_restore_turn_end(struct replica *r)
+void replica_restore_iteration_end(struct replica *r)
 {
     if (r->restore.loading) {
-        tell_progress(r);
+        log_progress(r);
     }
 }
 
@@ -78,7 +78,7 @@ static enum replica_status take_over(struct replica *r, const struct replica_loa
     replica_log_committed(r, meta->index);
     replica_apply_jump(r, meta->index, meta->term);
     replica_exposure_at_least(r, meta->index); /* nothing is in a snapshot that was not shown */
-    replica_exposure_told(r, meta->index);
+    replica_exposure_receive(r, meta->index);
     return REPLICA_OK;
 }
 
@@ -163,7 +163,7 @@ static enum replica_status begin(struct replica *r, const char **error)
                                                .ctx = r};
     replica_print(r, 2, "loading the snapshot at entry %llu, %llu bytes", (unsigned long long)info->index,
                   (unsigned long long)info->file_bytes);
-    r->restore.told_us = replica_now_us(r);
+    r->restore.logged_us = replica_now_us(r);
     const enum snapshot_status status = replica_load_open(&config, &r->restore.load);
     if (status == SNAPSHOT_NO_MEMORY) {
         r->restore.load = NULL;

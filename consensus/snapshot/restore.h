@@ -11,15 +11,15 @@ struct replica_restore {
     bool loading; /* the log is not open yet */
     /* private */
     struct replica_load *load;
-    bool has_failed;  /* the disk has reported an error for this file once */
-    size_t n_bad;     /* the newest files, which were reported as unusable */
-    uint64_t told_us; /* when progress was logged last */
+    bool has_failed;    /* the disk has reported an error for this file once */
+    size_t n_bad;       /* the newest files, which were reported as unusable */
+    uint64_t logged_us; /* when progress was logged last */
 };
 
 /* Begin to load the newest snapshot, if there is one: then `loading` is set, and the log is opened once it is loaded.
  */
 enum replica_status replica_restore(struct replica *r, const char **error);
-void replica_restore_turn_end(struct replica *r);
+void replica_restore_iteration_end(struct replica *r);
 void replica_restore_fini(struct replica *r);
 
 #endif

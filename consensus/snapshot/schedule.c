@@ -27,7 +27,7 @@
  * SNAPSHOT_OVERDUE_TIMES bounds that. */
 #include "consensus/snapshot/schedule.h"
 
-#include "consensus/integrity/fence.h"
+#include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 
 /* While the disk is full, the pause between two snapshots is at least this long, and at least this many times as long
@@ -62,13 +62,13 @@ static uint64_t log_bytes_bearable(const struct replica *r)
 
 static bool has_shrunk(const struct replica_schedule *s, const struct restart_cost *since)
 {
-    return since->content_peak > s->content * SHRUNK_TIMES + SHRUNK_BYTES;
+    return since->dataset_peak > s->dataset * SHRUNK_TIMES + SHRUNK_BYTES;
 }
 
 /* True if a restart would take much longer than the log's size suggests, and than loading a new snapshot. */
 static bool restart_is_slow(const struct replica_schedule *s, uint64_t log_bytes_max)
 {
-    return has_shrunk(s, &s->newest) || s->replay - s->newest.replay_from > larger(log_bytes_max, s->content);
+    return has_shrunk(s, &s->newest) || s->replay - s->newest.replay_from > larger(log_bytes_max, s->dataset);
 }
 
 static uint64_t log_bytes_due(const struct replica *r)
@@ -95,7 +95,7 @@ static uint64_t age_us_due(const struct replica *r)
 static struct snapshot_need need_of(const struct replica *r, uint64_t now_us)
 {
     if (r->snapshots.dir == NULL || replica_snapshot_is_taken(r) || replica_snapshots_are_current(r) ||
-        r->snapshots.configuration.index == 0 || replica_is_fenced(r) || replica_lacks_content(r)) {
+        r->snapshots.configuration.index == 0 || replica_quarantine_applies(r) || replica_lacks_dataset(r)) {
         return (struct snapshot_need){0};
     }
     /* A mass expiry can outrun a snapshot. The next one is much smaller, and need not wait. */
@@ -121,14 +121,14 @@ static bool is_waiting(const struct replica *r)
     return is_due(&need);
 }
 
-void replica_schedule_report(struct replica *r, struct message_echo *echo)
+void replica_schedule_report(struct replica *r, struct message_heartbeat_ack *heartbeat_ack)
 {
-    echo->snapshot_writes = replica_snapshot_is_taken(r) || r->schedule.begun;
-    echo->snapshot_waits = !echo->snapshot_writes && is_waiting(r);
+    heartbeat_ack->snapshot_writes = replica_snapshot_is_taken(r) || r->schedule.begun;
+    heartbeat_ack->snapshot_waits = !heartbeat_ack->snapshot_writes && is_waiting(r);
     r->schedule.begun = false;
 }
 
-void replica_schedule_told(struct replica *r, enum snapshot_permit permit)
+void replica_schedule_receive_permit(struct replica *r, enum snapshot_permit permit)
 {
     const bool unused = permit == SNAPSHOT_PERMIT_OWN && !is_waiting(r);
 
@@ -148,18 +148,19 @@ void replica_schedule_lead_begins(struct replica *r)
     s->lead_us = replica_now_us(r);
 }
 
-void replica_schedule_heard(struct replica *r, struct replica_peer *peer, const struct message_echo *echo)
+void replica_schedule_receive_ack(struct replica *r, struct replica_peer *peer,
+                                  const struct message_heartbeat_ack *heartbeat_ack)
 {
     struct snapshot_claim *claim = &peer->schedule.claim;
 
-    if (echo->snapshot_writes && !claim->writes) {
+    if (heartbeat_ack->snapshot_writes && !claim->writes) {
         claim->served = ++r->schedule.served;
     }
-    if (claim->writes && !echo->snapshot_writes && r->schedule.holder == peer->id) {
+    if (claim->writes && !heartbeat_ack->snapshot_writes && r->schedule.holder == peer->id) {
         r->schedule.holder = 0; /* also if the peer waits again: others go first */
     }
-    claim->waits = echo->snapshot_waits;
-    claim->writes = echo->snapshot_writes;
+    claim->waits = heartbeat_ack->snapshot_waits;
+    claim->writes = heartbeat_ack->snapshot_writes;
 }
 
 void replica_schedule_unlinked(struct replica_peer *peer)
@@ -180,7 +181,7 @@ static void arrange(struct replica *r, uint64_t now_us)
 {
     struct snapshot_claim claims[REPLICA_PEERS_MAX + 1];
     struct replica_schedule *s = &r->schedule;
-    const uint64_t patience_us = replica_timeout_us(r);
+    const uint64_t keep_lead_us = replica_timeout_us(r);
     unsigned n = 0;
 
     for (unsigned i = 0; i < r->peers.n; i++) {
@@ -188,13 +189,13 @@ static void arrange(struct replica *r, uint64_t now_us)
         if (peer->id != 0 && peer->connected) {
             claims[n] = peer->schedule.claim;
             claims[n].id = peer->id;
-            claims[n++].waits = peer->schedule.claim.waits && now_us < peer->echo.us + patience_us;
+            claims[n++].waits = peer->schedule.claim.waits && now_us < peer->heartbeat_ack.us + keep_lead_us;
         }
     }
-    if (n > 0 && now_us < s->lead_us + patience_us && !PLANT(PLANT_SNAPSHOT_HASTY)) {
+    if (n > 0 && now_us < s->lead_us + keep_lead_us && !PLANT(PLANT_SNAPSHOT_HASTY)) {
         return;
     }
-    const bool waits = s->due && (n == 0 || now_us >= s->due_us + patience_us);
+    const bool waits = s->due && (n == 0 || now_us >= s->due_us + keep_lead_us);
     claims[n++] = (struct snapshot_claim){r->config.id, waits, replica_snapshot_is_taken(r), s->own_served};
     s->holder = snapshot_permit_next(claims, n, s->holder, r->config.id);
 }
@@ -212,19 +213,19 @@ void replica_schedule_applied(struct replica *r)
 {
     const struct replica_fsm_snapshots *fsm = r->config.fsm->snapshots;
     struct replica_schedule *s = &r->schedule;
-    const uint64_t content = fsm != NULL && fsm->content_bytes != NULL ? fsm->content_bytes(fsm->ctx) : 0;
+    const uint64_t dataset = fsm != NULL && fsm->dataset_bytes != NULL ? fsm->dataset_bytes(fsm->ctx) : 0;
 
-    s->is_shrinking = content < s->content && fsm != NULL && fsm->is_shrinking != NULL && fsm->is_shrinking(fsm->ctx);
-    s->content = content;
+    s->is_shrinking = dataset < s->dataset && fsm != NULL && fsm->is_shrinking != NULL && fsm->is_shrinking(fsm->ctx);
+    s->dataset = dataset;
     s->replay = fsm != NULL && fsm->replay_bytes != NULL ? fsm->replay_bytes(fsm->ctx) : 0;
-    s->newest.content_peak = larger(s->newest.content_peak, s->content);
-    s->next.content_peak = larger(s->next.content_peak, s->content);
+    s->newest.dataset_peak = larger(s->newest.dataset_peak, s->dataset);
+    s->next.dataset_peak = larger(s->next.dataset_peak, s->dataset);
 }
 
-static void note_cut(struct replica *r)
+static void note_view(struct replica *r)
 {
     replica_schedule_applied(r);
-    r->schedule.next = (struct restart_cost){.content_peak = r->schedule.content, .replay_from = r->schedule.replay};
+    r->schedule.next = (struct restart_cost){.dataset_peak = r->schedule.dataset, .replay_from = r->schedule.replay};
 }
 
 void replica_schedule_taken(struct replica *r)
@@ -234,7 +235,7 @@ void replica_schedule_taken(struct replica *r)
 
 void replica_schedule_loaded(struct replica *r)
 {
-    note_cut(r);
+    note_view(r);
     replica_schedule_taken(r);
 }
 
@@ -262,7 +263,7 @@ bool replica_schedule_may_begin(struct replica *r, uint64_t now_us)
     s->due = false;
     s->permit = s->permit == SNAPSHOT_PERMIT_OWN ? SNAPSHOT_PERMIT_FREE : s->permit;
     s->begun = true;
-    note_cut(r);
+    note_view(r);
     s->own_served = ++s->served;
     return true;
 }

@@ -15,7 +15,7 @@ struct peer_schedule {
 
 /* The cost of a restart from one snapshot. */
 struct restart_cost {
-    uint64_t content_peak; /* peak size of the dataset since the snapshot began */
+    uint64_t dataset_peak; /* peak size of the dataset since the snapshot began */
     uint64_t replay_from;  /* the state machine's replay_bytes when the snapshot began */
 };
 
@@ -27,7 +27,7 @@ struct replica_schedule {
     bool was_put_off;                 /* the due snapshot waits for another member's */
     bool begun;                       /* a snapshot has begun, and no heartbeat response has reported it yet */
     uint64_t put_off, overdue;        /* how often, since the start */
-    uint64_t content, replay;         /* the state machine's content_bytes and replay_bytes */
+    uint64_t dataset, replay;         /* the state machine's dataset_bytes and replay_bytes */
     bool is_shrinking;                /* the last entry has removed data, and the next ones will */
     struct restart_cost newest, next; /* from the newest snapshot, and from the one that was begun last */
     /* Leader. */
@@ -49,15 +49,16 @@ void replica_schedule_info(const struct replica *r, struct replica_info *info);
 /* A member */
 
 /* Add this node's snapshot state to an outgoing heartbeat response. */
-void replica_schedule_report(struct replica *r, struct message_echo *echo);
+void replica_schedule_report(struct replica *r, struct message_heartbeat_ack *heartbeat_ack);
 /* The leader says who has the permit. */
-void replica_schedule_told(struct replica *r, enum snapshot_permit permit);
+void replica_schedule_receive_permit(struct replica *r, enum snapshot_permit permit);
 
 /* The leader */
 
 /* The state of the permit to send to member `id`. */
 enum snapshot_permit replica_schedule_permit_of(const struct replica *r, uint64_t id);
-void replica_schedule_heard(struct replica *r, struct replica_peer *peer, const struct message_echo *echo);
+void replica_schedule_receive_ack(struct replica *r, struct replica_peer *peer,
+                                  const struct message_heartbeat_ack *heartbeat_ack);
 void replica_schedule_unlinked(struct replica_peer *peer);
 void replica_schedule_lead_begins(struct replica *r);
 

@@ -14,13 +14,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "consensus/integrity/fence.h"
+#include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 #include "consensus/snapshot/ship_file.h"
 
 /* If a peer sends nothing for this many election timeouts, and for at least this long, the transfer is given up. */
-#define PATIENCE_TIMEOUTS 30u
-#define PATIENCE_MIN_US 10000000u
+#define WAIT_TIMEOUTS 30u
+#define TIMEOUT_MIN_US 10000000u
 /* A peer that refused is offered a snapshot again after that long. */
 #define REFUSED_US 3000000u
 /* A peer whose log is this close to the end no longer pins the log. */
@@ -61,7 +61,7 @@ static struct ship *ship_open(struct replica *r, uint64_t peer, uint64_t index, 
     ship->replica = r;
     ship->peer = peer;
     ship->phase = SHIP_OPENING;
-    ship->heard_us = replica_now_us(r);
+    ship->contact_us = replica_now_us(r);
     ship->file.index = index;
     ship->file.term = term;
     if (ship_file_open(ship) != SNAPSHOT_OK) {
@@ -76,12 +76,12 @@ static struct ship *ship_open(struct replica *r, uint64_t peer, uint64_t index, 
 /* When to stop waiting for the peer. */
 static uint64_t ends_us(const struct ship *ship)
 {
-    const uint64_t patience_us = replica_timeout_us(ship->replica) * PATIENCE_TIMEOUTS;
+    const uint64_t keep_lead_us = replica_timeout_us(ship->replica) * WAIT_TIMEOUTS;
 
     if (ship->phase == SHIP_REFUSED) {
-        return ship->heard_us + REFUSED_US;
+        return ship->contact_us + REFUSED_US;
     }
-    return ship->heard_us + (patience_us > PATIENCE_MIN_US ? patience_us : PATIENCE_MIN_US);
+    return ship->contact_us + (keep_lead_us > TIMEOUT_MIN_US ? keep_lead_us : TIMEOUT_MIN_US);
 }
 
 /* When something is due next. */
@@ -159,9 +159,9 @@ static bool needs_another(const struct ship *ship, uint64_t now)
     case SHIP_REFUSED:
         return false;
     case SHIP_ELSEWHERE:
-        return now >= ship->heard_us + replica_timeout_us(ship->replica) * ELSEWHERE_TIMEOUTS;
+        return now >= ship->contact_us + replica_timeout_us(ship->replica) * ELSEWHERE_TIMEOUTS;
     default:
-        return !replica_compaction_leads_on(ship->replica, ship->file.index);
+        return !replica_compaction_can_resume_after(ship->replica, ship->file.index);
     }
 }
 
@@ -171,13 +171,13 @@ void replica_ship_offer(struct replica *r, struct replica_peer *peer)
     const uint64_t now = replica_now_us(r);
     uint64_t elsewhere = 0;
 
-    if (replica_is_fenced(r)) {
+    if (replica_quarantine_applies(r)) {
         return; /* whatever is wrong here must not spread */
     }
     if (ship != NULL && !needs_another(ship, now)) {
         /* An offer may have got lost; a peer that asks has it. */
         const uint64_t timeout_us = replica_timeout_us(r);
-        if (ship->phase == SHIP_OPEN && now >= ship->offered_us + timeout_us && now >= ship->heard_us + timeout_us) {
+        if (ship->phase == SHIP_OPEN && now >= ship->offered_us + timeout_us && now >= ship->contact_us + timeout_us) {
             ship_file_offer(ship);
         }
         return;
@@ -187,7 +187,7 @@ void replica_ship_offer(struct replica *r, struct replica_peer *peer)
         ship_free(ship);
     }
     const struct snapshot_info *newest = r->snapshots.dir != NULL ? snapshot_dir_newest(r->snapshots.dir) : NULL;
-    if (newest == NULL || !replica_compaction_leads_on(r, newest->index)) {
+    if (newest == NULL || !replica_compaction_can_resume_after(r, newest->index)) {
         want_snapshot(r, 0); /* newer ones turned out to be damaged */
     } else {
         ship = ship_open(r, peer->id, newest->index, newest->term);
@@ -195,14 +195,14 @@ void replica_ship_offer(struct replica *r, struct replica_peer *peer)
             ship->elsewhere = elsewhere;
         }
     }
-    replica_ship_settle(r);
+    replica_ship_advance(r);
 }
 
 void replica_ship_offer_from(struct replica *r, struct replica_peer *peer, uint64_t index)
 {
     struct ship *ship = ship_of(r, peer->id);
 
-    if (r->snapshots.dir == NULL || replica_is_fenced(r)) {
+    if (r->snapshots.dir == NULL || replica_quarantine_applies(r)) {
         return;
     }
     if (ship != NULL && (ship->phase == SHIP_REFUSED || (ship_has_file(ship) && ship->file.index >= index))) {
@@ -220,16 +220,16 @@ void replica_ship_offer_from(struct replica *r, struct replica_peer *peer, uint6
     } else {
         (void)ship_open(r, peer->id, newest->index, newest->term);
     }
-    replica_ship_settle(r);
+    replica_ship_advance(r);
 }
 
 /* A quarantined peer wants dataset of `ask->file.index` or of a later entry, although it has the log
  * (integrity/rebuild.c). */
-static void offer_content(struct replica *r, struct replica_peer *peer, const struct message_snapshot_ask *ask)
+static void offer_dataset(struct replica *r, struct replica_peer *peer, const struct message_snapshot_ask *ask)
 {
     const struct digest_point majority = {ask->at.payload, ask->at.check, ask->formula};
 
-    if (r->snapshots.dir != NULL && replica_verdicts_may_give(r, peer, &majority) &&
+    if (r->snapshots.dir != NULL && replica_comparison_may_send_snapshot(r, peer, &majority) &&
         ask->file.index <= wal_last(r->log.wal) + 1) { /* nobody is ahead of a leader */
         replica_ship_offer_from(r, peer, ask->file.index);
     }
@@ -247,21 +247,21 @@ void replica_ship_asked(struct replica *r, struct replica_peer *peer, const stru
     struct ship *ship = ship_of(r, peer->id);
 
     if (memcmp(ask->file.id, no_id, sizeof no_id) == 0) {
-        offer_content(r, peer, ask);
+        offer_dataset(r, peer, ask);
         return;
     }
-    if (ship != NULL && (!same_file(ship, &ask->file) || replica_is_fenced(r))) {
+    if (ship != NULL && (!same_file(ship, &ask->file) || replica_quarantine_applies(r))) {
         ship_free(ship);
         ship = NULL;
     }
-    if (ship == NULL && !replica_is_fenced(r)) {
+    if (ship == NULL && !replica_quarantine_applies(r)) {
         ship = ship_open(r, peer->id, ask->file.index, ask->file.term);
     }
     if (ship == NULL) {
         ship_refuse(r, peer->id, &ask->file, MESSAGE_REFUSED_GONE);
         return;
     }
-    ship->heard_us = replica_now_us(r);
+    ship->contact_us = replica_now_us(r);
     ship->elsewhere = 0; /* a peer fetches one file at a time */
     const bool begin = !ship->asked || peer->connection != ship->connection || ask->round > ship->ask.round;
     if (begin || ask->round == ship->ask.round) {
@@ -272,7 +272,7 @@ void replica_ship_asked(struct replica *r, struct replica_peer *peer, const stru
             ship_file_follow(ship, begin);
         }
     }
-    replica_ship_settle(r);
+    replica_ship_advance(r);
 }
 
 static void end_sending(struct ship *ship, enum ship_phase phase, uint64_t index)
@@ -281,8 +281,8 @@ static void end_sending(struct ship *ship, enum ship_phase phase, uint64_t index
     ship->phase = phase;
     ship->file.index = index;
     ship->elsewhere = phase == SHIP_ELSEWHERE ? index : 0;
-    ship->heard_us = replica_now_us(ship->replica);
-    replica_ship_settle(ship->replica);
+    ship->contact_us = replica_now_us(ship->replica);
+    replica_ship_advance(ship->replica);
 }
 
 void replica_ship_done(struct replica *r, struct replica_peer *peer, const struct message_snapshot_done *done)
@@ -294,7 +294,7 @@ void replica_ship_done(struct replica *r, struct replica_peer *peer, const struc
     }
     replica_print(r, 2, "node %llu has installed the snapshot of index %llu, or needs it no more",
                   (unsigned long long)peer->id, (unsigned long long)ship->file.index);
-    replica_verdicts_given(peer, ship->file.index);
+    replica_comparison_snapshot_sent(peer, ship->file.index);
     end_sending(ship, SHIP_CATCHING_UP, ship->file.index);
 }
 
@@ -306,7 +306,7 @@ void replica_ship_refused(struct replica *r, struct replica_peer *peer, const st
         [MESSAGE_REFUSED_SETTINGS] =
             "that node runs with another clock-rate-error-ppm: start it with the cluster's value",
         [MESSAGE_REFUSED_NO_SPACE] = "it has too little memory, or too little space on its disk",
-        [MESSAGE_REFUSED_CONTENT] = "it can't load the data",
+        [MESSAGE_REFUSED_DATASET] = "it can't load the data",
     };
     struct ship *ship = ship_of(r, peer->id);
 
@@ -323,7 +323,7 @@ void replica_ship_refused(struct replica *r, struct replica_peer *peer, const st
     }
     replica_print(r, 0, "node %llu refuses the snapshot of index %llu: %s", (unsigned long long)peer->id,
                   (unsigned long long)ship->file.index, texts[refused->why]);
-    if (refused->why == MESSAGE_REFUSED_CONTENT) {
+    if (refused->why == MESSAGE_REFUSED_DATASET) {
         want_snapshot(r, 0); /* what is in memory here may be better than the file */
     }
     end_sending(ship, SHIP_REFUSED, ship->file.index);
@@ -340,7 +340,7 @@ static uint64_t log_needed_behind(const struct ship *ship)
     return ship->elsewhere != 0 && ship->elsewhere < from ? ship->elsewhere : from;
 }
 
-bool replica_ship_needs_log_behind(const struct replica *r, uint64_t index)
+bool replica_ship_needs_log_after(const struct replica *r, uint64_t index)
 {
     for (const struct ship *ship = r->ship.first; ship != NULL; ship = ship->next) {
         if (log_needed_behind(ship) == index) {
@@ -350,7 +350,7 @@ bool replica_ship_needs_log_behind(const struct replica *r, uint64_t index)
     return false;
 }
 
-void replica_ship_settle(struct replica *r)
+void replica_ship_advance(struct replica *r)
 {
     uint64_t hold = UINT64_MAX;
 
@@ -358,7 +358,7 @@ void replica_ship_settle(struct replica *r)
         const uint64_t index = log_needed_behind(ship);
         hold = index != UINT64_MAX && index - 1 < hold ? index - 1 : hold;
     }
-    replica_compaction_hold(r, hold);
+    replica_compaction_pin(r, hold);
     ship_arm(r);
 }
 
@@ -373,7 +373,7 @@ static bool is_catching_up(struct ship *ship)
     }
     if (match > ship->match) {
         ship->match = match;
-        ship->heard_us = replica_now_us(r);
+        ship->contact_us = replica_now_us(r);
     }
     return match < ship->file.index || match + CAUGHT_UP_ENTRIES < wal_last(r->log.wal);
 }
@@ -415,7 +415,7 @@ static void timer_cb(struct env_timer *timer)
             ship_free(ship);
         }
     }
-    replica_ship_settle(r);
+    replica_ship_advance(r);
 }
 
 bool replica_ship_init(struct replica *r)

@@ -22,9 +22,9 @@ struct replica_ship {
 bool replica_ship_init(struct replica *r); /* false: out of memory */
 void replica_ship_fini(struct replica *r);
 /* Pin the log entries that the peers will need. To be called when members or the log have changed. */
-void replica_ship_settle(struct replica *r);
+void replica_ship_advance(struct replica *r);
 /* True if a peer will need the entries right after `index`. */
-bool replica_ship_needs_log_behind(const struct replica *r, uint64_t index);
+bool replica_ship_needs_log_after(const struct replica *r, uint64_t index);
 void replica_ship_info(const struct replica *r, struct replica_info *info);
 
 /* Leader: libraft has no entries for this peer any more. It says so again at each heartbeat. */

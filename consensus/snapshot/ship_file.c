@@ -9,7 +9,7 @@
 #include "consensus/snapshot/fetch_window.h"
 
 static_assert(MESSAGE_SNAPSHOT_HEADER_MAX == SNAPSHOT_HEADER_BYTES_MAX, "a header fits a frame");
-static_assert(MESSAGE_SNAPSHOT_PIECE_MAX == SNAPSHOT_PIECE_BYTES_MAX, "a piece fits a frame");
+static_assert(MESSAGE_SNAPSHOT_CHUNK_MAX == SNAPSHOT_CHUNK_BYTES_MAX, "a piece fits a frame");
 
 void ship_refuse(struct replica *r, uint64_t to, const struct message_file *file, enum message_refusal why)
 {
@@ -55,27 +55,27 @@ void ship_file_pump(struct ship *ship)
     }
 }
 
-static bool same_place(const struct snapshot_position *a, const struct snapshot_position *b)
+static bool same_position(const struct snapshot_position *a, const struct snapshot_position *b)
 {
     return a->number == b->number && a->offset == b->offset && a->payload == b->payload && a->check == b->check;
 }
 
-static bool send_piece(struct ship *ship, const void *data, size_t len)
+static bool send_chunk(struct ship *ship, const void *data, size_t len)
 {
     struct replica *r = ship->replica;
-    struct message m = {.type = MESSAGE_SNAPSHOT_PIECE, .term = r->core.term};
+    struct message m = {.type = MESSAGE_SNAPSHOT_CHUNK, .term = r->core.term};
     const struct snapshot_position *at = &ship->at;
 
-    m.snapshot_piece = (struct message_snapshot_piece){.at = {at->number, at->offset, at->payload, at->check},
-                                                       .stamp = ship->ask.stamp,
+    m.snapshot_chunk = (struct message_snapshot_chunk){.at = {at->number, at->offset, at->payload, at->check},
+                                                       .send_time = ship->ask.send_time,
                                                        .round = ship->ask.round,
                                                        .len = (uint32_t)len,
                                                        .data = data};
-    memcpy(m.snapshot_piece.file_id, ship->file.id, sizeof ship->file.id);
+    memcpy(m.snapshot_chunk.file_id, ship->file.id, sizeof ship->file.id);
     return replica_send_data(r, ship->peer, &m, data, (uint32_t)len);
 }
 
-static void piece_cb(void *ctx, enum snapshot_status status, const struct snapshot_position *at, const void *data,
+static void chunk_cb(void *ctx, enum snapshot_status status, const struct snapshot_position *at, const void *data,
                      size_t len, const struct snapshot_position *next, bool last)
 {
     struct ship *ship = ctx;
@@ -85,16 +85,17 @@ static void piece_cb(void *ctx, enum snapshot_status status, const struct snapsh
     if (r->dead) {
         return;
     }
-    if (!same_place(at, &ship->at)) { /* another position was asked for meanwhile */
+    if (!same_position(at, &ship->at)) { /* another position was asked for meanwhile */
         ship_file_pump(ship);
     } else if (status != SNAPSHOT_OK) {
         ship_give_up(ship, status, snapshot_source_error(ship->source));
-    } else if (!send_piece(ship, data, len)) {
+    } else if (!send_chunk(ship, data, len)) {
         ship->retry_us = replica_now_us(r) + replica_heartbeat_us(r);
     } else {
         r->ship.bytes_sent += len;
         if (r->config.snapshots.ship_rate != 0) {
-            r->ship.free_us = fetch_pace(r->ship.free_us, replica_now_us(r), len, r->config.snapshots.ship_rate);
+            r->ship.free_us =
+                fetch_next_send_us(r->ship.free_us, replica_now_us(r), len, r->config.snapshots.ship_rate);
         }
         ship->at = *next;
         ship->ended = last;
@@ -164,7 +165,7 @@ static void failed_cb(void *ctx, enum snapshot_status status, const char *error)
 enum snapshot_status ship_file_open(struct ship *ship)
 {
     const struct snapshot_source_events events = {
-        .opened = opened_cb, .piece = piece_cb, .failed = failed_cb, .ctx = ship};
+        .opened = opened_cb, .piece = chunk_cb, .failed = failed_cb, .ctx = ship};
     char name[SNAPSHOT_NAME_BYTES];
 
     snapshot_name_format(name, ship->file.index, ship->file.term, "");

@@ -21,7 +21,7 @@ struct ship {
     struct replica *replica;
     uint64_t peer;
     enum ship_phase phase;
-    uint64_t heard_us; /* time of the peer's last message or progress */
+    uint64_t contact_us; /* time of the peer's last message or progress */
 
     /* SHIP_OPENING, SHIP_OPEN */
     struct message_file file;

@@ -18,7 +18,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "consensus/integrity/fence.h"
+#include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 #include "consensus/snapshot/requests.h"
 
@@ -43,7 +43,7 @@ enum replica_status replica_snapshot_take(struct replica *r, struct replica_snap
     if (r->dead || !r->started || r->apply.index == 0) {
         return REPLICA_BUSY;
     }
-    if (replica_is_fenced(r)) {
+    if (replica_quarantine_applies(r)) {
         return REPLICA_DISPUTED;
     }
     request->next = NULL;
@@ -230,7 +230,7 @@ static void done_cb(void *ctx, enum snapshot_status status, const char *error, c
     }
 }
 
-static struct snapshot_meta meta_of(const struct replica *r, const struct replica_cut *cut)
+static struct snapshot_meta meta_of(const struct replica *r, const struct replica_view *cut)
 {
     const struct replica_take *t = &r->take;
     struct configuration_settings settings = {.feature_level = CONFIGURATION_FEATURE_LEVEL};
@@ -250,11 +250,11 @@ static struct snapshot_meta meta_of(const struct replica *r, const struct replic
 }
 
 /* Without space for another snapshot like the last one, only one is kept beside the one that is being written. */
-static void make_room(struct replica *r)
+static void free_disk_space(struct replica *r)
 {
-    const bool has_room = replica_space_left(r) > r->snapshots.newest.file_bytes;
+    const bool has_space = replica_space_left(r) > r->snapshots.newest.file_bytes;
 
-    snapshot_dir_keep(r->snapshots.dir, has_room ? SNAPSHOT_DIR_KEEP : 1);
+    snapshot_dir_keep(r->snapshots.dir, has_space ? SNAPSHOT_DIR_KEEP : 1);
 }
 
 static void begin(struct replica *r, uint64_t now_us)
@@ -262,7 +262,7 @@ static void begin(struct replica *r, uint64_t now_us)
     struct replica_take *t = &r->take;
     const struct snapshot_writer_events events = {.ready = ready_cb, .done = done_cb, .ctx = r};
     struct snapshot_writer *writer;
-    struct replica_cut cut;
+    struct replica_view cut;
 
     t->info = (struct replica_snapshot_info){.index = r->apply.index, .term = r->apply.term};
     t->requests = t->waiting;
@@ -270,7 +270,7 @@ static void begin(struct replica *r, uint64_t now_us)
     t->log_bytes = r->compaction.bytes;
     t->start_us = now_us;
     t->slice_next_us = 0;
-    make_room(r);
+    free_disk_space(r);
     replica_space_lend(r);
     if (!snapshot_emitter_open(&t->emitter, r->config.fsm->snapshots, &cut) ||
         !configuration_entry_copy(&t->configuration, &r->snapshots.configuration)) {
@@ -315,7 +315,7 @@ static void conclude(struct replica *r, uint64_t now_us)
     snapshot_requests_answer(&t->requests, REPLICA_OK, &r->snapshots.newest);
 }
 
-void replica_take_turn_end(struct replica *r, uint64_t now_us)
+void replica_take_iteration_end(struct replica *r, uint64_t now_us)
 {
     struct replica_take *t = &r->take;
 

@@ -35,7 +35,7 @@ struct replica_take {
 
 bool replica_take_init(struct replica *r); /* false: out of memory */
 void replica_take_fini(struct replica *r);
-void replica_take_turn_end(struct replica *r, uint64_t now_us);
+void replica_take_iteration_end(struct replica *r, uint64_t now_us);
 /* An entry was applied. */
 void replica_take_applied(struct replica *r);
 /* Give up the snapshot that is being taken; requests wait for the next one. Called before the dataset is replaced. */

@@ -68,13 +68,13 @@ void wal_check_end(struct wal *wal)
 
 uint32_t wal_generation_of(const struct wal *wal, uint64_t index)
 {
-    struct wal_place place;
+    struct wal_location place;
 
     wal_index_get(&wal->index, index, &place);
     return place.generation;
 }
 
-bool wal_condemn(struct wal *wal, uint32_t generation)
+bool wal_mark_damaged(struct wal *wal, uint32_t generation)
 {
     struct wal_segment *segment = wal_segment_of(wal, generation);
     const bool is_new = !segment->is_damaged;
@@ -91,7 +91,7 @@ bool wal_condemn(struct wal *wal, uint32_t generation)
     return is_new;
 }
 
-bool wal_is_condemned(struct wal *wal, uint64_t *index)
+bool wal_has_damaged_segment(struct wal *wal, uint64_t *index)
 {
     uint64_t highest = 0;
     bool is_condemned = false;

@@ -77,7 +77,7 @@ enum wal_header_state wal_header_decode(const uint8_t *from, struct wal_header *
     return header->version <= WAL_VERSION_MAX ? WAL_HEADER_OK : WAL_HEADER_NEWER;
 }
 
-void wal_header_stamp(uint8_t *at, uint64_t mark)
+void wal_header_set_mark(uint8_t *at, uint64_t mark)
 {
     le_put64(at + HEADER_MARK, mark);
     le_put64(at + HEADER_CHECK, header_check(at));
@@ -135,7 +135,7 @@ bool wal_record_body_ok(const struct wal_record *record, const void *payload)
     return record->body == XXH3_64bits(payload, record->len) || PLANT(PLANT_SKIP_CHECKSUM);
 }
 
-uint64_t wal_record_stamp(uint8_t *at, uint64_t mark)
+uint64_t wal_record_set_mark(uint8_t *at, uint64_t mark)
 {
     le_put64(at + RECORD_MARK, mark);
     uint64_t check = record_check(at);

@@ -53,7 +53,7 @@ enum wal_header_state {
 void wal_header_encode(uint8_t *to, const struct wal_header *header);
 enum wal_header_state wal_header_decode(const uint8_t *from, struct wal_header *header);
 /* Replace the mark of an encoded header. */
-void wal_header_stamp(uint8_t *at, uint64_t mark);
+void wal_header_set_mark(uint8_t *at, uint64_t mark);
 
 /* Bytes that a record with `len` bytes of payload takes. */
 size_t wal_record_size(size_t len);
@@ -63,7 +63,7 @@ void wal_record_encode(uint8_t *to, struct wal_record *record, const void *paylo
 bool wal_record_decode(const uint8_t *from, struct wal_record *record);
 bool wal_record_body_ok(const struct wal_record *record, const void *payload);
 /* Replace the mark of an encoded record; returns its new `check`. */
-uint64_t wal_record_stamp(uint8_t *at, uint64_t mark);
+uint64_t wal_record_set_mark(uint8_t *at, uint64_t mark);
 
 /* A cheap test, for searching damaged bytes: true if a record of this segment could begin here. */
 bool wal_record_maybe(const uint8_t *from, uint32_t generation, uint32_t salt, bool any_salt);

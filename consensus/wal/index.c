@@ -182,7 +182,7 @@ uint64_t wal_index_after(const struct wal_index *index, uint32_t generation)
     return index->last + 1;
 }
 
-void wal_index_push(struct wal_index *index, const struct wal_place *place)
+void wal_index_push(struct wal_index *index, const struct wal_location *place)
 {
     assert(place->len <= WAL_INDEX_LEN_MAX);
     assert(place->offset % 8 == 0);
@@ -216,7 +216,7 @@ uint64_t wal_index_term_first(const struct wal_index *index, uint64_t at)
     return index->terms.items[i].first > index->first ? index->terms.items[i].first : index->first;
 }
 
-void wal_index_get(const struct wal_index *index, uint64_t at, struct wal_place *place)
+void wal_index_get(const struct wal_index *index, uint64_t at, struct wal_location *place)
 {
     place->term = wal_index_term(index, at);
     place->generation = (uint32_t)runs_at(&index->segments, at);

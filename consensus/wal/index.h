@@ -38,7 +38,7 @@ struct wal_index {
     struct wal_runs segments; /* value: generation */
 };
 
-struct wal_place {
+struct wal_location {
     uint64_t term;
     uint64_t offset;
     uint32_t generation;
@@ -60,10 +60,10 @@ void wal_index_reset(struct wal_index *index, uint64_t first);
 /* The first held entry in a segment after `generation`; last + 1 if there is none. */
 uint64_t wal_index_after(const struct wal_index *index, uint32_t generation);
 /* Add entry last + 1; room was reserved. */
-void wal_index_push(struct wal_index *index, const struct wal_place *place);
+void wal_index_push(struct wal_index *index, const struct wal_location *place);
 uint64_t wal_index_term(const struct wal_index *index, uint64_t at);
 /* The first held entry of the same term. */
 uint64_t wal_index_term_first(const struct wal_index *index, uint64_t at);
-void wal_index_get(const struct wal_index *index, uint64_t at, struct wal_place *place);
+void wal_index_get(const struct wal_index *index, uint64_t at, struct wal_location *place);
 
 #endif

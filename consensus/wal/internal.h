@@ -45,9 +45,9 @@ struct wal_segment {
     uint64_t size;
     uint64_t used;      /* end of the last record, in memory or on disk; 0: no header yet */
     uint64_t index_max; /* highest index of any of its records, also of replaced ones */
-    uint64_t room_end;  /* if READY: the room for records in this and all earlier segments, from an arbitrary origin */
+    uint64_t space_end; /* if READY: the room for records in this and all earlier segments, from an arbitrary origin */
     bool dead;          /* a durable reset follows it */
-    bool is_damaged;    /* wal_condemn */
+    bool is_damaged;    /* wal_mark_damaged */
     uint32_t *sums;     /* of each sector within its capacity (sectors.h); owned. NULL: unknown, so it is not reused */
 };
 
@@ -171,7 +171,7 @@ void wal_chunk_free(struct wal_chunk *chunk); /* may be NULL */
 /* Make space in memory for the entries; nothing else changes. */
 enum wal_status wal_write_reserve(struct wal *wal, const struct wal_entry *entries, unsigned n);
 /* Put a record at the end of the log. Memory was reserved. */
-void wal_write_put(struct wal *wal, uint8_t type, const struct wal_entry *entry, struct wal_place *place);
+void wal_write_put(struct wal *wal, uint8_t type, const struct wal_entry *entry, struct wal_location *place);
 /* Append a mark. False: no memory. */
 bool wal_write_mark(struct wal *wal);
 /* Append a mark in the next segment, so that the current one gets no more records. */

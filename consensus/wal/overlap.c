@@ -24,7 +24,7 @@ static void measure_lone(struct wal_overlap *o, uint64_t took_us)
 }
 
 /* On a disk that serializes, an overlapping write takes about 1.5 syncs under light load, and more under heavy load. */
-static void judge(struct wal_overlap *o, uint64_t took_us, uint64_t now_us)
+static void check_slowdown(struct wal_overlap *o, uint64_t took_us, uint64_t now_us)
 {
     o->delayed += took_us > o->typical_us + o->typical_us / 4;
     if (++o->judged < WAL_OVERLAP_WINDOW) {
@@ -46,7 +46,7 @@ void wal_overlap_measure(struct wal_overlap *o, const struct wal_overlap_write *
         return;
     }
     if (write->overlapped) {
-        judge(o, write->took_us, write->started_us + write->took_us);
+        check_slowdown(o, write->took_us, write->started_us + write->took_us);
     } else {
         measure_lone(o, write->took_us);
     }

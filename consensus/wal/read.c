@@ -24,7 +24,7 @@ struct wal_read_op {
     size_t skip; /* bytes in buf before the first record */
     uint8_t *buf;
     size_t buf_cap;
-    struct wal_place *places;
+    struct wal_location *places;
     struct wal_entry *entries;
     unsigned entries_cap;
     enum wal_status early; /* result that needs no disk, given by the timer */
@@ -54,7 +54,7 @@ static void op_unlink(struct wal_read_op *op)
     assert(false);
 }
 
-static bool record_matches(const struct wal *wal, const struct wal_place *place, uint64_t index, const uint8_t *at,
+static bool record_matches(const struct wal *wal, const struct wal_location *place, uint64_t index, const uint8_t *at,
                            struct wal_record *record)
 {
     return wal_record_decode(at, record) && record->salt == wal->salt && record->generation == place->generation &&
@@ -68,7 +68,7 @@ static enum wal_status verify(struct wal_read_op *op, unsigned *n)
     const struct wal *wal = op->wal;
     *n = 0;
     for (unsigned i = 0; i < op->n && op->first + i <= op->limit; i++) {
-        const struct wal_place *place = &op->places[i];
+        const struct wal_location *place = &op->places[i];
         const uint8_t *at = op->buf + op->skip + (place->offset - op->places[0].offset);
         struct wal_record record;
         if (!record_matches(wal, place, op->first + i, at, &record)) {
@@ -157,7 +157,7 @@ static bool op_entries_reserve(struct wal_read_op *op, unsigned n)
     if (n <= op->entries_cap) {
         return true;
     }
-    struct wal_place *places = realloc(op->places, n * sizeof *places);
+    struct wal_location *places = realloc(op->places, n * sizeof *places);
     if (places == NULL) {
         return false;
     }
@@ -178,7 +178,7 @@ static bool op_plan(struct wal_read_op *op, uint64_t first, uint64_t last, size_
     size_t bytes = 0;
     op->n = 0;
     for (uint64_t index = first; index <= last && op->n < entries_max; index++) {
-        struct wal_place place;
+        struct wal_location place;
         wal_index_get(&wal->index, index, &place);
         if (op->n > 0) {
             uint64_t span = place.offset + WAL_RECORD_BYTES + place.len - op->places[0].offset;
@@ -250,7 +250,7 @@ enum wal_status wal_read_start(struct wal *wal, struct wal_read *read, uint64_t 
     if (!op_plan(op, first, last, bytes_max, entries_max)) {
         return WAL_NO_MEMORY;
     }
-    const struct wal_place *end = &op->places[op->n - 1];
+    const struct wal_location *end = &op->places[op->n - 1];
     uint64_t from = op->places[0].offset / ENV_BLOCK * ENV_BLOCK;
     uint64_t to = (end->offset + wal_record_size(end->len) + ENV_BLOCK - 1) / ENV_BLOCK * ENV_BLOCK;
     if (!op_buf_reserve(op, (size_t)(to - from))) {
@@ -325,7 +325,7 @@ bool wal_reads_use(const struct wal *wal, uint32_t generation)
 
 enum wal_status wal_read_sync(struct wal *wal, uint64_t index, void **data, size_t *len)
 {
-    struct wal_place place;
+    struct wal_location place;
     assert(index >= wal->index.first);
     assert(index <= wal->durable);
     wal_index_get(&wal->index, index, &place);

@@ -129,7 +129,7 @@ static enum wal_status check_end(struct wal_recovery *rec)
 }
 
 /* Files after the log: keep the blank ones that fit as spares, remove what a torn write began. */
-static enum wal_status settle_spares(struct wal_recovery *rec)
+static enum wal_status recover_spares(struct wal_recovery *rec)
 {
     struct env *env = rec->wal->env;
     size_t keep = rec->n_used;
@@ -260,7 +260,7 @@ enum wal_status wal_recover(struct wal *wal, char error[WAL_ERROR_BYTES])
         status = check_end(&rec);
     }
     if (status == WAL_OK) {
-        status = settle_spares(&rec);
+        status = recover_spares(&rec);
     }
     if (status == WAL_OK) {
         status = adopt_files(&rec);

@@ -80,11 +80,11 @@ static bool is_further_spare(struct wal_recovery *rec, struct wal_found *found)
 }
 
 /* The chain ends at `at`: determine whether a power cut explains that, or nothing more was written. */
-static void judge_end(struct wal_recovery *rec, const struct wal_found *found, size_t at)
+static void classify_end(struct wal_recovery *rec, const struct wal_found *found, size_t at)
 {
     const struct wal_image image = image_of(rec, found);
     const bool is_end = wal_image_is_torn(&image, at) ||
-                        (at > WAL_HEADER_BYTES && wal_image_is_stray(&image, at, rec->chain)) ||
+                        (at > WAL_HEADER_BYTES && wal_image_is_non_record(&image, at, rec->chain)) ||
                         (at == 0 && rec->n_used > 0 && !wal_image_was_begun(&image));
 
     rec->is_unexplained =
@@ -168,11 +168,11 @@ static enum wal_status accept(struct wal_recovery *rec, struct wal_found *found,
     if (!wal_index_reserve(index, record->index, 1, 1)) {
         return WAL_NO_MEMORY;
     }
-    struct wal_place place = {.term = record->term,
-                              .offset = offset,
-                              .generation = record->generation,
-                              .len = record->len,
-                              .type = record->type};
+    struct wal_location place = {.term = record->term,
+                                 .offset = offset,
+                                 .generation = record->generation,
+                                 .len = record->len,
+                                 .type = record->type};
     wal_index_push(index, &place);
     return WAL_OK;
 }
@@ -333,7 +333,7 @@ static enum wal_status scan_used(struct wal_recovery *rec, struct wal_found *fou
     rec->end_generation = found->generation;
     rec->end_offset = end;
     rec->has_remains = rec->is_unexplained = false;
-    judge_end(rec, found, end);
+    classify_end(rec, found, end);
     search_behind(rec, found, end);
     rec->n_used++;
     return keep_tail(rec, found, header, end) ? WAL_OK : WAL_NO_MEMORY;
@@ -370,7 +370,7 @@ static enum wal_status scan(struct wal_recovery *rec, struct wal_found *found)
         return WAL_CORRUPT;
     }
     if (!rec->ended) {
-        judge_end(rec, found, 0);
+        classify_end(rec, found, 0);
         rec->end_generation = rec->n_used == 0 ? found->generation : rec->end_generation;
     }
     return scan_unused(rec, found);

@@ -89,7 +89,7 @@ static bool row_is_intact(const uint8_t *table, const struct wal_image *segment,
     return le_get64(row + ROW_CHECK) == row_check(row, segment, number);
 }
 
-static size_t place_of(uint64_t sector)
+static size_t table_offset_of(uint64_t sector)
 {
     return (size_t)(sector / ROW_SUMS * WAL_SECTOR + sector % ROW_SUMS * 4);
 }
@@ -100,7 +100,7 @@ void wal_table_encode(uint8_t *table, const struct wal_image *segment, const uin
 
     memset(table, 0, (size_t)(segment->size - capacity));
     for (uint64_t i = 0; i < n; i++) {
-        le_put32(table + place_of(i), sums[i]);
+        le_put32(table + table_offset_of(i), sums[i]);
     }
     for (uint64_t number = 0; number * ROW_SUMS < n; number++) {
         uint8_t *row = table + number * WAL_SECTOR;
@@ -114,7 +114,7 @@ bool wal_table_decode(const uint8_t *table, const struct wal_image *segment, uin
         if (i % ROW_SUMS == 0 && !row_is_intact(table, segment, i / ROW_SUMS)) {
             return false;
         }
-        sums[i] = le_get32(table + place_of(i));
+        sums[i] = le_get32(table + table_offset_of(i));
     }
     return true;
 }
@@ -128,7 +128,7 @@ bool wal_image_is_unwritten(const struct wal_image *image, uint64_t at)
         return true;
     }
     /* The write that has ended in the middle of a sector has filled it with zeros. */
-    return at % WAL_SECTOR == 0 && le_get32(table + place_of(sector)) == sum_of(image->bytes + at) &&
+    return at % WAL_SECTOR == 0 && le_get32(table + table_offset_of(sector)) == sum_of(image->bytes + at) &&
            row_is_intact(table, image, sector / ROW_SUMS);
 }
 
@@ -152,7 +152,7 @@ bool wal_image_is_torn(const struct wal_image *image, uint64_t at)
     return false;
 }
 
-bool wal_image_is_stray(const struct wal_image *image, uint64_t at, uint64_t check)
+bool wal_image_is_non_record(const struct wal_image *image, uint64_t at, uint64_t check)
 {
     struct wal_record record;
 

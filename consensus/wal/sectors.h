@@ -37,7 +37,7 @@ bool wal_image_is_unwritten(const struct wal_image *image, uint64_t at);
 bool wal_image_is_torn(const struct wal_image *image, uint64_t at);
 /* An intact record with the checksum `check` ends at `at`. True if what follows it has never been a record: it has no
  * trace of one, although its sector, which a disk damages as a whole, is in place. */
-bool wal_image_is_stray(const struct wal_image *image, uint64_t at, uint64_t check);
+bool wal_image_is_non_record(const struct wal_image *image, uint64_t at, uint64_t check);
 /* The end of the last sector from `at` on that a write has reached; `at` if there is none. */
 uint64_t wal_image_written_end(const struct wal_image *image, uint64_t at);
 

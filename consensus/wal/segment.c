@@ -4,7 +4,7 @@
  * Records may be put into a segment before its file exists (state WANTED). Their places are fixed then, and the chunk
  * waits in memory. wal_segments_prepare creates one file at a time, in order, until there is a spare one after the
  * current segment. So the next file usually exists long before it is needed. If the disk is full, only the creation
- * fails. It is tried again, with growing pauses, and wal_room tells the caller to accept no more. */
+ * fails. It is tried again, with growing pauses, and wal_free_bytes tells the caller to accept no more. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -162,8 +162,8 @@ void wal_segment_ready(struct wal *wal, struct wal_segment *segment)
 
     assert(segment == &wal->segments[wal->n_ready]);
     segment->state = WAL_SEGMENT_READY;
-    segment->room_end = (wal->n_ready > 0 ? segment[-1].room_end : 0) +
-                        (capacity > WAL_SEGMENT_OVERHEAD ? capacity - WAL_SEGMENT_OVERHEAD : 0);
+    segment->space_end = (wal->n_ready > 0 ? segment[-1].space_end : 0) +
+                         (capacity > WAL_SEGMENT_OVERHEAD ? capacity - WAL_SEGMENT_OVERHEAD : 0);
     wal->disk_bytes += segment->size;
     wal->n_ready++;
 }

@@ -318,7 +318,7 @@ static enum slots_status read_slots(struct slots *slots, struct slot pair[2])
     return has_failed && pair[0].condition == SLOT_BAD && pair[1].condition == SLOT_BAD ? SLOTS_IO : SLOTS_OK;
 }
 
-static const char *slots_judge(const struct slot pair[2])
+static const char *slots_validate(const struct slot pair[2])
 {
     if (pair[0].condition == SLOT_BAD && pair[1].condition == SLOT_BAD) {
         return "both of its slots are damaged";
@@ -329,7 +329,7 @@ static const char *slots_judge(const struct slot pair[2])
     return NULL;
 }
 
-static enum slots_status settle(struct slots *slots, const struct slot pair[2], unsigned take)
+static enum slots_status adopt_slot(struct slots *slots, const struct slot pair[2], unsigned take)
 {
     const struct slot *other = &pair[1 - take];
     slots->seq = pair[take].seq;
@@ -374,7 +374,7 @@ enum slots_status slots_open(struct env *env, struct slots **out, struct slots_s
             goto err;
         }
     }
-    const char *wrong = slots_judge(pair);
+    const char *wrong = slots_validate(pair);
     if (wrong != NULL) {
         snprintf(text, sizeof text,
                  "%s, which holds this node's term and vote, is damaged: %s. The node could vote twice. Do not delete "
@@ -386,7 +386,7 @@ enum slots_status slots_open(struct env *env, struct slots **out, struct slots_s
     }
     const unsigned take =
         pair[0].condition != SLOT_GOOD || (pair[1].condition == SLOT_GOOD && pair[1].seq > pair[0].seq);
-    status = settle(slots, pair, take);
+    status = adopt_slot(slots, pair, take);
     if (status != SLOTS_OK) {
         goto err;
     }

@@ -234,7 +234,7 @@ uint64_t wal_term_first(const struct wal *wal, uint64_t index)
     return wal_index_term_first(&wal->index, index);
 }
 
-static bool holds(const struct wal *wal, uint64_t index)
+static bool contains(const struct wal *wal, uint64_t index)
 {
     return index >= wal->index.first && index <= wal->index.last;
 }
@@ -244,29 +244,29 @@ uint64_t wal_term_of(const struct wal *wal, uint64_t index)
     if (index + 1 == wal->index.first) {
         return wal->prev_term;
     }
-    return holds(wal, index) ? wal_index_term(&wal->index, index) : 0;
+    return contains(wal, index) ? wal_index_term(&wal->index, index) : 0;
 }
 
 enum wal_entry_type wal_type_of(const struct wal *wal, uint64_t index)
 {
-    struct wal_place place;
-    assert(holds(wal, index));
+    struct wal_location place;
+    assert(contains(wal, index));
     wal_index_get(&wal->index, index, &place);
     return (enum wal_entry_type)place.type;
 }
 
 uint32_t wal_len_of(const struct wal *wal, uint64_t index)
 {
-    struct wal_place place;
-    assert(holds(wal, index));
+    struct wal_location place;
+    assert(contains(wal, index));
     wal_index_get(&wal->index, index, &place);
     return place.len;
 }
 
 uint64_t wal_gap_before(const struct wal *wal, uint64_t index)
 {
-    struct wal_place before, place;
-    if (!holds(wal, index) || !holds(wal, index - 1)) {
+    struct wal_location before, place;
+    if (!contains(wal, index) || !contains(wal, index - 1)) {
         return 0;
     }
     wal_index_get(&wal->index, index - 1, &before);
@@ -308,7 +308,7 @@ enum wal_status wal_append(struct wal *wal, const struct wal_entry *entries, uns
     }
     size_t current = wal->current;
     for (unsigned i = 0; i < n; i++) {
-        struct wal_place place;
+        struct wal_location place;
         wal_write_put(wal, (uint8_t)entries[i].type, &entries[i], &place);
         wal_index_push(&wal->index, &place);
     }
@@ -361,7 +361,7 @@ uint64_t wal_pending_bytes(const struct wal *wal)
     return wal->pending_bytes;
 }
 
-uint64_t wal_room(struct wal *wal)
+uint64_t wal_free_bytes(struct wal *wal)
 {
     const struct wal_segment *current = &wal->segments[wal->current];
     uint64_t room = 0;
@@ -371,7 +371,8 @@ uint64_t wal_room(struct wal *wal)
     }
     if (wal->current < wal->n_ready) {
         const uint64_t capacity = wal_capacity(current->size), taken = current->used + WAL_SEGMENT_OVERHEAD;
-        room = wal->segments[wal->n_ready - 1].room_end - current->room_end + (taken < capacity ? capacity - taken : 0);
+        room =
+            wal->segments[wal->n_ready - 1].space_end - current->space_end + (taken < capacity ? capacity - taken : 0);
     } else {
         owed = wal->current + 1 - wal->n_ready;
     }

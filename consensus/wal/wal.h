@@ -42,9 +42,10 @@ struct wal_config {
      * less than 256 MiB, new segments are larger from then on, until the next wal_open. */
     uint32_t entry_bytes;
     /* wal_drop_prefix keeps as many old segments for reuse as the log has recently filled between two such calls, but
-     * at least this many, besides the one that is always prepared; default 8. They count in wal_room. */
+     * at least this many, besides the one that is always prepared; default 8. They count in wal_free_bytes. */
     uint32_t recycle_min;
-    /* The part of wal_room that the caller keeps free. With less than twice as much space, writes are not padded. */
+    /* The part of wal_free_bytes that the caller keeps free. With less than twice as much space, writes are not padded.
+     */
     uint64_t reserve_bytes;
     /* Index and term of the newest good snapshot, 0: there is none. A log that begins after start_index + 1 is
      * refused (WAL_CORRUPT). If the log ends before start_index, or has another term there, an installation was
@@ -65,7 +66,7 @@ struct wal_config {
      * entry*. If entries were replaced while they were written, they are not reported. No index is reported twice,
      * unless it was replaced in between. */
     void (*persisted)(void *ctx, uint64_t index, uint64_t term);
-    /* A write has failed, and the WAL accepts nothing more. ENV_NO_SPACE can't happen for appends that wal_room()
+    /* A write has failed, and the WAL accepts nothing more. ENV_NO_SPACE can't happen for appends that wal_free_bytes()
      * allowed. */
     void (*failed)(void *ctx, enum env_status status);
     void *ctx;
@@ -103,7 +104,7 @@ uint64_t wal_gap_before(const struct wal *wal, uint64_t index);
 
 /* Append `n` entries with consecutive indexes, the first at most wal_last() + 1; existing entries from there on are
  * replaced. The data is copied before return, and written with the next wal_flush. WAL_NO_MEMORY: nothing has changed.
- * WAL_IO: an earlier write failed. Entries beyond wal_room() are accepted, and wait until the disk has space. */
+ * WAL_IO: an earlier write failed. Entries beyond wal_free_bytes() are accepted, and wait until the disk has space. */
 enum wal_status wal_append(struct wal *wal, const struct wal_entry *entries, unsigned n)
     __attribute__((warn_unused_result));
 /* A durable snapshot covers everything up to and including `index`. Segments without entries above `index` are reused
@@ -126,7 +127,7 @@ bool wal_is_writing(const struct wal *wal);
 /* Bytes appended that are not yet durable. */
 uint64_t wal_pending_bytes(const struct wal *wal);
 /* Bytes that can be appended before the disk is full, including prepared segments. The caller keeps a reserve. */
-uint64_t wal_room(struct wal *wal);
+uint64_t wal_free_bytes(struct wal *wal);
 /* Keep spare segments only while this much disk space is free beside them, and at least as much as they take. Removes
  * spares if there is less. Call it regularly. */
 void wal_leave_free(struct wal *wal, uint64_t bytes);
@@ -176,9 +177,9 @@ void wal_check_end(struct wal *wal);
 /* The segment of a held entry. */
 uint32_t wal_generation_of(const struct wal *wal, uint64_t index);
 /* This segment is damaged: it gets no more records, and is not reused. False: it was marked already. */
-bool wal_condemn(struct wal *wal, uint32_t generation);
+bool wal_mark_damaged(struct wal *wal, uint32_t generation);
 /* True if a segment is marked as damaged. Then wal_drop_prefix(*index) removes all such segments. */
-bool wal_is_condemned(struct wal *wal, uint64_t *index);
+bool wal_has_damaged_segment(struct wal *wal, uint64_t *index);
 
 /* Counters for INFO. Times in microseconds. */
 struct wal_stats {

@@ -14,7 +14,7 @@
  *
  * Failures. After a failed write the WAL accepts nothing more. If there is no memory, wal_append refuses before
  * anything has changed. If a segment can't be created, its chunks wait in memory. The caller bounds them by asking
- * wal_room before it accepts new work. */
+ * wal_free_bytes before it accepts new work. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -73,7 +73,7 @@ static size_t chunk_prefix(uint64_t segment_used)
 }
 
 /* Walk the cursor over one record that fits into its segment; false: no memory. */
-static bool reserve_place(struct wal *wal, struct cursor *cursor, size_t record)
+static bool reserve_in_segment(struct wal *wal, struct cursor *cursor, size_t record)
 {
     if (cursor_needs_chunk(cursor, record)) {
         size_t prefix = chunk_prefix(cursor->segment_used);
@@ -105,11 +105,11 @@ static bool reserve_record(struct wal *wal, struct cursor *cursor, size_t record
         cursor->segment_size = wal_capacity(next < wal->n_segments ? wal->segments[next].size : wal->segment_bytes);
         cursor->segment_used = 0;
         cursor->in_chunk = false;
-        if (cursor_rolls(cursor, record, behind) && !reserve_place(wal, cursor, WAL_MARK_BYTES)) {
+        if (cursor_rolls(cursor, record, behind) && !reserve_in_segment(wal, cursor, WAL_MARK_BYTES)) {
             return false;
         }
     }
-    return reserve_place(wal, cursor, record);
+    return reserve_in_segment(wal, cursor, record);
 }
 
 enum wal_status wal_write_reserve(struct wal *wal, const struct wal_entry *entries, unsigned n)
@@ -186,9 +186,9 @@ void wal_write_close_chunk(struct wal *wal)
     wal->open = NULL;
     const bool is_hasty = PLANT(PLANT_MARK_IN_FLIGHT) && wal->submitted != NULL;
     wal->chain =
-        wal_record_stamp(chunk->buf + chunk->last_record, is_hasty ? wal->submitted->last_seq : wal->durable_seq);
+        wal_record_set_mark(chunk->buf + chunk->last_record, is_hasty ? wal->submitted->last_seq : wal->durable_seq);
     if (chunk->begins_segment) {
-        wal_header_stamp(chunk->buf, wal->durable_seq);
+        wal_header_set_mark(chunk->buf, wal->durable_seq);
     }
     size_t start = chunk->used / ENV_BLOCK * ENV_BLOCK;
     wal->last_block_used = chunk->used - start;
@@ -196,7 +196,7 @@ void wal_write_close_chunk(struct wal *wal)
 }
 
 /* Put a record into the current segment, which has space for it. */
-static void put(struct wal *wal, uint8_t type, const struct wal_entry *entry, struct wal_place *place)
+static void put(struct wal *wal, uint8_t type, const struct wal_entry *entry, struct wal_location *place)
 {
     size_t size = wal_record_size(entry->len);
     struct cursor cursor = cursor_now(wal);
@@ -221,11 +221,11 @@ static void put(struct wal *wal, uint8_t type, const struct wal_entry *entry, st
         .type = type,
     };
     wal_record_encode(chunk->buf + chunk->used, &record, entry->data);
-    *place = (struct wal_place){.term = entry->term,
-                                .offset = segment->used,
-                                .generation = segment->generation,
-                                .len = record.len,
-                                .type = type};
+    *place = (struct wal_location){.term = entry->term,
+                                   .offset = segment->used,
+                                   .generation = segment->generation,
+                                   .len = record.len,
+                                   .type = type};
     wal->chain = record.check;
     wal->seq++;
     wal->last_is_mark = type == WAL_RECORD_MARK;
@@ -249,7 +249,7 @@ static void put_mark(struct wal *wal)
 {
     uint64_t nonce = wal->env->ops->random(wal->env);
     struct wal_entry entry = {.data = &nonce, .len = sizeof nonce};
-    struct wal_place place;
+    struct wal_location place;
     put(wal, WAL_RECORD_MARK, &entry, &place);
 }
 
@@ -264,7 +264,7 @@ static void pad(struct wal *wal, size_t behind)
     const uint64_t reserve = PLANT(PLANT_PADDING_IN_RESERVE) ? 0 : 2 * wal->config.reserve_bytes;
 
     if (rest == ENV_BLOCK || cursor_rolls(&cursor, size, WAL_MARK_BYTES) ||
-        (cursor.in_chunk && cursor_needs_chunk(&cursor, size + behind)) || wal_room(wal) < reserve + size) {
+        (cursor.in_chunk && cursor_needs_chunk(&cursor, size + behind)) || wal_free_bytes(wal) < reserve + size) {
         return;
     }
     const struct wal_entry entry = {.data = payload, .len = size - WAL_RECORD_BYTES};
@@ -275,7 +275,7 @@ static void pad(struct wal *wal, size_t behind)
     }
     /* Padding can't say that the entries of its own write are durable, so they still need the idle mark. */
     const bool was_mark = wal->last_is_mark;
-    struct wal_place place;
+    struct wal_location place;
     put(wal, WAL_RECORD_MARK, &entry, &place);
     wal->last_is_mark = was_mark || PLANT(PLANT_PADDING_AS_MARK);
     wal->stats.padding_bytes += size;
@@ -311,7 +311,7 @@ static void roll(struct wal *wal, size_t size, size_t behind)
     }
 }
 
-void wal_write_put(struct wal *wal, uint8_t type, const struct wal_entry *entry, struct wal_place *place)
+void wal_write_put(struct wal *wal, uint8_t type, const struct wal_entry *entry, struct wal_location *place)
 {
     roll(wal, wal_record_size(entry->len), type == WAL_RECORD_MARK ? 0 : WAL_MARK_BYTES);
     put(wal, type, entry, place);
@@ -345,7 +345,7 @@ bool wal_write_roll(struct wal *wal)
 bool wal_write_seal(struct wal *wal)
 {
     struct cursor cursor = cursor_now(wal);
-    if (cursor_rolls(&cursor, WAL_MARK_BYTES, 0) || !reserve_place(wal, &cursor, WAL_MARK_BYTES)) {
+    if (cursor_rolls(&cursor, WAL_MARK_BYTES, 0) || !reserve_in_segment(wal, &cursor, WAL_MARK_BYTES)) {
         return false;
     }
     pad(wal, WAL_MARK_BYTES);
@@ -369,7 +369,7 @@ bool wal_write_reset(struct wal *wal, uint64_t index, uint64_t term)
     wal->durable = index;
     wal_index_reset(&wal->index, index + 1);
     struct wal_entry entry = {.index = index, .term = term};
-    struct wal_place place;
+    struct wal_location place;
     wal_write_put(wal, WAL_RECORD_RESET, &entry, &place);
     return true;
 }

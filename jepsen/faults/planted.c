@@ -38,8 +38,8 @@ static const struct {
     const char *name;
     enum store_plant plant;
 } store_plants[] = {
-    {"first-balance", STORE_PLANT_LEDGER_FIRST_BALANCE}, {"receipt-early", STORE_PLANT_RECEIPT_EARLY},
-    {"fence-of-anybody", STORE_PLANT_FENCE_OF_ANYBODY},  {"receipts-left", STORE_PLANT_MOVE_LEAVES_RECEIPTS},
+    {"first-balance", STORE_PLANT_LEDGER_FIRST_BALANCE}, {"receipt-early", STORE_PLANT_IDMP_EXPIRES_EARLY},
+    {"fence-of-anybody", STORE_PLANT_FENCE_OF_ANYBODY},  {"receipts-left", STORE_PLANT_MOVE_LEAVES_IDMP},
     {"spend-total", STORE_PLANT_MERGE_SPEND_TOTAL},      {"no-marker", STORE_PLANT_MERGE_NO_MARKER},
     {"merge-one-winner", STORE_PLANT_MERGE_ONE_WINNER},
 };

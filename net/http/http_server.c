@@ -124,7 +124,7 @@ static enum MHD_Result query_cb(void *ctx, enum MHD_ValueKind kind, const char *
     struct http_request *request = ctx;
 
     (void)kind;
-    request->query[request->n_query++] = (struct http_word){.name = name, .value = value != NULL ? value : ""};
+    request->query[request->n_query++] = (struct http_param){.name = name, .value = value != NULL ? value : ""};
     return MHD_YES;
 }
 
@@ -186,7 +186,7 @@ static void read_head(struct MHD_Connection *connection, struct http_request *re
     name_peer(info != NULL ? info->client_addr : NULL, request->peer, sizeof request->peer);
 }
 
-static bool takes_post(const struct http_server *s, const char *path)
+static bool accepts_post(const struct http_server *s, const char *path)
 {
     const char *const *post = s->config.posts;
 
@@ -227,7 +227,7 @@ static enum MHD_Result request_cb(void *ctx, struct MHD_Connection *connection, 
         return MHD_YES;
     }
     place->since_ms = uv_now(s->config.loop);
-    request.is_post = strcmp(method, MHD_HTTP_METHOD_POST) == 0 && takes_post(s, path);
+    request.is_post = strcmp(method, MHD_HTTP_METHOD_POST) == 0 && accepts_post(s, path);
     if (!request.is_post && strcmp(method, MHD_HTTP_METHOD_GET) != 0 && strcmp(method, MHD_HTTP_METHOD_HEAD) != 0) {
         return refuse(connection, MHD_HTTP_METHOD_NOT_ALLOWED);
     }

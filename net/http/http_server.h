@@ -24,7 +24,7 @@ struct http_request {
     bool is_post;
     const char *host, *authorization, *cookie; /* headers; "": the request has none */
     char peer[64];                             /* address of the client, without its port; an IPv6 one in brackets */
-    struct http_word {
+    struct http_param {
         const char *name, *value;
     } query[HTTP_QUERY_MAX];
     unsigned n_query;

@@ -66,7 +66,7 @@ static const char *receive_until(struct tls_client *c, uint64_t until_ms)
 }
 
 /* Returns NULL, or why it failed. */
-static const char *greet(struct tls_client *c, unsigned timeout_ms)
+static const char *run_handshake(struct tls_client *c, unsigned timeout_ms)
 {
     const uint64_t until_ms = now_ms() + timeout_ms;
     for (;;) {
@@ -98,7 +98,8 @@ struct tls_client *tls_client_open(int fd, struct tls_keys *keys, const char *ho
         return NULL;
     }
     c->fd = fd;
-    const char *why = host == NULL || tls_ask_for(c->tls, host) ? greet(c, timeout_ms) : "the host's name is too long";
+    const char *why =
+        host == NULL || tls_ask_for(c->tls, host) ? run_handshake(c, timeout_ms) : "the host's name is too long";
     if (why != NULL) {
         (void)snprintf(error, TLS_ERROR_MAX, "%s", why);
     } else if (host != NULL && !tls_peer_is(c->tls, host)) {

@@ -14,7 +14,7 @@ struct tls_keys {
     struct tls_settings settings;
     SSL_CTX *ctx;
     struct revocations *revocations;
-    struct stat stamps[TLS_FILES]; /* when the files were last read */
+    struct stat file_stats[TLS_FILES]; /* when the files were last read */
 };
 
 /* What OpenSSL's error queue of this thread says, in plain English. */

@@ -74,7 +74,7 @@ static const char *file_of(const struct tls_settings *settings, unsigned i)
     return files[i];
 }
 
-static void stamp(const char *file, struct stat *now)
+static void stat_file(const char *file, struct stat *now)
 {
     if (file == NULL || stat(file, now) != 0) {
         *now = (struct stat){0};
@@ -154,7 +154,7 @@ bool tls_keys_load(struct tls_keys *keys, char error[TLS_ERROR_MAX])
 {
     const struct tls_settings *s = &keys->settings;
     for (unsigned i = 0; i < TLS_FILES; i++) {
-        stamp(file_of(s, i), &keys->stamps[i]);
+        stat_file(file_of(s, i), &keys->file_stats[i]);
     }
     ERR_clear_error();
     SSL_CTX *ctx = SSL_CTX_new(TLS_method());
@@ -192,9 +192,9 @@ void tls_keys_set(struct tls_keys *keys, const struct tls_settings *settings)
 bool tls_keys_are_old(const struct tls_keys *keys)
 {
     for (unsigned i = 0; i < TLS_FILES; i++) {
-        const struct stat *then = &keys->stamps[i];
+        const struct stat *then = &keys->file_stats[i];
         struct stat now;
-        stamp(file_of(&keys->settings, i), &now);
+        stat_file(file_of(&keys->settings, i), &now);
         if (now.st_ino != then->st_ino || now.st_size != then->st_size || now.st_dev != then->st_dev ||
             now.st_mtim.tv_sec != then->st_mtim.tv_sec || now.st_mtim.tv_nsec != then->st_mtim.tv_nsec) {
             return true;

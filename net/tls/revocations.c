@@ -21,10 +21,10 @@ struct revocations *revocations_new(void)
         free(r);
         return NULL;
     }
-    return revocations_hold(r);
+    return revocations_retain(r);
 }
 
-struct revocations *revocations_hold(struct revocations *r)
+struct revocations *revocations_retain(struct revocations *r)
 {
     atomic_fetch_add(&r->references, 1);
     return r;

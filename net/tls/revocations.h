@@ -13,7 +13,7 @@ struct revocations;
 
 /* Without lists, and with one reference. NULL: out of memory. */
 struct revocations *revocations_new(void);
-struct revocations *revocations_hold(struct revocations *revocations);
+struct revocations *revocations_retain(struct revocations *revocations);
 void revocations_release(struct revocations *revocations); /* NULL is fine */
 
 /* Replace the lists by those in a PEM file, each signed by an authority that `ctx` trusts. `file` NULL: by none.

@@ -121,7 +121,7 @@ struct tls *tls_new(struct tls_keys *keys, enum tls_role role)
     BIO_set_init(bio, 1);
     SSL_set_bio(tls->ssl, bio, bio); /* owns the BIO now */
     (void)SSL_set_app_data(tls->ssl, tls);
-    tls->revocations = revocations_hold(keys->revocations);
+    tls->revocations = revocations_retain(keys->revocations);
     if (role == TLS_SERVER) {
         SSL_set_accept_state(tls->ssl);
     } else {
@@ -163,7 +163,7 @@ const char *tls_reason(void)
 }
 
 /* What the other side has done, or has said in an alert. */
-static const char *reason_in_words(int reason)
+static const char *reason_text(int reason)
 {
     switch (reason) {
     case SSL_R_WRONG_VERSION_NUMBER:
@@ -198,7 +198,7 @@ static enum tls_status tls_fail(struct tls *tls)
 {
     const unsigned long code = ERR_peek_last_error();
     const int reason = ERR_GET_LIB(code) == ERR_LIB_SSL ? ERR_GET_REASON(code) : 0;
-    const char *words = reason_in_words(reason);
+    const char *words = reason_text(reason);
     if (tls->error[0] != '\0') {
         return TLS_FAILED; /* what followed says less */
     }

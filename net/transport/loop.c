@@ -5,15 +5,15 @@
 
 #include "net/tls/tls.h"
 
-static void work_cb(struct turn *turn)
+static void work_cb(struct iteration *iteration)
 {
-    transport_loop_write(turn->data);
+    transport_loop_write(iteration->data);
 }
 
-static bool flush_cb(struct turn *turn)
+static bool flush_cb(struct iteration *iteration)
 {
-    struct transport_loop *loop = turn->data;
-    loop->turn_ends(loop);
+    struct transport_loop *loop = iteration->data;
+    loop->iteration_ends(loop);
     return !list_empty(&loop->waiting);
 }
 
@@ -21,23 +21,23 @@ void transport_loop_init(struct transport_loop *loop, uv_loop_t *uv)
 {
     loop->uv = uv;
     list_init(&loop->waiting);
-    loop->turn = (struct turn){.data = loop, .work = work_cb, .flush = flush_cb};
-    turn_init(&loop->turn, uv);
+    loop->iteration = (struct iteration){.data = loop, .work = work_cb, .flush = flush_cb};
+    iteration_init(&loop->iteration, uv);
 }
 
 void transport_loop_count(struct transport_loop *loop)
 {
-    if (loop->counted_turn == loop->turn.number) {
+    if (loop->counted_iteration == loop->iteration.number) {
         return;
     }
-    loop->counted_turn = loop->turn.number;
-    loop->turn_bytes = 0;
-    loop->turn_greetings = 0;
+    loop->counted_iteration = loop->iteration.number;
+    loop->iteration_bytes = 0;
+    loop->iteration_handshakes = 0;
 }
 
 /* --- Reports ---------------------------------------------------------------------------------------------------- */
 
-void transport_tell(struct transport *transport, enum transport_event event, const char *why)
+void transport_notify(struct transport *transport, enum transport_event event, const char *why)
 {
     struct transport_report report = {.transport = transport, .why = why, .event = event, .size = sizeof(report)};
     transport->loop->post(transport->loop, &report, true);
@@ -53,14 +53,14 @@ static void transport_stop(struct transport *transport)
 void transport_fail(struct transport *transport, int error)
 {
     transport_stop(transport);
-    transport_tell(transport, TRANSPORT_FAILED, uv_strerror(uv_translate_sys_error(error)));
+    transport_notify(transport, TRANSPORT_FAILED, uv_strerror(uv_translate_sys_error(error)));
 }
 
 void transport_fail_tls(struct transport *transport)
 {
     (void)transport_write_sealed(transport); /* the alert says why */
     transport_stop(transport);
-    transport_tell(transport, TRANSPORT_TLS_FAILED, tls_error(transport->tls));
+    transport_notify(transport, TRANSPORT_TLS_FAILED, tls_error(transport->tls));
 }
 
 void transport_count_tls(struct transport *transport)
@@ -153,7 +153,7 @@ static void transport_shut_down(struct transport *transport)
 
 static void left_cb(uv_handle_t *handle)
 {
-    transport_tell(LIST_OWNER(handle, struct transport, poll), TRANSPORT_LEFT, NULL);
+    transport_notify(LIST_OWNER(handle, struct transport, poll), TRANSPORT_LEFT, NULL);
 }
 
 static void transport_leave(struct transport *transport)
@@ -164,7 +164,7 @@ static void transport_leave(struct transport *transport)
     }
     list_remove(&transport->waiting);
     if (!transport->is_polled) {
-        transport_tell(transport, TRANSPORT_LEFT, NULL);
+        transport_notify(transport, TRANSPORT_LEFT, NULL);
         return;
     }
     transport->is_polled = false;

@@ -3,7 +3,7 @@
 #ifndef LOCKSTEP_NET_TRANSPORT_LOOP_H
 #define LOCKSTEP_NET_TRANSPORT_LOOP_H
 
-#include "net/turn.h"
+#include "net/iteration.h"
 #include "net/transport/transports.h"
 
 #define TRANSPORT_INPUT_BYTES (64u * 1024) /* of one report */
@@ -22,19 +22,19 @@ struct transport_loop {
     /* Deliver a report, which is in that space unless it has no bytes. Not urgent: the owner need not be woken for it.
      */
     void (*post)(struct transport_loop *loop, struct transport_report *report, bool is_urgent);
-    void (*turn_ends)(struct transport_loop *loop); /* after turn_wake */
+    void (*iteration_ends)(struct transport_loop *loop); /* after iteration_schedule */
     /* public */
     uv_loop_t *uv;
-    struct turn turn;
+    struct iteration iteration;
     /* private */
-    struct list waiting;     /* transports that have more to send than an iteration allowed */
-    uint64_t counted_turn;   /* the loop iteration to which the next two counters apply */
-    size_t turn_bytes;       /* bytes sent */
-    unsigned turn_greetings; /* TLS handshake steps made */
+    struct list waiting;           /* transports that have more to send than an iteration allowed */
+    uint64_t counted_iteration;    /* the loop iteration to which the next two counters apply */
+    size_t iteration_bytes;        /* bytes sent */
+    unsigned iteration_handshakes; /* TLS handshake steps made */
     char sealed[TRANSPORT_SEALED_BYTES];
 };
 
-/* Close it with turn_close. */
+/* Close it with iteration_close. */
 void transport_loop_init(struct transport_loop *loop, uv_loop_t *uv);
 /* Bring the counts of the iteration up to date. */
 void transport_loop_count(struct transport_loop *loop);
@@ -42,7 +42,7 @@ void transport_obey(struct transport *transport, struct transport_loop *loop, un
 /* Watch the socket for what the transport waits for. */
 void transport_watch(struct transport *transport);
 /* An urgent report without bytes. On the owner's loop, the transport may have been ordered to leave afterwards. */
-void transport_tell(struct transport *transport, enum transport_event event, const char *why);
+void transport_notify(struct transport *transport, enum transport_event event, const char *why);
 /* `error` is an errno. */
 void transport_fail(struct transport *transport, int error);
 void transport_fail_tls(struct transport *transport);

@@ -7,9 +7,9 @@
 #include "net/transport/loop.h"
 
 /* Maximum reads from one socket before the others are served. */
-#define TURN_READS_MAX 16u
+#define ITERATION_READS_MAX 16u
 /* Handshakes take much CPU time, so only a few of their steps are made in one iteration. */
-#define TURN_GREETINGS_MAX 8u
+#define ITERATION_HANDSHAKES_MAX 8u
 
 static void input_post(struct transport *transport, struct transport_report *report, size_t len)
 {
@@ -25,7 +25,7 @@ static void input_post(struct transport *transport, struct transport_report *rep
 static void input_end(struct transport *transport)
 {
     transport->state = TRANSPORT_DEAF;
-    transport_tell(transport, TRANSPORT_INPUT_ENDED, NULL);
+    transport_notify(transport, TRANSPORT_INPUT_ENDED, NULL);
 }
 
 /* Returns the bytes read. 0: none are available, or an error or the end of input was reported to the owner. */
@@ -53,12 +53,12 @@ static bool read_plain(struct transport *transport)
 }
 
 /* False: the handshake is not complete. */
-static bool greet(struct transport *transport)
+static bool run_handshake(struct transport *transport)
 {
     const enum tls_status status = tls_handshake(transport->tls);
     if (status == TLS_OK) {
         transport->state = TRANSPORT_READING;
-        transport_tell(transport, TRANSPORT_GREETED, NULL);
+        transport_notify(transport, TRANSPORT_HANDSHAKE_DONE, NULL);
     } else if (status != TLS_AGAIN) {
         transport_fail_tls(transport);
     }
@@ -92,7 +92,7 @@ static bool read_sealed(struct transport *transport)
     struct transport_loop *loop = transport->loop;
     const char *unsent;
     transport_loop_count(loop);
-    if (transport->state != TRANSPORT_READING && loop->turn_greetings++ >= TURN_GREETINGS_MAX) {
+    if (transport->state != TRANSPORT_READING && loop->iteration_handshakes++ >= ITERATION_HANDSHAKES_MAX) {
         return false;
     }
     const size_t len = receive(transport, loop->sealed, sizeof(loop->sealed));
@@ -102,14 +102,14 @@ static bool read_sealed(struct transport *transport)
     if (transport->state == TRANSPORT_SILENT && !tls_begins(loop->sealed[0])) {
         transport_drop_tls(transport);
         transport->state = TRANSPORT_READING;
-        transport_tell(transport, TRANSPORT_NOT_TLS, NULL);
+        transport_notify(transport, TRANSPORT_NOT_TLS, NULL);
         return false;
     }
     if (transport->state == TRANSPORT_SILENT) {
-        transport->state = TRANSPORT_GREETING;
+        transport->state = TRANSPORT_HANDSHAKE;
     }
     tls_feed(transport->tls, loop->sealed, len);
-    if (transport->state == TRANSPORT_READING || greet(transport)) {
+    if (transport->state == TRANSPORT_READING || run_handshake(transport)) {
         decrypt(transport);
     }
     if (transport->tls == NULL || transport->state == TRANSPORT_BROKEN) {
@@ -130,7 +130,7 @@ static bool choose_protocol(struct transport *transport)
         return false;
     }
     if (tls_begins(first)) {
-        transport->state = TRANSPORT_GREETING;
+        transport->state = TRANSPORT_HANDSHAKE;
     } else {
         transport_choose_plain(transport);
     }
@@ -139,7 +139,7 @@ static bool choose_protocol(struct transport *transport)
 
 void transport_read(struct transport *transport)
 {
-    for (unsigned i = 0; i < TURN_READS_MAX; i++) {
+    for (unsigned i = 0; i < ITERATION_READS_MAX; i++) {
         if (!transport->is_polled || transport->credit <= 0 || transport->state == TRANSPORT_DEAF ||
             transport->state == TRANSPORT_BROKEN) {
             return;

@@ -13,7 +13,7 @@
 #define RING_BYTES (512u * 1024)
 #define STACK_BYTES (1024u * 1024) /* counts against ulimit -v */
 /* A long turn wakes the owner after this many reports, so that both threads work at the same time. */
-#define TURN_REPORTS 64u
+#define ITERATION_REPORTS 64u
 /* Approximate size of the owner's batch of requests: their keys must still be in the CPU's cache when they run. */
 #define RECEIVE_REQUESTS 32u
 
@@ -23,7 +23,7 @@ struct transport_thread {
     uv_loop_t uv;
     uint64_t known_taken; /* an old value of `taken` */
     unsigned n_urgent;    /* reports since the owner was woken */
-    struct bell *owner_bell;
+    struct wakeup *owner_wakeup;
     TRANSPORT_APART _Atomic uint64_t posted;
     /* Written by the owner's thread. */
     TRANSPORT_APART _Atomic uint64_t taken;
@@ -33,7 +33,7 @@ struct transport_thread {
     TRANSPORT_APART struct transport *_Atomic ordered;
     atomic_bool waits, ends;
     uv_sem_t room;
-    struct bell bell;
+    struct wakeup wakeup;
     TRANSPORT_APART char ring[RING_BYTES];
 };
 
@@ -75,10 +75,10 @@ static uint64_t position_after(uint64_t position, const struct transport_report 
 static void wake_owner(struct transport_thread *thread)
 {
     thread->n_urgent = 0;
-    bell_ring(thread->owner_bell);
+    wakeup_signal(thread->owner_wakeup);
 }
 
-static struct transport_report *room_cb(struct transport_loop *loop)
+static struct transport_report *report_space_cb(struct transport_loop *loop)
 {
     struct transport_thread *thread = transport_thread_of(loop);
     const uint64_t posted = atomic_load_explicit(&thread->posted, memory_order_relaxed);
@@ -98,21 +98,21 @@ static struct transport_report *room_cb(struct transport_loop *loop)
 static void post_cb(struct transport_loop *loop, struct transport_report *report, bool is_urgent)
 {
     struct transport_thread *thread = transport_thread_of(loop);
-    struct transport_report *to = room_cb(loop);
+    struct transport_report *to = report_space_cb(loop);
     if (to != report) {
         assert(report->size == sizeof(*report));
         *to = *report;
     }
     const uint64_t posted = atomic_load_explicit(&thread->posted, memory_order_relaxed);
     atomic_store_explicit(&thread->posted, position_after(posted, to), memory_order_release);
-    if (is_urgent && ++thread->n_urgent == TURN_REPORTS) {
+    if (is_urgent && ++thread->n_urgent == ITERATION_REPORTS) {
         wake_owner(thread);
     } else if (is_urgent) {
-        turn_wake(&loop->turn);
+        iteration_schedule(&loop->iteration);
     }
 }
 
-static void turn_ends_cb(struct transport_loop *loop)
+static void iteration_ends_cb(struct transport_loop *loop)
 {
     struct transport_thread *thread = transport_thread_of(loop);
     if (thread->n_urgent > 0) {
@@ -169,12 +169,12 @@ void transport_thread_pass_orders(struct transport_thread *thread)
         thread->oldest->next_ordered = top;
     } while (!atomic_compare_exchange_weak(&thread->ordered, &top, thread->newest));
     thread->newest = thread->oldest = NULL;
-    bell_ring(&thread->bell);
+    wakeup_signal(&thread->wakeup);
 }
 
-static void rung_cb(struct bell *bell)
+static void woken_cb(struct wakeup *wakeup)
 {
-    struct transport_thread *thread = LIST_OWNER(bell, struct transport_thread, bell);
+    struct transport_thread *thread = LIST_OWNER(wakeup, struct transport_thread, wakeup);
     struct transport *first = NULL;
     for (struct transport *transport = atomic_exchange(&thread->ordered, NULL), *next; transport != NULL;
          transport = next) {
@@ -225,39 +225,39 @@ static bool thread_start(struct transport_thread *thread, unsigned number)
     return error == 0;
 }
 
-static void turn_closed_cb(struct turn *turn)
+static void iteration_closed_cb(struct iteration *iteration)
 {
-    (void)turn;
+    (void)iteration;
 }
 
 /* Call this only while the I/O thread is not running. */
 static void handles_close(struct transport_thread *thread)
 {
-    bell_close(&thread->bell, NULL);
-    turn_close(&thread->loop.turn, turn_closed_cb);
+    wakeup_close(&thread->wakeup, NULL);
+    iteration_close(&thread->loop.iteration, iteration_closed_cb);
     (void)uv_run(&thread->uv, UV_RUN_DEFAULT);
 }
 
-struct transport_thread *transport_thread_new(unsigned number, const struct resp_limits *limits, struct bell *bell)
+struct transport_thread *transport_thread_new(unsigned number, const struct resp_limits *limits, struct wakeup *wakeup)
 {
     struct transport_thread *thread = aligned_alloc(_Alignof(struct transport_thread), sizeof(*thread));
     if (thread == NULL) {
         return NULL;
     }
     memset(thread, 0, offsetof(struct transport_thread, ring));
-    thread->owner_bell = bell;
-    thread->bell.rung = rung_cb;
+    thread->owner_wakeup = wakeup;
+    thread->wakeup.woken = woken_cb;
     thread->loop.limits = *limits;
-    thread->loop.room = room_cb;
+    thread->loop.room = report_space_cb;
     thread->loop.post = post_cb;
-    thread->loop.turn_ends = turn_ends_cb;
+    thread->loop.iteration_ends = iteration_ends_cb;
     if (uv_sem_init(&thread->room, 0) != 0) {
         goto err_after_alloc;
     }
     if (uv_loop_init(&thread->uv) != 0) {
         goto err_after_sem;
     }
-    if (!bell_open(&thread->bell, &thread->uv)) {
+    if (!wakeup_open(&thread->wakeup, &thread->uv)) {
         goto err_after_loop;
     }
     transport_loop_init(&thread->loop, &thread->uv);
@@ -279,7 +279,7 @@ void transport_thread_free(struct transport_thread *thread)
 {
     assert(thread->newest == NULL);
     atomic_store(&thread->ends, true);
-    bell_ring(&thread->bell);
+    wakeup_signal(&thread->wakeup);
     (void)pthread_join(thread->id, NULL);
     handles_close(thread);
     const int status = uv_loop_close(&thread->uv);

@@ -3,7 +3,7 @@
 #ifndef LOCKSTEP_NET_TRANSPORT_THREAD_H
 #define LOCKSTEP_NET_TRANSPORT_THREAD_H
 
-#include "net/transport/bell.h"
+#include "net/transport/wakeup.h"
 #include "net/transport/loop.h"
 
 /* Number of reports that the owner handles in one batch. */
@@ -12,7 +12,7 @@
 struct transport_thread;
 
 /* `bell` is signalled when there are urgent reports. NULL: out of memory, threads or descriptors. */
-struct transport_thread *transport_thread_new(unsigned number, const struct resp_limits *limits, struct bell *bell);
+struct transport_thread *transport_thread_new(unsigned number, const struct resp_limits *limits, struct wakeup *wakeup);
 /* No transport is on its loop. Waits for the thread to end. */
 void transport_thread_free(struct transport_thread *thread);
 struct transport_loop *transport_thread_loop(struct transport_thread *thread);

@@ -8,14 +8,14 @@
 #include "net/transport/thread.h"
 
 /* A TLS handshake takes as much CPU time as sending this many bytes. */
-#define GREETING_BYTES (2u * 1024 * 1024)
+#define HANDSHAKE_BYTES (2u * 1024 * 1024)
 
 struct transports {
     struct transports_config config;
     struct transport_loop loop; /* the owner's */
     struct spread spread;
     struct transports_stats stats;
-    struct bell bell; /* open if there are threads */
+    struct wakeup wakeup; /* open if there are threads */
     void (*closed)(void *ctx);
     _Alignas(struct transport_report) char room[TRANSPORT_REPORT_BYTES_MAX];
     unsigned n_threads;
@@ -37,7 +37,7 @@ static unsigned threads_active(const struct transports *transports)
 
 /* Transports draw a ticket when they leave the owner's loop. Idle ones don't, so the threads get equal shares of the
  * busy ones. */
-static struct transport_loop *place_for(struct transport *transport)
+static struct transport_loop *loop_for(struct transport *transport)
 {
     struct transports *transports = transport->transports;
     const unsigned n = threads_active(transports);
@@ -68,13 +68,13 @@ static void order(struct transport *transport, unsigned orders)
         return;
     }
     transport_thread_order(transport_thread_of(transport->place), transport, orders);
-    turn_wake(&transport->transports->loop.turn);
+    iteration_schedule(&transport->transports->loop.iteration);
 }
 
 static void enter(struct transport *transport)
 {
     const unsigned held = transport->held_orders;
-    transport->place = place_for(transport);
+    transport->place = loop_for(transport);
     transport->is_leaving = transport->is_moving = false;
     transport->held_orders = 0;
     order(transport, ORDER_ENTER | held);
@@ -102,7 +102,7 @@ static void traffic_count(struct transport *transport, size_t bytes)
     }
     threads_decide(transports);
     spread_count(&transports->spread, &transport->period, bytes);
-    if (!transport->is_leaving && transport->place != place_for(transport)) {
+    if (!transport->is_leaving && transport->place != loop_for(transport)) {
         transport->is_moving = true;
         order(transport, ORDER_LEAVE);
     }
@@ -126,15 +126,15 @@ static void receive(void *ctx, struct transport_report **reports, unsigned n)
         if (report->event == TRANSPORT_INPUT) {
             transports->stats.threaded_reads += is_threaded(report->transport);
             traffic_count(report->transport, report->len);
-        } else if (report->event == TRANSPORT_GREETED) {
-            traffic_count(report->transport, GREETING_BYTES);
+        } else if (report->event == TRANSPORT_HANDSHAKE_DONE) {
+            traffic_count(report->transport, HANDSHAKE_BYTES);
         }
         reports[kept++] = report;
     }
     transports->config.receive(transports->config.ctx, reports, kept);
 }
 
-static struct transport_report *room_cb(struct transport_loop *loop)
+static struct transport_report *report_space_cb(struct transport_loop *loop)
 {
     return (struct transport_report *)(void *)LIST_OWNER(loop, struct transports, loop)->room;
 }
@@ -153,9 +153,9 @@ void transports_receive(struct transports *transports)
     }
 }
 
-static void rung_cb(struct bell *bell)
+static void woken_cb(struct wakeup *wakeup)
 {
-    transports_receive(LIST_OWNER(bell, struct transports, bell));
+    transports_receive(LIST_OWNER(wakeup, struct transports, wakeup));
 }
 
 /* --- Orders ----------------------------------------------------------------------------------------------------- */
@@ -167,7 +167,7 @@ void transports_pass_orders(struct transports *transports)
     }
 }
 
-static void turn_ends_cb(struct transport_loop *loop)
+static void iteration_ends_cb(struct transport_loop *loop)
 {
     transports_pass_orders(LIST_OWNER(loop, struct transports, loop));
 }
@@ -260,24 +260,24 @@ struct transports *transports_new(const struct transports_config *config)
         return NULL;
     }
     transports->config = *config;
-    transports->bell.rung = rung_cb;
+    transports->wakeup.woken = woken_cb;
     const unsigned spare_cores = config->cores > 1 ? config->cores - 1 : 1;
     transports->spread.threads_max = spare_cores < config->threads ? spare_cores : config->threads;
     for (; transports->n_threads < config->threads; transports->n_threads++) {
         struct transport_thread *thread =
-            transport_thread_new(transports->n_threads + 1, &config->limits, &transports->bell);
+            transport_thread_new(transports->n_threads + 1, &config->limits, &transports->wakeup);
         if (thread == NULL) {
             goto err_after_threads;
         }
         transports->threads[transports->n_threads] = thread;
     }
-    if (config->threads > 0 && !bell_open(&transports->bell, config->loop)) {
+    if (config->threads > 0 && !wakeup_open(&transports->wakeup, config->loop)) {
         goto err_after_threads;
     }
     transports->loop.limits = config->limits;
-    transports->loop.room = room_cb;
+    transports->loop.room = report_space_cb;
     transports->loop.post = post_cb;
-    transports->loop.turn_ends = turn_ends_cb;
+    transports->loop.iteration_ends = iteration_ends_cb;
     transport_loop_init(&transports->loop, config->loop);
     return transports;
 
@@ -287,16 +287,16 @@ err_after_threads:
     return NULL;
 }
 
-static void turn_closed_cb(struct turn *turn)
+static void iteration_closed_cb(struct iteration *iteration)
 {
-    struct transports *transports = LIST_OWNER(turn, struct transports, loop.turn);
+    struct transports *transports = LIST_OWNER(iteration, struct transports, loop.iteration);
     transports->closed(transports->config.ctx);
     free(transports);
 }
 
-static void bell_closed_cb(struct bell *bell)
+static void wakeup_closed_cb(struct wakeup *wakeup)
 {
-    turn_close(&LIST_OWNER(bell, struct transports, bell)->loop.turn, turn_closed_cb);
+    iteration_close(&LIST_OWNER(wakeup, struct transports, wakeup)->loop.iteration, iteration_closed_cb);
 }
 
 void transports_close(struct transports *transports, void (*closed)(void *ctx))
@@ -304,9 +304,9 @@ void transports_close(struct transports *transports, void (*closed)(void *ctx))
     transports->closed = closed;
     threads_free(transports);
     if (transports->config.threads > 0) {
-        bell_close(&transports->bell, bell_closed_cb);
+        wakeup_close(&transports->wakeup, wakeup_closed_cb);
     } else {
-        turn_close(&transports->loop.turn, turn_closed_cb);
+        iteration_close(&transports->loop.iteration, iteration_closed_cb);
     }
 }
 

@@ -37,13 +37,13 @@ struct transports;
 struct transport_loop;
 
 enum transport_event {
-    TRANSPORT_INPUT,       /* bytes, which are plain until transport_end */
-    TRANSPORT_INPUT_ENDED, /* the client sends nothing more */
-    TRANSPORT_SENT,        /* transport_unsent has been 0; may come late, unless transport_await_sent was called */
-    TRANSPORT_GREETED,     /* the TLS handshake is complete */
-    TRANSPORT_NOT_TLS,     /* the client does not speak TLS, and the transport continues without it */
-    TRANSPORT_TLS_FAILED,  /* call transport_end or transport_close; `why` is valid until then */
-    TRANSPORT_FAILED,      /* call transport_close; `why` is static */
+    TRANSPORT_INPUT,          /* bytes, which are plain until transport_end */
+    TRANSPORT_INPUT_ENDED,    /* the client sends nothing more */
+    TRANSPORT_SENT,           /* transport_unsent has been 0; may come late, unless transport_await_sent was called */
+    TRANSPORT_HANDSHAKE_DONE, /* the TLS handshake is complete */
+    TRANSPORT_NOT_TLS,        /* the client does not speak TLS, and the transport continues without it */
+    TRANSPORT_TLS_FAILED,     /* call transport_end or transport_close; `why` is valid until then */
+    TRANSPORT_FAILED,         /* call transport_close; `why` is static */
     TRANSPORT_LEFT /* after transport_close, the last report: the socket may be closed, and the transport freed */
 };
 
@@ -90,7 +90,7 @@ struct transport {
     enum {
         TRANSPORT_UNDECIDED, /* TLS is optional, and neither side has sent anything */
         TRANSPORT_SILENT,
-        TRANSPORT_GREETING,
+        TRANSPORT_HANDSHAKE,
         TRANSPORT_READING,
         TRANSPORT_DEAF,
         TRANSPORT_BROKEN

@@ -7,9 +7,9 @@
 #include "net/transport/loop.h"
 
 /* What a loop sends in one iteration: some milliseconds. A system call costs as much as CALL_BYTES. */
-#define TURN_BYTES_MAX (16u * 1024 * 1024)
+#define ITERATION_BYTES_MAX (16u * 1024 * 1024)
 #define CALL_BYTES (16u * 1024)
-#define PIECES_MAX 64u                 /* buffers per system call */
+#define CHUNKS_MAX 64u                 /* buffers per system call */
 #define WRITE_BYTES_MAX (1024u * 1024) /* bytes per system call */
 #define SEAL_BYTES (128u * 1024)       /* some records of TLS */
 
@@ -40,7 +40,7 @@ static int transmit(struct transport *transport, struct iovec *pieces, unsigned 
     const ssize_t sent = n == 1 ? send(transport->fd, pieces[0].iov_base, wanted, MSG_NOSIGNAL)
                                 : sendmsg(transport->fd, &message, MSG_NOSIGNAL);
     *len = sent > 0 ? (size_t)sent : 0;
-    transport->loop->turn_bytes += CALL_BYTES + *len;
+    transport->loop->iteration_bytes += CALL_BYTES + *len;
     if (sent < 0 && errno != EINTR) {
         return errno;
     }
@@ -49,7 +49,7 @@ static int transmit(struct transport *transport, struct iovec *pieces, unsigned 
 
 static int write_plain(struct transport *transport)
 {
-    struct iovec pieces[PIECES_MAX];
+    struct iovec pieces[CHUNKS_MAX];
     struct outgoing_cursor cursor = transport->cursor;
     const size_t most = min(transport->left, WRITE_BYTES_MAX);
     size_t len = 0;
@@ -57,7 +57,7 @@ static int write_plain(struct transport *transport)
     if (most == 0) {
         return 0;
     }
-    for (; n < PIECES_MAX && len < most; n++) {
+    for (; n < CHUNKS_MAX && len < most; n++) {
         pieces[n] = outgoing_next(&transport->lent, &cursor, most - len);
         len += pieces[n].iov_len;
     }
@@ -107,10 +107,10 @@ static int write_encrypted(struct transport *transport)
     return error;
 }
 
-static bool has_turn(struct transport_loop *loop)
+static bool has_send_budget(struct transport_loop *loop)
 {
     transport_loop_count(loop);
-    return loop->turn_bytes < TURN_BYTES_MAX;
+    return loop->iteration_bytes < ITERATION_BYTES_MAX;
 }
 
 void transport_write(struct transport *transport)
@@ -120,9 +120,9 @@ void transport_write(struct transport *transport)
     list_remove(&transport->waiting);
     transport_choose_plain(transport);
     do {
-        if (!has_turn(loop)) {
+        if (!has_send_budget(loop)) {
             list_push(&loop->waiting, &transport->waiting);
-            turn_wake(&loop->turn);
+            iteration_schedule(&loop->iteration);
             break;
         }
         error = transport->tls != NULL ? write_encrypted(transport) : write_plain(transport);
@@ -138,7 +138,7 @@ void transport_write(struct transport *transport)
 size_t transport_write_now(struct transport *transport, struct iovec *pieces, unsigned n, size_t len)
 {
     if (transport->tls != NULL || transport->state == TRANSPORT_BROKEN || len > WRITE_BYTES_MAX ||
-        !has_turn(transport->loop)) {
+        !has_send_budget(transport->loop)) {
         return 0;
     }
     (void)transmit(transport, pieces, n, &len);
@@ -147,7 +147,7 @@ size_t transport_write_now(struct transport *transport, struct iovec *pieces, un
 
 void transport_loop_write(struct transport_loop *loop)
 {
-    while (!list_empty(&loop->waiting) && has_turn(loop)) {
+    while (!list_empty(&loop->waiting) && has_send_budget(loop)) {
         struct transport *transport = LIST_OWNER(loop->waiting.next, struct transport, waiting);
         transport_write(transport);
         transport_watch(transport);

@@ -25,28 +25,28 @@ struct syntax {
     int last_range; /* all further keys belong to it */
 };
 
-static struct store_word take(struct syntax *s, size_t len)
+static struct store_substring take(struct syntax *s, size_t len)
 {
-    const struct store_word word = {.text = s->at, .len = len};
+    const struct store_substring word = {.text = s->at, .len = len};
     s->at += len;
     return word;
 }
 
-static struct store_word take_name(struct syntax *s)
+static struct store_substring take_name(struct syntax *s)
 {
     return take(s, strcspn(s->at, " []<>()|:@."));
 }
 
-static bool word_is(struct store_word word, const char *text)
+static bool token_is(struct store_substring word, const char *text)
 {
     return strlen(text) == word.len && memcmp(text, word.text, word.len) == 0;
 }
 
 /* False: no type has this name. */
-static bool type_find(struct store_word word, enum store_argument_type *type)
+static bool type_find(struct store_substring word, enum store_argument_type *type)
 {
     for (size_t i = 0; i < TYPES; i++) {
-        if (word_is(word, store_argument_type_names[i])) {
+        if (token_is(word, store_argument_type_names[i])) {
             *type = (enum store_argument_type)i;
             return true;
         }
@@ -82,10 +82,10 @@ static void take_type(struct syntax *s, unsigned index)
         s->at++;
         return;
     }
-    argument->type = word_is(argument->name, "key") ? ARGUMENT_KEY : ARGUMENT_STRING;
+    argument->type = token_is(argument->name, "key") ? ARGUMENT_KEY : ARGUMENT_STRING;
     if (*s->at == ':') {
         s->at++;
-        const struct store_word type = take(s, strcspn(s->at, " ]>)|@."));
+        const struct store_substring type = take(s, strcspn(s->at, " ]>)|@."));
         if (!type_find(type, &argument->type)) {
             argument->name.len += 1 + type.len; /* a name with a colon in it, as "ip:port" */
         }

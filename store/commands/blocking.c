@@ -11,7 +11,7 @@
 #include "store/value/stream/stream_queue.h"
 
 /* Most deleted pending entries to skip. Beyond that, only running the command shows whether it gets an entry. */
-#define DELETED_LOOKS_MAX 256u
+#define DELETED_SKIPS_MAX 256u
 
 static const char *read_seconds(struct iovec arg, uint64_t *ms)
 {
@@ -49,7 +49,7 @@ const char *store_block_time(const struct store_command *command, const struct i
     if (*waits) {
         return read_seconds(argv[counts_keys ? 1 : argc - 1], ms);
     }
-    const bool streams = command->keys[0].last == KEYS_BEHIND_STREAMS;
+    const bool streams = command->keys[0].last == KEYS_AFTER_STREAMS;
     const bool may_wait = (command->flags & COMMAND_BLOCKING) != 0;
     for (unsigned i = streams ? 1 : 2; may_wait && i + 1 < argc && !arg_is(argv[i], "STREAMS"); i++) {
         if (streams && arg_is(argv[i], "GROUP")) {
@@ -87,10 +87,11 @@ bool store_stream_has_after(const struct store *store, unsigned database, struct
         return false;
     }
     value_open(&stream, key, key_type(key));
-    return stream_has_behind(&stream, stream_id_parse(id, 0, &after, NULL) ? after : (struct stream_id){0, 0});
+    return stream_has_after(&stream, stream_id_parse(id, 0, &after, NULL) ? after : (struct stream_id){0, 0});
 }
 
-bool store_group_has_news(const struct store *store, unsigned database, struct iovec name, struct iovec group_name)
+bool store_group_has_new_entries(const struct store *store, unsigned database, struct iovec name,
+                                 struct iovec group_name)
 {
     const struct key *key = keyspace_find_in(store, database, name);
     struct value stream;
@@ -103,7 +104,7 @@ bool store_group_has_news(const struct store *store, unsigned database, struct i
     if (!stream_group_find(&stream, group_name, &group)) {
         return true;
     }
-    return stream_has_behind(&stream, group.last); /* not the last id that was ever added: that entry may be deleted */
+    return stream_has_after(&stream, group.last); /* not the last id that was ever added: that entry may be deleted */
 }
 
 uint64_t store_group_claim_ms(const struct store *store, unsigned database, struct iovec name, struct iovec group_name,
@@ -113,7 +114,7 @@ uint64_t store_group_claim_ms(const struct store *store, unsigned database, stru
     struct value stream;
     struct stream_group group;
     struct stream_pending pending;
-    struct place entry;
+    struct cursor entry;
     uint64_t time_ms;
 
     if (key == NULL || key_type(key) != KEYSPACE_STREAM) {
@@ -121,7 +122,7 @@ uint64_t store_group_claim_ms(const struct store *store, unsigned database, stru
     }
     value_open(&stream, key, KEYSPACE_STREAM);
     bool found = stream_group_find(&stream, group_name, &group) && stream_queue_first(&stream, group.number, &pending);
-    for (unsigned n = 0; found && n < DELETED_LOOKS_MAX && !stream_seek(&stream, pending.id, &entry); n++) {
+    for (unsigned n = 0; found && n < DELETED_SKIPS_MAX && !stream_seek(&stream, pending.id, &entry); n++) {
         found = stream_queue_next(&stream, &pending);
     }
     return found && !__builtin_add_overflow(pending.delivered_ms, idle_min_ms, &time_ms) ? time_ms : UINT64_MAX;

@@ -7,7 +7,7 @@
 #include "store/blocking.h"
 #include "store/keyspace/keyspace.h"
 
-#define BULK_PIECE_BYTES ((size_t)256 * 1024)
+#define BULK_CHUNK_BYTES ((size_t)256 * 1024)
 
 void reply_status(struct store_call *call, const char *text)
 {
@@ -47,16 +47,16 @@ void reply_integer(struct store_call *call, int64_t value)
     }
 }
 
-/* Copying many bytes takes a while: see keyspace_goes_on. */
-__attribute__((noinline)) void reply_bulk_in_pieces(struct store_call *call, struct iovec bytes)
+/* Copying many bytes takes a while: see keyspace_should_continue. */
+__attribute__((noinline)) void reply_bulk_in_chunks(struct store_call *call, struct iovec bytes)
 {
     struct store_reply *reply = call->reply;
     reply->ops->bulk_begin(reply, bytes.iov_len);
     for (size_t at = 0; at < bytes.iov_len;) {
-        const size_t piece = bytes.iov_len - at < BULK_PIECE_BYTES ? bytes.iov_len - at : BULK_PIECE_BYTES;
-        reply->ops->bulk_piece(reply, (const char *)bytes.iov_base + at, piece);
+        const size_t piece = bytes.iov_len - at < BULK_CHUNK_BYTES ? bytes.iov_len - at : BULK_CHUNK_BYTES;
+        reply->ops->bulk_chunk(reply, (const char *)bytes.iov_base + at, piece);
         at += piece;
-        if (!keyspace_goes_on(call->store, piece)) {
+        if (!keyspace_should_continue(call->store, piece)) {
             return;
         }
     }
@@ -76,8 +76,8 @@ void reply_bulk(struct store_call *call, struct iovec bytes)
     if (call->reply == NULL) {
         return;
     }
-    if (bytes.iov_len > BULK_PIECE_BYTES) {
-        reply_bulk_in_pieces(call, bytes);
+    if (bytes.iov_len > BULK_CHUNK_BYTES) {
+        reply_bulk_in_chunks(call, bytes);
     } else {
         call->reply->ops->bulk(call->reply, bytes.iov_base, bytes.iov_len);
     }

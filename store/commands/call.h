@@ -27,7 +27,7 @@ void reply_error(struct store_call *call, const char *format, ...) __attribute__
 void reply_integer(struct store_call *call, int64_t value);
 void reply_boolean(struct store_call *call, bool value); /* in RESP2 an integer */
 void reply_bulk(struct store_call *call, struct iovec bytes);
-void reply_bulk_in_pieces(struct store_call *call, struct iovec bytes); /* call->reply must not be NULL */
+void reply_bulk_in_chunks(struct store_call *call, struct iovec bytes); /* call->reply must not be NULL */
 void reply_text(struct store_call *call, const char *text);             /* a bulk string */
 void reply_null(struct store_call *call);
 void reply_null_array(struct store_call *call);

@@ -225,16 +225,16 @@ static void write_push(const struct store_change *change, const struct store_cal
 {
     const bool head = change->event == STORE_EVENT_LPUSH;
     struct value list;
-    struct place place;
+    struct cursor cursor;
     if (arg_equal(call->argv[1], call->argv[2])) {
         write_rotation(call, effect);
         return;
     }
     value_open(&list, change->key, KEYSPACE_LIST);
-    (void)value_at(&list, head ? 0 : list.count - 1, &place);
+    (void)value_at(&list, head ? 0 : list.count - 1, &cursor);
     add_text(effect, head ? "LPUSH" : "RPUSH");
     add(effect, change->name);
-    add(effect, place.element);
+    add(effect, cursor.element);
 }
 
 /* LMPOP, ZMPOP and their like may have a count after the keys and the end: [timeout] n key... LEFT [COUNT count]. */
@@ -420,7 +420,7 @@ static void write_command(const struct store_change *change, size_t value_bytes_
 }
 
 /* FLUSHALL and its like. SWAPDB comes as two changes: the first one gets the command. */
-static void write_content(const struct store_change *change, struct store_effect *effect)
+static void write_dataset_change(const struct store_change *change, struct store_effect *effect)
 {
     const struct store_call *call = change->store->running;
     int64_t database;
@@ -443,7 +443,7 @@ void store_effect_of(const struct store_change *change, size_t value_bytes_max, 
     effect->n_head = 0;
     effect->n_tail = 0;
     if (change->key == NULL) {
-        write_content(change, effect);
+        write_dataset_change(change, effect);
         return;
     }
     if (key_type(change->key) == KEYSPACE_STRING) {

@@ -11,7 +11,7 @@
 #include "store/commands/keys/databases.h"
 #include "store/commands/number.h"
 #include "store/commands/strings/bits.h"
-#include "store/guards/receipt.h"
+#include "store/guards/idmp_record.h"
 #include "store/keyspace/key.h"
 #include "store/keyspace/keyspace.h"
 #include "store/merge/hooks.h"
@@ -227,7 +227,7 @@ static uint64_t sorted_bytes(const struct iovec *argv, unsigned argc, uint64_t m
     enum sort_pattern kind;
     struct iovec pattern;
     while ((kind = sort_options_pattern(argv, argc, &at, &pattern)) != SORT_NO_PATTERN) {
-        if (kind == SORT_GET && sort_pattern_leads(pattern)) {
+        if (kind == SORT_GET && sort_pattern_names_keys(pattern)) {
             return SORT_STORED_BYTES_MAX;
         }
         gets += kind == SORT_GET;
@@ -351,14 +351,14 @@ uint64_t growth_claim(struct store_growth *g, const struct iovec *argv, unsigned
 
 /* Up to `n` entries that are pending in the group are delivered again. Those that are not pending yet are counted with
  * their sequence number already. Gives the bytes as a number of new pending entries. */
-static uint64_t turns_of(const struct store_growth *g, struct iovec name, struct iovec group, uint64_t n)
+static uint64_t redelivery_growth(const struct store_growth *g, struct iovec name, struct iovec group, uint64_t n)
 {
     const struct key *key = g->swapping <= g->settled ? keyspace_find_in(g->store, g->database, name) : NULL;
     const bool is_known = key != NULL && key_type(key) == KEYSPACE_STREAM && groups_of(g, name) != STREAM_REPLACED;
     const uint64_t unknown = larger(is_known ? 0 : notes_size_of(g, name).most, STORE_GROWTH_PLAIN_BYTES);
     const uint64_t pending =
-        (is_known ? stream_pending_for(key, group) : 0) + unknown / (STREAM_PENDING_BYTES_MAX - STREAM_TURN_BYTES);
-    return (pending < n ? pending : n) * STREAM_TURN_BYTES / STREAM_PENDING_BYTES_MAX + 1;
+        (is_known ? stream_pending_for(key, group) : 0) + unknown / (STREAM_PENDING_BYTES_MAX - STREAM_SEQUENCE_BYTES);
+    return (pending < n ? pending : n) * STREAM_SEQUENCE_BYTES / STREAM_PENDING_BYTES_MAX + 1;
 }
 
 uint64_t growth_autoclaim(struct store_growth *g, const struct iovec *argv, unsigned argc)
@@ -367,7 +367,7 @@ uint64_t growth_autoclaim(struct store_growth *g, const struct iovec *argv, unsi
     for (unsigned i = 7; i < argc; i++) {
         most = arg_integer(argv[i], &count) && count > most ? count : most;
     }
-    return grow_group(g, argv[1], argv[3], turns_of(g, argv[1], argv[2], (uint64_t)most));
+    return grow_group(g, argv[1], argv[3], redelivery_growth(g, argv[1], argv[2], (uint64_t)most));
 }
 
 uint64_t growth_producers(struct store_growth *g, const struct iovec *argv, unsigned argc)
@@ -414,7 +414,7 @@ uint64_t growth_deliver(struct store_growth *g, const struct iovec *argv, unsign
     for (unsigned i = keys; i < keys + n; i++) {
         const bool wants_new = arg_is(argv[i + n], ">");
         const uint64_t entries = wants_new ? entries_for(g, argv[i], group) : 0;
-        const uint64_t turns = claims || !wants_new ? turns_of(g, argv[i], group, most) : 0;
+        const uint64_t turns = claims || !wants_new ? redelivery_growth(g, argv[i], group, most) : 0;
         bytes += grow_group(g, argv[i], consumer, (entries < most ? entries : most) + turns);
     }
     return bytes;
@@ -494,7 +494,7 @@ static void note_access(void *ctx, struct iovec key, unsigned use)
 }
 
 /* INCREX BYFLOAT replies two long numbers. */
-#define NUMBERS_BYTES_MAX (2u * NUMBER_TEXT_BYTES_MAX + RECEIPT_BYTES_MAX)
+#define NUMBERS_BYTES_MAX (2u * NUMBER_TEXT_BYTES_MAX + IDMP_RECORD_BYTES_MAX)
 
 /* The popped element's memory passes to the idempotency record, so no later write may count on it being freed. */
 static void note_taken(void *ctx, struct iovec key, unsigned use)
@@ -516,7 +516,7 @@ static uint64_t taken_bytes(struct store_growth *g, const struct store_command *
         name = larger(name, argv[i].iov_len);
     }
     (void)store_command_keys(command, argv, argc, note_taken, g);
-    return RECEIPT_BYTES_MAX + name;
+    return IDMP_RECORD_BYTES_MAX + name;
 }
 
 static bool accesses_key(const struct store_command *command, const struct iovec *argv, unsigned argc)
@@ -535,16 +535,16 @@ static uint64_t reply_bytes(struct store_growth *g, const struct store_command *
         return NUMBERS_BYTES_MAX;
     }
     if (size == REPLY_SIZE_NUMBER || (command != NULL && !accesses_key(command, argv, argc))) {
-        return RECEIPT_BYTES_MAX;
+        return IDMP_RECORD_BYTES_MAX;
     }
     if (size == REPLY_SIZE_TAKEN && (argc == 2 || (command->flags & COMMAND_BLOCKING) != 0)) {
         return taken_bytes(g, command, argv, argc);
     }
     if (size == REPLY_SIZE_VALUE) {
-        const uint64_t bytes = sum(RECEIPT_BYTES_MAX, notes_size_of(g, argv[1]).most);
-        return bytes < RECEIPT_REPLY_MAX ? bytes : RECEIPT_REPLY_MAX;
+        const uint64_t bytes = sum(IDMP_RECORD_BYTES_MAX, notes_size_of(g, argv[1]).most);
+        return bytes < IDMP_RECORD_REPLY_MAX ? bytes : IDMP_RECORD_REPLY_MAX;
     }
-    return RECEIPT_REPLY_MAX;
+    return IDMP_RECORD_REPLY_MAX;
 }
 
 uint64_t growth_guarded(struct store_growth *g, const struct iovec *argv, unsigned argc)
@@ -556,11 +556,11 @@ uint64_t growth_guarded(struct store_growth *g, const struct iovec *argv, unsign
         return 0;
     }
     if (at == argc) { /* it is for the transaction that it begins */
-        g->is_once = g->is_once || guard.is_once;
-        return guard.is_once ? RECEIPT_BYTES_MAX : 0;
+        g->has_idmp = g->has_idmp || guard.has_idmp;
+        return guard.has_idmp ? IDMP_RECORD_BYTES_MAX : 0;
     }
     command = store_command_guarded(command, &argv, &argc);
-    const uint64_t receipt = guard.is_once ? RECEIPT_BYTES_MAX + reply_bytes(g, command, argv, argc) : 0;
+    const uint64_t receipt = guard.has_idmp ? IDMP_RECORD_BYTES_MAX + reply_bytes(g, command, argv, argc) : 0;
     const bool grows = command != NULL && (command->flags & COMMAND_GUARD) == 0;
     return receipt + (grows ? growth_of(g, command, argv, argc) : 0);
 }
@@ -573,7 +573,7 @@ uint64_t store_growth_bound(struct store_growth *g, const struct store_request *
     notes_begin(g);
     g->entry = entry;
     g->database = request->database;
-    g->is_once = g->is_rough = g->uses_indexes = false;
+    g->has_idmp = g->is_rough = g->uses_indexes = false;
     if (request->command != NULL) {
         return growth_of(g, request->command, request->argv, request->argc);
     }
@@ -582,12 +582,12 @@ uint64_t store_growth_bound(struct store_growth *g, const struct store_request *
         const struct store_command *command = store_command_find(queued->argv[0].iov_base, queued->argv[0].iov_len);
         g->database = queued->database;
         g->uses_indexes = g->uses_indexes || (command != NULL && (command->categories & CATEGORY_SEARCH) != 0);
-        if (g->is_once) {
+        if (g->has_idmp) {
             replies = sum(replies, reply_bytes(g, command, queued->argv, queued->argc));
         }
         bytes = sum(bytes, command != NULL ? growth_of(g, command, queued->argv, queued->argc) : 0);
     }
-    return sum(bytes, replies < RECEIPT_REPLY_MAX ? replies : RECEIPT_REPLY_MAX); /* longer ones are not kept */
+    return sum(bytes, replies < IDMP_RECORD_REPLY_MAX ? replies : IDMP_RECORD_REPLY_MAX); /* longer ones are not kept */
 }
 
 bool store_growth_is_rough(const struct store_growth *g)
@@ -604,12 +604,12 @@ uint64_t store_growth_worst(struct store_growth *g, const struct store_request *
     return bytes;
 }
 
-void store_growth_settled(struct store_growth *g, uint64_t entry)
+void store_growth_applied(struct store_growth *g, uint64_t entry)
 {
     g->settled = larger(g->settled, entry);
 }
 
-bool store_growth_relies(const struct store_growth *g)
+bool store_growth_relies_on_values(const struct store_growth *g)
 {
     return g->relying > g->settled;
 }

@@ -25,8 +25,8 @@ uint64_t growth_entry(struct store_growth *growth, const struct iovec *argv, uns
 uint64_t growth_producers(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 /* IDMP and CHECK: the wrapped command, and the idempotency record. */
 uint64_t growth_guarded(struct store_growth *growth, const struct iovec *argv, unsigned argc);
-uint64_t growth_receipts(struct store_growth *growth, const struct iovec *argv, unsigned argc);
-uint64_t growth_receipt(struct store_growth *growth, const struct iovec *argv, unsigned argc);
+uint64_t growth_idmp_records(struct store_growth *growth, const struct iovec *argv, unsigned argc);
+uint64_t growth_idmp_record(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_move(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 /* LEDGER.CONSUMER, IMPORT, REPLAY and SEND, and the other commands that add to a ledger. */
 uint64_t growth_ledger_consumer(struct store_growth *growth, const struct iovec *argv, unsigned argc);

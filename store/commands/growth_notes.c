@@ -17,9 +17,9 @@ static uint64_t hash_of(const struct store_growth *g, unsigned database, struct 
 }
 
 /* The largest size among the notes that were dropped from this bucket, if their writes may still be pending. */
-static uint64_t forgotten_at(const struct store_growth *g, const struct noted *place)
+static uint64_t forgotten_at(const struct store_growth *g, const struct noted *bucket)
 {
-    return place->forgotten_entry > g->settled ? place->forgotten : 0;
+    return bucket->forgotten_entry > g->settled ? bucket->forgotten : 0;
 }
 
 static struct size size_in(const struct store_growth *g, unsigned database, struct iovec name)
@@ -66,11 +66,11 @@ struct size notes_size_of(const struct store_growth *g, struct iovec name)
 void notes_put(struct store_growth *g, unsigned what, struct iovec name, struct size size)
 {
     const uint64_t hash = hash_of(g, what, name);
-    const uint64_t place = hash % VALUES;
-    struct noted *value = &g->values[place];
-    if (!g->changed[place]) {
-        g->changed[place] = true;
-        g->changes[g->n_changes++] = (struct change){place, *value};
+    const uint64_t bucket = hash % VALUES;
+    struct noted *value = &g->values[bucket];
+    if (!g->changed[bucket]) {
+        g->changed[bucket] = true;
+        g->changes[g->n_changes++] = (struct change){bucket, *value};
     }
     if (matters(g, value) && value->hash != hash) {
         value->forgotten = larger(forgotten_at(g, value), value->size.most);
@@ -188,7 +188,7 @@ void growth_note_keep(struct store_growth *g, struct iovec name, struct growth_n
 void notes_begin(struct store_growth *g)
 {
     while (g->n_changes > 0) {
-        g->changed[g->changes[--g->n_changes].place] = false;
+        g->changed[g->changes[--g->n_changes].bucket] = false;
     }
     g->relying_before = g->relying;
 }
@@ -196,7 +196,7 @@ void notes_begin(struct store_growth *g)
 void store_growth_measured(struct store_growth *g)
 {
     for (unsigned i = 0; i < g->n_changes; i++) {
-        struct size *size = &g->values[g->changes[i].place].size;
+        struct size *size = &g->values[g->changes[i].bucket].size;
         size->counted = size->most > 0 ? 0 : size->counted; /* OF_ROUGH and OF_TYPE have no `most` */
     }
 }
@@ -204,7 +204,7 @@ void store_growth_measured(struct store_growth *g)
 void store_growth_refused(struct store_growth *g)
 {
     for (unsigned i = 0; i < g->n_changes; i++) {
-        g->values[g->changes[i].place] = g->changes[i].before;
+        g->values[g->changes[i].bucket] = g->changes[i].before;
     }
     g->relying = g->relying_before;
 }

@@ -27,7 +27,7 @@ struct noted {
 
 /* Undo record: a bucket of `values` as it was before the newest request. */
 struct change {
-    uint64_t place;
+    uint64_t bucket;
     struct noted before;
 };
 
@@ -47,7 +47,7 @@ struct store_growth {
     bool changed[VALUES];
     uint64_t relying_before;
     bool knows_no_values;        /* during store_growth_worst */
-    bool is_once;                /* the current transaction is wrapped in IDMP, so its commands' replies are stored */
+    bool has_idmp;               /* the current transaction is wrapped in IDMP, so its commands' replies are stored */
     bool is_rough, uses_indexes; /* of the request being estimated */
 };
 

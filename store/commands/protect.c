@@ -12,7 +12,7 @@ struct search {
     const struct key *found;
 };
 
-static void look_cb(void *ctx, struct iovec name, unsigned use)
+static void check_key_cb(void *ctx, struct iovec name, unsigned use)
 {
     struct search *search = ctx;
     (void)use;
@@ -20,7 +20,7 @@ static void look_cb(void *ctx, struct iovec name, unsigned use)
         const struct key *key = keyspace_find_in(search->store, search->databases[i], name);
         search->found = key != NULL && value_is_protected(key) ? key : NULL;
     }
-    (void)keyspace_goes_on(search->store, KEYSPACE_WORK_KEY);
+    (void)keyspace_should_continue(search->store, KEYSPACE_WORK_KEY);
 }
 
 /* Refuses a call that names such a ledger, in its own database or in one that it writes to. */
@@ -30,12 +30,12 @@ static bool refuses(struct store_call *call)
     struct search search = {.store = call->store};
     search.n = command_databases(call->command, call->argv, call->argc, search.databases);
     search.databases[search.n++] = keyspace_selected(call->store);
-    (void)store_command_keys(call->command, call->argv, call->argc, look_cb, &search);
+    (void)store_command_keys(call->command, call->argv, call->argc, check_key_cb, &search);
     if (search.found == NULL) {
         return false;
     }
     value_open(&ledger, search.found, KEYSPACE_LEDGER);
-    if (ledger_holds_money(&ledger)) {
+    if (ledger_has_money(&ledger)) {
         reply_protected(call);
     } else {
         reply_error(call, "INUSE the ledger has KEEP, a consumer or an unfinished import: only LEDGER.DROP removes it");

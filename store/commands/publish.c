@@ -6,7 +6,7 @@
 /* The number of subscribers is known to the node that sends the reply. */
 static void publish(struct store_call *call, enum store_event event)
 {
-    (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY); /* the last message may have had many subscribers */
+    (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY); /* the last message may have had many subscribers */
     mutation_published(call->store, event, call->argv[1], call->argv[2]);
     reply_integer(call, 0);
 }

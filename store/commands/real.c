@@ -45,7 +45,7 @@ static wide middle_near(wide value)
 }
 
 /* The neighbour of `middle` on the side of `excess`, which is the true result minus `middle`; on a tie the even one. */
-static long double settle(wide middle, wide excess)
+static long double round_midpoint(wide middle, wide excess)
 {
     const wide_bits inner = bits_of(middle) - UNIT / 2;
     const bool goes_out = excess == 0 ? (inner & UNIT) != 0 : (excess > 0) == (middle > 0);
@@ -62,7 +62,7 @@ static wide product_minus(wide a, wide b, wide c)
 long double real_emulate_round(long double value)
 {
     const wide middle = middle_near(value);
-    return is_ordinary(value) ? settle(middle, value - middle) : value;
+    return is_ordinary(value) ? round_midpoint(middle, value - middle) : value;
 }
 
 long double real_emulate_add(long double a, long double b)
@@ -70,20 +70,20 @@ long double real_emulate_add(long double a, long double b)
     const wide larger = fabsl(a) > fabsl(b) ? a : b, smaller = fabsl(a) > fabsl(b) ? b : a;
     const wide sum = larger + smaller, middle = middle_near(sum);
     const wide lost = smaller - (sum - larger); /* exact (Dekker's Fast2Sum) */
-    return is_ordinary(sum) ? settle(middle, (sum - middle) + lost) : (long double)sum;
+    return is_ordinary(sum) ? round_midpoint(middle, (sum - middle) + lost) : (long double)sum;
 }
 
 long double real_emulate_multiply(long double a, long double b)
 {
     const wide product = (wide)a * b, middle = middle_near(product);
-    return is_ordinary(product) ? settle(middle, product_minus(a, b, middle)) : (long double)product;
+    return is_ordinary(product) ? round_midpoint(middle, product_minus(a, b, middle)) : (long double)product;
 }
 
 long double real_emulate_divide(long double a, long double b)
 {
     const wide quotient = (wide)a / b, middle = middle_near(quotient);
     const wide beyond = product_minus(middle, b, a);
-    return is_ordinary(quotient) ? settle(middle, b > 0 ? -beyond : beyond) : (long double)quotient;
+    return is_ordinary(quotient) ? round_midpoint(middle, b > 0 ? -beyond : beyond) : (long double)quotient;
 }
 
 long double real_emulate_root(long double value)
@@ -93,7 +93,7 @@ long double real_emulate_root(long double value)
         return (long double)guess;
     }
     const wide middle = middle_near((guess + value / guess) / 2); /* a step of Newton's method */
-    return settle(middle, -product_minus(middle, middle, value));
+    return round_midpoint(middle, -product_minus(middle, middle, value));
 }
 
 static wide parse_rounded(const char *text, int direction)
@@ -114,7 +114,7 @@ long double real_parse(unsigned level, const char *text, char **end)
     const wide excess = parsed != middle
                             ? parsed - middle
                             : (parse_rounded(text, FE_UPWARD) - middle) + (parse_rounded(text, FE_DOWNWARD) - middle);
-    const long double value = settle(middle, excess);
+    const long double value = round_midpoint(middle, excess);
     if (!is_ordinary(value)) {
         errno = ERANGE;
     }

@@ -31,7 +31,7 @@ static uint64_t repeated_bytes(const struct store_call *call, unsigned first, un
         if (key != NULL && !seen_add(seen, key)) {
             repeated += key_value_bytes(key);
         }
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     return repeated;
 }

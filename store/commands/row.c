@@ -202,7 +202,7 @@ static int keys_end(const struct store_key_range *range, const struct iovec *arg
 static int keys_begin(const struct store_key_range *range, const struct iovec *argv, unsigned argc, int *end)
 {
     unsigned n;
-    if (range->last != KEYS_BEHIND_STREAMS) {
+    if (range->last != KEYS_AFTER_STREAMS) {
         *end = keys_end(range, argv, argc);
         return range->first;
     }
@@ -230,7 +230,7 @@ bool store_command_keys(const struct store_command *command, const struct iovec 
             conditions_keys(argv, argc, each, ctx);
             continue;
         }
-        if (range->last == KEYS_BEHIND_STORE) {
+        if (range->last == KEYS_AFTER_STORE) {
             const unsigned key = store_command_stored_key(argv, argc, (unsigned)range->first);
             if (key > 0) {
                 each(ctx, argv[key], range->use);

@@ -18,7 +18,7 @@ static void put(struct store_call *call, struct script_text *text, bool replaces
         return;
     }
     const bool full = texts->bytes + script_text_bytes(text) > SCRIPT_TEXTS_BYTES_MAX;
-    if (full && (call->level < STORE_LEVEL_BOUNDS || !script_texts_make_room(texts, text))) {
+    if (full && (call->level < STORE_LEVEL_BOUNDS || !script_texts_evict_for(texts, text))) {
         reply_error(call, SCRIPT_TEXTS_FULL);
         return;
     }

@@ -30,9 +30,9 @@ static uint64_t sum_of(const struct store_scripts *s, struct tickets t)
     return sum;
 }
 
-bool cross_takes_request(const struct store_scripts *s, const struct store_request *request)
+bool cross_accepts_request(const struct store_scripts *s, const struct store_request *request)
 {
-    if (s->cross.all_shards == 0 || !store_trial_only_reads(s)) {
+    if (s->cross.all_shards == 0 || !store_speculation_only_reads(s)) {
         return true;
     }
     for (unsigned i = 0; i < store_request_count(request); i++) {
@@ -48,13 +48,13 @@ bool cross_takes_request(const struct store_scripts *s, const struct store_reque
 static void leave_mixed_batch(struct store_scripts *s)
 {
     if (!s->writes || s->request == 0 || s->has_written || s->has_used_variables ||
-        s->trial.level < STORE_LEVEL_RELEASE) {
+        s->speculation.level < STORE_LEVEL_RELEASE) {
         return;
     }
     if (s->cross.exchange.is_spread) {
-        trial_fail(s, STORE_FAILURE_LATER);
+        speculation_fail(s, STORE_FAILURE_LATER);
     } else {
-        trial_postpone(s);
+        speculation_postpone(s);
     }
 }
 
@@ -71,7 +71,7 @@ uint64_t cross_lock_all(struct store_scripts *s)
         s->cross.all_shards = host->shards(host->ctx) | UINT64_C(1) << store_shard(s->store);
         const struct tickets t = send_to_all(s, &count);
         if (exchange_wait(s) && sum_of(s, t) != KEY_SLOTS) {
-            trial_fail(s, STORE_FAILURE_BUSY);
+            speculation_fail(s, STORE_FAILURE_BUSY);
         }
         exchange_release(s, t.first);
     }
@@ -107,7 +107,7 @@ static size_t give_names(const struct cross_call *call, struct reply_reader read
             n++;
         }
         if (i % 4096 == 0) {
-            interpreter_ask(call->scripts);
+            interpreter_poll_host(call->scripts);
         }
     }
     return n;
@@ -139,7 +139,7 @@ static void merge_scan(const struct cross_call *call, struct tickets t)
     for (size_t i = 0; i < n_shards; i++) {
         names[i] = exchange_reply(call->scripts, t.first + i);
         if (!take_cursor(&names[i], &cursor)) {
-            trial_fail(call->scripts, STORE_FAILURE_BROKEN);
+            speculation_fail(call->scripts, STORE_FAILURE_BROKEN);
             return;
         }
         to = cursor != 0 && cursor < to ? cursor : to;
@@ -201,7 +201,7 @@ void cross_all_keys(const struct cross_call *call)
     struct store_scripts *s = call->scripts;
     const struct iovec name = arg_of(call->request.command->name), dbsize = arg_of("dbsize");
     if (s->store->prefixes.n > 0) {
-        s->ended = s->trial.all_groups;
+        s->ended = s->speculation.all_groups;
         return;
     }
     (void)cross_lock_all(s);

@@ -4,14 +4,14 @@
 
 #include "store/arg.h"
 #include "store/command.h"
-#include "store/commands/ledger/recall.h"
+#include "store/commands/ledger/idmp_lookup.h"
 #include "store/commands/number.h"
-#include "store/once.h"
+#include "store/idmp.h"
 #include "store/script/engine.h"
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
 
-void store_trial_coordinate(struct store_scripts *s, const struct store_cross_host *host)
+void store_speculation_coordinate(struct store_scripts *s, const struct store_cross_host *host)
 {
     s->cross.exchange.host = *host;
 }
@@ -32,24 +32,24 @@ void cross_request_begin(struct store_scripts *s)
     c->exchange.has_effects = false;
 }
 
-bool store_trial_flush(struct store_scripts *s)
+bool store_speculation_flush(struct store_scripts *s)
 {
     assert(s->failure.kind == STORE_FAILURE_NONE);
-    trial_resume(s);
+    speculation_resume(s);
     return exchange_flush(s, false);
 }
 
-bool store_trial_finish(struct store_scripts *s, struct reply_record *replies)
+bool store_speculation_finish(struct store_scripts *s, struct reply_record *replies)
 {
     if (s->failure.kind != STORE_FAILURE_NONE) {
         return false;
     }
-    trial_resume(s);
+    speculation_resume(s);
     if (exchange_flush(s, true)) {
         exchange_fill(s, 0, replies);
     }
     if (replies->failed) {
-        trial_fail(s, STORE_FAILURE_LATER);
+        speculation_fail(s, STORE_FAILURE_LATER);
     }
     s->cross.checks_first = s->cross.checks_first && s->ended != NULL;
     return s->ended == NULL;
@@ -61,12 +61,12 @@ static unsigned shard_of_slot(struct store_scripts *s, unsigned slot)
 {
     const struct store_cross_host *host = &s->cross.exchange.host;
     const unsigned own = store_shard(s->store);
-    if (trial_may_use(s, slot)) {
+    if (speculation_may_use(s, slot)) {
         return own;
     }
-    const unsigned owner = trial_is_foreign(s, slot) ? host->owner(host->ctx, slot) : own;
+    const unsigned owner = speculation_is_foreign(s, slot) ? host->owner(host->ctx, slot) : own;
     if (owner == own || owner >= STORE_SHARDS_MAX) {
-        trial_fail_at(s, STORE_FAILURE_BUSY, slot);
+        speculation_fail_at(s, STORE_FAILURE_BUSY, slot);
         return own;
     }
     return owner;
@@ -129,18 +129,18 @@ static bool uses_tokens(const struct store_request *r)
     return false;
 }
 
-static bool is_recall(const struct store_command *row)
+static bool is_idmp_lookup(const struct store_command *row)
 {
     return store_command_has(row, TRAIT_IDMP_LOOKUP);
 }
 
 /* Checks memory in advance, since a command over several shards can't be refused once one has done its part. False: the
  * request was aborted, or the refusal has been replied. */
-static bool has_room(const struct cross_call *call)
+static bool has_free_memory(const struct cross_call *call)
 {
     struct store_scripts *s = call->scripts;
     const struct store_request *r = &call->request;
-    const struct operation check = {.kind = OPERATION_ROOM, .flags = call->flags, .request = *r};
+    const struct operation check = {.kind = OPERATION_CHECK_MEMORY, .flags = call->flags, .request = *r};
     const size_t first = s->cross.exchange.n_tickets;
     struct route route = {.scripts = s};
     if (call->may_refuse && (call->flags & OPERATION_CHECKS_MEMORY) != 0 &&
@@ -179,10 +179,10 @@ static void execute(const struct cross_call *call, const struct store_command *r
         s->ended = "ERR IDMP and CHECK must come first in a transaction: not executed";
     } else if ((row->flags & COMMAND_ALL_KEYS) != 0 && row->cross != CROSS_NONE) {
         cross_all_keys(call);
-    } else if (is_recall(row) && row->keys[0].first < (int)call->request.argc) {
-        cross_recall_transfers(s, &call->request, &call->reply->reply);
+    } else if (is_idmp_lookup(row) && row->keys[0].first < (int)call->request.argc) {
+        cross_lookup_transfers(s, &call->request, &call->reply->reply);
     } else if (shard == STORE_SHARDS_MAX) {
-        if (has_room(call)) {
+        if (has_free_memory(call)) {
             cross_spread(call);
         }
     } else if (shard == store_shard(s->store)) {
@@ -233,7 +233,7 @@ void cross_share_texts(struct store_scripts *s, const struct store_queued *words
 /* --- Guards ------------------------------------------------------------------------------------------------------- */
 
 /* The slot of the idempotency record: where a single-shard request would write it, and a move would take it. */
-static unsigned slot_of_receipt(const struct store_scripts *s, const struct receipt *receipt)
+static unsigned slot_of_idmp_record(const struct store_scripts *s, const struct idmp_record *receipt)
 {
     const struct store_request *request = s->caller.request;
     if (receipt->first_key.iov_base != NULL) {
@@ -243,23 +243,23 @@ static unsigned slot_of_receipt(const struct store_scripts *s, const struct rece
 }
 
 /* True if a second idempotency record is needed in slot 0, where a retry without the WATCH would search. */
-static bool has_second_record(struct store_scripts *s, const struct receipt *receipt)
+static bool has_second_record(struct store_scripts *s, const struct idmp_record *receipt)
 {
-    return receipt->first_key.iov_base == NULL && slot_of_receipt(s, receipt) != 0;
+    return receipt->first_key.iov_base == NULL && slot_of_idmp_record(s, receipt) != 0;
 }
 
-static void send_recall(struct store_scripts *s, const struct receipt *receipt, unsigned slot, bool needs_room)
+static void send_idmp_lookup(struct store_scripts *s, const struct idmp_record *receipt, unsigned slot, bool needs_room)
 {
     char hash[24], n_behind[24], n_ok[24];
     const struct iovec argv[] = {
-        arg_of(RECALL_COMMAND),
+        arg_of(IDMP_LOOKUP_COMMAND),
         receipt->producer,
         receipt->id,
         {hash, number_format_integer((int64_t)receipt->hash, hash)},
         arg_of(""),
         {n_behind, number_format_integer(receipt->is_transaction ? (int64_t)receipt->n_behind : -1, n_behind)},
         {n_ok, number_format_integer(receipt->n_ok, n_ok)}};
-    struct operation operation = operation_of(OPERATION_RECALL, argv, sizeof argv / sizeof argv[0], 0);
+    struct operation operation = operation_of(OPERATION_IDMP_LOOKUP, argv, sizeof argv / sizeof argv[0], 0);
     operation.flags =
         (needs_room ? OPERATION_CHECKS_MEMORY : 0u) | (s->cross.uses_reserve ? OPERATION_USES_RESERVE : 0u);
     operation.operand = slot;
@@ -268,24 +268,24 @@ static void send_recall(struct store_scripts *s, const struct receipt *receipt, 
 
 static void send_condition(struct store_scripts *s, const struct guard_condition *condition)
 {
-    struct iovec argv[GUARD_CONDITION_WORDS];
-    const unsigned argc = guard_condition_words(condition, argv);
+    struct iovec argv[GUARD_CONDITION_ARGS];
+    const unsigned argc = guard_condition_args(condition, argv);
     struct operation operation = operation_of(OPERATION_CONDITION, argv, argc, condition->database);
     operation.flags = s->caller.request->command == NULL ? OPERATION_IN_TRANSACTION : 0;
     exchange_send(s, cross_shard_of(s, condition->key), &operation);
 }
 
-bool cross_admits(struct store_scripts *s, const struct guard *guard, const struct receipt *receipt,
-                  struct store_reply *reply)
+bool cross_guards_pass(struct store_scripts *s, const struct guard *guard, const struct idmp_record *receipt,
+                       struct store_reply *reply)
 {
     const struct store_request *request = s->caller.request;
     const size_t first = s->cross.exchange.n_tickets;
-    if (guard->is_once) {
-        const unsigned slot = slot_of_receipt(s, receipt);
+    if (guard->has_idmp) {
+        const unsigned slot = slot_of_idmp_record(s, receipt);
         if (has_second_record(s, receipt)) {
-            send_recall(s, receipt, 0, false);
+            send_idmp_lookup(s, receipt, 0, false);
         }
-        send_recall(s, receipt, slot, receipt->keep_ms > STORE_ONCE_KEEP_MS);
+        send_idmp_lookup(s, receipt, slot, receipt->keep_ms > STORE_IDMP_KEEP_MS);
     }
     for (unsigned i = 0; i < request->n_watches; i++) {
         const struct operation watch = {.kind = OPERATION_WATCH,
@@ -295,17 +295,18 @@ bool cross_admits(struct store_scripts *s, const struct guard *guard, const stru
     for (unsigned i = 0; i < guard->n_conditions; i++) {
         send_condition(s, &guard->conditions[i]);
     }
-    if (guard->is_once && exchange_wait(s) && cross_recall_refused(s, first, reply)) {
+    if (guard->has_idmp && exchange_wait(s) && cross_idmp_lookup_refused(s, first, reply)) {
         exchange_release(s, first);
         return false;
     }
     return exchange_checks_pass(s, first, reply);
 }
 
-void cross_leave_receipt(struct store_scripts *s, const struct receipt *receipt, const struct store_request *command)
+void cross_write_idmp_record(struct store_scripts *s, const struct idmp_record *receipt,
+                             const struct store_request *command)
 {
     const struct operation operation = {.kind = OPERATION_RUN, .flags = OPERATION_QUIET, .request = *command};
-    const unsigned shard = shard_of_slot(s, slot_of_receipt(s, receipt));
+    const unsigned shard = shard_of_slot(s, slot_of_idmp_record(s, receipt));
     exchange_send(s, shard, &operation);
     if (has_second_record(s, receipt) && shard_of_slot(s, 0) != shard) {
         exchange_send(s, shard_of_slot(s, 0), &operation);

@@ -13,7 +13,7 @@
 
 #include "store/cross/exchange.h"
 #include "store/cross_admission.h"
-#include "store/guards/receipt.h"
+#include "store/guards/idmp_record.h"
 
 struct cross {
     struct exchange exchange;
@@ -50,10 +50,11 @@ void cross_send(const struct cross_call *call, struct operation operation, unsig
 
 /* Checks the running request's idempotency record, watched keys and conditions in one exchange. Returns false if the
  * request was aborted or has been answered. */
-bool cross_admits(struct store_scripts *s, const struct guard *guard, const struct receipt *receipt,
-                  struct store_reply *reply);
-/* Sends a RECEIPT_COMMAND to the shard of the record. */
-void cross_leave_receipt(struct store_scripts *s, const struct receipt *receipt, const struct store_request *command);
+bool cross_guards_pass(struct store_scripts *s, const struct guard *guard, const struct idmp_record *receipt,
+                       struct store_reply *reply);
+/* Sends a IDMP_RECORD_COMMAND to the shard of the record. */
+void cross_write_idmp_record(struct store_scripts *s, const struct idmp_record *receipt,
+                             const struct store_request *command);
 /* Sends a transaction's change of scripts or functions to all shards. No effect for other requests or another reach. */
 void cross_share_texts(struct store_scripts *s, const struct store_queued *words);
 
@@ -75,14 +76,14 @@ void cross_all_keys(const struct cross_call *call);
 /* Makes all shards participants, and returns a bit for each. The speculation fails unless every slot is open in one. */
 uint64_t cross_lock_all(struct store_scripts *s);
 /* False if the request may write, and so would make the speculation's earlier reads of all keys lock all slots. */
-bool cross_takes_request(const struct store_scripts *s, const struct store_request *request);
+bool cross_accepts_request(const struct store_scripts *s, const struct store_request *request);
 
 /* --- transfers ---------------------------------------------------------------------------------------------------- */
 
-/* Executes a request of store_recall_init that has transfers. */
-void cross_recall_transfers(struct store_scripts *s, const struct store_request *recall, struct store_reply *reply);
-/* `check` is the answered ticket of an OPERATION_RECALL. Returns true if that check refused a request with ledger
+/* Executes a request of store_idmp_lookup_init that has transfers. */
+void cross_lookup_transfers(struct store_scripts *s, const struct store_request *recall, struct store_reply *reply);
+/* `check` is the answered ticket of an OPERATION_IDMP_LOOKUP. Returns true if that check refused a request with ledger
  * transfers; the reply has then been written. */
-bool cross_recall_refused(struct store_scripts *s, size_t check, struct store_reply *reply);
+bool cross_idmp_lookup_refused(struct store_scripts *s, size_t check, struct store_reply *reply);
 
 #endif

@@ -15,7 +15,7 @@ static bool ask_cb(void *ctx)
 {
     struct store_scripts *s = ctx;
     const struct store_call *running = s->cross.scratch->running;
-    interpreter_ask(s);
+    interpreter_poll_host(s);
     return s->ended == NULL || running == NULL || (running->command->flags & COMMAND_WRITE) != 0;
 }
 
@@ -25,7 +25,7 @@ static struct store *scratch_begin(struct store_scripts *s, uint64_t time_ms)
     if (s->cross.scratch == NULL) {
         s->cross.scratch = store_new(&(struct store_config){s->store->table.seed, s->store->nodes.secret_seed});
         if (s->cross.scratch == NULL) {
-            trial_fail(s, STORE_FAILURE_LATER);
+            speculation_fail(s, STORE_FAILURE_LATER);
             return NULL;
         }
         memory_keep_region(s->cross.scratch->memory);
@@ -34,8 +34,8 @@ static struct store *scratch_begin(struct store_scripts *s, uint64_t time_ms)
     struct store *scratch = s->cross.scratch;
     scratch->settings_beneath = &s->store->settings;
     scratch->is_part = true;
-    scratch->is_trial = true;
-    scratch->level = s->trial.level;
+    scratch->is_speculative = true;
+    scratch->level = s->speculation.level;
     store_set_time(scratch, time_ms);
     return scratch;
 }
@@ -52,7 +52,7 @@ static bool scratch_execute(struct store *scratch, const struct store_request *r
     database_select(scratch, r->database);
     call_execute(&call);
     if (scratch->given_up) {
-        store_read_given_up(scratch);
+        store_read_aborted(scratch);
     }
     return !call.has_failed;
 }
@@ -64,13 +64,13 @@ static void scratch_end(struct store *scratch)
         keyspace_clear(scratch);
     }
     while (store_tidy(scratch)) {
-        (void)keyspace_goes_on(scratch, STORE_GIVE_BACK_BYTES);
+        (void)keyspace_should_continue(scratch, STORE_GIVE_BACK_BYTES);
     }
 }
 
 bool cross_syntax_ok(const struct cross_call *call)
 {
-    struct store *scratch = scratch_begin(call->scripts, call->scripts->trial.time_ms);
+    struct store *scratch = scratch_begin(call->scripts, call->scripts->speculation.time_ms);
     const size_t begin = call->reply->len;
     if (scratch == NULL) {
         return false;
@@ -141,7 +141,7 @@ static void load_cb(void *ctx, struct iovec key, unsigned use)
     } else if (found.kind == REPLY_ERROR || found.text.iov_len > s->cross.exchange.host.copy_bytes_max) {
         s->ended = STORE_CROSS_COPY;
     } else if (found.kind != REPLY_NULL && !cross_value_put(c->scratch, key, found.text, STORE_EVENT_SET)) {
-        trial_fail(s, STORE_FAILURE_BROKEN);
+        speculation_fail(s, STORE_FAILURE_BROKEN);
     }
 }
 
@@ -166,7 +166,7 @@ static void write_back(const struct copy *c, const struct written *w)
     record.max = STORE_WHOLE_BYTES_MAX;
     cross_value_write(c->scratch, key, &record.reply);
     if (record.failed) {
-        trial_fail(s, STORE_FAILURE_LATER);
+        speculation_fail(s, STORE_FAILURE_LATER);
     } else {
         reply_next(&(struct reply_reader){record.data, record.len}, &value);
         const struct iovec argv[] = {arg_of(CROSS_PUT_COMMAND), w->name, arg_of(store_event_name(w->event)),

@@ -35,7 +35,7 @@ static void *reserve(struct store_scripts *s, void *array, size_t *capacity, siz
     }
     void *grown = realloc(array, (2 * needed + 16) * size);
     if (grown == NULL) {
-        trial_fail(s, STORE_FAILURE_LATER);
+        speculation_fail(s, STORE_FAILURE_LATER);
         return array;
     }
     *capacity = 2 * needed + 16;
@@ -51,7 +51,7 @@ static void answer(struct store_scripts *s, struct exchange_ticket *ticket, stru
     ticket->reply = reply;
     x->reply_bytes += reply.iov_len;
     if (s->ended == NULL && (reply.iov_base == NULL || x->reply_bytes > REPLY_BYTES_MAX)) {
-        trial_fail(s, STORE_FAILURE_LATER);
+        speculation_fail(s, STORE_FAILURE_LATER);
     }
 }
 
@@ -63,7 +63,7 @@ static void run_here(struct store_scripts *s, const struct operation *operation)
     reply.max = REPLY_BYTES_MAX;
     operation_execute(s, operation, &reply);
     if (reply.failed) {
-        trial_fail(s, STORE_FAILURE_LATER);
+        speculation_fail(s, STORE_FAILURE_LATER);
     }
     if ((operation->flags & OPERATION_QUIET) == 0) {
         answer(s, &x->tickets[x->n_tickets - 1], (struct iovec){reply.data, reply.len});
@@ -85,7 +85,7 @@ static void add_to_frame(struct store_scripts *s, unsigned shard, const struct o
     const size_t bytes = store_request_bytes(&operation->request);
     const size_t len = x->frames[shard].len + OPERATION_HEADER_BYTES + bytes;
     if (bytes == 0 || len > STORE_WHOLE_BYTES_MAX) {
-        trial_fail(s, STORE_FAILURE_LATER);
+        speculation_fail(s, STORE_FAILURE_LATER);
         return;
     }
     x->participants |= UINT64_C(1) << shard;
@@ -193,11 +193,11 @@ static void take_report(struct store_scripts *s, const struct store_frame *frame
         return;
     }
     const char *error = r.detail != 0 ? x->host.no_memory : x->host.no_space;
-    trial_fail_with(s, &(struct store_failure){.kind = (enum store_failure_kind)r.kind,
-                                               .request = r.request,
-                                               .slot = r.kind == STORE_FAILURE_BUSY ? r.detail : STORE_NO_SLOT,
-                                               .shard = frame->shard,
-                                               .error = r.kind == STORE_FAILURE_REFUSED ? error : NULL});
+    speculation_fail_with(s, &(struct store_failure){.kind = (enum store_failure_kind)r.kind,
+                                                     .request = r.request,
+                                                     .slot = r.kind == STORE_FAILURE_BUSY ? r.detail : STORE_NO_SLOT,
+                                                     .shard = frame->shard,
+                                                     .error = r.kind == STORE_FAILURE_REFUSED ? error : NULL});
 }
 
 /* Empty frames are sent only if `to_all`. */
@@ -218,7 +218,7 @@ static bool send_frames(struct store_scripts *s, bool to_all, bool is_last)
         }
     }
     if (n > 0 && !x->host.exchange(x->host.ctx, frames, n, is_last)) {
-        trial_fail(s, STORE_FAILURE_BROKEN);
+        speculation_fail(s, STORE_FAILURE_BROKEN);
         return false;
     }
     for (unsigned i = 0; i < n; i++) {
@@ -226,7 +226,7 @@ static bool send_frames(struct store_scripts *s, bool to_all, bool is_last)
     }
     x->n_answered = x->n_tickets;
     if (n > 0 && !is_last) {
-        interpreter_ask(s); /* a script that mostly waits is rarely polled by the interpreter's hook */
+        interpreter_poll_host(s); /* a script that mostly waits is rarely polled by the interpreter's hook */
     }
     return s->ended == NULL;
 }
@@ -236,7 +236,7 @@ bool exchange_flush(struct store_scripts *s, bool is_last)
     return send_frames(s, is_last, is_last);
 }
 
-bool store_trial_invite(struct store_scripts *s, uint64_t shards)
+bool store_speculation_invite(struct store_scripts *s, uint64_t shards)
 {
     assert(s->n_requests == 0);
     s->cross.exchange.participants = shards;
@@ -295,7 +295,7 @@ bool exchange_checks_pass(struct store_scripts *s, size_t first, struct store_re
         reply_next(&reader, &element);
         passes = element.kind == REPLY_ARRAY && element.n == 0;
         if (element.kind != REPLY_ARRAY) {
-            trial_fail(s, STORE_FAILURE_BROKEN);
+            speculation_fail(s, STORE_FAILURE_BROKEN);
         } else if (!passes) {
             reply_play(&reader, to);
         }
@@ -326,14 +326,14 @@ static void fill_gap(struct store_scripts *s, const struct exchange_gap *gap, st
     }
     struct reply_reader *replies = malloc(gap->split->n_parts * sizeof *replies);
     if (replies == NULL) {
-        trial_fail(s, STORE_FAILURE_LATER);
+        speculation_fail(s, STORE_FAILURE_LATER);
         return;
     }
     for (unsigned i = 0; i < gap->split->n_parts; i++) {
         replies[i] = exchange_reply(s, gap->ticket + i);
     }
     if (!store_split_merge(gap->split, replies, to)) {
-        trial_fail(s, STORE_FAILURE_BROKEN);
+        speculation_fail(s, STORE_FAILURE_BROKEN);
     }
     free(replies);
 }
@@ -347,7 +347,7 @@ void exchange_fill(struct store_scripts *s, size_t first, struct reply_record *r
     const size_t begin = x->gaps[first].at, end = replies->len;
     uint8_t *tail = malloc(end - begin + 1);
     if (tail == NULL) {
-        trial_fail(s, STORE_FAILURE_LATER);
+        speculation_fail(s, STORE_FAILURE_LATER);
         return;
     }
     if (end > begin) {
@@ -357,7 +357,7 @@ void exchange_fill(struct store_scripts *s, size_t first, struct reply_record *r
     for (size_t i = first; i < x->n_gaps; i++) {
         const size_t from = x->gaps[i].at, to = i + 1 < x->n_gaps ? x->gaps[i + 1].at : end;
         fill_gap(s, &x->gaps[i], &replies->reply);
-        replies->reply.ops->bulk_piece(&replies->reply, tail + from - begin, to - from); /* appends them as they are */
+        replies->reply.ops->bulk_chunk(&replies->reply, tail + from - begin, to - from); /* appends them as they are */
         free(x->gaps[i].split);
     }
     free(tail);

@@ -86,7 +86,7 @@ static struct store_split *split_new(const struct cross_call *call)
 {
     struct store_split *split = store_split_new(&call->request, cross_shard_of, call->scripts);
     if (split == NULL) {
-        trial_fail(call->scripts, STORE_FAILURE_LATER);
+        speculation_fail(call->scripts, STORE_FAILURE_LATER);
     }
     return split;
 }
@@ -234,8 +234,8 @@ static void run_first_match(const struct cross_call *call)
 /* --- Element ------------------------------------------------------------------------------------------------------ */
 
 /* Sends a command on one key. The argument `word` is left out if its base is NULL. */
-static void send_step(const struct cross_call *call, const char *command, unsigned key, struct iovec word,
-                      unsigned flags)
+static void send_key_command(const struct cross_call *call, const char *command, unsigned key, struct iovec word,
+                             unsigned flags)
 {
     const struct iovec argv[] = {arg_of(command), call->request.argv[key], word};
     cross_send(call, operation_of(OPERATION_RUN, argv, word.iov_base != NULL ? 3 : 2, call->request.database), flags);
@@ -266,15 +266,15 @@ static void run_element(const struct cross_call *call)
         return;
     }
     const size_t first = cross_probe_keys(call);
-    send_step(call, of_set ? "sismember" : "lindex", 1, of_set ? r->argv[3] : arg_of(from_head ? "0" : "-1"), 0);
+    send_key_command(call, of_set ? "sismember" : "lindex", 1, of_set ? r->argv[3] : arg_of(from_head ? "0" : "-1"), 0);
     if (types_fit(call, first, of_set ? "set" : "list")) {
         const struct reply_element found = exchange_first(call->scripts, first + 2);
         if (of_set && found.integer == 1) {
-            send_step(call, "srem", 1, r->argv[3], quiet);
-            send_step(call, "sadd", 2, r->argv[3], quiet);
+            send_key_command(call, "srem", 1, r->argv[3], quiet);
+            send_key_command(call, "sadd", 2, r->argv[3], quiet);
         } else if (!of_set && found.kind == REPLY_BULK) {
-            send_step(call, from_head ? "lpop" : "rpop", 1, (struct iovec){0}, quiet);
-            send_step(call, to_head ? "lpush" : "rpush", 2, found.text, quiet);
+            send_key_command(call, from_head ? "lpop" : "rpop", 1, (struct iovec){0}, quiet);
+            send_key_command(call, to_head ? "lpush" : "rpush", 2, found.text, quiet);
         }
         exchange_play(call->scripts, first + 2, &call->reply->reply);
     }
@@ -296,7 +296,7 @@ void cross_spread(const struct cross_call *call)
         run_split(call);
         break;
     case CROSS_CHECK_FIRST:
-        (command->keys[0].last == KEYS_BEHIND_STREAMS ? run_group_read : run_conditional_set)(call);
+        (command->keys[0].last == KEYS_AFTER_STREAMS ? run_group_read : run_conditional_set)(call);
         break;
     case CROSS_FIRST_MATCH:
         run_first_match(call);
@@ -308,7 +308,7 @@ void cross_spread(const struct cross_call *call)
         cross_copy(call);
         break;
     default:
-        call->scripts->ended = call->scripts->trial.other_group;
+        call->scripts->ended = call->scripts->speculation.other_group;
         break;
     }
 }

@@ -1,11 +1,11 @@
 #include "store/cross/operation.h"
 
 #include "store/commands/json/set.h"
-#include "store/commands/ledger/recall.h"
+#include "store/commands/ledger/idmp_lookup.h"
 #include "store/commands/ledger/send.h"
 #include "store/commands/streams/read.h"
 #include "store/cross/value.h"
-#include "store/guards/receipt.h"
+#include "store/guards/idmp_record.h"
 #include "store/script/engine.h"
 
 struct operation operation_of(enum operation_kind kind, const struct iovec *argv, unsigned argc, unsigned database)
@@ -15,14 +15,14 @@ struct operation operation_of(enum operation_kind kind, const struct iovec *argv
                               .request = {.command = command, .argv = argv, .argc = argc, .database = database}};
 }
 
-static struct store_queued words_of(const struct store_request *request)
+static struct store_queued args_of(const struct store_request *request)
 {
     return (struct store_queued){request->argv, request->argc, request->database};
 }
 
 /* --- Validity ----------------------------------------------------------------------------------------------------- */
 
-static bool read_recall(const struct store_request *request, struct receipt *receipt)
+static bool read_idmp_lookup(const struct store_request *request, struct idmp_record *receipt)
 {
     const struct iovec *argv = request->argv;
     int64_t hash, n_behind, n_ok;
@@ -30,19 +30,19 @@ static bool read_recall(const struct store_request *request, struct receipt *rec
         !arg_integer(argv[6], &n_ok)) {
         return false;
     }
-    *receipt = (struct receipt){.producer = argv[1],
-                                .id = argv[2],
-                                .hash = (uint64_t)hash,
-                                .is_transaction = n_behind >= 0,
-                                .n_behind = (unsigned)n_behind,
-                                .n_ok = (unsigned)n_ok};
+    *receipt = (struct idmp_record){.producer = argv[1],
+                                    .id = argv[2],
+                                    .hash = (uint64_t)hash,
+                                    .is_transaction = n_behind >= 0,
+                                    .n_behind = (unsigned)n_behind,
+                                    .n_ok = (unsigned)n_ok};
     return argv[1].iov_len <= GUARD_NAME_MAX && argv[2].iov_len <= GUARD_NAME_MAX &&
            receipt->n_ok <= GUARD_CONDITIONS_MAX + 1;
 }
 
 static bool may_run(const struct store_request *request)
 {
-    static const char *const internal[] = {CROSS_PUT_COMMAND, RECEIPT_COMMAND, TRANSFERRED_COMMAND,
+    static const char *const internal[] = {CROSS_PUT_COMMAND, IDMP_RECORD_COMMAND, TRANSFERRED_COMMAND,
                                            "lockstep.flushable"};
     return (request->command->flags & (COMMAND_SCRIPT | COMMAND_GUARD | COMMAND_INTERNAL)) == 0 ||
            arg_is_one_of(request->argv[0], internal, sizeof internal / sizeof internal[0]);
@@ -51,7 +51,7 @@ static bool may_run(const struct store_request *request)
 bool operation_is_valid(const struct operation *operation, unsigned level)
 {
     const struct store_request *r = &operation->request;
-    struct receipt receipt;
+    struct idmp_record receipt;
     if (r->command == NULL) {
         return operation->kind == OPERATION_WATCH && r->n_watches == 1 && r->n_commands == 0;
     }
@@ -60,7 +60,7 @@ bool operation_is_valid(const struct operation *operation, unsigned level)
     }
     switch (operation->kind) {
     case OPERATION_RUN:
-    case OPERATION_ROOM:
+    case OPERATION_CHECK_MEMORY:
         return may_run(r);
     case OPERATION_PROBE:
         return arg_is(r->argv[0], "type");
@@ -72,8 +72,9 @@ bool operation_is_valid(const struct operation *operation, unsigned level)
         return arg_is(r->argv[0], SCRIPT_TEXT_COMMAND);
     case OPERATION_CONDITION:
         return arg_is(r->argv[0], GUARD_EXEC_COMMAND) && store_conditions_ok(r->argv, r->argc);
-    case OPERATION_RECALL:
-        return arg_is(r->argv[0], RECALL_COMMAND) && operation->operand < KEY_SLOTS && read_recall(r, &receipt);
+    case OPERATION_IDMP_LOOKUP:
+        return arg_is(r->argv[0], IDMP_LOOKUP_COMMAND) && operation->operand < KEY_SLOTS &&
+               read_idmp_lookup(r, &receipt);
     case OPERATION_DRY_RUN:
         return arg_is(r->argv[0], "xreadgroup") || arg_is(r->argv[0], "json.mset") ||
                arg_is(r->argv[0], "ledger.transfer");
@@ -86,24 +87,24 @@ bool operation_is_valid(const struct operation *operation, unsigned level)
 
 /* RENAME and SMOVE are allowed when memory is full, but across shards they add data to the destination's. The
  * speculation's slack for internal commands is not meant for such a value. */
-static uint64_t room_for(const struct store_scripts *s, const struct operation *operation)
+static uint64_t memory_needed(const struct store_scripts *s, const struct operation *operation)
 {
     const struct store_request *r = &operation->request;
     const bool puts = (r->command->flags & COMMAND_INTERNAL) != 0 && arg_is(r->argv[0], CROSS_PUT_COMMAND);
     if (puts && r->argc == 3) {
         return UINT64_MAX; /* it removes the key */
     }
-    return (operation->flags & OPERATION_CHECKS_MEMORY) != 0 ? s->trial.memory_left
-           : puts                                            ? s->trial.memory_max
+    return (operation->flags & OPERATION_CHECKS_MEMORY) != 0 ? s->speculation.memory_left
+           : puts                                            ? s->speculation.memory_max
                                                              : UINT64_MAX;
 }
 
 static bool lacks_memory(const struct store_scripts *s, const struct operation *operation)
 {
     const struct store_request *r = &operation->request;
-    const uint64_t room = room_for(s, operation);
+    const uint64_t room = memory_needed(s, operation);
     return room != UINT64_MAX && (store_command_measured(r->command, r->argv, r->argc)->flags & COMMAND_DENYOOM) != 0 &&
-           store_trial_growth(s) + trial_argument_bytes(r->argv, r->argc) >= room &&
+           store_speculation_growth(s) + speculation_argument_bytes(r->argv, r->argc) >= room &&
            !ledger_repeats(s->overlay.store, r->database, r->command, r->argv, r->argc) &&
            !ledger_repeats(s->store, r->database, r->command, r->argv, r->argc);
 }
@@ -113,33 +114,33 @@ static bool fits_reserve(const struct store_scripts *s, const struct operation *
     const struct store_request *r = &operation->request;
     return (operation->flags & OPERATION_USES_RESERVE) != 0 && s->cross.admission != NULL &&
            s->cross.admission->reserve_fits(s->host.ctx,
-                                            store_trial_growth(s) + trial_argument_bytes(r->argv, r->argc));
+                                            store_speculation_growth(s) + speculation_argument_bytes(r->argv, r->argc));
 }
 
 static void run(struct store_scripts *s, const struct operation *operation, struct reply_record *reply)
 {
     const struct store_request *request = &operation->request;
-    const struct store_queued words = words_of(request);
+    const struct store_queued words = args_of(request);
     const size_t begin = reply->len;
-    const uint64_t memory_max = s->trial.memory_max;
+    const uint64_t memory_max = s->speculation.memory_max;
     const bool is_full = lacks_memory(s, operation);
     const bool is_refused = is_full && !fits_reserve(s, operation);
     if (is_refused && (operation->flags & OPERATION_MAY_REFUSE) != 0) {
-        eval_reply_error(reply, s->trial.no_memory);
+        eval_reply_error(reply, s->speculation.no_memory);
     } else if (is_refused) {
-        s->ended = s->trial.no_memory;
+        s->ended = s->speculation.no_memory;
     } else if (store_request_waits_for_move(s->store, request)) {
-        trial_fail_at(s, STORE_FAILURE_BUSY, STORE_NO_SLOT);
-    } else if (request->command->keys[0].use == 0 && arg_is(request->argv[0], RECEIPT_COMMAND)) {
-        overlay_run(&s->overlay, request->command, &words, s->trial.level, &reply->reply);
+        speculation_fail_at(s, STORE_FAILURE_BUSY, STORE_NO_SLOT);
+    } else if (request->command->keys[0].use == 0 && arg_is(request->argv[0], IDMP_RECORD_COMMAND)) {
+        overlay_run(&s->overlay, request->command, &words, s->speculation.level, &reply->reply);
         effects_log_ok(s, request); /* the overlay does not count it as a change */
     } else {
-        s->trial.memory_max = is_full ? UINT64_MAX : memory_max; /* the reserve is above it */
-        trial_command(s, request->command, &words, &reply->reply);
-        s->trial.memory_max = memory_max;
+        s->speculation.memory_max = is_full ? UINT64_MAX : memory_max; /* the reserve is above it */
+        speculation_command(s, request->command, &words, &reply->reply);
+        s->speculation.memory_max = memory_max;
     }
     if ((operation->flags & OPERATION_ESSENTIAL) != 0 && reply->len > begin && reply->data[begin] == REPLY_ERROR) {
-        trial_fail(s, STORE_FAILURE_AGAIN);
+        speculation_fail(s, STORE_FAILURE_AGAIN);
     }
 }
 
@@ -147,11 +148,11 @@ static void run(struct store_scripts *s, const struct operation *operation, stru
 static void run_as(struct store_scripts *s, const struct store_request *request, uint32_t flags,
                    void (*exec)(struct store_call *call), struct reply_record *reply)
 {
-    const struct store_queued words = words_of(request);
+    const struct store_queued words = args_of(request);
     struct store_command row = *request->command;
     row.flags = flags;
     row.exec = exec;
-    overlay_run(&s->overlay, &row, &words, s->trial.level, &reply->reply);
+    overlay_run(&s->overlay, &row, &words, s->speculation.level, &reply->reply);
 }
 
 static void fetch_cb(struct store_call *call)
@@ -188,21 +189,21 @@ static void check_condition(struct store_scripts *s, const struct operation *ope
     (void)guard_read(&guard, request->argv, request->argc, request->database, &at);
     overlay_touch_guard(&s->overlay, &guard);
     if (s->overlay.ahead) {
-        trial_fail(s, STORE_FAILURE_LATER);
+        speculation_fail(s, STORE_FAILURE_LATER);
     } else {
-        (void)guard_holds(s->overlay.store, &guard, (operation->flags & OPERATION_IN_TRANSACTION) != 0, reply);
+        (void)guard_conditions_met(s->overlay.store, &guard, (operation->flags & OPERATION_IN_TRANSACTION) != 0, reply);
     }
 }
 
 /* Returns true if there is no memory for a new idempotency record; a null then follows the error. */
-static bool check_recall(struct store_scripts *s, const struct operation *operation, struct store_reply *reply)
+static bool check_idmp_lookup(struct store_scripts *s, const struct operation *operation, struct store_reply *reply)
 {
-    struct receipt receipt;
-    if (!read_recall(&operation->request, &receipt)) {
+    struct idmp_record receipt;
+    if (!read_idmp_lookup(&operation->request, &receipt)) {
         return false;
     }
-    overlay_touch_guard(&s->overlay, &(struct guard){.is_once = true, .producer = receipt.producer, .id = receipt.id});
-    if (receipt_answers(s->overlay.store, &receipt, reply) || (operation->flags & OPERATION_CHECKS_MEMORY) == 0 ||
+    overlay_touch_guard(&s->overlay, &(struct guard){.has_idmp = true, .producer = receipt.producer, .id = receipt.id});
+    if (idmp_record_answers(s->overlay.store, &receipt, reply) || (operation->flags & OPERATION_CHECKS_MEMORY) == 0 ||
         s->cross.admission == NULL) {
         return false;
     }
@@ -224,18 +225,18 @@ static void check(struct store_scripts *s, const struct operation *operation, st
     const size_t begin = reply->len;
     if (operation->kind == OPERATION_CONDITION) {
         check_condition(s, operation, to);
-    } else if (operation->kind == OPERATION_RECALL) {
-        lacks_room = check_recall(s, operation, to);
+    } else if (operation->kind == OPERATION_IDMP_LOOKUP) {
+        lacks_room = check_idmp_lookup(s, operation, to);
     } else if (operation->kind == OPERATION_DRY_RUN && (request->command->flags & COMMAND_LEDGER) != 0) {
         run_as(s, request, COMMAND_WRITE | COMMAND_LEDGER, send_try_half, reply);
     } else if (operation->kind == OPERATION_DRY_RUN) {
         run_as(s, request, COMMAND_WRITE,
                arg_is(request->argv[0], "json.mset") ? json_mset_check : stream_delivery_check, reply);
-    } else if (operation->kind == OPERATION_ROOM) {
+    } else if (operation->kind == OPERATION_CHECK_MEMORY) {
         if (lacks_memory(s, operation)) {
-            eval_reply_error(reply, s->trial.no_memory);
+            eval_reply_error(reply, s->speculation.no_memory);
         }
-    } else if (!overlay_is_unchanged(&s->overlay, request->watches, s->trial.level)) {
+    } else if (!overlay_is_unchanged(&s->overlay, request->watches, s->speculation.level)) {
         to->ops->null_array(to);
     }
     to->ops->close(to, STORE_ARRAY, lacks_room ? 2 : reply->len > begin);

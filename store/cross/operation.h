@@ -16,11 +16,11 @@ enum operation_kind {
     OPERATION_SLOTS,   /* DBSIZE, but replies the number of open slots */
     OPERATION_TEXTS,   /* logs a change of scripts or functions */
     /* Checks. Each replies an array: empty if it passes, else with the reply to the client. */
-    OPERATION_WATCH,     /* a transaction with one watched key */
-    OPERATION_CONDITION, /* GUARD_EXEC_COMMAND with one condition */
-    OPERATION_RECALL,    /* RECALL_COMMAND; passes if there is no idempotency record */
-    OPERATION_DRY_RUN,   /* XREADGROUP or JSON.MSET; passes if the command would succeed */
-    OPERATION_ROOM       /* a command with keys of any shards; passes if there is memory for it */
+    OPERATION_WATCH,       /* a transaction with one watched key */
+    OPERATION_CONDITION,   /* GUARD_EXEC_COMMAND with one condition */
+    OPERATION_IDMP_LOOKUP, /* IDMP_LOOKUP_COMMAND; passes if there is no idempotency record */
+    OPERATION_DRY_RUN,     /* XREADGROUP or JSON.MSET; passes if the command would succeed */
+    OPERATION_CHECK_MEMORY /* a command with keys of any shards; passes if there is memory for it */
 };
 
 enum operation_flags {
@@ -35,8 +35,8 @@ enum operation_flags {
 struct operation {
     enum operation_kind kind;
     unsigned flags;
-    /* Of OPERATION_RECALL: the slot of the record, which is locked beside those of keys. Of OPERATION_FETCH: the binary
-     * logarithm of a size above which the value is of no use. */
+    /* Of OPERATION_IDMP_LOOKUP: the slot of the record, which is locked beside those of keys. Of OPERATION_FETCH: the
+     * binary logarithm of a size above which the value is of no use. */
     unsigned operand;
     struct store_request request;
 };

@@ -11,8 +11,8 @@
 static void lock_slot(struct store_scripts *s, unsigned slot)
 {
     slot_set_add(&s->locks, slot);
-    if (!trial_may_use(s, slot)) {
-        trial_fail_at(s, STORE_FAILURE_BUSY, slot);
+    if (!speculation_may_use(s, slot)) {
+        speculation_fail_at(s, STORE_FAILURE_BUSY, slot);
     }
 }
 
@@ -31,15 +31,15 @@ static void lock(struct store_scripts *s, const struct operation *operation)
     struct iovec key;
     if (request->command == NULL) {
         lock_key_cb(s, request->watches[0].key, 0);
-    } else if (operation->kind == OPERATION_RECALL) {
+    } else if (operation->kind == OPERATION_IDMP_LOOKUP) {
         lock_slot(s, operation->operand);
     } else if (operation->kind == OPERATION_TEXTS || (request->command->flags & COMMAND_ALL_KEYS) != 0) {
         memset(&s->locks, 0xff, sizeof s->locks);
-    } else if (operation->kind != OPERATION_ROOM) {
+    } else if (operation->kind != OPERATION_CHECK_MEMORY) {
         (void)store_command_keys(request->command, request->argv, request->argc, lock_key_cb, s);
     }
     if (!store_is_here(s->store, request, &row, &key)) {
-        trial_fail(s, STORE_FAILURE_BUSY);
+        speculation_fail(s, STORE_FAILURE_BUSY);
     }
 }
 
@@ -47,7 +47,7 @@ static void lock(struct store_scripts *s, const struct operation *operation)
 static void end_request(struct store_scripts *s, struct store_batch *effects)
 {
     if (s->effects_lost || (s->effects.count > 0 && effects_add_to(s, effects, NULL) != STORE_OK)) {
-        trial_fail(s, STORE_FAILURE_LATER);
+        speculation_fail(s, STORE_FAILURE_LATER);
     }
     effects_clear(s);
 }
@@ -80,11 +80,11 @@ static unsigned run_operation(struct store_scripts *s, const struct operation *o
         operation_execute(s, operation, reply);
     }
     if (reply->failed) {
-        trial_fail(s, STORE_FAILURE_LATER);
+        speculation_fail(s, STORE_FAILURE_LATER);
     }
     reply->len = is_quiet ? begin : reply->len;
     s->overlay.reads = false; /* the pause has no command to give up */
-    (void)keyspace_goes_on(s->overlay.store, KEYSPACE_WORK_KEY);
+    (void)keyspace_should_continue(s->overlay.store, KEYSPACE_WORK_KEY);
     return !is_quiet;
 }
 
@@ -97,8 +97,8 @@ static size_t run_frame(struct store_scripts *s, struct iovec rest, struct store
     unsigned number;
     size_t n = 0;
     while (rest.iov_len > 0 && s->ended == NULL) {
-        if (!take(&rest, &reader, &operation, &number) || !operation_is_valid(&operation, s->trial.level)) {
-            trial_fail(s, STORE_FAILURE_BROKEN);
+        if (!take(&rest, &reader, &operation, &number) || !operation_is_valid(&operation, s->speculation.level)) {
+            speculation_fail(s, STORE_FAILURE_BROKEN);
             break;
         }
         if (number != s->request) {
@@ -121,9 +121,9 @@ static void write_outcome(struct store_reply *to, enum store_failure_kind kind, 
 static void write_failure(struct store_scripts *s, struct reply_record *reply)
 {
     const char *error = s->ended;
-    trial_fail(s, error == s->trial.no_memory     ? STORE_FAILURE_REFUSED
-                  : error == trial_reads_too_much ? STORE_FAILURE_LATER
-                                                  : STORE_FAILURE_BROKEN);
+    speculation_fail(s, error == s->speculation.no_memory     ? STORE_FAILURE_REFUSED
+                        : error == speculation_reads_too_much ? STORE_FAILURE_LATER
+                                                              : STORE_FAILURE_BROKEN);
     reply_record_clear(reply);
     reply->reply.ops->aggregate(&reply->reply, STORE_ARRAY, 4);
     reply->reply.ops->aggregate(&reply->reply, STORE_ARRAY, 0);
@@ -131,8 +131,8 @@ static void write_failure(struct store_scripts *s, struct reply_record *reply)
                   s->failure.kind == STORE_FAILURE_REFUSED ? strncmp(error, "OOM", 3) == 0 : s->failure.slot);
 }
 
-bool store_trial_serve(struct store_scripts *s, struct iovec frame, bool is_last, struct store_batch *effects,
-                       struct reply_record *reply)
+bool store_speculation_serve(struct store_scripts *s, struct iovec frame, bool is_last, struct store_batch *effects,
+                             struct reply_record *reply)
 {
     struct store_reply *to = &reply->reply;
     if (!s->serves) {
@@ -141,7 +141,7 @@ bool store_trial_serve(struct store_scripts *s, struct iovec frame, bool is_last
         s->locks = (struct slot_set){0};
     }
     if (!store_is_sharded(s->store)) {
-        trial_fail(s, STORE_FAILURE_BUSY);
+        speculation_fail(s, STORE_FAILURE_BUSY);
     }
     to->ops->aggregate(to, STORE_ARRAY, 4);
     to->ops->open(to);
@@ -149,7 +149,7 @@ bool store_trial_serve(struct store_scripts *s, struct iovec frame, bool is_last
     to->ops->close(to, STORE_ARRAY, n);
     write_outcome(to, STORE_FAILURE_NONE, s->request, s->effects.count > s->n_incidental);
     if (reply->failed) {
-        trial_fail(s, STORE_FAILURE_LATER);
+        speculation_fail(s, STORE_FAILURE_LATER);
     }
     if (is_last && s->ended == NULL) {
         end_request(s, effects);
@@ -160,7 +160,7 @@ bool store_trial_serve(struct store_scripts *s, struct iovec frame, bool is_last
     return s->ended == NULL;
 }
 
-const struct slot_set *store_trial_locks(const struct store_scripts *s)
+const struct slot_set *store_speculation_locks(const struct store_scripts *s)
 {
     return &s->locks;
 }

@@ -8,7 +8,7 @@ static void send_to_owner(const struct cross_call *call, enum operation_kind kin
     cross_send(call, operation_of(kind, command->argv, command->argc, call->request.database), flags);
 }
 
-static bool take_verdict(const struct cross_call *call, size_t ticket, int64_t *verdict)
+static bool read_check_result(const struct cross_call *call, size_t ticket, int64_t *verdict)
 {
     struct reply_reader reader = exchange_reply(call->scripts, ticket);
     struct reply_element element;
@@ -21,7 +21,7 @@ static bool take_verdict(const struct cross_call *call, size_t ticket, int64_t *
     } else if (element.kind == REPLY_ERROR) {
         call->reply->reply.ops->error(&call->reply->reply, element.text.iov_base, element.text.iov_len);
     } else {
-        trial_fail(call->scripts, STORE_FAILURE_LATER);
+        speculation_fail(call->scripts, STORE_FAILURE_LATER);
     }
     return element.kind == REPLY_INTEGER;
 }
@@ -35,7 +35,7 @@ static bool try_halves_cb(void *ctx, const struct send *send, int64_t verdicts[S
     }
     bool ok = exchange_wait(call->scripts);
     for (unsigned i = 0; ok && i < SEND_SIDES; i++) {
-        ok = take_verdict(call, first + i, &verdicts[i]);
+        ok = read_check_result(call, first + i, &verdicts[i]);
     }
     exchange_release(call->scripts, first);
     return ok;

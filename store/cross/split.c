@@ -8,7 +8,7 @@
 #include "store/cross.h"
 
 /* The most arguments of all parts together. Each part repeats the command's options. */
-#define WORDS_MAX ((size_t)8 * 1024 * 1024)
+#define ARGS_MAX ((size_t)8 * 1024 * 1024)
 #define COUNT_BYTES 24u
 
 /* --- Splitting ---------------------------------------------------------------------------------------------------- */
@@ -28,7 +28,7 @@ static void count_cb(void *ctx, struct iovec key, unsigned use)
 
 static bool reads_streams(const struct store_command *command)
 {
-    return command->keys[0].last == KEYS_BEHIND_STREAMS;
+    return command->keys[0].last == KEYS_AFTER_STREAMS;
 }
 
 static struct layout layout_of(const struct store_request *r)
@@ -89,7 +89,7 @@ struct store_split *store_split_new(const struct store_request *command,
                          n_words * sizeof(struct iovec) + l.n_keys * sizeof(unsigned);
     unsigned part_of_shard[STORE_SHARDS_MAX] = {0}; /* plus one */
     assert(l.n_keys > 0);
-    struct store_split *split = n_words <= WORDS_MAX ? malloc(bytes) : NULL;
+    struct store_split *split = n_words <= ARGS_MAX ? malloc(bytes) : NULL;
     if (split == NULL) {
         return NULL;
     }

@@ -2,7 +2,7 @@
 
 #include "store/commands/call.h"
 #include "store/entry/format.h"
-#include "store/keyspace/digest/pieces.h"
+#include "store/keyspace/digest/chunks.h"
 #include "store/keyspace/key.h"
 #include "store/keyspace/plain.h"
 #include "store/keyspace/put.h"
@@ -16,19 +16,19 @@
 static size_t write_elements(struct store *store, const struct key *key, struct store_reply *to)
 {
     struct value value;
-    struct place place;
+    struct cursor cursor;
     size_t bytes = 0;
     value_open(&value, key, key_type(key));
-    for (bool more = value_at(&value, 0, &place); more; more = place_next(&place)) {
+    for (bool more = value_at(&value, 0, &cursor); more; more = cursor_next(&cursor)) {
         uint8_t length[PACKED_LENGTH_BYTES_MAX];
-        const size_t len = place.element.iov_len;
+        const size_t len = cursor.element.iov_len;
         bytes += packed_length_bytes(len) + len;
         if (to != NULL) {
             (void)packed_length_write(length, len);
-            to->ops->bulk_piece(to, length, packed_length_bytes(len));
-            to->ops->bulk_piece(to, place.element.iov_base, len);
+            to->ops->bulk_chunk(to, length, packed_length_bytes(len));
+            to->ops->bulk_chunk(to, cursor.element.iov_base, len);
         }
-        (void)keyspace_goes_on(store, KEYSPACE_WORK_ELEMENT + len);
+        (void)keyspace_should_continue(store, KEYSPACE_WORK_ELEMENT + len);
     }
     return bytes;
 }
@@ -43,10 +43,10 @@ void cross_value_write(struct store *store, const struct key *key, struct store_
     uint8_t head[HEAD_BYTES] = {(uint8_t)(key_is_compressed(key) ? KEYSPACE_STRING : key_type_exact(key))};
     entry_store64(head + 1, key_deadline_ms(key));
     to->ops->bulk_begin(to, sizeof head + (is_string ? key_value_bytes(key) : write_elements(store, key, NULL)));
-    to->ops->bulk_piece(to, head, sizeof head);
+    to->ops->bulk_chunk(to, head, sizeof head);
     if (is_string) {
         const struct plain plain = plain_open(store, key);
-        to->ops->bulk_piece(to, plain.bytes.iov_base, plain.bytes.iov_len);
+        to->ops->bulk_chunk(to, plain.bytes.iov_base, plain.bytes.iov_len);
         plain_close(&plain);
     } else {
         (void)write_elements(store, key, to);
@@ -83,7 +83,7 @@ bool cross_value_put(struct store *store, struct iovec name, struct iovec bytes,
         keyspace_set_string(store, name, body, deadline_ms, event);
         return true;
     }
-    if (head[0] == KEY_LOCK && body.iov_len <= PIECES_ABOVE) {
+    if (head[0] == KEY_LOCK && body.iov_len <= DIGEST_CHUNKS_ABOVE) {
         put_new(store, name, &(struct put_value){.type = type, .deadline_ms = deadline_ms, .pieces = &body, .n = 1},
                 event);
         return true;

@@ -5,7 +5,7 @@
 
 #include "store/commands/call.h"
 #include "store/commands/table.h"
-#include "store/entry/ahead.h"
+#include "store/entry/prefetch.h"
 #include "store/entry/checksum.h"
 #include "store/entry/expansion.h"
 #include "store/entry/format.h"
@@ -15,7 +15,7 @@
 #include "store/keyspace/pause.h"
 #include "store/keyspace/watch/watch.h"
 #include "store/merge/hooks.h"
-#include "store/overdue/settle.h"
+#include "store/overdue/expire.h"
 #include "store/parts.h"
 #include "store/prefixes.h"
 #include "store/reply_discard.h"
@@ -69,7 +69,7 @@ __attribute__((noinline)) static void execute_read(struct store_call *call, cons
     execute(call, hooks);
     store->read_sink = NULL;
     if (store->given_up) {
-        store_read_given_up(store);
+        store_read_aborted(store);
     }
 }
 
@@ -280,7 +280,7 @@ void entry_apply_records(struct store *store, const uint8_t *entry)
     store->requests = (struct store_request_reader){0};
     for (uint32_t i = 0; i < header.count; i++) {
         apply_record(store, expanded(store, &header, at), header.level, NULL, NULL);
-        mutation_settled(store);
+        mutation_notify_done(store);
         database_select(store, 0);
         at += record_header_load(at).bytes;
         (void)pause_after(store, KEYSPACE_WORK_KEY);
@@ -294,7 +294,8 @@ void entry_apply_records(struct store *store, const uint8_t *entry)
 }
 
 /* True if this group owns all keys of the record. Only called in a group with prefixes. */
-__attribute__((noinline)) static bool record_is_here(struct store *store, const uint8_t *at, struct store_prefix *row)
+__attribute__((noinline)) static bool group_owns_record(struct store *store, const uint8_t *at,
+                                                        struct store_prefix *row)
 {
     struct iovec key;
     const bool here = store_is_here(store, read_request(store, at), row, &key);
@@ -311,12 +312,12 @@ __attribute__((noinline)) static bool record_is_open(struct store *store, const 
 }
 
 /* Expire the overdue parts of the record's keys. Logged effects are skipped: they include their own expiry ops. */
-__attribute__((noinline)) static void settle_keys(struct store *store, const uint8_t *at, unsigned level)
+__attribute__((noinline)) static void expire_overdue_parts(struct store *store, const uint8_t *at, unsigned level)
 {
     if (level >= STORE_LEVEL_OVERDUE && record_checksum(at, level) == 0) {
-        overdue_settle(store, read_request(store, at));
+        overdue_expire(store, read_request(store, at));
         request_end(store);
-        mutation_settled(store);
+        mutation_notify_done(store);
     }
 }
 
@@ -324,7 +325,7 @@ static void apply_with_hooks(struct store *store, const uint8_t *at, unsigned le
                              const struct store_apply_hooks *hooks)
 {
     struct store_prefix row;
-    if (store->prefixes.n > 0 && !record_is_here(store, at, &row)) {
+    if (store->prefixes.n > 0 && !group_owns_record(store, at, &row)) {
         if (hooks != NULL) {
             hooks->not_here(hooks->ctx, i, &row);
         }
@@ -337,14 +338,14 @@ static void apply_with_hooks(struct store *store, const uint8_t *at, unsigned le
         return;
     }
     if (overdue_is_possible(store)) {
-        settle_keys(store, at, level);
+        expire_overdue_parts(store, at, level);
     }
     struct store_reply *reply = hooks != NULL && hooks->begin != NULL ? hooks->begin(hooks->ctx, i) : NULL;
     apply_record(store, at, level, reply, hooks);
     if (store->merge != NULL) {
         merge_record_end(store);
     }
-    mutation_settled(store);
+    mutation_notify_done(store);
     database_select(store, 0);
     keyspace_tidy(store);
     if (hooks != NULL && hooks->end != NULL) {
@@ -365,7 +366,7 @@ static void advance(struct store *store, const struct entry_header *entry, uint6
     if (store->tokens.forget_ms != 0 && store->tokens.forget_ms <= store->time_ms) {
         fills_end_all(&store->tokens);
     }
-    mutation_settled(store);
+    mutation_notify_done(store);
 }
 
 /* Every replica starts to track removals, and to digest long strings in chunks, at the same entry: the first one with
@@ -384,19 +385,19 @@ static void apply_whole(struct store *store, const void *data, size_t len, const
     struct entry_header entry = entry_header_load(data);
     assert(entry.version == ENTRY_VERSION);
     assert(!store->applying);
-    store->before = pause_figures(store);
+    store->before = pause_totals(store);
     store->applying = true;
     (void)pause_after(store, KEYSPACE_WORK_KEY + len);
     note_level(store, &entry);
     advance(store, &entry, UINT64_MAX);
-    stamp_table_note(&store->stamps, data, len, store->time_ms);
+    request_id_table_note(&store->stamps, data, len, store->time_ms);
 
     const uint8_t *at = (const uint8_t *)data + ENTRY_HEADER_BYTES;
-    struct ahead ahead;
-    ahead_begin(&ahead, at, entry_records_end(data, len) - ENTRY_HEADER_BYTES);
+    struct prefetch ahead;
+    prefetch_begin(&ahead, at, entry_records_end(data, len) - ENTRY_HEADER_BYTES);
     for (uint32_t i = 0; i < entry.count; i++) {
-        if (ahead_is_due(&ahead) && entry.count > 1 && (entry.flags & ENTRY_IS_COMPRESSED) == 0) {
-            ahead_fetch(&ahead, store, store->changes_large);
+        if (prefetch_is_due(&ahead) && entry.count > 1 && (entry.flags & ENTRY_IS_COMPRESSED) == 0) {
+            prefetch_next(&ahead, store, store->changes_large);
             store->changes_large = false;
         }
         apply_with_hooks(store, expanded(store, &entry, at), entry.level, i, hooks);

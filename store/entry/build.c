@@ -14,7 +14,7 @@
 /* What store_batch_clear keeps. */
 #define CLEARED_BYTES_KEPT ((size_t)64 * 1024)
 /* Effects are copied in steps of this size. Fresh memory is slow to touch. */
-#define COPY_STEP_BYTES ((size_t)256 * 1024)
+#define COPY_CHUNK_BYTES ((size_t)256 * 1024)
 
 void store_batch_init(struct store_batch *batch, size_t bytes_max)
 {
@@ -213,11 +213,11 @@ enum store_status store_batch_add_record(struct store_batch *batch, const struct
     return status;
 }
 
-static void copy_in_steps(uint8_t *to, const uint8_t *from, size_t bytes, const struct store_pause *pause)
+static void copy_in_chunks(uint8_t *to, const uint8_t *from, size_t bytes, const struct store_pause *pause)
 {
     size_t at = 0;
-    for (; pause != NULL && bytes - at > COPY_STEP_BYTES; at += COPY_STEP_BYTES) {
-        memcpy(to + at, from + at, COPY_STEP_BYTES);
+    for (; pause != NULL && bytes - at > COPY_CHUNK_BYTES; at += COPY_CHUNK_BYTES) {
+        memcpy(to + at, from + at, COPY_CHUNK_BYTES);
         (void)pause->ask(pause->ctx);
     }
     memcpy(to + at, from + at, bytes - at);
@@ -227,7 +227,7 @@ static void copy_records(uint8_t *to, const struct store_batch *commands, size_t
 {
     const uint8_t *from = commands->data + ENTRY_HEADER_BYTES;
     if (!STORE_PLANT(STORE_PLANT_EFFECTS_REVERSED)) {
-        copy_in_steps(to, from, bytes, pause);
+        copy_in_chunks(to, from, bytes, pause);
         return;
     }
     for (size_t at = 0, len; at < bytes; at += len) {
@@ -271,7 +271,7 @@ void store_batch_clear(struct store_batch *batch)
     batch->count = 0;
 }
 
-void store_batch_cut(struct store_batch *batch, unsigned count, size_t bytes)
+void store_batch_truncate(struct store_batch *batch, unsigned count, size_t bytes)
 {
     assert(count <= batch->count && bytes <= batch->len);
     batch->count = count;

@@ -160,7 +160,7 @@ enum store_status store_entry_check(const void *data, size_t len)
     struct entry_header entry = entry_header_load(bytes);
     const bool is_part = (entry.flags & ENTRY_IS_PART) != 0;
     const unsigned of_whole = entry.level >= STORE_LEVEL_COMPRESSION ? ENTRY_IS_COMPRESSED : 0u;
-    const unsigned known = ENTRY_HAS_STAMPS | (is_part ? ENTRY_IS_PART | ENTRY_IS_LAST_PART : of_whole);
+    const unsigned known = ENTRY_HAS_REQUEST_IDS | (is_part ? ENTRY_IS_PART | ENTRY_IS_LAST_PART : of_whole);
     if ((entry.flags & ~known) != 0 || entry.level > STORE_LEVEL_MAX) {
         return STORE_VERSION;
     }
@@ -178,7 +178,7 @@ enum store_status store_entry_check(const void *data, size_t len)
             return status;
         }
     }
-    return entry_stamps_are_valid(bytes, len, len - reader.left) ? STORE_OK : STORE_MALFORMED;
+    return entry_request_ids_are_valid(bytes, len, len - reader.left) ? STORE_OK : STORE_MALFORMED;
 }
 
 uint64_t store_entry_time_ms(const void *data, size_t len)

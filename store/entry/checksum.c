@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "store/command.h"
-#include "store/guards/receipt.h"
+#include "store/guards/idmp_record.h"
 
 #define CHECKSUM_MAX 0xffffffu
 
@@ -61,7 +61,7 @@ FRAMING(aggregate, (struct store_reply * r, enum store_aggregate kind, size_t n)
 FRAMING(open, (struct store_reply * r), (to))
 FRAMING(close, (struct store_reply * r, enum store_aggregate kind, size_t n), (to, kind, n))
 
-static void end_pieces_if_complete(struct reply_hash *hash)
+static void end_chunks_if_complete(struct reply_hash *hash)
 {
     if (hash->left == 0) {
         (void)add(&hash->reply, REPLY_BULK, XXH3_64bits_digest(&hash->pieces));
@@ -73,22 +73,22 @@ static void hash_bulk_begin(struct store_reply *r, size_t len)
     struct reply_hash *hash = (struct reply_hash *)r;
     hash->left = len;
     (void)XXH3_64bits_reset(&hash->pieces);
-    end_pieces_if_complete(hash);
+    end_chunks_if_complete(hash);
     if (hash->to != NULL) {
         hash->to->ops->bulk_begin(hash->to, len);
     }
 }
 
-static void hash_bulk_piece(struct store_reply *r, const void *data, size_t len)
+static void hash_bulk_chunk(struct store_reply *r, const void *data, size_t len)
 {
     struct reply_hash *hash = (struct reply_hash *)r;
     if (len > 0) {
         hash->left -= len;
         (void)XXH3_64bits_update(&hash->pieces, data, len);
-        end_pieces_if_complete(hash);
+        end_chunks_if_complete(hash);
     }
     if (hash->to != NULL) {
-        hash->to->ops->bulk_piece(hash->to, data, len);
+        hash->to->ops->bulk_chunk(hash->to, data, len);
     }
 }
 
@@ -120,7 +120,7 @@ void reply_hash_init(struct reply_hash *hash, struct store_reply *to)
                                                .real = hash_real,
                                                .bulk = hash_bulk,
                                                .bulk_begin = hash_bulk_begin,
-                                               .bulk_piece = hash_bulk_piece,
+                                               .bulk_chunk = hash_bulk_chunk,
                                                .boolean = hash_boolean,
                                                .null = hash_null,
                                                .null_array = hash_null_array,

@@ -11,8 +11,8 @@
 #define ENTRY_VERSION 1u
 #define ENTRY_HEADER_BYTES 16u
 #define ENTRY_BYTES_MAX UINT32_MAX
-/* In the flags: request ids follow the records (store/stamps.h). */
-#define ENTRY_HAS_STAMPS 1u
+/* In the flags: request ids follow the records (store/request_ids.h). */
+#define ENTRY_HAS_REQUEST_IDS 1u
 /* In the flags: it is a part of a larger entry (store/parts.h); it is the last one, too. */
 #define ENTRY_IS_PART 2u
 #define ENTRY_IS_LAST_PART 4u
@@ -55,7 +55,7 @@ struct record_header {
 /* Where the records of a checked entry end. */
 size_t entry_records_end(const uint8_t *entry, size_t len);
 /* True if the request ids after the records are well-formed. */
-bool entry_stamps_are_valid(const uint8_t *entry, size_t len, size_t records_end);
+bool entry_request_ids_are_valid(const uint8_t *entry, size_t len, size_t records_end);
 
 /* Executes the records of a checked entry as a part of the running command: at the store's time, without replies, and
  * whatever the states of their slots are. */

@@ -2,7 +2,7 @@
  * entries that are not applied yet. */
 #include "store/arg.h"
 #include "store/entry/format.h"
-#include "store/guards/receipt.h"
+#include "store/guards/idmp_record.h"
 #include "store/merge.h"
 #include "store/merge/payload.h"
 #include "store/plant.h"
@@ -102,8 +102,8 @@ bool store_entry_keys(const struct store *store, const void *data, size_t len, v
     return walk_entry((struct walk){.each = each, .ctx = ctx, .store = store, .named = true}, data, len);
 }
 
-bool store_entry_allows_trial(const struct store *store, const void *data, size_t len,
-                              void (*each)(void *ctx, uint64_t hash), void *ctx)
+bool store_entry_allows_speculation(const struct store *store, const void *data, size_t len,
+                                    void (*each)(void *ctx, uint64_t hash), void *ctx)
 {
     const struct walk walk = {.each = each, .ctx = ctx, .store = store, .is_for_trial = true, .named = true};
     return walk_entry(walk, data, len) || STORE_PLANT(STORE_PLANT_EARLY_PASSES_BARRIER);

@@ -7,13 +7,13 @@
 #include "store/keyspace/state.h"
 #include "store/parts.h"
 #include "store/snapshot/format.h"
-#include "store/stamps.h"
+#include "store/request_ids.h"
 
 /* The entry's header, and the offset in the whole entry. */
 #define PART_HEAD_BYTES (ENTRY_HEADER_BYTES + 4u)
 /* Heartbeats wait behind a part, so it is kept small. */
 #define PART_BYTES_MAX ((size_t)1024 * 1024)
-#define JOINED_BYTES_MAX (STORE_WHOLE_BYTES_MAX + (size_t)STORE_STAMPS_BYTES_MAX)
+#define JOINED_BYTES_MAX (STORE_WHOLE_BYTES_MAX + (size_t)STORE_REQUEST_IDS_BYTES_MAX)
 
 static size_t smaller(size_t a, size_t b)
 {
@@ -47,7 +47,7 @@ bool part_is_valid(const uint8_t *entry, size_t len)
 {
     const struct entry_header header = entry_header_load(entry);
 
-    return header.level >= STORE_LEVEL_PARTS && header.count == 0 && (header.flags & ENTRY_HAS_STAMPS) == 0 &&
+    return header.level >= STORE_LEVEL_PARTS && header.count == 0 && (header.flags & ENTRY_HAS_REQUEST_IDS) == 0 &&
            len > PART_HEAD_BYTES &&
            entry_load32(entry + ENTRY_HEADER_BYTES) + (len - PART_HEAD_BYTES) <= JOINED_BYTES_MAX;
 }

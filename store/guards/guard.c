@@ -54,7 +54,7 @@ static const char *read_conditions(struct guard *guard, const struct iovec *argv
     return *at > first ? NULL : "ERR CHECK needs a condition: IFEQ, IFNE, NX, XX, IFREV or FENCE";
 }
 
-unsigned guard_condition_words(const struct guard_condition *condition, struct iovec argv[GUARD_CONDITION_WORDS])
+unsigned guard_condition_args(const struct guard_condition *condition, struct iovec argv[GUARD_CONDITION_ARGS])
 {
     argv[0] = arg_of(GUARD_EXEC_COMMAND);
     argv[1] = arg_of(kinds[condition->kind].word);
@@ -68,16 +68,16 @@ static bool name_is_valid(struct iovec name)
     return name.iov_len > 0 && name.iov_len <= GUARD_NAME_MAX;
 }
 
-static const char *read_once(struct guard *guard, const struct iovec *argv, unsigned argc, unsigned *at)
+static const char *read_idmp(struct guard *guard, const struct iovec *argv, unsigned argc, unsigned *at)
 {
     int64_t seconds = GUARD_KEEP_S;
-    if (guard->is_once) {
+    if (guard->has_idmp) {
         return "ERR there can be only one IDMP";
     }
     if (argc - *at < 2) {
         return "ERR wrong number of arguments for 'idmp' command";
     }
-    guard->is_once = true;
+    guard->has_idmp = true;
     guard->producer = argv[*at];
     guard->id = argv[*at + 1];
     *at += 2;
@@ -100,14 +100,14 @@ static bool is_internal(struct iovec word)
 }
 
 /* Further guards, from argv[*at] on. */
-static const char *read_on(struct guard *guard, const struct iovec *argv, unsigned argc, unsigned database,
-                           unsigned *at)
+static const char *read_more_guards(struct guard *guard, const struct iovec *argv, unsigned argc, unsigned database,
+                                    unsigned *at)
 {
     const char *error = NULL;
     while (error == NULL && *at < argc) {
         if (arg_is(argv[*at], "idmp")) {
             ++*at;
-            error = read_once(guard, argv, argc, at);
+            error = read_idmp(guard, argv, argc, at);
         } else if (arg_is(argv[*at], "check") || (*at == 0 && is_internal(argv[0]))) {
             ++*at;
             error = read_conditions(guard, argv, argc, database, at);
@@ -120,7 +120,7 @@ static const char *read_on(struct guard *guard, const struct iovec *argv, unsign
 
 static void begin(struct guard *guard)
 {
-    guard->is_once = false;
+    guard->has_idmp = false;
     guard->n_conditions = 0;
 }
 
@@ -128,7 +128,7 @@ const char *guard_read(struct guard *guard, const struct iovec *argv, unsigned a
 {
     begin(guard);
     *at = 0;
-    return read_on(guard, argv, argc, database, at);
+    return read_more_guards(guard, argv, argc, database, at);
 }
 
 /* --- Transactions ------------------------------------------------------------------------------------------------- */
@@ -152,7 +152,7 @@ const char *guard_read_transaction(struct guard *guard, const struct store_reque
             break;
         }
         *n_silent += (row->flags & COMMAND_INTERNAL) != 0 ? 1 : 0;
-        error = read_on(guard, queued->argv, queued->argc, queued->database, &at);
+        error = read_more_guards(guard, queued->argv, queued->argc, queued->database, &at);
         if (error == NULL && at < queued->argc) {
             error = with_command;
         }
@@ -183,7 +183,7 @@ bool store_guard_reads(const struct iovec *argv, unsigned argc)
 {
     struct guard guard;
     unsigned at;
-    if (guard_read(&guard, argv, argc, 0, &at) != NULL || guard.is_once || at == argc) {
+    if (guard_read(&guard, argv, argc, 0, &at) != NULL || guard.has_idmp || at == argc) {
         return false;
     }
     const struct store_command *command = store_command_find(argv[at].iov_base, argv[at].iov_len);

@@ -5,7 +5,7 @@
  *
  * Both may stand before the same command. The conditions of EXEC are in the log as a command of their own, which has no
  * reply. An entry holds a guarded command as the client has sent it, and a guarded transaction begins with its guards.
- * So every replica decides by itself, when it applies the entry. Idempotency records: receipt.h. */
+ * So every replica decides by itself, when it applies the entry. Idempotency records: idmp_record.h. */
 #ifndef LOCKSTEP_STORE_GUARDS_GUARD_H
 #define LOCKSTEP_STORE_GUARDS_GUARD_H
 
@@ -38,7 +38,7 @@ struct guard_condition {
 
 /* All guards of a command or transaction. Borrows the client's arguments. */
 struct guard {
-    bool is_once; /* there is an IDMP, and the next three fields are set */
+    bool has_idmp; /* there is an IDMP, and the next three fields are set */
     struct iovec producer, id;
     uint64_t keep_ms;
     unsigned n_conditions;
@@ -49,9 +49,9 @@ struct guard {
  * Returns NULL, or the text of an error. */
 const char *guard_read(struct guard *guard, const struct iovec *argv, unsigned argc, unsigned database, unsigned *at);
 
-/* guard_condition_words builds a GUARD_EXEC_COMMAND with one condition, and returns its argc: at most this. */
-#define GUARD_CONDITION_WORDS 4u
-unsigned guard_condition_words(const struct guard_condition *condition, struct iovec argv[GUARD_CONDITION_WORDS]);
+/* guard_condition_args builds a GUARD_EXEC_COMMAND with one condition, and returns its argc: at most this. */
+#define GUARD_CONDITION_ARGS 4u
+unsigned guard_condition_args(const struct guard_condition *condition, struct iovec argv[GUARD_CONDITION_ARGS]);
 
 /* Calls `each` for the keys of the conditions. */
 void guard_keys(const struct iovec *argv, unsigned argc, void (*each)(void *ctx, struct iovec key, unsigned use),
@@ -79,11 +79,12 @@ bool guard_accepts(const struct guard *guard, const struct store_command *comman
 bool guard_changes_nothing(const struct store_command *command, const struct iovec *argv, unsigned argc);
 /* Parse the guards of a call, and advance `call` to the wrapped command. False: the call was refused with an error. */
 struct store_call;
-bool guard_take(struct guard *guard, struct store_call *call);
+bool guard_unwrap(struct guard *guard, struct store_call *call);
 /* True if a condition names a revision that the log has not assigned yet. A speculation (store/script.h) then can't
  * know whether the condition will hold. */
-bool guard_is_ahead(const struct store *trial, const struct guard *guard);
+bool guard_names_future_revision(const struct store *speculation, const struct guard *guard);
 /* True if all conditions hold. Otherwise replies with the refusal. */
-bool guard_holds(const struct store *store, const struct guard *guard, bool in_transaction, struct store_reply *reply);
+bool guard_conditions_met(const struct store *store, const struct guard *guard, bool in_transaction,
+                          struct store_reply *reply);
 
 #endif

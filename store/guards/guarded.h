@@ -3,12 +3,12 @@
 #ifndef LOCKSTEP_STORE_GUARDS_GUARDED_H
 #define LOCKSTEP_STORE_GUARDS_GUARDED_H
 
-#include "store/guards/receipt.h"
+#include "store/guards/idmp_record.h"
 
 struct guarded {
     struct guard guard;
     unsigned n_guards, n_silent; /* see guard_read_transaction */
-    struct receipt receipt;      /* if guard.is_once */
+    struct idmp_record receipt;  /* if guard.has_idmp */
 };
 
 /* False: the transaction is refused with the error that was replied. */

@@ -39,7 +39,7 @@ bool guard_accepts(const struct guard *guard, const struct store_command *comman
         reply_error_text(reply, "ERR IDMP and CHECK need a command on keys behind them");
         return false;
     }
-    if (guard->is_once && !is_repeatable(command)) {
+    if (guard->has_idmp && !is_repeatable(command)) {
         reply_error_text(reply, "ERR IDMP can't keep the reply of this command");
         return false;
     }
@@ -73,7 +73,7 @@ static void reply_other_type(const struct store *store, bool in_transaction, str
                                    : "WRONGTYPE a condition compares a key that holds no string; nothing was executed");
 }
 
-static bool holds(const struct guard_condition *c, const struct key *key)
+static bool condition_is_met(const struct guard_condition *c, const struct key *key)
 {
     int64_t revision = 0;
     switch (c->kind) {
@@ -98,20 +98,21 @@ static bool compares_value(enum guard_kind kind)
 }
 
 /* A client can only have guessed a revision that the log has not assigned yet. */
-bool guard_is_ahead(const struct store *trial, const struct guard *guard)
+bool guard_names_future_revision(const struct store *speculation, const struct guard *guard)
 {
     bool ahead = false;
     for (unsigned i = 0; i < guard->n_conditions && !ahead; i++) {
         const struct guard_condition *c = &guard->conditions[i];
-        const struct key *key = c->kind == GUARD_IFREV ? keyspace_find_in(trial, c->database, c->key) : NULL;
+        const struct key *key = c->kind == GUARD_IFREV ? keyspace_find_in(speculation, c->database, c->key) : NULL;
         int64_t revision = 0;
-        ahead = key != NULL && keyspace_is_tried(trial, key) && arg_integer(c->wanted, &revision) &&
-                (uint64_t)revision > trial->trial_revision;
+        ahead = key != NULL && keyspace_is_speculative(speculation, key) && arg_integer(c->wanted, &revision) &&
+                (uint64_t)revision > speculation->base_revision;
     }
     return ahead;
 }
 
-bool guard_holds(const struct store *store, const struct guard *guard, bool in_transaction, struct store_reply *reply)
+bool guard_conditions_met(const struct store *store, const struct guard *guard, bool in_transaction,
+                          struct store_reply *reply)
 {
     for (unsigned i = 0; i < guard->n_conditions; i++) {
         const struct guard_condition *c = &guard->conditions[i];
@@ -123,7 +124,7 @@ bool guard_holds(const struct store *store, const struct guard *guard, bool in_t
             reply_other_type(store, in_transaction, reply);
             return false;
         }
-        if (holds(c, key)) {
+        if (condition_is_met(c, key)) {
             continue;
         }
         if (c->kind == GUARD_FENCE) {
@@ -147,36 +148,36 @@ static bool changes_nothing(const struct store_call *call)
 
 /* All replicas execute a read wrapped in IDMP, since they store its reply. If the reply gets too long to store, the
  * read ends with an error. */
-static void read_once(struct store_call *call)
+static void execute_idmp_read(struct store_call *call)
 {
     struct store *store = call->store;
     struct store_reply *to = call->reply;
     struct reply_record record;
     reply_record_init(&record);
-    record.max = RECEIPT_REPLY_MAX;
+    record.max = IDMP_RECORD_REPLY_MAX;
     call->reply = &record.reply;
     store->enough = &record.failed;
     call->command = store_command_as_read(call->command, call->argv, call->argc);
     call_execute(call);
     store->enough = NULL;
     if (record.lacks_memory) {
-        memory_exhausted(RECEIPT_REPLY_MAX);
+        memory_exhausted(IDMP_RECORD_REPLY_MAX);
     }
     if (store->given_up) {
-        store_read_given_up(store);
+        store_read_aborted(store);
     }
     if (record.failed) {
-        reply_error_text(to, RECEIPT_READ_TOO_LONG);
+        reply_error_text(to, IDMP_RECORD_READ_TOO_LONG);
     } else {
         reply_play_bytes(record.data, record.len, to);
     }
     reply_record_fini(&record);
 }
 
-static void execute_once(struct store_call *call)
+static void execute_idmp(struct store_call *call)
 {
     if (changes_nothing(call)) {
-        read_once(call);
+        execute_idmp_read(call);
     } else {
         call_execute(call);
     }
@@ -184,7 +185,7 @@ static void execute_once(struct store_call *call)
 
 /* True for errors that IDMP does not store, since the client removes the cause and retries with the same id: a transfer
  * to a ledger that does not exist, or a decrement whose units are in other regions. */
-static bool is_sent_again(const struct store_call *call, const struct receipt_writer *writer)
+static bool is_retryable_error(const struct store_call *call, const struct idmp_writer *writer)
 {
     const bool of_ledger = call->level >= STORE_LEVEL_REFUSALS && (call->command->flags & COMMAND_LEDGER) != 0;
     struct reply_reader reader;
@@ -198,13 +199,13 @@ static bool is_sent_again(const struct store_call *call, const struct receipt_wr
            arg_begins_with(first.text, arg_of(of_ledger ? "NOLEDGER " : STORE_SHARE_SHORT));
 }
 
-static void run_once(struct store_call *call, const struct receipt *receipt)
+static void run_idmp(struct store_call *call, const struct idmp_record *receipt)
 {
-    struct receipt_writer writer;
-    receipt_writer_begin(&writer, call->store, call->reply);
+    struct idmp_writer writer;
+    idmp_writer_begin(&writer, call->store, call->reply);
     call->reply = &writer.tee.reply;
-    execute_once(call);
-    receipt_writer_end(&writer, is_sent_again(call, &writer) ? NULL : receipt);
+    execute_idmp(call);
+    idmp_writer_end(&writer, is_retryable_error(call, &writer) ? NULL : receipt);
 }
 
 /* Entries from older nodes contain reads wrapped in CHECK. A replica skips them if no client waits for the reply. */
@@ -216,12 +217,12 @@ static void run_checked(struct store_call *call, const struct guard *guard)
             return;
         }
     }
-    if (guard_holds(call->store, guard, false, call->reply)) {
+    if (guard_conditions_met(call->store, guard, false, call->reply)) {
         call_execute(call);
     }
 }
 
-bool guard_take(struct guard *guard, struct store_call *call)
+bool guard_unwrap(struct guard *guard, struct store_call *call)
 {
     unsigned at;
     const char *error = guard_read(guard, call->argv, call->argc, keyspace_selected(call->store), &at);
@@ -245,18 +246,19 @@ bool guard_take(struct guard *guard, struct store_call *call)
 void cmd_guard(struct store_call *call)
 {
     struct guard guard;
-    if (!guard_take(&guard, call)) {
+    if (!guard_unwrap(&guard, call)) {
         return;
     }
-    if (!guard.is_once) {
+    if (!guard.has_idmp) {
         run_checked(call, &guard);
         return;
     }
     const struct store_queued words = {
         .argv = call->argv, .argc = call->argc, .database = keyspace_selected(call->store)};
-    const struct receipt receipt = receipt_of_command(&guard, call->command, &words);
-    if (!receipt_answers(call->store, &receipt, call->reply) && guard_holds(call->store, &guard, false, call->reply)) {
-        run_once(call, &receipt);
+    const struct idmp_record receipt = idmp_record_of_command(&guard, call->command, &words);
+    if (!idmp_record_answers(call->store, &receipt, call->reply) &&
+        guard_conditions_met(call->store, &guard, false, call->reply)) {
+        run_idmp(call, &receipt);
     }
 }
 
@@ -271,15 +273,15 @@ void cmd_guard_read(struct store_call *call)
 
 /* --- Transactions ------------------------------------------------------------------------------------------------- */
 
-static void tell_begin(const struct store_apply_hooks *hooks, const struct store_command *command)
+static void call_begin_hook(const struct store_apply_hooks *hooks, const struct store_command *command)
 {
     if (hooks != NULL && hooks->executes != NULL) {
         hooks->executes(hooks->ctx, command);
     }
 }
 
-static void tell_end(const struct store_apply_hooks *hooks, const struct store_command *command,
-                     const struct store_queued *queued)
+static void call_end_hook(const struct store_apply_hooks *hooks, const struct store_command *command,
+                          const struct store_queued *queued)
 {
     if (hooks != NULL && hooks->executes != NULL) {
         hooks->executed(hooks->ctx, command, queued->argv, queued->argc);
@@ -305,7 +307,7 @@ static void run_queued(struct store *store, const struct store_command *command,
     }
     database_select(store, queued->database);
     if (once) {
-        execute_once(&call);
+        execute_idmp(&call);
     } else {
         call_execute(&call);
     }
@@ -333,13 +335,13 @@ bool guarded_read(struct guarded *guarded, const struct store_request *transacti
         reply_error_text(reply, error);
         return false;
     }
-    if (!guarded->guard.is_once) {
+    if (!guarded->guard.has_idmp) {
         return true;
     }
     if (!accepts_all(guarded, transaction, level, reply)) {
         return false;
     }
-    guarded->receipt = receipt_of_transaction(&guarded->guard, transaction, guarded->n_guards, guarded->n_silent);
+    guarded->receipt = idmp_record_of_transaction(&guarded->guard, transaction, guarded->n_guards, guarded->n_silent);
     return true;
 }
 
@@ -362,9 +364,9 @@ static void run_all(struct store *store, const struct guarded *guarded, const st
     for (unsigned i = guarded->n_guards; i < transaction->n_commands; i++) {
         const struct store_queued *queued = &transaction->commands[i];
         const struct store_command *command = queued_command(queued);
-        tell_begin(hooks, command);
-        run_queued(store, command, queued, level, guarded->guard.is_once, reply);
-        tell_end(hooks, command, queued);
+        call_begin_hook(hooks, command);
+        run_queued(store, command, queued, level, guarded->guard.has_idmp, reply);
+        call_end_hook(hooks, command, queued);
     }
 }
 
@@ -373,7 +375,7 @@ static bool guards_let_pass(struct store *store, struct guarded *guarded, const 
                             unsigned level, struct store_reply *reply)
 {
     if (!guarded_read(guarded, transaction, level, reply) ||
-        (guarded->guard.is_once && receipt_answers(store, &guarded->receipt, reply))) {
+        (guarded->guard.has_idmp && idmp_record_answers(store, &guarded->receipt, reply))) {
         return false;
     }
     if (!is_unchanged(store, transaction, level)) {
@@ -382,7 +384,7 @@ static bool guards_let_pass(struct store *store, struct guarded *guarded, const 
         }
         return false;
     }
-    return guard_holds(store, &guarded->guard, true, reply);
+    return guard_conditions_met(store, &guarded->guard, true, reply);
 }
 
 /* The hooks are called for the first guard only, not for the other guards. */
@@ -391,18 +393,18 @@ void guarded_run(struct store *store, const struct store_request *transaction, u
 {
     const struct store_command *first = queued_command(&transaction->commands[0]);
     struct guarded guarded;
-    struct receipt_writer writer;
-    tell_begin(hooks, first);
+    struct idmp_writer writer;
+    call_begin_hook(hooks, first);
     const bool runs = guards_let_pass(store, &guarded, transaction, level, reply);
-    tell_end(hooks, first, &transaction->commands[0]);
+    call_end_hook(hooks, first, &transaction->commands[0]);
     if (!runs) {
         return;
     }
-    if (!guarded.guard.is_once) {
+    if (!guarded.guard.has_idmp) {
         run_all(store, &guarded, transaction, level, reply, hooks);
         return;
     }
-    receipt_writer_begin(&writer, store, reply);
+    idmp_writer_begin(&writer, store, reply);
     run_all(store, &guarded, transaction, level, &writer.tee.reply, hooks);
-    receipt_writer_end(&writer, &guarded.receipt);
+    idmp_writer_end(&writer, &guarded.receipt);
 }

@@ -33,7 +33,7 @@ static unsigned next_to_expire(const struct store *store)
     return next;
 }
 
-static bool stands_still(const struct store *store, const struct key *key)
+static bool expiry_is_suspended(const struct store *store, const struct key *key)
 {
     return marker_stops_time(store, key) || (store->slots != NULL && slots_stop_time(store, key));
 }
@@ -46,7 +46,7 @@ static unsigned expire_some(struct store *store, uint64_t max)
     unsigned n = 0;
     for (; n < max && n < KEYSPACE_EXPIRE_MAX; n++) {
         const struct deadline *first = deadlines_first(&store->deadlines);
-        if (first == NULL || !keyspace_is_dead(store, first->key) || stands_still(store, first->key) ||
+        if (first == NULL || !keyspace_is_dead(store, first->key) || expiry_is_suspended(store, first->key) ||
             (store->others.n_deadlines > 0 && next_to_expire(store) != store->selected)) {
             break;
         }
@@ -78,7 +78,7 @@ void keyspace_advance_until(struct store *store, uint64_t time_ms, unsigned budg
         if (first == NULL || first->at_ms > store->time_ms) {
             break;
         }
-        if (stands_still(store, first->key)) {
+        if (expiry_is_suspended(store, first->key)) {
             (marker_stops_time(store, first->key) ? parking_add : slots_park)(store, first->key);
             spent = 0; /* other replicas may have parked it before */
         } else if (store->merge != NULL && !database_is_internal(store->selected) &&
@@ -90,7 +90,7 @@ void keyspace_advance_until(struct store *store, uint64_t time_ms, unsigned budg
         } else {
             spent = value_expire(store, first->key, store_budgets()->step_fields);
         }
-        (void)keyspace_goes_on(store, 0);
+        (void)keyspace_should_continue(store, 0);
     }
     database_select(store, 0);
     if (store->search != NULL && store->applying) {
@@ -104,7 +104,7 @@ bool keyspace_is_emptied(const struct store *store, const struct key *key)
     if (!key_has_deadline(key) || key_type_exact(key) != KEYSPACE_HASH || value_next_deadline(key) > store->time_ms) {
         return false;
     }
-    if (store->running != NULL && store->running->level < STORE_LEVEL_OVERDUE && !store->is_trial) {
+    if (store->running != NULL && store->running->level < STORE_LEVEL_OVERDUE && !store->is_speculative) {
         return false;
     }
     value_open(&hash, key, KEYSPACE_HASH);

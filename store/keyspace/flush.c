@@ -2,7 +2,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "store/keyspace/databases/aside.h"
+#include "store/keyspace/databases/idmp_stash.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/pause.h"
@@ -11,10 +11,10 @@
 #include "store/slots/table.h"
 
 /* Discard all databases. The caller initializes them again. */
-static void content_give_up(struct store *store)
+static void discard_dataset(struct store *store)
 {
     search_keys_cleared(store);
-    const bool taken = store->cut != NULL && cut_take_content(store->cut);
+    const bool taken = store->cut != NULL && view_take_dataset(store->cut);
     databases_fini(store, !taken);
     store->nodes.dead = NULL; /* goes with the memory */
     store->discards++;
@@ -22,7 +22,7 @@ static void content_give_up(struct store *store)
         uses_note_flush(store);
     }
     store->n_collections = 0;
-    store->n_in_pieces = 0;
+    store->n_chunked = 0;
     store->compressed = (struct compressed_sums){0};
     store->n_protected = 0;
     memset(store->protected, 0, sizeof store->protected);
@@ -42,7 +42,7 @@ void keyspace_replace(struct store *store, struct store *loaded)
     assert(loaded->cut == NULL);
     /* The seeds must match: callers hold hashes of keys, and clients hold SCAN cursors. */
     assert(loaded->table.seed == store->table.seed);
-    content_give_up(store);
+    discard_dataset(store);
     memory_absorb(loaded->memory, store->memory);
     store->memory = loaded->memory;
     store->nodes = loaded->nodes;
@@ -60,7 +60,7 @@ void keyspace_drop(struct store *store, struct memory *heir)
 {
     const uint64_t seed = store->table.seed;
     assert(store->cut == NULL);
-    content_give_up(store);
+    discard_dataset(store);
     memory_absorb(heir, store->memory);
     store->memory = store->nodes.memory = memory_new();
     databases_init(store, seed);
@@ -71,7 +71,7 @@ void keyspace_clear(struct store *store)
     const unsigned selected = store->selected;
     const uint64_t seed = store->table.seed;
     struct mutation m;
-    content_give_up(store);
+    discard_dataset(store);
     databases_init(store, seed);
     database_select(store, selected);
     mutation_begin(&m, store, NULL);
@@ -119,21 +119,21 @@ static void remove_one_by_one(struct store *store, struct mutation *m)
 }
 
 /* Discard all memory at once, but keep the idempotency records. False: the keys must be removed one by one. */
-static bool clear_all_but_receipts(struct store *store)
+static bool clear_all_but_idmp(struct store *store)
 {
-    if (!aside_pays(store) || (store->merge != NULL && !store->is_trial)) { /* cells stay, too */
+    if (!idmp_stash_is_worthwhile(store) || (store->merge != NULL && !store->is_speculative)) { /* cells stay, too */
         return false;
     }
-    struct aside *receipts = aside_take(store);
+    struct idmp_stash *receipts = idmp_stash_take(store);
     keyspace_clear(store);
-    aside_put_back(store, receipts);
+    idmp_stash_put_back(store, receipts);
     return true;
 }
 
 void keyspace_flush(struct store *store)
 {
     struct mutation m;
-    if (store->others.n_keys == database_table(store, DATABASE_RECEIPTS)->n_keys && clear_all_but_receipts(store)) {
+    if (store->others.n_keys == database_table(store, DATABASE_IDMP)->n_keys && clear_all_but_idmp(store)) {
         return;
     }
     mutation_begin(&m, store, NULL);
@@ -145,7 +145,7 @@ void keyspace_flush_all(struct store *store)
 {
     const unsigned selected = store->selected;
     struct mutation m;
-    if (clear_all_but_receipts(store)) {
+    if (clear_all_but_idmp(store)) {
         return;
     }
     mutation_begin(&m, store, NULL);

@@ -3,7 +3,7 @@
  *   revision     6 bytes, little-endian
  *   info         1 byte: type (bits 0-2; KEY_LOCK is a string that LOCK has made), has a deadline (3), long name (4),
  *                width of the value length (5-6), large collection (7): the value is a pointer to its `struct large`
- *                (store/value/value.h). Of a string, bit 7 tells that it is in chunks (digest/pieces.h)
+ *                (store/value/value.h). Of a string, bit 7 tells that it is in chunks (digest/chunks.h)
  *   name length  1 byte, or in the long form 4 bytes and a subtype: what to add to the type KEY_ESCAPE. Types that
  * don't fit the three bits always have the long form, so the others don't pay for them value length 1, 2 or 4 bytes
  *   deadline     8 bytes, KEYSPACE_NO_DEADLINE if only fields of the hash have one, and
@@ -25,7 +25,7 @@
 enum { KEY_ESCAPE = KEYSPACE_LEDGER, KEY_LOCK = 7, KEY_COMPRESSED = 64 };
 enum { KEY_TYPE_MASK = 7, KEY_HAS_DEADLINE = 8, KEY_LONG_NAME = 16, KEY_VALUE_WIDTH_SHIFT = 5, KEY_LARGE = 128 };
 enum { KEY_SUBTYPE_AT = 4, KEY_LONG_NAME_BYTES = 5 };
-enum { KEY_IN_PIECES = KEY_LARGE };
+enum { KEY_CHUNKED = KEY_LARGE };
 enum { KEY_WIDEST = 2 }; /* the width of a value length of 4 bytes */
 
 struct large;
@@ -98,7 +98,7 @@ static inline bool key_type_is_string(unsigned exact)
     return exact == KEYSPACE_STRING || exact == KEY_LOCK || exact == KEY_COMPRESSED;
 }
 
-/* Here and below, `type` is an enum keyspace_type, with KEY_LARGE if the value is a pointer, or KEY_IN_PIECES. */
+/* Here and below, `type` is an enum keyspace_type, with KEY_LARGE if the value is a pointer, or KEY_CHUNKED. */
 static inline bool key_has_long_form(unsigned type, size_t name_len)
 {
     return name_len > UINT8_MAX || (type & ~(unsigned)(KEY_TYPE_MASK | KEY_LARGE)) != 0;
@@ -137,14 +137,14 @@ static inline bool key_has_deadline(const struct key *key)
     return key->info & KEY_HAS_DEADLINE;
 }
 
-static inline uint32_t key_place_get(const struct key *key)
+static inline uint32_t key_queue_index_get(const struct key *key)
 {
     struct key_view view;
     key_view(key, &view);
     return key_load32(view.deadline + 8);
 }
 
-static inline void key_place_set(struct key *key, uint32_t place)
+static inline void key_queue_index_set(struct key *key, uint32_t place)
 {
     struct key_view view;
     key_view(key, &view);

@@ -10,7 +10,7 @@
 #include "store/keyspace/ledger_marks.h"
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/pause.h"
-#include "store/keyspace/digest/pieces.h"
+#include "store/keyspace/digest/chunks.h"
 #include "store/keyspace/put.h"
 #include "store/keyspace/relocate.h"
 #include "store/keyspace/state.h"
@@ -47,9 +47,9 @@ enum keyspace_type key_type(const struct key *key)
     return key_type_is_string(type) ? KEYSPACE_STRING : (enum keyspace_type)type;
 }
 
-bool keyspace_is_tried(const struct store *store, const struct key *key)
+bool keyspace_is_speculative(const struct store *store, const struct key *key)
 {
-    return store->is_trial && key_revision_get(key) > store->trial_revision;
+    return store->is_speculative && key_revision_get(key) > store->base_revision;
 }
 
 struct iovec key_name(const struct key *key)
@@ -142,7 +142,7 @@ uint64_t keyspace_protected(const struct store *store, unsigned database)
 {
     uint64_t n = database < STORE_DATABASES ? store->protected[database] + store->protected_beneath[database]
                                             : store->n_protected;
-    for (unsigned i = 0; i < STORE_DATABASES && database >= STORE_DATABASES && store->is_trial; i++) {
+    for (unsigned i = 0; i < STORE_DATABASES && database >= STORE_DATABASES && store->is_speculative; i++) {
         n += store->protected_beneath[i];
     }
     for (unsigned i = 0; n > 0 && store->slots != NULL && i < STORE_DATABASES; i++) {
@@ -187,7 +187,7 @@ struct key *keyspace_find_read(struct store *store, struct iovec name)
 /* True if a running snapshot needs this block unchanged. */
 static bool block_is_kept(const struct store *store, const struct key *key)
 {
-    return store->cut != NULL && cut_keeps(store->cut, key);
+    return store->cut != NULL && view_keeps(store->cut, key);
 }
 
 static bool block_is_huge(const struct key *key)
@@ -204,7 +204,7 @@ static bool block_claim(struct store *store, struct key *key)
     if (!block_is_huge(key)) {
         return false;
     }
-    cut_share(store->cut, key);
+    view_share(store->cut, key);
     key_revision_set(key, store->revision);
     return true;
 }
@@ -216,7 +216,7 @@ void keyspace_release(struct store *store, struct key *key)
         large_drop(&store->nodes, key_large(key));
     }
     key_view(key, &view);
-    if (block_is_kept(store, key) && cut_take_block(store->cut, key, view.bytes)) {
+    if (block_is_kept(store, key) && view_take_block(store->cut, key, view.bytes)) {
         return;
     }
     memory_release(store->memory, MEMORY_KEY, key, view.bytes);
@@ -232,7 +232,7 @@ static struct key *block_new(struct store *store, unsigned type, struct iovec na
     const size_t bytes = header + name.iov_len + value_len;
     if (bytes > PAUSE_EVERY) {
         pause_give_back(store, 2 * bytes); /* memory_alloc would do so in one go */
-        search_make_room(store, bytes);
+        search_free_graphs_for(store, bytes);
     }
     struct key *key = memory_alloc(store->memory, MEMORY_KEY, bytes);
     key_header_write(key, type, name.iov_len, value_len, has_deadline);
@@ -260,14 +260,14 @@ static struct key *block_relocate(struct store *store, struct key *key, struct i
 {
     const size_t header = key_header_bytes(block_type(key), name.iov_len, value_len, has_deadline);
     (void)block_claim(store, key);
-    struct shared_string *shared = cut_shared(store->cut, key);
+    struct shared_string *shared = view_shared(store->cut, key);
     if (shared != NULL) {
         shared->is_moving = true;
     }
     struct key *moved = relocate(store, key, header + name.iov_len, header + name.iov_len + value_len);
     key_header_write(moved, block_type(key), name.iov_len, value_len, has_deadline);
     pause_copy(store, (uint8_t *)moved + header, name.iov_base, name.iov_len);
-    shared = cut_shared(store->cut, key); /* the snapshot may have ended in a pause */
+    shared = view_shared(store->cut, key); /* the snapshot may have ended in a pause */
     if (shared != NULL) {
         shared->block = moved;
         shared->is_moving = false;
@@ -301,7 +301,7 @@ static struct key *block_replace(struct store *store, struct key *key, struct ke
     if (key_has_deadline(moved) && key_has_deadline(key)) {
         /* The caller may pause before the mutation ends: until then the queue must not point to the old block. */
         key_deadline_set(moved, key_deadline_get(key));
-        key_place_set(moved, key_place_get(key));
+        key_queue_index_set(moved, key_queue_index_get(key));
         deadlines_moved(&store->deadlines, moved);
     }
     table_replace(&store->table, keyspace_hash(store, key_name(key)), key, moved);
@@ -341,7 +341,7 @@ static struct key *block_expand(struct store *store, struct key *key, size_t val
 /* Begin the mutation of a key whose value changes only partly, or not at all. */
 static void begin_part(struct mutation *m, struct store *store, const struct key *key)
 {
-    if (key_in_pieces(key)) {
+    if (key_is_chunked(key)) {
         mutation_begin_by_sum(m, store, key);
     } else {
         mutation_begin(m, store, key);
@@ -438,7 +438,7 @@ __attribute__((always_inline)) static inline bool overwrite(struct store *store,
     }
     mutation_begin(&m, store, old);
     pause_copy(store, key_value(old).iov_base, value.iov_base, value.iov_len);
-    key_header_write(old, pieces_type(store, value.iov_len), key_name(old).iov_len, value.iov_len, has_deadline);
+    key_header_write(old, chunks_type(store, value.iov_len), key_name(old).iov_len, value.iov_len, has_deadline);
     mutation_end(&m, old, deadline_ms, event);
     return true;
 }
@@ -476,7 +476,7 @@ void keyspace_set_string(struct store *store, struct iovec name, struct iovec va
     if (overwrite(store, old, value, deadline_ms, event)) {
         return;
     }
-    struct key *made = block_new(store, pieces_type(store, value.iov_len), name, value.iov_len, has_deadline);
+    struct key *made = block_new(store, chunks_type(store, value.iov_len), name, value.iov_len, has_deadline);
     pause_copy(store, key_value(made).iov_base, value.iov_base, value.iov_len);
     mutation_begin(&m, store, old);
     put_key(&m, store, hash, made, old, deadline_ms, event);
@@ -488,7 +488,7 @@ void edit_begin(struct edit *edit, struct store *store, struct iovec name, struc
     if (key == NULL) {
         key = find_to_write(store, keyspace_hash(store, name), name);
         assert(key == NULL);
-        edit->key = block_new(store, pieces_type(store, len), name, len, false);
+        edit->key = block_new(store, chunks_type(store, len), name, len, false);
         mutation_begin(&edit->mutation, store, NULL);
         return;
     }
@@ -500,7 +500,7 @@ void edit_begin(struct edit *edit, struct store *store, struct iovec name, struc
     if (key_type_exact(edit->key) == KEY_LOCK) {
         edit->key->info &= (uint8_t)~KEY_TYPE_MASK; /* an edited lock is an ordinary string */
     }
-    edit->key->info |= (uint8_t)pieces_type(store, key_value(edit->key).iov_len);
+    edit->key->info |= (uint8_t)chunks_type(store, key_value(edit->key).iov_len);
     key_revision_set(edit->key, edit->mutation.revision); /* a running snapshot has the old value: see put_take_large */
 }
 
@@ -513,8 +513,8 @@ struct iovec edit_value(const struct edit *edit)
 static uint64_t edit_sum(const struct edit *edit, size_t from, size_t to)
 {
     struct store *store = edit->mutation.store;
-    return edit->mutation.by_sum && !store->is_trial
-               ? pieces_sum_changing(store, key_value(edit->key).iov_base, edit->end, from, to)
+    return edit->mutation.by_sum && !store->is_speculative
+               ? chunks_sum_changing(store, key_value(edit->key).iov_base, edit->end, from, to)
                : 0;
 }
 
@@ -523,7 +523,7 @@ static void edit_save(const struct edit *edit, size_t from, size_t to)
 {
     struct store *store = edit->mutation.store;
     struct shared_string *shared;
-    for (size_t end; from < to && (shared = cut_shared(store->cut, edit->key)) != NULL; from = end) {
+    for (size_t end; from < to && (shared = view_shared(store->cut, edit->key)) != NULL; from = end) {
         end = to - from > PAUSE_EVERY ? from + PAUSE_EVERY : to;
         shared_string_save(shared, store->memory, from, end);
         (void)pause_after(store, end - from);
@@ -775,7 +775,7 @@ static unsigned database_of_block(const struct store *store, enum memory_kind ki
     for (unsigned i = 0; i < store->n_databases; i++) {
         const struct table *table = database_table(store, i);
         if (kind == MEMORY_SLOTS ? table->n_segments > 0 && table->id == table_id_of_slots(to)
-                                 : table->n_keys > 0 && table_holds(table, hash, from)) {
+                                 : table->n_keys > 0 && table_contains(table, hash, from)) {
             found = i;
         }
     }
@@ -810,7 +810,7 @@ void keyspace_tidy(struct store *store)
 
 /* --- What commands ask for ---------------------------------------------------------------------------------------- */
 
-bool keyspace_goes_on(struct store *store, uint64_t work)
+bool keyspace_should_continue(struct store *store, uint64_t work)
 {
     return pause_after(store, work);
 }

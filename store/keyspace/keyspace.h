@@ -80,7 +80,7 @@ bool keyspace_is_changing(const struct store *store, const struct key *key);
 uint64_t key_deadline_ms(const struct key *key); /* absolute, KEYSPACE_NO_DEADLINE if none */
 uint64_t key_revision(const struct key *key);
 /* True if a speculation (store/script.h) has changed the key, so that its revision is only provisional. */
-bool keyspace_is_tried(const struct store *store, const struct key *key);
+bool keyspace_is_speculative(const struct store *store, const struct key *key);
 
 /* Mutations. Each call is one mutation: see mutation.h. `event` is what observers receive. Aborts when memory is
  * exhausted: a replica that skips an operation has diverged. */
@@ -114,8 +114,8 @@ void keyspace_move(struct store *store, struct key *key, unsigned database);
  * the same. */
 void keyspace_swap(struct store *store, unsigned a, unsigned b);
 /* Copy a key of another store, under its own name, which must not exist here, with its revision. The two stores share a
- * large collection: the copy must go before the other store changes, by keyspace_delete and nodes_step. `is_blank`: the
- * key is a string, and the caller copies its bytes before they are read. */
+ * large collection: the copy must go before the other store changes, by keyspace_delete and nodes_free_dead.
+ * `is_blank`: the key is a string, and the caller copies its bytes before they are read. */
 void keyspace_import(struct store *store, const struct key *key, bool is_blank);
 /* Remove all keys of the selected database, as one mutation. Takes time in proportion to its keys if other databases
  * have keys, too. Idempotency records stay. */
@@ -150,7 +150,7 @@ void keyspace_end_fills(struct store *store);
 /* Commands call this in every loop that may be long, and report how much they have done: KEYSPACE_WORK_KEY for a key,
  * or the number of bytes. The owner of the store may pause there (store_pause in store/store.h). False: the command
  * only reads, and is to end at once; its reply is dropped. */
-bool keyspace_goes_on(struct store *store, uint64_t work);
+bool keyspace_should_continue(struct store *store, uint64_t work);
 #define KEYSPACE_WORK_KEY 512u    /* finding a key, or an element of a collection */
 #define KEYSPACE_WORK_ELEMENT 64u /* going on to the next element */
 

@@ -19,7 +19,7 @@ static uint64_t range_of(const struct store *store, const struct key *key)
 
 void ledger_marks_add(struct store *store, const struct key *ledger)
 {
-    if (store->is_trial) {
+    if (store->is_speculative) {
         return;
     }
     if (store->ledger_marks == NULL && (store->ledger_marks = calloc(RANGES / 64, sizeof(uint64_t))) == NULL) {

@@ -29,17 +29,17 @@
 #define N_CLASSES (N_FINE + 6 * 32)
 /* Discarded regions that memory_keep_region keeps. */
 #define KEPT_REGIONS 4u
-/* Free pages whose memory memory_step leaves, so that a class at a page boundary doesn't fault it in and out. */
+/* Free pages whose memory memory_give_back leaves, so that a class at a page boundary doesn't fault it in and out. */
 #define WARM_PAGES_MAX 16u
 
 /* A class is sparse when its free blocks are more than this part of those in use, and more than a page or two. Slots
  * are moved at little cost, and all segments outgrow a class at about the same time. */
 #define SPARSE_KEYS 4u
 #define SPARSE_SLOTS 16u
-/* memory_gather leaves a page alone if less than this part of it is free. */
+/* memory_defrag_block leaves a page alone if less than this part of it is free. */
 #define DENSE_PART 32u
 /* Moving this many bytes costs about as much as relocating one small block. */
-#define GATHER_COST_BYTES 1024u
+#define DEFRAG_COST_BYTES 1024u
 /* Moves that one released block pays for, and the most that one call makes. */
 #define MOVES_PER_RELEASE 2u
 #define MOVES_MAX 8u
@@ -176,7 +176,7 @@ static struct mapping *region_reuse(struct memory *memory, size_t bytes)
         }
     }
     if (memory->limit_bytes != 0) {
-        (void)memory_step(memory, 2 * bytes);
+        (void)memory_give_back(memory, 2 * bytes);
     }
     return NULL;
 }
@@ -499,7 +499,7 @@ static uint32_t class_spare_pages(const struct memory *memory, unsigned class)
     return c->pages > needed ? c->pages - needed : 0;
 }
 
-static void small_gather(struct memory *memory, void *block, size_t size, memory_move *move, void *ctx)
+static void small_defrag(struct memory *memory, void *block, size_t size, memory_move *move, void *ctx)
 {
     const struct page *page = &region_of(block)->pages[(uintptr_t)block % REGION_BYTES / PAGE_BYTES];
     const unsigned class = page->class;
@@ -515,11 +515,12 @@ static void small_gather(struct memory *memory, void *block, size_t size, memory
     small_release(memory, block, class);
 }
 
-unsigned memory_gather(struct memory *memory, enum memory_kind kind, struct iovec block, memory_move *move, void *ctx)
+unsigned memory_defrag_block(struct memory *memory, enum memory_kind kind, struct iovec block, memory_move *move,
+                             void *ctx)
 {
     memory->visited_bytes += block.iov_len;
     if (block.iov_len <= MEMORY_SMALL_MAX) {
-        small_gather(memory, block.iov_base, block.iov_len, move, ctx);
+        small_defrag(memory, block.iov_base, block.iov_len, move, ctx);
         return 1;
     }
     void *to = block.iov_len <= SPAN_BLOCK_MAX ? spans_alloc_denser(&memory->spans, block.iov_base) : NULL;
@@ -528,7 +529,7 @@ unsigned memory_gather(struct memory *memory, enum memory_kind kind, struct iove
     }
     move(ctx, kind, to, block.iov_base, spans_usable(block.iov_len));
     spans_release(&memory->spans, block.iov_base, &memory->dead);
-    return (unsigned)(block.iov_len / GATHER_COST_BYTES);
+    return (unsigned)(block.iov_len / DEFRAG_COST_BYTES);
 }
 
 size_t memory_visited(const struct memory *memory)
@@ -536,14 +537,14 @@ size_t memory_visited(const struct memory *memory)
     return memory->visited_bytes;
 }
 
-size_t memory_scattered(const struct memory *memory)
+size_t memory_fragmented(const struct memory *memory)
 {
     size_t pages = 0;
 
     for (unsigned class = 0; class < MEMORY_KINDS * N_CLASSES; class ++) {
         pages += class_spare_pages(memory, class);
     }
-    return pages * PAGE_BYTES + spans_scattered(&memory->spans);
+    return pages * PAGE_BYTES + spans_fragmented(&memory->spans);
 }
 
 /* --- Larger blocks ------------------------------------------------------------------------------------------------ */
@@ -554,7 +555,7 @@ static void *medium_alloc(struct memory *memory, size_t size)
     for (size_t at = 0; at < size && memory->n_warm_pages > WARM_PAGES_MAX; at += PAGE_BYTES) {
         page_purge(memory);
     }
-    if (!spans_have_room(&memory->spans, size)) {
+    if (!spans_have_free_block(&memory->spans, size)) {
         const size_t bytes = spans_length(size, memory->grain_bytes);
         struct mapping *reused = region_reuse(memory, bytes);
         spans_add(&memory->spans, reused != NULL ? reused : mapping_new_aligned(bytes, false), size, reused != NULL);
@@ -567,7 +568,7 @@ static void *large_alloc(struct memory *memory, size_t size)
     size_t bytes = memory_usable(size) + sizeof(struct mapping);
     /* Free at least as much waiting memory as is allocated now. So the memory of the process never grows far above the
      * memory in use. */
-    memory_step(memory, 2 * bytes);
+    memory_give_back(memory, 2 * bytes);
     struct mapping *large = mapping_new(bytes);
     list_add(&memory->large, &large->link);
     memory->large_bytes += bytes;
@@ -707,7 +708,7 @@ static struct mapping *next_doomed(struct memory *memory)
     return (struct mapping *)memory->doomed.next;
 }
 
-bool memory_step(struct memory *memory, size_t bytes)
+bool memory_give_back(struct memory *memory, size_t bytes)
 {
     while (bytes > 0) {
         size_t given = 0;
@@ -737,7 +738,7 @@ void memory_free(struct memory *memory)
     }
     memory->keeps_region = false;
     memory_discard(memory);
-    while (memory_step(memory, SIZE_MAX / 2)) {
+    while (memory_give_back(memory, SIZE_MAX / 2)) {
     }
     free(memory);
 }

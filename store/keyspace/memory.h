@@ -16,7 +16,7 @@ struct memory;
 
 /* What a block is for; blocks of different kinds don't share pages. */
 enum memory_kind {
-    MEMORY_FIXED, /* stays where it is, unless its owner calls memory_gather */
+    MEMORY_FIXED, /* stays where it is, unless its owner calls memory_defrag_block */
     MEMORY_KEY,   /* small ones may be moved by memory_tidy */
     MEMORY_SLOTS, /* hash table slots; small ones may be moved, too */
     MEMORY_KINDS
@@ -28,7 +28,7 @@ void memory_free(struct memory *memory);
 /* `size` from 1. The block is not zeroed, and aligned to 2 only, or to 64 if the size is a multiple of 64. */
 void *memory_alloc(struct memory *memory, enum memory_kind kind, size_t size);
 /* Free a block. `kind` and `size` are as given to memory_alloc, or any size of equal memory_usable. Takes constant
- * time: memory_step returns the pages to the system later. */
+ * time: memory_give_back returns the pages to the system later. */
 void memory_release(struct memory *memory, enum memory_kind kind, void *block, size_t size);
 /* Blocks of at least this size start zeroed, and support memory_grow and memory_split. */
 #define MEMORY_MAPPED_MIN ((size_t)1024 * 1024)
@@ -42,7 +42,7 @@ void memory_prefetch(const void *block);
 size_t memory_usable(size_t size);
 
 /* Give up every block at once. Costs no more than a few list operations: the memory is reused by later allocations or
- * given back to the system by memory_step. */
+ * given back to the system by memory_give_back. */
 void memory_discard(struct memory *memory);
 /* Transfer all live blocks, without moving them, to a new allocator, and leave this one as after memory_discard, which
  * costs the same. Pass the result to memory_absorb in the end. */
@@ -51,8 +51,8 @@ struct memory *memory_detach(struct memory *memory);
 void memory_absorb(struct memory *memory, struct memory *other);
 
 /* Give back at most about `bytes` of what was discarded or released; false when nothing is left to give back. */
-bool memory_step(struct memory *memory, size_t bytes);
-/* From now on memory_step keeps some discarded memory for reuse: for content that comes and goes. */
+bool memory_give_back(struct memory *memory, size_t bytes);
+/* From now on memory_give_back keeps some discarded memory for reuse: for content that comes and goes. */
 void memory_keep_region(struct memory *memory);
 
 /* Empty sparse pages by moving a few of their blocks, in proportion to what was released since the last call. `move`
@@ -64,15 +64,16 @@ void memory_tidy(struct memory *memory, memory_move *move, void *ctx);
 /* Defragment one block of any kind: move it if its page or span has holes, and its size class could do with fewer
  * pages. A page becomes free once this was done for all its blocks. Returns the cost: 1, or more for moving a medium
  * block. */
-unsigned memory_gather(struct memory *memory, enum memory_kind kind, struct iovec block, memory_move *move, void *ctx);
-/* The total bytes of all blocks that were ever passed to memory_gather. */
+unsigned memory_defrag_block(struct memory *memory, enum memory_kind kind, struct iovec block, memory_move *move,
+                             void *ctx);
+/* The total bytes of all blocks that were ever passed to memory_defrag_block. */
 size_t memory_visited(const struct memory *memory);
 /* Bytes of the pages and spans that a full defragmentation would free. Takes about a microsecond. */
-size_t memory_scattered(const struct memory *memory);
+size_t memory_fragmented(const struct memory *memory);
 /* Bytes of live blocks, by memory_usable. Takes about a microsecond. */
 size_t memory_used(const struct memory *memory);
 
-/* Bytes held from the system for live blocks and free space within their pages; what waits for memory_step is not
+/* Bytes held from the system for live blocks and free space within their pages; what waits for memory_give_back is not
  * counted. */
 size_t memory_bytes(const struct memory *memory);
 /* As memory_bytes, plus all holes that still take address space. */

@@ -3,7 +3,7 @@
 #include <assert.h>
 
 #include "store/keyspace/digest/digest.h"
-#include "store/keyspace/digest/pieces.h"
+#include "store/keyspace/digest/chunks.h"
 #include "store/keyspace/state.h"
 #include "store/migration/send.h"
 #include "store/overdue.h"
@@ -31,7 +31,7 @@ void mutation_count(struct store *store, const struct key *key, uint64_t by)
 {
     const unsigned type = key_type_exact(key);
     if (type == KEYSPACE_STRING) {
-        store->n_in_pieces += key_in_pieces(key) ? by : 0;
+        store->n_chunked += key_is_chunked(key) ? by : 0;
     } else if (type == KEY_COMPRESSED) {
         store->compressed.n_keys += by;
         store->compressed.saved_bytes += by * (key_value_bytes(key) - key_value(key).iov_len);
@@ -50,14 +50,14 @@ static uint64_t next_revision(struct store *store)
     return ++store->revision;
 }
 
-static void tell_all(struct store *store, const struct store_change *change)
+static void notify_all(struct store *store, const struct store_change *change)
 {
     for (struct store_observer *o = store->observers; o != NULL; o = o->next) {
         o->changed(o->ctx, change);
     }
 }
 
-void mutation_settled(struct store *store)
+void mutation_notify_done(struct store *store)
 {
     for (struct store_observer *o = store->observers; o != NULL; o = o->next) {
         if (o->settled != NULL) {
@@ -66,21 +66,21 @@ void mutation_settled(struct store *store)
     }
 }
 
-static void tell_of(struct store *store, enum store_event event, unsigned database, struct iovec name)
+static void notify_in_database(struct store *store, enum store_event event, unsigned database, struct iovec name)
 {
-    tell_all(store,
-             &(struct store_change){
-                 .event = event, .database = database, .name = name, .revision = store->revision, .store = store});
+    notify_all(store,
+               &(struct store_change){
+                   .event = event, .database = database, .name = name, .revision = store->revision, .store = store});
 }
 
-static void tell(struct store *store, enum store_event event, struct iovec name)
+static void notify(struct store *store, enum store_event event, struct iovec name)
 {
-    tell_of(store, event, store->selected, name);
+    notify_in_database(store, event, store->selected, name);
 }
 
 static uint64_t digest_of(const struct mutation *m, const struct key *key)
 {
-    if (m->store->is_trial) { /* nobody compares an overlay, and its strings may be blank */
+    if (m->store->is_speculative) { /* nobody compares an overlay, and its strings may be blank */
         m->store->work += KEYSPACE_WORK_KEY;
         return 0;
     }
@@ -95,7 +95,7 @@ static uint64_t digest_of(const struct mutation *m, const struct key *key)
 __attribute__((noinline)) static void count_in_slot(struct store *store, const struct key *key, uint64_t digest,
                                                     uint64_t by)
 {
-    if (store->selected != DATABASE_RECEIPTS) {
+    if (store->selected != DATABASE_IDMP) {
         slots_count(store, key, digest_checksum(store, key, digest), by);
     }
 }
@@ -122,12 +122,12 @@ void mutation_join(struct mutation *m, const struct key *key)
     m->old_revision = key_revision_get(key);
     if (key_has_deadline(key)) {
         m->old_due_ms = mutation_due_ms(key);
-        m->old_place = key_place_get(key);
+        m->old_place = key_queue_index_get(key);
     }
     const uint64_t digest = digest_of(m, key);
     if (store->cut != NULL) {
         /* The digest of a chunked string is not needed, since its block is not copied. */
-        cut_save(store->cut, key, m->by_sum && !key_in_pieces(key) ? digest_key(key) : digest);
+        view_save(store->cut, key, m->by_sum && !key_is_chunked(key) ? digest_key(key) : digest);
     }
     if (store->slots != NULL) {
         count_in_slot(store, key, digest, UINT64_MAX);
@@ -196,7 +196,7 @@ void mutation_end(struct mutation *m, struct key *key, uint64_t deadline_ms, enu
     deadline_follow(m, key, due_ms);
     key_revision_set(key, m->keeps_revision ? m->old_revision : m->revision);
     if (m->keeps_revision && store->cut != NULL) {
-        cut_exclude(store->cut, key);
+        view_exclude(store->cut, key);
     }
     end_fill(store, key);
     const uint64_t digest = digest_of(m, key);
@@ -217,17 +217,17 @@ void mutation_end(struct mutation *m, struct key *key, uint64_t deadline_ms, enu
         }
     }
     if (store->observers != NULL && !database_is_internal(store->selected) && !marker_hides(store, key)) {
-        tell_all(store, &(struct store_change){.event = event,
-                                               .database = store->selected,
-                                               .name = key_name(key),
-                                               .expires = deadline_ms != KEYSPACE_NO_DEADLINE,
-                                               .created = m->old == NULL,
-                                               .has_new_consumer = m->has_new_consumer,
-                                               .has_trimmed = m->has_trimmed,
-                                               .revision = store->revision,
-                                               .deadline_ms = deadline_ms,
-                                               .store = store,
-                                               .key = key});
+        notify_all(store, &(struct store_change){.event = event,
+                                                 .database = store->selected,
+                                                 .name = key_name(key),
+                                                 .expires = deadline_ms != KEYSPACE_NO_DEADLINE,
+                                                 .created = m->old == NULL,
+                                                 .has_new_consumer = m->has_new_consumer,
+                                                 .has_trimmed = m->has_trimmed,
+                                                 .revision = store->revision,
+                                                 .deadline_ms = deadline_ms,
+                                                 .store = store,
+                                                 .key = key});
     }
 }
 
@@ -241,10 +241,10 @@ void mutation_end_removed(struct mutation *m, enum store_event event)
     if (m->store->search != NULL) {
         search_key_changed(m->store, key_name(m->old), NULL, event);
     }
-    if (m->store->migration != NULL && m->store->selected != DATABASE_RECEIPTS) {
+    if (m->store->migration != NULL && m->store->selected != DATABASE_IDMP) {
         migration_changed(m->store->migration, m->old, event, true);
     }
-    if (m->store->slots != NULL && m->store->selected != DATABASE_RECEIPTS) {
+    if (m->store->slots != NULL && m->store->selected != DATABASE_IDMP) {
         if (m->by_sum) {
             slots_correct(m->store, m->old, digest_sum(key_name(m->old), m->sum));
         }
@@ -263,12 +263,12 @@ void mutation_end_removed(struct mutation *m, enum store_event event)
     removals_add(&m->store->removals, m->store->selected, key_name(m->old),
                  is_backdated ? m->old_revision + 1 : m->revision);
     if (m->store->observers != NULL && !marker_hides(m->store, m->old)) {
-        tell_all(m->store, &(struct store_change){.event = event,
-                                                  .database = m->store->selected,
-                                                  .name = key_name(m->old),
-                                                  .removed = true,
-                                                  .revision = m->store->revision,
-                                                  .store = m->store});
+        notify_all(m->store, &(struct store_change){.event = event,
+                                                    .database = m->store->selected,
+                                                    .name = key_name(m->old),
+                                                    .removed = true,
+                                                    .revision = m->store->revision,
+                                                    .store = m->store});
     }
 }
 
@@ -286,33 +286,33 @@ void mutation_end_flushed(struct mutation *m, unsigned database)
     assert(store->logical_bytes == 0);
     removals_add_all(&store->removals, m->revision);
     fills_end_all(&store->tokens);
-    tell_of(store, STORE_EVENT_FLUSH, database, (struct iovec){0});
+    notify_in_database(store, STORE_EVENT_FLUSH, database, (struct iovec){0});
 }
 
 void mutation_swapped(struct store *store, unsigned a, unsigned b)
 {
     removals_add_all(&store->removals, next_revision(store));
     fills_end_all(&store->tokens);
-    tell_of(store, STORE_EVENT_SWAP, a, (struct iovec){0});
-    tell_of(store, STORE_EVENT_SWAP, b, (struct iovec){0});
+    notify_in_database(store, STORE_EVENT_SWAP, a, (struct iovec){0});
+    notify_in_database(store, STORE_EVENT_SWAP, b, (struct iovec){0});
 }
 
 uint64_t mutation_table(struct store *store, enum store_event event)
 {
     const uint64_t revision = next_revision(store);
-    tell(store, event, (struct iovec){0});
+    notify(store, event, (struct iovec){0});
     return revision;
 }
 
 void mutation_fill(struct store *store, struct iovec name, bool ended)
 {
     const uint64_t revision = next_revision(store);
-    tell_all(store, &(struct store_change){.event = STORE_EVENT_FILL,
-                                           .database = store->selected,
-                                           .name = name,
-                                           .removed = ended,
-                                           .revision = revision,
-                                           .store = store});
+    notify_all(store, &(struct store_change){.event = STORE_EVENT_FILL,
+                                             .database = store->selected,
+                                             .name = name,
+                                             .removed = ended,
+                                             .revision = revision,
+                                             .store = store});
 }
 
 void mutation_raise(struct store *store, uint64_t revision)
@@ -323,12 +323,12 @@ void mutation_raise(struct store *store, uint64_t revision)
 
 void mutation_replaced(struct store *store)
 {
-    tell(store, STORE_EVENT_REPLACED, (struct iovec){0});
+    notify(store, STORE_EVENT_REPLACED, (struct iovec){0});
 }
 
 void mutation_published(struct store *store, enum store_event event, struct iovec channel, struct iovec message)
 {
-    tell_all(store,
-             &(struct store_change){
-                 .event = event, .name = channel, .message = message, .revision = store->revision, .store = store});
+    notify_all(store,
+               &(struct store_change){
+                   .event = event, .name = channel, .message = message, .revision = store->revision, .store = store});
 }

@@ -61,7 +61,7 @@ void mutation_fill(struct store *store, struct iovec name, bool ended);
 void mutation_published(struct store *store, enum store_event event, struct iovec channel, struct iovec message);
 
 /* Notify observers that a command or transaction has ended, or that time has advanced. */
-void mutation_settled(struct store *store);
+void mutation_notify_done(struct store *store);
 
 /* The key's next deadline: its own, or that of a field. KEYSPACE_NO_DEADLINE: none. */
 uint64_t mutation_due_ms(const struct key *key);

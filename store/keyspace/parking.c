@@ -6,7 +6,7 @@
 
 void parking_add(struct store *store, struct key *key)
 {
-    deadlines_change(&store->deadlines, key_place_get(key), key, SLOTS_PARKED_MS);
+    deadlines_change(&store->deadlines, key_queue_index_get(key), key, SLOTS_PARKED_MS);
     (void)pause_after(store, KEYSPACE_WORK_KEY);
 }
 
@@ -17,7 +17,7 @@ void parking_clear(struct store *store)
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
         for (uint32_t place = 0; place < database_deadlines(store, i)->n; place++) {
             database_select(store, i);
-            const struct deadline seat = deadlines_seat(&store->deadlines, place);
+            const struct deadline seat = deadlines_entry_at(&store->deadlines, place);
             if (seat.at_ms == SLOTS_PARKED_MS) {
                 deadlines_change(&store->deadlines, place, seat.key, mutation_due_ms(seat.key));
             }

@@ -4,27 +4,27 @@
 #include "store/reply_discard.h"
 
 /* Bytes processed between two checks for a pause. */
-#define PIECE ((size_t)256 * 1024)
+#define CHUNK_BYTES ((size_t)256 * 1024)
 /* Several times what ordinary writes cause: their cost shows in the size of the log already. */
 #define WORK_PER_LOG_BYTE 128u
 
-struct figures pause_figures(const struct store *store)
+struct dataset_totals pause_totals(const struct store *store)
 {
-    return (struct figures){.revision = store->revision,
-                            .time_ms = store->time_ms,
-                            .key_digests = store->key_digests,
-                            .settings_digests = store->settings.digests,
-                            .prefix_digests = store->prefixes.digests,
-                            .script_digests = store->scripts.digests,
-                            .token_digests = store->tokens.digests,
-                            .slot_digests = store->slot_digests,
-                            .hidden_keys = store->hidden_keys,
-                            .n_keys = store->table.n_keys,
-                            .logical_bytes = store->logical_bytes,
-                            .others = store->others};
+    return (struct dataset_totals){.revision = store->revision,
+                                   .time_ms = store->time_ms,
+                                   .key_digests = store->key_digests,
+                                   .settings_digests = store->settings.digests,
+                                   .prefix_digests = store->prefixes.digests,
+                                   .script_digests = store->scripts.digests,
+                                   .token_digests = store->tokens.digests,
+                                   .slot_digests = store->slot_digests,
+                                   .hidden_keys = store->hidden_keys,
+                                   .n_keys = store->table.n_keys,
+                                   .logical_bytes = store->logical_bytes,
+                                   .others = store->others};
 }
 
-static void show(struct store *store, const struct figures *figures)
+static void show(struct store *store, const struct dataset_totals *figures)
 {
     store->revision = figures->revision;
     store->time_ms = figures->time_ms;
@@ -43,7 +43,7 @@ static void show(struct store *store, const struct figures *figures)
 /* Pause in the middle of an entry. Its effects must stay invisible, so the store shows its earlier totals meanwhile. */
 static bool ask_in_entry(struct store *store)
 {
-    const struct figures now = pause_figures(store);
+    const struct dataset_totals now = pause_totals(store);
     show(store, &store->before);
     const bool goes_on = store->pause.ask(store->pause.ctx);
     show(store, &now);
@@ -91,7 +91,7 @@ uint64_t store_replay_bytes(const struct store *store)
 void pause_copy_long(struct store *store, void *to, const void *from, size_t len)
 {
     for (size_t at = 0; at < len;) {
-        const size_t piece = len - at < PIECE ? len - at : PIECE;
+        const size_t piece = len - at < CHUNK_BYTES ? len - at : CHUNK_BYTES;
         memmove((char *)to + at, (const char *)from + at, piece);
         at += piece;
         (void)pause_after(store, piece);
@@ -101,7 +101,7 @@ void pause_copy_long(struct store *store, void *to, const void *from, size_t len
 void pause_clear(struct store *store, void *to, size_t len)
 {
     for (size_t at = 0; at < len;) {
-        const size_t piece = len - at < PIECE ? len - at : PIECE;
+        const size_t piece = len - at < CHUNK_BYTES ? len - at : CHUNK_BYTES;
         memset((char *)to + at, 0, piece);
         at += piece;
         (void)pause_after(store, piece);
@@ -110,12 +110,12 @@ void pause_clear(struct store *store, void *to, size_t len)
 
 void store_give_back(struct store *store)
 {
-    (void)memory_step(store->memory, 2 * PAUSE_EVERY);
+    (void)memory_give_back(store->memory, 2 * PAUSE_EVERY);
 }
 
 void pause_give_back(struct store *store, size_t bytes)
 {
-    for (size_t at = 0; at < bytes && memory_step(store->memory, 4 * PIECE); at += 4 * PIECE) {
-        (void)pause_after(store, PIECE);
+    for (size_t at = 0; at < bytes && memory_give_back(store->memory, 4 * CHUNK_BYTES); at += 4 * CHUNK_BYTES) {
+        (void)pause_after(store, CHUNK_BYTES);
     }
 }

@@ -10,7 +10,7 @@
 #define PAUSE_EVERY ((uint64_t)1024 * 1024)
 /* Let the owner pause the store. False: the running read must be aborted. A write always continues. */
 bool pause_ask(struct store *store);
-struct figures pause_figures(const struct store *store);
+struct dataset_totals pause_totals(const struct store *store);
 
 static inline bool pause_after(struct store *store, uint64_t work)
 {

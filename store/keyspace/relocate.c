@@ -6,7 +6,7 @@
 #include "store/keyspace/pause.h"
 #include "store/search/hooks.h"
 
-#define STEP_BYTES (4 * MAPPING_PAGE_BYTES)
+#define CHUNK_BYTES (4 * MAPPING_PAGE_BYTES)
 
 static size_t smaller(size_t a, size_t b)
 {
@@ -15,9 +15,9 @@ static size_t smaller(size_t a, size_t b)
 
 /* Most of a long string in a speculation is never copied in (store/script/overlay.c), and must not become resident
  * here. */
-static void copy_step(struct store *store, uint8_t *to, const uint8_t *from, size_t len)
+static void copy_chunk(struct store *store, uint8_t *to, const uint8_t *from, size_t len)
 {
-    if (len > 0 && !(store->is_trial && from[0] == 0 && memcmp(from, from + 1, len - 1) == 0)) {
+    if (len > 0 && !(store->is_speculative && from[0] == 0 && memcmp(from, from + 1, len - 1) == 0)) {
         memcpy(to, from, len);
     }
     (void)pause_after(store, len);
@@ -30,7 +30,7 @@ struct key *relocate(struct store *store, struct key *key, size_t offset, size_t
     assert(view.value_len >= RELOCATE_BYTES_MIN);
     assert(offset + view.value_len <= bytes);
     pause_give_back(store, 2 * bytes);
-    search_make_room(store, bytes);
+    search_free_graphs_for(store, bytes);
     const struct iovec unused = memory_split(store->memory, key, view.bytes);
     if (unused.iov_len > 0) {
         mapping_unmap(unused.iov_base, unused.iov_len);
@@ -38,12 +38,12 @@ struct key *relocate(struct store *store, struct key *key, size_t offset, size_t
     const struct iovec pages = memory_split(store->memory, key, view.bytes - view.value_len);
     const size_t first = (size_t)((uint8_t *)pages.iov_base - view.value);
     uint8_t *block = memory_alloc(store->memory, MEMORY_KEY, offset + MEMORY_MAPPED_MIN);
-    copy_step(store, block + offset, view.value, first);
-    for (size_t at = first; at < view.value_len; at += STEP_BYTES) {
-        const size_t len = smaller(STEP_BYTES, view.value_len - at);
+    copy_chunk(store, block + offset, view.value, first);
+    for (size_t at = first; at < view.value_len; at += CHUNK_BYTES) {
+        const size_t len = smaller(CHUNK_BYTES, view.value_len - at);
         block = memory_grow(store->memory, block, offset + at + len);
-        copy_step(store, block + offset + at, view.value + at, len);
-        mapping_unmap(view.value + at, smaller(STEP_BYTES, first + pages.iov_len - at));
+        copy_chunk(store, block + offset + at, view.value + at, len);
+        mapping_unmap(view.value + at, smaller(CHUNK_BYTES, first + pages.iov_len - at));
     }
     return memory_grow(store->memory, block, bytes);
 }

@@ -80,7 +80,7 @@ static int compare(struct iovec a, struct iovec b)
 }
 
 /* The index of the setting, or at which it would be inserted. */
-static unsigned place_of(const struct settings *settings, struct iovec name, bool *found)
+static unsigned index_of(const struct settings *settings, struct iovec name, bool *found)
 {
     unsigned low = 0, high = settings->n;
     *found = false;
@@ -97,7 +97,7 @@ static unsigned place_of(const struct settings *settings, struct iovec name, boo
     return low;
 }
 
-static void make_room(struct settings *settings)
+static void ensure_capacity(struct settings *settings)
 {
     if (settings->n < settings->capacity) {
         return;
@@ -130,13 +130,13 @@ void settings_put(struct settings *settings, const struct store_setting *setting
     bool found;
     assert(setting_is_valid(setting));
     struct setting *s = setting_new(setting);
-    const unsigned place = place_of(settings, setting->name, &found);
+    const unsigned place = index_of(settings, setting->name, &found);
     if (found) {
         const struct store_setting old = view(settings->at[place]);
         discount(settings, &old);
         free(settings->at[place]);
     } else {
-        make_room(settings);
+        ensure_capacity(settings);
         memmove(settings->at + place + 1, settings->at + place, (settings->n - place) * sizeof(struct setting *));
         settings->n++;
     }
@@ -147,7 +147,7 @@ void settings_put(struct settings *settings, const struct store_setting *setting
 void settings_remove(struct settings *settings, struct iovec name)
 {
     bool found;
-    const unsigned place = place_of(settings, name, &found);
+    const unsigned place = index_of(settings, name, &found);
     if (found) {
         const struct store_setting old = view(settings->at[place]);
         discount(settings, &old);
@@ -160,7 +160,7 @@ void settings_remove(struct settings *settings, struct iovec name)
 bool settings_find(const struct settings *settings, struct iovec name, struct store_setting *setting)
 {
     bool found;
-    const unsigned place = place_of(settings, name, &found);
+    const unsigned place = index_of(settings, name, &found);
     return found && settings_at(settings, place, setting);
 }
 

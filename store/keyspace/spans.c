@@ -76,7 +76,7 @@ void spans_init(struct spans *spans)
     }
 }
 
-bool spans_have_room(const struct spans *spans, size_t size)
+bool spans_have_free_block(const struct spans *spans, size_t size)
 {
     return !list_empty(&spans->open[class_of(size)]);
 }
@@ -160,7 +160,7 @@ void *spans_alloc_denser(struct spans *spans, void *block)
     return class->target != span ? take_block(spans, class->target) : NULL;
 }
 
-size_t spans_scattered(const struct spans *spans)
+size_t spans_fragmented(const struct spans *spans)
 {
     size_t bytes = 0;
 

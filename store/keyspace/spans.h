@@ -30,17 +30,17 @@ struct spans {
 void spans_init(struct spans *spans);
 size_t spans_usable(size_t size);
 
-bool spans_have_room(const struct spans *spans, size_t size);
+bool spans_have_free_block(const struct spans *spans, size_t size);
 /* The bytes to map for a span with blocks of this size. */
 size_t spans_length(size_t size, size_t grain_bytes);
 /* Takes a mapping of that length. */
 void spans_add(struct spans *spans, struct mapping *mapping, size_t size, bool is_resident);
-/* Requires spans_have_room. */
+/* Requires spans_have_free_block. */
 void *spans_alloc(struct spans *spans, size_t size);
 /* A new block into which this one should move, so that its span can become free. NULL: it should stay. */
 void *spans_alloc_denser(struct spans *spans, void *block);
 /* The bytes of the spans that compaction would free. */
-size_t spans_scattered(const struct spans *spans);
+size_t spans_fragmented(const struct spans *spans);
 /* Free a block. A span that is no longer needed is added to the list `dead`, by a link at its beginning. */
 void spans_release(struct spans *spans, void *block, struct link *dead);
 /* Add all spans to the list `dead`. */

@@ -2,10 +2,10 @@
 #ifndef LOCKSTEP_STORE_KEYSPACE_STATE_H
 #define LOCKSTEP_STORE_KEYSPACE_STATE_H
 
-#include "store/snapshot/cut.h"
-#include "store/keyspace/beneath.h"
+#include "store/snapshot/view.h"
+#include "store/keyspace/overlay_base.h"
 #include "store/entry/parts.h"
-#include "store/entry/stamp_table.h"
+#include "store/entry/request_id_table.h"
 #include "store/keyspace/databases/database.h"
 #include "store/keyspace/databases/deadline.h"
 #include "store/keyspace/keyspace.h"
@@ -28,7 +28,7 @@
 #define STORE_GIVE_BACK_NODES 256u
 
 /* The totals of the dataset that store/store.h reports. */
-struct figures {
+struct dataset_totals {
     uint64_t revision, time_ms, key_digests, settings_digests, prefix_digests, script_digests, token_digests,
         slot_digests, n_keys, hidden_keys, logical_bytes;
     struct database_sums others; /* the other databases; the key totals above are of database 0 */
@@ -64,27 +64,27 @@ struct store {
     struct compaction compaction;
     struct settings settings;
     const struct settings *settings_beneath; /* the base store's settings; NULL unless this is an overlay */
-    const struct beneath *beneath;           /* the base store's keys; NULL unless this is an overlay */
+    const struct overlay_base *beneath;      /* the base store's keys; NULL unless this is an overlay */
     struct prefixes prefixes;
     struct slots *slots;               /* store/slots/table.h; NULL: the store is not sharded */
     const struct slots *slots_beneath; /* the base store's slot table, if this is an overlay */
     uint64_t slot_digests;             /* what the table adds to the digest of the dataset */
     uint64_t hidden_keys;              /* of other shards, in all databases */
     struct store_migration *migration; /* NULL: there is none; not replicated */
-    bool is_trial;                     /* this store is a speculation's overlay (store/script/overlay.h) */
-    uint64_t trial_revision;           /* the revision of the overlay's base store */
+    bool is_speculative;               /* this store is a speculation's overlay (store/script/overlay.h) */
+    uint64_t base_revision;            /* the revision of the overlay's base store */
     bool is_part;                  /* has only a part of the cluster's keys, even without prefixes: keyspace_is_whole */
     struct merge *merge;           /* store/merge/state.h; NULL: the store does not merge */
-    struct merge_sink *merge_sink; /* store/merge/step.h; NULL: no merger listens. Not replicated */
+    struct merge_sink *merge_sink; /* store/merge/crdt_delta.h; NULL: no merger listens. Not replicated */
     struct script_texts scripts;
     struct removals removals;
     struct tokens tokens;
-    struct cut *cut; /* of the running snapshot, NULL if there is none */
+    struct snapshot_view *cut; /* of the running snapshot, NULL if there is none */
     uint64_t time_ms;
     uint64_t origin_ms; /* see keyspace_deadline_after; 0, except during a batch across shards */
     uint64_t revision;
     uint64_t n_collections;                           /* keys that are no strings, in all databases */
-    uint64_t n_in_pieces;                             /* strings with KEY_IN_PIECES, in all databases */
+    uint64_t n_chunked;                               /* strings with KEY_CHUNKED, in all databases */
     struct compressed_sums compressed;                /* in all databases */
     unsigned level;                                   /* feature level of the running entry; 0: there was none */
     uint64_t n_protected, protected[STORE_DATABASES]; /* ledgers that hold money: in all databases, and in each */
@@ -112,19 +112,19 @@ struct store {
     struct expansion *expansion;          /* of the running record (store/entry/expansion.h); NULL: it is plain */
     /* Long work: see pause.h */
     struct store_pause pause;
-    uint64_t work;         /* since the owner was last asked */
-    uint64_t applied_work; /* of all entries, up to the last store_pause.ask */
-    bool applying;         /* an entry is being applied: nothing else may read or change the dataset */
-    struct figures before; /* the totals before the running entry */
-    bool has_mismatch;     /* effects in the running entry did not match their logged checksum */
+    uint64_t work;                /* since the owner was last asked */
+    uint64_t applied_work;        /* of all entries, up to the last store_pause.ask */
+    bool applying;                /* an entry is being applied: nothing else may read or change the dataset */
+    struct dataset_totals before; /* the totals before the running entry */
+    bool has_mismatch;            /* effects in the running entry did not match their logged checksum */
     /* The key whose large value is being changed, and its bytes before: see keyspace_value_bytes. */
     const struct key *changing;
     uint64_t changing_bytes;
-    bool changes_large; /* recent entries changed large collections (store/entry/ahead.h); not replicated */
+    bool changes_large; /* recent entries changed large collections (store/entry/prefetch.h); not replicated */
     bool given_up;      /* the running read was aborted */
     const bool *enough; /* inside an entry, the running read aborts once this is true; may be NULL */
     const struct store_reply *read_sink; /* of the read that an entry executes; NULL: it executes none */
-    struct stamp_table stamps;
+    struct request_id_table stamps;
     struct parts parts;
     /* Indexes (store/search/catalog.h); not replicated */
     struct search_catalog *search;                                   /* NULL: there are none */

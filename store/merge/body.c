@@ -14,9 +14,9 @@
 
 /* --- The shelf ---------------------------------------------------------------------------------------------------- */
 
-static uint64_t on_shelf_ms(uint64_t deadline_ms)
+static uint64_t expired_body_ms(uint64_t deadline_ms)
 {
-    return SHELF_MS + deadline_ms % SHELF_MS;
+    return EXPIRED_BODY_OFFSET_MS + deadline_ms % EXPIRED_BODY_OFFSET_MS;
 }
 
 static void expire(struct merge *merge, struct key *shown)
@@ -29,7 +29,7 @@ static void expire(struct merge *merge, struct key *shown)
 static void shelve(struct merge *merge, struct key *shown, uint64_t deadline_ms)
 {
     database_select(merge->store, DATABASE_CELLS);
-    keyspace_put_copy(merge->store, shown, merged_name(&merge->key, HIDDEN_SHELF), on_shelf_ms(deadline_ms),
+    keyspace_put_copy(merge->store, shown, merged_name(&merge->key, HIDDEN_EXPIRED_BODY), expired_body_ms(deadline_ms),
                       STORE_EVENT_COPY_TO);
     expire(merge, shown);
 }
@@ -58,10 +58,10 @@ const struct key *body_hide_by(struct merge *merge, uint64_t deadline_ms)
     return NULL;
 }
 
-static void shelf_drop(struct merge *merge)
+static void drop_expired_body(struct merge *merge)
 {
     struct key *shelved =
-        database_deadlines(merge->store, DATABASE_CELLS)->n > 0 ? merged_find(&merge->key, HIDDEN_SHELF) : NULL;
+        database_deadlines(merge->store, DATABASE_CELLS)->n > 0 ? merged_find(&merge->key, HIDDEN_EXPIRED_BODY) : NULL;
     if (shelved != NULL) {
         database_select(merge->store, DATABASE_CELLS);
         keyspace_delete(merge->store, shelved, STORE_EVENT_DEL);
@@ -74,7 +74,7 @@ void body_drop_hidden(struct merge *merge)
     if (shown != NULL && keyspace_is_dead(merge->store, shown)) {
         expire(merge, shown);
     }
-    shelf_drop(merge);
+    drop_expired_body(merge);
 }
 
 void body_drop(struct merge *merge)
@@ -88,10 +88,10 @@ void body_drop(struct merge *merge)
 }
 
 /* Selects the database of the body, and gives its name there. */
-static struct iovec select_place(struct merge *merge, bool is_shelved)
+static struct iovec select_body_database(struct merge *merge, bool is_shelved)
 {
     database_select(merge->store, is_shelved ? DATABASE_CELLS : merge->key.database);
-    return is_shelved ? merged_name(&merge->key, HIDDEN_SHELF) : merge->key.name;
+    return is_shelved ? merged_name(&merge->key, HIDDEN_EXPIRED_BODY) : merge->key.name;
 }
 
 /* --- Strings ------------------------------------------------------------------------------------------------------ */
@@ -100,11 +100,11 @@ void body_set_string(struct merge *merge, struct iovec value, uint64_t deadline_
 {
     struct store *store = merge->store;
     const bool is_hidden = deadline_ms <= store->time_ms;
-    const struct iovec name = select_place(merge, is_hidden);
+    const struct iovec name = select_body_database(merge, is_hidden);
     struct key *old = keyspace_find_any(store, name);
     const bool is_equal = old != NULL && key_type(old) == KEYSPACE_STRING && key_value(old).iov_len == value.iov_len &&
                           (key_value(old).iov_base == value.iov_base || arg_equal(key_value(old), value));
-    deadline_ms = is_hidden ? on_shelf_ms(deadline_ms) : deadline_ms;
+    deadline_ms = is_hidden ? expired_body_ms(deadline_ms) : deadline_ms;
     if (!is_equal) {
         if (!put_in_place(store, old, value, deadline_ms, event)) {
             keyspace_set_string(store, name, value, deadline_ms, event);
@@ -113,7 +113,7 @@ void body_set_string(struct merge *merge, struct iovec value, uint64_t deadline_
         keyspace_set_deadline(store, old, deadline_ms);
     }
     if (old == NULL && !is_hidden) {
-        shelf_drop(merge);
+        drop_expired_body(merge);
     }
 }
 
@@ -139,10 +139,10 @@ struct chunk {
 /* Unlike ZADD, this keeps the sign of a zero whatever the size of the set is: all regions must hold equal bytes. */
 static void put_score(struct chunk *chunk, struct iovec name, double score)
 {
-    struct place place, index;
+    struct cursor cursor, index;
     char *text = chunk->scores[chunk->n];
-    if (zset_find_to_move(&chunk->change.value, name, &place, &index)) {
-        zset_move(&chunk->change, &place, &index, name, score);
+    if (zset_find_to_move(&chunk->change.value, name, &cursor, &index)) {
+        zset_move(&chunk->change, &cursor, &index, name, score);
     } else {
         zset_insert(&chunk->change, name, score);
     }
@@ -153,7 +153,7 @@ static void put_score(struct chunk *chunk, struct iovec name, double score)
 static void chunk_add(struct chunk *chunk, struct iovec name, struct iovec value)
 {
     struct value_change *change = &chunk->change;
-    struct place place;
+    struct cursor cursor;
     if (chunk->type == KEYSPACE_HASH) {
         (void)(chunk->puts ? hash_set(change, &(struct hash_field){name, value, KEYSPACE_NO_DEADLINE})
                            : hash_remove(change, name));
@@ -161,8 +161,8 @@ static void chunk_add(struct chunk *chunk, struct iovec name, struct iovec value
         (void)(chunk->puts ? set_add(change, name) : set_remove(change, name));
     } else if (chunk->puts) {
         put_score(chunk, name, score_of(value));
-    } else if (zset_find(&change->value, name, &place)) {
-        value_remove(change, &place);
+    } else if (zset_find(&change->value, name, &cursor)) {
+        value_remove(change, &cursor);
     }
     chunk->argv[chunk->argc++] = name;
     if (chunk->type == KEYSPACE_HASH && chunk->puts) {
@@ -215,7 +215,7 @@ static void edit_all(struct merge *merge, struct iovec name, enum keyspace_type 
         if (chunk.n > 0) {
             chunk_end(&chunk, store);
         }
-        (void)keyspace_goes_on(store, bytes + (uint64_t)chunk.n * KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(store, bytes + (uint64_t)chunk.n * KEYSPACE_WORK_KEY);
     }
 }
 
@@ -224,13 +224,13 @@ bool body_edit(struct merge *merge, enum keyspace_type type, uint64_t deadline_m
     struct store *store = merge->store;
     const bool is_hidden = deadline_ms <= store->time_ms;
     const struct key *shown = merged_shown(&merge->key);
-    const struct key *old = shown != NULL ? shown : merged_find(&merge->key, HIDDEN_SHELF);
+    const struct key *old = shown != NULL ? shown : merged_find(&merge->key, HIDDEN_EXPIRED_BODY);
     if (old != NULL && key_type(old) != type) {
         body_drop(merge);
         old = NULL;
     }
     const bool is_shelved = is_hidden || (old != NULL && old != shown);
-    const struct iovec name = select_place(merge, is_shelved);
+    const struct iovec name = select_body_database(merge, is_shelved);
     edit_all(merge, name, type, true); /* first, so that the key is not removed for being empty in between */
     edit_all(merge, name, type, false);
     buffer_clear(&merge->edits);
@@ -241,9 +241,9 @@ bool body_edit(struct merge *merge, enum keyspace_type type, uint64_t deadline_m
     if (is_shelved && !is_hidden) {
         database_select(store, merge->key.database);
         keyspace_put_copy(store, body, merge->key.name, deadline_ms, STORE_EVENT_RESTORE);
-        shelf_drop(merge);
-    } else if (key_deadline_ms(body) != (is_hidden ? on_shelf_ms(deadline_ms) : deadline_ms)) {
-        keyspace_set_deadline(store, body, is_hidden ? on_shelf_ms(deadline_ms) : deadline_ms);
+        drop_expired_body(merge);
+    } else if (key_deadline_ms(body) != (is_hidden ? expired_body_ms(deadline_ms) : deadline_ms)) {
+        keyspace_set_deadline(store, body, is_hidden ? expired_body_ms(deadline_ms) : deadline_ms);
     }
     return true;
 }

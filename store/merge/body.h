@@ -1,13 +1,14 @@
 /* Inside store/merge/: updates the *body* of `merge->key`, the ordinary key that clients see, to match its CRDT cells.
- * An expired body moves to HIDDEN_SHELF, and may move back. Observers see these changes as those of ordinary commands,
- * so notifications, client-side caching and the feed just work. These functions may select another database. */
+ * An expired body moves to HIDDEN_EXPIRED_BODY, and may move back. Observers see these changes as those of ordinary
+ * commands, so notifications, client-side caching and the feed just work. These functions may select another database.
+ */
 #ifndef LOCKSTEP_STORE_MERGE_BODY_H
 #define LOCKSTEP_STORE_MERGE_BODY_H
 
 #include "store/merge/state.h"
 
-/* Expires the visible body, and moves it to HIDDEN_SHELF, if its own deadline or `deadline_ms` has passed. Returns the
- * body that clients still see, or NULL. */
+/* Expires the visible body, and moves it to HIDDEN_EXPIRED_BODY, if its own deadline or `deadline_ms` has passed.
+ * Returns the body that clients still see, or NULL. */
 const struct key *body_hide_by(struct merge *merge, uint64_t deadline_ms);
 /* Removes the body, whether it is visible or expired. */
 void body_drop(struct merge *merge);

@@ -6,7 +6,7 @@
 #include "store/value/fields.h"
 
 #define ORIGIN_BYTES 4u
-#define STAMP_BYTES 7u
+#define TIMESTAMP_BYTES 7u
 
 /* All zero: empty. */
 struct buffer {
@@ -20,7 +20,7 @@ void buffer_grow(struct buffer *buffer, size_t more);
 void buffer_clear(struct buffer *buffer);
 
 /* Returns space for `more` bytes at the end of the buffer. The caller then increases `len`. */
-static inline uint8_t *buffer_room(struct buffer *buffer, size_t more)
+static inline uint8_t *buffer_tail_space(struct buffer *buffer, size_t more)
 {
     if (buffer->capacity - buffer->len <= more) {
         buffer_grow(buffer, more);
@@ -36,7 +36,7 @@ static inline struct iovec buffer_bytes(const struct buffer *buffer)
 /* `bytes` must not point into the buffer. */
 static inline void buffer_add(struct buffer *buffer, struct iovec bytes)
 {
-    uint8_t *to = buffer_room(buffer, bytes.iov_len);
+    uint8_t *to = buffer_tail_space(buffer, bytes.iov_len);
     if (bytes.iov_len > 0) {
         memcpy(to, bytes.iov_base, bytes.iov_len);
     }
@@ -46,13 +46,13 @@ static inline void buffer_add(struct buffer *buffer, struct iovec bytes)
 /* Appends the lowest `n` bytes of `value`, little-endian. */
 static inline void buffer_add_fixed(struct buffer *buffer, uint64_t value, unsigned n)
 {
-    memcpy(buffer_room(buffer, sizeof value), &value, sizeof value);
+    memcpy(buffer_tail_space(buffer, sizeof value), &value, sizeof value);
     buffer->len += n;
 }
 
 static inline void buffer_add_number(struct buffer *buffer, uint64_t number)
 {
-    uint8_t *to = buffer_room(buffer, NUMBER_BYTES_MAX);
+    uint8_t *to = buffer_tail_space(buffer, NUMBER_BYTES_MAX);
     buffer->len += (size_t)(put_number(to, number) - to);
 }
 
@@ -86,7 +86,7 @@ static inline uint64_t take_fixed(struct reader *r, unsigned n)
         r->ok = false;
         return 0;
     }
-    if (n == STAMP_BYTES) { /* two overlapping loads: assembling three parts in memory stalls the CPU */
+    if (n == TIMESTAMP_BYTES) { /* two overlapping loads: assembling three parts in memory stalls the CPU */
         uint32_t low, high;
         memcpy(&low, r->at, sizeof low);
         memcpy(&high, r->at + 3, sizeof high);

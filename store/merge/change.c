@@ -68,32 +68,32 @@ bool change_elements_anew(struct merge *merge, struct value_change *elements, st
     return true;
 }
 
-struct iovec change_element_find(const struct value_change *elements, struct iovec label, struct element_place *at)
+struct iovec change_element_find(const struct value_change *elements, struct iovec label, struct element_cursor *at)
 {
     struct hash_field field = {0};
     at->label = label;
-    at->found = hash_find(&elements->value, label, &at->wanted, &at->place);
+    at->found = hash_find(&elements->value, label, &at->wanted, &at->cursor);
     if (at->found) {
-        hash_field_read(&field, at->place.element);
+        hash_field_read(&field, at->cursor.element);
     }
     return field.value;
 }
 
-void change_element_at(struct merge *merge, struct value_change *elements, const struct element_place *at,
+void change_element_at(struct merge *merge, struct value_change *elements, const struct element_cursor *at,
                        const struct cell *cell)
 {
     encode(merge, cell);
     if (cell->n > 0) {
-        hash_set_at(elements, &at->place, at->found,
+        hash_set_at(elements, &at->cursor, at->found,
                     &(struct hash_field){at->label, buffer_bytes(&merge->encoded), KEYSPACE_NO_DEADLINE});
     } else if (at->found) {
-        value_remove(elements, &at->place);
+        value_remove(elements, &at->cursor);
     }
 }
 
 void change_element(struct merge *merge, struct value_change *elements, struct iovec label, const struct cell *cell)
 {
-    struct element_place at;
+    struct element_cursor at;
     (void)change_element_find(elements, label, &at);
     change_element_at(merge, elements, &at, cell);
 }
@@ -113,7 +113,7 @@ bool change_tidy(struct merge *merge, struct cell *cell, struct iovec label)
         has_changed = escrow_tidy(merge, cell) || has_changed;
     }
     if (has_changed) {
-        step_wrote(merge, label);
+        crdt_delta_wrote(merge, label);
     }
     return has_changed;
 }
@@ -123,20 +123,20 @@ static void delete_elements(struct merge *merge, struct dot dot)
     struct cell *cell = &merge->cells[0];
     struct value_change elements;
     struct value old;
-    struct place place;
+    struct cursor cursor;
     if (!change_elements_anew(merge, &elements, &old)) {
         return;
     }
-    for (bool more = value_at(&old, 0, &place); more; more = place_next(&place)) {
+    for (bool more = value_at(&old, 0, &cursor); more; more = cursor_next(&cursor)) {
         struct hash_field field;
-        hash_field_read(&field, place.element);
+        hash_field_read(&field, cursor.element);
         (void)cell_decode(cell, field.value);
         (void)cell_clear(cell, KINDS_LIVE, dot);
         (void)change_tidy(merge, cell, field.name);
         if (cell->n > 0 || cell->n_markers_read > 0) {
             change_element(merge, &elements, field.name, cell);
         }
-        (void)keyspace_goes_on(merge->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(merge->store, KEYSPACE_WORK_KEY);
     }
     change_elements_end(&elements);
 }
@@ -144,15 +144,15 @@ static void delete_elements(struct merge *merge, struct dot dot)
 void change_delete(struct merge *merge)
 {
     struct merged *key = &merge->key;
-    const struct dot dot = step_dot(merge);
+    const struct dot dot = crdt_delta_dot(merge);
     if (!merged_has_life(key)) {
         return;
     }
     if (merged_is_hidden(key)) {
         body_drop_hidden(merge);
     }
-    step_touch_all(merge);
-    step_wrote(merge, (struct iovec){0});
+    crdt_delta_touch_all(merge);
+    crdt_delta_wrote(merge, (struct iovec){0});
     (void)cell_clear(&key->head, ~KIND(VERSION_MARKER), dot);
     (void)change_tidy(merge, &key->head, (struct iovec){0});
     delete_elements(merge, dot);
@@ -166,7 +166,7 @@ static uint64_t number_of(uint64_t deadline_ms)
 void change_deadline(struct merge *merge, uint64_t deadline_ms, struct incarnation incarnation)
 {
     struct cell *head = &merge->key.head;
-    const struct dot dot = step_dot(merge);
+    const struct dot dot = crdt_delta_dot(merge);
     (void)cell_clear(head, KIND(VERSION_DEADLINE), dot);
     struct version *deadline = cell_put(head, dot, VERSION_DEADLINE, 0);
     deadline->number = number_of(deadline_ms);
@@ -175,32 +175,32 @@ void change_deadline(struct merge *merge, uint64_t deadline_ms, struct incarnati
     }
     for (unsigned i = 0; i < head->n; i++) { /* a life of this delta carries its last deadline */
         struct version *v = &head->at[i];
-        if (v->kind == VERSION_LIFE && v->dot.origin == dot.origin && v->dot.stamp == dot.stamp) {
+        if (v->kind == VERSION_LIFE && v->dot.origin == dot.origin && v->dot.timestamp == dot.timestamp) {
             v->number = number_of(deadline_ms);
         }
     }
-    step_wrote(merge, (struct iovec){0});
+    crdt_delta_wrote(merge, (struct iovec){0});
 }
 
 void change_life(struct merge *merge)
 {
     struct cell *head = &merge->key.head;
-    const struct dot dot = step_dot(merge);
+    const struct dot dot = crdt_delta_dot(merge);
     const uint64_t deadline_ms = cell_deadline_ms(head, NULL);
     (void)cell_clear(head, KIND(VERSION_LIFE), dot);
     struct version *life = cell_put(head, dot, VERSION_LIFE, 0);
     life->number = number_of(deadline_ms);
     life->amount.integer = lots_life_amount(head);
-    step_wrote(merge, (struct iovec){0});
+    crdt_delta_wrote(merge, (struct iovec){0});
 }
 
 void change_string(struct merge *merge, uint64_t deadline_ms)
 {
     struct cell *head = &merge->key.head;
-    const struct dot dot = step_dot(merge);
+    const struct dot dot = crdt_delta_dot(merge);
     head->n = 0;
     cell_put(head, dot, VERSION_LIFE, 0)->number = number_of(deadline_ms);
     cell_put(head, dot, VERSION_DEADLINE, 0)->number = number_of(deadline_ms);
     (void)cell_put(head, dot, VERSION_VALUE, 0);
-    step_wrote(merge, (struct iovec){0});
+    crdt_delta_wrote(merge, (struct iovec){0});
 }

@@ -4,7 +4,7 @@
 #define LOCKSTEP_STORE_MERGE_CHANGE_H
 
 #include "store/merge/cells/incarnation.h"
-#include "store/merge/step.h"
+#include "store/merge/crdt_delta.h"
 
 /* Stores the head. Call it last: the key must be reopened afterwards. Removes an empty head, unless elements have
  * cells. */
@@ -21,14 +21,14 @@ bool change_elements_anew(struct merge *merge, struct value_change *elements, st
 /* Stores an element's cell. `cell` must have been decoded from the cell that it replaces. */
 void change_element(struct merge *merge, struct value_change *elements, struct iovec label, const struct cell *cell);
 /* change_element split into a lookup, which returns the cell's bytes, and a store. No element may change in between. */
-struct element_place {
+struct element_cursor {
     struct iovec label;
     struct wanted wanted;
-    struct place place;
+    struct cursor cursor;
     bool found;
 };
-struct iovec change_element_find(const struct value_change *elements, struct iovec label, struct element_place *at);
-void change_element_at(struct merge *merge, struct value_change *elements, const struct element_place *at,
+struct iovec change_element_find(const struct value_change *elements, struct iovec label, struct element_cursor *at);
+void change_element_at(struct merge *merge, struct value_change *elements, const struct element_cursor *at,
                        const struct cell *cell);
 void change_elements_end(struct value_change *elements);
 

@@ -3,7 +3,7 @@
 #include "store/keyspace/pause.h"
 #include "store/merge/payload.h"
 #include "store/merge/slots/scope.h"
-#include "store/merge/step.h"
+#include "store/merge/crdt_delta.h"
 #include "store/merge/write.h"
 
 #define SYNTAX "ERR syntax error"
@@ -94,7 +94,7 @@ static const char *run_retire(struct store_call *call)
 }
 
 /* Names who gets an origin's shares. That takes effect when the origin is sealed. */
-static const char *run_heir(struct store_call *call)
+static const char *run_set_recipient(struct store_call *call)
 {
     struct merge *merge = call->store->merge;
     uint32_t origin, heir;
@@ -139,7 +139,7 @@ static const char *run_stage(struct store_call *call)
 {
     struct store *store = call->store;
     struct value_change pieces;
-    struct place end;
+    struct cursor end;
     uint64_t number;
     if (call->argc != 4 || !arg_digits(call->argv[2], &number)) {
         return SYNTAX;
@@ -153,7 +153,7 @@ static const char *run_stage(struct store_call *call)
         return NOT_STAGED;
     }
     (void)value_at(&pieces.value, number, &end);
-    value_insert(&pieces, &end, (struct pieces){.at = &call->argv[3], .n = 1});
+    value_insert(&pieces, &end, (struct chunks){.at = &call->argv[3], .n = 1});
     (void)value_change_end(&pieces, STORE_EVENT_RPUSH);
     return NULL;
 }
@@ -162,7 +162,7 @@ static const char *run_stage(struct store_call *call)
 static const char *apply_in_scope(const struct store_call *call, struct iovec payload)
 {
     struct store *store = call->store;
-    const bool is_beat = payload.iov_len == 1 && *(const uint8_t *)payload.iov_base == PAYLOAD_BEAT;
+    const bool is_beat = payload.iov_len == 1 && *(const uint8_t *)payload.iov_base == PAYLOAD_HEARTBEAT;
     uint64_t scope = 0;
     if (call->argc == 4 && !arg_digits(call->argv[3], &scope)) {
         return SYNTAX;
@@ -178,16 +178,16 @@ static const char *run_staged(struct store_call *call)
     struct store *store = call->store;
     struct buffer payload = {0};
     struct value pieces;
-    struct place place;
+    struct cursor cursor;
     uint64_t checksum;
     if (call->argc > 4 || !arg_digits(call->argv[2], &checksum)) {
         return SYNTAX;
     }
     value_open(&pieces, hidden_find(store, stage_name), KEYSPACE_LIST);
-    (void)buffer_room(&payload, value_bytes(&pieces));
-    for (bool more = value_at(&pieces, 0, &place); more; more = place_next(&place)) {
-        buffer_add(&payload, place.element);
-        (void)keyspace_goes_on(store, 2 * place.element.iov_len);
+    (void)buffer_tail_space(&payload, value_bytes(&pieces));
+    for (bool more = value_at(&pieces, 0, &cursor); more; more = cursor_next(&cursor)) {
+        buffer_add(&payload, cursor.element);
+        (void)keyspace_should_continue(store, 2 * cursor.element.iov_len);
     }
     stage_drop(store);
     const char *error = payload_checksum(buffer_bytes(&payload)) == checksum
@@ -213,10 +213,13 @@ static const char *run(struct store_call *call)
     static const struct {
         const char *word;
         const char *(*run)(struct store_call *call);
-    } forms[] = {
-        {"apply", run_apply}, {"stage", run_stage}, {"staged", run_staged}, {"retire", run_retire}, {"heir", run_heir}};
+    } forms[] = {{"apply", run_apply},
+                 {"stage", run_stage},
+                 {"staged", run_staged},
+                 {"retire", run_retire},
+                 {"heir", run_set_recipient}};
     if (call->store->merge != NULL) {
-        step_end(call->store->merge, NULL);
+        crdt_delta_end(call->store->merge, NULL);
     }
     if (arg_is(call->argv[1], "become")) {
         return run_become(call);

@@ -16,7 +16,7 @@ void merge_execute(struct store_call *call);
 /* Reports that the running command removes elements that its arguments don't name: one, or `n` from `rank` on. */
 void merge_note_removed(struct store *store, struct iovec name);
 void merge_note_range(struct store *store, const struct value *value, uint64_t rank, uint64_t n);
-/* Expires a key of the selected database, and keeps its value as HIDDEN_SHELF. The database stays selected. */
+/* Expires a key of the selected database, and keeps its value as HIDDEN_EXPIRED_BODY. The database stays selected. */
 void merge_hide(struct store *store, struct key *key);
 /* As store_prefetch, for the heads of up to TABLE_PREFETCH_MAX keys. */
 void merge_prefetch(const struct store *store, unsigned database, const struct iovec *names, unsigned n);

@@ -60,9 +60,9 @@ static void keep_value(struct join *j, struct cell *before, const struct key *bo
     const enum keyspace_type type = label.iov_len > 0 ? label_type(label) : KEYSPACE_STRING;
     struct body_value old;
     if (body_find(body, type, label.iov_len > 0 ? without_tag(label) : label, &old) &&
-        cell_keep(&merge->cells[JOINED], &(struct cell_loss){before, old.bytes, type, j->premature}, step_dot(merge),
-                  &merge->kept)) {
-        step_wrote(merge, label);
+        cell_keep(&merge->cells[JOINED], &(struct cell_loss){before, old.bytes, type, j->premature},
+                  crdt_delta_dot(merge), &merge->kept)) {
+        crdt_delta_wrote(merge, label);
     }
 }
 
@@ -77,7 +77,7 @@ static unsigned list_labels(struct join *j)
     while (record_next(&r, &label, &cell)) {
         (void)name_set_add(&j->merge->listed, 0, label);
         types |= cell.iov_len > 0 ? 1u << label_type(label) : 0;
-        (void)keyspace_goes_on(j->merge->store, KEYSPACE_WORK_ELEMENT);
+        (void)keyspace_should_continue(j->merge->store, KEYSPACE_WORK_ELEMENT);
     }
     return types;
 }
@@ -88,7 +88,7 @@ static bool type_survives(struct join *j, enum keyspace_type type)
     struct reader r = reader_of(j->cells);
     struct iovec label, cell;
     struct value elements;
-    struct place place;
+    struct cursor cursor;
     bool survives = false;
     value_open(&elements, merged_find(&merge->key, HIDDEN_ELEMENTS), KEYSPACE_HASH);
     while (!survives && record_next(&r, &label, &cell)) {
@@ -96,18 +96,18 @@ static bool type_survives(struct join *j, enum keyspace_type type)
             (void)join_bytes(j, elements_find(&elements, label), cell);
             survives = cell_is_live(&merge->cells[JOINED]);
         }
-        (void)keyspace_goes_on(merge->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(merge->store, KEYSPACE_WORK_KEY);
     }
     const bool is_mine = j->body != NULL && key_type(j->body) == type;
-    for (bool more = is_mine && value_at(&elements, 0, &place); more && !survives; more = place_next(&place)) {
+    for (bool more = is_mine && value_at(&elements, 0, &cursor); more && !survives; more = cursor_next(&cursor)) {
         struct hash_field field;
-        hash_field_read(&field, place.element);
+        hash_field_read(&field, cursor.element);
         if (label_is_valid(field.name) && label_type(field.name) == type &&
             !name_set_has(&merge->listed, 0, field.name)) {
             (void)join_unlisted(j, field.value);
             survives = cell_is_live(&merge->cells[JOINED]);
         }
-        (void)keyspace_goes_on(merge->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(merge->store, KEYSPACE_WORK_KEY);
     }
     return survives;
 }
@@ -137,7 +137,7 @@ static enum keyspace_type choose_type(struct join *j, unsigned types)
 
 /* Cleans up cells[JOINED], and notes what becomes of the element in the body. `old` is borrowed by the cell. False: the
  * cell is as it was. */
-static bool settle_element(struct join *j, struct iovec label, unsigned changes, struct body_value *old)
+static bool reconcile_element(struct join *j, struct iovec label, unsigned changes, struct body_value *old)
 {
     struct merge *merge = j->merge;
     struct cell *cell = &merge->cells[JOINED];
@@ -146,8 +146,8 @@ static bool settle_element(struct join *j, struct iovec label, unsigned changes,
     if (j->premature != 0 && stays && changes != 0) {
         keep_value(j, &merge->cells[MINE], j->body, label);
     }
-    if (!stays && cell_clear(cell, KINDS_LIVE, step_dot(merge))) {
-        step_wrote(merge, label);
+    if (!stays && cell_clear(cell, KINDS_LIVE, crdt_delta_dot(merge))) {
+        crdt_delta_wrote(merge, label);
         j->has_lost = true;
         changes |= JOIN_REMOVED;
     }
@@ -162,7 +162,7 @@ static bool settle_element(struct join *j, struct iovec label, unsigned changes,
         count_assignments(j, cell, j->type != KEYSPACE_SET ? changes : 0);
         cell_resolve(cell, old->bytes);
         if (cell_trim(cell)) {
-            step_wrote(merge, label);
+            crdt_delta_wrote(merge, label);
         }
         const struct iovec value = cell_show(cell, j->type, &merge->text);
         if (!had || !arg_equal(value, old->bytes)) {
@@ -184,15 +184,15 @@ static void join_listed(struct join *j)
     /* A label that comes twice is behind the others in the set. */
     for (uint32_t i = 0; i < merge->listed.n && record_next(&r, &label, &theirs);) {
         struct body_value old;
-        struct element_place at;
+        struct element_cursor at;
         if (!arg_equal(label, name_set_at(&merge->listed, i))) {
             continue;
         }
         i++;
-        if (settle_element(j, label, join_bytes(j, change_element_find(&elements, label, &at), theirs), &old)) {
+        if (reconcile_element(j, label, join_bytes(j, change_element_find(&elements, label, &at), theirs), &old)) {
             change_element_at(merge, &elements, &at, &merge->cells[JOINED]);
         }
-        (void)keyspace_goes_on(merge->store, KEYSPACE_WORK_KEY + theirs.iov_len);
+        (void)keyspace_should_continue(merge->store, KEYSPACE_WORK_KEY + theirs.iov_len);
     }
     change_elements_end(&elements);
 }
@@ -203,28 +203,28 @@ static void join_others(struct join *j)
     struct merge *merge = j->merge;
     struct value_change elements;
     struct value all;
-    struct place place;
+    struct cursor cursor;
     if (!change_elements_anew(merge, &elements, &all)) {
         return;
     }
-    for (bool more = value_at(&all, 0, &place); more; more = place_next(&place)) {
+    for (bool more = value_at(&all, 0, &cursor); more; more = cursor_next(&cursor)) {
         struct hash_field field;
         struct body_value old;
-        hash_field_read(&field, place.element);
+        hash_field_read(&field, cursor.element);
         if (label_is_valid(field.name) && !name_set_has(&merge->listed, 0, field.name) &&
-            settle_element(j, field.name, join_unlisted(j, field.value), &old)) {
+            reconcile_element(j, field.name, join_unlisted(j, field.value), &old)) {
             change_element(merge, &elements, field.name, &merge->cells[JOINED]);
         } else {
             (void)hash_set(&elements, &field);
         }
-        (void)keyspace_goes_on(merge->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(merge->store, KEYSPACE_WORK_KEY);
     }
     change_elements_end(&elements);
 }
 
 /* --- The key ------------------------------------------------------------------------------------------------------ */
 
-static void settle_string(struct join *j, uint64_t deadline_ms)
+static void reconcile_string(struct join *j, uint64_t deadline_ms)
 {
     struct merge *merge = j->merge;
     struct cell *head = &merge->key.head;
@@ -232,7 +232,7 @@ static void settle_string(struct join *j, uint64_t deadline_ms)
     (void)body_find(j->body, KEYSPACE_STRING, no_label, &old);
     cell_resolve(head, old.bytes);
     if (cell_trim(head)) {
-        step_wrote(merge, no_label);
+        crdt_delta_wrote(merge, no_label);
     }
     const struct iovec value = cell_show(head, KEYSPACE_STRING, &merge->text);
     const bool counts = (cell_kinds(head) & KINDS_LIVE) != KIND(VERSION_VALUE);
@@ -242,13 +242,13 @@ static void settle_string(struct join *j, uint64_t deadline_ms)
 }
 
 /* Removes a key that has no VERSION_LIFE, or no elements. */
-static void settle_removed(struct join *j)
+static void reconcile_removed(struct join *j)
 {
     struct merge *merge = j->merge;
     struct cell *head = &merge->key.head;
     j->has_lost = j->has_lost || cell_is_live(head);
-    if (cell_clear(head, ~KIND(VERSION_MARKER), step_dot(merge))) {
-        step_wrote(merge, no_label);
+    if (cell_clear(head, ~KIND(VERSION_MARKER), crdt_delta_dot(merge))) {
+        crdt_delta_wrote(merge, no_label);
     }
     (void)change_tidy(merge, head, no_label);
     body_drop(merge);
@@ -256,7 +256,7 @@ static void settle_removed(struct join *j)
 }
 
 /* If another region has created the key anew, the expired body must not come back. */
-static void forget_replaced_shelf(struct join *j)
+static void drop_replaced_expired_body(struct join *j)
 {
     struct merge *merge = j->merge;
     struct reader r = reader_of(buffer_bytes(&merge->edits));
@@ -270,7 +270,7 @@ static void forget_replaced_shelf(struct join *j)
         (void)take_fixed(&r, 1);
         n += body_find(j->body, j->type, take_text(&r, SIZE_MAX), &value);
         (void)take_text(&r, SIZE_MAX);
-        (void)keyspace_goes_on(merge->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(merge->store, KEYSPACE_WORK_KEY);
     }
     value_open(&old, j->body, j->type);
     if (n == old.count) {
@@ -278,16 +278,16 @@ static void forget_replaced_shelf(struct join *j)
     }
 }
 
-static void settle_units(struct merge *merge)
+static void reconcile_units(struct merge *merge)
 {
     const bool has_dropped = lots_drop_deleted(&merge->key.head);
     if (escrow_inherit(merge, &merge->key.head) || has_dropped) {
-        step_wrote(merge, no_label);
+        crdt_delta_wrote(merge, no_label);
     }
 }
 
 /* Completes the join of `merge->key`, after its head has been joined. */
-static void settle(struct join *j)
+static void reconcile(struct join *j)
 {
     struct merge *merge = j->merge;
     struct merged *key = &merge->key;
@@ -295,7 +295,7 @@ static void settle(struct join *j)
     const struct key *shown = NULL;
     if (merged_has_life(key)) {
         if ((cell_kinds(&key->head) & KINDS_OF_ESCROW) != 0) {
-            settle_units(merge);
+            reconcile_units(merge);
         }
         (void)change_tidy(merge, &key->head, no_label);
         shown = body_hide_by(merge, deadline_ms);
@@ -311,15 +311,15 @@ static void settle(struct join *j)
     }
     name_set_clear(&merge->listed);
     if (j->type == KEYSPACE_STRING) {
-        settle_string(j, deadline_ms);
+        reconcile_string(j, deadline_ms);
     } else if (j->type == NO_TYPE) {
-        settle_removed(j);
+        reconcile_removed(j);
     } else {
-        forget_replaced_shelf(j);
+        drop_replaced_expired_body(j);
         if (body_edit(merge, j->type, deadline_ms)) {
             change_head(merge);
         } else {
-            settle_removed(j);
+            reconcile_removed(j);
         }
     }
     merge->conflicts[j->type == NO_TYPE ? STORE_CONFLICT_DELETE_WON : STORE_CONFLICT_TYPE] += j->has_lost;
@@ -388,7 +388,7 @@ void join_record(struct merge *merge, const struct record *record, const struct 
         merged_apply_contexts(&merge->key, &merge->contexts, &j.mine);
     }
     join_head(&j, record->head);
-    settle(&j);
+    reconcile(&j);
 }
 
 void join_tidy(struct merge *merge, unsigned database, struct iovec name)
@@ -398,13 +398,13 @@ void join_tidy(struct merge *merge, unsigned database, struct iovec name)
     j.tidies_all = true;
     merged_open(&merge->key, merge->store, database, name);
     if (merge->key.head_key != NULL) {
-        settle(&j);
+        reconcile(&j);
     }
 }
 
-void join_settle(struct merge *merge)
+void join_reconcile(struct merge *merge)
 {
     struct join j;
     join_init(&j, merge);
-    settle(&j);
+    reconcile(&j);
 }

@@ -62,7 +62,7 @@ uint64_t hidden_walk(const struct store *store, uint64_t position, void (*each)(
 void merged_fini(struct merged *key)
 {
     cell_fini(&key->head);
-    for (unsigned i = 0; i <= HIDDEN_SHELF; i++) {
+    for (unsigned i = 0; i <= HIDDEN_EXPIRED_BODY; i++) {
         buffer_fini(&key->names[i]);
     }
 }
@@ -103,7 +103,7 @@ struct key *merged_shown(const struct merged *key)
 struct key *merged_body(struct merged *key)
 {
     struct key *body = merged_shown(key);
-    return body != NULL ? body : merged_find(key, HIDDEN_SHELF);
+    return body != NULL ? body : merged_find(key, HIDDEN_EXPIRED_BODY);
 }
 
 void merged_apply_contexts(struct merged *key, const struct contexts *contexts, struct vector *seen)
@@ -121,11 +121,11 @@ bool merged_is_hidden(const struct merged *key)
 static bool field_find(const struct value *hash, struct iovec name, struct iovec *value)
 {
     struct wanted wanted;
-    struct place place;
+    struct cursor cursor;
     struct hash_field field = {0};
-    const bool found = hash_find(hash, name, &wanted, &place);
+    const bool found = hash_find(hash, name, &wanted, &cursor);
     if (found) {
-        hash_field_read(&field, place.element);
+        hash_field_read(&field, cursor.element);
     }
     *value = field.value;
     return found;
@@ -141,7 +141,7 @@ struct iovec elements_find(const struct value *elements, struct iovec label)
 bool body_find(const struct key *body, enum keyspace_type type, struct iovec element, struct body_value *value)
 {
     struct value collection;
-    struct place place;
+    struct cursor cursor;
     struct zset_member member;
     value->bytes = (struct iovec){.iov_base = &value->score, .iov_len = 0};
     if (body == NULL || key_type(body) != type) {
@@ -158,10 +158,10 @@ bool body_find(const struct key *body, enum keyspace_type type, struct iovec ele
     if (type == KEYSPACE_SET) {
         return set_has(&collection, element);
     }
-    if (!zset_find(&collection, element, &place)) {
+    if (!zset_find(&collection, element, &cursor)) {
         return false;
     }
-    zset_member_read(&member, place.element);
+    zset_member_read(&member, cursor.element);
     value->score = member.score;
     value->bytes.iov_len = sizeof value->score;
     return true;

@@ -12,14 +12,14 @@
 enum hidden_kind {
     HIDDEN_HEAD,     /* a string: the head. It exists whenever any cell does */
     HIDDEN_ELEMENTS, /* a hash from *labels* to cells. A label is the type of the collection, and a field or member */
-    HIDDEN_SHELF,    /* the body of a key whose deadline has passed */
-    HIDDEN_STATE,    /* for this kind and HIDDEN_STAGE, the name is only the tag */
+    HIDDEN_EXPIRED_BODY, /* the body of a key whose deadline has passed */
+    HIDDEN_STATE,        /* for this kind and HIDDEN_STAGE, the name is only the tag */
     HIDDEN_STAGE
 };
 #define HIDDEN_KIND_SHIFT 4u
 #define HIDDEN_TAG(kind, database) ((uint8_t)((unsigned)(kind) << HIDDEN_KIND_SHIFT | (database)))
 /* Added to the deadline of an expired body, so that the deadline queue lists these keys but never expires them. */
-#define SHELF_MS (UINT64_C(1) << 62)
+#define EXPIRED_BODY_OFFSET_MS (UINT64_C(1) << 62)
 /* The longest name of a client's key, which leaves one byte for the tag. */
 #define MERGED_NAME_BYTES_MAX (STORE_KEY_BYTES_MAX - 1)
 
@@ -32,7 +32,7 @@ struct merged {
     const struct key *head_key; /* NULL: the key has no cells */
     struct cell head;
     /* private */
-    struct buffer names[HIDDEN_SHELF + 1];
+    struct buffer names[HIDDEN_EXPIRED_BODY + 1];
     unsigned named; /* a bit for each of `names` that is up to date */
 };
 
@@ -45,7 +45,7 @@ struct iovec merged_name(struct merged *key, enum hidden_kind kind);
 struct key *merged_find(struct merged *key, enum hidden_kind kind);
 /* The key in the client's database, even if its deadline has passed. NULL: there is none. */
 struct key *merged_shown(const struct merged *key);
-/* As merged_shown, but falls back to the expired body (HIDDEN_SHELF). */
+/* As merged_shown, but falls back to the expired body (HIDDEN_EXPIRED_BODY). */
 struct key *merged_body(struct merged *key);
 /* Raises `seen` by those contexts that apply to the key. */
 void merged_apply_contexts(struct merged *key, const struct contexts *contexts, struct vector *seen);

@@ -20,7 +20,7 @@
 #define CANCELLED "ERR the comparison has been cancelled"
 #define CROWDED "ERR too many origins or unfinished comparisons"
 
-#define STEPS_AHEAD 16u
+#define DELTAS_AHEAD 16u
 
 uint64_t payload_checksum(struct iovec payload)
 {
@@ -30,12 +30,12 @@ uint64_t payload_checksum(struct iovec payload)
 /* --- Checks before anything changes ------------------------------------------------------------------------------- */
 
 /* All origins that the group knows, as a vector, and then those that a command names. */
-struct census {
+struct origin_set {
     struct vector origins;
     const char *error;
 };
 
-static void census_init(struct census *census, const struct merge *merge)
+static void origin_set_init(struct origin_set *census, const struct merge *merge)
 {
     census->error = NULL;
     census->origins.n = merge->n_origins;
@@ -44,7 +44,7 @@ static void census_init(struct census *census, const struct merge *merge)
     }
 }
 
-static void census_add(struct census *census, const struct merge *merge, const struct vector *vector)
+static void origin_set_add(struct origin_set *census, const struct merge *merge, const struct vector *vector)
 {
     if (!vector_join(&census->origins, vector)) {
         census->error = CROWDED;
@@ -53,7 +53,8 @@ static void census_add(struct census *census, const struct merge *merge, const s
     }
 }
 
-static void census_add_records(struct census *census, struct merge *merge, struct reader r, struct record_bounds bounds)
+static void origin_set_add_records(struct origin_set *census, struct merge *merge, struct reader r,
+                                   struct record_bounds bounds)
 {
     struct record record;
     while (census->error == NULL && reader_has_more(&r)) {
@@ -62,9 +63,9 @@ static void census_add_records(struct census *census, struct merge *merge, struc
         if (!r.ok || !record_is_valid(&record, bounds, &merge->cells[0])) {
             census->error = MALFORMED;
         } else if (record.context.n > 0) {
-            census_add(census, merge, &record.context);
+            origin_set_add(census, merge, &record.context);
         }
-        (void)keyspace_goes_on(merge->store, KEYSPACE_WORK_ELEMENT + 4 * (uint64_t)(r.at - begin));
+        (void)keyspace_should_continue(merge->store, KEYSPACE_WORK_ELEMENT + 4 * (uint64_t)(r.at - begin));
     }
 }
 
@@ -76,10 +77,10 @@ static void join_all(struct merge *merge, struct reader r, const struct vector *
         if (scope_has(merge->store, record.name)) {
             join_record(merge, &record, sender);
         }
-        (void)keyspace_goes_on(merge->store, 4 * KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(merge->store, 4 * KEYSPACE_WORK_KEY);
     }
-    if (STORE_PLANT(STORE_PLANT_MERGE_CLEANUP_UNSTAMPED)) {
-        merge->has_stamp = false;
+    if (STORE_PLANT(STORE_PLANT_MERGE_CLEANUP_NO_TIMESTAMP)) {
+        merge->has_timestamp = false;
     }
 }
 
@@ -92,36 +93,36 @@ static const char *take_source(const struct merge *merge, struct reader *r, uint
 
 /* --- Steps -------------------------------------------------------------------------------------------------------- */
 
-static const char *apply_step(struct merge *merge, struct iovec step)
+static const char *apply_delta(struct merge *merge, struct iovec step)
 {
     struct reader r = reader_of(step);
-    struct step_header header;
-    struct census census;
-    step_header_read(&r, &header);
+    struct crdt_delta_header header;
+    struct origin_set census;
+    crdt_delta_header_read(&r, &header);
     if (!r.ok) {
         return MALFORMED;
     }
     if (vector_covers(&merge->vector, &header.after)) {
         return NULL;
     }
-    if (!step_is_mergeable(&header, r, &merge->vector, &merge->contexts)) {
+    if (!crdt_delta_is_mergeable(&header, r, &merge->vector, &merge->contexts)) {
         return GAP;
     }
-    census_init(&census, merge);
-    census_add(&census, merge, &header.after);
-    census_add_records(&census, merge, r, (struct record_bounds){&header.before, &header.after});
+    origin_set_init(&census, merge);
+    origin_set_add(&census, merge, &header.after);
+    origin_set_add_records(&census, merge, r, (struct record_bounds){&header.before, &header.after});
     if (census.error != NULL) {
         return census.error;
     }
-    if (!STORE_PLANT(STORE_PLANT_MERGE_STEPS_IN_COMPARISON)) {
+    if (!STORE_PLANT(STORE_PLANT_MERGE_DELTAS_IN_COMPARISON)) {
         merge->comparison = (struct merge_comparison){0};
     }
     if (STORE_PLANT(STORE_PLANT_MERGE_CONTEXT_SHARED)) {
         (void)vector_join(&header.after, &header.needs);
     }
     join_all(merge, r, &header.after);
-    step_relay(merge, r, &header.after);
-    step_end(merge, &header.after);
+    crdt_delta_relay(merge, r, &header.after);
+    crdt_delta_end(merge, &header.after);
     merge->steps++;
     return NULL;
 }
@@ -129,27 +130,27 @@ static const char *apply_step(struct merge *merge, struct iovec step)
 /* Prefetches the first key of each of the next deltas into the CPU cache, if it is in database 0. */
 static void fetch_ahead(const struct merge *merge, struct reader r)
 {
-    struct iovec names[STEPS_AHEAD];
+    struct iovec names[DELTAS_AHEAD];
     unsigned n = 0;
-    for (unsigned i = 0; i < STEPS_AHEAD && reader_has_more(&r); i++) {
+    for (unsigned i = 0; i < DELTAS_AHEAD && reader_has_more(&r); i++) {
         struct reader step = reader_of(take_text(&r, UINT32_MAX));
-        step_header_skip(&step);
+        crdt_delta_header_skip(&step);
         n += reader_has_more(&step) && record_peek(step, &names[n]) == 0;
     }
     store_prefetch(merge->store, 0, names, n);
     merge_prefetch(merge->store, 0, names, n);
 }
 
-static const char *apply_steps(struct merge *merge, struct reader *r)
+static const char *apply_deltas(struct merge *merge, struct reader *r)
 {
     uint32_t source;
     const char *error = take_source(merge, r, &source);
     for (unsigned i = 0; error == NULL && reader_has_more(r); i++) {
-        if (i % STEPS_AHEAD == 0) {
+        if (i % DELTAS_AHEAD == 0) {
             fetch_ahead(merge, *r);
         }
         const struct iovec step = take_text(r, UINT32_MAX);
-        error = r->ok ? apply_step(merge, step) : MALFORMED;
+        error = r->ok ? apply_delta(merge, step) : MALFORMED;
     }
     return error;
 }
@@ -160,13 +161,13 @@ bool payload_command_keys(const struct iovec *argv, unsigned argc,
     struct reader r = reader_of(argc >= 3 && arg_is(argv[1], "apply") ? argv[2] : (struct iovec){0});
     const uint64_t kind = take_fixed(&r, 1);
     struct record record;
-    if (kind != PAYLOAD_STEPS) {
-        return kind == PAYLOAD_BEAT;
+    if (kind != PAYLOAD_DELTAS) {
+        return kind == PAYLOAD_HEARTBEAT;
     }
     (void)take_origin(&r);
     while (reader_has_more(&r)) {
         struct reader step = reader_of(take_text(&r, UINT32_MAX));
-        step_header_skip(&step);
+        crdt_delta_header_skip(&step);
         while (reader_has_more(&step)) {
             record_read(&step, &record);
             if (step.ok) {
@@ -209,7 +210,7 @@ static const char *batch_read(const struct merge *merge, struct reader *r, struc
     vector_read(r, &batch->seen);
     vector_read(r, &batch->source);
     contexts_read(r, &batch->inherited);
-    batch->to = take_fixed(r, STAMP_BYTES);
+    batch->to = take_fixed(r, TIMESTAMP_BYTES);
     if (error != NULL || !r->ok || batch->to < batch->from || batch->to > TABLE_CURSOR_END) {
         return error != NULL ? error : MALFORMED;
     }
@@ -220,18 +221,18 @@ static const char *batch_read(const struct merge *merge, struct reader *r, struc
 }
 
 /* Computes `batch->after`. */
-static void batch_plan(const struct merge *merge, struct batch *batch, struct census *census)
+static void batch_plan(const struct merge *merge, struct batch *batch, struct origin_set *census)
 {
     const struct together *together = &batch->inherited.together;
     struct context compared = {.position = batch->to};
     contexts_copy(&batch->after, &merge->contexts);
-    census_add(census, merge, &batch->source);
+    origin_set_add(census, merge, &batch->source);
     vector_copy(&compared.vector, &batch->source);
     bool fits = contexts_add(&batch->after, &compared, together, &merge->vector);
     for (unsigned i = 0; i < batch->inherited.n && !STORE_PLANT(STORE_PLANT_MERGE_CONTEXT_NOT_SENT); i++) {
         struct context *context = &batch->inherited.at[i];
         context->position = context->position < batch->to ? context->position : batch->to;
-        census_add(census, merge, &context->vector);
+        origin_set_add(census, merge, &context->vector);
         fits = contexts_add(&batch->after, context, together, &merge->vector) && fits;
     }
     census->error = census->error == NULL && !fits ? CROWDED : census->error;
@@ -239,12 +240,12 @@ static void batch_plan(const struct merge *merge, struct batch *batch, struct ce
 
 static const char *batch_apply(struct merge *merge, struct reader *r, struct batch *batch)
 {
-    struct census census;
-    census_init(&census, merge);
+    struct origin_set census;
+    origin_set_init(&census, merge);
     census.error = batch_read(merge, r, batch);
     if (census.error == NULL) {
         batch_plan(merge, batch, &census);
-        census_add_records(&census, merge, *r, (struct record_bounds){&batch->seen, &batch->source});
+        origin_set_add_records(&census, merge, *r, (struct record_bounds){&batch->seen, &batch->source});
     }
     if (census.error != NULL) {
         return census.error;
@@ -252,7 +253,7 @@ static const char *batch_apply(struct merge *merge, struct reader *r, struct bat
     for (unsigned i = 0; i < census.origins.n; i++) {
         (void)merge_origin_add(merge, census.origins.at[i].origin);
     }
-    step_flush(merge);
+    crdt_delta_flush(merge);
     join_all(merge, *r, &batch->source);
     if (!STORE_PLANT(STORE_PLANT_MERGE_NO_CONTEXT)) {
         contexts_copy(&merge->contexts, &batch->after);
@@ -260,7 +261,7 @@ static const char *batch_apply(struct merge *merge, struct reader *r, struct bat
     merge->comparison.position = batch->to;
     if (batch->to == TABLE_CURSOR_END) {
         merge->comparison = (struct merge_comparison){0};
-        step_jump(merge, &batch->source);
+        crdt_delta_jump(merge, &batch->source);
     }
     return NULL;
 }
@@ -291,7 +292,7 @@ static const char *apply_seal(struct merge *merge, struct reader *r)
     }
     merge->comparison = (struct merge_comparison){0};
     merge->is_dirty = true;
-    step_jump(merge, &sealed);
+    crdt_delta_jump(merge, &sealed);
     return NULL;
 }
 
@@ -336,14 +337,14 @@ static const char *apply_purge(struct merge *merge, struct reader *r)
             change_delete(merge);
             change_head(merge);
         }
-        (void)keyspace_goes_on(merge->store, 4 * KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(merge->store, 4 * KEYSPACE_WORK_KEY);
     }
     return NULL;
 }
 
 static const char *apply_tidy(struct merge *merge, struct reader *r)
 {
-    const uint64_t ended = take_fixed(r, STAMP_BYTES);
+    const uint64_t ended = take_fixed(r, TIMESTAMP_BYTES);
     struct listed listed;
     if (!list_is_valid(*r)) {
         return MALFORMED;
@@ -352,8 +353,8 @@ static const char *apply_tidy(struct merge *merge, struct reader *r)
         if (scope_has(merge->store, listed.name)) {
             join_tidy(merge, listed.database, listed.name);
         }
-        step_end(merge, NULL);
-        (void)keyspace_goes_on(merge->store, 4 * KEYSPACE_WORK_KEY);
+        crdt_delta_end(merge, NULL);
+        (void)keyspace_should_continue(merge->store, 4 * KEYSPACE_WORK_KEY);
     }
     if (ended != 0 && ended == merge->sweep) {
         merge->sweep = 0;
@@ -366,11 +367,11 @@ const char *payload_apply(struct merge *merge, struct iovec payload)
 {
     struct reader r = reader_of(payload);
     switch (take_fixed(&r, 1)) {
-    case PAYLOAD_BEAT:
-        merge->has_stamp = r.at == r.end;
-        return merge->has_stamp ? NULL : MALFORMED;
-    case PAYLOAD_STEPS:
-        return apply_steps(merge, &r);
+    case PAYLOAD_HEARTBEAT:
+        merge->has_timestamp = r.at == r.end;
+        return merge->has_timestamp ? NULL : MALFORMED;
+    case PAYLOAD_DELTAS:
+        return apply_deltas(merge, &r);
     case PAYLOAD_BEGIN:
         return apply_begin(merge, &r);
     case PAYLOAD_BATCH:

@@ -13,8 +13,8 @@
 
 /* The first byte of a payload. */
 enum payload_kind {
-    PAYLOAD_BEAT = 'H',
-    PAYLOAD_STEPS = 'S',
+    PAYLOAD_HEARTBEAT = 'H',
+    PAYLOAD_DELTAS = 'S',
     PAYLOAD_BEGIN = 'C', /* of a comparison */
     PAYLOAD_BATCH = 'B',
     PAYLOAD_SEAL = 'L',

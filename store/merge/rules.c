@@ -11,7 +11,7 @@
 #include "store/rdb/types.h"
 
 /* From this feature level on, bounded counters take IDMP. */
-#define BOUNDED_ONCE_LEVEL 9u
+#define BOUNDED_IDMP_LEVEL 9u
 
 #define ONE_WINNER (RULE_REGIONAL | RULE_CONDITIONAL)
 /* A value for `rule.step`: only one argument names an element. */
@@ -299,7 +299,7 @@ static bool is_only_idmp(const struct store_request *one)
 {
     struct guard guard;
     unsigned at;
-    return guard_read(&guard, one->argv, one->argc, 0, &at) == NULL && guard.is_once && guard.n_conditions == 0;
+    return guard_read(&guard, one->argv, one->argc, 0, &at) == NULL && guard.has_idmp && guard.n_conditions == 0;
 }
 
 /* One region decides a decrement, out of its own share. So IDMP makes it safe to retry there, together with whatever
@@ -315,7 +315,7 @@ static const char *guards_refusal(const struct merge *merge, const struct store_
             (void)store_command_keys(one.command, one.argv, one.argc, check_regional_cb, &check);
         }
     }
-    return check.has_bounded && !has_conditions && merge->store->level >= BOUNDED_ONCE_LEVEL ? NULL : check.error;
+    return check.has_bounded && !has_conditions && merge->store->level >= BOUNDED_IDMP_LEVEL ? NULL : check.error;
 }
 
 const char *rules_refusal(const struct merge *merge, const struct store_request *request)

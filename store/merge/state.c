@@ -6,10 +6,10 @@
 #include "store/keyspace/state.h"
 #include "store/merge/hooks.h"
 #include "store/merge/rules.h"
-#include "store/merge/step.h"
+#include "store/merge/crdt_delta.h"
 #include "store/merge_slots.h"
 
-enum { ORIGIN_RETIRED = 1, ORIGIN_HAS_HEIR = 2 };
+enum { ORIGIN_RETIRED = 1, ORIGIN_HAS_RECIPIENT = 2 };
 
 static const uint8_t state_tag = HIDDEN_TAG(HIDDEN_STATE, 0u);
 static const struct iovec state_name = {.iov_base = (void *)&state_tag, .iov_len = 1};
@@ -130,7 +130,7 @@ void merge_raise(struct merge *merge, struct dot dot)
     struct store_merge_origin *known = merge_origin_add(merge, dot.origin);
     (void)vector_raise(&merge->vector, dot);
     known->heard_ms = merge->store->time_ms;
-    if (dot.stamp == STORE_MERGE_SEALED) {
+    if (dot.timestamp == STORE_MERGE_SEALED) {
         known->is_retired = true;
         merge->sweep = merge->store->revision + 1;
     }
@@ -145,7 +145,7 @@ static void state_write(const struct merge *merge, struct buffer *to)
     for (unsigned i = 0; i < merge->n_origins; i++) {
         const struct store_merge_origin *o = &merge->origins[i];
         buffer_add_fixed(to, o->origin, ORIGIN_BYTES);
-        buffer_add_fixed(to, (o->is_retired ? ORIGIN_RETIRED : 0u) | (o->has_heir ? ORIGIN_HAS_HEIR : 0u), 1);
+        buffer_add_fixed(to, (o->is_retired ? ORIGIN_RETIRED : 0u) | (o->has_heir ? ORIGIN_HAS_RECIPIENT : 0u), 1);
         buffer_add_number(to, o->heir);
         buffer_add_number(to, o->heard_ms);
     }
@@ -162,7 +162,7 @@ static void state_write(const struct merge *merge, struct buffer *to)
 void merge_entry_end(struct store *store)
 {
     struct merge *merge = store->merge;
-    step_flush(merge);
+    crdt_delta_flush(merge);
     merge->entry_bytes = 0;
     if (!merge->is_dirty) {
         return;
@@ -202,10 +202,11 @@ bool merge_state_read(struct merge *merge, struct iovec bytes)
         o->origin = take_origin(&r);
         const uint64_t flags = take_fixed(&r, 1);
         o->is_retired = (flags & ORIGIN_RETIRED) != 0;
-        o->has_heir = (flags & ORIGIN_HAS_HEIR) != 0;
+        o->has_heir = (flags & ORIGIN_HAS_RECIPIENT) != 0;
         o->heir = take_origin_or_none(&r);
         o->heard_ms = take_number(&r);
-        r.ok = r.ok && flags <= (ORIGIN_RETIRED | ORIGIN_HAS_HEIR) && (o == merge->origins || o[-1].origin < o->origin);
+        r.ok = r.ok && flags <= (ORIGIN_RETIRED | ORIGIN_HAS_RECIPIENT) &&
+               (o == merge->origins || o[-1].origin < o->origin);
     }
     vector_read(&r, &merge->vector);
     contexts_read(&r, &merge->contexts);
@@ -274,7 +275,7 @@ void store_merge_info(const struct store *store, struct store_merge_info *info)
     info->n_origins = merge->n_origins;
     for (unsigned i = 0; i < merge->n_origins; i++) {
         info->origins[i] = merge->origins[i];
-        info->origins[i].stamp = vector_get(&merge->vector, merge->origins[i].origin);
+        info->origins[i].timestamp = vector_get(&merge->vector, merge->origins[i].origin);
     }
     info->last_write = merge->last_write;
     info->n_contexts = merge->contexts.n;

@@ -34,8 +34,8 @@ struct merge {
     uint64_t sweep;
     struct merge_comparison comparison;
 
-    /* The running delta: see step.h */
-    bool has_stamp, has_written;
+    /* The running delta: see crdt_delta.h */
+    bool has_timestamp, has_written;
     struct name_set touched;
     bool touched_too_much;
     size_t entry_bytes; /* of the deltas that the running entry has given to the sink */

@@ -37,11 +37,11 @@ void merge_note_removed(struct store *store, struct iovec name)
 
 void merge_note_range(struct store *store, const struct value *value, uint64_t rank, uint64_t n)
 {
-    struct place place;
+    struct cursor cursor;
     /* If all elements are removed, so is the key. */
-    for (bool more = n < value->count && value_at(value, rank, &place); more && n-- > 0; more = place_next(&place)) {
-        merge_note_removed(store, body_element_name(value->type->type, place.element));
-        (void)keyspace_goes_on(store, KEYSPACE_WORK_ELEMENT);
+    for (bool more = n < value->count && value_at(value, rank, &cursor); more && n-- > 0; more = cursor_next(&cursor)) {
+        merge_note_removed(store, body_element_name(value->type->type, cursor.element));
+        (void)keyspace_should_continue(store, KEYSPACE_WORK_ELEMENT);
     }
 }
 
@@ -68,7 +68,7 @@ static void note_old_values(const struct write *w)
     }
     for (unsigned i = w->rule.first; w->rule.type != KEYSPACE_STRING && i < call->argc; i += w->rule.step) {
         note_old_value(w, body, call->argv[i]);
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
 }
 
@@ -89,7 +89,7 @@ static bool follow_cell(struct following *f, struct cell *cell, struct iovec ele
 {
     struct merge *merge = f->write->merge;
     const struct rule *rule = &f->write->rule;
-    struct cell_increment increment = {.type = key_type(f->body), .dot = step_dot(merge)};
+    struct cell_increment increment = {.type = key_type(f->body), .dot = crdt_delta_dot(merge)};
     struct body_value new;
     if (f->follow == FOLLOW_REPLACE) {
         cell_assign(cell, increment.dot, ORDER_LAST);
@@ -124,26 +124,26 @@ static void follow_element(struct following *f, struct iovec element)
     buffer_add_fixed(&merge->label, key_type(f->body), 1);
     buffer_add(&merge->label, element);
     const struct iovec label = buffer_bytes(&merge->label);
-    struct element_place at;
+    struct element_cursor at;
     (void)cell_decode(cell, change_element_find(&f->elements, label, &at));
     if (follow_cell(f, cell, element)) {
-        step_wrote(merge, label);
+        crdt_delta_wrote(merge, label);
         (void)change_tidy(merge, cell, label);
         change_element_at(merge, &f->elements, &at, cell);
     }
-    (void)keyspace_goes_on(merge->store, KEYSPACE_WORK_KEY + element.iov_len);
+    (void)keyspace_should_continue(merge->store, KEYSPACE_WORK_KEY + element.iov_len);
 }
 
 static void follow_elements(struct following *f)
 {
     const struct write *w = f->write;
     struct value all;
-    struct place place;
+    struct cursor cursor;
     change_elements_begin(w->merge, &f->elements);
     if (f->follow == FOLLOW_REPLACE) {
         value_open(&all, f->body, key_type(f->body));
-        for (bool more = value_at(&all, 0, &place); more; more = place_next(&place)) {
-            follow_element(f, body_element_name(key_type(f->body), place.element));
+        for (bool more = value_at(&all, 0, &cursor); more; more = cursor_next(&cursor)) {
+            follow_element(f, body_element_name(key_type(f->body), cursor.element));
         }
     } else if (f->follow == FOLLOW_POP) {
         while (reader_has_more(&f->noted)) {
@@ -168,7 +168,7 @@ static bool removes_key(const struct write *w)
         return true;
     }
     if (w->rule.follow == FOLLOW_EVICT) {
-        const struct key *shelved = merged_find(key, HIDDEN_SHELF);
+        const struct key *shelved = merged_find(key, HIDDEN_EXPIRED_BODY);
         const bool evicts =
             shelved != NULL && arg_integer(w->call->argv[2], &revision) && key_revision(shelved) == (uint64_t)revision;
         w->merge->store->stats.evicted += evicts;
@@ -207,9 +207,9 @@ static void follow_value(struct following *f, unsigned rules)
     }
     if (f->follow == FOLLOW_EDIT && (f->write->rule.flags & RULE_CONDITIONAL) != 0 &&
         key_value(f->body).iov_len > EDITED_BYTES_MAX) {
-        step_coalesce(merge);
+        crdt_delta_coalesce(merge);
     }
-    step_wrote(merge, no_label);
+    crdt_delta_wrote(merge, no_label);
     (void)change_tidy(merge, head, no_label);
 }
 
@@ -259,7 +259,7 @@ static void follow_key_cb(void *ctx, struct iovec name, unsigned use)
     struct merge *merge = w->merge;
     struct store *store = merge->store;
     const unsigned rules = w->written.n == 1 ? w->written.rules : merge_rules(merge, name);
-    if (!key_is_written(use) || (store->is_trial && (rules & STORE_MERGE_BOUNDED) == 0)) {
+    if (!key_is_written(use) || (store->is_speculative && (rules & STORE_MERGE_BOUNDED) == 0)) {
         return;
     }
     const struct key *body = keyspace_find_in(store, w->database, name);
@@ -276,7 +276,7 @@ static void follow_key_cb(void *ctx, struct iovec name, unsigned use)
     } else if (key_type(body) == KEYSPACE_STRING || type_is_collection(key_type(body))) {
         follow_body(w, body, follow, rules);
     }
-    (void)keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+    (void)keyspace_should_continue(store, KEYSPACE_WORK_KEY);
 }
 
 static void note_name_cb(void *ctx, const struct key *key)
@@ -298,7 +298,7 @@ static void follow_flush(struct merge *merge, unsigned database)
                 change_delete(merge);
                 change_head(merge);
             }
-            (void)keyspace_goes_on(merge->store, KEYSPACE_WORK_KEY);
+            (void)keyspace_should_continue(merge->store, KEYSPACE_WORK_KEY);
         }
     }
 }
@@ -308,11 +308,11 @@ void write_adopt_all(struct merge *merge)
     struct store *store = merge->store;
     struct write w = {.merge = merge, .rule = {.follow = FOLLOW_REPLACE}};
     for (; w.database < STORE_DATABASES; w.database++) {
-        uint64_t cursor = 0;
-        for (bool more = database_table(store, w.database)->n_keys > 0; more; more = cursor != 0) {
+        uint64_t scan_cursor = 0;
+        for (bool more = database_table(store, w.database)->n_keys > 0; more; more = scan_cursor != 0) {
             buffer_clear(&merge->noted);
             database_select(store, w.database);
-            cursor = keyspace_scan(store, cursor, note_name_cb, &merge->noted);
+            scan_cursor = keyspace_scan(store, scan_cursor, note_name_cb, &merge->noted);
             for (struct reader r = reader_of(buffer_bytes(&merge->noted)); reader_has_more(&r);) {
                 follow_key_cb(&w, take_text(&r, SIZE_MAX), KEY_OW);
             }
@@ -338,7 +338,7 @@ static const char *bounded_refusal(struct write *w)
     const char *error =
         escrow_refusal(w->merge, merged_is_hidden(key) ? &(struct cell){0} : &key->head, w->by, &has_demand);
     if (has_demand) {
-        step_wrote(w->merge, no_label);
+        crdt_delta_wrote(w->merge, no_label);
         (void)change_tidy(w->merge, &key->head, no_label); /* an older demand may need what the group has */
         change_head(w->merge);
         database_select(call->store, w->database);

@@ -4,8 +4,8 @@
 
 #include "store/commands/call.h"
 #include "store/commands/growth.h"
-#include "store/guards/receipt.h"
-#include "store/keyspace/digest/pieces.h"
+#include "store/guards/idmp_record.h"
+#include "store/keyspace/digest/chunks.h"
 #include "store/keyspace/edit.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/put.h"
@@ -55,13 +55,13 @@ static const char *put_whole(struct store *store, const struct batch_record *r, 
         .type = (enum keyspace_type)r->type, .deadline_ms = r->deadline_ms, .pieces = &r->body, .n = 1};
 
     if (r->type == KEYSPACE_STRING) {
-        value.large = pieces_type(store, r->body.iov_len) != KEYSPACE_STRING; /* one bit, for both */
+        value.large = chunks_type(store, r->body.iov_len) != KEYSPACE_STRING; /* one bit, for both */
     } else if (r->type == KEY_COMPRESSED && store->level >= STORE_LEVEL_COMPRESSION) {
         if (store->merge != NULL || !compressed_is_valid(r->body)) {
             return "a compressed string is not valid";
         }
     } else if (r->type == KEY_LOCK) {
-        if (r->body.iov_len > PIECES_ABOVE) {
+        if (r->body.iov_len > DIGEST_CHUNKS_ABOVE) {
             return "a lock is too long";
         }
     } else if (!value_type_allowed(r->type, store->level) || !collection_small_ok(r->body, value.type)) {
@@ -80,10 +80,10 @@ static const char *put_whole(struct store *store, const struct batch_record *r, 
 }
 
 /* An idempotency record is valid in any shard, so it is not hidden, and stays if the move is aborted. */
-static const char *put_receipt(struct store *store, const struct batch_record *r)
+static const char *put_idmp_record(struct store *store, const struct batch_record *r)
 {
     if (r->kind != BATCH_KEY || r->type != KEYSPACE_STRING || r->deadline_ms == KEYSPACE_NO_DEADLINE ||
-        !receipt_is_valid(r->name, r->body)) {
+        !idmp_record_is_valid(r->name, r->body)) {
         return "an idempotency record is not valid";
     }
     const struct key *known = keyspace_find(store, r->name);
@@ -185,7 +185,7 @@ static const char *reserve(struct store *store, const struct batch_record *r)
         return "a number of keys is not valid";
     }
     while (table_enlarge(&store->table, n_keys, &moved)) {
-        (void)keyspace_goes_on(store, KEYSPACE_WORK_KEY + (uint64_t)moved * KEYSPACE_WORK_ELEMENT);
+        (void)keyspace_should_continue(store, KEYSPACE_WORK_KEY + (uint64_t)moved * KEYSPACE_WORK_ELEMENT);
     }
     return NULL;
 }
@@ -219,8 +219,9 @@ static bool has_type_of_cells(const struct key *key)
     const enum hidden_kind kind = hidden_kind_of(key_name(key));
     const unsigned type = key_type_exact(key);
 
-    return kind == HIDDEN_ELEMENTS ? type == KEYSPACE_HASH
-                                   : type == KEYSPACE_STRING || (kind == HIDDEN_SHELF && type_is_collection(type));
+    return kind == HIDDEN_ELEMENTS
+               ? type == KEYSPACE_HASH
+               : type == KEYSPACE_STRING || (kind == HIDDEN_EXPIRED_BODY && type_is_collection(type));
 }
 
 /* A chunk of a large collection counts the reset markers of its own elements. */
@@ -237,7 +238,7 @@ static const char *apply_to_cells(struct store *store, const struct batch_record
 
 static const char *apply_record(struct store *store, const struct batch_record *r)
 {
-    if (r->database > (store->merge != NULL ? DATABASE_CELLS : DATABASE_RECEIPTS)) {
+    if (r->database > (store->merge != NULL ? DATABASE_CELLS : DATABASE_IDMP)) {
         return "there is no such database";
     }
     database_select(store, r->database);
@@ -247,9 +248,9 @@ static const char *apply_record(struct store *store, const struct batch_record *
     if (r->kind == BATCH_SCRIPT || r->kind == BATCH_RESERVE) {
         return r->kind == BATCH_SCRIPT ? put_script(store, r) : reserve(store, r);
     }
-    return r->database == DATABASE_RECEIPTS ? put_receipt(store, r)
-           : r->database == DATABASE_CELLS  ? apply_to_cells(store, r)
-                                            : apply_to_key(store, r);
+    return r->database == DATABASE_IDMP    ? put_idmp_record(store, r)
+           : r->database == DATABASE_CELLS ? apply_to_cells(store, r)
+                                           : apply_to_key(store, r);
 }
 
 struct iovec arrive_records(struct iovec batch)
@@ -274,7 +275,7 @@ const char *arrive_apply(struct store *store, struct iovec batch, arrive_check_c
     for (struct iovec rest = arrive_records(batch); rest.iov_len > 0 && error == NULL;) {
         error = batch_record_decode(&rest, &record) ? check(ctx, &record) : "a record is cut short";
         error = error != NULL ? error : apply_record(store, &record);
-        (void)keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(store, KEYSPACE_WORK_KEY);
     }
     database_select(store, selected);
     return error;
@@ -282,7 +283,7 @@ const char *arrive_apply(struct store *store, struct iovec batch, arrive_check_c
 
 static const char *check_slot_cb(const void *slots, struct batch_record *r)
 {
-    const bool is_key = r->kind <= BATCH_DEADLINE && r->database != DATABASE_RECEIPTS && r->database <= DATABASE_CELLS;
+    const bool is_key = r->kind <= BATCH_DEADLINE && r->database != DATABASE_IDMP && r->database <= DATABASE_CELLS;
 
     return is_key && !slots_key_is(slots, r->database, r->name, STORE_SLOT_ARRIVING)
                ? "a key is not of the slots that move"

@@ -8,13 +8,13 @@
 #include "store/migration.h"
 #include "store/slots/table.h"
 
-#define HEAD_WORDS 3u
+#define HEAD_ARGS 3u
 /* Limits of one call: the keys and segments that it visits, and the bytes of the names and keys that it finds. */
-#define LOOKS_MAX 2048u
+#define PROBES_MAX 2048u
 #define NAME_BYTES_MAX ((size_t)32 * 1024)
 #define KEY_BYTES_MAX ((uint64_t)256 * 1024)
 /* Spare arguments for keys that the scan visits after it was asked to stop. The next scan finds any further ones. */
-#define SPARE_WORDS 8u
+#define SPARE_ARGS 8u
 
 struct search {
     const struct slots *slots;
@@ -25,8 +25,8 @@ struct search {
 
 static bool goes_on(const struct search *search)
 {
-    return search->looks < LOOKS_MAX && search->bytes < NAME_BYTES_MAX && search->found->bytes < KEY_BYTES_MAX &&
-           search->found->argc < HEAD_WORDS + STORE_LEFTOVERS_MAX - SPARE_WORDS;
+    return search->looks < PROBES_MAX && search->bytes < NAME_BYTES_MAX && search->found->bytes < KEY_BYTES_MAX &&
+           search->found->argc < HEAD_ARGS + STORE_LEFTOVERS_MAX - SPARE_ARGS;
 }
 
 static bool search_cb(void *ctx, struct key *key)
@@ -37,7 +37,7 @@ static bool search_cb(void *ctx, struct key *key)
 
     search->looks++;
     if (slots_key_is(search->slots, found->database, name, STORE_SLOT_AWAY) &&
-        found->argc < HEAD_WORDS + STORE_LEFTOVERS_MAX) {
+        found->argc < HEAD_ARGS + STORE_LEFTOVERS_MAX) {
         found->argv[found->argc++] = name;
         found->bytes += mutation_logical_bytes(key);
         search->bytes += name.iov_len;
@@ -70,10 +70,10 @@ bool store_leftovers_next(const struct store *store, struct store_leftovers *fou
     found->argv[0] = arg_of(STORE_SLOTS_COMMAND);
     found->argv[1] = arg_of("drop");
     found->argv[2] = arg_of(found->number);
-    for (found->argc = HEAD_WORDS; found->cursor < TABLE_CURSOR_END && goes_on(&search); search.looks++) {
+    for (found->argc = HEAD_ARGS; found->cursor < TABLE_CURSOR_END && goes_on(&search); search.looks++) {
         found->cursor = table_walk(database_table(store, found->database), found->cursor, search_cb, &search);
     }
-    found->argc = found->argc > HEAD_WORDS ? found->argc : 0;
+    found->argc = found->argc > HEAD_ARGS ? found->argc : 0;
     found->database += found->cursor == TABLE_CURSOR_END;
     found->cursor %= TABLE_CURSOR_END;
     return true;

@@ -11,7 +11,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "store/guards/receipt.h"
+#include "store/guards/idmp_record.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/mutation.h"
 #include "store/migration/backlog.h"
@@ -23,10 +23,10 @@
 /* The work of one step, in bytes copied; and what other work counts as in bytes. */
 #define STEP_WORK (256 * 1024)
 #define KEY_WORK 128
-#define PIECE_WORK 8192
+#define CHUNK_WORK 8192
 /* Bounds of a chunk of a large value, which is half a batch. Longer strings are large values. */
-#define PIECE_BYTES_MIN ((size_t)1024)
-#define PIECE_BYTES_MAX ((size_t)128 * 1024)
+#define CHUNK_BYTES_MIN ((size_t)1024)
+#define CHUNK_BYTES_MAX ((size_t)128 * 1024)
 /* No progress is tracked for values below this size: a change sends them again in full. */
 #define REMEMBERED_BYTES_MIN ((uint64_t)32 * 1024)
 /* The walk leaves every other step to a longer backlog, and all steps to more large values that it has met. */
@@ -67,7 +67,7 @@ struct store_migration {
 /* --- Records ------------------------------------------------------------------------------------------------------ */
 
 /* Reserves space for the next record, and returns where its body is to be written. NULL: out of memory. */
-static uint8_t *body_room(struct store_migration *m, const struct batch_record *record)
+static uint8_t *reserve_body(struct store_migration *m, const struct batch_record *record)
 {
     const size_t needed = m->len + BATCH_RECORD_BYTES_MAX + record->name.iov_len + record->body.iov_len;
 
@@ -83,7 +83,7 @@ static uint8_t *body_room(struct store_migration *m, const struct batch_record *
     return batch_record_encode(m->batch + m->len, record);
 }
 
-/* Adds a record whose body has been written to the space from body_room. */
+/* Adds a record whose body has been written to the space from reserve_body. */
 static void add_written(struct store_migration *m, const struct batch_record *record)
 {
     const size_t len = (size_t)(batch_record_encode(m->batch + m->len, record) - m->batch) + record->body.iov_len;
@@ -95,7 +95,7 @@ static void add_written(struct store_migration *m, const struct batch_record *re
 
 static void add(struct store_migration *m, const struct batch_record *record)
 {
-    uint8_t *body = body_room(m, record);
+    uint8_t *body = reserve_body(m, record);
 
     if (body != NULL) {
         if (record->body.iov_len > 0) {
@@ -137,7 +137,7 @@ static bool goes_on(const struct store_migration *m)
 static bool is_long_string(const struct store_migration *m, unsigned database, const struct key *key)
 {
     return key != NULL && (key_type_exact(key) == KEYSPACE_STRING || key_is_compressed(key)) &&
-           key_value(key).iov_len > m->piece_bytes && database != DATABASE_RECEIPTS;
+           key_value(key).iov_len > m->piece_bytes && database != DATABASE_IDMP;
 }
 
 static struct tracked *track(struct store_migration *m, unsigned database, struct iovec name, uint64_t hash)
@@ -171,10 +171,10 @@ static bool add_of_collection(struct store_migration *m, struct tracked *tracked
 {
     struct batch_record record = record_of(BATCH_DELTA, tracked->database, tracked->name);
 
-    record.body.iov_len = m->choice.wants != NULL ? m->choice.collection_piece_bytes : m->piece_bytes;
+    record.body.iov_len = m->choice.wants != NULL ? m->choice.collection_chunk_bytes : m->piece_bytes;
     tracked->delta =
         tracked->delta != NULL ? tracked->delta : delta_sender_new(m->store, tracked->database, tracked->name);
-    struct delta_piece piece = {.bytes = body_room(m, &record), .capacity = record.body.iov_len};
+    struct delta_chunk piece = {.bytes = reserve_body(m, &record), .capacity = record.body.iov_len};
     const enum delta_state state =
         tracked->delta != NULL && piece.bytes != NULL ? delta_step(tracked->delta, key, &piece) : DELTA_NO_MEMORY;
     if (piece.len > 0) {
@@ -185,7 +185,7 @@ static bool add_of_collection(struct store_migration *m, struct tracked *tracked
         delta_sender_free(tracked->delta);
         tracked->delta = NULL;
     }
-    m->work -= state == DELTA_MORE ? STEP_WORK : PIECE_WORK;
+    m->work -= state == DELTA_MORE ? STEP_WORK : CHUNK_WORK;
     m->is_broken = m->is_broken || state == DELTA_NO_MEMORY;
     return state == DELTA_EQUAL;
 }
@@ -207,7 +207,7 @@ static bool add_of_string(struct store_migration *m, struct tracked *tracked, co
         return false;
     }
     record.body.iov_len = 8 + range.len;
-    uint8_t *body = range.len > 0 ? body_room(m, &record) : NULL;
+    uint8_t *body = range.len > 0 ? reserve_body(m, &record) : NULL;
     if (body != NULL) {
         memcpy(entry_store64(body, range.at), (const uint8_t *)value.iov_base + range.at, range.len);
         add_written(m, &record);
@@ -231,7 +231,7 @@ static bool add_of_key(struct store_migration *m, struct tracked *tracked, const
         add_whole(m, tracked->database, key);
         return true;
     }
-    if (is_equal && tracked->database != DATABASE_RECEIPTS) { /* an idempotency record expires by itself */
+    if (is_equal && tracked->database != DATABASE_IDMP) { /* an idempotency record expires by itself */
         record.deadline_ms = key != NULL ? key_deadline_get(key) : KEYSPACE_NO_DEADLINE;
         add(m, &record);
         m->keys += key != NULL;
@@ -278,13 +278,13 @@ static bool moves(const struct store_migration *m, unsigned database, const stru
     if (m->choice.wants != NULL) {
         return m->choice.wants(m->choice.ctx, database, key);
     }
-    if (database != DATABASE_RECEIPTS) {
+    if (database != DATABASE_IDMP) {
         const unsigned slot = slots_slot_in(m->store->slots, database, key_name(key));
         return slot != STORE_NO_SLOT && slot_set_has(&m->slots, slot);
     }
-    const struct iovec name = receipt_subject(key);
-    return !STORE_PLANT(STORE_PLANT_MOVE_LEAVES_RECEIPTS) &&
-           (name.iov_len == 0 || name.iov_len == RECEIPT_SUBJECT_MAX ||
+    const struct iovec name = idmp_record_subject(key);
+    return !STORE_PLANT(STORE_PLANT_MOVE_LEAVES_IDMP) &&
+           (name.iov_len == 0 || name.iov_len == IDMP_RECORD_SUBJECT_MAX ||
             slot_set_has(&m->slots, store_key_slot(m->store, name)));
 }
 
@@ -341,7 +341,7 @@ static uint64_t keys_to_send(const struct store_migration *m, unsigned database)
     const struct slots *slots = m->store->slots;
     uint64_t n = 0;
 
-    if (database == DATABASE_RECEIPTS) {
+    if (database == DATABASE_IDMP) {
         return database_table(m->store, database)->n_keys * slot_set_count(&m->slots) / KEY_SLOTS;
     }
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
@@ -445,7 +445,7 @@ void store_migration_step(struct store_migration *m, size_t bytes_max)
 
     m->is_broken = is_broken(m);
     m->bytes_max = bytes_max;
-    m->piece_bytes = half < PIECE_BYTES_MIN ? PIECE_BYTES_MIN : half < PIECE_BYTES_MAX ? half : PIECE_BYTES_MAX;
+    m->piece_bytes = half < CHUNK_BYTES_MIN ? CHUNK_BYTES_MIN : half < CHUNK_BYTES_MAX ? half : CHUNK_BYTES_MAX;
     m->work = STEP_WORK;
     m->backlog_has_turn = !m->backlog_has_turn && m->backlog.bytes > BACKLOG_BYTES_SHORT;
     if (!m->has_scripts) {

@@ -15,7 +15,7 @@ struct migration_choice {
     bool (*wants)(const void *ctx, unsigned database, const struct key *key);
     const void *ctx;
     unsigned first_database;
-    size_t collection_piece_bytes; /* longer elements are staged under another name (store/value/delta.h) */
+    size_t collection_chunk_bytes; /* longer elements are staged under another name (store/value/delta.h) */
 };
 /* As store_migration_begin, without scripts. It is broken if the store has another migration, or begins one. */
 struct store_migration *migration_begin_for(struct store *store, const struct migration_choice *choice);

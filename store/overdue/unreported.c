@@ -1,5 +1,5 @@
 /* Observers are notified of an expiry only when it is reclaimed, but reads see it at once. */
-#include "store/overdue/settle.h"
+#include "store/overdue/expire.h"
 
 /* A longer backlog is not searched, since each entry would do that again. */
 #define KEYS_MAX 16384u

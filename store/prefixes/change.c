@@ -1,7 +1,7 @@
 /* lockstep.prefix: changes rows of the table of prefixes (store/prefixes.h). All checks come before the first change: a
  * command that is refused has changed nothing. */
 #include "store/commands/call.h"
-#include "store/guards/receipt.h"
+#include "store/guards/idmp_record.h"
 #include "store/keyspace/keyspace.h"
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/shortage/exhausted.h"
@@ -61,9 +61,9 @@ static void search_key(void *ctx, const struct key *key)
     search_name(ctx, key_name(key));
 }
 
-static void search_receipt(void *ctx, struct key *key)
+static void search_idmp_record(void *ctx, struct key *key)
 {
-    search_name(ctx, receipt_subject(key));
+    search_name(ctx, idmp_record_subject(key));
 }
 
 static void search_database(struct store *store, struct search *search)
@@ -71,7 +71,7 @@ static void search_database(struct store *store, struct search *search)
     uint64_t cursor = 0;
     do {
         cursor = keyspace_scan(store, cursor, search_key, search);
-        (void)keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(store, KEYSPACE_WORK_KEY);
     } while (cursor != 0 && !search->found);
 }
 
@@ -84,18 +84,18 @@ static void search_effect(void *ctx, struct iovec key, unsigned use)
 /* A prepared batch may create the keys that its effects name, and idempotency records. */
 static void search_prepared(struct store *store, struct search *search)
 {
-    enum { RECEIPT_SUBJECT = 5 };
+    enum { IDMP_RECORD_SUBJECT = 5 };
     const struct iovec effects = store_prepared(store)->effects;
     struct store_entry_reader reader;
     const struct store_request *one = &reader.request;
     store_entry_reader_init(&reader, effects.iov_base, effects.iov_len);
     while (!search->found && store_entry_next_command(&reader)) {
         if (one->command != NULL && one->command->id == COMMAND_ID_IDMP_RECORD) {
-            search_name(search, one->argv[RECEIPT_SUBJECT]);
+            search_name(search, one->argv[IDMP_RECORD_SUBJECT]);
         } else if (one->command != NULL) {
             (void)store_command_keys(one->command, one->argv, one->argc, search_effect, search);
         }
-        (void)keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(store, KEYSPACE_WORK_KEY);
     }
     if (reader.no_memory) {
         memory_exhausted(effects.iov_len);
@@ -123,17 +123,17 @@ static bool has_keys(struct store *store, struct iovec prefix)
 }
 
 /* With shards, only a conversion moves idempotency records: the other group may have their slots in another shard. */
-static bool has_receipts(struct store *store, struct iovec prefix)
+static bool has_idmp_records(struct store *store, struct iovec prefix)
 {
     struct search search = {.prefixes = &store->prefixes, .prefix = prefix};
-    const struct table *table = database_table(store, DATABASE_RECEIPTS);
+    const struct table *table = database_table(store, DATABASE_IDMP);
     uint64_t cursor = 0;
-    if (table->n_keys == 0 || STORE_PLANT(STORE_PLANT_RECEIPTS_STAY)) {
+    if (table->n_keys == 0 || STORE_PLANT(STORE_PLANT_IDMP_STAYS)) {
         return false;
     }
     do {
-        cursor = table_scan(table, cursor, search_receipt, &search);
-        (void)keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+        cursor = table_scan(table, cursor, search_idmp_record, &search);
+        (void)keyspace_should_continue(store, KEYSPACE_WORK_KEY);
     } while (cursor != 0 && !search.found);
     return search.found;
 }
@@ -292,7 +292,7 @@ static bool check_empty(struct store_call *call, const struct store_prefix *froz
         reply_error(call, STORE_PREFIX_HAS_KEYS);
         return false;
     }
-    if (frozen->group.iov_len == 0 && store_is_sharded(call->store) && has_receipts(call->store, prefix)) {
+    if (frozen->group.iov_len == 0 && store_is_sharded(call->store) && has_idmp_records(call->store, prefix)) {
         reply_error(call, STORE_CONVERSION_HAS_RECORDS);
         return false;
     }
@@ -506,7 +506,7 @@ static void follow(struct store_call *call)
     enum { REVISION = 2, FROZEN = 4, ROWS };
     struct store *store = call->store;
     struct store_prefix frozen = {
-        .prefix = call->argv[FROZEN], .state = STORE_PREFIX_FROZEN, .until_ms = STORE_PREFIX_HELD};
+        .prefix = call->argv[FROZEN], .state = STORE_PREFIX_FROZEN, .until_ms = STORE_PREFIX_NO_TIMEOUT};
     const bool freezes = frozen.prefix.iov_len > 0;
     struct prefixes table;
     uint64_t token;

@@ -49,7 +49,7 @@ uint64_t store_prefix_token(const struct store *store)
     return store->tokens.last;
 }
 
-bool store_prefix_has_room(const struct store *giver, const struct store *receiver, struct iovec prefix)
+bool store_prefix_has_capacity(const struct store *giver, const struct store *receiver, struct iovec prefix)
 {
     struct store_prefix row;
     unsigned rows = receiver->prefixes.n + 1;

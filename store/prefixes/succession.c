@@ -51,10 +51,12 @@ bool store_succession_open(struct store *store, struct iovec prefix)
     return put(store, (struct store_prefix){.prefix = prefix, .state = STORE_PREFIX_OPEN});
 }
 
-bool store_succession_hold(struct store *store)
+bool store_succession_freeze(struct store *store)
 {
     char prefix[STORE_PREFIX_BYTES_MAX] = ""; /* a row can't be replaced by one that borrows from it */
-    struct store_prefix held = {.prefix = {prefix, 0}, .state = STORE_PREFIX_FROZEN, .until_ms = STORE_PREFIX_HELD},
+    struct store_prefix held = {.prefix = {prefix, 0},
+                                .state = STORE_PREFIX_FROZEN,
+                                .until_ms = STORE_PREFIX_NO_TIMEOUT},
                         row;
     if (!follows_first_shard(store) || store->merge != NULL) { /* a merge group gives no prefix away */
         return true;
@@ -155,7 +157,7 @@ static void note_lift(struct store *store, uint64_t time_ms)
     }
 }
 
-void store_succession_lift(struct store *store, uint64_t now_ms)
+void store_succession_raise_revision(struct store *store, uint64_t now_ms)
 {
     const uint64_t lifted_ms = lifted_ms_of(store), known_ms = lifted_ms > store->time_ms ? lifted_ms : store->time_ms;
 

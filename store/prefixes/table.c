@@ -165,7 +165,7 @@ static void update(struct prefixes *p)
     }
 }
 
-static void make_room(struct prefixes *p)
+static void grow_rows(struct prefixes *p)
 {
     assert(p->n < STORE_PREFIXES_MAX);
     if (p->n < p->capacity) {
@@ -191,7 +191,7 @@ void prefixes_put(struct prefixes *p, const struct store_prefix *row)
     if (prefixes_find(p, row->prefix, &known)) {
         at--;
     } else {
-        make_room(p);
+        grow_rows(p);
         memmove(p->rows + at + 1, p->rows + at, (p->n - at) * sizeof *p->rows);
         p->n++;
     }

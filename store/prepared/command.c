@@ -24,7 +24,7 @@ static const char *prepare(const struct store_call *call)
     if (!store_may_prepare(store, batch.id)) {
         return "ERR the shard has prepared another batch, or is being recovered";
     }
-    prepared_hold(store, &batch);
+    prepared_set_batch(store, &batch);
     store_entry_set_time(store_prepared(store)->effects.iov_base, store->time_ms); /* which never goes back */
     return changed(store);
 }
@@ -104,7 +104,7 @@ void cmd_origin(struct store_call *call)
 {
     struct store *store = call->store;
     const struct iovec time = call->argv[1];
-    const bool is_in_batch = store->is_trial || (store->slots != NULL && store->slots->prepared.is_finishing);
+    const bool is_in_batch = store->is_speculative || (store->slots != NULL && store->slots->prepared.is_finishing);
 
     if (!is_in_batch || time.iov_len != sizeof store->origin_ms || entry_load64(time.iov_base) > INT64_MAX) {
         reply_syntax_error(call);

@@ -18,7 +18,7 @@ static_assert(sizeof(struct batch_ids) == 8 + 24 * (1 + STORE_SHARDS_MAX), "no p
 /* --- The command -------------------------------------------------------------------------------------------------- */
 
 /* The second argument is the id, and `more`. */
-static void step_init(struct store_batch_step *step, const char *verb, struct store_batch_id id, struct iovec more)
+static void op_init(struct store_batch_op *step, const char *verb, struct store_batch_id id, struct iovec more)
 {
     assert(sizeof id + more.iov_len <= sizeof step->words);
     memcpy(step->words, &id, sizeof id);
@@ -60,27 +60,27 @@ static bool locks_decode(struct slot_set *locks, const uint8_t *from, size_t len
     return len == 0;
 }
 
-void store_step_prepare(struct store_batch_step *step, const struct store_prepared *batch)
+void store_batch_op_prepare(struct store_batch_op *step, const struct store_prepared *batch)
 {
     uint64_t growth = STORE_PLANT(STORE_PLANT_PREPARE_UNRESERVED) ? 0 : batch->growth;
 
-    step_init(step, "prepare", batch->id, (struct iovec){&growth, sizeof growth});
+    op_init(step, "prepare", batch->id, (struct iovec){&growth, sizeof growth});
     step->argv[PREPARE_LOCKS] = (struct iovec){step->locks, locks_encode(step->locks, &batch->locks)};
     step->argv[PREPARE_EFFECTS] = batch->effects;
     step->request.argc = PREPARE_ARGC;
 }
 
-void store_step_commit(struct store_batch_step *step, struct store_batch_id id, uint64_t participants)
+void store_batch_op_commit(struct store_batch_op *step, struct store_batch_id id, uint64_t participants)
 {
-    step_init(step, "commit", id, (struct iovec){&participants, sizeof participants});
+    op_init(step, "commit", id, (struct iovec){&participants, sizeof participants});
 }
 
-void store_step_finish(struct store_batch_step *step, struct store_batch_id horizon, struct store_batch_id committed)
+void store_batch_op_finish(struct store_batch_op *step, struct store_batch_id horizon, struct store_batch_id committed)
 {
-    step_init(step, "finish", horizon, (struct iovec){&committed, sizeof committed});
+    op_init(step, "finish", horizon, (struct iovec){&committed, sizeof committed});
 }
 
-void store_step_doubt(struct store_batch_step *finish)
+void store_batch_op_doubt(struct store_batch_op *finish)
 {
     assert(finish->request.argc == 3);
     finish->argv[finish->request.argc++] = arg_of("doubted");
@@ -98,10 +98,10 @@ static bool batch_is_valid(const struct store_prepared *batch)
 bool prepared_read(struct store_prepared *batch, const struct iovec *argv, unsigned argc)
 {
     if (argc != PREPARE_ARGC || !arg_is(argv[1], "prepare") ||
-        argv[PREPARE_WORDS].iov_len != sizeof batch->id + sizeof batch->growth) {
+        argv[PREPARE_NUMBERS].iov_len != sizeof batch->id + sizeof batch->growth) {
         return false;
     }
-    const uint8_t *words = argv[PREPARE_WORDS].iov_base;
+    const uint8_t *words = argv[PREPARE_NUMBERS].iov_base;
     *batch =
         (struct store_prepared){.growth = entry_load64(words + sizeof batch->id), .effects = argv[PREPARE_EFFECTS]};
     memcpy(&batch->id, words, sizeof batch->id);

@@ -124,7 +124,7 @@ void prepared_unpark(struct store *store)
         database_select(store, parked->database);
         struct key *key = keyspace_find_any(store, (struct iovec){parked->name, parked->len});
         if (key != NULL && key_has_deadline(key)) {
-            deadlines_change(&store->deadlines, key_place_get(key), key, mutation_due_ms(key));
+            deadlines_change(&store->deadlines, key_queue_index_get(key), key, mutation_due_ms(key));
         }
         (void)pause_after(store, KEYSPACE_WORK_KEY);
     }

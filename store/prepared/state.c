@@ -66,7 +66,7 @@ void prepared_refresh(struct store *store)
     slots_refresh_batches(store);
 }
 
-void prepared_hold(struct store *store, const struct store_prepared *batch)
+void prepared_set_batch(struct store *store, const struct store_prepared *batch)
 {
     struct prepared *p = &store->slots->prepared;
     void *effects = malloc(batch->effects.iov_len);
@@ -116,7 +116,7 @@ void store_prepared_resolve(struct store *store, bool commits)
     if (store_prepared(store) != NULL) {
         store->level = entry_header_load(store_prepared(store)->effects.iov_base).level;
         store->has_mismatch = false;
-        prepared_end(store, commits && !STORE_PLANT(STORE_PLANT_CUT_IGNORES_LOCK));
+        prepared_end(store, commits && !STORE_PLANT(STORE_PLANT_RESTORE_IGNORES_LOCK));
         if (store->merge != NULL) {
             merge_record_end(store);
             merge_entry_end(store);

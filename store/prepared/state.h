@@ -36,7 +36,7 @@ void prepared_fini(struct prepared *prepared);
 /* Recompute the derived fields after the replicated state has changed. */
 void prepared_refresh(struct store *store);
 /* Store a copy of a batch whose effects are valid. The store must not hold a batch yet. */
-void prepared_hold(struct store *store, const struct store_prepared *batch);
+void prepared_set_batch(struct store *store, const struct store_prepared *batch);
 /* Applies or discards the batch, and unlocks its slots. Pauses. */
 void prepared_end(struct store *store, bool commits);
 
@@ -50,7 +50,7 @@ void prepared_forget_parked(struct prepared *prepared);
 
 /* --- format.c: docs/internals/FORMATS.md, section Prepared batches ------------------------------------------------ */
 
-enum { PREPARE_WORDS = 2, PREPARE_LOCKS, PREPARE_EFFECTS, PREPARE_ARGC };
+enum { PREPARE_NUMBERS = 2, PREPARE_LOCKS, PREPARE_EFFECTS, PREPARE_ARGC };
 
 /* Parse a STORE_BATCH_COMMAND, from which `batch` borrows. False: it is not a valid `prepare`. */
 bool prepared_read(struct store_prepared *batch, const struct iovec *argv, unsigned argc);

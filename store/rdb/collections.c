@@ -19,11 +19,11 @@ enum {
 
 static bool save_elements(const struct rdb_saving *s, bool (*save)(const struct rdb_saving *s, struct iovec element))
 {
-    struct place place;
+    struct cursor cursor;
     bool goes_on = true;
     rdb_write_length(s->writer, s->value.count);
-    for (bool more = value_at(&s->value, 0, &place); more && goes_on; more = place_next(&place)) {
-        goes_on = save(s, place.element);
+    for (bool more = value_at(&s->value, 0, &cursor); more && goes_on; more = cursor_next(&cursor)) {
+        goes_on = save(s, cursor.element);
     }
     return goes_on;
 }
@@ -41,7 +41,7 @@ static bool load_elements(struct rdb_reader *reader, const struct rdb_type *type
         if (element.name.iov_len + element.value.iov_len > STORE_VALUE_BYTES_MAX || !add(change, &element)) {
             next = RDB_MALFORMED;
         }
-        (void)keyspace_goes_on(change->store, KEYSPACE_WORK_KEY + element.name.iov_len + element.value.iov_len);
+        (void)keyspace_should_continue(change->store, KEYSPACE_WORK_KEY + element.name.iov_len + element.value.iov_len);
     }
     rdb_elements_close(&elements);
     return next == RDB_END && any;
@@ -57,9 +57,9 @@ static bool save_list(const struct rdb_saving *s)
 
 static bool add_item(struct value_change *list, const struct rdb_element *element)
 {
-    struct place place;
-    (void)value_at(&list->value, list->value.count, &place);
-    value_insert(list, &place, (struct pieces){.at = &element->name, .n = 1});
+    struct cursor cursor;
+    (void)value_at(&list->value, list->value.count, &cursor);
+    value_insert(list, &cursor, (struct chunks){.at = &element->name, .n = 1});
     return true;
 }
 
@@ -111,8 +111,8 @@ static bool save_zset(const struct rdb_saving *s)
 
 static bool add_scored(struct value_change *zset, const struct rdb_element *element)
 {
-    struct place place;
-    if (zset_find(&zset->value, element->name, &place)) {
+    struct cursor cursor;
+    if (zset_find(&zset->value, element->name, &cursor)) {
         return false;
     }
     zset_insert(zset, element->name, element->score);
@@ -151,15 +151,15 @@ static struct hash_layout layout_of(const struct rdb_saving *s)
 {
     uint64_t first_ms = KEYSPACE_NO_DEADLINE;
     struct hash_field field;
-    struct place place;
+    struct cursor cursor;
     if (!s->value.timed || s->writer->target == RDB_VERSION) {
         return (struct hash_layout){.deadlines = RDB_NO_DEADLINES};
     }
     if (s->writer->target != RDB_VERSION_FIELD_TTLS) {
         return (struct hash_layout){.deadlines = RDB_DEADLINES_OF_VALKEY};
     }
-    for (bool more = value_at(&s->value, 0, &place); more; more = place_next(&place)) {
-        hash_field_read(&field, place.element);
+    for (bool more = value_at(&s->value, 0, &cursor); more; more = cursor_next(&cursor)) {
+        hash_field_read(&field, cursor.element);
         if (field.deadline_ms > store_time_ms(s->store) && field.deadline_ms < first_ms) {
             first_ms = field.deadline_ms;
         }
@@ -173,7 +173,7 @@ static bool save_field(const struct rdb_saving *s, const struct hash_layout *lay
     struct hash_field field;
     hash_field_read(&field, element);
     if (field.deadline_ms <= store_time_ms(s->store)) {
-        return keyspace_goes_on(s->store, KEYSPACE_WORK_ELEMENT);
+        return keyspace_should_continue(s->store, KEYSPACE_WORK_ELEMENT);
     }
     if (layout->deadlines == RDB_DEADLINES_OF_REDIS) {
         const bool is_timed = field.deadline_ms != KEYSPACE_NO_DEADLINE;
@@ -189,7 +189,7 @@ static bool save_field(const struct rdb_saving *s, const struct hash_layout *lay
 static bool save_hash(const struct rdb_saving *s)
 {
     const struct hash_layout layout = layout_of(s);
-    struct place place;
+    struct cursor cursor;
     bool goes_on = true;
     if (layout.deadlines == RDB_DEADLINES_OF_REDIS) {
         rdb_save_begin(s, TYPE_HASH_OF_REDIS, RDB_VERSION_FIELD_TTLS);
@@ -200,8 +200,8 @@ static bool save_hash(const struct rdb_saving *s)
         rdb_save_begin(s, TYPE_HASH, RDB_VERSION);
     }
     rdb_write_length(s->writer, hash_count(&s->value, store_time_ms(s->store)));
-    for (bool more = value_at(&s->value, 0, &place); more && goes_on; more = place_next(&place)) {
-        goes_on = save_field(s, &layout, place.element);
+    for (bool more = value_at(&s->value, 0, &cursor); more && goes_on; more = cursor_next(&cursor)) {
+        goes_on = save_field(s, &layout, cursor.element);
     }
     return goes_on;
 }

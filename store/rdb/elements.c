@@ -30,7 +30,7 @@ static const struct rdb_type types[] = {
     {.number = 15, .kind = RDB_STREAM, .stream = 1},
     {.number = 16, .kind = RDB_HASH, .packing = RDB_LISTPACK},
     {.number = 17, .kind = RDB_ZSET, .packing = RDB_LISTPACK},
-    {.number = 18, .kind = RDB_LIST, .packing = RDB_LISTPACK, .nodes = true, .tells_node = true},
+    {.number = 18, .kind = RDB_LIST, .packing = RDB_LISTPACK, .nodes = true, .has_node_kind = true},
     {.number = 19, .kind = RDB_STREAM, .stream = 2},
     {.number = 20, .kind = RDB_SET, .packing = RDB_LISTPACK},
     {.number = 21, .kind = RDB_STREAM, .stream = 3},
@@ -160,7 +160,7 @@ static enum rdb_next text_next(struct rdb_elements *e, struct rdb_text *text)
         if (next != RDB_END || e->left == 0) {
             return next;
         }
-        if (e->type->tells_node && !rdb_take_length(e->reader, &node)) {
+        if (e->type->has_node_kind && !rdb_take_length(e->reader, &node)) {
             return RDB_MALFORMED;
         }
         if (node == RDB_NODE_PLAIN) {

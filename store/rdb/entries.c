@@ -15,7 +15,7 @@
 enum { ENTRY_DELETED = 1, ENTRY_HAS_NAMES_OF_NODE = 2 };
 #define ID_BYTES 16u
 /* Texts that are read between two reports of work. */
-#define TEXTS_TOLD 256u
+#define TEXTS_PER_REPORT 256u
 
 static bool next_text(struct rdb_packed *packed, struct rdb_text *text)
 {
@@ -46,8 +46,8 @@ static bool next_texts(struct rdb_entries *e, struct rdb_text *texts, unsigned n
         if (!next_text(&e->packed, &texts[i])) {
             return false;
         }
-        if (i % TEXTS_TOLD == TEXTS_TOLD - 1) {
-            rdb_worked(e->reader, TEXTS_TOLD * sizeof *texts);
+        if (i % TEXTS_PER_REPORT == TEXTS_PER_REPORT - 1) {
+            rdb_worked(e->reader, TEXTS_PER_REPORT * sizeof *texts);
         }
     }
     return true;

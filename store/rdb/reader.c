@@ -8,7 +8,7 @@
 #include "store/rdb/types.h"
 
 /* Long work is reported after this many bytes. */
-#define PIECE_BYTES ((size_t)64 * 1024)
+#define CHUNK_BYTES ((size_t)64 * 1024)
 
 /* --- Checksum ----------------------------------------------------------------------------------------------------- */
 
@@ -81,7 +81,7 @@ bool rdb_payload_open(struct rdb_reader *reader, struct iovec payload)
     const uint8_t *end = data + reader->left;
     reader->version = rdb_payload_version(payload);
     while (data < end) {
-        const size_t piece = (size_t)(end - data) < PIECE_BYTES ? (size_t)(end - data) : PIECE_BYTES;
+        const size_t piece = (size_t)(end - data) < CHUNK_BYTES ? (size_t)(end - data) : CHUNK_BYTES;
         crc = rdb_crc64(crc, data, piece);
         data += piece;
         rdb_worked(reader, piece);
@@ -218,7 +218,7 @@ static size_t decompress(const struct rdb_reader *r, const uint8_t *end, uint8_t
         if (fits < len) {
             return to_len + 1;
         }
-        if (done - told > PIECE_BYTES) {
+        if (done - told > CHUNK_BYTES) {
             rdb_worked(r, done - told);
             told = done;
         }

@@ -72,7 +72,7 @@ void rdb_write_text(struct rdb_writer *w, struct iovec text)
 }
 
 /* Bytes to write between two checks of whether to pause. */
-#define PIECE_BYTES ((size_t)256 * 1024)
+#define CHUNK_BYTES ((size_t)256 * 1024)
 
 bool rdb_write_string(struct store *store, struct rdb_writer *w, struct iovec text)
 {
@@ -80,11 +80,11 @@ bool rdb_write_string(struct store *store, struct rdb_writer *w, struct iovec te
     bool goes_on = true;
     rdb_write_length(w, text.iov_len);
     for (size_t left = text.iov_len; left > 0 && goes_on;) {
-        const size_t piece = left < PIECE_BYTES ? left : PIECE_BYTES;
+        const size_t piece = left < CHUNK_BYTES ? left : CHUNK_BYTES;
         rdb_write(w, at, piece);
         at += piece;
         left -= piece;
-        goes_on = keyspace_goes_on(store, KEYSPACE_WORK_KEY + piece);
+        goes_on = keyspace_should_continue(store, KEYSPACE_WORK_KEY + piece);
     }
     return goes_on;
 }
@@ -92,11 +92,11 @@ bool rdb_write_string(struct store *store, struct rdb_writer *w, struct iovec te
 /* Most texts are short, and may be numbers. */
 bool rdb_save_text(const struct rdb_saving *s, struct iovec text)
 {
-    if (text.iov_len > PIECE_BYTES) {
+    if (text.iov_len > CHUNK_BYTES) {
         return rdb_write_string(s->store, s->writer, text);
     }
     rdb_write_text(s->writer, text);
-    return keyspace_goes_on(s->store, KEYSPACE_WORK_ELEMENT + text.iov_len);
+    return keyspace_should_continue(s->store, KEYSPACE_WORK_ELEMENT + text.iov_len);
 }
 
 /* --- Values ------------------------------------------------------------------------------------------------------- */

@@ -61,7 +61,7 @@ static bool skip_nodes(struct rdb_reader *r, const struct rdb_type *type, struct
     uint64_t n, node = RDB_NODE_PACKED;
     bool ok = rdb_take_length(r, &n);
     for (; ok && n > 0; n--) {
-        ok = (!type->tells_node || rdb_take_length(r, &node)) &&
+        ok = (!type->has_node_kind || rdb_take_length(r, &node)) &&
              skip_text(r, bound, node == RDB_NODE_PACKED ? UNPACKED : 1);
     }
     return ok;

@@ -55,7 +55,7 @@ static bool load_entries(struct loading *l, struct stream_id *last)
         }
         stream_append(l->stream, id, entry.fields, entry.n);
         *last = id;
-        (void)keyspace_goes_on(l->stream->store, KEYSPACE_WORK_KEY + bytes + entry.n * 8);
+        (void)keyspace_should_continue(l->stream->store, KEYSPACE_WORK_KEY + bytes + entry.n * 8);
     }
     rdb_entries_close(&entries);
     return next == RDB_END;
@@ -109,7 +109,7 @@ static bool take_pending(struct loading *l, uint64_t group, struct pending *pend
             (pending->n > 0 && stream_id_compare(p[-1].id, p->id) >= 0)) {
             return false;
         }
-        (void)keyspace_goes_on(l->stream->store, KEYSPACE_WORK_ELEMENT);
+        (void)keyspace_should_continue(l->stream->store, KEYSPACE_WORK_ELEMENT);
     }
     return true;
 }
@@ -141,11 +141,11 @@ static bool load_taken(struct loading *l, struct pending *pending, uint64_t owne
         p->consumer = owner;
         if (stream_pending_is_released(p)) {
             p->delivered_ms = 0;
-            p->turn = i;
+            p->sequence = i;
         }
         pending->taken++;
         stream_pending_write(l->stream, p);
-        (void)keyspace_goes_on(l->stream->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(l->stream->store, KEYSPACE_WORK_KEY);
     }
     return true;
 }
@@ -175,7 +175,7 @@ static bool load_consumers(struct loading *l, uint64_t group)
     bool ok = take_pending(l, group, &pending) && rdb_take_length(l->reader, &n);
     for (; ok && n > 0; n--) {
         ok = load_consumer(l, group, &pending);
-        (void)keyspace_goes_on(l->stream->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(l->stream->store, KEYSPACE_WORK_KEY);
     }
     if (ok && l->form >= 5) {
         ok = rdb_take_length(l->reader, &n) && load_taken(l, &pending, group, n);
@@ -221,7 +221,7 @@ static bool load_record(struct loading *l, struct stream_producers *producers, s
     if (ok && record.id.ms >= stream_records_from_ms(producers, store_time_ms(l->stream->store))) {
         stream_record_add(l->stream, producers, &record);
     }
-    (void)keyspace_goes_on(l->stream->store, KEYSPACE_WORK_KEY + producer.iov_len + iid.bytes.iov_len);
+    (void)keyspace_should_continue(l->stream->store, KEYSPACE_WORK_KEY + producer.iov_len + iid.bytes.iov_len);
     rdb_text_free(&iid);
     return ok;
 }
@@ -240,7 +240,7 @@ static bool load_producer(struct loading *l, struct stream_producers *producers)
         ok = rdb_count_elements(l->reader, name.bytes.iov_len / KEYSPACE_WORK_KEY) &&
              load_record(l, producers, name.bytes);
     }
-    (void)keyspace_goes_on(l->stream->store, KEYSPACE_WORK_KEY + name.bytes.iov_len);
+    (void)keyspace_should_continue(l->stream->store, KEYSPACE_WORK_KEY + name.bytes.iov_len);
     rdb_text_free(&name);
     return ok;
 }
@@ -282,7 +282,7 @@ bool rdb_load_stream(struct rdb_reader *reader, const struct rdb_type *type, uns
     bool ok = load_entries(&loading, &newest) && load_head(&loading, newest) && rdb_take_length(reader, &n);
     for (; ok && n > 0; n--) {
         ok = load_group(&loading);
-        (void)keyspace_goes_on(stream->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(stream->store, KEYSPACE_WORK_KEY);
     }
     return ok && (loading.form < 4 || load_producers(&loading));
 }

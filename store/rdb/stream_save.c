@@ -120,15 +120,15 @@ static bool pack_write(struct store *store, struct listpack *pack, struct rdb_wr
 /* --- Nodes -------------------------------------------------------------------------------------------------------- */
 
 /* Counts the entries for one node, from `place` on, and moves the cursor past them. */
-static unsigned node_measure(struct place *place, bool *more)
+static unsigned node_measure(struct cursor *cursor, bool *more)
 {
     size_t bytes = 0;
     unsigned n = 0;
     do {
-        bytes += place->element.iov_len;
+        bytes += cursor->element.iov_len;
         n++;
-        *more = stream_next(place);
-    } while (*more && n < NODE_ENTRIES_MAX && bytes + place->element.iov_len <= NODE_BYTES_MAX);
+        *more = stream_next(cursor);
+    } while (*more && n < NODE_ENTRIES_MAX && bytes + cursor->element.iov_len <= NODE_BYTES_MAX);
     return n;
 }
 
@@ -180,7 +180,7 @@ static bool add_entry(struct store *store, struct listpack *pack, const struct f
             add_text(pack, name);
         }
         add_text(pack, value);
-        goes_on = keyspace_goes_on(store, KEYSPACE_WORK_ELEMENT + name.iov_len + value.iov_len);
+        goes_on = keyspace_should_continue(store, KEYSPACE_WORK_ELEMENT + name.iov_len + value.iov_len);
     }
     add_integer(pack, same ? entry->n + 3 : 2 * (int64_t)entry->n + 4);
     return goes_on;
@@ -193,13 +193,13 @@ static void write_raw_id(struct rdb_writer *w, struct stream_id id)
 }
 
 /* `place` is on the first of `n` entries. False: the read was cancelled. */
-static bool write_node(struct store *store, struct rdb_writer *w, struct listpack *pack, struct place *place,
+static bool write_node(struct store *store, struct rdb_writer *w, struct listpack *pack, struct cursor *cursor,
                        unsigned n)
 {
     struct fields node, entry;
     struct iovec name, value;
     bool goes_on = true;
-    fields_read(&node, place->element);
+    fields_read(&node, cursor->element);
     pack_begin(pack);
     add_integer(pack, n);
     add_integer(pack, 0);
@@ -207,13 +207,13 @@ static bool write_node(struct store *store, struct rdb_writer *w, struct listpac
     for (const uint8_t *at = node.at; at < node.end && goes_on;) {
         at = packed_read(packed_read(at, &name), &value);
         add_text(pack, name);
-        goes_on = keyspace_goes_on(store, KEYSPACE_WORK_ELEMENT + name.iov_len);
+        goes_on = keyspace_should_continue(store, KEYSPACE_WORK_ELEMENT + name.iov_len);
     }
     add_integer(pack, 0);
     for (unsigned i = 0; i < n && goes_on; i++) {
-        fields_read(&entry, place->element);
+        fields_read(&entry, cursor->element);
         goes_on = add_entry(store, pack, &node, &entry);
-        (void)stream_next(place);
+        (void)stream_next(cursor);
     }
     rdb_write_length(w, 16);
     write_raw_id(w, node.id);
@@ -223,18 +223,18 @@ static bool write_node(struct store *store, struct rdb_writer *w, struct listpac
 static bool write_entries(struct store *store, const struct value *stream, struct rdb_writer *w)
 {
     struct listpack pack = {0};
-    struct place place, next;
+    struct cursor cursor, next;
     uint64_t nodes = 0;
-    const bool any = stream_first(stream, STREAM_ENTRY, 0, &place);
+    const bool any = stream_first(stream, STREAM_ENTRY, 0, &cursor);
     bool more = any, goes_on = true;
-    for (next = place; more && goes_on; nodes++) {
-        goes_on = keyspace_goes_on(store, KEYSPACE_WORK_ELEMENT * node_measure(&next, &more));
+    for (next = cursor; more && goes_on; nodes++) {
+        goes_on = keyspace_should_continue(store, KEYSPACE_WORK_ELEMENT * node_measure(&next, &more));
     }
     rdb_write_length(w, nodes);
     more = any;
-    for (next = place; more && goes_on; place = next) {
+    for (next = cursor; more && goes_on; cursor = next) {
         const unsigned n = node_measure(&next, &more);
-        goes_on = write_node(store, w, &pack, &place, n);
+        goes_on = write_node(store, w, &pack, &cursor, n);
     }
     free(pack.data);
     return goes_on;
@@ -251,12 +251,12 @@ static void write_id(struct rdb_writer *w, struct stream_id id)
 static bool write_taken(struct store *store, const struct value *stream, uint64_t owner, struct rdb_writer *w)
 {
     struct stream_pending pending;
-    struct place place;
+    struct cursor cursor;
     bool goes_on = true;
-    for (bool more = stream_first(stream, STREAM_TAKEN, owner, &place); more && goes_on; more = stream_next(&place)) {
-        stream_pending_read(place.element, &pending);
+    for (bool more = stream_first(stream, STREAM_TAKEN, owner, &cursor); more && goes_on; more = stream_next(&cursor)) {
+        stream_pending_read(cursor.element, &pending);
         write_raw_id(w, pending.id);
-        goes_on = keyspace_goes_on(store, KEYSPACE_WORK_ELEMENT);
+        goes_on = keyspace_should_continue(store, KEYSPACE_WORK_ELEMENT);
     }
     return goes_on;
 }
@@ -266,7 +266,7 @@ static bool write_consumers(struct store *store, const struct value *stream, uin
                             struct rdb_writer *w)
 {
     struct stream_consumer consumer;
-    struct place place;
+    struct cursor cursor;
     uint64_t released = is_new ? 0 : stream_count(stream, STREAM_TAKEN, group);
     const bool adds_one = released > 0 && !stream_consumer_find(stream, group, (struct iovec){0}, &consumer);
     bool goes_on = true;
@@ -278,9 +278,9 @@ static bool write_consumers(struct store *store, const struct value *stream, uin
         goes_on = write_taken(store, stream, group, w);
         released = 0;
     }
-    for (bool more = stream_first(stream, STREAM_CONSUMER, group, &place); more && goes_on;
-         more = stream_next(&place)) {
-        stream_consumer_read(place.element, &consumer);
+    for (bool more = stream_first(stream, STREAM_CONSUMER, group, &cursor); more && goes_on;
+         more = stream_next(&cursor)) {
+        stream_consumer_read(cursor.element, &consumer);
         rdb_write_text(w, consumer.name);
         rdb_write_number(w, consumer.seen_ms, 8);
         if (is_new) {
@@ -288,7 +288,8 @@ static bool write_consumers(struct store *store, const struct value *stream, uin
         }
         rdb_write_length(w, stream_count(stream, STREAM_TAKEN, consumer.number) + released);
         goes_on = write_taken(store, stream, consumer.number, w) &&
-                  (released == 0 || write_taken(store, stream, group, w)) && keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+                  (released == 0 || write_taken(store, stream, group, w)) &&
+                  keyspace_should_continue(store, KEYSPACE_WORK_KEY);
         released = 0;
     }
     return goes_on;
@@ -302,7 +303,7 @@ static bool write_released(struct store *store, const struct value *stream, uint
     rdb_write_length(w, stream_count(stream, STREAM_TAKEN, group));
     for (; more && goes_on && stream_pending_is_released(&pending); more = stream_queue_next(stream, &pending)) {
         write_raw_id(w, pending.id);
-        goes_on = keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+        goes_on = keyspace_should_continue(store, KEYSPACE_WORK_KEY);
     }
     return goes_on;
 }
@@ -312,19 +313,19 @@ static bool write_group(struct store *store, const struct value *stream, struct 
 {
     struct stream_group group;
     struct stream_pending pending;
-    struct place place;
+    struct cursor cursor;
     bool goes_on = true;
     stream_group_read(element, &group);
     rdb_write_text(w, group.name);
     write_id(w, group.last);
     rdb_write_length(w, group.entries_read);
     rdb_write_length(w, stream_count(stream, STREAM_PENDING, group.number));
-    for (bool more = stream_first(stream, STREAM_PENDING, group.number, &place); more; more = stream_next(&place)) {
-        stream_pending_read(place.element, &pending);
+    for (bool more = stream_first(stream, STREAM_PENDING, group.number, &cursor); more; more = stream_next(&cursor)) {
+        stream_pending_read(cursor.element, &pending);
         write_raw_id(w, pending.id);
         rdb_write_number(w, pending.delivered_ms, 8);
         rdb_write_length(w, pending.deliveries);
-        goes_on = keyspace_goes_on(store, KEYSPACE_WORK_ELEMENT) && goes_on;
+        goes_on = keyspace_should_continue(store, KEYSPACE_WORK_ELEMENT) && goes_on;
     }
     return goes_on && write_consumers(store, stream, group.number, is_new, w) &&
            (!is_new || write_released(store, stream, group.number, w));
@@ -337,16 +338,16 @@ static bool write_producer(struct store *store, const struct value *stream, stru
 {
     struct stream_producer producer;
     struct stream_record record;
-    struct place place;
+    struct cursor cursor;
     stream_producer_read(element, &producer);
-    uint64_t n = stream_producer_records(stream, producer.number, from_ms, &place);
+    uint64_t n = stream_producer_records(stream, producer.number, from_ms, &cursor);
     bool goes_on = rdb_write_string(store, w, producer.name);
     rdb_write_length(w, n);
     for (; n > 0 && goes_on; n--) {
-        stream_record_at(stream, place.element, &record);
-        goes_on = rdb_write_string(store, w, record.iid) && keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+        stream_record_at(stream, cursor.element, &record);
+        goes_on = rdb_write_string(store, w, record.iid) && keyspace_should_continue(store, KEYSPACE_WORK_KEY);
         write_id(w, record.id);
-        (void)stream_next(&place);
+        (void)stream_next(&cursor);
     }
     return goes_on;
 }
@@ -355,16 +356,16 @@ static bool write_producer(struct store *store, const struct value *stream, stru
 static bool write_producers(struct store *store, const struct value *stream, struct rdb_writer *w)
 {
     struct stream_producers producers;
-    struct place place;
+    struct cursor cursor;
     bool goes_on = true;
     (void)stream_producers_read(stream, &producers);
     const uint64_t from_ms = stream_records_from_ms(&producers, store_time_ms(store));
     rdb_write_length(w, producers.duration_s);
     rdb_write_length(w, producers.records_max);
     rdb_write_length(w, stream_count(stream, STREAM_PRODUCER, 0));
-    for (bool more = stream_first(stream, STREAM_PRODUCER, 0, &place); more && goes_on; more = stream_next(&place)) {
-        goes_on =
-            write_producer(store, stream, place.element, from_ms, w) && keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+    for (bool more = stream_first(stream, STREAM_PRODUCER, 0, &cursor); more && goes_on; more = stream_next(&cursor)) {
+        goes_on = write_producer(store, stream, cursor.element, from_ms, w) &&
+                  keyspace_should_continue(store, KEYSPACE_WORK_KEY);
     }
     rdb_write_length(w, producers.added);
     rdb_write_length(w, producers.duplicates);
@@ -375,12 +376,12 @@ bool rdb_stream_has_producers(const struct store *store, const struct value *str
 {
     struct stream_producers producers;
     struct stream_producer producer;
-    struct place place, oldest;
+    struct cursor cursor, oldest;
     (void)stream_producers_read(stream, &producers);
     const uint64_t from_ms = stream_records_from_ms(&producers, store_time_ms(store));
     bool has = producers.duration_s != STREAM_IDMP_DURATION_S || producers.records_max != STREAM_IDMP_RECORDS;
-    for (bool more = stream_first(stream, STREAM_PRODUCER, 0, &place); more && !has; more = stream_next(&place)) {
-        stream_producer_read(place.element, &producer);
+    for (bool more = stream_first(stream, STREAM_PRODUCER, 0, &cursor); more && !has; more = stream_next(&cursor)) {
+        stream_producer_read(cursor.element, &producer);
         has = stream_producer_records(stream, producer.number, from_ms, &oldest) > 0;
     }
     return has;
@@ -391,11 +392,11 @@ bool rdb_stream_has_producers(const struct store *store, const struct value *str
 bool rdb_stream_is_new(struct store *store, const struct value *stream)
 {
     struct stream_group group;
-    struct place place, other;
+    struct cursor cursor, other;
     bool is_new = stream_first(stream, STREAM_PRODUCERS, 0, &other);
-    for (bool more = stream_first(stream, STREAM_GROUP, 0, &place); more && !is_new;
-         more = stream_next(&place) && keyspace_goes_on(store, KEYSPACE_WORK_KEY)) {
-        stream_group_read(place.element, &group);
+    for (bool more = stream_first(stream, STREAM_GROUP, 0, &cursor); more && !is_new;
+         more = stream_next(&cursor) && keyspace_should_continue(store, KEYSPACE_WORK_KEY)) {
+        stream_group_read(cursor.element, &group);
         is_new = stream_first(stream, STREAM_TAKEN, group.number, &other);
     }
     return is_new;
@@ -404,7 +405,7 @@ bool rdb_stream_is_new(struct store *store, const struct value *stream)
 bool rdb_save_stream(struct store *store, const struct value *stream, bool is_new, struct rdb_writer *w)
 {
     struct stream_extent extent;
-    struct place place;
+    struct cursor cursor;
     if (!write_entries(store, stream, w)) {
         return false;
     }
@@ -416,8 +417,8 @@ bool rdb_save_stream(struct store *store, const struct value *stream, bool is_ne
     rdb_write_length(w, extent.head.added);
     rdb_write_length(w, stream_count(stream, STREAM_GROUP, 0));
     bool goes_on = true;
-    for (bool more = stream_first(stream, STREAM_GROUP, 0, &place); more && goes_on; more = stream_next(&place)) {
-        goes_on = write_group(store, stream, place.element, is_new, w);
+    for (bool more = stream_first(stream, STREAM_GROUP, 0, &cursor); more && goes_on; more = stream_next(&cursor)) {
+        goes_on = write_group(store, stream, cursor.element, is_new, w);
     }
     return goes_on && (!is_new || write_producers(store, stream, w));
 }

@@ -23,16 +23,16 @@ enum rdb_deadlines { RDB_NO_DEADLINES, RDB_DEADLINES_OF_VALKEY, RDB_DEADLINES_OF
 
 struct rdb_type {
     uint8_t number;
-    uint8_t kind;      /* rdb_kind */
-    uint8_t packing;   /* rdb_packing */
-    uint8_t scores;    /* rdb_scores */
-    bool nodes;        /* a quicklist: a count, and then that many packed strings */
-    bool tells_node;   /* each node is preceded by its kind: packed, or one large element */
-    uint8_t deadlines; /* rdb_deadlines */
-    uint8_t stream;    /* which form of streams: 1 to 5. 3 has times of activity, 4 producers, and 5 released entries */
+    uint8_t kind;       /* rdb_kind */
+    uint8_t packing;    /* rdb_packing */
+    uint8_t scores;     /* rdb_scores */
+    bool nodes;         /* a quicklist: a count, and then that many packed strings */
+    bool has_node_kind; /* each node is preceded by its kind: packed, or one large element */
+    uint8_t deadlines;  /* rdb_deadlines */
+    uint8_t stream; /* which form of streams: 1 to 5. 3 has times of activity, 4 producers, and 5 released entries */
 };
 
-/* The node kinds of a type with `tells_node`. */
+/* The node kinds of a type with `has_node_kind`. */
 enum { RDB_NODE_PLAIN = 1, RDB_NODE_PACKED = 2 };
 
 /* Sign-extends an integer of `n` bytes. */

@@ -6,7 +6,7 @@
 
 #include "store/arg.h"
 #include "store/command.h"
-#include "store/commands/ledger/recall.h"
+#include "store/commands/ledger/idmp_lookup.h"
 #include "store/commands/number.h"
 #include "store/keyspace/keyspace.h"
 #include "store/script/engine.h"
@@ -76,7 +76,7 @@ static bool is_blocking_pop(const struct store_command *command)
 static bool has_block_option(const struct store_command *command, const struct iovec *argv, unsigned argc)
 {
     unsigned at = 1;
-    if ((command->flags & COMMAND_BLOCKING) == 0 || command->keys[0].last != KEYS_BEHIND_STREAMS) {
+    if ((command->flags & COMMAND_BLOCKING) == 0 || command->keys[0].last != KEYS_AFTER_STREAMS) {
         return false;
     }
     while (at + 1 < argc && !arg_is(argv[at], "BLOCK")) {
@@ -130,20 +130,20 @@ static const char *check(lua_State *lua, const struct store_command *command, co
     if (command == NULL && s->host.node != NULL) {
         return check_of_node(s->host.node, argv, argc);
     }
-    if (command == NULL || command->level > s->trial.level || (command->flags & COMMAND_INTERNAL) != 0) {
+    if (command == NULL || command->level > s->speculation.level || (command->flags & COMMAND_INTERNAL) != 0) {
         return "Unknown Redis command called from script";
     }
     const struct store_command *sub = store_subcommand_find(command, argv, argc);
     const struct store_command *row = sub != NULL ? sub : command;
     const bool is_valid = store_command_check(command, argv, argc, NULL);
     if (!store_command_arity_ok(row, argc) ||
-        (command->options_level != 0 && (!is_valid || store_command_level(command, argc) > s->trial.level))) {
+        (command->options_level != 0 && (!is_valid || store_command_level(command, argc) > s->speculation.level))) {
         return "Wrong number of args calling Redis command from script";
     }
     if (!is_valid) {
         return "Unknown Redis command called from script";
     }
-    const bool may_block = s->trial.level >= LEVEL_BLOCKING;
+    const bool may_block = s->speculation.level >= LEVEL_BLOCKING;
     if (((row->flags | command->flags) & (COMMAND_NOSCRIPT | COMMAND_SCRIPT)) != 0 ||
         (!may_block && is_blocking_pop(row))) {
         return "This Redis command is not allowed from script";
@@ -158,10 +158,11 @@ static const char *check(lua_State *lua, const struct store_command *command, co
                                (const char *)argv[0].iov_base);
     }
     const struct store_request request = {.command = command, .argv = argv, .argc = argc};
-    const char *refusal = trial_check_call(s, &request);
-    if ((row->flags & COMMAND_DENYOOM) != 0 && !s->allows_oom && trial_is_full(s, trial_argument_bytes(argv, argc)) &&
-        !is_repeated(s, row, argv, argc) && (s->reach != STORE_REACH_CLUSTER || cross_is_local(s, &request))) {
-        return lua_pushfstring(lua, "-%s", s->trial.no_memory);
+    const char *refusal = speculation_check_call(s, &request);
+    if ((row->flags & COMMAND_DENYOOM) != 0 && !s->allows_oom &&
+        speculation_is_full(s, speculation_argument_bytes(argv, argc)) && !is_repeated(s, row, argv, argc) &&
+        (s->reach != STORE_REACH_CLUSTER || cross_is_local(s, &request))) {
+        return lua_pushfstring(lua, "-%s", s->speculation.no_memory);
     }
     return refusal != NULL ? refuse(lua, refusal) : NULL;
 }
@@ -180,9 +181,9 @@ static bool run_time(struct store_scripts *s, const struct iovec *argv, unsigned
     }
     s->has_read_time = true;
     reply->ops->aggregate(reply, STORE_ARRAY, 2);
-    int len = snprintf(text, sizeof text, "%llu", (unsigned long long)(s->trial.time_ms / 1000));
+    int len = snprintf(text, sizeof text, "%llu", (unsigned long long)(s->speculation.time_ms / 1000));
     reply->ops->bulk(reply, text, (size_t)len);
-    len = snprintf(text, sizeof text, "%llu", (unsigned long long)(s->trial.time_ms % 1000 * 1000));
+    len = snprintf(text, sizeof text, "%llu", (unsigned long long)(s->speculation.time_ms % 1000 * 1000));
     reply->ops->bulk(reply, text, (size_t)len);
     return true;
 }
@@ -227,7 +228,7 @@ static void run_command(struct store_scripts *s, const struct store_command *com
                                   .reply = &s->reply};
         cross_command(&call, false);
     } else if (s->ended == NULL) {
-        trial_command(s, command, &(struct store_queued){argv, argc, s->database}, &s->reply.reply);
+        speculation_command(s, command, &(struct store_queued){argv, argc, s->database}, &s->reply.reply);
     }
 }
 
@@ -249,7 +250,7 @@ static bool execute(lua_State *lua, struct iovec *argv, unsigned argc)
         run_command(s, command, argv, argc);
     }
     if (s->ended != NULL) {
-        interpreter_step(lua);
+        interpreter_poll(lua);
     }
     if (s->host.node != NULL && !reply->failed) {
         const struct store_script_call call = {
@@ -259,7 +260,7 @@ static bool execute(lua_State *lua, struct iovec *argv, unsigned argc)
             s->host.called(s->host.ctx, &call, reply->failed || reply->data[0] == REPLY_ERROR);
         }
         if (command == NULL || (command->flags & COMMAND_PUBSUB) != 0) {
-            interpreter_step(lua); /* the node's work is not counted, and grows with its channels and patterns */
+            interpreter_poll(lua); /* the node's work is not counted, and grows with its channels and patterns */
         }
     }
     if (reply->failed) {

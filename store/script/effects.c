@@ -9,7 +9,7 @@
 #include "store/arg.h"
 #include "store/entry/checksum.h"
 #include "store/entry/format.h"
-#include "store/overdue/settle.h"
+#include "store/overdue/expire.h"
 #include "store/plant.h"
 #include "store/prepared.h"
 #include "store/script/engine.h"
@@ -21,7 +21,7 @@ static void add(struct store_scripts *s, const struct store_request *command, ui
 {
     s->effects_lost = s->effects_lost || store_batch_add_request(&s->effects, command) != STORE_OK;
     s->writes = s->writes || s->serves;
-    if (STORE_PLANT(STORE_PLANT_TRIAL_UNCHECKED)) {
+    if (STORE_PLANT(STORE_PLANT_SPECULATION_UNCHECKED)) {
         return;
     }
     s->checksum = checksum_add(s->checksum, command->command, reply_hash);
@@ -70,10 +70,11 @@ void effects_clear(struct store_scripts *s)
 
 enum store_status effects_add_to(const struct store_scripts *s, struct store_batch *to, const struct store_pause *pause)
 {
-    return store_batch_add_effects(to, &s->effects, s->trial.level >= STORE_LEVEL_CHECKSUMS ? s->checksum : 0, pause);
+    return store_batch_add_effects(to, &s->effects, s->speculation.level >= STORE_LEVEL_CHECKSUMS ? s->checksum : 0,
+                                   pause);
 }
 
-uint32_t store_trial_checksum(const struct store_scripts *s)
+uint32_t store_speculation_checksum(const struct store_scripts *s)
 {
     return s->checksum;
 }
@@ -93,18 +94,18 @@ static bool leave_to_host(struct store_scripts *s, struct iovec name)
     if (s->host.has_backlog == NULL || !s->host.has_backlog(s->host.ctx, database, name)) {
         return false;
     }
-    trial_fail_at(s, s->serves ? STORE_FAILURE_BUSY : STORE_FAILURE_BACKLOG, store_key_slot(s->store, name));
+    speculation_fail_at(s, s->serves ? STORE_FAILURE_BUSY : STORE_FAILURE_BACKLOG, store_key_slot(s->store, name));
     return true;
 }
 
-void effects_settle_cb(void *ctx, const struct key *key, struct iovec name)
+void effects_expire_due_cb(void *ctx, const struct key *key, struct iovec name)
 {
     struct store_scripts *s = ctx;
     const struct store *store = s->overlay.store;
-    const bool is_as_beneath = !keyspace_is_tried(store, key);
-    struct iovec argv[STORE_STEP_WORDS_MAX];
-    const struct store_request step = store_overdue_step(argv, store->selected, name, key_type(key) == KEYSPACE_HASH);
-    if (STORE_PLANT(STORE_PLANT_TRIAL_UNSETTLED) || STORE_PLANT(STORE_PLANT_TRIAL_UNCHECKED)) {
+    const bool is_as_beneath = !keyspace_is_speculative(store, key);
+    struct iovec argv[STORE_EXPIRY_OP_ARGS_MAX];
+    const struct store_request step = store_overdue_op(argv, store->selected, name, key_type(key) == KEYSPACE_HASH);
+    if (STORE_PLANT(STORE_PLANT_SPECULATION_NO_EXPIRY) || STORE_PLANT(STORE_PLANT_SPECULATION_UNCHECKED)) {
         return;
     }
     if (s->runs_plain) { /* its record can't contain expiry ops */
@@ -115,7 +116,7 @@ void effects_settle_cb(void *ctx, const struct key *key, struct iovec name)
         struct reply_hash hash;
         reply_hash_init(&hash, NULL);
         if ((n == store_budgets()->backlog_steps && is_as_beneath && leave_to_host(s, name)) ||
-            !overlay_step(&s->overlay, &step, &hash.reply)) {
+            !overlay_run_expiry_op(&s->overlay, &step, &hash.reply)) {
             return;
         }
         effects_log(s, &step, hash.value);
@@ -134,12 +135,12 @@ static uint32_t replay(struct overlay *o, struct store_entry_reader *reader)
         reply_hash_init(&hash, NULL);
         overlay_run(o, r->command, &(struct store_queued){r->argv, r->argc, r->database}, o->store->level, &hash.reply);
         checksum = checksum_add(checksum, r->command, hash.value);
-        (void)keyspace_goes_on(o->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(o->store, KEYSPACE_WORK_KEY);
     }
     return checksum;
 }
 
-bool store_trial_rehearse(struct store_scripts *s)
+bool store_speculation_verify(struct store_scripts *s)
 {
     const struct iovec effects = store_prepared(s->store)->effects;
     const struct entry_header header = entry_header_load(effects.iov_base);

@@ -19,7 +19,7 @@
 #include <lua.h>
 
 #include "store/cross/coordinator.h"
-#include "store/entry/ahead.h"
+#include "store/entry/prefetch.h"
 #include "store/script.h"
 #include "store/script/overlay.h"
 #include "store/script/texts.h"
@@ -28,7 +28,7 @@
 #define SCRIPT_MEMORY_MAX ((size_t)256 * 1024 * 1024)
 /* The host is polled after this many Lua instructions, and more often if a block of memory is longer than
  * SCRIPT_SHORT_BYTES: one instruction may compare two strings of that length. */
-#define SCRIPT_STEPS_PER_ASK 10000
+#define SCRIPT_INSTRUCTIONS_PER_POLL 10000
 #define SCRIPT_SHORT_BYTES ((size_t)4096)
 
 /* A cache entry: the SHA-1 of a script's text, found by a cheaper hash. */
@@ -43,8 +43,8 @@ struct store_scripts {
     struct store_script_host host;
     struct overlay overlay;
     /* State of the current speculation. */
-    struct store_trial trial;
-    struct ahead ahead;         /* if the speculation has `data` */
+    struct store_speculation speculation;
+    struct prefetch ahead;      /* if the speculation has `data` */
     bool spoiled;               /* the overlay may differ from what applying the log will give: no script may use it */
     bool has_used_variables;    /* a function with upvalues was called, whose changes nothing can undo */
     bool runs_plain;            /* the request that runs is logged as it is */
@@ -94,15 +94,15 @@ struct store_scripts {
 /* --- speculation -------------------------------------------------------------------------------------------------- */
 
 /* Execute a command on the overlay, and note its effects. */
-void trial_command(struct store_scripts *s, const struct store_command *command, const struct store_queued *words,
-                   struct store_reply *reply);
+void speculation_command(struct store_scripts *s, const struct store_command *command, const struct store_queued *words,
+                         struct store_reply *reply);
 
 /* True if a command that adds `bytes` must be refused. Never once the request has written: it would stay half done. */
-bool trial_is_full(struct store_scripts *s, uint64_t bytes);
-size_t trial_argument_bytes(const struct iovec *argv, unsigned argc);
+bool speculation_is_full(struct store_scripts *s, uint64_t bytes);
+size_t speculation_argument_bytes(const struct iovec *argv, unsigned argc);
 /* Clears the reason for which the last request was aborted. */
-void trial_resume(struct store_scripts *s);
-extern const char trial_reads_too_much[];
+void speculation_resume(struct store_scripts *s);
+extern const char speculation_reads_too_much[];
 
 /* --- effects ------------------------------------------------------------------------------------------------------ */
 
@@ -115,22 +115,22 @@ void effects_clear(struct store_scripts *s);
 enum store_status effects_add_to(const struct store_scripts *s, struct store_batch *to,
                                  const struct store_pause *pause);
 /* For overlay.settle; `ctx` is the engine. */
-void effects_settle_cb(void *ctx, const struct key *key, struct iovec name);
+void effects_expire_due_cb(void *ctx, const struct key *key, struct iovec name);
 
 /* --- reach -------------------------------------------------------------------------------------------------------- */
 
 /* These abort the running request, and fail the speculation. The first failure of the earliest request counts. For a
  * refusal, the error is in `ended`. */
-void trial_fail(struct store_scripts *s, enum store_failure_kind kind);
-void trial_fail_at(struct store_scripts *s, enum store_failure_kind kind, unsigned slot);
-void trial_fail_with(struct store_scripts *s, const struct store_failure *failure);
+void speculation_fail(struct store_scripts *s, enum store_failure_kind kind);
+void speculation_fail_at(struct store_scripts *s, enum store_failure_kind kind, unsigned slot);
+void speculation_fail_with(struct store_scripts *s, const struct store_failure *failure);
 /* Aborts the running request without effects; earlier requests stand. No other shard may have got a part of it. */
-void trial_postpone(struct store_scripts *s);
+void speculation_postpone(struct store_scripts *s);
 /* Whether the slot is open here and not locked; whether another shard serves it. If neither, requests must wait. */
-bool trial_may_use(const struct store_scripts *s, unsigned slot);
-bool trial_is_foreign(const struct store_scripts *s, unsigned slot);
+bool speculation_may_use(const struct store_scripts *s, unsigned slot);
+bool speculation_is_foreign(const struct store_scripts *s, unsigned slot);
 /* Checks a command that the script calls. Returns an error that it can catch, or NULL. May fail the speculation. */
-const char *trial_check_call(struct store_scripts *s, const struct store_request *call);
+const char *speculation_check_call(struct store_scripts *s, const struct store_request *call);
 
 struct script_run;
 
@@ -140,7 +140,7 @@ void eval_reply_error(struct reply_record *reply, const char *text);
 /* Parses numkeys and the following arguments into `run`. False: an error has been replied. */
 bool eval_read_keys(const struct iovec *argv, unsigned argc, struct script_run *run);
 /* True if this text will fit into the script cache when the entry is applied. The overlay can't show that. */
-bool eval_has_room(const struct store_scripts *s, struct iovec name, struct iovec text);
+bool eval_text_fits(const struct store_scripts *s, struct iovec name, struct iovec text);
 /* True if the script's shebang flags allow this command to run it. Otherwise an error has been replied. */
 bool eval_may_run(struct store_scripts *s, const struct script_run *run);
 /* Execute a command with the flag COMMAND_SCRIPT. */
@@ -194,21 +194,21 @@ void interpreter_push_strings(lua_State *lua, const struct iovec *strings, unsig
 /* The error function of a lua_pcall: makes of any error a table with the fields `err`, `source` and `line`. */
 int interpreter_explain_error(lua_State *lua);
 /* Replies with the error that interpreter_explain_error has left on the stack. `name`: of the script or function. */
-void interpreter_give_error(lua_State *lua, struct iovec name, struct store_reply *reply);
+void interpreter_reply_error(lua_State *lua, struct iovec name, struct store_reply *reply);
 /* Replies with the value on top of the stack. */
-void interpreter_give_result(lua_State *lua, struct reply_record *reply);
+void interpreter_reply_result(lua_State *lua, struct reply_record *reply);
 /* Ask the host whether to go on. If not, `ended` is set. */
-void interpreter_ask(struct store_scripts *s);
+void interpreter_poll_host(struct store_scripts *s);
 /* Records that `lua`, the main state or a coroutine, runs from now on. */
 void interpreter_enter(struct store_scripts *s, lua_State *lua);
 /* Long work inside a C function of a library: asks the host about every 0.1 ms, and raises an error if the script must
  * end. */
-void interpreter_step(lua_State *lua);
-/* Calls interpreter_step on every 4096th call, for loops with cheap iterations. */
+void interpreter_poll(lua_State *lua);
+/* Calls interpreter_poll on every 4096th call, for loops with cheap iterations. */
 static inline void interpreter_count(lua_State *lua, unsigned *steps)
 {
     if (++*steps % 4096 == 0) {
-        interpreter_step(lua);
+        interpreter_poll(lua);
     }
 }
 struct store_scripts *interpreter_engine(lua_State *lua);

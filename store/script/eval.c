@@ -49,7 +49,7 @@ static void change_texts(struct store_scripts *s, const char *how, const struct 
     const struct iovec argv[3] = {arg_of(SCRIPT_TEXT_COMMAND), arg_of(how), text != NULL ? *text : (struct iovec){0}};
     const struct store_command *command = store_command_find(argv[0].iov_base, argv[0].iov_len);
     const struct store_queued words = {.argv = argv, .argc = text != NULL ? 3 : 2};
-    trial_command(s, command, &words, reply != NULL ? &reply->reply : NULL);
+    speculation_command(s, command, &words, reply != NULL ? &reply->reply : NULL);
     if (strcmp(how, "load") == 0 || strcmp(how, "flush") == 0) {
         cross_share_texts(s, &words);
     }
@@ -60,7 +60,7 @@ static void note_use(struct store_scripts *s, const char *sha)
 {
     const struct iovec name = {.iov_base = (void *)(uintptr_t)sha, .iov_len = SCRIPT_SHA_BYTES};
     struct script_text text;
-    if (s->trial.level >= STORE_LEVEL_SCRIPT_USE && !s->texts_flushed &&
+    if (s->speculation.level >= STORE_LEVEL_SCRIPT_USE && !s->texts_flushed &&
         script_texts_find(&s->store->scripts, name, &text) && script_texts_is_aging(&s->store->scripts, &text)) {
         change_texts(s, "used", &name, NULL);
     }
@@ -74,14 +74,14 @@ static size_t bytes_that_stay(const struct store_scripts *s, const struct script
     for (unsigned i = 0; script_texts_at(texts, i, &text); i++) {
         const bool gone = texts == &s->store->scripts && text.origin != SCRIPT_INDEX &&
                           (text.origin == SCRIPT_LIBRARY ? s->libraries_copied : s->texts_flushed);
-        const bool makes_room =
-            s->trial.level >= STORE_LEVEL_BOUNDS && (text.origin == SCRIPT_EVALUATED || arg_equal(text.name, name));
+        const bool makes_room = s->speculation.level >= STORE_LEVEL_BOUNDS &&
+                                (text.origin == SCRIPT_EVALUATED || arg_equal(text.name, name));
         bytes += gone || makes_room ? 0 : script_text_bytes(&text);
     }
     return bytes;
 }
 
-bool eval_has_room(const struct store_scripts *s, struct iovec name, struct iovec text)
+bool eval_text_fits(const struct store_scripts *s, struct iovec name, struct iovec text)
 {
     const struct script_texts *beneath = &s->store->scripts, *changed = &s->overlay.store->scripts;
     const struct script_text added = {.name = name, .text = text};
@@ -119,8 +119,8 @@ bool eval_may_run(struct store_scripts *s, const struct script_run *run)
         return false;
     }
     if ((run->header.flags & (SCRIPT_NO_WRITES | SCRIPT_ALLOW_OOM | SCRIPT_NO_HEADER)) == 0 &&
-        trial_is_full(s, KEYSPACE_KEY_BYTES)) {
-        eval_reply_error(run->reply, s->trial.no_memory);
+        speculation_is_full(s, KEYSPACE_KEY_BYTES)) {
+        eval_reply_error(run->reply, s->speculation.no_memory);
         return false;
     }
     s->read_only = s->read_only || (run->header.flags & SCRIPT_NO_WRITES) != 0;
@@ -139,7 +139,7 @@ static void run_eval(struct store_scripts *s, const struct iovec *argv, unsigned
         if (!interpreter_compiles(s, &run)) {
             return;
         }
-        if (eval_has_room(s, (struct iovec){sha, sizeof sha}, argv[1])) { /* else it is compiled each time */
+        if (eval_text_fits(s, (struct iovec){sha, sizeof sha}, argv[1])) { /* else it is compiled each time */
             change_texts(s, "eval", &argv[1], NULL);
         }
     }
@@ -223,7 +223,7 @@ static void run_script_load(struct store_scripts *s, const struct iovec *argv, s
     }
     struct script_text known;
     const bool loaded = find_text(s, sha, &known) && known.origin == SCRIPT_LOADED;
-    if (!loaded && !eval_has_room(s, (struct iovec){sha, sizeof sha}, argv[2])) {
+    if (!loaded && !eval_text_fits(s, (struct iovec){sha, sizeof sha}, argv[2])) {
         eval_reply_error(reply, SCRIPT_TEXTS_FULL);
         return;
     }

@@ -33,16 +33,16 @@ static int fcall_main(lua_State *lua)
         lua_pop(lua, 1);
         s->has_used_variables = true;
     }
-    if (s->trial.is_early && s->has_used_variables) {
-        trial_postpone(s);
+    if (s->speculation.is_early && s->has_used_variables) {
+        speculation_postpone(s);
         return 0;
     }
     interpreter_push_strings(lua, run->keys, run->n_keys);
     interpreter_push_strings(lua, run->args, run->n_args);
     if (lua_pcall(lua, 2, 1, 1) != 0) {
-        interpreter_give_error(lua, name, &run->reply->reply);
+        interpreter_reply_error(lua, name, &run->reply->reply);
     } else {
-        interpreter_give_result(lua, run->reply);
+        interpreter_reply_result(lua, run->reply);
     }
     return 0;
 }
@@ -114,7 +114,7 @@ void functions_end(struct store_scripts *s, struct libraries_before *before, boo
     if (!keep) {
         script_texts_flush(&s->overlay.store->scripts, true);
         copy_libraries(&s->overlay.store->scripts, &before->texts);
-        store_batch_cut(&s->effects, before->n_effects, before->effects_bytes);
+        store_batch_truncate(&s->effects, before->n_effects, before->effects_bytes);
         s->effects_lost = before->effects_lost;
         s->checksum = before->checksum;
     }
@@ -127,7 +127,7 @@ static void change_libraries(struct store_scripts *s, const struct iovec *argv, 
 {
     const struct store_queued words = {.argv = argv, .argc = argc};
     own_libraries(s);
-    trial_command(s, store_command_find(argv[0].iov_base, argv[0].iov_len), &words, reply);
+    speculation_command(s, store_command_find(argv[0].iov_base, argv[0].iov_len), &words, reply);
     cross_share_texts(s, &words);
 }
 
@@ -213,8 +213,8 @@ bool functions_add(struct store_scripts *s, struct iovec code, const struct libr
 {
     struct loading loading = {.code = code, .reply = reply};
     char error[SCRIPT_LIBRARY_NAME_MAX + 64];
-    if (trial_is_full(s, code.iov_len)) {
-        eval_reply_error(reply, s->trial.no_memory);
+    if (speculation_is_full(s, code.iov_len)) {
+        eval_reply_error(reply, s->speculation.no_memory);
         return false;
     }
     if (!shebang_read_library(code, &loading.name, &reply->reply)) {
@@ -235,13 +235,13 @@ bool functions_add(struct store_scripts *s, struct iovec code, const struct libr
         return false;
     }
     /* An older node may lead next, and runs no function at all if it can't load one library. */
-    if ((s->trial.level <= 7 && !can_load(s, &loading, SANDBOX_LOADING_LEVEL7)) ||
+    if ((s->speculation.level <= 7 && !can_load(s, &loading, SANDBOX_LOADING_LEVEL7)) ||
         !can_load(s, &loading, SANDBOX_LOADING)) {
         return false;
     }
     const struct iovec argv[] = {arg_of(SCRIPT_TEXT_COMMAND), arg_of("library"), loading.name, code};
     char key[SCRIPT_LIBRARY_NAME_MAX + 1];
-    if (!eval_has_room(s, library_key(key, loading.name), code)) {
+    if (!eval_text_fits(s, library_key(key, loading.name), code)) {
         eval_reply_error(reply, SCRIPT_TEXTS_FULL);
         return false;
     }

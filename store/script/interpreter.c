@@ -36,8 +36,9 @@ static void end_script(struct store_scripts *s, const char *error)
 void interpreter_enter(struct store_scripts *s, lua_State *lua)
 {
     const size_t part = s->longest / SCRIPT_SHORT_BYTES;
-    const int steps =
-        s->ended != NULL || part >= SCRIPT_STEPS_PER_ASK ? 1 : SCRIPT_STEPS_PER_ASK / (int)(part > 0 ? part : 1);
+    const int steps = s->ended != NULL || part >= SCRIPT_INSTRUCTIONS_PER_POLL
+                          ? 1
+                          : SCRIPT_INSTRUCTIONS_PER_POLL / (int)(part > 0 ? part : 1);
     s->current = lua;
     if (lua_gethookcount(lua) != steps || lua_gethook(lua) != hook) {
         (void)lua_sethook(lua, hook, LUA_MASKCOUNT, steps); /* begins to count anew */
@@ -64,7 +65,7 @@ static void *allocate(void *ctx, void *block, size_t old_bytes, size_t bytes)
     s->work += WORK_BLOCK + bytes;
     if (s->work > WORK_PER_ASK) {
         s->work = 0;
-        interpreter_ask(s);
+        interpreter_poll_host(s);
     }
     if (bytes == 0) {
         s->lua_bytes -= old_bytes;
@@ -90,7 +91,7 @@ static void *allocate(void *ctx, void *block, size_t old_bytes, size_t bytes)
 }
 
 /* The host is polled even after the script was aborted, so that it can pause while the state is closed. */
-void interpreter_ask(struct store_scripts *s)
+void interpreter_poll_host(struct store_scripts *s)
 {
     const char *error = !s->closing ? s->host.ask(s->host.ctx) : NULL;
     if (error != NULL && s->ended == NULL) {
@@ -98,10 +99,10 @@ void interpreter_ask(struct store_scripts *s)
     }
 }
 
-void interpreter_step(lua_State *lua)
+void interpreter_poll(lua_State *lua)
 {
     struct store_scripts *s = interpreter_engine(lua);
-    interpreter_ask(s);
+    interpreter_poll_host(s);
     if (s->ended != NULL) {
         luaL_error(lua, "%s", s->ended);
     }
@@ -110,7 +111,7 @@ void interpreter_step(lua_State *lua)
 static void hook(lua_State *lua, lua_Debug *debug)
 {
     (void)debug;
-    interpreter_step(lua);
+    interpreter_poll(lua);
 }
 
 /* --- The state ---------------------------------------------------------------------------------------------------- */
@@ -242,7 +243,7 @@ static void raw_field(lua_State *lua, int table, const char *name)
     lua_rawget(lua, table);
 }
 
-void interpreter_give_error(lua_State *lua, struct iovec name, struct store_reply *reply)
+void interpreter_reply_error(lua_State *lua, struct iovec name, struct store_reply *reply)
 {
     size_t len;
     const int table = lua_gettop(lua);
@@ -265,7 +266,7 @@ void interpreter_give_error(lua_State *lua, struct iovec name, struct store_repl
     reply->ops->error(reply, text, len);
 }
 
-void interpreter_give_result(lua_State *lua, struct reply_record *reply)
+void interpreter_reply_result(lua_State *lua, struct reply_record *reply)
 {
     static const char error[] = "ERR reached lua stack limit";
     const size_t begin = reply->len;
@@ -293,9 +294,9 @@ static int run_main(lua_State *lua)
     lua_pop(lua, 1);
     if (lua_pcall(lua, 0, 1, 1) != 0) {
         const struct iovec name = {.iov_base = (void *)(uintptr_t)run->sha, .iov_len = SCRIPT_SHA_BYTES};
-        interpreter_give_error(lua, name, &run->reply->reply);
+        interpreter_reply_error(lua, name, &run->reply->reply);
     } else {
-        interpreter_give_result(lua, run->reply);
+        interpreter_reply_result(lua, run->reply);
     }
     return 0;
 }
@@ -317,13 +318,13 @@ void interpreter_call(struct store_scripts *s, lua_CFunction main, void *ctx, st
     s->longest = s->longest < s->lua_bytes ? s->longest : s->lua_bytes;
     interpreter_enter(s, s->lua);
     s->proto = 2;
-    s->random = s->trial.time_ms ^ ++s->n_calls << 48;
+    s->random = s->speculation.time_ms ^ ++s->n_calls << 48;
     if (lua_cpcall(s->lua, main, ctx) != 0 && s->ended == NULL) {
         const char *error = lua_tostring(s->lua, -1);
         reply->len = begin;
         reply->reply.ops->error(&reply->reply, error, strlen(error));
     }
-    if (s->ended != NULL && s->ended != store_trial_postponed) {
+    if (s->ended != NULL && s->ended != store_speculation_postponed) {
         interpreter_close(s);
     } else {
         lua_settop(s->lua, 0);

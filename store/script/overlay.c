@@ -6,14 +6,14 @@
 
 #include "store/commands/call.h"
 #include "store/commands/keys/databases.h"
-#include "store/guards/receipt.h"
+#include "store/guards/idmp_record.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/state.h"
 #include "store/keyspace/watch/watch.h"
 #include "store/merge/hooks.h"
-#include "store/overdue/settle.h"
+#include "store/overdue/expire.h"
 #include "store/plant.h"
 #include "store/script/ranges.h"
 #include "store/slots/table.h"
@@ -25,7 +25,7 @@
 #define NAMES_KEPT 4096u
 #define BYTES_KEPT ((size_t)256 * 1024)
 /* An overlay with more data than this returns its memory to the system at once. */
-#define CONTENT_KEPT ((uint64_t)16 * 1024 * 1024)
+#define DATASET_BYTES_KEPT ((uint64_t)16 * 1024 * 1024)
 /* Strings of this length are copied page by page. */
 #define PAGED_BYTES ((size_t)32 * 1024)
 #define PAGE_BYTES ((size_t)4096)
@@ -40,7 +40,7 @@ struct overlay_pages {
 /* --- Touched names ------------------------------------------------------------------------------------------------ */
 
 /* The table slot that has the name, or that would get it. */
-static struct overlay_name *name_place(const struct overlay *o, uint64_t hash, unsigned database, struct iovec name)
+static struct overlay_name *name_slot(const struct overlay *o, uint64_t hash, unsigned database, struct iovec name)
 {
     size_t i = hash & (o->names_capacity - 1);
     for (;; i = (i + 1) & (o->names_capacity - 1)) {
@@ -97,7 +97,7 @@ static struct overlay_name *name_touch(struct overlay *o, unsigned database, str
     if (o->n_names >= o->names_capacity / 2) {
         names_grow(o);
     }
-    struct overlay_name *at = name_place(o, hash, database, name);
+    struct overlay_name *at = name_slot(o, hash, database, name);
     *is_new = at->at == 0;
     if (*is_new) {
         *at = (struct overlay_name){.hash = hash, .database = database, .len = name.iov_len, .at = bytes_add(o, name)};
@@ -157,7 +157,7 @@ static void copy_pages_cb(void *ctx, uint64_t first, uint64_t last)
     const struct iovec source = p->pages->source;
     const uint64_t end = last < source.iov_len ? last : source.iov_len;
     if (p->may_refuse && end >= first + SCRIPT_RESERVE_BYTES_MIN &&
-        !p->overlay->reserve(p->overlay->view.trial, end - first)) {
+        !p->overlay->reserve(p->overlay->view.speculation, end - first)) {
         p->overlay->is_refused = true;
         return;
     }
@@ -168,7 +168,7 @@ static void copy_pages_cb(void *ctx, uint64_t first, uint64_t last)
             p->pages->copied[page / 8] |= bit;
             memcpy(p->value + at, (const uint8_t *)source.iov_base + at, len);
             p->overlay->shared -= len;
-            (void)keyspace_goes_on(p->overlay->store, len);
+            (void)keyspace_should_continue(p->overlay->store, len);
         }
     }
 }
@@ -242,7 +242,7 @@ static void note_deadlines(struct overlay *o, const struct key *key)
 {
     note_lifespan(o, key);
     note_expiry(o, mutation_due_ms(key));
-    if (value_next_deadline(key) <= o->store->time_ms && !STORE_PLANT(STORE_PLANT_EARLY_STEPS)) {
+    if (value_next_deadline(key) <= o->store->time_ms && !STORE_PLANT(STORE_PLANT_EARLY_EXPIRY)) {
         need_all_entries(o);
     }
 }
@@ -251,7 +251,7 @@ static void note_deadlines(struct overlay *o, const struct key *key)
 static bool can_map(struct overlay *o, const struct key *key)
 {
     const bool can = o->reserve_mapping == NULL || key_value(key).iov_len < SCRIPT_RESERVE_BYTES_MIN ||
-                     o->reserve_mapping(o->view.trial, key_value(key).iov_len);
+                     o->reserve_mapping(o->view.speculation, key_value(key).iov_len);
     o->is_refused = o->is_refused || !can;
     return can;
 }
@@ -312,17 +312,17 @@ static void touch(const struct touching *t, struct iovec name)
 
 /* Executes the due expiry ops of a key that is copied in. A read skips the overdue fields of a hash by itself. Once a
  * ledger has changed, the entry's own expiry is over for it, so trimming may stay due. */
-static void settle(struct overlay *o, struct iovec name, bool reads)
+static void expire_due(struct overlay *o, struct iovec name, bool reads)
 {
     const uint64_t time_ms = o->store->time_ms;
     const struct key *key = deadlines_are_due(&o->store->deadlines, time_ms) ? keyspace_find(o->store, name) : NULL;
-    if (key == NULL || o->settle == NULL || o->conflicts || (reads && key_type(key) == KEYSPACE_HASH)) {
+    if (key == NULL || o->expire_due == NULL || o->conflicts || (reads && key_type(key) == KEYSPACE_HASH)) {
         return;
     }
-    const bool is_tried = keyspace_is_tried(o->store, key), is_large = key_large(key) != NULL;
+    const bool is_tried = keyspace_is_speculative(o->store, key), is_large = key_large(key) != NULL;
     const uint64_t before = store_memory(o->store);
     if (is_tried ? overdue_in_key(key, time_ms) : value_next_deadline(key) <= time_ms) {
-        o->settle(o->settle_ctx, key, name);
+        o->expire_due(o->expire_due_ctx, key, name);
     }
     if (!is_tried) { /* expiry is no growth of the request */
         o->copied += store_memory(o->store) - before;
@@ -330,7 +330,7 @@ static void settle(struct overlay *o, struct iovec name, bool reads)
     }
 }
 
-bool overlay_step(struct overlay *o, const struct store_request *step, struct store_reply *reply)
+bool overlay_run_expiry_op(struct overlay *o, const struct store_request *step, struct store_reply *reply)
 {
     const uint64_t revision = o->store->revision;
     const bool reads = o->reads;
@@ -372,7 +372,7 @@ static void touch_key_cb(void *ctx, struct iovec name, unsigned use)
         return;
     }
     touch(t, name);
-    settle(o, name, o->reads && !shows_layout(t));
+    expire_due(o, name, o->reads && !shows_layout(t));
     if ((use & KEY_ACCESS) != 0 && o->beneath->uses != NULL) { /* reads are not in the log */
         const struct key *key = keyspace_find_in(o->beneath, o->origins[o->store->selected], name);
         if (key != NULL) {
@@ -405,7 +405,7 @@ static void touch_one(struct overlay *o)
     }
     do {
         cursor = table_scan(table, cursor, take_over_cb, o);
-    } while (cursor != 0 && o->store->table.n_keys == 0 && keyspace_goes_on(o->store, KEYSPACE_WORK_KEY));
+    } while (cursor != 0 && o->store->table.n_keys == 0 && keyspace_should_continue(o->store, KEYSPACE_WORK_KEY));
 }
 
 /* Copies in some keys, since a flush checks whether there are any. */
@@ -443,7 +443,7 @@ static bool view_hides_cb(void *ctx, const struct key *key)
     const unsigned database = o->origins[o->store->selected];
     const struct iovec name = key_name(key);
     return o->hidden[database] > 0 &&
-           name_place(o, store_key_hash(o->beneath, name) + database, database, name)->at != 0;
+           name_slot(o, store_key_hash(o->beneath, name) + database, database, name)->at != 0;
 }
 
 /* --- Commands ----------------------------------------------------------------------------------------------------- */
@@ -485,23 +485,23 @@ static void changed_cb(void *ctx, const struct store_change *change)
 
 void overlay_touch_guard(struct overlay *o, const struct guard *guard)
 {
-    const struct receipt wanted = {.producer = guard->producer, .id = guard->id};
+    const struct idmp_record wanted = {.producer = guard->producer, .id = guard->id};
     const unsigned selected = o->store->selected;
     for (unsigned i = 0; i < guard->n_conditions; i++) {
         database_select(o->store, guard->conditions[i].database);
         touch(&(struct touching){.overlay = o}, guard->conditions[i].key);
-        settle(o, guard->conditions[i].key, false);
+        expire_due(o, guard->conditions[i].key, false);
     }
     const struct key *receipt =
-        guard->is_once && !receipt_answers(o->store, &wanted, NULL) ? receipt_find(o->beneath, &wanted) : NULL;
+        guard->has_idmp && !idmp_record_answers(o->store, &wanted, NULL) ? idmp_record_find(o->beneath, &wanted) : NULL;
     if (receipt != NULL &&
         is_alive(o, receipt)) { /* no command changes it, so it need not be among the touched names */
-        database_select(o->store, DATABASE_RECEIPTS);
+        database_select(o->store, DATABASE_IDMP);
         copy_in(o, receipt, false);
     }
     database_select(o->store, selected);
-    o->ahead = o->ahead || guard_is_ahead(o->store, guard);
-    if (guard->is_once && !STORE_PLANT(STORE_PLANT_EARLY_RECEIPTS)) {
+    o->ahead = o->ahead || guard_names_future_revision(o->store, guard);
+    if (guard->has_idmp && !STORE_PLANT(STORE_PLANT_EARLY_IDMP)) {
         need_all_entries(o);
     }
 }
@@ -549,7 +549,7 @@ static void unshare_flushed(struct overlay *o, const struct store_queued *words)
         }
     }
     o->copying = false;
-    while (nodes_step(&o->store->nodes, UINT32_MAX)) {
+    while (nodes_free_dead(&o->store->nodes, UINT32_MAX)) {
     }
     database_select(o->store, words->database);
 }
@@ -607,7 +607,7 @@ void overlay_run(struct overlay *o, const struct store_command *command, const s
     touch_all(o, command, &behind);
     if (o->conflicts || o->is_refused) {
         if (o->store->given_up) {
-            store_read_given_up(o->store);
+            store_read_aborted(o->store);
         }
         database_select(o->store, 0);
         return;
@@ -628,7 +628,7 @@ void overlay_run(struct overlay *o, const struct store_command *command, const s
         exchange(o, databases);
     }
     if (o->store->given_up) {
-        store_read_given_up(o->store);
+        store_read_aborted(o->store);
     }
     database_select(o->store, 0);
     keyspace_tidy(o->store);
@@ -642,7 +642,7 @@ bool overlay_is_unchanged(struct overlay *o, const struct store_watch *watch, un
     const size_t n_names = o->n_names;
     database_select(o->store, watch->database);
     const struct overlay_name *name = take_over(o, watch->key);
-    settle(o, watch->key, false); /* or the retry would fail, too */
+    expire_due(o, watch->key, false); /* or the retry would fail, too */
     database_select(o->store, 0);
     const bool is_new = o->n_names > n_names;
     const struct key *key = keyspace_find_in(o->beneath, watch->database, watch->key);
@@ -676,7 +676,7 @@ uint64_t overlay_bytes(const struct overlay *o)
 void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level)
 {
     assert(o->n_names == 0);
-    o->settle = NULL;
+    o->expire_due = NULL;
     o->reserve_mapping = NULL;
     o->is_pending = NULL;
     o->store->origin_ms = 0;
@@ -693,9 +693,9 @@ void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level)
     o->store->slots_beneath = o->beneath->slots;
     merge_overlay_begin(o->store, o->beneath);
     o->store->has_indexes_beneath = o->beneath->search != NULL;
-    o->store->is_trial = true;
+    o->store->is_speculative = true;
     o->store->level = level;
-    o->store->trial_revision = store_revision(o->beneath);
+    o->store->base_revision = store_revision(o->beneath);
     mutation_raise(o->store, store_revision(o->beneath)); /* keys that are changed get higher revisions */
     memset(o->flushed, 0, sizeof o->flushed);
     memset(o->hidden, 0, sizeof o->hidden);
@@ -728,18 +728,18 @@ static void end_sharing(struct overlay *o)
             if (key != NULL) {
                 keyspace_delete(o->store, key, STORE_EVENT_DEL);
             }
-            (void)keyspace_goes_on(o->store, KEYSPACE_WORK_KEY);
+            (void)keyspace_should_continue(o->store, KEYSPACE_WORK_KEY);
         }
     }
     database_select(o->store, 0);
-    while (nodes_step(&o->store->nodes, STORE_GIVE_BACK_NODES)) {
-        (void)keyspace_goes_on(o->store, STORE_GIVE_BACK_NODES * KEYSPACE_WORK_KEY);
+    while (nodes_free_dead(&o->store->nodes, STORE_GIVE_BACK_NODES)) {
+        (void)keyspace_should_continue(o->store, STORE_GIVE_BACK_NODES * KEYSPACE_WORK_KEY);
     }
 }
 
 void overlay_end(struct overlay *o)
 {
-    const bool much = store_memory(o->store) > CONTENT_KEPT;
+    const bool much = store_memory(o->store) > DATASET_BYTES_KEPT;
     const bool is_mostly_blank = o->has_pages && store_memory(o->store) < o->shared + STORE_GIVE_BACK_BYTES;
     o->reads = false; /* nothing is given up from here on */
     if (o->shares) {
@@ -760,10 +760,10 @@ void overlay_end(struct overlay *o)
     tokens_fini(&o->store->tokens);
     settings_fini(&o->store->settings);
     if (is_mostly_blank) { /* pages that were never touched cost nothing to unmap, but each call does */
-        (void)memory_step(o->store->memory, 2 * o->copied);
+        (void)memory_give_back(o->store->memory, 2 * o->copied);
     }
     while (store_tidy(o->store) && much) {
-        (void)keyspace_goes_on(o->store, STORE_GIVE_BACK_BYTES);
+        (void)keyspace_should_continue(o->store, STORE_GIVE_BACK_BYTES);
     }
     for (size_t i = 0; i < o->names_capacity && o->has_pages; i++) {
         free(o->names[i].pages);
@@ -793,7 +793,7 @@ bool overlay_init(struct overlay *o, struct store *beneath)
         return false;
     }
     o->store->settings_beneath = &beneath->settings;
-    o->view = (struct beneath){
+    o->view = (struct overlay_base){
         .table = view_table_cb, .deadlines = view_deadlines_cb, .hides = view_hides_cb, .ctx = o, .store = beneath};
     o->store->beneath = &o->view;
     memory_keep_region(o->store->memory);

@@ -5,11 +5,12 @@
  * A command costs here what it costs in the store itself:
  *
  * - A large collection shares its tree with the store beneath. - Of a long string only the pages are copied that
- * commands use (ranges.h). - Commands on all keys, such as SCAN, read the store beneath (store/keyspace/beneath.h). */
+ * commands use (ranges.h). - Commands on all keys, such as SCAN, read the store beneath
+ * (store/keyspace/overlay_base.h). */
 #ifndef LOCKSTEP_STORE_SCRIPT_OVERLAY_H
 #define LOCKSTEP_STORE_SCRIPT_OVERLAY_H
 
-#include "store/keyspace/beneath.h"
+#include "store/keyspace/overlay_base.h"
 #include "store/keyspace/locks/tokens.h"
 #include "store/lifespan.h"
 #include "store/store.h"
@@ -33,33 +34,33 @@ struct guard;
 
 struct overlay {
     /* public, read only */
-    struct store *store;      /* what was touched, in its new form */
-    uint64_t changes;         /* mutations by commands so far */
-    bool has_only_demanded;   /* the last command was a decrement that failed, and asked other regions for units */
-    uint64_t copied;          /* bytes of store_memory that came from beneath */
-    uint64_t shared;          /* the part of `copied` in large collections and blank pages: no memory here */
-    bool ahead;               /* a guard named a revision that the log has not reached yet (guard_is_ahead) */
-    bool conflicts;           /* a command depends on an unapplied entry; no further command is executed */
-    bool anticipates;         /* something has expired here that has not yet by the time of the store beneath */
+    struct store *store;    /* what was touched, in its new form */
+    uint64_t changes;       /* mutations by commands so far */
+    bool has_only_demanded; /* the last command was a decrement that failed, and asked other regions for units */
+    uint64_t copied;        /* bytes of store_memory that came from beneath */
+    uint64_t shared;        /* the part of `copied` in large collections and blank pages: no memory here */
+    bool ahead;       /* a guard named a revision that the log has not reached yet (guard_names_future_revision) */
+    bool conflicts;   /* a command depends on an unapplied entry; no further command is executed */
+    bool anticipates; /* something has expired here that has not yet by the time of the store beneath */
     struct lifespan lifespan; /* of the keys that were looked up beneath, and of those that were written */
     /* public */
     uint64_t postings; /* bytes that the changes are estimated to add to the indexes beneath */
     /* Called before a key of the selected database is used that has expiry ops due (store/overdue.h). `key` is borrowed
-     * until the first overlay_step. NULL, as after overlay_begin: keys are used as they are. */
-    void (*settle)(void *ctx, const struct key *key, struct iovec name);
-    void *settle_ctx;
+     * until the first overlay_run_expiry_op. NULL, as after overlay_begin: keys are used as they are. */
+    void (*expire_due)(void *ctx, const struct key *key, struct iovec name);
+    void *expire_due_ctx;
     /* Asked, with `view.trial`, before much of a long string is copied in. NULL: the command can't be refused. */
-    bool (*reserve)(void *trial, uint64_t bytes);
+    bool (*reserve)(void *speculation, uint64_t bytes);
     bool is_refused; /* by `reserve`, so the last overlay_run has not executed its command */
     /* Asked before a long string is mapped; NULL after overlay_begin. False: the key is left out, so the speculation
      * must not go on. */
-    bool (*reserve_mapping)(void *trial, uint64_t bytes);
+    bool (*reserve_mapping)(void *speculation, uint64_t bytes);
     /* store_script_host.is_pending. NULL, as after overlay_begin: no entry is missing beneath. */
     bool (*is_pending)(void *ctx, uint64_t hash);
     void *pending_ctx;
     /* private */
     struct store *beneath; /* the overlay changes only its record of key accesses */
-    struct beneath view;
+    struct overlay_base view;
     struct store_observer observer;
     bool copying;   /* a key is being copied in, so mutations don't count as changes */
     bool shares;    /* the overlay shares large collections with the store beneath */
@@ -92,7 +93,7 @@ void overlay_end(struct overlay *overlay);
 void overlay_run(struct overlay *overlay, const struct store_command *command, const struct store_queued *words,
                  unsigned level, struct store_reply *reply);
 /* For overlay.settle: executes an expiry op, which does not count in `changes`. False: it changed nothing. */
-bool overlay_step(struct overlay *overlay, const struct store_request *step, struct store_reply *reply);
+bool overlay_run_expiry_op(struct overlay *overlay, const struct store_request *step, struct store_reply *reply);
 /* Copies in what a guard reads (store/guards/guard.h): the keys of its conditions, and its idempotency record. */
 void overlay_touch_guard(struct overlay *overlay, const struct guard *guard);
 /* True if the key has not changed since the client's WATCH. */

@@ -8,14 +8,14 @@
 
 #define ESCAPE '%'
 /* The host is polled after this many steps of matching. */
-#define STEPS_PER_ASK 20000u
+#define STEPS_PER_POLL 20000u
 
 static void count(struct pattern_match *m, size_t steps)
 {
-    m->steps += steps < STEPS_PER_ASK ? (unsigned)steps : STEPS_PER_ASK;
-    if (m->steps >= STEPS_PER_ASK) {
+    m->steps += steps < STEPS_PER_POLL ? (unsigned)steps : STEPS_PER_POLL;
+    if (m->steps >= STEPS_PER_POLL) {
         m->steps = 0;
-        interpreter_step(m->lua);
+        interpreter_poll(m->lua);
     }
 }
 
@@ -230,7 +230,7 @@ static const char *match_balanced(struct pattern_match *m, const char *at, const
             open++;
         }
     }
-    count(m, STEPS_PER_ASK);
+    count(m, STEPS_PER_POLL);
     return NULL;
 }
 

@@ -6,36 +6,36 @@
 #include "store/script/engine.h"
 #include "store/slots/table.h"
 
-/* With shards, store_trial.other_group speaks of slots. */
+/* With shards, store_speculation.other_group speaks of slots. */
 #define OTHER_GROUP "CROSSSLOT the keys belong to different groups: not executed, use keys of one group at a time"
 
 /* --- Failures ----------------------------------------------------------------------------------------------------- */
 
-const char store_trial_postponed[] = "ERR the request is postponed"; /* no client gets this */
+const char store_speculation_postponed[] = "ERR the request is postponed"; /* no client gets this */
 
-void trial_postpone(struct store_scripts *s)
+void speculation_postpone(struct store_scripts *s)
 {
-    s->ended = s->ended != NULL && s->ended != s->trial.no_memory ? s->ended : store_trial_postponed;
+    s->ended = s->ended != NULL && s->ended != s->speculation.no_memory ? s->ended : store_speculation_postponed;
 }
 
-bool store_trial_is_postponed(const struct store_scripts *s)
+bool store_speculation_is_postponed(const struct store_scripts *s)
 {
-    return s->ended == store_trial_postponed || s->overlay.conflicts;
+    return s->ended == store_speculation_postponed || s->overlay.conflicts;
 }
 
 /* A participant's locks and memory may be free once the missing entries are applied, and the first shard may then
  * coordinate. */
 static bool may_pass_later(const struct store_scripts *s, enum store_failure_kind kind)
 {
-    return s->trial.is_early && (s->serves ? s->ended == NULL || s->ended == s->trial.no_memory
-                                           : kind == STORE_FAILURE_FOREIGN && store_shard(s->store) == 0);
+    return s->speculation.is_early && (s->serves ? s->ended == NULL || s->ended == s->speculation.no_memory
+                                                 : kind == STORE_FAILURE_FOREIGN && store_shard(s->store) == 0);
 }
 
-void trial_fail_with(struct store_scripts *s, const struct store_failure *failure)
+void speculation_fail_with(struct store_scripts *s, const struct store_failure *failure)
 {
     const bool has_checked = s->cross.checks_first && s->failure.kind == STORE_FAILURE_NONE;
     if (may_pass_later(s, failure->kind)) {
-        trial_postpone(s);
+        speculation_postpone(s);
         return;
     }
     if (s->failure.kind != STORE_FAILURE_NONE && s->failure.request <= failure->request) {
@@ -56,38 +56,38 @@ void trial_fail_with(struct store_scripts *s, const struct store_failure *failur
     }
 }
 
-void trial_fail_at(struct store_scripts *s, enum store_failure_kind kind, unsigned slot)
+void speculation_fail_at(struct store_scripts *s, enum store_failure_kind kind, unsigned slot)
 {
-    trial_fail_with(s, &(struct store_failure){.kind = kind,
-                                               .request = s->request,
-                                               .slot = slot,
-                                               .shard = store_is_sharded(s->store) ? store_shard(s->store) : 0,
-                                               .error = kind == STORE_FAILURE_REFUSED ? s->ended : NULL});
+    speculation_fail_with(s, &(struct store_failure){.kind = kind,
+                                                     .request = s->request,
+                                                     .slot = slot,
+                                                     .shard = store_is_sharded(s->store) ? store_shard(s->store) : 0,
+                                                     .error = kind == STORE_FAILURE_REFUSED ? s->ended : NULL});
 }
 
-void trial_fail(struct store_scripts *s, enum store_failure_kind kind)
+void speculation_fail(struct store_scripts *s, enum store_failure_kind kind)
 {
-    trial_fail_at(s, kind, STORE_NO_SLOT);
+    speculation_fail_at(s, kind, STORE_NO_SLOT);
 }
 
-const struct store_failure *store_trial_failure(const struct store_scripts *s)
+const struct store_failure *store_speculation_failure(const struct store_scripts *s)
 {
     return &s->failure;
 }
 
 /* --- Slots -------------------------------------------------------------------------------------------------------- */
 
-void store_trial_reach(struct store_scripts *s, enum store_reach reach)
+void store_speculation_reach(struct store_scripts *s, enum store_reach reach)
 {
     s->reach = store_is_sharded(s->store) ? reach : STORE_REACH_SLOT;
 }
 
-bool trial_may_use(const struct store_scripts *s, unsigned slot)
+bool speculation_may_use(const struct store_scripts *s, unsigned slot)
 {
     return store_slot_state(s->store, slot) == STORE_SLOT_OPEN && !store_slot_is_locked(s->store, slot);
 }
 
-bool trial_is_foreign(const struct store_scripts *s, unsigned slot)
+bool speculation_is_foreign(const struct store_scripts *s, unsigned slot)
 {
     const enum store_slot_state state = store_slot_state(s->store, slot);
     return state == STORE_SLOT_AWAY || state == STORE_SLOT_ARRIVING;
@@ -98,25 +98,25 @@ static void need_key_cb(void *ctx, struct iovec key, unsigned use)
     struct store_scripts *s = ctx;
     const unsigned slot = store_key_slot(s->store, key);
     (void)use;
-    if (!trial_may_use(s, slot)) {
-        trial_fail_at(s, trial_is_foreign(s, slot) ? STORE_FAILURE_FOREIGN : STORE_FAILURE_BUSY, slot);
+    if (!speculation_may_use(s, slot)) {
+        speculation_fail_at(s, speculation_is_foreign(s, slot) ? STORE_FAILURE_FOREIGN : STORE_FAILURE_BUSY, slot);
     }
 }
 
-const char *trial_check_call(struct store_scripts *s, const struct store_request *call)
+const char *speculation_check_call(struct store_scripts *s, const struct store_request *call)
 {
     const bool needs_all = (call->command->flags & COMMAND_ALL_KEYS) != 0;
     const bool is_confined = s->reach == STORE_REACH_SLOT;
     struct store_prefix prefix;
     struct iovec key;
     if (!store_is_here(s->store, call, &prefix, &key) || (is_confined && !slots_allow_call(s->store, call, s->slot))) {
-        return is_confined ? s->trial.other_group : OTHER_GROUP;
+        return is_confined ? s->speculation.other_group : OTHER_GROUP;
     }
     if (needs_all && (is_confined ? !keyspace_is_whole(s->store) : s->store->prefixes.n > 0)) {
-        return s->trial.all_groups;
+        return s->speculation.all_groups;
     }
     if (s->reach == STORE_REACH_SHARD && needs_all) {
-        trial_fail(s, STORE_FAILURE_FOREIGN);
+        speculation_fail(s, STORE_FAILURE_FOREIGN);
     } else if (s->reach == STORE_REACH_SHARD) {
         (void)store_command_keys(call->command, call->argv, call->argc, need_key_cb, s);
     }

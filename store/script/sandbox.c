@@ -165,7 +165,7 @@ static void check_end(lua_State *lua)
 {
     interpreter_enter(interpreter_engine(lua), lua);
     if (interpreter_engine(lua)->ended != NULL) {
-        interpreter_step(lua);
+        interpreter_poll(lua);
     }
 }
 
@@ -250,7 +250,7 @@ static int safe_wrap(lua_State *lua)
 /* Each call may take long. */
 static int safe_collectgarbage(lua_State *lua)
 {
-    interpreter_step(lua);
+    interpreter_poll(lua);
     return sandbox_call_original(lua);
 }
 
@@ -375,7 +375,7 @@ static int counted_less(lua_State *lua)
 {
     struct store_scripts *s = interpreter_engine(lua);
     if (++s->n_compared % 4096 == 0) {
-        interpreter_step(lua);
+        interpreter_poll(lua);
     }
     lua_pushboolean(lua, lua_lessthan(lua, 1, 2));
     return 1;

@@ -6,12 +6,12 @@
 
 #include "store/script/engine.h"
 
-struct word {
+struct token {
     const char *text;
     size_t len;
 };
 
-static bool word_is(struct word word, const char *text)
+static bool token_is(struct token word, const char *text)
 {
     return strlen(text) == word.len && memcmp(text, word.text, word.len) == 0;
 }
@@ -19,10 +19,10 @@ static bool word_is(struct word word, const char *text)
 const char *const shebang_flag_names[SCRIPT_FLAGS] = {"no-writes", "allow-oom", "allow-stale", "no-cluster",
                                                       "allow-cross-slot-keys"};
 
-static unsigned find_flag(struct word name)
+static unsigned find_flag(struct token name)
 {
     for (unsigned i = 0; i < SCRIPT_FLAGS; i++) {
-        if (word_is(name, shebang_flag_names[i])) {
+        if (token_is(name, shebang_flag_names[i])) {
             return 1u << i;
         }
     }
@@ -31,10 +31,10 @@ static unsigned find_flag(struct word name)
 
 unsigned shebang_flag(const char *name)
 {
-    return find_flag((struct word){.text = name, .len = strlen(name)});
+    return find_flag((struct token){.text = name, .len = strlen(name)});
 }
 
-static void refuse(struct store_reply *reply, const char *what, struct word word)
+static void refuse(struct store_reply *reply, const char *what, struct token word)
 {
     char text[256];
     const int shown = word.len < 128 ? (int)word.len : 128;
@@ -42,21 +42,21 @@ static void refuse(struct store_reply *reply, const char *what, struct word word
     reply->ops->error(reply, text, (size_t)len);
 }
 
-static struct word without_quotes(struct word word)
+static struct token without_quotes(struct token word)
 {
     const bool quoted =
         word.len >= 2 && (word.text[0] == '"' || word.text[0] == '\'') && word.text[word.len - 1] == word.text[0];
-    return quoted ? (struct word){.text = word.text + 1, .len = word.len - 2} : word;
+    return quoted ? (struct token){.text = word.text + 1, .len = word.len - 2} : word;
 }
 
 /* The next token of the line; blanks in quotes belong to it. */
-static struct word next_word(const char **at, const char *end)
+static struct token next_token(const char **at, const char *end)
 {
     char quote = '\0';
     while (*at < end && isspace((unsigned char)**at)) {
         ++*at;
     }
-    struct word word = {.text = *at};
+    struct token word = {.text = *at};
     for (; *at < end && (quote != '\0' || !isspace((unsigned char)**at)); ++*at) {
         if (quote == '\0' && (**at == '"' || **at == '\'')) {
             quote = **at;
@@ -68,12 +68,12 @@ static struct word next_word(const char **at, const char *end)
     return without_quotes(word);
 }
 
-static bool read_flags(struct word list, struct script_header *header, struct store_reply *reply)
+static bool read_flags(struct token list, struct script_header *header, struct store_reply *reply)
 {
     const char *end = list.text + list.len;
     for (const char *at = list.text; list.len > 0 && at <= end;) {
         const char *comma = memchr(at, ',', (size_t)(end - at));
-        const struct word flag = {.text = at, .len = (size_t)((comma != NULL ? comma : end) - at)};
+        const struct token flag = {.text = at, .len = (size_t)((comma != NULL ? comma : end) - at)};
         const unsigned bit = find_flag(flag);
         if (bit == 0) {
             refuse(reply, "ERR Unexpected flag in script shebang: ", flag);
@@ -93,27 +93,27 @@ bool shebang_read_library(struct iovec text, struct iovec *name, struct store_re
     if (end == NULL) {
         refuse(reply,
                text.iov_len > 1 && at[0] == '#' ? "ERR Invalid library metadata" : "ERR Missing library metadata",
-               (struct word){.text = ""});
+               (struct token){.text = ""});
         return false;
     }
     at += 2;
-    const struct word engine =
-        at < end && isspace((unsigned char)*at) ? (struct word){.text = at} : next_word(&at, end);
-    for (struct word word = next_word(&at, end); word.len > 0; word = next_word(&at, end)) {
+    const struct token engine =
+        at < end && isspace((unsigned char)*at) ? (struct token){.text = at} : next_token(&at, end);
+    for (struct token word = next_token(&at, end); word.len > 0; word = next_token(&at, end)) {
         if (word.len < 5 || memcmp(word.text, "name=", 5) != 0) {
             refuse(reply, "ERR Invalid metadata value given: ", word);
             return false;
         }
         if (name->iov_base != NULL) {
             refuse(reply, "ERR Invalid metadata value, name argument was given multiple times",
-                   (struct word){.text = ""});
+                   (struct token){.text = ""});
             return false;
         }
-        word = without_quotes((struct word){.text = word.text + 5, .len = word.len - 5});
+        word = without_quotes((struct token){.text = word.text + 5, .len = word.len - 5});
         *name = (struct iovec){.iov_base = (void *)(uintptr_t)word.text, .iov_len = word.len};
     }
     if (name->iov_base == NULL) {
-        refuse(reply, "ERR Library name was not given", (struct word){.text = ""});
+        refuse(reply, "ERR Library name was not given", (struct token){.text = ""});
         return false;
     }
     if (engine.len != 3 || strncasecmp(engine.text, "lua", 3) != 0) {
@@ -135,22 +135,22 @@ bool shebang_read(struct iovec text, struct script_header *header, struct store_
     }
     const char *end = memchr(at, '\n', text.iov_len);
     if (end == NULL) {
-        refuse(reply, "ERR Invalid script shebang", (struct word){.text = ""});
+        refuse(reply, "ERR Invalid script shebang", (struct token){.text = ""});
         return false;
     }
     *header = (struct script_header){
         .body = {.iov_base = (void *)(uintptr_t)end, .iov_len = text.iov_len - (size_t)(end - at)}};
-    const struct word engine = next_word(&at, end);
-    if (!word_is(engine, "#!lua")) {
+    const struct token engine = next_token(&at, end);
+    if (!token_is(engine, "#!lua")) {
         refuse(reply, "ERR Unexpected engine in script shebang: ", engine);
         return false;
     }
-    for (struct word word = next_word(&at, end); word.len > 0; word = next_word(&at, end)) {
+    for (struct token word = next_token(&at, end); word.len > 0; word = next_token(&at, end)) {
         if (word.len < 6 || memcmp(word.text, "flags=", 6) != 0) {
             refuse(reply, "ERR Unknown lua shebang option: ", word);
             return false;
         }
-        if (!read_flags(without_quotes((struct word){.text = word.text + 6, .len = word.len - 6}), header, reply)) {
+        if (!read_flags(without_quotes((struct token){.text = word.text + 6, .len = word.len - 6}), header, reply)) {
             return false;
         }
     }

@@ -75,7 +75,7 @@ static int compare(struct iovec a, struct iovec b)
 }
 
 /* The index at which the text is, or would be inserted. */
-static unsigned place_of(const struct script_texts *texts, struct iovec name, bool *found)
+static unsigned index_of(const struct script_texts *texts, struct iovec name, bool *found)
 {
     unsigned low = 0, high = texts->n;
     *found = false;
@@ -104,7 +104,7 @@ bool script_texts_at(const struct script_texts *texts, unsigned i, struct script
 bool script_texts_find(const struct script_texts *texts, struct iovec name, struct script_text *text)
 {
     bool found;
-    const unsigned place = place_of(texts, name, &found);
+    const unsigned place = index_of(texts, name, &found);
     return found && script_texts_at(texts, place, text);
 }
 
@@ -125,7 +125,7 @@ static void remove_at(struct script_texts *texts, unsigned place)
 void script_texts_remove(struct script_texts *texts, struct iovec name)
 {
     bool found;
-    const unsigned place = place_of(texts, name, &found);
+    const unsigned place = index_of(texts, name, &found);
     if (found) {
         remove_at(texts, place);
     }
@@ -190,7 +190,7 @@ static void remove_oldest(struct script_texts *texts)
     remove_at(texts, oldest);
 }
 
-bool script_texts_make_room(struct script_texts *texts, const struct script_text *text)
+bool script_texts_evict_for(struct script_texts *texts, const struct script_text *text)
 {
     size_t stay = script_text_bytes(text);
     for (unsigned i = 0; i < texts->n; i++) {
@@ -231,7 +231,7 @@ void script_texts_put(struct script_texts *texts, const struct script_text *text
         remove_oldest(texts);
     }
     grow(texts);
-    const unsigned place = place_of(texts, name_of(row), &found);
+    const unsigned place = index_of(texts, name_of(row), &found);
     memmove(texts->rows + place + 1, texts->rows + place, (texts->n - place) * sizeof(struct script_row *));
     texts->rows[place] = row;
     texts->n++;

@@ -97,7 +97,7 @@ struct iovec analyzer_normalize(struct buffer *to, struct iovec text, unsigned s
 {
     const bool folds = (steps & ANALYZER_FOLD) != 0;
     to->len = 0;
-    uint8_t *out = buffer_room(to, 2 * text.iov_len); /* at worst, two bytes become four */
+    uint8_t *out = buffer_tail_space(to, 2 * text.iov_len); /* at worst, two bytes become four */
     for (size_t at = 0; at < text.iov_len;) {
         int32_t code = next_code_point(text, &at);
         if (code == '\\' && at < text.iov_len && is_escapable(((const char *)text.iov_base)[at], steps)) {

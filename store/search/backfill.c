@@ -13,11 +13,11 @@
 void store_search_set_limit(struct store *store, uint64_t bytes)
 {
     store->search_limit_bytes = bytes;
-    search_make_room(store, 0);
+    search_free_graphs_for(store, 0);
 }
 
 /* An index that is built again may have been above the limit before, by the writes in flight. */
-static bool has_room(const struct store *store, const struct search_index *index, uint64_t bytes)
+static bool has_free_memory(const struct store *store, const struct search_index *index, uint64_t bytes)
 {
     const uint64_t limit = store->search_limit_bytes;
     return limit == 0 || store_charged_memory(store) + bytes <= limit + (index->is_new ? 0 : limit / OVERSHOOT_PART);
@@ -45,7 +45,7 @@ uint64_t store_search_unbuilt_bytes(const struct store *store)
 /* The margin keeps a replica at its limit from building the index again and again. */
 static void discard_if_full(struct store *store, struct search_index *index)
 {
-    if (search_index_charged_bytes(index) == 0 || has_room(store, index, 0)) {
+    if (search_index_charged_bytes(index) == 0 || has_free_memory(store, index, 0)) {
         return;
     }
     const double progress = search_backfill_progress(index);
@@ -70,7 +70,7 @@ bool search_backfill_is_due(const struct store *store, const struct search_index
     if (index->state == SEARCH_READY) {
         return first_outdated(store, index) != NULL;
     }
-    return index->state != SEARCH_DISCARDED || has_room(store, index, index->needed_bytes);
+    return index->state != SEARCH_DISCARDED || has_free_memory(store, index, index->needed_bytes);
 }
 
 static uint64_t refresh(const struct store *store, struct search_index *index, const struct search_record *record)

@@ -11,7 +11,7 @@
 
 /* True if a step would do something. */
 bool search_backfill_is_due(const struct store *store, const struct search_index *index);
-/* Does about `work` units of backfill (see keyspace_goes_on), and never pauses. */
+/* Does about `work` units of backfill (see keyspace_should_continue), and never pauses. */
 void search_backfill_step(struct store *store, struct search_index *index, uint64_t work);
 /* Does all steps, with pauses. Afterwards the index is ready or discarded. False: the read is given up. */
 bool search_backfill_finish(struct store *store, struct search_index *index);

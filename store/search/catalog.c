@@ -139,7 +139,7 @@ static void define(struct store *store, struct search_index *old, struct iovec s
     }
     struct script_text text = {
         .name = text_name(marked, search_index_name(index)), .text = stored, .origin = SCRIPT_INDEX};
-    if (!script_texts_make_room(&store->scripts, &text)) {
+    if (!script_texts_evict_for(&store->scripts, &text)) {
         search_fail(error, SCRIPT_TEXTS_FULL);
         search_index_free(index, store->memory);
         return;
@@ -237,12 +237,12 @@ static void update(struct store *store, struct search_index *index, struct iovec
     for (uint64_t work; key == NULL && store->applying && (work = search_index_strip(index, name, NULL, 0)) > 0;) {
         (void)pause_after(store, work);
     }
-    if (key == NULL || !search_arrives_in_pieces(store, key) ||
+    if (key == NULL || !search_arrives_in_chunks(store, key) ||
         !search_index_postpone(index, name, search_arrival(store))) {
         const uint64_t charged = search_index_charged_bytes(index);
         const uint64_t work = search_index_update(index, name, key, store->time_ms);
         if (search_index_charged_bytes(index) > charged) { /* an index can't reuse what keys have freed */
-            (void)memory_step(store->memory, 2 * (search_index_charged_bytes(index) - charged));
+            (void)memory_give_back(store->memory, 2 * (search_index_charged_bytes(index) - charged));
         }
         store->work += work;
         index->written_work += store->applying ? work : 0;
@@ -261,7 +261,7 @@ void search_key_changed(struct store *store, struct iovec name, const struct key
     /* One entry may reclaim a thousand documents, and all clients would wait for their postings. */
     const bool is_reclaimed = store->running == NULL && (event == STORE_EVENT_EXPIRED || event == STORE_EVENT_HEXPIRED);
 
-    search_make_room(store, 0);
+    search_free_graphs_for(store, 0);
     if (STORE_PLANT(STORE_PLANT_MOVE_UNINDEXED) && slots_hide(store, name) && key != NULL) {
         return;
     }

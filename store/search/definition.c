@@ -84,7 +84,7 @@ static bool parse_field_option(struct search_field *field, struct search_options
         }
     }
     if (field->type == SEARCH_TAG && search_option_is(o, "SEPARATOR")) {
-        field->separator = search_option_word(o);
+        field->separator = search_option_arg(o);
         if (field->separator.iov_len != 1) {
             search_fail(o->error, "ERR the SEPARATOR of tags must be a single character");
         }
@@ -103,8 +103,8 @@ static bool parse_field_option(struct search_field *field, struct search_options
 static void parse_field(struct search_definition *d, struct search_options *o, unsigned level)
 {
     struct search_field *field = &d->fields[d->n_fields];
-    field->location.identifier = search_option_word(o);
-    field->name = search_option_is(o, "AS") ? search_option_word(o) : field->location.identifier;
+    field->location.identifier = search_option_arg(o);
+    field->name = search_option_is(o, "AS") ? search_option_arg(o) : field->location.identifier;
     if (search_definition_field(d, field->name) != NULL) {
         search_fail(o->error, "Duplicate field in schema - %.*s", SEARCH_QUOTED(field->name));
     }
@@ -148,13 +148,13 @@ static void parse_index_option(struct search_definition *d, struct search_option
     }
 }
 
-static bool encode_word(struct buffer *to, struct iovec word)
+static bool encode_arg(struct buffer *to, struct iovec word)
 {
     const size_t bytes = packed_length_bytes(word.iov_len) + word.iov_len;
     if (to->len + bytes > SEARCH_DEFINITION_BYTES_MAX) {
         return false;
     }
-    (void)put_text(buffer_room(to, bytes), word);
+    (void)put_text(buffer_tail_space(to, bytes), word);
     to->len += bytes;
     return true;
 }
@@ -162,9 +162,9 @@ static bool encode_word(struct buffer *to, struct iovec word)
 /* No index has an empty name, so an empty word announces aliases. */
 bool search_definition_encode(struct buffer *to, const struct store_index *index)
 {
-    bool fits = index->aliases.iov_len == 0 || (encode_word(to, arg_of("")) && encode_word(to, index->aliases));
+    bool fits = index->aliases.iov_len == 0 || (encode_arg(to, arg_of("")) && encode_arg(to, index->aliases));
     for (unsigned i = 1; fits && i < index->argc; i++) {
-        fits = encode_word(to, index->argv[i]);
+        fits = encode_arg(to, index->argv[i]);
     }
     return fits;
 }

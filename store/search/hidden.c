@@ -10,7 +10,7 @@
 #define WORK_ID 32u
 #define LARGE_BYTES ((uint64_t)128 * 1024)
 
-bool search_slot_is_hidden(struct store *store, const struct search_content *c, uint32_t id)
+bool search_slot_is_hidden(struct store *store, const struct search_index_data *c, uint32_t id)
 {
     store->work += WORK_ID;
     if (c->records[id] == NULL || STORE_PLANT(STORE_PLANT_MOVE_SHOWS_HIDDEN)) {
@@ -26,14 +26,14 @@ bool search_slot_is_hidden(struct store *store, const struct search_content *c, 
 void search_slots_replaced(struct store *store)
 {
     for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
-        const struct search_content *c = &store->search->indexes[i]->content;
+        const struct search_index_data *c = &store->search->indexes[i]->content;
         if (c->n_ids > 0) {
             memset(c->slots, 0, c->n_ids * sizeof *c->slots);
         }
     }
 }
 
-uint64_t search_count_hidden(struct store *store, const struct search_content *c, bool have_failed)
+uint64_t search_count_hidden(struct store *store, const struct search_index_data *c, bool have_failed)
 {
     uint64_t n = 0;
     if (store->hidden_keys == 0 || (have_failed && c->n_failed == 0)) {
@@ -53,7 +53,7 @@ uint64_t search_arrival(const struct store *store)
     return 1 + (store->slots->move.epoch * STORE_SHARDS_MAX + store->slots->move.source) % (UINT64_C(1) << 61);
 }
 
-bool search_arrives_in_pieces(const struct store *store, const struct key *key)
+bool search_arrives_in_chunks(const struct store *store, const struct key *key)
 {
     return search_arrival(store) != 0 && key_value_bytes(key) > LARGE_BYTES &&
            slots_state_of(store->slots, key_name(key)) == STORE_SLOT_ARRIVING;
@@ -85,7 +85,8 @@ static bool has_keys_of(const struct store *store, const struct store_prefix *ro
             longest.prefix.iov_len == row->prefix.iov_len);
 }
 
-bool search_next_gift(const struct store *store, const struct store_index *index, unsigned *cursor, struct iovec *group)
+bool search_next_assigned_group(const struct store *store, const struct store_index *index, unsigned *cursor,
+                                struct iovec *group)
 {
     struct store_prefix row;
     while (store_prefix_at(store, (*cursor)++, &row)) {

@@ -32,11 +32,11 @@ void search_add_footprint(const struct store *store, uint64_t *held_bytes, uint6
 /* The memory of vector graphs. It counts as held but not as used, since graphs are dropped when data needs it. */
 uint64_t search_graph_bytes(const struct store *store);
 /* Drops vector graphs as needed to fit the data, plus `bytes` that are about to be allocated. Allowed at any time. */
-void search_make_room(struct store *store, uint64_t bytes);
+void search_free_graphs_for(struct store *store, uint64_t bytes);
 /* The sum of a metric of memory.h over all indexes. */
 uint64_t search_sum_memory(const struct store *store, size_t (*measure)(const struct memory *));
-/* Continues the store's compaction pass in the indexes, with a budget as for nodes_gather. True: all are done. */
-bool search_gather(struct store *store, unsigned budget);
+/* Continues the store's compaction pass in the indexes, with a budget as for nodes_compact. True: all are done. */
+bool search_compact(struct store *store, unsigned budget);
 /* What the postings of a key of database 0 add to store_charged_memory. */
 uint64_t search_key_bytes(const struct store *store, struct iovec name);
 /* An estimate of what a write adds to the postings, if it brings `bytes` into its keys. */

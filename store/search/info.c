@@ -11,7 +11,7 @@ enum sum { SUM_DOCUMENTS, SUM_FAILED, SUM_POSTINGS, SUM_BYTES, SUM_BUILDING, SUM
 #define MEBIBYTE (UINT64_C(1) << 20)
 
 /* While the count pauses, a backfill may change the index. */
-static uint64_t count_visible(struct store *store, const struct search_content *c, bool have_failed)
+static uint64_t count_visible(struct store *store, const struct search_index_data *c, bool have_failed)
 {
     const uint64_t hidden = search_count_hidden(store, c, have_failed);
     const uint64_t all = have_failed ? c->n_failed : c->n_documents;
@@ -20,7 +20,7 @@ static uint64_t count_visible(struct store *store, const struct search_content *
 
 void part_of_info(struct store *store, const struct search_index *index, struct store_reply *to)
 {
-    const struct search_content *c = &index->content;
+    const struct search_index_data *c = &index->content;
     struct buffer stored = {0};
     uint64_t sums[SUMS] = {[SUM_POSTINGS] = c->terms.count + c->texts.n_postings,
                            [SUM_BYTES] = search_index_charged_bytes(index),

@@ -22,7 +22,7 @@ bool search_option_is(struct search_options *o, const char *keyword)
     return is;
 }
 
-struct iovec search_option_word(struct search_options *o)
+struct iovec search_option_arg(struct search_options *o)
 {
     if (search_options_left(o)) {
         return *o->at++;
@@ -35,7 +35,7 @@ unsigned search_option_number(struct search_options *o, unsigned min, unsigned m
 {
     const struct iovec before = o->at[-1];
     uint64_t number;
-    if (arg_digits(search_option_word(o), &number) && number >= min && number <= max) {
+    if (arg_digits(search_option_arg(o), &number) && number >= min && number <= max) {
         return (unsigned)number;
     }
     search_fail(o->error, "ERR expected an integer from %u to %u after `%.*s`", min, max, SEARCH_QUOTED(before));
@@ -46,7 +46,7 @@ double search_option_real(struct search_options *o, double max)
 {
     const struct iovec before = o->at[-1];
     double number;
-    if (number_parse_double(search_option_word(o), &number) && number >= 0 && number <= max) {
+    if (number_parse_double(search_option_arg(o), &number) && number >= 0 && number <= max) {
         return number;
     }
     search_fail(o->error, "ERR expected a number from 0 to %.0f after `%.*s`", max, SEARCH_QUOTED(before));
@@ -55,7 +55,7 @@ double search_option_real(struct search_options *o, double max)
 
 unsigned search_option_choice(struct search_options *o, const char *const *choices)
 {
-    const struct iovec before = o->at[-1], word = search_option_word(o);
+    const struct iovec before = o->at[-1], word = search_option_arg(o);
     char known[sizeof o->error->text] = "";
     for (unsigned i = 0; choices[i] != NULL; i++) {
         if (arg_is(word, choices[i])) {
@@ -83,6 +83,6 @@ struct search_options search_option_list(struct search_options *o, unsigned max)
 
 void search_option_refuse(struct search_options *o)
 {
-    const struct iovec word = search_option_word(o);
+    const struct iovec word = search_option_arg(o);
     search_fail(o->error, "ERR unknown or unsupported argument `%.*s`", SEARCH_QUOTED(word));
 }

@@ -34,7 +34,7 @@ static inline bool search_options_left(const struct search_options *options)
 
 /* Takes the next argument if it is this keyword. */
 bool search_option_is(struct search_options *options, const char *keyword);
-struct iovec search_option_word(struct search_options *options);
+struct iovec search_option_arg(struct search_options *options);
 unsigned search_option_number(struct search_options *options, unsigned min, unsigned max);
 /* Parses the next argument as a real number from 0 to `max`. */
 double search_option_real(struct search_options *options, double max);

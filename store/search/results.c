@@ -98,7 +98,7 @@ static void put_row(struct store_reply *to, int proto, const struct row *row, ui
         put_label(to, proto, "score");
         to->ops->real(to, term_unrank(row->score));
     }
-    if ((flags & PART_CONTENT) != 0) {
+    if ((flags & PART_DOCUMENTS) != 0) {
         struct reply_reader items = row->items;
         put_label(to, proto, "extra_attributes");
         to->ops->aggregate(to, STORE_MAP, row->n_items / 2);
@@ -114,7 +114,7 @@ static void write_cb(void *ctx, struct store_reply *to, int proto)
     const struct results *r = ctx;
     const uint64_t flags = r->head[PART_FLAGS];
     const size_t first = smaller(r->head[PART_OFFSET], r->n), n = smaller(r->head[PART_LIMIT], r->n - first);
-    const size_t per_row = 1u + ((flags & PART_SCORES) != 0) + ((flags & PART_CONTENT) != 0);
+    const size_t per_row = 1u + ((flags & PART_SCORES) != 0) + ((flags & PART_DOCUMENTS) != 0);
 
     envelope_open(to, proto, r->head[PART_TOTAL], proto > 2 ? n : n * per_row);
     for (size_t i = first; i < first + n; i++) {

@@ -20,10 +20,10 @@ static bool note_deadline(struct search_source *s, uint64_t deadline_ms)
 /* The hash exists at least as long as this field does. */
 static bool find_live_field(struct search_source *s)
 {
-    struct place place;
+    struct cursor cursor;
     struct hash_field field;
-    for (bool more = value_at(&s->hash, 0, &place); more; more = place_next(&place)) {
-        hash_field_read(&field, place.element);
+    for (bool more = value_at(&s->hash, 0, &cursor); more; more = cursor_next(&cursor)) {
+        hash_field_read(&field, cursor.element);
         if (note_deadline(s, field.deadline_ms)) {
             return true;
         }
@@ -69,7 +69,7 @@ uint64_t search_source_work(const struct search_source *s)
 bool search_source_select(struct search_source *s, const struct search_location *location, bool flattens)
 {
     struct wanted wanted;
-    struct place place;
+    struct cursor cursor;
     struct hash_field field;
 
     s->next = s->n = 0;
@@ -77,8 +77,8 @@ bool search_source_select(struct search_source *s, const struct search_location 
     s->in_array = false;
     if (s->is_json) {
         s->n = json_select(&s->json, &location->path, &s->matches) ? s->matches.n : 0;
-    } else if (hash_find(&s->hash, location->identifier, &wanted, &place)) {
-        hash_field_read(&field, place.element);
+    } else if (hash_find(&s->hash, location->identifier, &wanted, &cursor)) {
+        hash_field_read(&field, cursor.element);
         s->n = note_deadline(s, field.deadline_ms);
         s->kind = JSON_STRING;
         s->text = field.value;
@@ -135,7 +135,7 @@ bool search_source_sort_key(struct search_source *s, const struct search_field *
         return false;
     }
     to->len = 0;
-    term_store(buffer_room(to, TERM_NUMBER_BYTES), term_rank(number));
+    term_store(buffer_tail_space(to, TERM_NUMBER_BYTES), term_rank(number));
     to->len = TERM_NUMBER_BYTES;
     return true;
 }

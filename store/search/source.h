@@ -34,7 +34,7 @@ bool search_source_open(struct search_source *source, const struct key *key, uin
 /* Right after opening: long reads pause, and may do as much work as a JSON command. */
 void search_source_allow_pauses(struct search_source *source, struct store *store);
 void search_source_fini(struct search_source *source);
-/* What the paths have cost since the source was opened, in the units of keyspace_goes_on. */
+/* What the paths have cost since the source was opened, in the units of keyspace_should_continue. */
 uint64_t search_source_work(const struct search_source *source);
 
 /* Begins to read the values at a location. `flattens`: an array stands for its items, and nulls are left out. False:

@@ -2,7 +2,7 @@
  * record and postings, every record has its key, and every posting has its record. */
 #include "store/keyspace/pause.h"
 #include "store/search/backfill.h"
-#include "store/search/upkeep.h"
+#include "store/search/maintenance.h"
 
 #define RECORDS_PER_STEP 64u
 #define POSTINGS_PER_STEP 512u
@@ -14,14 +14,14 @@ struct check {
     bool is_sound;
 };
 
-static const struct search_record *record_at(const struct search_content *c, uint32_t id)
+static const struct search_record *record_at(const struct search_index_data *c, uint32_t id)
 {
     return id < c->n_ids ? c->records[id] : NULL;
 }
 
 static bool agrees_with_draft(struct search_index *index, uint32_t id)
 {
-    struct search_content *c = &index->content;
+    struct search_index_data *c = &index->content;
     const struct search_record *record = record_at(c, id), *fresh = index->draft.record;
     uint8_t due[TERM_NUMBER_BYTES];
 
@@ -67,7 +67,7 @@ static bool check_keys(const struct store *store, struct search_index *index)
 
 static bool check_records(const struct store *store, struct search_index *index)
 {
-    const struct search_content *c = &index->content;
+    const struct search_index_data *c = &index->content;
     for (unsigned i = 0; i < RECORDS_PER_STEP && i < c->n_ids; i++) {
         const uint32_t id = (uint32_t)(index->verified_id++ % c->n_ids);
         uint32_t found;
@@ -85,11 +85,11 @@ static bool check_records(const struct store *store, struct search_index *index)
 
 static bool check_postings(struct search_index *index)
 {
-    struct place place;
-    bool more = tree_at(&index->content.terms, index->verified_rank, &place);
-    for (unsigned i = 0; more && i < POSTINGS_PER_STEP; i++, more = place_next(&place)) {
-        const struct search_record *record = record_at(&index->content, posting_id(&place));
-        if (record == NULL || !search_record_has(record, posting_term(&place))) {
+    struct cursor tree_cursor;
+    bool more = tree_at(&index->content.terms, index->verified_rank, &tree_cursor);
+    for (unsigned i = 0; more && i < POSTINGS_PER_STEP; i++, more = cursor_next(&tree_cursor)) {
+        const struct search_record *record = record_at(&index->content, posting_id(&tree_cursor));
+        if (record == NULL || !search_record_has(record, posting_term(&tree_cursor))) {
             return false;
         }
     }
@@ -128,7 +128,7 @@ void store_search_verify(struct store *store)
     if (catalog == NULL) {
         return;
     }
-    search_upkeep(store);
+    search_maintenance(store);
     if (catalog->idle_steps > 0) {
         catalog->idle_steps--;
         return;

@@ -203,11 +203,11 @@ static const char *learn(struct change *c)
         if (call->argc - i < 3 || !hint_read(&hint, call->argv + i)) {
             return SYNTAX;
         }
-        (void)keyspace_goes_on(c->store, sizeof hint);
+        (void)keyspace_should_continue(c->store, sizeof hint);
     }
     for (unsigned i = 2; i < call->argc && hint_read(&hint, call->argv + i); i += 3) {
         is_new = hint_take(c->slots, &hint) || is_new;
-        (void)keyspace_goes_on(c->store, sizeof hint);
+        (void)keyspace_should_continue(c->store, sizeof hint);
     }
     return is_new ? changed(c->store) : NULL;
 }
@@ -229,7 +229,7 @@ static const char *drop(struct change *c)
             handover_count_key(store, key, UINT64_MAX);
             keyspace_delete(store, key, STORE_EVENT_DEL);
         }
-        (void)keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(store, KEYSPACE_WORK_KEY);
     }
     database_select(store, selected);
     return NULL;
@@ -591,7 +591,7 @@ static const struct row {
     {"open", 5, 5, NEEDS_SOURCE, open_slots},
     {"cancel", 2, 2, NEEDS_SOURCE, cancel},
     {"fence", 2, 1, NEEDS_RECOVERY, slots_fence},
-    {"settle", 6, 5, NEEDS_RECOVERY, slots_settle},
+    {"settle", 6, 5, NEEDS_RECOVERY, slots_resolve_after_loss},
     {"resume", -6, 4, NEEDS_RECOVERY, slots_resume},
 };
 
@@ -620,7 +620,7 @@ static const char *run(struct change *c, const struct row *row)
         (!is_other_shard(c->slots, c->numbers[0]) || c->numbers[1] == 0 || c->numbers[1] > SLOTS_EPOCH_MAX)) {
         return SYNTAX;
     }
-    handover_end_step(c->store);
+    handover_end_delta(c->store);
     return row->run(c);
 }
 

@@ -26,7 +26,7 @@ void slots_abandon(struct store *store);
 
 /* recovery.c */
 const char *slots_fence(struct change *c);
-const char *slots_settle(struct change *c);
+const char *slots_resolve_after_loss(struct change *c);
 const char *slots_resume(struct change *c);
 
 #endif

@@ -4,7 +4,7 @@
 #include "store/arg.h"
 #include "store/command.h"
 #include "store/keyspace/state.h"
-#include "store/once.h"
+#include "store/idmp.h"
 #include "store/plant.h"
 #include "store/slots/table.h"
 
@@ -47,7 +47,7 @@ static inline void check_keys(struct check *check, const struct store_request *r
             (void)store_command_keys(one.command, one.argv, one.argc, check_key, check);
         }
     }
-    if (check->slot == STORE_NO_SLOT && store_request_is_once(request)) {
+    if (check->slot == STORE_NO_SLOT && store_request_has_idmp(request)) {
         check_slot(check, 0); /* a retry must find the idempotency record, at whichever node it arrives */
     }
 }

@@ -3,7 +3,7 @@
 #include <assert.h>
 
 #include "store/arg.h"
-#include "store/guards/receipt.h"
+#include "store/guards/idmp_record.h"
 #include "store/keyspace/keys.h"
 #include "store/merge/hooks.h"
 #include "store/merge/slots/handover.h"
@@ -34,14 +34,14 @@ static void own_tree(const struct taking *t, struct key *key)
 {
     const struct value_type *type = value_type_of(key_type(key));
     struct large *shared = key_large(key), *own = large_new(&t->to->nodes, type);
-    struct place place;
+    struct cursor cursor;
 
-    for (bool more = tree_at(&shared->tree, 0, &place); more; more = place_next(&place)) {
-        const bool is_in_order = large_append(&t->to->nodes, type, own, place.element);
+    for (bool more = tree_at(&shared->tree, 0, &cursor); more; more = cursor_next(&cursor)) {
+        const bool is_in_order = large_append(&t->to->nodes, type, own, cursor.element);
         assert(is_in_order);
         (void)is_in_order;
     }
-    while (type->order.mark == NULL && tree_settle(&own->tree) > 0) {
+    while (type->order.mark == NULL && tree_update_sums(&own->tree) > 0) {
     }
     assert(own->tree.digest == shared->tree.digest);
     memcpy(key_value(key).iov_base, &own, sizeof(struct large *));
@@ -49,11 +49,11 @@ static void own_tree(const struct taking *t, struct key *key)
 }
 
 /* An idempotency record that lacks the full name of its first key is copied to all shards. */
-static void take_receipt(void *ctx, struct key *key)
+static void take_idmp_record(void *ctx, struct key *key)
 {
     const struct taking *t = ctx;
-    const struct iovec subject = receipt_subject(key);
-    const bool tells = subject.iov_len > 0 && subject.iov_len < RECEIPT_SUBJECT_MAX;
+    const struct iovec subject = idmp_record_subject(key);
+    const bool tells = subject.iov_len > 0 && subject.iov_len < IDMP_RECORD_SUBJECT_MAX;
 
     if ((!tells || slot_set_has(t->slots, store_key_slot(t->from, subject))) && !keyspace_is_dead(t->from, key) &&
         keyspace_find_any(t->to, key_name(key)) == NULL) {
@@ -106,14 +106,14 @@ bool store_division_take(struct store *to, struct store *from, const struct slot
     }
     for (unsigned i = 0; i < from->n_databases; i++) {
         const struct table *table = database_table(from, i);
-        uint64_t cursor = 0;
+        uint64_t scan_cursor = 0;
         if (table->n_keys == 0) {
             continue;
         }
         database_select(to, i);
         do {
-            cursor = table_scan(table, cursor, i == DATABASE_RECEIPTS ? take_receipt : take_key, &taking);
-        } while (cursor != 0);
+            scan_cursor = table_scan(table, scan_cursor, i == DATABASE_IDMP ? take_idmp_record : take_key, &taking);
+        } while (scan_cursor != 0);
     }
     database_select(to, 0);
     for (unsigned i = 0; is_first && settings_at(&from->settings, i, &setting); i++) {

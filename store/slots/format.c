@@ -13,8 +13,8 @@
 
 #define HEAD_BYTES (8u * (3 + 2 * STORE_SHARDS_MAX))
 #define RUN_BYTES 11u
-#define MOVE_WORDS 10u
-#define MOVE_BYTES (sizeof(struct slot_set) + 8u * MOVE_WORDS)
+#define MOVE_FIELDS 10u
+#define MOVE_BYTES (sizeof(struct slot_set) + 8u * MOVE_FIELDS)
 static_assert(HEAD_BYTES + KEY_SLOTS * RUN_BYTES + TOGETHER_TEXT_BYTES + MOVE_BYTES <= SLOTS_BYTES_MAX,
               "the bound is one");
 
@@ -43,8 +43,8 @@ static uint8_t *runs_encode(uint8_t *to, const struct slots *slots)
 size_t slots_encode(uint8_t *to, const struct slots *slots)
 {
     const struct store_move *m = &slots->move;
-    const uint64_t words[MOVE_WORDS] = {m->stage,    m->source,   m->target, m->epoch,   m->until_ms,
-                                        m->checksum, m->revision, m->token,  m->time_ms, m->batches};
+    const uint64_t words[MOVE_FIELDS] = {m->stage,    m->source,   m->target, m->epoch,   m->until_ms,
+                                         m->checksum, m->revision, m->token,  m->time_ms, m->batches};
     uint8_t *at = entry_store64(entry_store64(entry_store64(to, slots->shard), slots->begun), slots->given);
 
     for (unsigned i = 0; i < STORE_SHARDS_MAX; i++) {
@@ -80,7 +80,7 @@ static bool runs_decode(const uint8_t *from, size_t len, struct slots *slots)
 
 static bool move_decode(const uint8_t *from, struct store_move *move)
 {
-    uint64_t w[MOVE_WORDS];
+    uint64_t w[MOVE_FIELDS];
 
     (void)take(from + sizeof move->slots, w, sizeof w);
     if (w[0] > STORE_MOVE_READY || w[1] >= STORE_SHARDS_MAX || w[2] >= STORE_SHARDS_MAX || w[3] > SLOTS_EPOCH_MAX) {

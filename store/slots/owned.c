@@ -26,6 +26,6 @@ void cmd_owned(struct store_call *call)
     reply_integer(call, (int64_t)(epochs >> 1));
     reply_bulk(call, (struct iovec){owned.words, sizeof owned.words});
     if (converts) {
-        reply_integer(call, store_settled_prefixes(call->store));
+        reply_integer(call, store_count_unfrozen_prefixes(call->store));
     }
 }

@@ -1,4 +1,4 @@
-/* What a store does in a recovery. verdict.c has the decision. */
+/* What a store does in a recovery. recovery_plan.c has the decision. */
 #include "store/recovery.h"
 
 #include <assert.h>
@@ -105,7 +105,7 @@ void store_recovery_widen(struct store *store, const struct store *of, const str
     slots->prepared.ids = of->slots->prepared.ids;
     attach(store, slots);
     if (store_prepared(of) != NULL && !of->slots->prepared.flushes) { /* a flush would remove the added keys */
-        prepared_hold(store, store_prepared(of));
+        prepared_set_batch(store, store_prepared(of));
     }
     prepared_refresh(store);
 }
@@ -171,7 +171,7 @@ static const char *end_round(struct change *c, bool opens)
     return NULL;
 }
 
-const char *slots_settle(struct change *c)
+const char *slots_resolve_after_loss(struct change *c)
 {
     struct slots *slots = c->slots;
     const struct store_move *move = &slots->move;
@@ -235,7 +235,7 @@ static const char *take_empty_slots(struct change *c, const struct slots *table)
     struct slot_set empty = {{0}};
 
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
-        if (table->owners[slot] == c->slots->shard && !slots_holds(c->slots, slot)) {
+        if (table->owners[slot] == c->slots->shard && !slots_has_all_keys(c->slots, slot)) {
             slot_set_add(&empty, slot);
         }
     }

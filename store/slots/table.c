@@ -53,7 +53,7 @@ static enum store_slot_state state_of(const struct slots *slots, unsigned slot)
     const enum store_move_stage stage = slot_set_has(&slots->move.slots, slot) ? slots->move.stage : STORE_MOVE_NONE;
 
     if (slots->is_recovering) {
-        return slots_holds(slots, slot) ? STORE_SLOT_READY : STORE_SLOT_AWAY;
+        return slots_has_all_keys(slots, slot) ? STORE_SLOT_READY : STORE_SLOT_AWAY;
     }
     if (slots->owners[slot] == slots->shard && slots->epochs[slot] > 0) {
         return stage == STORE_MOVE_FROZEN ? STORE_SLOT_FROZEN : STORE_SLOT_OPEN;
@@ -63,7 +63,7 @@ static enum store_slot_state state_of(const struct slots *slots, unsigned slot)
                                         : STORE_SLOT_AWAY;
 }
 
-static uint64_t content_digest(const struct slots *slots)
+static uint64_t table_digest(const struct slots *slots)
 {
     uint8_t *bytes = malloc(SLOTS_BYTES_MAX);
     if (bytes == NULL) {
@@ -108,7 +108,7 @@ void slots_refresh(struct store *store)
     }
     slots->served_digest = XXH3_64bits_withSeed(&slots->served, sizeof slots->served, own_epochs) >> 8 | 1;
     slots->states_digest = XXH3_64bits_withSeed(slots->states, sizeof slots->states, own_epochs) | 1;
-    slots->digest = content_digest(slots);
+    slots->digest = table_digest(slots);
     slots_refresh_batches(store);
     slots_count_hidden(store);
 }

@@ -105,7 +105,7 @@ static inline bool slots_move_is_complete(const struct slots *slots)
 }
 
 /* True if the store has all keys of the slot. */
-static inline bool slots_holds(const struct slots *slots, unsigned slot)
+static inline bool slots_has_all_keys(const struct slots *slots, unsigned slot)
 {
     return (slots->owners[slot] == slots->shard && slots->epochs[slot] > 0) ||
            (slots_move_is_complete(slots) && slot_set_has(&slots->move.slots, slot));

@@ -53,7 +53,8 @@ unsigned slots_slot_in(const struct slots *slots, unsigned database, struct iove
     if (!database_is_internal(database)) {
         return slots_key_slot(slots, name);
     }
-    const bool is_of_key = database == DATABASE_CELLS && name.iov_len > 0 && hidden_kind_of(name) <= HIDDEN_SHELF;
+    const bool is_of_key =
+        database == DATABASE_CELLS && name.iov_len > 0 && hidden_kind_of(name) <= HIDDEN_EXPIRED_BODY;
     return is_of_key ? slots_key_slot(slots, without_tag(name)) : STORE_NO_SLOT;
 }
 
@@ -125,9 +126,8 @@ void slots_count_step(const struct store *store, struct slots *slots)
         c.database = (unsigned)(slots->counted / TABLE_CURSOR_END);
         const struct table *table = database_table(store, c.database);
         const uint64_t cursor = slots->counted % TABLE_CURSOR_END;
-        const uint64_t next = table->n_keys > 0 && c.database != DATABASE_RECEIPTS
-                                  ? table_walk(table, cursor, count_cb, &c)
-                                  : TABLE_CURSOR_END;
+        const uint64_t next = table->n_keys > 0 && c.database != DATABASE_IDMP ? table_walk(table, cursor, count_cb, &c)
+                                                                               : TABLE_CURSOR_END;
         slots->counted = c.database * TABLE_CURSOR_END + next;
         slots->is_counting = slots->counted < SLOTS_DATABASES * TABLE_CURSOR_END;
     }

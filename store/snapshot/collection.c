@@ -99,7 +99,7 @@ bool collection_reader_feed(struct collection_reader *r, const uint8_t *data, si
             at += held_feed(r, data + at, len - at);
         }
     }
-    while (r->type->order.mark == NULL && tree_settle(&r->large->tree) > 0) {
+    while (r->type->order.mark == NULL && tree_update_sums(&r->large->tree) > 0) {
     }
     *taken = at;
     return r->counted && r->left == 0;

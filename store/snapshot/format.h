@@ -9,7 +9,7 @@
 #include "store/keyspace/databases/database.h"
 #include "store/keyspace/key.h"
 #include "store/keyspace/memory.h"
-#include "store/keyspace/digest/pieces.h"
+#include "store/keyspace/digest/chunks.h"
 #include "store/prefixes.h"
 #include "store/script/texts.h"
 #include "store/settings.h"
@@ -34,7 +34,7 @@ enum snapshot_record_kind {
     SNAPSHOT_DATABASE = 0, /* how many keys a database other than 0 has */
     SNAPSHOT_KEY = 1,
     SNAPSHOT_LARGE = 2,
-    SNAPSHOT_PIECE = 3,
+    SNAPSHOT_CHUNK = 3,
     SNAPSHOT_TRAILER = 4,
     SNAPSHOT_SETTING = 5, /* as SNAPSHOT_KEY, without a deadline */
     SNAPSHOT_REMOVALS = 6,
@@ -47,8 +47,8 @@ enum snapshot_record_kind {
 /* Types of SNAPSHOT_TOKENS. */
 #define SNAPSHOT_LAST_TOKEN 16u
 #define SNAPSHOT_FILL 17u
-#define SNAPSHOT_STAMPS 18u /* store/entry/stamp_table.h */
-#define SNAPSHOT_PARTS 19u  /* store/entry/parts.h */
+#define SNAPSHOT_REQUEST_IDS 18u /* store/entry/request_id_table.h */
+#define SNAPSHOT_PARTS 19u       /* store/entry/parts.h */
 
 /* The table of slots, before all keys (store/slots/table.h). It is split into values of SNAPSHOT_WHOLE_MAX bytes, and a
  * shorter last one. */
@@ -58,7 +58,7 @@ enum snapshot_record_kind {
 /* In the type of a script's record: further chunks of the text follow at once. */
 #define SNAPSHOT_MORE 4u
 /* The most bytes of a script's text in one record; names are short. */
-#define SNAPSHOT_SCRIPT_PIECE 3584u
+#define SNAPSHOT_SCRIPT_CHUNK 3584u
 
 struct snapshot_header {
     uint32_t version;
@@ -73,9 +73,9 @@ struct snapshot_header {
  * and the elements as in runs (store/value/tree/packed.h). `value_len` is 0. */
 #define SNAPSHOT_COLLECTION 8u
 
-/* The type of SNAPSHOT_LARGE for a chunked string (store/keyspace/digest/pieces.h). It is written as other strings
+/* The type of SNAPSHOT_LARGE for a chunked string (store/keyspace/digest/chunks.h). It is written as other strings
  * are. */
-#define SNAPSHOT_IN_PIECES 8u
+#define SNAPSHOT_CHUNKED 8u
 
 /* In the type of a key's record: it is of an internal database, whose number is written less STORE_DATABASES. */
 #define SNAPSHOT_INTERNAL 16u
@@ -115,7 +115,7 @@ static inline void snapshot_record_set_database(uint8_t *record, unsigned databa
 
 /* The first 8 bytes of the record that tells how many keys a database other than 0 has. Idempotency records have the
  * number 0 there, and so have cells, with a 1 in the next byte. */
-static inline uint64_t snapshot_database_word(unsigned database)
+static inline uint64_t snapshot_database_header(unsigned database)
 {
     return database_is_internal(database) ? (uint64_t)(database - STORE_DATABASES) << 16 | SNAPSHOT_DATABASE
                                           : (uint64_t)database << (8 + SNAPSHOT_DATABASE_SHIFT) | SNAPSHOT_DATABASE;
@@ -157,8 +157,8 @@ static inline size_t snapshot_record_bytes(bool has_deadline)
 static inline void snapshot_record_of(struct snapshot_record *record, enum snapshot_record_kind kind,
                                       const struct key *key, const struct key_view *view)
 {
-    const bool is_other = key_large(key) != NULL || key_in_pieces(key);
-    static_assert(SNAPSHOT_COLLECTION == SNAPSHOT_IN_PIECES, "one bit, of collections and of strings");
+    const bool is_other = key_large(key) != NULL || key_is_chunked(key);
+    static_assert(SNAPSHOT_COLLECTION == SNAPSHOT_CHUNKED, "one bit, of collections and of strings");
     *record = (struct snapshot_record){.kind = kind,
                                        .type = key_type_exact(key) | (is_other ? SNAPSHOT_COLLECTION : 0),
                                        .revision = key_revision_get(key),
@@ -213,7 +213,7 @@ static inline uint8_t *snapshot_prefix_encode(uint8_t *to, const struct store_pr
 /* The encoded size of a script's records. */
 static inline size_t snapshot_script_bytes(const struct script_text *script)
 {
-    const size_t pieces = script->text.iov_len / SNAPSHOT_SCRIPT_PIECE + 1;
+    const size_t pieces = script->text.iov_len / SNAPSHOT_SCRIPT_CHUNK + 1;
     return script->text.iov_len + pieces * (SNAPSHOT_RECORD_HEADER_BYTES + script->name.iov_len);
 }
 
@@ -223,8 +223,8 @@ static inline uint8_t *snapshot_script_encode(uint8_t *to, const struct script_t
     const char *text = script->text.iov_base;
     size_t left = script->text.iov_len;
     for (bool more = true; more;) {
-        const size_t bytes = left < SNAPSHOT_SCRIPT_PIECE ? left : SNAPSHOT_SCRIPT_PIECE;
-        more = left >= SNAPSHOT_SCRIPT_PIECE;
+        const size_t bytes = left < SNAPSHOT_SCRIPT_CHUNK ? left : SNAPSHOT_SCRIPT_CHUNK;
+        more = left >= SNAPSHOT_SCRIPT_CHUNK;
         const struct snapshot_record record = {.kind = SNAPSHOT_SCRIPT,
                                                .type = script->origin | (more ? SNAPSHOT_MORE : 0u),
                                                .revision = script->revision,

@@ -10,7 +10,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "store/guards/receipt.h"
+#include "store/guards/idmp_record.h"
 #include "store/keyspace/digest/digest.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/ledger_marks.h"
@@ -35,7 +35,7 @@
 #define UNIT_MAX SNAPSHOT_RECORD_MAX
 static_assert(UNIT_MAX >= SNAPSHOT_HEADER_BYTES, "a held unit fits its buffer");
 
-enum loader_state { LOADER_HEADER, LOADER_RECORDS, LOADER_PIECE, LOADER_ENDED, LOADER_FAILED };
+enum loader_state { LOADER_HEADER, LOADER_RECORDS, LOADER_CHUNK, LOADER_ENDED, LOADER_FAILED };
 
 struct ahead {
     struct key *key;
@@ -201,9 +201,9 @@ static void reserve(struct store_loader *loader, uint64_t n_keys)
 static bool database_read(struct store_loader *loader, const uint8_t *from)
 {
     const unsigned written = from[1] >> SNAPSHOT_DATABASE_SHIFT;
-    const unsigned number = written != 0 ? written : from[2] == 0 ? DATABASE_RECEIPTS : DATABASE_CELLS;
+    const unsigned number = written != 0 ? written : from[2] == 0 ? DATABASE_IDMP : DATABASE_CELLS;
     const uint64_t n_keys = entry_load64(from + 8);
-    if (entry_load64(from) != snapshot_database_word(number) || loader->reserved ||
+    if (entry_load64(from) != snapshot_database_header(number) || loader->reserved ||
         n_keys > loader->header.n_keys - loader->announced) {
         return refuse(loader, "database %u with %" PRIu64 " keys can't be here", number, n_keys);
     }
@@ -248,7 +248,7 @@ static bool removals_read(struct store_loader *loader, const uint8_t *from)
 
 static bool record_check(struct store_loader *loader, const struct snapshot_record *record)
 {
-    const bool in_pieces = record->kind == SNAPSHOT_LARGE && record->type == SNAPSHOT_IN_PIECES;
+    const bool in_pieces = record->kind == SNAPSHOT_LARGE && record->type == SNAPSHOT_CHUNKED;
     const bool has_tree = record->kind == SNAPSHOT_LARGE && (record->type & SNAPSHOT_COLLECTION) != 0 && !in_pieces;
     const unsigned type = has_tree                                        ? record->type - SNAPSHOT_COLLECTION
                           : key_type_is_string(record->type) || in_pieces ? (unsigned)KEYSPACE_STRING
@@ -256,7 +256,7 @@ static bool record_check(struct store_loader *loader, const struct snapshot_reco
     if (!value_type_known(type) && (type != KEYSPACE_STRING || has_tree)) {
         return refuse_newer(loader, "a key of type %u in database %u", record->type, record->database);
     }
-    if (in_pieces && record->value_len <= PIECES_ABOVE) {
+    if (in_pieces && record->value_len <= DIGEST_CHUNKS_ABOVE) {
         return refuse(loader, "a string of %" PRIu32 " bytes is too short for pieces", record->value_len);
     }
     if (record->name_len > STORE_KEY_BYTES_MAX || record->value_len > STORE_VALUE_BYTES_MAX) {
@@ -267,7 +267,8 @@ static bool record_check(struct store_loader *loader, const struct snapshot_reco
         return refuse(loader, "a key of %" PRIu32 " + %" PRIu32 " bytes is not cut into pieces", record->name_len,
                       record->value_len);
     }
-    if (record->revision == 0 || (record->revision > loader->header.revision && !STORE_PLANT(STORE_PLANT_NOT_A_CUT))) {
+    if (record->revision == 0 ||
+        (record->revision > loader->header.revision && !STORE_PLANT(STORE_PLANT_INCONSISTENT_VIEW))) {
         return refuse(loader, "revision %" PRIu64 " of a key, the snapshot's is %" PRIu64, record->revision,
                       loader->header.revision);
     }
@@ -277,7 +278,7 @@ static bool record_check(struct store_loader *loader, const struct snapshot_reco
     if (record->has_deadline && record->deadline_ms > INT64_MAX && !only_elements) {
         return refuse(loader, "deadline %" PRIu64 " is out of range", record->deadline_ms);
     }
-    if (loader->n_keys >= loader->header.n_keys && !STORE_PLANT(STORE_PLANT_NOT_A_CUT)) {
+    if (loader->n_keys >= loader->header.n_keys && !STORE_PLANT(STORE_PLANT_INCONSISTENT_VIEW)) {
         return refuse(loader, "more than the %" PRIu64 " keys that the header has", loader->header.n_keys);
     }
     return true;
@@ -328,7 +329,7 @@ static bool key_link(struct store_loader *loader, const struct ahead *ahead)
     store->key_digests += ahead->digest;
     mutation_count(store, key, 1);
     ledger_marks_note(store, key);
-    if (store->slots != NULL && ahead->database != DATABASE_RECEIPTS) {
+    if (store->slots != NULL && ahead->database != DATABASE_IDMP) {
         slots_count(store, key, digest_checksum(NULL, key, ahead->digest), 1);
     }
     return true;
@@ -344,8 +345,8 @@ static bool key_add(struct store_loader *loader, struct key *key, const struct s
     if (!key_has_deadline(key) && value_next_deadline(key) != KEYSPACE_NO_DEADLINE) {
         return refuse(loader, "a hash has a field with a deadline, and its key tells of none");
     }
-    if (record->database == DATABASE_RECEIPTS && (key_type(key) != KEYSPACE_STRING || !record->has_deadline ||
-                                                  !receipt_is_valid(key_name(key), key_value(key)))) {
+    if (record->database == DATABASE_IDMP && (key_type(key) != KEYSPACE_STRING || !record->has_deadline ||
+                                              !idmp_record_is_valid(key_name(key), key_value(key)))) {
         return refuse(loader, "an idempotency record is not valid");
     }
     if (record->database == DATABASE_CELLS && !merge_key_is_valid(store, key)) {
@@ -516,8 +517,9 @@ static bool script_read(struct store_loader *loader, const struct snapshot_recor
 
 static bool tokens_read(struct store_loader *loader, const struct snapshot_record *record, const uint8_t *payload)
 {
-    if (record->type == SNAPSHOT_STAMPS && record->database == 0) {
-        return stamp_table_decode(record, payload, &loader->store->stamps) || refuse(loader, "stamps are not valid");
+    if (record->type == SNAPSHOT_REQUEST_IDS && record->database == 0) {
+        return request_id_table_decode(record, payload, &loader->store->stamps) ||
+               refuse(loader, "stamps are not valid");
     }
     if (record->type == SNAPSHOT_PARTS && record->database == 0) {
         return parts_decode(record, payload, &loader->store->parts) ||
@@ -547,7 +549,7 @@ static bool large_end(struct store_loader *loader)
     if (!loader->open_has_tree && !small_check(loader, key)) {
         return false;
     }
-    if (key_in_pieces(key)) {
+    if (key_is_chunked(key)) {
         digest = digest_key_summed(key, loader->open_sum);
     } else if (key_type(key) == KEYSPACE_STRING) {
         digest = digest_key_hashed(key, XXH3_64bits_digest(loader->open_hash));
@@ -577,7 +579,7 @@ static bool large_read(struct store_loader *loader, const struct snapshot_record
         return refuse(loader, "a large key begins within another");
     }
     size_t len = (size_t)record->name_len + record->value_len;
-    const bool in_pieces = record->type == SNAPSHOT_IN_PIECES;
+    const bool in_pieces = record->type == SNAPSHOT_CHUNKED;
     loader->open_has_tree = (record->type & SNAPSHOT_COLLECTION) != 0 && !in_pieces;
     if ((len == 0 && !loader->open_has_tree) || (loader->stream_bytes > 0 && len > loader->stream_bytes) ||
         (loader->open_has_tree && record->value_len != 0)) {
@@ -586,7 +588,7 @@ static bool large_read(struct store_loader *loader, const struct snapshot_record
     if (loader->open_has_tree) {
         collection_begin(loader, record);
     } else {
-        loader->open = block_new(loader->store, record, in_pieces ? KEYSPACE_STRING | KEY_IN_PIECES : record->type);
+        loader->open = block_new(loader->store, record, in_pieces ? KEYSPACE_STRING | KEY_CHUNKED : record->type);
     }
     loader->open_sum = 0;
     loader->open_record = *record;
@@ -598,10 +600,10 @@ static bool large_read(struct store_loader *loader, const struct snapshot_record
     return true;
 }
 
-static bool piece_read(struct store_loader *loader, const uint8_t *from)
+static bool chunk_read(struct store_loader *loader, const uint8_t *from)
 {
     size_t len = entry_load32(from + 8);
-    if (entry_load64(from) != SNAPSHOT_PIECE || entry_load32(from + 12) != 0) {
+    if (entry_load64(from) != SNAPSHOT_CHUNK || entry_load32(from + 12) != 0) {
         return refuse(loader, "a reserved field of a piece is set");
     }
     const bool has_tree = loader->open != NULL && loader->open_has_tree;
@@ -610,7 +612,7 @@ static bool piece_read(struct store_loader *loader, const uint8_t *from)
                       loader->open == NULL ? 0 : loader->open_left);
     }
     loader->piece_left = len;
-    loader->state = LOADER_PIECE;
+    loader->state = LOADER_CHUNK;
     return true;
 }
 
@@ -619,11 +621,11 @@ static size_t block_feed(struct store_loader *loader, const uint8_t *data, size_
 {
     const size_t n = len < loader->open_left ? len : loader->open_left;
     memcpy(loader->open_at, data, n);
-    if (key_in_pieces(loader->open)) {
+    if (key_is_chunked(loader->open)) {
         struct key_view view;
         key_view(loader->open, &view);
         const size_t at = (size_t)(loader->open_at - view.name);
-        loader->open_sum += pieces_sum_between(&view, at, at + n);
+        loader->open_sum += chunks_sum_between(&view, at, at + n);
     } else {
         XXH_errorcode rc = XXH3_64bits_update(loader->open_hash, data, n);
         assert(rc == XXH_OK);
@@ -634,7 +636,7 @@ static size_t block_feed(struct store_loader *loader, const uint8_t *data, size_
     return n;
 }
 
-static size_t piece_feed(struct store_loader *loader, const uint8_t *data, size_t len)
+static size_t chunk_feed(struct store_loader *loader, const uint8_t *data, size_t len)
 {
     size_t n = len < loader->piece_left ? len : loader->piece_left;
     bool ended = false;
@@ -688,7 +690,7 @@ static size_t unit_bytes(struct store_loader *loader, const uint8_t *from, size_
     case SNAPSHOT_LARGE:
         return snapshot_record_bytes(has_deadline);
     case SNAPSHOT_DATABASE:
-    case SNAPSHOT_PIECE:
+    case SNAPSHOT_CHUNK:
         return SNAPSHOT_RECORD_HEADER_BYTES;
     case SNAPSHOT_TRAILER:
         return SNAPSHOT_TRAILER_BYTES;
@@ -715,8 +717,8 @@ static bool unit_read(struct store_loader *loader, const uint8_t *from)
     switch (snapshot_kind(from)) {
     case SNAPSHOT_DATABASE:
         return database_read(loader, from);
-    case SNAPSHOT_PIECE:
-        return piece_read(loader, from);
+    case SNAPSHOT_CHUNK:
+        return chunk_read(loader, from);
     case SNAPSHOT_TRAILER:
         return trailer_read(loader, from);
     case SNAPSHOT_REMOVALS:
@@ -776,13 +778,13 @@ static size_t unit_feed(struct store_loader *loader, const uint8_t *data, size_t
 enum store_status store_loader_feed(struct store_loader *loader, const void *data, size_t len)
 {
     const uint8_t *at = data;
-    (void)memory_step(loader->store->memory, GIVE_BACK_PER_BYTE * len);
+    (void)memory_give_back(loader->store->memory, GIVE_BACK_PER_BYTE * len);
     while (len > 0 && loader->state != LOADER_FAILED) {
         if (loader->state == LOADER_ENDED) {
             refuse(loader, "there is more after the trailer");
             break;
         }
-        size_t n = loader->state == LOADER_PIECE ? piece_feed(loader, at, len) : unit_feed(loader, at, len);
+        size_t n = loader->state == LOADER_CHUNK ? chunk_feed(loader, at, len) : unit_feed(loader, at, len);
         at += n;
         len -= n;
     }
@@ -791,14 +793,14 @@ enum store_status store_loader_feed(struct store_loader *loader, const void *dat
 
 /* --- The end ------------------------------------------------------------------------------------------------------ */
 
-static bool content_check(struct store_loader *loader)
+static bool dataset_check(struct store_loader *loader)
 {
     const struct store *store = loader->store;
     const struct snapshot_header *header = &loader->header;
     if (!prepared_snapshot_end(loader->store, loader->prepared_len)) {
         return refuse(loader, "the effects of the prepared batch are not valid");
     }
-    if (STORE_PLANT(STORE_PLANT_NOT_A_CUT)) {
+    if (STORE_PLANT(STORE_PLANT_INCONSISTENT_VIEW)) {
         return true;
     }
     const struct database_sums sums = database_sums(store);
@@ -807,7 +809,7 @@ static bool content_check(struct store_loader *loader)
                       loader->n_keys, sums.n_deadlines, header->n_keys, header->n_deadlines);
     }
     const uint64_t digest =
-        digest_content(sums.digests + tables_digests(store), loader->n_keys, header->revision, header->time_ms);
+        digest_dataset(sums.digests + tables_digests(store), loader->n_keys, header->revision, header->time_ms);
     if (digest != header->digest) {
         return refuse(loader, "the content's digest is %016" PRIx64 ", should be %016" PRIx64, digest, header->digest);
     }
@@ -823,7 +825,7 @@ enum store_status store_loader_finish(struct store_loader *loader)
     if (loader->state != LOADER_ENDED && loader->state != LOADER_FAILED) {
         refuse(loader, "it ends before its trailer");
     }
-    if (loader->state == LOADER_FAILED || !ahead_drain(loader) || !content_check(loader)) {
+    if (loader->state == LOADER_FAILED || !ahead_drain(loader) || !dataset_check(loader)) {
         return loader->status;
     }
     struct store *store = loader->store;
@@ -876,7 +878,7 @@ void store_replace(struct store *store, struct store *loaded)
     store->revision = loaded->revision;
     store->time_ms = loaded->time_ms;
     store->n_collections = loaded->n_collections;
-    store->n_in_pieces = loaded->n_in_pieces;
+    store->n_chunked = loaded->n_chunked;
     store->compressed = loaded->compressed;
     store->n_protected = loaded->n_protected;
     memcpy(store->protected, loaded->protected, sizeof store->protected);

@@ -21,8 +21,8 @@
 #include "store/value/value.h"
 
 /* Records of the walk are buffered up to this size before they are emitted. */
-#define GATHER_BYTES ((size_t)64 * 1024)
-#define PIECE_MIN ((size_t)4096)
+#define BUFFER_BYTES ((size_t)64 * 1024)
+#define CHUNK_MIN ((size_t)4096)
 /* Of a step's budget in bytes: what it costs to look at a segment of the table, and at a key that is left out. */
 #define SEGMENT_COST 256
 #define SKIP_COST 64
@@ -31,7 +31,7 @@ static_assert(sizeof(uint64_t) == sizeof(XXH64_hash_t), "digests are 64 bits");
 
 struct store_snapshot {
     struct store *store;
-    struct cut cut;
+    struct snapshot_view cut;
     struct snapshot_header header;
     enum store_snapshot_state state;
     bool begun; /* the header has been emitted */
@@ -42,20 +42,20 @@ struct store_snapshot {
     struct removals removals; /* as they were at the view, until they are emitted */
     unsigned removals_next;   /* the next bucket */
     /* The large key that is being emitted, NULL if none is. */
-    struct cut_large *open;
+    struct view_large *open;
     size_t open_at; /* of name and value, which lie side by side; of a collection: of the name, then of the run */
     XXH3_state_t *open_hash;
     uint64_t open_sum; /* of the chunks so far, if it is a chunked string */
     /* If it is a large collection: the run that is being emitted, how many elements were before, and their sum. */
     bool in_runs;
-    struct place run;
+    struct cursor run;
     uint64_t run_begin, run_sum;
     /* The state of the running store_snapshot_step. */
     int64_t budget;
     void (*emit)(void *ctx, const void *data, size_t len);
     void *emit_ctx;
     size_t gathered;
-    uint8_t gather[GATHER_BYTES + SNAPSHOT_RECORD_MAX];
+    uint8_t gather[BUFFER_BYTES + SNAPSHOT_RECORD_MAX];
 };
 
 static size_t slots_bytes_max(const struct store *store)
@@ -81,7 +81,7 @@ static size_t tables_bytes(const struct store *store)
     for (unsigned i = 1; i < store->n_databases; i++) {
         bytes += database_table(store, i)->n_keys > 0 ? SNAPSHOT_RECORD_HEADER_BYTES : 0;
     }
-    return bytes + snapshot_tokens_bytes(&store->tokens) + stamp_table_bytes(&store->stamps) +
+    return bytes + snapshot_tokens_bytes(&store->tokens) + request_id_table_bytes(&store->stamps) +
            parts_bytes(&store->parts) + slots_bytes_max(store);
 }
 
@@ -90,7 +90,7 @@ static uint8_t *databases_encode(uint8_t *to, const struct store *store)
     for (unsigned i = 1; i < store->n_databases; i++) {
         const uint64_t n_keys = database_table(store, i)->n_keys;
         if (n_keys > 0) {
-            to = entry_store64(to, snapshot_database_word(i));
+            to = entry_store64(to, snapshot_database_header(i));
             to = entry_store64(to, n_keys);
         }
     }
@@ -122,7 +122,7 @@ static bool tables_copy(struct store_snapshot *snapshot, const struct store *sto
         to = snapshot_script_encode(to, &script);
     }
     to = snapshot_tokens_encode(to, &store->tokens);
-    to = stamp_table_encode(to, &store->stamps);
+    to = request_id_table_encode(to, &store->stamps);
     to = parts_encode(to, &store->parts);
     to = databases_encode(to, store);
     assert((size_t)(to - snapshot->tables) == bytes - slots_bytes_max(store));
@@ -146,7 +146,7 @@ static uint32_t version_of(const struct store *store)
     if (store->stamps.n > 0 || store->parts.len > 0) {
         return 5;
     }
-    if (store->n_in_pieces > 0) {
+    if (store->n_chunked > 0) {
         return 4;
     }
     const bool has_newer = store->prefixes.n > 0 || store->scripts.n > 0 || store->tokens.last > 0;
@@ -183,7 +183,7 @@ struct store_snapshot *store_snapshot_begin(struct store *store, size_t side_byt
                                                 .n_deadlines = sums.n_deadlines,
                                                 .logical_bytes = store_memory(store),
                                                 .digest = store_digest(store)};
-    cut_init(&snapshot->cut, store, side_bytes_max);
+    view_init(&snapshot->cut, store, side_bytes_max);
     store->cut = &snapshot->cut;
     return snapshot;
 }
@@ -193,7 +193,7 @@ void store_snapshot_end(struct store_snapshot *snapshot)
     struct store *store = snapshot->store;
     assert(store->cut == &snapshot->cut);
     store->cut = NULL;
-    cut_fini(&snapshot->cut);
+    view_fini(&snapshot->cut);
     XXH3_freeState(snapshot->open_hash);
     free(snapshot->tables);
     removals_fini(&snapshot->removals);
@@ -208,7 +208,7 @@ static void emit_now(struct store_snapshot *snapshot, const void *data, size_t l
     snapshot->emit(snapshot->emit_ctx, data, len);
 }
 
-static void gather_flush(struct store_snapshot *snapshot)
+static void buffer_flush(struct store_snapshot *snapshot)
 {
     if (snapshot->gathered > 0) {
         snapshot->emit(snapshot->emit_ctx, snapshot->gather, snapshot->gathered);
@@ -216,16 +216,16 @@ static void gather_flush(struct store_snapshot *snapshot)
     }
 }
 
-/* Reserve space for one record. The caller then passes the bytes it has written to gather_add. */
-static uint8_t *gather_room(struct store_snapshot *snapshot)
+/* Reserve space for one record. The caller then passes the bytes it has written to buffer_commit. */
+static uint8_t *buffer_reserve(struct store_snapshot *snapshot)
 {
-    if (snapshot->gathered >= GATHER_BYTES) {
-        gather_flush(snapshot);
+    if (snapshot->gathered >= BUFFER_BYTES) {
+        buffer_flush(snapshot);
     }
     return snapshot->gather + snapshot->gathered;
 }
 
-static void gather_add(struct store_snapshot *snapshot, size_t bytes)
+static void buffer_commit(struct store_snapshot *snapshot, size_t bytes)
 {
     snapshot->gathered += bytes;
     assert(snapshot->gathered <= sizeof snapshot->gather);
@@ -235,7 +235,7 @@ static void gather_add(struct store_snapshot *snapshot, size_t bytes)
 static void header_emit(struct store_snapshot *snapshot)
 {
     const struct snapshot_header *header = &snapshot->header;
-    uint8_t *at = gather_room(snapshot);
+    uint8_t *at = buffer_reserve(snapshot);
     uint8_t *to = at;
     const bool first_version = header->version == 1;
     memcpy(to, first_version ? SNAPSHOT_MAGIC_1 : SNAPSHOT_MAGIC, 8);
@@ -245,7 +245,7 @@ static void header_emit(struct store_snapshot *snapshot)
     to = entry_store64(entry_store64(to, header->logical_bytes), header->digest);
     to = entry_store64(to, XXH3_64bits(at, (size_t)(to - at)));
     assert((size_t)(to - at) == SNAPSHOT_HEADER_BYTES);
-    gather_add(snapshot, SNAPSHOT_HEADER_BYTES);
+    buffer_commit(snapshot, SNAPSHOT_HEADER_BYTES);
     snapshot->begun = true;
 }
 
@@ -257,8 +257,8 @@ static void removals_emit(struct store_snapshot *snapshot)
     struct removals *removals = &snapshot->removals;
     const unsigned bucket = snapshot->removals_next++;
     if (bucket == 0 || removals->buckets[bucket].removals[0] != 0) {
-        uint8_t *at = gather_room(snapshot);
-        gather_add(snapshot, (size_t)(snapshot_removals_encode(at, removals, bucket) - at));
+        uint8_t *at = buffer_reserve(snapshot);
+        buffer_commit(snapshot, (size_t)(snapshot_removals_encode(at, removals, bucket) - at));
     }
     if (snapshot->removals_next == REMOVALS_BUCKETS) {
         removals_fini(removals);
@@ -270,7 +270,7 @@ static void tables_emit(struct store_snapshot *snapshot)
 {
     const size_t left = snapshot->tables_end - snapshot->tables_at;
     const size_t bytes = left > (uint64_t)snapshot->budget ? (size_t)snapshot->budget : left;
-    gather_flush(snapshot);
+    buffer_flush(snapshot);
     const uint8_t *data = snapshot->tables + snapshot->tables_at;
     snapshot->tables_at += bytes;
     emit_now(snapshot, data, bytes);
@@ -279,27 +279,27 @@ static void tables_emit(struct store_snapshot *snapshot)
 /* Emit saved old values. As in tables_emit, a record may be split where the budget ends. */
 static void chunk_emit(struct store_snapshot *snapshot)
 {
-    struct cut_chunk *chunk = snapshot->cut.chunks;
+    struct view_chunk *chunk = snapshot->cut.chunks;
     size_t left = chunk->end - chunk->begin;
     size_t bytes = left > (uint64_t)snapshot->budget ? (size_t)snapshot->budget : left;
-    gather_flush(snapshot);
+    buffer_flush(snapshot);
     const uint8_t *data = chunk->data + chunk->begin;
     chunk->begin += bytes;
     emit_now(snapshot, data, bytes);
     if (chunk->begin == chunk->end) {
-        cut_drop_chunk(&snapshot->cut);
+        view_drop_chunk(&snapshot->cut);
     }
 }
 
-static void large_begin(struct store_snapshot *snapshot, struct cut_large *large)
+static void large_begin(struct store_snapshot *snapshot, struct view_large *large)
 {
     struct key_view view;
     key_view(large->key, &view);
     struct snapshot_record record;
     snapshot_record_of(&record, SNAPSHOT_LARGE, large->key, &view);
     record.database = large->database;
-    uint8_t *at = gather_room(snapshot);
-    gather_add(snapshot, (size_t)(snapshot_record_encode(at, &record) - at));
+    uint8_t *at = buffer_reserve(snapshot);
+    buffer_commit(snapshot, (size_t)(snapshot_record_encode(at, &record) - at));
     snapshot->open = large;
     snapshot->open_at = 0;
     snapshot->open_sum = 0;
@@ -311,25 +311,25 @@ static void large_begin(struct store_snapshot *snapshot, struct cut_large *large
 
 static void large_end(struct store_snapshot *snapshot, uint64_t digest)
 {
-    cut_count(&snapshot->cut, snapshot->open->database, digest);
-    cut_drop(&snapshot->cut, snapshot->open);
+    view_count(&snapshot->cut, snapshot->open->database, digest);
+    view_drop(&snapshot->cut, snapshot->open);
     snapshot->open = NULL;
 }
 
 /* The next chunk of the open key, as far as the budget goes; gives its length. */
-static size_t piece_of(struct store_snapshot *snapshot, const uint8_t *data, size_t left)
+static size_t emit_next_chunk(struct store_snapshot *snapshot, const uint8_t *data, size_t left)
 {
-    size_t bytes = snapshot->budget > (int64_t)PIECE_MIN ? (size_t)snapshot->budget : PIECE_MIN;
+    size_t bytes = snapshot->budget > (int64_t)CHUNK_MIN ? (size_t)snapshot->budget : CHUNK_MIN;
     bytes = bytes < left ? bytes : left;
     bytes = bytes < UINT32_MAX ? bytes : UINT32_MAX;
-    uint8_t *to = gather_room(snapshot);
-    to = entry_store64(entry_store64(to, SNAPSHOT_PIECE), bytes);
-    gather_add(snapshot, SNAPSHOT_RECORD_HEADER_BYTES);
+    uint8_t *to = buffer_reserve(snapshot);
+    to = entry_store64(entry_store64(to, SNAPSHOT_CHUNK), bytes);
+    buffer_commit(snapshot, SNAPSHOT_RECORD_HEADER_BYTES);
     if (bytes <= SNAPSHOT_WHOLE_MAX) {
         memcpy(to, data, bytes);
-        gather_add(snapshot, bytes);
+        buffer_commit(snapshot, bytes);
     } else {
-        gather_flush(snapshot);
+        buffer_flush(snapshot);
         emit_now(snapshot, data, bytes);
     }
     snapshot->open_at += bytes;
@@ -346,8 +346,8 @@ static void open_hash(struct store_snapshot *snapshot, const uint8_t *data, size
 /* What the digest needs of the next `bytes` of name and value. */
 static void open_read(struct store_snapshot *snapshot, const struct key_view *view, size_t at, size_t bytes)
 {
-    if (key_in_pieces(snapshot->open->key)) {
-        snapshot->open_sum += pieces_sum_between(view, at, at + bytes);
+    if (key_is_chunked(snapshot->open->key)) {
+        snapshot->open_sum += chunks_sum_between(view, at, at + bytes);
         return;
     }
     open_hash(snapshot, view->name + at, bytes);
@@ -359,8 +359,8 @@ static uint64_t open_digest(const struct store_snapshot *snapshot)
     if (key_type(key) != KEYSPACE_STRING) {
         return digest_key(key);
     }
-    return key_in_pieces(key) ? digest_key_summed(key, snapshot->open_sum)
-                              : digest_key_hashed(key, XXH3_64bits_digest(snapshot->open_hash));
+    return key_is_chunked(key) ? digest_key_summed(key, snapshot->open_sum)
+                               : digest_key_hashed(key, XXH3_64bits_digest(snapshot->open_hash));
 }
 
 /* The value of a shared string from byte `at` on, up to the end of a page. */
@@ -371,27 +371,27 @@ static void pages_emit(struct store_snapshot *snapshot, size_t at)
         snapshot->budget = 0;
         return;
     }
-    const size_t page = at / PIECE_BYTES, done = at % PIECE_BYTES;
+    const size_t page = at / DIGEST_CHUNK_BYTES, done = at % DIGEST_CHUNK_BYTES;
     const struct iovec run =
         shared_string_read(snapshot->open->string, snapshot->cut.memory, page, (size_t)snapshot->budget);
     const uint8_t *data = run.iov_base;
-    const size_t bytes = piece_of(snapshot, data + done, run.iov_len - done);
+    const size_t bytes = emit_next_chunk(snapshot, data + done, run.iov_len - done);
     assert(bytes == run.iov_len - done);
-    if (key_in_pieces(snapshot->open->key)) {
-        snapshot->open_sum += pieces_sum_from(page, data, run.iov_len);
+    if (key_is_chunked(snapshot->open->key)) {
+        snapshot->open_sum += chunks_sum_from(page, data, run.iov_len);
     } else {
         open_hash(snapshot, data + done, bytes);
     }
 }
 
-static void piece_emit(struct store_snapshot *snapshot)
+static void large_chunk_emit(struct store_snapshot *snapshot)
 {
     struct key_view view;
     key_view(snapshot->open->key, &view);
     const size_t at = snapshot->open_at, all = view.name_len + view.value_len;
     const size_t in_key = snapshot->open->string != NULL ? view.name_len : all;
     if (at < in_key) {
-        open_read(snapshot, &view, at, piece_of(snapshot, view.name + at, in_key - at));
+        open_read(snapshot, &view, at, emit_next_chunk(snapshot, view.name + at, in_key - at));
     } else {
         pages_emit(snapshot, at - in_key);
     }
@@ -405,17 +405,17 @@ static void run_emit(struct store_snapshot *snapshot)
 {
     const struct key *key = snapshot->open->key;
     const struct tree *tree = &snapshot->open->tree->tree;
-    struct place *run = &snapshot->run;
+    struct cursor *run = &snapshot->run;
     struct key_view view;
     key_view(key, &view);
     if (!snapshot->in_runs && snapshot->open_at < view.name_len) {
-        (void)piece_of(snapshot, view.name + snapshot->open_at, view.name_len - snapshot->open_at);
+        (void)emit_next_chunk(snapshot, view.name + snapshot->open_at, view.name_len - snapshot->open_at);
         return;
     }
     if (!snapshot->in_runs) {
         uint8_t count[8];
         entry_store64(count, tree->count);
-        (void)piece_of(snapshot, count, sizeof count);
+        (void)emit_next_chunk(snapshot, count, sizeof count);
         (void)tree_at(tree, 0, run);
         snapshot->in_runs = true;
         snapshot->open_at = 0;
@@ -423,14 +423,14 @@ static void run_emit(struct store_snapshot *snapshot)
         snapshot->run_sum = 0;
         return;
     }
-    (void)piece_of(snapshot, run->run + snapshot->open_at, run->run_bytes - snapshot->open_at);
+    (void)emit_next_chunk(snapshot, run->run + snapshot->open_at, run->run_bytes - snapshot->open_at);
     if (snapshot->open_at < run->run_bytes) {
         return;
     }
     snapshot->run_sum = value_sum_add(value_type_of(key_type(key)), snapshot->run_sum, snapshot->run_begin, run);
     snapshot->run_begin += run->run_n;
     snapshot->open_at = 0;
-    if (!place_next_run(run)) {
+    if (!cursor_next_run(run)) {
         large_end(snapshot, digest_key_summed(key, snapshot->run_sum));
     }
 }
@@ -440,29 +440,29 @@ static bool walk_key(void *ctx, struct key *key)
     struct store_snapshot *snapshot = ctx;
     const uint32_t table_id = (uint32_t)(snapshot->cut.front / TABLE_CURSOR_END);
     const unsigned database = snapshot->cut.databases[table_id];
-    if (!cut_has(&snapshot->cut, table_id, key) && !STORE_PLANT(STORE_PLANT_NOT_A_CUT)) {
+    if (!view_has(&snapshot->cut, table_id, key) && !STORE_PLANT(STORE_PLANT_INCONSISTENT_VIEW)) {
         snapshot->budget -= SKIP_COST;
         return snapshot->budget > 0;
     }
     struct key_view view;
     key_view(key, &view);
     if (view.bytes > MEMORY_SMALL_MAX || key_large(key) != NULL) {
-        cut_remember(&snapshot->cut, key, view.bytes, database);
+        view_remember(&snapshot->cut, key, view.bytes, database);
         return false;
     }
-    uint8_t *at = gather_room(snapshot);
-    gather_add(snapshot, (size_t)(snapshot_key_encode(at, key) - at));
+    uint8_t *at = buffer_reserve(snapshot);
+    buffer_commit(snapshot, (size_t)(snapshot_key_encode(at, key) - at));
     snapshot_record_set_database(at, database);
-    cut_count(&snapshot->cut, database, digest_key(key));
+    view_count(&snapshot->cut, database, digest_key(key));
     return snapshot->budget > 0;
 }
 
 /* Walk on in the table that is at the front, or go to the next one. */
 static void walk(struct store_snapshot *snapshot)
 {
-    struct cut *cut = &snapshot->cut;
+    struct snapshot_view *cut = &snapshot->cut;
     const uint64_t id = cut->front / TABLE_CURSOR_END;
-    const struct table *table = cut_table(cut, (uint32_t)id);
+    const struct table *table = view_table(cut, (uint32_t)id);
     uint64_t next = TABLE_CURSOR_END;
     if (table->n_segments > 0) {
         next = table_walk(table, cut->front % TABLE_CURSOR_END, walk_key, snapshot);
@@ -479,24 +479,24 @@ static bool is_complete(const struct store_snapshot *snapshot)
     for (unsigned i = 0; i < DATABASES_ALL; i++) {
         digests += database_digests(i, snapshot->cut.digests[i], snapshot->cut.n_keys[i]);
     }
-    return (n == header->n_keys && digest_content(digests, n, header->revision, header->time_ms) == header->digest) ||
-           STORE_PLANT(STORE_PLANT_NOT_A_CUT);
+    return (n == header->n_keys && digest_dataset(digests, n, header->revision, header->time_ms) == header->digest) ||
+           STORE_PLANT(STORE_PLANT_INCONSISTENT_VIEW);
 }
 
 static void trailer_emit(struct store_snapshot *snapshot)
 {
-    uint8_t *at = gather_room(snapshot);
+    uint8_t *at = buffer_reserve(snapshot);
     uint8_t *to = entry_store64(at, SNAPSHOT_TRAILER);
     to = entry_store64(entry_store64(to, store_snapshot_keys(snapshot)), snapshot->header.digest);
-    gather_add(snapshot, (size_t)(to - at));
+    buffer_commit(snapshot, (size_t)(to - at));
 }
 
 /* --- Steps -------------------------------------------------------------------------------------------------------- */
 
-static void step_once(struct store_snapshot *snapshot)
+static void emit_next(struct store_snapshot *snapshot)
 {
-    struct cut *cut = &snapshot->cut;
-    struct cut_large *large = cut_next_large(cut);
+    struct snapshot_view *cut = &snapshot->cut;
+    struct view_large *large = view_next_large(cut);
     if (cut->failed) {
         snapshot->state = STORE_SNAPSHOT_OVERFLOW;
     } else if (!snapshot->begun) {
@@ -508,10 +508,10 @@ static void step_once(struct store_snapshot *snapshot)
     } else if (snapshot->open != NULL && snapshot->open->tree != NULL) {
         run_emit(snapshot);
     } else if (snapshot->open != NULL) {
-        piece_emit(snapshot);
+        large_chunk_emit(snapshot);
     } else if (large != NULL) {
         large_begin(snapshot, large);
-    } else if (cut->front < CUT_POSITION_END) {
+    } else if (cut->front < VIEW_POSITION_END) {
         walk(snapshot);
     } else if (snapshot->removals.buckets != NULL) {
         removals_emit(snapshot);
@@ -531,22 +531,22 @@ enum store_snapshot_state store_snapshot_step(struct store_snapshot *snapshot, s
     snapshot->emit_ctx = ctx;
     snapshot->budget = bytes_max < INT64_MAX / 2 ? (int64_t)bytes_max : INT64_MAX / 2;
     while (snapshot->state == STORE_SNAPSHOT_MORE && snapshot->budget > 0) {
-        step_once(snapshot);
+        emit_next(snapshot);
     }
-    gather_flush(snapshot);
+    buffer_flush(snapshot);
     return snapshot->state;
 }
 
 /* --- What the owner may ask --------------------------------------------------------------------------------------- */
 
-void store_snapshot_cut(const struct store_snapshot *snapshot, struct store_cut *cut)
+void store_snapshot_view(const struct store_snapshot *snapshot, struct store_view *cut)
 {
     const struct snapshot_header *header = &snapshot->header;
-    *cut = (struct store_cut){.revision = header->revision,
-                              .time_ms = header->time_ms,
-                              .keys = header->n_keys,
-                              .logical_bytes = header->logical_bytes,
-                              .digest = header->digest};
+    *cut = (struct store_view){.revision = header->revision,
+                               .time_ms = header->time_ms,
+                               .keys = header->n_keys,
+                               .logical_bytes = header->logical_bytes,
+                               .digest = header->digest};
 }
 
 uint64_t store_snapshot_keys(const struct store_snapshot *snapshot)
@@ -565,9 +565,9 @@ size_t store_snapshot_pending(const struct store_snapshot *snapshot)
 
 size_t store_snapshot_bytes(const struct store_snapshot *snapshot)
 {
-    const struct cut *cut = &snapshot->cut;
+    const struct snapshot_view *cut = &snapshot->cut;
     size_t bytes =
-        sizeof *snapshot + snapshot->tables_end + cut->side_bytes + (cut->spare != NULL ? CUT_CHUNK_BYTES : 0);
+        sizeof *snapshot + snapshot->tables_end + cut->side_bytes + (cut->spare != NULL ? VIEW_CHUNK_BYTES : 0);
     bytes += snapshot->removals.buckets != NULL ? REMOVALS_BUCKETS * sizeof(struct removals_bucket) : 0;
     for (unsigned i = 0; i < DATABASES_ALL; i++) {
         bytes += cut->detached ? table_bytes(&cut->detached_tables[i]) : 0;

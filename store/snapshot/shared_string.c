@@ -3,25 +3,25 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "store/keyspace/digest/pieces.h"
+#include "store/keyspace/digest/chunks.h"
 #include "store/keyspace/shortage/exhausted.h"
 
 static size_t pages_of(size_t len)
 {
-    return (len + PIECE_BYTES - 1) / PIECE_BYTES;
+    return (len + DIGEST_CHUNK_BYTES - 1) / DIGEST_CHUNK_BYTES;
 }
 
 /* The string's bytes in the pages from `first` up to `end`. */
 static size_t bytes_of(const struct shared_string *s, size_t first, size_t end)
 {
-    return (end * PIECE_BYTES < s->len ? end * PIECE_BYTES : s->len) - first * PIECE_BYTES;
+    return (end * DIGEST_CHUNK_BYTES < s->len ? end * DIGEST_CHUNK_BYTES : s->len) - first * DIGEST_CHUNK_BYTES;
 }
 
 static uint8_t *in_block(const struct shared_string *s, size_t page)
 {
     assert(!s->is_moving);
     assert(key_value(s->block).iov_len >= s->len);
-    return (uint8_t *)key_value(s->block).iov_base + page * PIECE_BYTES;
+    return (uint8_t *)key_value(s->block).iov_base + page * DIGEST_CHUNK_BYTES;
 }
 
 struct shared_string *shared_string_new(struct key *key)
@@ -45,7 +45,7 @@ static void pass_to(struct shared_string *s, struct memory *memory, size_t page)
     assert(page >= s->n_passed);
     for (; s->n_passed < page; s->n_passed++) {
         if (s->pages[s->n_passed] != NULL) {
-            memory_release(memory, MEMORY_FIXED, s->pages[s->n_passed], PIECE_BYTES);
+            memory_release(memory, MEMORY_FIXED, s->pages[s->n_passed], DIGEST_CHUNK_BYTES);
         }
     }
 }
@@ -59,9 +59,9 @@ void shared_string_free(struct shared_string *s, struct memory *memory)
 void shared_string_save(struct shared_string *s, struct memory *memory, size_t from, size_t to)
 {
     const size_t end = pages_of(to < s->len ? to : s->len);
-    for (size_t page = from / PIECE_BYTES; page < end; page++) {
+    for (size_t page = from / DIGEST_CHUNK_BYTES; page < end; page++) {
         if (page >= s->n_passed && s->pages[page] == NULL) {
-            s->pages[page] = memory_alloc(memory, MEMORY_FIXED, PIECE_BYTES);
+            s->pages[page] = memory_alloc(memory, MEMORY_FIXED, DIGEST_CHUNK_BYTES);
             memcpy(s->pages[page], in_block(s, page), bytes_of(s, page, page + 1));
         }
     }

@@ -16,7 +16,7 @@ struct shared_string {
     /* private */
     size_t len;
     size_t n_passed;  /* pages that are no longer needed */
-    uint8_t *pages[]; /* of PIECE_BYTES, in `memory`; NULL: unchanged */
+    uint8_t *pages[]; /* of DIGEST_CHUNK_BYTES, in `memory`; NULL: unchanged */
 };
 
 /* Capture the string as it is now. Free the result with shared_string_free. */

@@ -6,7 +6,7 @@
  *
  * The source keeps one sender for each such key until the move ends, and steps it again whenever the key has changed:
  *
- *   struct delta_piece piece = {.bytes = buffer, .capacity = buffer_bytes};
+ *   struct delta_chunk piece = {.bytes = buffer, .capacity = buffer_bytes};
  *   const enum delta_state state = delta_step(sender, key, &piece);   // `key` is NULL if it was removed
  *   if (piece.len > 0)         add (database, name, piece) to the batch
  *   if (state == DELTA_EQUAL)  add the key's deadline; nothing more to do until the key changes
@@ -32,7 +32,7 @@
 
 struct delta_sender;
 
-struct delta_piece {
+struct delta_chunk {
     uint8_t *bytes;  /* the caller's */
     size_t capacity; /* at least DELTA_CAPACITY_MIN. Elements that don't fit are staged, so 64 KiB or more is best */
     size_t len;      /* set by delta_step; 0: there is nothing to send this time */
@@ -52,11 +52,11 @@ bool delta_is_for(const struct key *key);
 struct delta_sender *delta_sender_new(struct store *store, unsigned database, struct iovec name);
 /* Works for about 0.2 ms at most, and writes at most one chunk. `key` is the key that has the name now, even if it was
  * replaced since the last call. The first chunk replaces whatever the receiver has. */
-enum delta_state delta_step(struct delta_sender *sender, const struct key *key, struct delta_piece *piece);
+enum delta_state delta_step(struct delta_sender *sender, const struct key *key, struct delta_chunk *chunk);
 /* An estimate of the bytes still to be sent for `key`, in constant time. 0 only if the receiver's value is equal. */
 uint64_t delta_left(const struct delta_sender *sender, const struct key *key);
-/* Takes constant time: nodes_step frees the nodes. Allowed at any time before the store is freed, also after a flush.
- * Unless the last step gave DELTA_EQUAL or DELTA_GONE, the receiver may keep a staged list. NULL is allowed. */
+/* Takes constant time: nodes_free_dead frees the nodes. Allowed at any time before the store is freed, also after a
+ * flush. Unless the last step gave DELTA_EQUAL or DELTA_GONE, the receiver may keep a staged list. NULL is allowed. */
 void delta_sender_free(struct delta_sender *sender);
 
 /* --- Receiving: within an entry -------------------------------------------------------------------------------------
@@ -65,7 +65,7 @@ void delta_sender_free(struct delta_sender *sender);
 /* Applies one chunk. `key` is the key of that name, even if it has expired, or NULL. It keeps its deadline, unless it
  * is replaced or becomes empty on the way. Makes up to three mutations with `event`. Returns NULL, or what is wrong
  * with the chunk: then a part of it may have been applied, the same part on all replicas. */
-const char *delta_apply(struct store *store, struct iovec name, struct key *key, struct iovec piece,
+const char *delta_apply(struct store *store, struct iovec name, struct key *key, struct iovec chunk,
                         enum store_event event);
 /* Adds one element of another store's value, which has this rank there. Gives NULL, or what is wrong with it. */
 struct value_change;

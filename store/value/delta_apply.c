@@ -41,13 +41,13 @@ const char *delta_insert(struct value_change *change, uint64_t rank, struct iove
     struct value *value = &change->value;
     const struct value_type *type = value->type;
     struct wanted wanted = {0};
-    struct place place;
+    struct cursor cursor;
     if (element.iov_len > VALUE_ELEMENT_BYTES_MAX || !type->valid(element)) {
         return BAD_ELEMENT;
     }
     if (type->want != NULL) {
         type->want(&wanted, element);
-        if (value_find(value, &wanted, &place)) {
+        if (value_find(value, &wanted, &cursor)) {
             return BAD_ELEMENT;
         }
     }
@@ -56,11 +56,11 @@ const char *delta_insert(struct value_change *change, uint64_t rank, struct iove
         value->large == NULL && value->count < VALUE_SMALL_ELEMENTS &&
         value_bytes(value) + packed_length_bytes(element.iov_len) + element.iov_len <= VALUE_SMALL_BYTES;
     if (type->want == NULL || (type->same != NULL && stays_small)) {
-        (void)value_at(value, rank, &place);
+        (void)value_at(value, rank, &cursor);
     }
-    value_insert(change, &place, (struct pieces){.at = &element, .n = 1});
+    value_insert(change, &cursor, (struct chunks){.at = &element, .n = 1});
     value->timed = type->next_deadline != NULL;
-    (void)keyspace_goes_on(change->store, KEYSPACE_WORK_KEY + element.iov_len);
+    (void)keyspace_should_continue(change->store, KEYSPACE_WORK_KEY + element.iov_len);
     return NULL;
 }
 
@@ -76,10 +76,10 @@ static const char *insert(struct value_change *change, uint64_t rank, struct iov
 
 static void remove_range(struct value_change *change, uint64_t rank, uint64_t n, bool has_cells)
 {
-    struct place place;
-    bool more = has_cells && value_at(&change->value, rank, &place);
-    for (uint64_t i = 0; more && i < n; i++, more = place_next(&place)) {
-        handover_count_field(change->store, place.element, UINT64_MAX);
+    struct cursor cursor;
+    bool more = has_cells && value_at(&change->value, rank, &cursor);
+    for (uint64_t i = 0; more && i < n; i++, more = cursor_next(&cursor)) {
+        handover_count_field(change->store, cursor.element, UINT64_MAX);
     }
     value_remove_range(change, rank, n);
 }
@@ -109,7 +109,7 @@ static const char *apply_splices(struct value_change *change, struct reader *r, 
 static struct iovec unstage(struct store *store, struct key *staged, enum store_event event)
 {
     struct value list;
-    struct place place;
+    struct cursor cursor;
     struct iovec joined = {0};
     if (staged == NULL || key_type(staged) != KEYSPACE_LIST) {
         return joined;
@@ -119,10 +119,10 @@ static struct iovec unstage(struct store *store, struct key *staged, enum store_
     if (joined.iov_base == NULL) {
         memory_exhausted(value_bytes(&list));
     }
-    for (bool more = value_at(&list, 0, &place); more; more = place_next(&place)) {
-        pause_copy(store, (uint8_t *)joined.iov_base + joined.iov_len, place.element.iov_base, place.element.iov_len);
-        joined.iov_len += place.element.iov_len;
-        (void)keyspace_goes_on(store, KEYSPACE_WORK_ELEMENT + place.element.iov_len);
+    for (bool more = value_at(&list, 0, &cursor); more; more = cursor_next(&cursor)) {
+        pause_copy(store, (uint8_t *)joined.iov_base + joined.iov_len, cursor.element.iov_base, cursor.element.iov_len);
+        joined.iov_len += cursor.element.iov_len;
+        (void)keyspace_should_continue(store, KEYSPACE_WORK_ELEMENT + cursor.element.iov_len);
     }
     keyspace_delete(store, staged, event);
     return joined;
@@ -157,7 +157,7 @@ static bool head_read(const struct store *store, struct reader *r, struct iovec 
 }
 
 /* True if the key is in the state that the chunk was made for. */
-static bool is_in_step(const struct key *key, const struct head *head)
+static bool matches_chunk(const struct key *key, const struct head *head)
 {
     struct value value;
     if (head->count == 0 || key == NULL || key_type(key) != head->type) {
@@ -167,10 +167,10 @@ static bool is_in_step(const struct key *key, const struct head *head)
     return value.count == head->count;
 }
 
-const char *delta_apply(struct store *store, struct iovec name, struct key *key, struct iovec piece,
+const char *delta_apply(struct store *store, struct iovec name, struct key *key, struct iovec chunk,
                         enum store_event event)
 {
-    struct reader r = {.at = piece.iov_base, .end = (const uint8_t *)piece.iov_base + piece.iov_len};
+    struct reader r = {.at = chunk.iov_base, .end = (const uint8_t *)chunk.iov_base + chunk.iov_len};
     struct head head;
     struct iovec joined = {0};
     struct value_change change;
@@ -181,7 +181,7 @@ const char *delta_apply(struct store *store, struct iovec name, struct key *key,
         name = head.staging;
         key = keyspace_find(store, name);
     }
-    if (!is_in_step(key, &head)) {
+    if (!matches_chunk(key, &head)) {
         return OUT_OF_STEP;
     }
     if (head.flags == DELTA_UNSTAGES) {

@@ -192,12 +192,12 @@ static uint8_t *element_write(uint8_t *to, struct iovec element)
 }
 
 /* Writes the next part of an element that is too long for one chunk. Returns the end. */
-static uint8_t *stage(struct delta_sender *sender, const struct diff_edit *edit, const struct delta_piece *piece)
+static uint8_t *stage(struct delta_sender *sender, const struct diff_edit *edit, const struct delta_chunk *chunk)
 {
     struct round *round = sender->round;
-    const size_t left = edit->element.iov_len - round->staged_bytes, room = piece->capacity - FRAME_BYTES_MAX;
+    const size_t left = edit->element.iov_len - round->staged_bytes, room = chunk->capacity - FRAME_BYTES_MAX;
     if (left == 0) {
-        uint8_t *to = head_write(sender, piece->bytes, DELTA_UNSTAGES, diff_count(&round->diff));
+        uint8_t *to = head_write(sender, chunk->bytes, DELTA_UNSTAGES, diff_count(&round->diff));
         to = packed_length_write(to, diff_rank(&round->diff));
         diff_take(&round->diff, edit);
         round->staged_bytes = 0;
@@ -206,7 +206,7 @@ static uint8_t *stage(struct delta_sender *sender, const struct diff_edit *edit,
     }
     const size_t most = room < STEP_WORK ? room : STEP_WORK;
     const struct iovec part = {(uint8_t *)edit->element.iov_base + round->staged_bytes, left < most ? left : most};
-    uint8_t *to = head_write(sender, piece->bytes, DELTA_STAGES, round->staged_parts);
+    uint8_t *to = head_write(sender, chunk->bytes, DELTA_STAGES, round->staged_parts);
     to = packed_length_write(packed_length_write(packed_length_write(to, round->staged_parts), 0), 1);
     round->staged_bytes += part.iov_len;
     round->staged_parts++;
@@ -251,10 +251,10 @@ static void splices_add(struct splices *s, const struct diff_edit *edit)
 }
 
 /* Returns the end of the chunk, which is its beginning if no edit was found. */
-static uint8_t *splice_some(struct delta_sender *sender, const struct delta_piece *piece)
+static uint8_t *splice_some(struct delta_sender *sender, const struct delta_chunk *chunk)
 {
     struct diff *diff = &sender->round->diff;
-    uint8_t *const first = head_write(sender, piece->bytes, 0, diff_count(diff));
+    uint8_t *const first = head_write(sender, chunk->bytes, 0, diff_count(diff));
     struct splices s = {.open = first, .kept = diff_rank(diff)};
     for (size_t work = 0; work < STEP_WORK;) {
         const struct diff_edit edit = diff_peek(diff);
@@ -264,7 +264,7 @@ static uint8_t *splice_some(struct delta_sender *sender, const struct delta_piec
         }
         const size_t bytes = edit.kind == DIFF_INSERT ? edit.element.iov_len : 0;
         const size_t needed = edit.kind == DIFF_INSERT ? PACKED_LENGTH_BYTES_MAX + bytes : SPLICE_BYTES_MAX;
-        if (needed > piece->capacity - (size_t)(splices_end(&s) - piece->bytes)) {
+        if (needed > chunk->capacity - (size_t)(splices_end(&s) - chunk->bytes)) {
             break;
         }
         splices_add(&s, &edit);
@@ -272,32 +272,32 @@ static uint8_t *splice_some(struct delta_sender *sender, const struct delta_piec
         work += EDIT_WORK + edit.read_bytes + bytes;
     }
     splice_close(&s);
-    return s.open > first ? s.open : piece->bytes;
+    return s.open > first ? s.open : chunk->bytes;
 }
 
-static void round_step(struct delta_sender *sender, struct delta_piece *piece)
+static void round_step(struct delta_sender *sender, struct delta_chunk *chunk)
 {
     const struct diff_edit edit = diff_peek(&sender->round->diff);
-    const bool is_long = edit.kind == DIFF_INSERT && edit.element.iov_len > piece->capacity - FRAME_BYTES_MAX;
+    const bool is_long = edit.kind == DIFF_INSERT && edit.element.iov_len > chunk->capacity - FRAME_BYTES_MAX;
     const uint8_t *end =
-        is_long || sender->round->staged_parts > 0 ? stage(sender, &edit, piece) : splice_some(sender, piece);
-    piece->len = (size_t)(end - piece->bytes);
-    assert(piece->len <= piece->capacity);
+        is_long || sender->round->staged_parts > 0 ? stage(sender, &edit, chunk) : splice_some(sender, chunk);
+    chunk->len = (size_t)(end - chunk->bytes);
+    assert(chunk->len <= chunk->capacity);
     if (sender->round != NULL) {
-        sender->round->left_bytes -= piece->len < sender->round->left_bytes ? piece->len : sender->round->left_bytes;
+        sender->round->left_bytes -= chunk->len < sender->round->left_bytes ? chunk->len : sender->round->left_bytes;
     }
 }
 
-enum delta_state delta_step(struct delta_sender *sender, const struct key *key, struct delta_piece *piece)
+enum delta_state delta_step(struct delta_sender *sender, const struct key *key, struct delta_chunk *chunk)
 {
-    assert(piece->capacity >= DELTA_CAPACITY_MIN);
-    piece->len = 0;
+    assert(chunk->capacity >= DELTA_CAPACITY_MIN);
+    chunk->len = 0;
     if (!is_related(sender, key)) {
         if (sender->round != NULL && sender->round->staged_parts > 0) {
-            piece->len = (size_t)(head_write(sender, piece->bytes, DELTA_STAGES, 0) - piece->bytes);
+            chunk->len = (size_t)(head_write(sender, chunk->bytes, DELTA_STAGES, 0) - chunk->bytes);
         }
         sender_reset(sender);
-        if (!delta_is_for(key) || piece->len > 0) {
+        if (!delta_is_for(key) || chunk->len > 0) {
             return delta_is_for(key) ? DELTA_MORE : DELTA_GONE;
         }
     }
@@ -305,7 +305,7 @@ enum delta_state delta_step(struct delta_sender *sender, const struct key *key, 
         return DELTA_NO_MEMORY;
     }
     if (sender->round != NULL) {
-        round_step(sender, piece);
+        round_step(sender, chunk);
     }
     return sender->round == NULL && is_unchanged(sender, key) ? DELTA_EQUAL : DELTA_MORE;
 }

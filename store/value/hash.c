@@ -163,13 +163,13 @@ static bool timed(struct iovec element)
 static uint64_t next_deadline(const struct value *hash)
 {
     uint64_t next = KEYSPACE_NO_DEADLINE;
-    struct place place;
+    struct cursor cursor;
     if (hash->large != NULL) {
-        return tree_at(&hash->large->index, 0, &place) ? index_mark(place.element) : next;
+        return tree_at(&hash->large->index, 0, &cursor) ? index_mark(cursor.element) : next;
     }
-    for (bool more = value_at(hash, 0, &place); more; more = place_next(&place)) {
+    for (bool more = value_at(hash, 0, &cursor); more; more = cursor_next(&cursor)) {
         struct hash_field field;
-        hash_field_read(&field, place.element);
+        hash_field_read(&field, cursor.element);
         next = field.deadline_ms < next ? field.deadline_ms : next;
     }
     return next;
@@ -184,18 +184,18 @@ static int compare_due(const struct wanted *wanted, struct iovec element)
 uint64_t hash_count(const struct value *hash, uint64_t time_ms)
 {
     const struct wanted due = {.mark = time_ms, .compare = compare_due};
-    struct place place;
+    struct cursor cursor;
     uint64_t n = 0;
     if (!hash->timed) {
         return hash->count;
     }
     if (hash->large != NULL) {
-        (void)tree_seek(&hash->large->index, &due, &place);
-        return hash->count - place_rank(&place);
+        (void)tree_seek(&hash->large->index, &due, &cursor);
+        return hash->count - cursor_rank(&cursor);
     }
-    for (bool more = value_at(hash, 0, &place); more; more = place_next(&place)) {
+    for (bool more = value_at(hash, 0, &cursor); more; more = cursor_next(&cursor)) {
         struct hash_field field;
-        hash_field_read(&field, place.element);
+        hash_field_read(&field, cursor.element);
         n += field.deadline_ms > time_ms;
     }
     return n;
@@ -208,57 +208,57 @@ static int compare_hash(const struct wanted *wanted, struct iovec element)
 }
 
 /* Puts `place` on a field whose deadline has passed. */
-static bool find_due(const struct value_change *change, uint64_t time_ms, struct place *place)
+static bool find_due(const struct value_change *change, uint64_t time_ms, struct cursor *cursor)
 {
     const struct value *hash = &change->value;
     struct hash_field field = {.deadline_ms = KEYSPACE_NO_DEADLINE};
     bool more;
     if (hash->large != NULL) {
-        if (!tree_at(&hash->large->index, 0, place) || index_mark(place->element) > time_ms) {
+        if (!tree_at(&hash->large->index, 0, cursor) || index_mark(cursor->element) > time_ms) {
             return false;
         }
-        const struct wanted wanted = {.mark = timing_read(place->element).name_hash, .compare = compare_hash};
-        (void)value_find(hash, &wanted, place);
+        const struct wanted wanted = {.mark = timing_read(cursor->element).name_hash, .compare = compare_hash};
+        (void)value_find(hash, &wanted, cursor);
         more = true; /* it is there */
     } else {
-        more = value_at(hash, 0, place);
+        more = value_at(hash, 0, cursor);
     }
-    for (; more; more = place_next(place)) {
-        hash_field_read(&field, place->element);
+    for (; more; more = cursor_next(cursor)) {
+        hash_field_read(&field, cursor->element);
         if (field.deadline_ms <= time_ms) {
             return true;
         }
-        (void)keyspace_goes_on(change->store, KEYSPACE_WORK_ELEMENT); /* clients can make many equal hashes */
+        (void)keyspace_should_continue(change->store, KEYSPACE_WORK_ELEMENT); /* clients can make many equal hashes */
     }
     return false;
 }
 
 /* Removes the field at `place`. If names after it have the same hash, those that are due go as well: looking for them
  * one by one would take long if there are many. Gives their number, at most `budget`. */
-static unsigned remove_due(struct value_change *hash, struct place *place, uint64_t time_ms, unsigned budget)
+static unsigned remove_due(struct value_change *hash, struct cursor *cursor, uint64_t time_ms, unsigned budget)
 {
-    const uint64_t same = mark(place->element);
-    uint64_t rank = place_rank(place);
+    const uint64_t same = mark(cursor->element);
+    uint64_t rank = cursor_rank(cursor);
     unsigned removed = 0;
     do {
         struct hash_field field;
-        hash_field_read(&field, place->element);
+        hash_field_read(&field, cursor->element);
         if (field.deadline_ms <= time_ms) {
-            value_remove(hash, place);
+            value_remove(hash, cursor);
             removed++;
         } else {
             rank++;
         }
-        (void)keyspace_goes_on(hash->store, KEYSPACE_WORK_KEY);
-    } while (removed < budget && value_at(&hash->value, rank, place) && mark(place->element) == same);
+        (void)keyspace_should_continue(hash->store, KEYSPACE_WORK_KEY);
+    } while (removed < budget && value_at(&hash->value, rank, cursor) && mark(cursor->element) == same);
     return removed;
 }
 
 static unsigned expire(struct value_change *hash, uint64_t time_ms, unsigned budget)
 {
-    struct place place;
-    while (budget > 0 && hash->value.timed && find_due(hash, time_ms, &place)) {
-        budget -= remove_due(hash, &place, time_ms, budget);
+    struct cursor cursor;
+    while (budget > 0 && hash->value.timed && find_due(hash, time_ms, &cursor)) {
+        budget -= remove_due(hash, &cursor, time_ms, budget);
     }
     return 1;
 }
@@ -280,10 +280,10 @@ const struct value_type value_hash = {.type = KEYSPACE_HASH,
 
 /* --- Finding and changing ----------------------------------------------------------------------------------------- */
 
-bool hash_find(const struct value *hash, struct iovec name, struct wanted *wanted, struct place *place)
+bool hash_find(const struct value *hash, struct iovec name, struct wanted *wanted, struct cursor *cursor)
 {
     want_name(wanted, name);
-    return value_find(hash, wanted, place);
+    return value_find(hash, wanted, cursor);
 }
 
 /* Bytes before the name. Gives the end. */
@@ -298,34 +298,34 @@ static uint8_t *head_write(uint8_t *to, const struct hash_field *field)
     return to;
 }
 
-void hash_set_at(struct value_change *hash, const struct place *place, bool found, const struct hash_field *field)
+void hash_set_at(struct value_change *hash, const struct cursor *cursor, bool found, const struct hash_field *field)
 {
     uint8_t head[PACKED_LENGTH_BYTES_MAX + DEADLINE_BYTES];
     const uint8_t *end = head_write(head, field);
     hash->value.timed = hash->value.timed || field->deadline_ms != KEYSPACE_NO_DEADLINE;
     const struct iovec pieces[] = {{.iov_base = head, .iov_len = (size_t)(end - head)}, field->name, field->value};
-    const struct pieces element = {.at = pieces, .n = 3};
+    const struct chunks element = {.at = pieces, .n = 3};
     if (found) {
-        value_replace(hash, place, element);
+        value_replace(hash, cursor, element);
     } else {
-        value_insert(hash, place, element);
+        value_insert(hash, cursor, element);
     }
 }
 
 bool hash_set(struct value_change *hash, const struct hash_field *field)
 {
     struct wanted wanted;
-    struct place place;
-    const bool found = hash_find(&hash->value, field->name, &wanted, &place);
-    hash_set_at(hash, &place, found, field);
+    struct cursor cursor;
+    const bool found = hash_find(&hash->value, field->name, &wanted, &cursor);
+    hash_set_at(hash, &cursor, found, field);
     return !found;
 }
 
-void hash_set_deadline(struct value_change *hash, const struct place *place, uint64_t deadline_ms)
+void hash_set_deadline(struct value_change *hash, const struct cursor *cursor, uint64_t deadline_ms)
 {
     uint8_t head[PACKED_LENGTH_BYTES_MAX + DEADLINE_BYTES];
     struct hash_field field;
-    hash_field_read(&field, place->element);
+    hash_field_read(&field, cursor->element);
     /* Elements are changed where they lie: a copy is needed. */
     const size_t len = field.name.iov_len + field.value.iov_len;
     uint8_t small[512];
@@ -337,7 +337,7 @@ void hash_set_deadline(struct value_change *hash, const struct place *place, uin
     field.deadline_ms = deadline_ms;
     hash->value.timed = hash->value.timed || deadline_ms != KEYSPACE_NO_DEADLINE;
     const struct iovec pieces[] = {{head, (size_t)(head_write(head, &field) - head)}, {copy, len}};
-    value_replace(hash, place, (struct pieces){.at = pieces, .n = 2});
+    value_replace(hash, cursor, (struct chunks){.at = pieces, .n = 2});
     if (copy != small) {
         free(copy);
     }
@@ -346,10 +346,10 @@ void hash_set_deadline(struct value_change *hash, const struct place *place, uin
 bool hash_remove(struct value_change *hash, struct iovec name)
 {
     struct wanted wanted;
-    struct place place;
-    const bool found = hash_find(&hash->value, name, &wanted, &place);
+    struct cursor cursor;
+    const bool found = hash_find(&hash->value, name, &wanted, &cursor);
     if (found) {
-        value_remove(hash, &place);
+        value_remove(hash, &cursor);
     }
     return found;
 }

@@ -18,16 +18,16 @@ void hash_field_read(struct hash_field *field, struct iovec element);
 /* The mark (sort prefix: see tree_order) of a field with this name. */
 uint64_t hash_mark(struct iovec name);
 /* Looks for a field. `wanted` stays in use until the next change. */
-bool hash_find(const struct value *hash, struct iovec name, struct wanted *wanted, struct place *place);
+bool hash_find(const struct value *hash, struct iovec name, struct wanted *wanted, struct cursor *cursor);
 /* Counts the fields that have not expired at `time_ms`. */
 uint64_t hash_count(const struct value *hash, uint64_t time_ms);
 
 /* Puts a field, in place of the one with its name. True: the field is new. */
 bool hash_set(struct value_change *hash, const struct hash_field *field);
 /* As hash_set, reusing the results of hash_find. */
-void hash_set_at(struct value_change *hash, const struct place *place, bool found, const struct hash_field *field);
+void hash_set_at(struct value_change *hash, const struct cursor *cursor, bool found, const struct hash_field *field);
 /* The field at `place` gets another deadline. */
-void hash_set_deadline(struct value_change *hash, const struct place *place, uint64_t deadline_ms);
+void hash_set_deadline(struct value_change *hash, const struct cursor *cursor, uint64_t deadline_ms);
 /* False: there is no such field. */
 bool hash_remove(struct value_change *hash, struct iovec name);
 

@@ -67,31 +67,31 @@ const struct value_type value_set = {.type = KEYSPACE_SET,
 bool set_has(const struct value *set, struct iovec member)
 {
     struct wanted wanted;
-    struct place place;
+    struct cursor cursor;
     want(&wanted, member);
-    return value_find(set, &wanted, &place);
+    return value_find(set, &wanted, &cursor);
 }
 
 bool set_add(struct value_change *set, struct iovec member)
 {
     struct wanted wanted;
-    struct place place;
+    struct cursor cursor;
     want(&wanted, member);
-    if (value_find(&set->value, &wanted, &place)) {
+    if (value_find(&set->value, &wanted, &cursor)) {
         return false;
     }
-    value_insert(set, &place, (struct pieces){.at = &member, .n = 1});
+    value_insert(set, &cursor, (struct chunks){.at = &member, .n = 1});
     return true;
 }
 
 bool set_remove(struct value_change *set, struct iovec member)
 {
     struct wanted wanted;
-    struct place place;
+    struct cursor cursor;
     want(&wanted, member);
-    const bool found = value_find(&set->value, &wanted, &place);
+    const bool found = value_find(&set->value, &wanted, &cursor);
     if (found) {
-        value_remove(set, &place);
+        value_remove(set, &cursor);
     }
     return found;
 }

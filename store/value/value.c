@@ -63,30 +63,30 @@ void value_open(struct value *value, const struct key *key, enum keyspace_type t
     value->timed = at[0] & VALUE_SMALL_TIMED;
 }
 
-bool value_at(const struct value *value, uint64_t rank, struct place *place)
+bool value_at(const struct value *value, uint64_t rank, struct cursor *cursor)
 {
-    return value->large != NULL ? tree_at(&value->large->tree, rank, place)
-                                : run_at(place, value->run, value->run_bytes, (unsigned)value->count,
+    return value->large != NULL ? tree_at(&value->large->tree, rank, cursor)
+                                : run_at(cursor, value->run, value->run_bytes, (unsigned)value->count,
                                          rank < value->count ? (unsigned)rank : (unsigned)value->count);
 }
 
-static bool find_unordered(const struct value *value, const struct wanted *wanted, struct place *place)
+static bool find_unordered(const struct value *value, const struct wanted *wanted, struct cursor *cursor)
 {
-    bool more = value_at(value, 0, place);
-    place->wanted = wanted;
-    while (more && !value->type->same(wanted, place->element)) {
-        more = place_next(place);
+    bool more = value_at(value, 0, cursor);
+    cursor->wanted = wanted;
+    while (more && !value->type->same(wanted, cursor->element)) {
+        more = cursor_next(cursor);
     }
     return more;
 }
 
-bool value_find(const struct value *value, const struct wanted *wanted, struct place *place)
+bool value_find(const struct value *value, const struct wanted *wanted, struct cursor *cursor)
 {
     if (value->large != NULL) {
-        return tree_seek(&value->large->tree, wanted, place);
+        return tree_seek(&value->large->tree, wanted, cursor);
     }
-    return value->type->same != NULL ? find_unordered(value, wanted, place)
-                                     : run_seek(place, value->run, value->run_bytes, (unsigned)value->count, wanted);
+    return value->type->same != NULL ? find_unordered(value, wanted, cursor)
+                                     : run_seek(cursor, value->run, value->run_bytes, (unsigned)value->count, wanted);
 }
 
 uint64_t value_bytes(const struct value *value)
@@ -97,12 +97,12 @@ uint64_t value_bytes(const struct value *value)
 uint64_t value_special(const struct value *value)
 {
     uint64_t n = 0;
-    struct place place;
+    struct cursor cursor;
     if (value->large != NULL || value->type->special == NULL) {
         return value->large != NULL ? value->large->n_special : 0;
     }
-    for (bool more = value_at(value, 0, &place); more; more = place_next(&place)) {
-        n += value->type->special(place.element);
+    for (bool more = value_at(value, 0, &cursor); more; more = cursor_next(&cursor)) {
+        n += value->type->special(cursor.element);
     }
     return n;
 }
@@ -188,7 +188,7 @@ static int compare_mark(const struct wanted *wanted, struct iovec element)
 
 /* An element of the index, and where it is or belongs. */
 struct indexed {
-    struct place place;
+    struct cursor cursor;
     struct iovec element; /* in `bytes` */
     uint8_t bytes[VALUE_INDEX_BYTES_MAX];
 };
@@ -197,8 +197,8 @@ static bool indexed_seek(const struct value_type *type, const struct large *larg
 {
     struct wanted wanted = {0};
     type->index_want(&wanted, x->element);
-    const bool found = tree_seek(&large->index, &wanted, &x->place);
-    x->place.wanted = NULL;
+    const bool found = tree_seek(&large->index, &wanted, &x->cursor);
+    x->cursor.wanted = NULL;
     return found;
 }
 
@@ -209,10 +209,10 @@ static unsigned indexed_alike(const struct value_type *type, const struct large 
     const struct tree_order *order = &type->index_order;
     const uint64_t mark = order->mark(x->element);
     const struct wanted wanted = {.mark = mark, .compare = compare_mark, .more = order};
-    const struct place *first = &x->place;
+    const struct cursor *first = &x->cursor;
     struct iovec next;
-    (void)tree_seek(&large->index, &wanted, &x->place);
-    x->place.wanted = NULL;
+    (void)tree_seek(&large->index, &wanted, &x->cursor);
+    x->cursor.wanted = NULL;
     if (first->element.iov_base == NULL || order->mark(first->element) != mark) {
         return 0;
     }
@@ -222,9 +222,9 @@ static unsigned indexed_alike(const struct value_type *type, const struct large 
             return 1;
         }
     }
-    struct place place = *first;
+    struct cursor cursor = *first;
     unsigned n = 1;
-    while (n < VALUE_INDEX_ALIKE_MAX && place_next(&place) && order->mark(place.element) == mark) {
+    while (n < VALUE_INDEX_ALIKE_MAX && cursor_next(&cursor) && order->mark(cursor.element) == mark) {
         n++;
     }
     return n;
@@ -264,7 +264,7 @@ static void index_change(struct nodes *nodes, const struct value_type *type, str
     struct indexed x;
     indexed_find(type, large, element, erase, &x);
     if (x.element.iov_len > 0) {
-        tree_change(&edit, &x.place, erase, erase ? NULL : &(struct pieces){.at = &x.element, .n = 1});
+        tree_change(&edit, &x.cursor, erase, erase ? NULL : &(struct chunks){.at = &x.element, .n = 1});
         if (type->timed != NULL && type->timed(element)) {
             large->deadline_ms = type->next_deadline(&(struct value){.type = type, .large = large});
         }
@@ -272,38 +272,38 @@ static void index_change(struct nodes *nodes, const struct value_type *type, str
 }
 
 /* True if `place` is on this index element, and no other has the same mark. May give a false negative. */
-static bool index_is_alone(const struct tree_order *order, const struct place *place, struct iovec second)
+static bool index_is_alone(const struct tree_order *order, const struct cursor *cursor, struct iovec second)
 {
     struct iovec next;
-    if (place->index + 1 >= place->run_n || place->element.iov_len != second.iov_len ||
-        memcmp(place->element.iov_base, second.iov_base, second.iov_len) != 0) {
+    if (cursor->index + 1 >= cursor->run_n || cursor->element.iov_len != second.iov_len ||
+        memcmp(cursor->element.iov_base, second.iov_base, second.iov_len) != 0) {
         return false;
     }
-    (void)packed_read((const uint8_t *)place->element.iov_base + place->element.iov_len, &next);
+    (void)packed_read((const uint8_t *)cursor->element.iov_base + cursor->element.iov_len, &next);
     return order->mark(next) != order->mark(second);
 }
 
 /* `to` replaces `from` in the tree. Its index element usually keeps its position. `at` is the first element of the
  * index with the mark of `from`, or NULL. */
 static void index_move(struct nodes *nodes, const struct value_type *type, struct large *large, struct iovec from,
-                       struct iovec to, const struct place *at)
+                       struct iovec to, const struct cursor *at)
 {
     uint8_t bytes[2][VALUE_INDEX_BYTES_MAX];
     const struct iovec old = {.iov_base = bytes[0], .iov_len = type->index_element(bytes[0], from, large->seed)};
     const struct iovec new = {.iov_base = bytes[1], .iov_len = type->index_element(bytes[1], to, large->seed)};
     const struct tree_edit edit = {.nodes = nodes, .tree = &large->index, .order = &type->index_order};
     const bool keeps_mark = old.iov_len > 0 && new.iov_len > 0 && edit.order->mark(old) == edit.order->mark(new);
-    struct place place;
+    struct cursor cursor;
     if (keeps_mark && at == NULL) {
         const struct wanted wanted = {.mark = edit.order->mark(old), .compare = compare_mark, .more = edit.order};
-        (void)tree_seek(&large->index, &wanted, &place);
-        at = &place;
+        (void)tree_seek(&large->index, &wanted, &cursor);
+        at = &cursor;
     }
     if (!keeps_mark || !index_is_alone(edit.order, at, old)) {
         index_change(nodes, type, large, from, true);
         index_change(nodes, type, large, to, false);
     } else if (new.iov_len != old.iov_len || !tree_overwrite(&large->index, at, new)) {
-        tree_change(&edit, at, true, &(struct pieces){.at = &new, .n = 1});
+        tree_change(&edit, at, true, &(struct chunks){.at = &new, .n = 1});
     }
 }
 
@@ -344,42 +344,42 @@ static void large_count(struct nodes *nodes, const struct value_type *type, stru
 }
 
 /* Put `place` where `element` belongs. False: there is such an element. */
-static bool large_place(const struct value_type *type, const struct large *large, struct iovec element,
-                        struct place *place)
+static bool large_seek(const struct value_type *type, const struct large *large, struct iovec element,
+                       struct cursor *cursor)
 {
     struct wanted wanted = {0};
     if (type->order.mark == NULL) {
-        (void)tree_at(&large->tree, large->tree.count, place);
+        (void)tree_at(&large->tree, large->tree.count, cursor);
         return true;
     }
     type->want(&wanted, element);
-    return !tree_seek(&large->tree, &wanted, place);
+    return !tree_seek(&large->tree, &wanted, cursor);
 }
 
 static void large_insert(struct nodes *nodes, const struct value_type *type, struct large *large, struct iovec element,
-                         const struct place *place)
+                         const struct cursor *cursor)
 {
     const struct tree_edit edit = {.nodes = nodes, .tree = &large->tree, .order = &type->order};
-    tree_change(&edit, place, false, &(struct pieces){.at = &element, .n = 1});
+    tree_change(&edit, cursor, false, &(struct chunks){.at = &element, .n = 1});
     large_count(nodes, type, large, element, false);
 }
 
 bool large_append(struct nodes *nodes, const struct value_type *type, struct large *large, struct iovec element)
 {
-    struct place place;
-    if (!large_place(type, large, element, &place) || place.element.iov_base != NULL) {
+    struct cursor cursor;
+    if (!large_seek(type, large, element, &cursor) || cursor.element.iov_base != NULL) {
         return false;
     }
-    large_insert(nodes, type, large, element, &place);
+    large_insert(nodes, type, large, element, &cursor);
     return true;
 }
 
 static struct large *large_of_run(struct nodes *nodes, const struct value *value)
 {
     struct large *large = large_new(nodes, value->type);
-    struct place from, to;
-    for (bool more = value_at(value, 0, &from); more; more = place_next(&from)) {
-        (void)large_place(value->type, large, from.element, &to);
+    struct cursor from, to;
+    for (bool more = value_at(value, 0, &from); more; more = cursor_next(&from)) {
+        (void)large_seek(value->type, large, from.element, &to);
         large_insert(nodes, value->type, large, from.element, &to);
     }
     return large;
@@ -444,16 +444,16 @@ static void change_touch(struct value_change *change)
     change->value.run = change->run;
 }
 
-static bool small_has_room(const struct value_change *change, size_t removed, size_t added)
+static bool small_fits(const struct value_change *change, size_t removed, size_t added)
 {
     const struct value *value = &change->value;
     return value->run_bytes - removed + added <= VALUE_SMALL_BYTES &&
            value->count + (removed == 0) <= VALUE_SMALL_ELEMENTS;
 }
 
-static size_t place_bytes(const struct place *place)
+static size_t stored_bytes(const struct cursor *cursor)
 {
-    return packed_length_bytes(place->element.iov_len) + place->element.iov_len;
+    return packed_length_bytes(cursor->element.iov_len) + cursor->element.iov_len;
 }
 
 static uint64_t sum_at(const struct value_change *change, size_t offset)
@@ -464,7 +464,7 @@ static uint64_t sum_at(const struct value_change *change, size_t offset)
 }
 
 /* In a small value: `removed` bytes at `offset` go, and `element` takes their place. */
-static void small_splice(struct value_change *change, size_t offset, size_t removed, const struct pieces *element)
+static void small_splice(struct value_change *change, size_t offset, size_t removed, const struct chunks *element)
 {
     struct value *value = &change->value;
     size_t len = 0, added = 0;
@@ -489,7 +489,7 @@ static void small_splice(struct value_change *change, size_t offset, size_t remo
     value->count += (element != NULL) - (uint64_t)(removed > 0);
 }
 
-static size_t pieces_bytes(const struct pieces *element)
+static size_t chunks_bytes(const struct chunks *element)
 {
     size_t len = 0;
     for (unsigned i = 0; i < element->n; i++) {
@@ -505,7 +505,7 @@ static size_t pieces_bytes(const struct pieces *element)
 #define WHOLE_BYTES 512u
 
 /* Gives the length. What is longer than WHOLE_BYTES is not put together. */
-static size_t put_together(uint8_t to[WHOLE_BYTES], const struct pieces *element)
+static size_t join_chunks(uint8_t to[WHOLE_BYTES], const struct chunks *element)
 {
     size_t len = 0;
     for (unsigned i = 0; i < element->n; i++) {
@@ -518,8 +518,8 @@ static size_t put_together(uint8_t to[WHOLE_BYTES], const struct pieces *element
     return len;
 }
 
-static void large_splice(struct value_change *change, const struct place *place, bool erase,
-                         const struct pieces *element)
+static void large_splice(struct value_change *change, const struct cursor *cursor, bool erase,
+                         const struct chunks *element)
 {
     struct nodes *nodes = &change->store->nodes;
     struct large *large = change->large;
@@ -531,24 +531,24 @@ static void large_splice(struct value_change *change, const struct place *place,
     change->spliced = true;
     struct iovec whole = {.iov_base = bytes};
     if (counts && erase) {
-        large_count(nodes, type, large, place->element, true);
+        large_count(nodes, type, large, cursor->element, true);
     }
     if (element != NULL && element->n == 1) {
         whole = element->at[0];
     } else if (element != NULL) {
-        whole.iov_len = put_together(bytes, element);
+        whole.iov_len = join_chunks(bytes, element);
     }
-    const bool in_pieces = element != NULL && element->n > 1 && whole.iov_len > WHOLE_BYTES;
-    const uint64_t rank = counts && in_pieces ? place_rank(place) : 0;
+    const bool in_chunks = element != NULL && element->n > 1 && whole.iov_len > WHOLE_BYTES;
+    const uint64_t rank = counts && in_chunks ? cursor_rank(cursor) : 0;
     large->churn += CHURN_PER_CHANGE + whole.iov_len;
-    if (element != NULL && !in_pieces) {
-        tree_change(&edit, place, erase, &(struct pieces){.at = &whole, .n = 1});
+    if (element != NULL && !in_chunks) {
+        tree_change(&edit, cursor, erase, &(struct chunks){.at = &whole, .n = 1});
     } else {
-        tree_change(&edit, place, erase, element);
+        tree_change(&edit, cursor, erase, element);
     }
     if (counts && element != NULL) {
-        struct place added;
-        if (in_pieces) {
+        struct cursor added;
+        if (in_chunks) {
             (void)tree_at(&large->tree, rank, &added);
             whole = added.element;
         }
@@ -558,18 +558,18 @@ static void large_splice(struct value_change *change, const struct place *place,
 }
 
 /* The small value becomes a large one. `place` moves along, to the same element or to where the new one belongs. */
-static void change_grow(struct value_change *change, struct place *place)
+static void change_grow(struct value_change *change, struct cursor *cursor)
 {
     const struct value_type *type = change->value.type;
-    const struct iovec element = place->element; /* in change->run, which stays as it is */
-    const struct wanted *wanted = place->wanted;
-    const uint64_t rank = place_rank(place);
+    const struct iovec element = cursor->element; /* in change->run, which stays as it is */
+    const struct wanted *wanted = cursor->wanted;
+    const uint64_t rank = cursor_rank(cursor);
     struct wanted own = {0};
     change->large = large_of_run(&change->store->nodes, &change->value);
     open_large(&change->value, change->large);
     change->sum -= change->large->tree.digest;
     if (type->same == NULL) {
-        (void)tree_at(&change->large->tree, rank, place);
+        (void)tree_at(&change->large->tree, rank, cursor);
         return;
     }
     if (element.iov_base != NULL) {
@@ -577,39 +577,39 @@ static void change_grow(struct value_change *change, struct place *place)
         wanted = &own;
     }
     assert(wanted != NULL);
-    (void)tree_seek(&change->large->tree, wanted, place);
+    (void)tree_seek(&change->large->tree, wanted, cursor);
 }
 
-static void change_splice(struct value_change *change, const struct place *place, bool erase,
-                          const struct pieces *element)
+static void change_splice(struct value_change *change, const struct cursor *cursor, bool erase,
+                          const struct chunks *element)
 {
     change_touch(change);
     if (change->large != NULL) {
-        large_splice(change, place, erase, element);
+        large_splice(change, cursor, erase, element);
         return;
     }
-    const size_t removed = erase ? place_bytes(place) : 0;
-    if (element == NULL || small_has_room(change, removed, pieces_bytes(element))) {
-        small_splice(change, place->offset, removed, element);
+    const size_t removed = erase ? stored_bytes(cursor) : 0;
+    if (element == NULL || small_fits(change, removed, chunks_bytes(element))) {
+        small_splice(change, cursor->offset, removed, element);
         return;
     }
-    struct place grown = *place;
+    struct cursor grown = *cursor;
     change_grow(change, &grown);
     large_splice(change, &grown, erase, element);
 }
 
-void value_insert(struct value_change *change, const struct place *place, struct pieces element)
+void value_insert(struct value_change *change, const struct cursor *cursor, struct chunks element)
 {
-    change_splice(change, place, false, &element);
+    change_splice(change, cursor, false, &element);
 }
 
-void value_replace(struct value_change *change, const struct place *place, struct pieces element)
+void value_replace(struct value_change *change, const struct cursor *cursor, struct chunks element)
 {
-    assert(place->element.iov_base != NULL);
-    change_splice(change, place, true, &element);
+    assert(cursor->element.iov_base != NULL);
+    change_splice(change, cursor, true, &element);
 }
 
-bool value_overwrite(struct value_change *change, const struct place *place, struct iovec end)
+bool value_overwrite(struct value_change *change, const struct cursor *cursor, struct iovec end)
 {
     const struct value_type *type = change->value.type;
     const struct large *before = change->value.large;
@@ -617,31 +617,31 @@ bool value_overwrite(struct value_change *change, const struct place *place, str
         return false;
     }
     change_touch(change);
-    if (change->large != before && place->run == NULL) {
+    if (change->large != before && cursor->run == NULL) {
         return false; /* the cursor is from the memo, and its leaf is now shared */
     }
-    const bool was_special = type->special != NULL && type->special(place->element);
-    if (!tree_overwrite(&change->large->tree, place, end)) {
+    const bool was_special = type->special != NULL && type->special(cursor->element);
+    if (!tree_overwrite(&change->large->tree, cursor, end)) {
         return false;
     }
-    change->large->churn += CHURN_PER_CHANGE + place->element.iov_len;
+    change->large->churn += CHURN_PER_CHANGE + cursor->element.iov_len;
     if (type->special != NULL) {
-        change->large->n_special += (uint64_t)type->special(place->element) - was_special;
+        change->large->n_special += (uint64_t)type->special(cursor->element) - was_special;
     }
     return true;
 }
 
-bool value_recall(const struct value_change *change, uint64_t hash, struct iovec begin, struct place *place)
+bool value_memo_find(const struct value_change *change, uint64_t hash, struct iovec begin, struct cursor *cursor)
 {
     const struct large *large = change->value.large;
-    return large != NULL && large->owners == 1 && memo_find(large->memo, &change->store->nodes, hash, begin, place);
+    return large != NULL && large->owners == 1 && memo_find(large->memo, &change->store->nodes, hash, begin, cursor);
 }
 
-void value_note(struct value_change *change, uint64_t hash, const struct place *place)
+void value_memo_add(struct value_change *change, uint64_t hash, const struct cursor *cursor)
 {
     struct large *large = change->large;
-    if (place->run != NULL) { /* else it was remembered before */
-        memo_note(&large->memo, &change->store->nodes, hash, place, large->n_special);
+    if (cursor->run != NULL) { /* else it was remembered before */
+        memo_note(&large->memo, &change->store->nodes, hash, cursor, large->n_special);
     }
 }
 
@@ -650,13 +650,13 @@ uint32_t value_seed(const struct value_change *change)
     return change->value.large != NULL ? change->value.large->seed : change->store->nodes.seed;
 }
 
-void value_append(struct value_change *change, const struct place *last, struct pieces element, uint32_t hash,
+void value_append(struct value_change *change, const struct cursor *last, struct chunks element, uint32_t hash,
                   uint32_t number)
 {
-    struct place end;
+    struct cursor end;
     if (last != NULL) {
         end = *last;
-        place_run_end(&end);
+        cursor_run_end(&end);
     } else {
         (void)value_at(&change->value, change->value.count, &end);
     }
@@ -677,21 +677,21 @@ void value_append(struct value_change *change, const struct place *last, struct 
     change->value.count = large->tree.count;
 }
 
-void value_remove(struct value_change *change, const struct place *place)
+void value_remove(struct value_change *change, const struct cursor *cursor)
 {
-    assert(place->element.iov_base != NULL);
-    change_splice(change, place, true, NULL);
+    assert(cursor->element.iov_base != NULL);
+    change_splice(change, cursor, true, NULL);
 }
 
-void value_move(struct value_change *change, const struct place *place, const struct place *index,
-                const struct wanted *wanted, struct pieces element)
+void value_move(struct value_change *change, const struct cursor *cursor, const struct cursor *index,
+                const struct wanted *wanted, struct chunks element)
 {
     const struct value_type *type = change->value.type;
     struct nodes *nodes = &change->store->nodes;
     uint8_t bytes[WHOLE_BYTES];
-    struct place to;
-    if (change->value.large == NULL || type->index_element == NULL || pieces_bytes(&element) > WHOLE_BYTES) {
-        value_remove(change, place);
+    struct cursor to;
+    if (change->value.large == NULL || type->index_element == NULL || chunks_bytes(&element) > WHOLE_BYTES) {
+        value_remove(change, cursor);
         (void)value_find(&change->value, wanted, &to);
         value_insert(change, &to, element);
         return;
@@ -699,39 +699,39 @@ void value_move(struct value_change *change, const struct place *place, const st
     change_touch(change);
     struct large *large = change->large;
     const struct tree_edit edit = {.nodes = nodes, .tree = &large->tree, .order = &type->order};
-    const struct iovec whole = {.iov_base = bytes, .iov_len = put_together(bytes, &element)};
+    const struct iovec whole = {.iov_base = bytes, .iov_len = join_chunks(bytes, &element)};
     large->churn += CHURN_PER_CHANGE + whole.iov_len;
-    index_move(nodes, type, large, place->element, whole, index);
+    index_move(nodes, type, large, cursor->element, whole, index);
     if (type->special != NULL) {
-        large->n_special += (uint64_t)type->special(whole) - type->special(place->element);
+        large->n_special += (uint64_t)type->special(whole) - type->special(cursor->element);
     }
-    tree_change(&edit, place, true, NULL);
+    tree_change(&edit, cursor, true, NULL);
     (void)tree_seek(&large->tree, wanted, &to);
-    tree_change(&edit, &to, false, &(struct pieces){&whole, 1});
+    tree_change(&edit, &to, false, &(struct chunks){&whole, 1});
 }
 
 static void append_range(struct value_change *change, struct large *to, const struct large *from, uint64_t ranks[2])
 {
-    struct place place;
-    bool more = tree_at(&from->tree, ranks[0], &place);
+    struct cursor cursor;
+    bool more = tree_at(&from->tree, ranks[0], &cursor);
     for (uint64_t rank = ranks[0]; more && rank < ranks[1]; rank++) {
-        const bool ok = large_append(&change->store->nodes, change->value.type, to, place.element);
+        const bool ok = large_append(&change->store->nodes, change->value.type, to, cursor.element);
         assert(ok);
         (void)ok;
-        (void)keyspace_goes_on(change->store, KEYSPACE_WORK_KEY);
-        more = place_next(&place);
+        (void)keyspace_should_continue(change->store, KEYSPACE_WORK_KEY);
+        more = cursor_next(&cursor);
     }
 }
 
 /* `n` elements of a leaf, from the cursor on, are about to be removed: adds them to `gone`. */
-static void leave_leaf(struct value_change *change, const struct place *place, unsigned n, struct tree *gone)
+static void leave_leaf(struct value_change *change, const struct cursor *cursor, unsigned n, struct tree *gone)
 {
     const struct value_type *type = change->value.type;
     const bool list = type->order.mark == NULL, counts = has_derived(type);
-    const uint8_t *from = place->run + place->offset, *at = from;
+    const uint8_t *from = cursor->run + cursor->offset, *at = from;
     gone->count += n;
-    if (list && place->index + n == place->run_n) {
-        gone->bytes += place->run_bytes - place->offset;
+    if (list && cursor->index + n == cursor->run_n) {
+        gone->bytes += cursor->run_bytes - cursor->offset;
         return;
     }
     for (unsigned i = 0; i < n; i++) {
@@ -740,26 +740,27 @@ static void leave_leaf(struct value_change *change, const struct place *place, u
         gone->digest += list ? 0 : sum_element(element.iov_base, element.iov_len);
         if (counts) {
             large_count(&change->store->nodes, type, change->large, element, true);
-            (void)keyspace_goes_on(change->store, KEYSPACE_WORK_KEY);
+            (void)keyspace_should_continue(change->store, KEYSPACE_WORK_KEY);
         }
     }
     gone->bytes += (uint64_t)(at - from);
 }
 
-static void large_cut(struct value_change *change, uint64_t rank, uint64_t n)
+static void large_remove_range(struct value_change *change, uint64_t rank, uint64_t n)
 {
     struct large *large = change->large;
     const struct tree_edit edit = {
         .nodes = &change->store->nodes, .tree = &large->tree, .order = &change->value.type->order};
     struct tree gone = {0};
-    struct place place;
-    for (bool more = tree_at(&large->tree, rank, &place); more && gone.count < n; more = place_next_run(&place)) {
+    struct cursor cursor;
+    for (bool more = tree_at(&large->tree, rank, &cursor); more && gone.count < n; more = cursor_next_run(&cursor)) {
         const uint64_t left = n - gone.count, before = gone.bytes;
-        const unsigned here = place.run_n - place.index;
-        leave_leaf(change, &place, left < here ? (unsigned)left : here, &gone);
-        (void)keyspace_goes_on(change->store, KEYSPACE_WORK_KEY + (edit.order->mark != NULL ? gone.bytes - before : 0));
+        const unsigned here = cursor.run_n - cursor.index;
+        leave_leaf(change, &cursor, left < here ? (unsigned)left : here, &gone);
+        (void)keyspace_should_continue(change->store,
+                                       KEYSPACE_WORK_KEY + (edit.order->mark != NULL ? gone.bytes - before : 0));
     }
-    tree_cut(&edit, rank, &gone);
+    tree_remove_range(&edit, rank, &gone);
     large->churn += CHURN_PER_CHANGE * n;
     change->value.count = large->tree.count;
 }
@@ -767,21 +768,21 @@ static void large_cut(struct value_change *change, uint64_t rank, uint64_t n)
 void value_remove_range(struct value_change *change, uint64_t rank, uint64_t n)
 {
     struct nodes *nodes = &change->store->nodes;
-    struct place place;
+    struct cursor cursor;
     assert(rank + n <= change->value.count);
     if (change->store->merge != NULL) {
         merge_note_range(change->store, &change->value, rank, n);
     }
     if (change->value.large == NULL || n <= 1) {
         for (; n > 0; n--) {
-            (void)value_at(&change->value, rank, &place);
-            value_remove(change, &place);
+            (void)value_at(&change->value, rank, &cursor);
+            value_remove(change, &cursor);
         }
         return;
     }
     change_touch(change);
     if (change->value.type->order.mark == NULL || change->value.count - n >= n) {
-        large_cut(change, rank, n);
+        large_remove_range(change, rank, n);
         return;
     }
     struct large *old = change->large;
@@ -796,15 +797,15 @@ void value_remove_range(struct value_change *change, uint64_t rank, uint64_t n)
 static void change_shrink(struct value_change *change)
 {
     struct large *large = change->large;
-    struct place place;
+    struct cursor cursor;
     uint8_t *to = change->run;
     if (large == NULL || large->tree.bytes > VALUE_SMALL_BYTES || large->tree.count > VALUE_SMALL_ELEMENTS) {
         return;
     }
-    for (bool more = tree_at(&large->tree, 0, &place); more; more = place_next(&place)) {
-        to = packed_length_write(to, place.element.iov_len);
-        memcpy(to, place.element.iov_base, place.element.iov_len);
-        to += place.element.iov_len;
+    for (bool more = tree_at(&large->tree, 0, &cursor); more; more = cursor_next(&cursor)) {
+        to = packed_length_write(to, cursor.element.iov_len);
+        memcpy(to, cursor.element.iov_base, cursor.element.iov_len);
+        to += cursor.element.iov_len;
     }
     change->value.timed = large->deadline_ms != KEYSPACE_NO_DEADLINE;
     open_small(&change->value, change->run, large->tree.bytes, large->tree.count);
@@ -814,12 +815,12 @@ static void change_shrink(struct value_change *change)
 }
 
 /* A list gets the sums that its changes have left out. */
-static void change_settle(const struct value_change *change)
+static void change_update_sums(const struct value_change *change)
 {
     uint64_t bytes = change->large != NULL && change->value.type->order.mark == NULL;
     while (bytes > 0) {
-        bytes = tree_settle(&change->large->tree);
-        (void)keyspace_goes_on(change->store, bytes);
+        bytes = tree_update_sums(&change->large->tree);
+        (void)keyspace_should_continue(change->store, bytes);
     }
 }
 
@@ -842,7 +843,7 @@ bool value_change_end(struct value_change *change, enum store_event event)
         return false;
     }
     change_shrink(change);
-    change_settle(change);
+    change_update_sums(change);
     change->mutation.sum = change->sum + (change->large != NULL ? change->large->tree.digest : 0);
     if (value->count == 0) {
         return change_end_empty(change, event);

@@ -90,7 +90,7 @@ struct large {
     struct tree tree;
     struct tree index; /* see value_type */
     struct map map;    /* see value_type */
-    struct memo *memo; /* see value_recall; NULL: nothing is remembered */
+    struct memo *memo; /* see value_memo_find; NULL: nothing is remembered */
 };
 
 /* --- Reading ------------------------------------------------------------------------------------------------------ */
@@ -111,10 +111,10 @@ struct value {
 void value_open(struct value *value, const struct key *key, enum keyspace_type type);
 /* Put `place` on an element, by its rank from 0. False: there is none, and the cursor is at the end. Then place_next
  * and place_previous walk on. */
-bool value_at(const struct value *value, uint64_t rank, struct place *place);
+bool value_at(const struct value *value, uint64_t rank, struct cursor *cursor);
 /* Put `place` on the first element that does not come before what is wanted. True: it is the wanted one. In small
  * hashes and sets, which have no order, the cursor is at the end if nothing was found. */
-bool value_find(const struct value *value, const struct wanted *wanted, struct place *place);
+bool value_find(const struct value *value, const struct wanted *wanted, struct cursor *cursor);
 /* The soonest deadline of an element, KEYSPACE_NO_DEADLINE if there is none. */
 static inline uint64_t value_deadline(const struct value *value)
 {
@@ -171,24 +171,24 @@ void value_change_begin_copy(struct value_change *change, struct store *store, s
 /* Insert an element before the cursor, or replace or remove the element at it. The element's chunks must not point into
  * the value, and have at most STORE_VALUE_BYTES_MAX + 64 bytes. Invalidates all cursors, and everything borrowed from
  * the value. */
-void value_insert(struct value_change *change, const struct place *place, struct pieces element);
-void value_replace(struct value_change *change, const struct place *place, struct pieces element);
-void value_remove(struct value_change *change, const struct place *place);
+void value_insert(struct value_change *change, const struct cursor *cursor, struct chunks element);
+void value_replace(struct value_change *change, const struct cursor *cursor, struct chunks element);
+void value_remove(struct value_change *change, const struct cursor *cursor);
 /* Removes the element at the cursor, and puts another one where `wanted` leads. Not for lists. `index`: the first
  * element of the index with the mark of the removed one; the end, if that is not its own; NULL: unknown. */
-void value_move(struct value_change *change, const struct place *place, const struct place *index,
-                const struct wanted *wanted, struct pieces element);
+void value_move(struct value_change *change, const struct cursor *cursor, const struct cursor *index,
+                const struct wanted *wanted, struct chunks element);
 /* Overwrites the last bytes of an element in place, if nothing has to move. Its sort position must not change, and all
  * cursors stay valid. False: nothing was changed. Not for lists, nor for elements of the index. */
-bool value_overwrite(struct value_change *change, const struct place *place, struct iovec end);
-/* A large value caches the positions that value_note reports after an overwrite. `hash` is any hash of the element, and
- * `begin` a prefix that only this element has. A cursor from the cache is valid only for value_overwrite. */
-bool value_recall(const struct value_change *change, uint64_t hash, struct iovec begin, struct place *place);
-void value_note(struct value_change *change, uint64_t hash, const struct place *place);
+bool value_overwrite(struct value_change *change, const struct cursor *cursor, struct iovec end);
+/* A large value caches the positions that value_memo_add reports after an overwrite. `hash` is any hash of the element,
+ * and `begin` a prefix that only this element has. A cursor from the cache is valid only for value_overwrite. */
+bool value_memo_find(const struct value_change *change, uint64_t hash, struct iovec begin, struct cursor *cursor);
+void value_memo_add(struct value_change *change, uint64_t hash, const struct cursor *cursor);
 /* Adds an element at the end that is neither special nor in the index, with its number in the map; 0: none. The hash is
  * made with value_seed. `last`: a cursor on the last element, NULL: unknown. */
 uint32_t value_seed(const struct value_change *change);
-void value_append(struct value_change *change, const struct place *last, struct pieces element, uint32_t hash,
+void value_append(struct value_change *change, const struct cursor *last, struct chunks element, uint32_t hash,
                   uint32_t number);
 /* Remove `n` elements from the one at `rank` on. Takes as long as there are elements that go, or that stay if those are
  * fewer. Lists lose whole leaves, whose elements are not read. */
@@ -214,9 +214,9 @@ uint64_t value_sum(const struct key *key);
 struct large *large_new(struct nodes *nodes, const struct value_type *type);
 /* Drops one reference to the value. */
 void large_drop(struct nodes *nodes, struct large *large);
-/* Appends an element. False: it is out of order. After appending to a list, call tree_settle for its sum. */
+/* Appends an element. False: it is out of order. After appending to a list, call tree_update_sums for its sum. */
 bool large_append(struct nodes *nodes, const struct value_type *type, struct large *large, struct iovec element);
 /* Extends `sum`, the sum of a value's first `n` elements, by the elements of one more run. */
-uint64_t value_sum_add(const struct value_type *type, uint64_t sum, uint64_t n, const struct place *run);
+uint64_t value_sum_add(const struct value_type *type, uint64_t sum, uint64_t n, const struct cursor *run);
 
 #endif

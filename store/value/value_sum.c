@@ -3,7 +3,7 @@
 #include "store/value/tree/sum.h"
 #include "store/value/value.h"
 
-uint64_t value_sum_add(const struct value_type *type, uint64_t sum, uint64_t n, const struct place *run)
+uint64_t value_sum_add(const struct value_type *type, uint64_t sum, uint64_t n, const struct cursor *run)
 {
     const uint8_t *at = run->run;
     if (type->order.mark == NULL) {
@@ -20,12 +20,12 @@ uint64_t value_sum_add(const struct value_type *type, uint64_t sum, uint64_t n, 
 uint64_t value_sum(const struct key *key)
 {
     struct value value;
-    struct place place;
+    struct cursor cursor;
     const struct large *large = key_large(key);
     if (large != NULL) {
         return large->tree.digest;
     }
     value_open(&value, key, key_type(key));
-    (void)value_at(&value, 0, &place);
-    return value_sum_add(value.type, 0, 0, &place);
+    (void)value_at(&value, 0, &cursor);
+    return value_sum_add(value.type, 0, 0, &cursor);
 }

@@ -163,9 +163,9 @@ static bool valid(struct iovec element)
  * form: between hash and score they have a byte with which no score begins, and the first 8 bytes of the name's
  * SHA-1. */
 #define HASH_BYTES 6u
-#define TOLD_APART SCORE_MINUS
-#define TOLD_APART_BYTES (HASH_BYTES + 1u + 8u)
-static_assert(TOLD_APART_BYTES + SCORE_BYTES_MAX <= VALUE_INDEX_BYTES_MAX, "fits an index");
+#define DISTINCT SCORE_MINUS
+#define DISTINCT_BYTES (HASH_BYTES + 1u + 8u)
+static_assert(DISTINCT_BYTES + SCORE_BYTES_MAX <= VALUE_INDEX_BYTES_MAX, "fits an index");
 
 static uint64_t name_hash(struct iovec name, uint32_t seed)
 {
@@ -203,7 +203,7 @@ static size_t index_element(uint8_t to[VALUE_INDEX_BYTES_MAX], struct iovec elem
 }
 
 /* Writes what precedes the score in the distinct form of an index element. */
-static void told_apart_write(uint8_t to[TOLD_APART_BYTES], uint64_t hash, struct iovec name)
+static void distinct_write(uint8_t to[DISTINCT_BYTES], uint64_t hash, struct iovec name)
 {
     uint8_t digest[SHA1_DIGEST_LENGTH];
     SHA1_CTX context;
@@ -211,22 +211,22 @@ static void told_apart_write(uint8_t to[TOLD_APART_BYTES], uint64_t hash, struct
     SHA1Update(&context, name.iov_base, name.iov_len);
     SHA1Final(digest, &context);
     hash_write(to, hash);
-    to[HASH_BYTES] = TOLD_APART;
-    memcpy(to + HASH_BYTES + 1, digest, TOLD_APART_BYTES - HASH_BYTES - 1);
+    to[HASH_BYTES] = DISTINCT;
+    memcpy(to + HASH_BYTES + 1, digest, DISTINCT_BYTES - HASH_BYTES - 1);
 }
 
 static size_t index_distinct(uint8_t to[VALUE_INDEX_BYTES_MAX], struct iovec element, uint32_t seed)
 {
     const size_t score = score_bytes(*(const uint8_t *)element.iov_base);
     const struct iovec name = name_of(element, score);
-    told_apart_write(to, name_hash(name, seed), name);
-    memcpy(to + TOLD_APART_BYTES, element.iov_base, score);
-    return TOLD_APART_BYTES + score;
+    distinct_write(to, name_hash(name, seed), name);
+    memcpy(to + DISTINCT_BYTES, element.iov_base, score);
+    return DISTINCT_BYTES + score;
 }
 
-static bool is_told_apart(struct iovec index_element)
+static bool is_distinct(struct iovec index_element)
 {
-    return ((const uint8_t *)index_element.iov_base)[HASH_BYTES] == TOLD_APART;
+    return ((const uint8_t *)index_element.iov_base)[HASH_BYTES] == DISTINCT;
 }
 
 static uint64_t index_mark(struct iovec index_element)
@@ -244,8 +244,8 @@ static int index_compare(const struct wanted *wanted, struct iovec index_element
     if (hash != wanted->mark) {
         return wanted->mark < hash ? -1 : 1;
     }
-    const bool told_apart = is_told_apart(wanted->bytes);
-    if (told_apart != is_told_apart(index_element)) {
+    const bool told_apart = is_distinct(wanted->bytes);
+    if (told_apart != is_distinct(index_element)) {
         return told_apart ? 1 : -1;
     }
     return zset_compare_names(wanted->bytes, index_element);
@@ -275,11 +275,11 @@ const struct value_type value_zset = {.type = KEYSPACE_ZSET,
 
 /* --- Finding ------------------------------------------------------------------------------------------------------ */
 
-static bool find_small(const struct value *zset, struct iovec name, struct place *place)
+static bool find_small(const struct value *zset, struct iovec name, struct cursor *cursor)
 {
     struct zset_member member;
-    for (bool more = value_at(zset, 0, place); more; more = place_next(place)) {
-        zset_member_read(&member, place->element);
+    for (bool more = value_at(zset, 0, cursor); more; more = cursor_next(cursor)) {
+        zset_member_read(&member, cursor->element);
         if (member.name.iov_len == name.iov_len &&
             (name.iov_len == 0 || memcmp(member.name.iov_base, name.iov_base, name.iov_len) == 0)) {
             return true;
@@ -288,45 +288,45 @@ static bool find_small(const struct value *zset, struct iovec name, struct place
     return false;
 }
 
-bool zset_hashed_seek(const struct value *zset, uint64_t hash, struct place *place)
+bool zset_hashed_seek(const struct value *zset, uint64_t hash, struct cursor *cursor)
 {
     const struct wanted wanted = {.mark = hash, .compare = compare_hash};
     assert(zset->large != NULL);
-    (void)tree_seek(&zset->large->index, &wanted, place);
-    place->wanted = NULL;
-    return place->element.iov_base != NULL;
+    (void)tree_seek(&zset->large->index, &wanted, cursor);
+    cursor->wanted = NULL;
+    return cursor->element.iov_base != NULL;
 }
 
-void zset_hashed_read(const struct place *place, uint64_t *hash, double *score)
+void zset_hashed_read(const struct cursor *cursor, uint64_t *hash, double *score)
 {
-    const size_t before = is_told_apart(place->element) ? TOLD_APART_BYTES : HASH_BYTES;
-    *hash = index_mark(place->element);
-    (void)score_read((const uint8_t *)place->element.iov_base + before, score);
+    const size_t before = is_distinct(cursor->element) ? DISTINCT_BYTES : HASH_BYTES;
+    *hash = index_mark(cursor->element);
+    (void)score_read((const uint8_t *)cursor->element.iov_base + before, score);
 }
 
-bool zset_ahead_mark(const struct tree_ahead *search, uint64_t *mark)
+bool zset_prefetch_mark(const struct tree_prefetch_item *search, uint64_t *mark)
 {
     const struct wanted wanted = {.mark = search->mark, .compare = compare_hash};
     const struct node *leaf = search->node;
-    struct place place;
+    struct cursor cursor;
     double score;
     uint64_t hash;
-    (void)run_seek(&place, node_elements(leaf), leaf->bytes, leaf->n, &wanted);
-    if (place.element.iov_base == NULL) {
+    (void)run_seek(&cursor, node_elements(leaf), leaf->bytes, leaf->n, &wanted);
+    if (cursor.element.iov_base == NULL) {
         return false;
     }
-    zset_hashed_read(&place, &hash, &score);
+    zset_hashed_read(&cursor, &hash, &score);
     *mark = zset_mark(score);
     return hash == search->mark;
 }
 
 /* Searches the index elements of this hash that have the distinct form. `index` is scratch space. */
-static bool find_told_apart(const struct value *zset, uint64_t hash, struct iovec name, struct place *place,
-                            struct place *index)
+static bool find_distinct(const struct value *zset, uint64_t hash, struct iovec name, struct cursor *cursor,
+                          struct cursor *index)
 {
-    uint8_t bytes[TOLD_APART_BYTES];
+    uint8_t bytes[DISTINCT_BYTES];
     const struct wanted first = {.mark = hash, .compare = index_compare, .bytes = {bytes, sizeof bytes}};
-    told_apart_write(bytes, hash, name);
+    distinct_write(bytes, hash, name);
     (void)tree_seek(&zset->large->index, &first, index);
     index->wanted = NULL;
     bool more = index->element.iov_base != NULL, found = false;
@@ -335,36 +335,36 @@ static bool find_told_apart(const struct value *zset, uint64_t hash, struct iove
         double score;
         (void)score_read((const uint8_t *)index->element.iov_base + sizeof bytes, &score);
         const struct wanted wanted = want_member(score, name);
-        found = value_find(zset, &wanted, place);
-        place->wanted = NULL;
-        more = place_next(index);
+        found = value_find(zset, &wanted, cursor);
+        cursor->wanted = NULL;
+        more = cursor_next(index);
     }
     return found;
 }
 
-bool zset_find_to_move(const struct value *zset, struct iovec name, struct place *place, struct place *index)
+bool zset_find_to_move(const struct value *zset, struct iovec name, struct cursor *cursor, struct cursor *index)
 {
     if (zset->large == NULL) {
-        return find_small(zset, name, place);
+        return find_small(zset, name, cursor);
     }
     const uint64_t hash = zset_hash(zset, name);
     bool is_first = true;
     /* Several names may have one hash. */
-    for (bool more = zset_hashed_seek(zset, hash, index); more; more = place_next(index)) {
+    for (bool more = zset_hashed_seek(zset, hash, index); more; more = cursor_next(index)) {
         uint64_t other;
         double score;
         zset_hashed_read(index, &other, &score);
         if (other != hash) {
             return false;
         }
-        if (is_told_apart(index->element)) {
-            const bool found = find_told_apart(zset, hash, name, place, index);
+        if (is_distinct(index->element)) {
+            const bool found = find_distinct(zset, hash, name, cursor, index);
             index->element.iov_len = 0;
             return found;
         }
         const struct wanted wanted = want_member(score, name);
-        const bool found = value_find(zset, &wanted, place);
-        place->wanted = NULL;
+        const bool found = value_find(zset, &wanted, cursor);
+        cursor->wanted = NULL;
         if (found) {
             index->element.iov_len = is_first ? index->element.iov_len : 0;
             return true;
@@ -374,10 +374,10 @@ bool zset_find_to_move(const struct value *zset, struct iovec name, struct place
     return false;
 }
 
-bool zset_find(const struct value *zset, struct iovec name, struct place *place)
+bool zset_find(const struct value *zset, struct iovec name, struct cursor *cursor)
 {
-    struct place index;
-    return zset_find_to_move(zset, name, place, &index);
+    struct cursor index;
+    return zset_find_to_move(zset, name, cursor, &index);
 }
 
 static int compare_border(const struct wanted *wanted, struct iovec element)
@@ -387,17 +387,17 @@ static int compare_border(const struct wanted *wanted, struct iovec element)
     return wanted->mark < other || (wanted->mark == other && !border->after) ? -1 : 1;
 }
 
-uint64_t zset_seek(const struct value *zset, const struct zset_border *border, struct place *place)
+uint64_t zset_seek(const struct value *zset, const struct zset_border *border, struct cursor *cursor)
 {
     const struct wanted wanted = {.mark = zset_mark(border->score), .compare = compare_border, .more = border};
-    (void)value_find(zset, &wanted, place);
-    place->wanted = NULL;
-    return place->element.iov_base != NULL ? place_rank(place) : zset->count;
+    (void)value_find(zset, &wanted, cursor);
+    cursor->wanted = NULL;
+    return cursor->element.iov_base != NULL ? cursor_rank(cursor) : zset->count;
 }
 
 /* --- Changing ----------------------------------------------------------------------------------------------------- */
 
-double zset_kept(const struct value *zset, struct iovec name, double score)
+double zset_stored_score(const struct value *zset, struct iovec name, double score)
 {
     const bool forgets = score == 0 && signbit(score) && name.iov_len <= LISTPACK_BYTES &&
                          is_listpack(zset->count + 1, value_special(zset));
@@ -410,36 +410,36 @@ void zset_insert(struct value_change *zset, struct iovec name, double score)
     assert(!isnan(score));
     const struct iovec pieces[] = {{.iov_base = bytes, .iov_len = score_write(bytes, score)}, name};
     const struct wanted wanted = want_member(score, name);
-    struct place place;
-    const bool found = value_find(&zset->value, &wanted, &place);
+    struct cursor cursor;
+    const bool found = value_find(&zset->value, &wanted, &cursor);
     assert(!found);
     (void)found;
-    value_insert(zset, &place, (struct pieces){.at = pieces, .n = 2});
+    value_insert(zset, &cursor, (struct chunks){.at = pieces, .n = 2});
 }
 
-void zset_move(struct value_change *zset, const struct place *place, const struct place *index, struct iovec name,
+void zset_move(struct value_change *zset, const struct cursor *cursor, const struct cursor *index, struct iovec name,
                double score)
 {
     uint8_t bytes[SCORE_BYTES_MAX];
     assert(!isnan(score));
     const struct iovec pieces[] = {{.iov_base = bytes, .iov_len = score_write(bytes, score)}, name};
     const struct wanted wanted = want_member(score, name);
-    value_move(zset, place, index, &wanted, (struct pieces){.at = pieces, .n = 2});
+    value_move(zset, cursor, index, &wanted, (struct chunks){.at = pieces, .n = 2});
 }
 
 void zset_forget_signs(struct value_change *zset)
 {
     uint8_t bytes[LISTPACK_BYTES];
     struct zset_member member;
-    struct place place;
+    struct cursor cursor;
     for (uint64_t i = 0; i < zset->value.count && is_listpack(zset->value.count, value_special(&zset->value)); i++) {
-        (void)value_at(&zset->value, i, &place);
-        zset_member_read(&member, place.element);
+        (void)value_at(&zset->value, i, &cursor);
+        zset_member_read(&member, cursor.element);
         if (member.score == 0 && signbit(member.score)) {
             /* The name must not point into the value that is changed. */
             const struct iovec name = {bytes, member.name.iov_len};
             memcpy(bytes, member.name.iov_base, member.name.iov_len);
-            zset_move(zset, &place, NULL, name, 0);
+            zset_move(zset, &cursor, NULL, name, 0);
         }
     }
 }

@@ -21,24 +21,24 @@ int zset_compare_names(struct iovec a, struct iovec b);
 uint64_t zset_mark(double score);
 uint64_t zset_large_hash(const struct large *zset, struct iovec name);
 /* When a search has led to a name's leaf in the index: the mark of the member's score. False: there is no such name. */
-bool zset_ahead_mark(const struct tree_ahead *search, uint64_t *mark);
+bool zset_prefetch_mark(const struct tree_prefetch_item *search, uint64_t *mark);
 
 /* Put `place` on a member. False: there is none of this name. */
-bool zset_find(const struct value *zset, struct iovec name, struct place *place);
+bool zset_find(const struct value *zset, struct iovec name, struct cursor *cursor);
 
 /* As zset_find. For a large set it also sets `index` for zset_move, valid until the next change. */
-bool zset_find_to_move(const struct value *zset, struct iovec name, struct place *place, struct place *index);
+bool zset_find_to_move(const struct value *zset, struct iovec name, struct cursor *cursor, struct cursor *index);
 
 /* Returns the score to store for a member that is added or changed. It differs from `score` only for -0, whose sign
  * Redis drops in sorted sets that it encodes as a listpack. */
-double zset_kept(const struct value *zset, struct iovec name, double score);
-/* Applies zset_kept to all members of a new sorted set, once it is complete. */
+double zset_stored_score(const struct value *zset, struct iovec name, double score);
+/* Applies zset_stored_score to all members of a new sorted set, once it is complete. */
 void zset_forget_signs(struct value_change *zset);
 
 /* Add a member that is not in the set. */
 void zset_insert(struct value_change *zset, struct iovec name, double score);
 /* Give the member at `place` another score. `index`: from zset_find_to_move, or NULL. */
-void zset_move(struct value_change *zset, const struct place *place, const struct place *index, struct iovec name,
+void zset_move(struct value_change *zset, const struct cursor *cursor, const struct cursor *index, struct iovec name,
                double score);
 
 /* A range bound: before the elements with this score, or `after` them. */
@@ -47,13 +47,13 @@ struct zset_border {
     bool after;
 };
 /* How many elements come before the border. `place` is put on the first one after it. */
-uint64_t zset_seek(const struct value *zset, const struct zset_border *border, struct place *place);
+uint64_t zset_seek(const struct value *zset, const struct zset_border *border, struct cursor *cursor);
 
 /* Large sets can be walked in the order of the names' hashes, which a member keeps when its score changes. `place` is
  * for these functions and place_next alone. */
 uint64_t zset_hash(const struct value *zset, struct iovec name); /* 48 bits */
 /* To the first member whose hash is not below `hash`. False: there is none. */
-bool zset_hashed_seek(const struct value *zset, uint64_t hash, struct place *place);
-void zset_hashed_read(const struct place *place, uint64_t *hash, double *score);
+bool zset_hashed_seek(const struct value *zset, uint64_t hash, struct cursor *cursor);
+void zset_hashed_read(const struct cursor *cursor, uint64_t *hash, double *score);
 
 #endif

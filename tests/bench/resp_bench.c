@@ -28,7 +28,7 @@ static uint64_t round_run(struct resp_reader *reader, char *shared, const char *
             abort();
         while (resp_reader_next(reader, &argv, &argc) == RESP_OK)
             bytes += argv[argc - 1].iov_len;
-        if (resp_reader_settle(reader) != RESP_OK)
+        if (resp_reader_end_borrow(reader) != RESP_OK)
             abort();
     }
     return bytes;

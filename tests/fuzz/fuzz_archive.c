@@ -10,7 +10,7 @@
 #include <xxhash.h>
 
 #include "cmd/files/archive_file.h"
-#include "consensus/entries/log_piece.h"
+#include "consensus/entries/log_chunk.h"
 
 #define ENTRIES_MAX 4096u
 
@@ -25,23 +25,23 @@ static void check(int condition)
 static void piece_run(uint8_t *bytes, size_t size, int mend)
 {
     static struct wal_entry entries[ENTRIES_MAX];
-    struct log_piece piece;
+    struct log_chunk piece;
     unsigned n = 0;
     if (mend && size >= 8) {
         const uint64_t sum = XXH3_64bits(bytes, size - 8);
         memcpy(bytes + size - 8, &sum, sizeof sum);
     }
-    if (!log_piece_open(&piece, bytes, size) || piece.left > ENTRIES_MAX)
+    if (!log_chunk_open(&piece, bytes, size) || piece.left > ENTRIES_MAX)
         return;
     const uint64_t last = piece.last;
-    while (log_piece_next(&piece, &entries[n]))
+    while (log_chunk_next(&piece, &entries[n]))
         n++;
     check(piece.left == 0);
-    check(log_piece_bytes(entries, n) == size);
+    check(log_chunk_bytes(entries, n) == size);
     uint8_t *again = malloc(size);
     check(again != NULL);
-    log_piece_encode(again, entries, n, last);
-    check(log_piece_open(&piece, again, size));
+    log_chunk_encode(again, entries, n, last);
+    check(log_chunk_open(&piece, again, size));
     check(piece.left == n);
     free(again);
 }

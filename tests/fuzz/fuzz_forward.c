@@ -186,7 +186,7 @@ static void traced_cb(struct trace *trace)
     c->began_ns = 0;
 }
 
-static enum executor_place find_key_cb(void *ctx, struct iovec key)
+static enum executor_key_location find_key_cb(void *ctx, struct iovec key)
 {
     (void)ctx, (void)key;
     return run.has_keys ? EXECUTOR_HERE : EXECUTOR_ELSEWHERE;
@@ -404,8 +404,8 @@ static void step(struct input *in)
         submit(arg & (SESSIONS - 1), take(in));
         break;
     case 2:
-        executor_turn_end(run.executor);
-        executor_check_room(run.executor);
+        executor_iteration_end(run.executor);
+        executor_check_buffers(run.executor);
         break;
     case 3:
         lead(arg);

@@ -10,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct shard listed = {.name = "blue"};
     static struct health_report report;
-    static const struct facts facts = {.shards = {{.listed = &listed, .report = &report}}, .n_shards = 1};
+    static const struct cluster_state facts = {.shards = {{.listed = &listed, .report = &report}}, .n_shards = 1};
     static struct warnings found;
 
     if (health_report_read(&report, (struct iovec){(void *)(uintptr_t)data, size})) {

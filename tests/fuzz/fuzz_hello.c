@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/node/address.h"
-#include "cmd/lockstepd/node/admission/profile.h"
+#include "cmd/lockstepd/node/join/profile.h"
 #include "cmd/lockstepd/node/links/hello.h"
 #include "cmd/lockstepd/node/spare/offer.h"
 

@@ -21,14 +21,14 @@ static void check_document(const struct key *key)
 {
     struct json_buffer text = {0}, again = {0};
     struct json_document document;
-    struct place place;
+    struct cursor cursor;
     json_open_key(&document, key, NULL);
     const struct json_node root = json_root(&document);
     const bool parses =
         json_write(&document, &root, &text) && json_parse(json_buffer_bytes(&text), &again, &(struct json_parse){0});
     assert(parses && arg_equal(json_buffer_bytes(&text), json_buffer_bytes(&again)));
-    for (bool more = value_at(&document.value, 0, &place); more; more = place_next(&place)) {
-        assert(value_json.valid(place.element));
+    for (bool more = value_at(&document.value, 0, &cursor); more; more = cursor_next(&cursor)) {
+        assert(value_json.valid(cursor.element));
     }
     json_buffer_fini(&text);
     json_buffer_fini(&again);
@@ -38,7 +38,7 @@ static void check_cuts(struct iovec text)
 {
     struct json_buffer whole = {0}, cut = {0};
     (void)json_parse(text, &whole, &(struct json_parse){0});
-    (void)json_parse(text, &cut, &(struct json_parse){.piece_bytes = 1 + text.iov_len % 7 + text.iov_len / 64});
+    (void)json_parse(text, &cut, &(struct json_parse){.chunk_bytes = 1 + text.iov_len % 7 + text.iov_len / 64});
     assert(whole.len == cut.len && (cut.len == 0 || memcmp(whole.data, cut.data, cut.len) == 0));
     json_buffer_fini(&whole);
     json_buffer_fini(&cut);

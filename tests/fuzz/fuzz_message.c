@@ -60,10 +60,10 @@ static size_t encode(const struct message *m, const struct message_entry *of, co
         check(m->snapshot_offer.header_len <= MESSAGE_SNAPSHOT_HEADER_MAX);
         check_inside(frame, size, m->snapshot_offer.header, m->snapshot_offer.header_len);
         n = put(out, n, m->snapshot_offer.header, m->snapshot_offer.header_len);
-    } else if (m->type == MESSAGE_SNAPSHOT_PIECE) {
-        check(m->snapshot_piece.len <= MESSAGE_SNAPSHOT_PIECE_MAX);
-        check_inside(frame, size, m->snapshot_piece.data, m->snapshot_piece.len);
-        n = put(out, n, m->snapshot_piece.data, m->snapshot_piece.len);
+    } else if (m->type == MESSAGE_SNAPSHOT_CHUNK) {
+        check(m->snapshot_chunk.len <= MESSAGE_SNAPSHOT_CHUNK_MAX);
+        check_inside(frame, size, m->snapshot_chunk.data, m->snapshot_chunk.len);
+        n = put(out, n, m->snapshot_chunk.data, m->snapshot_chunk.len);
     }
     return n;
 }

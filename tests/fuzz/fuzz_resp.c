@@ -84,7 +84,7 @@ static void parse(const struct resp_limits *limits, const uint8_t *data, size_t 
         size -= len;
         if (!drain(reader, lend, out))
             break;
-        check(resp_reader_settle(reader) == RESP_OK);
+        check(resp_reader_end_borrow(reader) == RESP_OK);
         check(resp_reader_memory(reader) < 1024 * 1024);
         if (shared != NULL)
             memset(shared, 0xA5, SHARED_BYTES);

@@ -71,7 +71,7 @@ static void on_null(struct store_reply *r)
 }
 
 static const struct store_reply_ops ops = {
-    .status = on_status, .error = on_error, .bulk_begin = on_bulk_begin, .bulk_piece = on_bulk_piece, .null = on_null};
+    .status = on_status, .error = on_error, .bulk_begin = on_bulk_begin, .bulk_chunk = on_bulk_piece, .null = on_null};
 
 static struct store_reply *begin(void *ctx, unsigned i)
 {

@@ -85,7 +85,7 @@ const char *group_name(const struct group *group) { return ""; }
 uint64_t replica_term(const struct replica *replica) { return 2; }
 uint64_t replica_leader(const struct replica *replica) { return 1; }
 bool replica_is_leader(const struct replica *replica) { return true; }
-bool replica_lacks_content(const struct replica *replica) { return false; }
+bool replica_lacks_dataset(const struct replica *replica) { return false; }
 bool group_is_retired(const struct group *group) { return false; }
 bool replica_is_loading(const struct replica *replica) { return false; }
 bool replica_read_local(struct replica *replica, uint64_t *received) { *received = 0; return true; }
@@ -98,8 +98,8 @@ bool replica_feature_level_may_be(const struct replica *replica, uint32_t level)
 uint32_t replica_election_timeout_ms(const struct replica *replica) { return 30; }
 void replica_info(struct replica *replica, struct replica_info *info) { *info = (struct replica_info){.term = 2}; }
 uint64_t group_term(const struct group *group) { return 2; }
-void executor_turn_again(struct executor *executor) {}
-void executor_turn_at(struct executor *executor, uint64_t at_us) {}
+void executor_schedule(struct executor *executor) {}
+void executor_schedule_at(struct executor *executor, uint64_t at_us) {}
 bool executor_uses_store(const struct executor *executor) { return false; }
 bool executor_change_prefixes(struct executor *executor, const struct iovec *argv, unsigned argc, executor_prefix_cb *done, void *ctx) { return false; }
 bool executor_call(struct executor *executor, const struct iovec *argv, unsigned argc, executor_prefix_cb *done, void *ctx) { return false; }
@@ -210,7 +210,7 @@ static void run_event(struct shards *shards, uint8_t what, const uint8_t *data, 
         break;
     }
     free(frame);
-    shards_turn_end(shards);
+    shards_iteration_end(shards);
 }
 
 /* Two nodes of the first shard, one of this shard, and one of a third shard. */

@@ -69,7 +69,7 @@ static void header_mend(struct stream *stream)
         uint8_t kind = stream->data[at] & SNAPSHOT_KIND_MASK;
         bool has_deadline = (stream->data[at + 1] & SNAPSHOT_HAS_DEADLINE) != 0;
         size_t bytes = snapshot_record_bytes(has_deadline);
-        if (kind == SNAPSHOT_PIECE) {
+        if (kind == SNAPSHOT_CHUNK) {
             bytes = SNAPSHOT_RECORD_HEADER_BYTES + entry_load32(stream->data + at + 8);
         } else if (kind == SNAPSHOT_REMOVALS) {
             bytes = SNAPSHOT_RECORD_HEADER_BYTES + 8 * (size_t)stream->data[at + 1];
@@ -104,7 +104,7 @@ static void digest_mend(struct stream *stream, uint64_t hash_seed)
     (void)load(store, stream, stream->len, false);
     entry_store64(stream->data + 48, store->logical_bytes);
     const uint64_t digests = store->key_digests + store->settings.digests + store->prefixes.digests;
-    const uint64_t digest = digest_content(digests, entry_load64(stream->data + 32), entry_load64(stream->data + 16),
+    const uint64_t digest = digest_dataset(digests, entry_load64(stream->data + 32), entry_load64(stream->data + 16),
                                            entry_load64(stream->data + 24));
     entry_store64(stream->data + 56, digest);
     header_seal(stream);

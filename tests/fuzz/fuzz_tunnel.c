@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/lockstepd/executor/remote/settlement.h"
+#include "cmd/lockstepd/executor/remote/in_doubt.h"
 #include "cmd/lockstepd/router/legacy.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -23,9 +23,9 @@ static void read_words(struct iovec body, unsigned n)
     uint8_t *again = malloc(body.iov_len);
 
     check(words != NULL && again != NULL);
-    if (forward_words_read(body, words, n)) {
-        check(forward_words_bytes(words, n) == body.iov_len);
-        forward_words_write(again, words, n);
+    if (forward_args_read(body, words, n)) {
+        check(forward_args_bytes(words, n) == body.iov_len);
+        forward_args_write(again, words, n);
         check(memcmp(again, body.iov_base, body.iov_len) == 0);
     }
     free(again);
@@ -109,14 +109,14 @@ static uint64_t stream_replies(const uint8_t *bytes, size_t size, size_t chunk)
 
 static void read_report(uint8_t *bytes, size_t size)
 {
-    struct settlement_report report;
+    struct in_doubt_report report;
     struct iovec reply;
 
-    if (!settlement_report_read(&report, (struct iovec){bytes, size})) {
+    if (!in_doubt_report_read(&report, (struct iovec){bytes, size})) {
         return;
     }
     for (uint64_t number = 1; number < 16; number++) {
-        if (settlement_report_find(&report, number, &reply) && reply.iov_len > 0) {
+        if (in_doubt_report_find(&report, number, &reply) && reply.iov_len > 0) {
             check((uint8_t *)reply.iov_base + reply.iov_len <= bytes + size);
             check(reply_check(reply.iov_base, reply.iov_len));
         }

@@ -72,12 +72,12 @@ static bool send_cb(void *tunnels, struct shard_peer to, struct iovec frame)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const struct shard_peer peer = {1, 1};
-    struct steps steps;
+    struct deferred_queue steps;
     struct timeouts timeouts = {0};
     uv_loop_t loop;
 
     check(uv_loop_init(&loop) == 0);
-    steps_init(&steps, &loop);
+    deferred_queue_init(&steps, &loop);
     timeouts_init(&timeouts, &loop);
     struct tunnels *tunnels = tunnels_new(
         &(struct tunnels_config){&loop, &steps, &timeouts, accept_cb, always_cb, always_cb, send_cb, (void *)&tunnels});
@@ -96,7 +96,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     tunnels_stop(tunnels);
     check(n_open == 0); /* each has ended once */
     tunnels_free(tunnels);
-    steps_close(&steps);
+    deferred_queue_close(&steps);
     timeouts_close(&timeouts);
     (void)uv_run(&loop, UV_RUN_DEFAULT);
     check(uv_loop_close(&loop) == 0);

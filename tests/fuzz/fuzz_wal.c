@@ -12,7 +12,7 @@
 
 #include "consensus/wal/wal.h"
 #include "consensus/wal/damage/salvage.h"
-#include "consensus/wal/damage/survey.h"
+#include "consensus/wal/damage/last_entry.h"
 #include "consensus/wal/format.h"
 #include "tests/unit/mem_env.h"
 
@@ -104,12 +104,12 @@ static enum wal_status open_wal(struct mem_env *mem, uint64_t *persisted, struct
 /* What a repair does with a damaged log. */
 static void salvage_all(struct env *env)
 {
-    struct wal_survey survey;
+    struct wal_last_entry survey;
     struct wal_salvage *salvage;
     const struct log_range *ranges;
     const struct wal_entry *entries;
 
-    check(wal_survey(env, &(struct wal_config){.is_checked = true}, &survey) == WAL_OK);
+    check(wal_last_entry_find(env, &(struct wal_config){.is_checked = true}, &survey) == WAL_OK);
     check(wal_salvage_open(env, &survey.salt, &salvage) == WAL_OK);
     for (size_t i = 0; i < wal_salvage_ranges(salvage, &ranges); i++) {
         const struct log_range wanted = ranges[i];

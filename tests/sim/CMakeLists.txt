@@ -11,7 +11,8 @@ target_link_options(sim_process INTERFACE
     LINKER:--wrap=replica_time_receive # sim_taps.h
     LINKER:--wrap=effects_log # sim_mismatch.c
     LINKER:--wrap=replica_open,--wrap=replica_close,--wrap=executor_installed # sim_fsm.h
-    LINKER:--wrap=group_open,--wrap=group_configure,--wrap=identity_find,--wrap=executor_set_turn_us # groups/knob_taps.h
+    LINKER:--wrap=group_open,--wrap=group_configure,--wrap=identity_find
+    -Wl,--wrap=executor_set_time_slice_us # groups/knob_taps.h
     LINKER:--wrap=executor_set_maxmemory,--wrap=replica_set_backlog_memory # the same
     LINKER:--wrap=merging_limits_of,--wrap=merging_set_memory # the same
     LINKER:--wrap=getrandom,--wrap=time,--wrap=log_write) # groups/system.h

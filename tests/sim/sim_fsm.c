@@ -212,7 +212,7 @@ static void watch(struct sim_node *node, const struct replica_config *config)
                                      .received = fsm_received,
                                      .entry_time_ms = fsm_entry_time_ms,
                                      .snapshots = &node->fsm_snapshots};
-    executor_set_turn_us(group->executor, 0);
+    executor_set_time_slice_us(group->executor, 0);
 }
 
 enum replica_status tap_replica_open(struct env *env, const struct replica_config *config, struct replica **replica,

@@ -106,14 +106,14 @@ static void shard_begin(struct shard *shard)
 {
     shard->is_in_trial = true;
     store_batch_init(&shard->effects, cluster.bytes_max);
-    store_trial_begin(shard->scripts, &(struct store_trial){.time_ms = cluster.time_ms,
-                                                            .level = cluster.level,
-                                                            .memory_left = shard->memory_left,
-                                                            .memory_max = shard->memory_left,
-                                                            .no_memory = "OOM here",
-                                                            .not_here = "TRYAGAIN not here",
-                                                            .other_group = "CROSSSLOT other group",
-                                                            .all_groups = "CROSSSLOT all groups"});
+    store_speculation_begin(shard->scripts, &(struct store_speculation){.time_ms = cluster.time_ms,
+                                                                        .level = cluster.level,
+                                                                        .memory_left = shard->memory_left,
+                                                                        .memory_max = shard->memory_left,
+                                                                        .no_memory = "OOM here",
+                                                                        .not_here = "TRYAGAIN not here",
+                                                                        .other_group = "CROSSSLOT other group",
+                                                                        .all_groups = "CROSSSLOT all groups"});
 }
 
 static struct iovec sealed(struct store_batch *batch)
@@ -148,16 +148,16 @@ static void shard_apply(struct shard *shard, const struct store_request *request
 static void shard_end(struct shard *shard, bool commits, bool is_participant)
 {
     const struct store_prepared batch = {.id = {.term = 1, .number = cluster.n_batches},
-                                         .locks = *store_trial_locks(shard->scripts),
+                                         .locks = *store_speculation_locks(shard->scripts),
                                          .effects = sealed(&shard->effects)};
-    struct store_batch_step step;
-    store_trial_end(shard->scripts);
+    struct store_batch_op step;
+    store_speculation_end(shard->scripts);
     shard->is_in_trial = false;
     if (commits && is_participant) {
-        store_step_prepare(&step, &batch);
+        store_batch_op_prepare(&step, &batch);
         shard_apply(shard, &step.request, NULL);
-        (void)store_trial_rehearse(shard->scripts); /* store_mismatches counts a failure */
-        store_step_finish(&step, (struct store_batch_id){.term = 2}, batch.id);
+        (void)store_speculation_verify(shard->scripts); /* store_mismatches counts a failure */
+        store_batch_op_finish(&step, (struct store_batch_id){.term = 2}, batch.id);
         shard_apply(shard, &step.request, NULL);
     } else if (commits) {
         store_apply(shard->store, batch.effects.iov_base, batch.effects.iov_len, NULL);
@@ -214,7 +214,7 @@ static bool cluster_exchange_cb(void *ctx, struct store_frame *frames, unsigned 
         }
         reply_record_clear(&shard->reply);
         shard->reply.max = 2 * cluster.bytes_max;
-        (void)store_trial_serve(shard->scripts, frame->request, is_last, &shard->effects, &shard->reply);
+        (void)store_speculation_serve(shard->scripts, frame->request, is_last, &shard->effects, &shard->reply);
         assert(reply_check(shard->reply.data, shard->reply.len));
         frame->reply = (struct iovec){shard->reply.data, shard->reply.len};
         if (cluster.alter != NULL) {
@@ -235,19 +235,19 @@ static unsigned cluster_try(const struct text_request *requests, unsigned n)
     cluster.n_exchanges = 0;
     reply_record_clear(&cluster.replies);
     shard_begin(first);
-    store_trial_coordinate(first->scripts, &(struct store_cross_host){.owner = cluster_owner_cb,
-                                                                      .shards = cluster_shards_cb,
-                                                                      .exchange = cluster_exchange_cb,
-                                                                      .copy_bytes_max = cluster.bytes_max,
-                                                                      .no_memory = "OOM there",
-                                                                      .no_space = "NOSPACE there"});
-    store_trial_reach(first->scripts, STORE_REACH_CLUSTER);
-    while (done < n && store_trial_run(first->scripts, &requests[done].request, &first->effects, &cluster.replies) ==
-                           STORE_TRIAL_ANSWERED) {
+    store_speculation_coordinate(first->scripts, &(struct store_cross_host){.owner = cluster_owner_cb,
+                                                                            .shards = cluster_shards_cb,
+                                                                            .exchange = cluster_exchange_cb,
+                                                                            .copy_bytes_max = cluster.bytes_max,
+                                                                            .no_memory = "OOM there",
+                                                                            .no_space = "NOSPACE there"});
+    store_speculation_reach(first->scripts, STORE_REACH_CLUSTER);
+    while (done < n && store_speculation_run(first->scripts, &requests[done].request, &first->effects,
+                                             &cluster.replies) == STORE_SPECULATION_ANSWERED) {
         done++;
     }
-    const bool commits = store_trial_finish(first->scripts, &cluster.replies);
-    cluster.failure = *store_trial_failure(first->scripts);
+    const bool commits = store_speculation_finish(first->scripts, &cluster.replies);
+    cluster.failure = *store_speculation_failure(first->scripts);
     assert(commits == (cluster.failure.kind == STORE_FAILURE_NONE));
     for (unsigned i = 0; i < SHARDS; i++) {
         if (cluster.shards[i].is_in_trial) {

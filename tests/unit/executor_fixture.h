@@ -82,10 +82,10 @@ static uint64_t link_bytes_cb(void *ctx, uint64_t peer)
     return link_bytes;
 }
 
-static enum executor_place key_place; /* whatever its own prefixes say */
-static bool several_groups;           /* on this node; set it before `setup` */
+static enum executor_key_location key_place; /* whatever its own prefixes say */
+static bool several_groups;                  /* on this node; set it before `setup` */
 
-static enum executor_place find_key_cb(void *ctx, struct iovec key)
+static enum executor_key_location find_key_cb(void *ctx, struct iovec key)
 {
     (void)ctx, (void)key;
     return key_place;
@@ -191,7 +191,7 @@ __attribute__((unused)) static void assert_reply(struct test_request *t, const c
 
 static void turn(void)
 {
-    executor_turn_end(ex);
+    executor_iteration_end(ex);
     executor_work(ex);
 }
 
@@ -301,7 +301,7 @@ static bool has_requests(unsigned frame)
 {
     const uint8_t type = frames[frame].bytes[2];
 
-    return type == WIRE_REQUEST || type == WIRE_JUDGED || type == WIRE_NUMBERED;
+    return type == WIRE_REQUEST || type == WIRE_WITH_PREFIXES || type == WIRE_NUMBERED;
 }
 
 /* Begin to read a frame of requests. */

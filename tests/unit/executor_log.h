@@ -2,7 +2,7 @@
 #ifndef LOCKSTEP_TESTS_UNIT_EXECUTOR_LOG_H
 #define LOCKSTEP_TESTS_UNIT_EXECUTOR_LOG_H
 
-#include "store/stamps.h"
+#include "store/request_ids.h"
 #include "tests/unit/executor_fixture.h"
 
 /* Flags of replies: pinned, since other versions read them. */
@@ -14,20 +14,20 @@ struct log_entry {
 };
 
 /* An entry with one record and its stamp. */
-static struct log_entry entry_of(const void *record_bytes, size_t len, const struct store_stamp *stamp)
+static struct log_entry entry_of(const void *record_bytes, size_t len, const struct store_request_id *stamp)
 {
     struct store_record *record = store_record_copy(record_bytes, len);
-    struct store_stamps stamps = {.data = NULL};
+    struct store_request_ids stamps = {.data = NULL};
     struct store_batch batch;
     struct log_entry entry;
 
     store_batch_init(&batch, 65536);
     ck_assert_int_eq(store_batch_add_record(&batch, record), STORE_OK);
     ck_assert_int_eq(store_batch_seal(&batch, 1000000, STORE_LEVEL_MAX, &entry.data, &entry.len), STORE_OK);
-    store_stamps_add(&stamps, stamp);
-    entry.len = store_entry_stamp(&entry.data, entry.len, &stamps);
+    store_request_ids_add(&stamps, stamp);
+    entry.len = store_entry_add_request_ids(&entry.data, entry.len, &stamps);
     ck_assert_uint_ne(entry.len, 0);
-    store_stamps_fini(&stamps);
+    store_request_ids_fini(&stamps);
     free(record);
     return entry;
 }
@@ -41,8 +41,9 @@ static struct log_entry entry_of_sent(unsigned frame, unsigned i)
     for (unsigned k = 0; k <= i; k++) {
         ck_assert(wire_next_request(&reader, &item));
     }
-    return entry_of(item.bytes, item.len,
-                    &(struct store_stamp){.session = reader.route.node_session, .number = item.number, .count = 1});
+    return entry_of(
+        item.bytes, item.len,
+        &(struct store_request_id){.session = reader.route.node_session, .number = item.number, .count = 1});
 }
 
 static void entry_apply(struct log_entry entry)

@@ -46,7 +46,7 @@ bool replica_is_removed(const struct replica *replica)
     (void)replica;
     return fake.removed;
 }
-bool replica_lacks_content(const struct replica *replica)
+bool replica_lacks_dataset(const struct replica *replica)
 {
     (void)replica;
     return false;

@@ -34,11 +34,11 @@ void conn_count(struct conn *conn)
 {
     (void)conn;
 }
-void conn_hold(struct conn *conn)
+void conn_cork(struct conn *conn)
 {
     (void)conn;
 }
-void conn_let_go(struct conn *conn)
+void conn_uncork(struct conn *conn)
 {
     (void)conn;
 }

@@ -6,14 +6,14 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cmd/lockstepd/node/admission/newcomer.h"
-#include "cmd/lockstepd/node/admission/removed_keys.h"
-#include "cmd/lockstepd/node/census.h"
+#include "cmd/lockstepd/node/join/joining_node.h"
+#include "cmd/lockstepd/node/join/removed_certs.h"
+#include "cmd/lockstepd/node/subscriber_counts.h"
 #include "cmd/lockstepd/node/links/handover.h"
 #include "cmd/lockstepd/node/links/hello.h"
 #include "cmd/lockstepd/node/links/links.h"
 #include "cmd/lockstepd/node/links/waiter_message.h"
-#include "cmd/lockstepd/observe/figures.h"
+#include "cmd/lockstepd/observe/node_metrics.h"
 #include "consensus/members/founding.h"
 #include "consensus/messages/message.h"
 
@@ -23,7 +23,7 @@ static struct known_nodes *known;
 static unsigned level;
 static unsigned received;  /* frames that reached the replica */
 static uint64_t supporter; /* the node whose feature level the replica was told last, 0: none */
-static struct group_history history;
+static struct history_id history;
 static uint64_t told_removed_by; /* the member that the replica was told of last, 0: none */
 static enum { IN_USE, RETIRED, RETIRED_FOR_GOOD } state;
 static uint64_t leader;
@@ -34,12 +34,12 @@ static uint64_t random_of(struct env *env)
     (void)env;
     return 5;
 }
-bool removed_keys_refuse(struct group *first, const struct config *c, const struct tls *tls)
+bool removed_certs_refuse(struct group *first, const struct config *c, const struct tls *tls)
 {
     (void)first, (void)c, (void)tls;
     return false;
 }
-bool newcomer_refuses(struct group *first, const struct hello *hello)
+bool joining_node_refuses(struct group *first, const struct hello *hello)
 {
     (void)first, (void)hello;
     return false;
@@ -189,12 +189,12 @@ bool replica_is_empty(const struct replica *replica)
     (void)replica;
     return history.id == 0;
 }
-const struct group_history *group_history(const struct group *group)
+const struct history_id *group_history_id(const struct group *group)
 {
     (void)group;
     return &history;
 }
-void replica_told_removed(struct replica *replica, uint64_t by)
+void replica_report_removal(struct replica *replica, uint64_t by)
 {
     (void)replica;
     told_removed_by = by;

@@ -181,8 +181,9 @@ void executor_prefetch(struct executor *executor, unsigned database, const struc
 }
 static struct store *fake_store;
 static bool fake_looks; /* this node's copy answers, and not a request */
-bool executor_look(struct executor *executor, struct exec_session *session, const struct store_command *command,
-                   const struct iovec *argv, unsigned argc, struct store_reply *reply)
+bool executor_read_internal(struct executor *executor, struct exec_session *session,
+                            const struct store_command *command, const struct iovec *argv, unsigned argc,
+                            struct store_reply *reply)
 {
     (void)executor, (void)session;
     if (fake_looks) {
@@ -200,7 +201,7 @@ void executor_on_added(struct executor *executor, executor_added_cb *added, void
     fake_added_ctx = ctx;
 }
 
-bool executor_hides_store(const struct executor *executor)
+bool executor_store_is_busy(const struct executor *executor)
 {
     (void)executor;
     return false;
@@ -232,8 +233,8 @@ bool executor_change_prefixes(struct executor *executor, const struct iovec *arg
     fake_change_ctx = ctx;
     return true;
 }
-bool executor_take_receipts(struct executor *executor, const struct iovec *argv, unsigned argc,
-                            executor_prefix_cb *done, void *ctx)
+bool executor_import_idmp_records(struct executor *executor, const struct iovec *argv, unsigned argc,
+                                  executor_prefix_cb *done, void *ctx)
 {
     return executor_change_prefixes(executor, argv, argc, done, ctx);
 }
@@ -535,27 +536,27 @@ enum lost_data node_lost_data(struct node *node, uint64_t member)
     (void)node, (void)member;
     return (enum lost_data)0;
 }
-struct founding *node_founding(struct node *node)
+struct bootstrap_state *node_bootstrap(struct node *node)
 {
-    static struct founding founded = {.has_data = true};
+    static struct bootstrap_state founded = {.has_data = true};
 
     (void)node;
     return &founded;
 }
-enum founding_stage node_founding_stage(struct node *node, char text[FOUNDING_TEXT_BYTES])
+enum bootstrap_stage node_bootstrap_stage(struct node *node, char text[BOOTSTRAP_TEXT_BYTES])
 {
     (void)node;
     text[0] = '\0';
-    return FOUNDING_OVER;
+    return BOOTSTRAP_OVER;
 }
 bool group_is_joined(const struct group *group)
 {
     (void)group;
     return false;
 }
-const struct group_history *group_history(const struct group *group)
+const struct history_id *group_history_id(const struct group *group)
 {
-    static const struct group_history unknown;
+    static const struct history_id unknown;
 
     (void)group;
     return &unknown;
@@ -613,7 +614,7 @@ const struct memory_budget *node_budget(const struct node *node)
     return &none;
 }
 
-void node_tell(struct node *node, const void *frame, size_t len)
+void node_broadcast(struct node *node, const void *frame, size_t len)
 {
     (void)node, (void)frame, (void)len;
 }
@@ -713,14 +714,14 @@ static bool fake_loading, fake_replaying;
 static struct replica_snapshot_request *fake_snapshot_request;
 static enum replica_status fake_snapshot_status;
 static unsigned fake_loading_group = UINT_MAX; /* this one is loading, too */
-bool replica_lacks_content(const struct replica *replica)
+bool replica_lacks_dataset(const struct replica *replica)
 {
     return ((const struct group *)replica)->lacks_content;
 }
 
 bool replica_reads_refused(struct replica *replica)
 {
-    return replica_lacks_content(replica);
+    return replica_lacks_dataset(replica);
 }
 bool replica_is_loading(const struct replica *replica)
 {
@@ -884,7 +885,7 @@ void replica_info(struct replica *replica, struct replica_info *info)
         (void)snprintf(info->servers[i].address, sizeof info->servers[i].address, "10.0.0.%u:1737%u,10.0.0.%u:737%u",
                        i + 1, i + 1, i + 1, i + 1);
         info->peers[i] = (struct replica_peer_info){
-            .id = i + 1, .connected = true, .match = fake_match[i], .echo_age_us = 10, .grant_left_us = 500};
+            .id = i + 1, .connected = true, .match = fake_match[i], .ack_age_us = 10, .grant_left_us = 500};
     }
 }
 

@@ -57,8 +57,8 @@ void calls_take_reply(struct exec_session *session, const struct store_request *
     (void)session, (void)input, (void)outcome, (void)reply;
     abort();
 }
-bool calls_need_words(const struct exec_session *session, const struct store_command *command, size_t request_bytes,
-                      size_t reply_bytes)
+bool calls_need_args(const struct exec_session *session, const struct store_command *command, size_t request_bytes,
+                     size_t reply_bytes)
 {
     (void)session, (void)command, (void)request_bytes, (void)reply_bytes;
     abort();
@@ -106,12 +106,12 @@ void executor_slow_slots(struct executor *executor, const struct slot_set *slots
     (void)executor, (void)slots;
     abort();
 }
-void executor_hold_writes(struct executor *executor, uint32_t ms)
+void executor_pause_writes(struct executor *executor, uint32_t ms)
 {
     (void)executor, (void)ms;
     abort();
 }
-void executor_check_room(struct executor *executor)
+void executor_check_buffers(struct executor *executor)
 {
     (void)executor;
     abort();
@@ -139,11 +139,11 @@ void executor_on_seen(struct executor *executor, executor_seen_cb *seen, void *c
 {
     (void)executor, (void)seen, (void)ctx;
 }
-void executor_turn_again(struct executor *executor)
+void executor_schedule(struct executor *executor)
 {
     (void)executor;
 }
-void executor_turn_at(struct executor *executor, uint64_t at_us)
+void executor_schedule_at(struct executor *executor, uint64_t at_us)
 {
     (void)executor, (void)at_us;
 }

@@ -36,13 +36,13 @@ static inline struct message sample_of_snapshot(enum message_type type)
     case MESSAGE_SNAPSHOT_ASK:
         m.snapshot_ask = (struct message_snapshot_ask){.file = {.id = SAMPLE_FILE_ID, .index = 0x41, .term = 6},
                                                        .at = at,
-                                                       .stamp = 0x42,
+                                                       .send_time = 0x42,
                                                        .window = 0x43,
                                                        .round = 0x44};
         break;
-    case MESSAGE_SNAPSHOT_PIECE:
-        m.snapshot_piece = (struct message_snapshot_piece){
-            .file_id = SAMPLE_FILE_ID, .at = at, .stamp = 0x51, .round = 0x52, .len = 5, .data = "block"};
+    case MESSAGE_SNAPSHOT_CHUNK:
+        m.snapshot_chunk = (struct message_snapshot_chunk){
+            .file_id = SAMPLE_FILE_ID, .at = at, .send_time = 0x51, .round = 0x52, .len = 5, .data = "block"};
         break;
     case MESSAGE_SNAPSHOT_DONE:
         m.snapshot_done = (struct message_snapshot_done){SAMPLE_FILE_ID};
@@ -72,7 +72,7 @@ static inline struct message sample_of(enum message_type type)
         m.append = (struct message_append){.prev_index = 0x11,
                                            .prev_term = 2,
                                            .commit = 0x12,
-                                           .stamp = 0x13,
+                                           .send_time = 0x13,
                                            .exposed = 0x14,
                                            .instant = 0x15,
                                            .grant_us = 0x16,
@@ -94,15 +94,15 @@ static inline struct message sample_of(enum message_type type)
     case MESSAGE_PING:
         m.ping = (struct message_ping){0x11};
         break;
-    case MESSAGE_ECHO:
-        m.echo = (struct message_echo){.stamp = 0x11,
-                                       .accepted = true,
-                                       .instant = 0x12,
-                                       .received = 0x13,
-                                       .wall_ms = 0x14,
-                                       .applied = 0x15,
-                                       .digest_index = 0x16,
-                                       .digest = 0x17};
+    case MESSAGE_HEARTBEAT_ACK:
+        m.heartbeat_ack = (struct message_heartbeat_ack){.send_time = 0x11,
+                                                         .accepted = true,
+                                                         .instant = 0x12,
+                                                         .received = 0x13,
+                                                         .wall_ms = 0x14,
+                                                         .applied = 0x15,
+                                                         .digest_index = 0x16,
+                                                         .digest = 0x17};
         break;
     case MESSAGE_PULL:
         m.pull = (struct message_pull){0x11};
@@ -113,8 +113,8 @@ static inline struct message sample_of(enum message_type type)
     case MESSAGE_TIME:
         m.time = (struct message_time){.instant = 0x11, .ms = 0x12};
         break;
-    case MESSAGE_VERDICT:
-        m.verdict = (struct message_verdict){.index = 0x11, .digest = 0x12, .disputed = true};
+    case MESSAGE_DIGEST_RESULT:
+        m.digest_result = (struct message_digest_result){.index = 0x11, .digest = 0x12, .disputed = true};
         break;
     default:
         return sample_of_snapshot(type);
@@ -145,8 +145,8 @@ static inline size_t frame_of(const struct message *m, const struct message_entr
         n = sample_put(frame, n, m->inventory.ranges, m->inventory.n_ranges * sizeof(struct log_range));
     } else if (m->type == MESSAGE_SNAPSHOT_OFFER) {
         n = sample_put(frame, n, m->snapshot_offer.header, m->snapshot_offer.header_len);
-    } else if (m->type == MESSAGE_SNAPSHOT_PIECE) {
-        n = sample_put(frame, n, m->snapshot_piece.data, m->snapshot_piece.len);
+    } else if (m->type == MESSAGE_SNAPSHOT_CHUNK) {
+        n = sample_put(frame, n, m->snapshot_chunk.data, m->snapshot_chunk.len);
     }
     return n;
 }

@@ -175,7 +175,7 @@ static void sum_cb(void *ctx, struct key *key)
 /* Of keys, values and deadlines, and perhaps of the idempotency records. */
 static uint64_t checksum_of(const struct store *store, bool with_records)
 {
-    static const unsigned databases[] = {0, 1, DATABASE_RECEIPTS};
+    static const unsigned databases[] = {0, 1, DATABASE_IDMP};
     uint64_t sum = 0, cursor = 0;
     for (unsigned i = 0; i < (with_records ? 3u : 2u); i++) {
         const struct table *table = database_table(store, databases[i]);

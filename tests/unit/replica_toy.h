@@ -84,7 +84,7 @@ static inline uint64_t toy_entry_time_ms(void *ctx, const void *data, size_t len
     return ((const struct toy_entry *)data)->time_ms;
 }
 
-static inline void *toy_cut_begin(void *ctx, struct replica_cut *shown)
+static inline void *toy_cut_begin(void *ctx, struct replica_view *shown)
 {
     struct toy *toy = ctx;
     struct toy_cut *cut = calloc(1, sizeof *cut);
@@ -93,7 +93,7 @@ static inline void *toy_cut_begin(void *ctx, struct replica_cut *shown)
     cut->toy = toy;
     cut->head = (struct toy_head){toy->revision, toy->time_ms, toy->sum + (toy->lies ? 1 : 0), toy->filler};
     toy->cuts++;
-    *shown = (struct replica_cut){toy->revision, toy->time_ms, toy_digest(toy)};
+    *shown = (struct replica_view){toy->revision, toy->time_ms, toy_digest(toy)};
     return cut;
 }
 
@@ -102,7 +102,7 @@ static uint8_t filler_at(uint64_t at)
     return (uint8_t)((at * 2654435761u) >> 24);
 }
 
-static inline enum replica_cut_state
+static inline enum replica_view_state
 toy_cut_step(void *handle, size_t bytes_max, void (*emit)(void *emit_ctx, const void *data, size_t len), void *emit_ctx)
 {
     struct toy_cut *cut = handle;
@@ -110,7 +110,7 @@ toy_cut_step(void *handle, size_t bytes_max, void (*emit)(void *emit_ctx, const 
     size_t done = 0;
 
     if (cut->toy->overflow || cut->toy->broken) {
-        return cut->toy->overflow ? REPLICA_CUT_OVERFLOW : REPLICA_CUT_BROKEN;
+        return cut->toy->overflow ? REPLICA_VIEW_OVERFLOW : REPLICA_VIEW_BROKEN;
     }
     if (cut->at == 0) {
         emit(emit_ctx, &cut->head, sizeof cut->head);
@@ -126,10 +126,10 @@ toy_cut_step(void *handle, size_t bytes_max, void (*emit)(void *emit_ctx, const 
         done += n;
     }
     if (cut->at < sizeof cut->head + cut->head.filler) {
-        return REPLICA_CUT_MORE;
+        return REPLICA_VIEW_MORE;
     }
     cut->toy->n_waits += cut->toy->waits ? 1 : 0;
-    return cut->toy->waits ? REPLICA_CUT_WAITS : REPLICA_CUT_DONE;
+    return cut->toy->waits ? REPLICA_VIEW_WAITS : REPLICA_VIEW_DONE;
 }
 
 static inline size_t toy_cut_pending(const void *handle)
@@ -178,14 +178,14 @@ static inline bool toy_load_feed(void *handle, const void *data, size_t len)
     return !load->bad;
 }
 
-static inline bool toy_load_finish(void *handle, struct replica_cut *cut)
+static inline bool toy_load_finish(void *handle, struct replica_view *cut)
 {
     struct toy_load *load = handle;
 
     if (load->at < sizeof load->head || load->at != sizeof load->head + load->head.filler) {
         return false;
     }
-    *cut = (struct replica_cut){load->head.revision, load->head.time_ms, toy_digest_of(&load->head)};
+    *cut = (struct replica_view){load->head.revision, load->head.time_ms, toy_digest_of(&load->head)};
     return true;
 }
 
@@ -256,7 +256,7 @@ static inline void turns(unsigned n)
 {
     for (unsigned i = 0; i < n; i++) {
         mem_env_run(mem);
-        replica_turn_end(replica);
+        replica_iteration_end(replica);
         mem_env_advance(mem, 1000);
     }
     mem_env_run(mem);
@@ -298,10 +298,10 @@ static inline void setup(void)
         proposals[i] = (struct proposal){.unknown = unknown_cb};
     }
     snapshots = (struct replica_fsm_snapshots){.ctx = &toy,
-                                               .cut_begin = toy_cut_begin,
-                                               .cut_step = toy_cut_step,
-                                               .cut_pending = toy_cut_pending,
-                                               .cut_end = toy_cut_end,
+                                               .view_begin = toy_cut_begin,
+                                               .view_step = toy_cut_step,
+                                               .view_pending = toy_cut_pending,
+                                               .view_end = toy_cut_end,
                                                .load_begin = toy_load_begin,
                                                .load_displace = toy_load_displace,
                                                .load_feed = toy_load_feed,

@@ -45,17 +45,17 @@ static inline void begin(void)
 {
     store_batch_init(&effects, PROBE_BATCH_BYTES_MAX);
     reply_record_clear(&replies);
-    const struct store_trial trial = {.time_ms = probe.time_ms,
-                                      .level = probe.level,
-                                      .memory_left = memory_left,
-                                      .memory_max = memory_max,
-                                      .no_memory = "OOM no memory",
-                                      .all_groups = "CROSSSLOT all groups"};
-    store_trial_begin(scripts, &trial);
+    const struct store_speculation trial = {.time_ms = probe.time_ms,
+                                            .level = probe.level,
+                                            .memory_left = memory_left,
+                                            .memory_max = memory_max,
+                                            .no_memory = "OOM no memory",
+                                            .all_groups = "CROSSSLOT all groups"};
+    store_speculation_begin(scripts, &trial);
 }
 
 /* Run a command whose words are given. */
-static enum store_trial_result run_words(const char *const *words, unsigned n)
+static enum store_speculation_result run_words(const char *const *words, unsigned n)
 {
     struct iovec argv[16];
     for (unsigned i = 0; i < n; i++) {
@@ -63,7 +63,7 @@ static enum store_trial_result run_words(const char *const *words, unsigned n)
     }
     const struct store_request request = {
         .command = store_command_find(argv[0].iov_base, argv[0].iov_len), .argv = argv, .argc = n};
-    return store_trial_run(scripts, &request, &effects, &replies);
+    return store_speculation_run(scripts, &request, &effects, &replies);
 }
 
 #define RUN(...)                                                                                                       \
@@ -73,7 +73,7 @@ static enum store_trial_result run_words(const char *const *words, unsigned n)
 static const char *end(void)
 {
     struct reply_reader reader;
-    store_trial_end(scripts);
+    store_speculation_end(scripts);
     probe_seal(&probe, &effects, NULL);
     probe.len = 0;
     reply_reader_init(&reader, replies.data, replies.len);
@@ -86,14 +86,14 @@ static const char *end(void)
 static inline const char *eval(const char *script)
 {
     begin();
-    ck_assert_int_eq(RUN("EVAL", script, "1", "key", "arg"), STORE_TRIAL_ANSWERED);
+    ck_assert_int_eq(RUN("EVAL", script, "1", "key", "arg"), STORE_SPECULATION_ANSWERED);
     return end();
 }
 
 static inline const char *ask(const char *const *words, unsigned n)
 {
     begin();
-    ck_assert_int_eq(run_words(words, n), STORE_TRIAL_ANSWERED);
+    ck_assert_int_eq(run_words(words, n), STORE_SPECULATION_ANSWERED);
     return end();
 }
 

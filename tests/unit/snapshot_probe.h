@@ -180,15 +180,15 @@ struct same_walk {
 static inline void same_elements(const struct key *key, const struct key *other)
 {
     struct value a, b;
-    struct place at, place;
+    struct cursor at, cursor;
     value_open(&a, key, key_type(key));
     value_open(&b, other, key_type(other));
     ck_assert_uint_eq(a.count, b.count);
-    bool more = value_at(&b, 0, &place);
-    for (bool go_on = value_at(&a, 0, &at); go_on; go_on = place_next(&at), more = place_next(&place)) {
-        if (!more || at.element.iov_len != place.element.iov_len ||
-            memcmp(at.element.iov_base, place.element.iov_base, at.element.iov_len) != 0) {
-            ck_abort_msg("element %llu differs", (unsigned long long)place_rank(&at));
+    bool more = value_at(&b, 0, &cursor);
+    for (bool go_on = value_at(&a, 0, &at); go_on; go_on = cursor_next(&at), more = cursor_next(&cursor)) {
+        if (!more || at.element.iov_len != cursor.element.iov_len ||
+            memcmp(at.element.iov_base, cursor.element.iov_base, at.element.iov_len) != 0) {
+            ck_abort_msg("element %llu differs", (unsigned long long)cursor_rank(&at));
         }
     }
     ck_assert(!more);
@@ -216,10 +216,10 @@ static inline void same_key(void *ctx, const struct key *key)
 static inline void ck_assert_same(const struct store *a, const struct store *b)
 {
     struct same_walk walk = {.other = b};
-    uint64_t cursor = 0;
+    uint64_t scan_cursor = 0;
     do {
-        cursor = keyspace_scan(a, cursor, same_key, &walk);
-    } while (cursor != 0);
+        scan_cursor = keyspace_scan(a, scan_cursor, same_key, &walk);
+    } while (scan_cursor != 0);
     ck_assert_uint_le(walk.n, store_keys(a)); /* some may be dead */
     ck_assert_uint_eq(store_keys(a), store_keys(b));
     ck_assert_uint_eq(store_keys_with_deadline(a), store_keys_with_deadline(b));

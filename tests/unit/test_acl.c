@@ -175,7 +175,7 @@ END_TEST
 
 static const struct {
     const char *rules, *command;
-    enum acl_verdict verdict;
+    enum acl_result verdict;
 } decisions[] = {
     {"+get,~a*", "GET ab", ACL_ALLOWED},
     {"+get,~a*", "GET b", ACL_NO_KEY},
@@ -257,14 +257,14 @@ START_TEST(a_disabled_user_is_not_let_in)
 {
     struct acl_user *user = acl_user_new(text_of("ann"));
     ck_assert_ptr_null(apply(user, ">p,>q"));
-    ck_assert(!acl_user_fits(user, text_of("p")));
+    ck_assert(!acl_user_check_password(user, text_of("p")));
     ck_assert_ptr_null(apply(user, "on"));
-    ck_assert(acl_user_fits(user, text_of("p")));
-    ck_assert(acl_user_fits(user, text_of("q")));
-    ck_assert(!acl_user_fits(user, text_of("r")));
-    ck_assert(!acl_user_fits(user, text_of("")));
+    ck_assert(acl_user_check_password(user, text_of("p")));
+    ck_assert(acl_user_check_password(user, text_of("q")));
+    ck_assert(!acl_user_check_password(user, text_of("r")));
+    ck_assert(!acl_user_check_password(user, text_of("")));
     ck_assert_ptr_null(apply(user, "nopass"));
-    ck_assert(acl_user_fits(user, text_of("r")));
+    ck_assert(acl_user_check_password(user, text_of("r")));
     acl_user_free(user);
 }
 END_TEST

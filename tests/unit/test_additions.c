@@ -29,8 +29,8 @@ void replica_info(struct replica *replica, struct replica_info *info)
     (void)replica;
     f.silence_us++;
     *info = (struct replica_info){.id = 1, .n_servers = 3, .servers = {{.id = 1}, {.id = 2}, {.id = 3}}};
-    info->peers[1].echo_age_us = f.silence_us;
-    info->peers[2].echo_age_us = f.third_is_silent ? f.silence_us : 0;
+    info->peers[1].ack_age_us = f.silence_us;
+    info->peers[2].ack_age_us = f.third_is_silent ? f.silence_us : 0;
 }
 
 uint32_t replica_election_timeout_ms(const struct replica *replica)
@@ -80,7 +80,7 @@ bool successor_is_tombstone(struct group *group, const uint8_t uuid[16])
     return false;
 }
 
-bool successor_record(struct node *node, struct group *group, enum successor_step step, const char *uuid,
+bool successor_record(struct node *node, struct group *group, enum successor_stage step, const char *uuid,
                       const char *value)
 {
     (void)node, (void)group, (void)uuid, (void)value;

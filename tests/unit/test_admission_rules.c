@@ -1,5 +1,5 @@
 /* Which nodes a cluster admits, and the proofs of a spare. */
-#include "cmd/lockstepd/admission/rules.h"
+#include "cmd/lockstepd/join/rules.h"
 
 #include <check.h>
 #include <string.h>
@@ -8,17 +8,17 @@
 
 #define MB (UINT64_C(1) << 20)
 
-static struct entry_terms terms;
+static struct join_requirements terms;
 static struct profile profile;
 static struct applicant applicant;
 
 static void setup(void)
 {
-    terms = (struct entry_terms){.name = "production",
-                                 .feature_level = 10,
-                                 .data_bytes = 100 * MB,
-                                 .limit_bytes = 640 * MB,
-                                 .disk_bytes = 50 * MB};
+    terms = (struct join_requirements){.name = "production",
+                                       .feature_level = 10,
+                                       .data_bytes = 100 * MB,
+                                       .limit_bytes = 640 * MB,
+                                       .disk_bytes = 50 * MB};
     profile = (struct profile){.feature_level = 10, .data_bytes = 640 * MB, .disk_bytes = 51 * MB};
     applicant = (struct applicant){.kind = APPLICANT_SPARE, .profile = &profile};
 }

@@ -6,7 +6,7 @@
 #include "cmd/lockstepd/audit/file.h"
 #include "cmd/lockstepd/audit/line.h"
 #include "cmd/lockstepd/console/console.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "tests/unit/fake_node.h"
 #include "tests/unit/suite.h"
 #include "tests/unit/temp_dir.h"

@@ -10,7 +10,7 @@
 
 #define MIB ((uint64_t)1 << 20)
 
-static struct plan_facts facts;
+static struct balance_input input;
 static struct plan plan;
 static uint64_t random_state;
 
@@ -23,13 +23,13 @@ static uint64_t random_below(uint64_t n)
 /* `n` shards, of which the first `owning` have equal ranges. */
 static void make(unsigned n, unsigned owning, uint64_t slot_bytes)
 {
-    memset(&facts, 0, sizeof facts);
+    memset(&input, 0, sizeof input);
     for (unsigned shard = 0; shard < n; shard++) {
-        facts.shards[shard].is_present = true;
+        input.shards[shard].is_present = true;
     }
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
-        facts.owner[slot] = (uint8_t)(slot * owning / KEY_SLOTS);
-        facts.bytes[slot] = slot_bytes;
+        input.owner[slot] = (uint8_t)(slot * owning / KEY_SLOTS);
+        input.bytes[slot] = slot_bytes;
     }
 }
 
@@ -66,16 +66,16 @@ static unsigned carry_out(void)
     struct plan_move move;
     unsigned n = 0;
 
-    for (; plan_next_move(&facts, &plan, 0, &move); n++) {
+    for (; plan_next_move(&input, &plan, 0, &move); n++) {
         ck_assert_uint_gt(slot_set_count(&move.slots), 0);
         for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
             if (slot_set_has(&move.slots, slot)) {
-                ck_assert(facts.owner[slot] == move.source);
-                facts.owner[slot] = (uint8_t)move.target;
+                ck_assert(input.owner[slot] == move.source);
+                input.owner[slot] = (uint8_t)move.target;
             }
         }
     }
-    ck_assert_mem_eq(facts.owner, plan.owner, KEY_SLOTS);
+    ck_assert_mem_eq(input.owner, plan.owner, KEY_SLOTS);
     return n;
 }
 
@@ -84,8 +84,8 @@ START_TEST(an_empty_cluster_gets_one_range_and_one_move_for_each_shard)
     const unsigned n = (unsigned[]){2, 3, 7, 64}[_i];
 
     make(n, 1, 0);
-    facts.bytes[77] = MIB;
-    ck_assert(plan_balance(&facts, PLAN_BY_LOAD, &plan));
+    input.bytes[77] = MIB;
+    ck_assert(plan_balance(&input, PLAN_BY_LOAD, &plan));
     ck_assert_int_eq(plan.measure, PLAN_BY_SLOTS);
     for (unsigned shard = 0; shard < n; shard++) {
         assert_near(planned(shard, NULL), KEY_SLOTS / n, KEY_SLOTS % n != 0);
@@ -100,12 +100,12 @@ START_TEST(bytes_are_made_even_in_moves_of_a_sixteenth)
 {
     make(2, 1, 0);
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
-        facts.bytes[slot] = slot < KEY_SLOTS / 4 ? 300000 : 100000;
+        input.bytes[slot] = slot < KEY_SLOTS / 4 ? 300000 : 100000;
     }
-    ck_assert(plan_balance(&facts, PLAN_BY_MEMORY, &plan));
-    assert_near(planned(0, facts.bytes), planned(1, facts.bytes), 2);
+    ck_assert(plan_balance(&input, PLAN_BY_MEMORY, &plan));
+    assert_near(planned(0, input.bytes), planned(1, input.bytes), 2);
     ck_assert_uint_eq(ranges(), 2);
-    ck_assert_uint_eq(plan_rest(&facts, &plan).bytes, planned(1, facts.bytes));
+    ck_assert_uint_eq(plan_rest(&input, &plan).bytes, planned(1, input.bytes));
     ck_assert_uint_eq(carry_out(), 8);
 }
 END_TEST
@@ -113,9 +113,9 @@ END_TEST
 START_TEST(a_new_shard_gets_its_share_and_nothing_else_moves)
 {
     make(5, 4, 10000);
-    ck_assert(plan_balance(&facts, PLAN_BY_MEMORY, &plan));
+    ck_assert(plan_balance(&input, PLAN_BY_MEMORY, &plan));
     assert_near(planned(4, NULL), KEY_SLOTS / 5, 1);
-    ck_assert_uint_eq(plan_rest(&facts, &plan).slots, planned(4, NULL));
+    ck_assert_uint_eq(plan_rest(&input, &plan).slots, planned(4, NULL));
     ck_assert_uint_le(ranges(), 8);
 }
 END_TEST
@@ -124,10 +124,10 @@ START_TEST(a_boundary_is_shifted_rather_than_a_range_cut)
 {
     make(2, 2, 10000);
     for (unsigned slot = 0; slot < KEY_SLOTS / 2; slot++) {
-        facts.bytes[(unsigned)_i * KEY_SLOTS / 2 + slot] *= 2;
+        input.bytes[(unsigned)_i * KEY_SLOTS / 2 + slot] *= 2;
     }
-    ck_assert(plan_balance(&facts, PLAN_BY_MEMORY, &plan));
-    assert_near(planned(0, facts.bytes), planned(1, facts.bytes), 2);
+    ck_assert(plan_balance(&input, PLAN_BY_MEMORY, &plan));
+    assert_near(planned(0, input.bytes), planned(1, input.bytes), 2);
     ck_assert_uint_eq(ranges(), 2);
     assert_near(plan.imbalance_percent, 33, 5);
 }
@@ -136,9 +136,9 @@ END_TEST
 START_TEST(small_differences_are_left_alone)
 {
     make(2, 2, 10000);
-    facts.bytes[5] += (uint64_t)10000 * 200;
-    ck_assert(plan_balance(&facts, PLAN_BY_MEMORY, &plan));
-    ck_assert_uint_eq(plan_rest(&facts, &plan).slots, 0);
+    input.bytes[5] += (uint64_t)10000 * 200;
+    ck_assert(plan_balance(&input, PLAN_BY_MEMORY, &plan));
+    ck_assert_uint_eq(plan_rest(&input, &plan).slots, 0);
 }
 END_TEST
 
@@ -146,14 +146,14 @@ START_TEST(a_hot_slot_stays_and_its_neighbours_go)
 {
     make(3, 3, 1000);
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
-        facts.load[slot] = slot == 100 ? 1000000 : 10;
+        input.load[slot] = slot == 100 ? 1000000 : 10;
     }
-    ck_assert(plan_balance(&facts, PLAN_BY_LOAD, &plan));
+    ck_assert(plan_balance(&input, PLAN_BY_LOAD, &plan));
     ck_assert_uint_eq(plan.owner[100], 0);
     ck_assert_uint_le(planned(0, NULL), 3);
-    assert_near(planned(1, facts.load), planned(2, facts.load), 1);
+    assert_near(planned(1, input.load), planned(2, input.load), 1);
     carry_out();
-    ck_assert(plan_balance(&facts, PLAN_BY_LOAD, &plan));
+    ck_assert(plan_balance(&input, PLAN_BY_LOAD, &plan));
     ck_assert_uint_eq(plan.imbalance_percent, 0);
 }
 END_TEST
@@ -161,9 +161,9 @@ END_TEST
 START_TEST(two_hot_slots_are_separated)
 {
     make(2, 2, 1000);
-    facts.load[100] = 50000;
-    facts.load[101] = 60000;
-    ck_assert(plan_balance(&facts, PLAN_BY_LOAD, &plan));
+    input.load[100] = 50000;
+    input.load[101] = 60000;
+    ck_assert(plan_balance(&input, PLAN_BY_LOAD, &plan));
     ck_assert_uint_eq(plan.owner[101], 0);
     ck_assert_uint_eq(plan.owner[100], 1);
 }
@@ -173,35 +173,35 @@ START_TEST(load_is_made_even_only_as_far_as_memory_allows)
 {
     make(2, 2, 10000);
     for (unsigned slot = 0; slot < KEY_SLOTS / 2; slot++) {
-        facts.load[slot] = 100;
+        input.load[slot] = 100;
     }
-    facts.shards[1].maxmemory = 100000000;
-    facts.shards[1].evicts = true;
-    ck_assert(plan_balance(&facts, PLAN_BY_LOAD, &plan));
-    ck_assert_uint_eq(planned(1, facts.bytes), 90000000);
+    input.shards[1].maxmemory = 100000000;
+    input.shards[1].evicts = true;
+    ck_assert(plan_balance(&input, PLAN_BY_LOAD, &plan));
+    ck_assert_uint_eq(planned(1, input.bytes), 90000000);
 }
 END_TEST
 
 static void pin_all(void)
 {
-    memset(&facts.pinned, 0xff, sizeof facts.pinned);
+    memset(&input.pinned, 0xff, sizeof input.pinned);
 }
 
 START_TEST(a_draining_shard_is_emptied_into_those_with_room)
 {
     make(4, 4, 10000);
     pin_all();
-    facts.shards[2].is_draining = true;
-    facts.shards[0].maxmemory = 50000000;
-    ck_assert(plan_balance(&facts, PLAN_BY_MEMORY, &plan));
+    input.shards[2].is_draining = true;
+    input.shards[0].maxmemory = 50000000;
+    ck_assert(plan_balance(&input, PLAN_BY_MEMORY, &plan));
     ck_assert_uint_eq(planned(2, NULL), 0);
-    ck_assert_uint_eq(plan_rest(&facts, &plan).slots, KEY_SLOTS / 4);
-    ck_assert_uint_le(planned(0, facts.bytes), 45000000);
+    ck_assert_uint_eq(plan_rest(&input, &plan).slots, KEY_SLOTS / 4);
+    ck_assert_uint_le(planned(0, input.bytes), 45000000);
 
-    facts.shards[1].maxmemory = facts.shards[3].maxmemory = 50000000;
-    ck_assert(!plan_balance(&facts, PLAN_BY_MEMORY, &plan));
-    facts.shards[3].evicts = true;
-    ck_assert(plan_balance(&facts, PLAN_BY_MEMORY, &plan));
+    input.shards[1].maxmemory = input.shards[3].maxmemory = 50000000;
+    ck_assert(!plan_balance(&input, PLAN_BY_MEMORY, &plan));
+    input.shards[3].evicts = true;
+    ck_assert(plan_balance(&input, PLAN_BY_MEMORY, &plan));
 }
 END_TEST
 
@@ -209,9 +209,9 @@ START_TEST(pinned_slots_stay)
 {
     make(2, 1, 10000);
     for (unsigned slot = KEY_SLOTS / 4; slot < KEY_SLOTS; slot++) {
-        slot_set_add(&facts.pinned, slot);
+        slot_set_add(&input.pinned, slot);
     }
-    ck_assert(plan_balance(&facts, PLAN_BY_MEMORY, &plan));
+    ck_assert(plan_balance(&input, PLAN_BY_MEMORY, &plan));
     ck_assert_uint_eq(planned(1, NULL), KEY_SLOTS / 4);
     ck_assert_uint_eq(plan.owner[0], 1);
 }
@@ -224,17 +224,17 @@ START_TEST(given_slots_need_room_and_pairs_move_in_parallel)
 
     make(4, 2, 1000);
     ck_assert(slot_set_parse(&slots, arg_of("8000-8999")));
-    facts.shards[3].maxmemory = 1000000;
-    ck_assert(!plan_give(&facts, &slots, 3, &plan));
-    ck_assert(plan_give(&facts, &slots, 2, &plan));
+    input.shards[3].maxmemory = 1000000;
+    ck_assert(!plan_give(&input, &slots, 3, &plan));
+    ck_assert(plan_give(&input, &slots, 2, &plan));
     ck_assert_uint_eq(planned(2, NULL), 1000);
-    ck_assert(!plan_next_move(&facts, &plan, 1u << 2, &move));
+    ck_assert(!plan_next_move(&input, &plan, 1u << 2, &move));
 
-    facts.shards[3].maxmemory = 0;
-    ck_assert(plan_balance(&facts, PLAN_BY_MEMORY, &plan));
-    ck_assert(plan_next_move(&facts, &plan, 0, &move));
+    input.shards[3].maxmemory = 0;
+    ck_assert(plan_balance(&input, PLAN_BY_MEMORY, &plan));
+    ck_assert(plan_next_move(&input, &plan, 0, &move));
     const uint64_t busy = 1u << move.source | 1u << move.target;
-    ck_assert(plan_next_move(&facts, &plan, busy, &move));
+    ck_assert(plan_next_move(&input, &plan, busy, &move));
     ck_assert_uint_eq(busy | 1u << move.source | 1u << move.target, 15);
 }
 END_TEST
@@ -250,22 +250,22 @@ START_TEST(random_clusters_become_even_and_then_stay)
     make(n, 1, 0);
     for (unsigned slot = 0, owner = 0; slot < KEY_SLOTS; slot++) {
         owner = random_below(1000) == 0 ? (unsigned)random_below(n) : owner;
-        facts.owner[slot] = (uint8_t)owner;
-        facts.bytes[slot] = random_below(random_below(2000) == 0 ? 40000000 : 20000);
-        total += facts.bytes[slot];
-        largest = facts.bytes[slot] > largest ? facts.bytes[slot] : largest;
+        input.owner[slot] = (uint8_t)owner;
+        input.bytes[slot] = random_below(random_below(2000) == 0 ? 40000000 : 20000);
+        total += input.bytes[slot];
+        largest = input.bytes[slot] > largest ? input.bytes[slot] : largest;
     }
     if (draining < n) {
-        facts.shards[draining].is_draining = true;
+        input.shards[draining].is_draining = true;
     }
-    ck_assert(plan_balance(&facts, PLAN_BY_MEMORY, &plan));
+    ck_assert(plan_balance(&input, PLAN_BY_MEMORY, &plan));
     const uint64_t mean = total / (n - (draining < n));
     for (unsigned shard = 0; shard < n; shard++) {
-        ck_assert_uint_le(planned(shard, facts.bytes),
+        ck_assert_uint_le(planned(shard, input.bytes),
                           shard == draining ? 0 : (largest > mean ? largest : mean) * 5 / 4);
     }
     carry_out();
-    ck_assert(plan_balance(&facts, PLAN_BY_MEMORY, &plan));
+    ck_assert(plan_balance(&input, PLAN_BY_MEMORY, &plan));
     ck_assert_uint_lt(plan.imbalance_percent, PLAN_AUTO_PERCENT);
 }
 END_TEST

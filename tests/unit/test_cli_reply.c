@@ -9,7 +9,7 @@
 #include "cmd/lockstep/options.h"
 #include "cmd/lockstep/client/reply.h"
 #include "net/scan/resp_scan.h"
-#include "cmd/lockstep/client/words.h"
+#include "cmd/lockstep/client/split_args.h"
 #include "tests/unit/suite.h"
 
 /* --- finding ends ------------------------------------------------------------------------------------------------- */
@@ -217,14 +217,14 @@ END_TEST
 
 static void assert_words(const char *line, size_t n, const char *const *expected, const size_t *lens)
 {
-    struct words words;
-    ck_assert_int_eq(words_split(line, &words), WORDS_OK);
+    struct split_args words;
+    ck_assert_int_eq(split_args_parse(line, &words), SPLIT_ARGS_OK);
     ck_assert_uint_eq(words.n, n);
     for (size_t i = 0; i < n; i++) {
         ck_assert_uint_eq(words.lens[i], lens == NULL ? strlen(expected[i]) : lens[i]);
         ck_assert_mem_eq(words.text[i], expected[i], words.lens[i]);
     }
-    words_free(&words);
+    split_args_free(&words);
 }
 
 START_TEST(words_are_split_at_blanks_and_quotes_keep_them)
@@ -248,8 +248,8 @@ START_TEST(unbalanced_quotes_are_refused)
 {
     static const char *const bad[] = {"\"", "'", "\"a", "get \"a\"b", "'a'b", "\"a\\\"", "\"\\"};
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
-        struct words words;
-        ck_assert_msg(words_split(bad[i], &words) == WORDS_UNBALANCED, "accepted: %s", bad[i]);
+        struct split_args words;
+        ck_assert_msg(split_args_parse(bad[i], &words) == SPLIT_ARGS_UNBALANCED, "accepted: %s", bad[i]);
     }
 }
 END_TEST
@@ -257,13 +257,13 @@ END_TEST
 START_TEST(many_words_are_kept)
 {
     static char line[20000];
-    struct words words;
+    struct split_args words;
     for (size_t i = 0; i < 5000; i++) {
         memcpy(line + 2 * i, "x ", 2);
     }
-    ck_assert_int_eq(words_split(line, &words), WORDS_OK);
+    ck_assert_int_eq(split_args_parse(line, &words), SPLIT_ARGS_OK);
     ck_assert_uint_eq(words.n, 5000);
-    words_free(&words);
+    split_args_free(&words);
 }
 END_TEST
 

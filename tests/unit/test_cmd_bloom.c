@@ -149,7 +149,7 @@ START_TEST(growth_is_bounded)
         count(&probe, "BF.ADD f", round * 15, round * 15 + 15);
         ck_assert_uint_le(store_memory(probe.store), most);
         ck_assert_uint_lt(most, 1000000);
-        store_growth_settled(growth, round);
+        store_growth_applied(growth, round);
         most = store_memory(probe.store);
     }
     store_growth_free(growth);

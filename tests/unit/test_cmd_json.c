@@ -1,5 +1,5 @@
 /* The commands on JSON documents: their replies, their limits, and the texts that they accept. */
-#include "store/value/json/cutter.h"
+#include "store/value/json/splitter.h"
 #include "tests/unit/golden.h"
 #include "tests/unit/store_probe.h"
 
@@ -220,7 +220,7 @@ START_TEST(a_text_may_be_cut_anywhere)
     struct json_buffer want = {0}, got = {0};
     struct json_parse whole = {0}, cut = {0};
     ck_assert(json_parse(json_span(cut_texts[_i], len), &want, &whole) == (_i < 3));
-    for (cut.piece_bytes = 1; cut.piece_bytes < len; cut.piece_bytes++) {
+    for (cut.chunk_bytes = 1; cut.chunk_bytes < len; cut.chunk_bytes++) {
         got.len = 0;
         if (json_parse(json_span(cut_texts[_i], len), &got, &cut)) {
             ck_assert_uint_eq(got.len, want.len);
@@ -244,7 +244,7 @@ static bool count_cb(void *n)
 /* The first text has no end, so the command does nothing but parse. */
 START_TEST(parsing_pauses)
 {
-    static char text[10 * JSON_PIECE_BYTES] = "[";
+    static char text[10 * JSON_CHUNK_BYTES] = "[";
     const struct iovec argv[] = {{"JSON.SET", 8}, {"k", 1}, {"$", 1}, {text, sizeof text}};
     struct probe probe;
     unsigned n_pauses = 0;

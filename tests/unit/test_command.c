@@ -17,7 +17,7 @@ struct text {
     size_t len;
 };
 
-static void add(struct text *t, const char *what, struct store_word word)
+static void add(struct text *t, const char *what, struct store_substring word)
 {
     if (word.len > 0) {
         int n = snprintf(t->at + t->len, TEXT_MAX - t->len, "%s%.*s", what, (int)word.len, word.text);
@@ -26,9 +26,9 @@ static void add(struct text *t, const char *what, struct store_word word)
     }
 }
 
-static struct store_word word(const char *text)
+static struct store_substring word(const char *text)
 {
-    return (struct store_word){text, strlen(text)};
+    return (struct store_substring){text, strlen(text)};
 }
 
 /* "name type", the token after =, the version after @, ? optional, * multiple, + with its token, #n keys, (n inside).
@@ -106,7 +106,7 @@ END_TEST
 static void note_key(void *ctx, struct iovec key, unsigned use)
 {
     struct text *t = ctx;
-    add(t, t->len > 0 ? " " : "", (struct store_word){key.iov_base, key.iov_len});
+    add(t, t->len > 0 ? " " : "", (struct store_substring){key.iov_base, key.iov_len});
     add(t, ":", word(store_key_use_names[__builtin_ctz(use)]));
 }
 

@@ -269,38 +269,38 @@ START_TEST(such_a_snapshot_is_given_up_when_memory_is_short)
     struct fsm_snapshot fsm = {.store = probe_store(PROBE_SEED), .is_short = true};
     const struct replica_fsm_snapshots table = fsm_snapshot_vtable(&fsm);
     struct bytes stream = {0};
-    struct replica_cut shown;
+    struct replica_view shown;
 
     set_filled(fsm.store, "a", 10 * MIB, 1);
     set_filled(fsm.store, "b", 10 * MIB, 2);
-    void *cut = table.cut_begin(&fsm, &shown);
-    ck_assert_int_eq(table.cut_step(cut, 1000, bytes_add, &stream), REPLICA_CUT_MORE);
+    void *cut = table.view_begin(&fsm, &shown);
+    ck_assert_int_eq(table.view_step(cut, 1000, bytes_add, &stream), REPLICA_VIEW_MORE);
     tell(fsm.store, "FLUSHALL");
     fsm.is_short = false;
-    ck_assert_int_eq(table.cut_step(cut, 1000, bytes_add, &stream), REPLICA_CUT_MORE);
+    ck_assert_int_eq(table.view_step(cut, 1000, bytes_add, &stream), REPLICA_VIEW_MORE);
     fsm.is_short = true;
-    ck_assert_int_eq(table.cut_step(cut, 1000, bytes_add, &stream), REPLICA_CUT_OVERFLOW);
-    table.cut_end(cut);
+    ck_assert_int_eq(table.view_step(cut, 1000, bytes_add, &stream), REPLICA_VIEW_OVERFLOW);
+    table.view_end(cut);
     bytes_fini(&stream);
     store_free(fsm.store);
 }
 END_TEST
 
 /* 40 MiB, all of which only the cut keeps. */
-static enum replica_cut_state flushed_attempt(struct fsm_snapshot *fsm)
+static enum replica_view_state flushed_attempt(struct fsm_snapshot *fsm)
 {
     const struct replica_fsm_snapshots table = fsm_snapshot_vtable(fsm);
-    enum replica_cut_state state = REPLICA_CUT_MORE;
+    enum replica_view_state state = REPLICA_VIEW_MORE;
     struct bytes stream = {0};
-    struct replica_cut shown;
+    struct replica_view shown;
 
     set_filled(fsm->store, "a", 40 * MIB, 1);
-    void *cut = table.cut_begin(fsm, &shown);
+    void *cut = table.view_begin(fsm, &shown);
     tell(fsm->store, "FLUSHALL");
-    while (state == REPLICA_CUT_MORE) {
-        state = table.cut_step(cut, MIB, bytes_add, &stream);
+    while (state == REPLICA_VIEW_MORE) {
+        state = table.view_step(cut, MIB, bytes_add, &stream);
     }
-    table.cut_end(cut);
+    table.view_end(cut);
     bytes_fini(&stream);
     return state;
 }
@@ -309,10 +309,10 @@ START_TEST(each_retry_may_keep_twice_as_much)
 {
     struct fsm_snapshot fsm = {.store = probe_store(PROBE_SEED), .is_short = true};
 
-    ck_assert_int_eq(flushed_attempt(&fsm), REPLICA_CUT_OVERFLOW);
-    ck_assert_int_eq(flushed_attempt(&fsm), REPLICA_CUT_OVERFLOW);
-    ck_assert_int_eq(flushed_attempt(&fsm), REPLICA_CUT_DONE);
-    ck_assert_int_eq(flushed_attempt(&fsm), REPLICA_CUT_OVERFLOW);
+    ck_assert_int_eq(flushed_attempt(&fsm), REPLICA_VIEW_OVERFLOW);
+    ck_assert_int_eq(flushed_attempt(&fsm), REPLICA_VIEW_OVERFLOW);
+    ck_assert_int_eq(flushed_attempt(&fsm), REPLICA_VIEW_DONE);
+    ck_assert_int_eq(flushed_attempt(&fsm), REPLICA_VIEW_OVERFLOW);
     store_free(fsm.store);
 }
 END_TEST
@@ -322,17 +322,17 @@ START_TEST(copies_of_trees_hurry_a_snapshot_before_it_overflows)
     struct fsm_snapshot fsm = {.store = filled(adds[0], 1, 56000), .is_short = true};
     const struct replica_fsm_snapshots table = fsm_snapshot_vtable(&fsm);
     struct bytes stream = {0};
-    struct replica_cut shown;
-    void *cut = table.cut_begin(&fsm, &shown);
+    struct replica_view shown;
+    void *cut = table.view_begin(&fsm, &shown);
 
-    for (unsigned i = 0; i < 56000 && table.cut_pending(cut) < MIB; i++) {
+    for (unsigned i = 0; i < 56000 && table.view_pending(cut) < MIB; i++) {
         char line[256];
         (void)snprintf(line, sizeof line, "HSET k0 f%u %0200u", i + 1, i);
         tell(fsm.store, line);
     }
-    ck_assert_uint_ge(table.cut_pending(cut), MIB);
-    ck_assert_int_eq(table.cut_step(cut, 1000, bytes_add, &stream), REPLICA_CUT_MORE);
-    table.cut_end(cut);
+    ck_assert_uint_ge(table.view_pending(cut), MIB);
+    ck_assert_int_eq(table.view_step(cut, 1000, bytes_add, &stream), REPLICA_VIEW_MORE);
+    table.view_end(cut);
     bytes_fini(&stream);
     store_free(fsm.store);
 }

@@ -297,7 +297,7 @@ START_TEST(a_history_has_the_bytes_of_the_golden_file_and_is_checked)
     uint8_t golden[CONFIGURATION_SETTINGS_BYTES_MAX - CONFIGURATION_SETTINGS_BYTES_REPLACEMENT];
     struct configuration_settings in = with_timeout("", 0, 0), out;
 
-    in.history = (struct group_history){0x6b35a73a03a71a01, 0x6a00000000000003, 258, 0x1ce54149, true};
+    in.history = (struct history_id){0x6b35a73a03a71a01, 0x6a00000000000003, 258, 0x1ce54149, true};
     struct sample s = encode_with(SERVERS, &in);
     ck_assert_uint_eq(golden_read("history-v5.hex", golden, sizeof golden), sizeof golden);
     ck_assert_mem_eq(s.bytes + s.len - sizeof golden, golden, sizeof golden);

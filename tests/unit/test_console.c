@@ -6,7 +6,7 @@
 #include "cmd/lockstepd/console/console.h"
 #include "cmd/lockstepd/console/overview.h"
 #include "cmd/lockstepd/control/services.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "net/http/http_basic.h"
 #include "tests/unit/fake_node.h"
 #include "tests/unit/suite.h"
@@ -57,7 +57,7 @@ static void set_password(const char *password)
     char error[CONFIG_ERROR_MAX];
 
     ck_assert(config_set(&fake_config, config_option_find("requirepass"), password, error));
-    rights_password_changed(fake_sessions->rights);
+    permissions_password_changed(fake_sessions->permissions);
 }
 
 START_TEST(without_a_password_this_machine_is_let_in)
@@ -119,7 +119,7 @@ START_TEST(with_a_password_everybody_logs_in)
     ck_assert_uint_eq(status_of(ask("/console.json", wrong, "", "127.0.0.1")), 401);
     ck_assert_uint_eq(status_of(ask("/console.json", right, "", "127.0.0.1")), 200);
     ck_assert_uint_eq(status_of(ask("/login", wrong, "", "127.0.0.1")), 401);
-    ck_assert_uint_eq(fake_sessions->rights->log.totals[ACL_WRONG_PASSWORD], 2);
+    ck_assert_uint_eq(fake_sessions->permissions->log.totals[ACL_WRONG_PASSWORD], 2);
     const struct http_answer answer = ask("/login", right, "", "127.0.0.1");
     ck_assert_uint_eq(answer.status, 200);
     ck_assert_ptr_nonnull(strstr(answer.cookie, "; HttpOnly; SameSite=Strict"));
@@ -145,7 +145,7 @@ START_TEST(guesses_are_limited)
     }
     ck_assert_uint_eq(status_of(ask("/console.json", right, "", "10.0.0.9")), 429);
     ck_assert_uint_eq(status_of(ask("/login", wrong, "", "10.0.0.9")), 429);
-    ck_assert_uint_eq(fake_sessions->rights->log.totals[ACL_WRONG_PASSWORD], ATTEMPTS_FAILED_MAX);
+    ck_assert_uint_eq(fake_sessions->permissions->log.totals[ACL_WRONG_PASSWORD], ATTEMPTS_FAILED_MAX);
     ck_assert_uint_eq(status_of(ask("/console.json", "", cookie, "10.0.0.9")), 200);
     ck_assert_uint_eq(status_of(ask("/console.json", right, "", "10.0.0.8")), 200);
 }
@@ -235,16 +235,16 @@ END_TEST
 START_TEST(a_backup_in_the_future_is_not_believed)
 {
     const uint64_t now_s = (uint64_t)time(NULL);
-    uint64_t figures[FIGURES_N] = {0};
-    uint8_t frame[FIGURES_FRAME_BYTES];
+    uint64_t readings[NODE_METRICS_N] = {0};
+    uint8_t frame[NODE_METRICS_FRAME_BYTES];
 
     overview_tick(fake_sessions);
-    figures[FIGURE_BACKUP] = now_s - 5;
-    figures_encode(figures, frame);
-    ck_assert(overview_hear(fake_sessions, 2, frame, sizeof frame));
-    figures[FIGURE_BACKUP] = now_s + 86400;
-    figures_encode(figures, frame);
-    ck_assert(overview_hear(fake_sessions, 2, frame, sizeof frame));
+    readings[NODE_METRIC_BACKUP] = now_s - 5;
+    node_metrics_encode(readings, frame);
+    ck_assert(overview_receive(fake_sessions, 2, frame, sizeof frame));
+    readings[NODE_METRIC_BACKUP] = now_s + 86400;
+    node_metrics_encode(readings, frame);
+    ck_assert(overview_receive(fake_sessions, 2, frame, sizeof frame));
     ck_assert_uint_eq(fake_sessions->services->overview->backup_s, now_s - 5);
     fake_sessions->services->overview->backup_s = now_s + 86400; /* this node's own clock was wrong */
     overview_tick(fake_sessions);
@@ -254,16 +254,16 @@ END_TEST
 
 START_TEST(handovers_are_told)
 {
-    uint64_t figures[FIGURES_N] = {[FIGURE_HANDOVERS] = 1, [FIGURE_HANDOVER_TO] = 1};
-    uint8_t frame[FIGURES_FRAME_BYTES];
+    uint64_t readings[NODE_METRICS_N] = {[NODE_METRIC_HANDOVERS] = 1, [NODE_METRIC_HANDOVER_TO] = 1};
+    uint8_t frame[NODE_METRICS_FRAME_BYTES];
 
     overview_tick(fake_sessions);
     for (unsigned i = 0; i < 3; i++) { /* the first is from before this node knew the other one */
-        figures_encode(figures, frame);
-        ck_assert(overview_hear(fake_sessions, 2, frame, sizeof frame));
-        figures[FIGURE_HANDOVERS] = 2;
-        figures[FIGURE_HANDOVER_TO] = 3;
-        figures[FIGURE_HANDOVER_CAUSE] = HANDOVER_SLOW;
+        node_metrics_encode(readings, frame);
+        ck_assert(overview_receive(fake_sessions, 2, frame, sizeof frame));
+        readings[NODE_METRIC_HANDOVERS] = 2;
+        readings[NODE_METRIC_HANDOVER_TO] = 3;
+        readings[NODE_METRIC_HANDOVER_CAUSE] = HANDOVER_SLOW;
     }
     json_t *root = read_document();
     unsigned n = 0;
@@ -292,7 +292,7 @@ START_TEST(the_document_is_valid_whatever_keys_there_are)
                 &(struct slowlog_entry){
                     .amount = 1234, .address = (char *)(uintptr_t) "x", .name = (char *)(uintptr_t) "", .argc = 3},
                 argv, 10);
-    hotkeys_add(&fake_sessions->observer.pace.keys, argv[0], 5);
+    hotkeys_add(&fake_sessions->observer.sampler.keys, argv[0], 5);
     json_t *root = read_document();
     const json_t *slow = json_array_get(json_object_get(root, "slow"), 0);
     const json_t *hot = json_array_get(json_object_get(root, "hot"), 0);
@@ -307,20 +307,20 @@ START_TEST(what_a_user_may_not_see_is_left_out)
 {
     const struct iovec name = {(void *)(uintptr_t) "default", 7};
 
-    ck_assert_ptr_nonnull(acl_users_find(&fake_sessions->rights->users, name));
+    ck_assert_ptr_nonnull(acl_users_find(&fake_sessions->permissions->users, name));
     client_assert(&client, "ACL WHOAMI", "$7\r\ndefault\r\n");
-    struct acl_user *user = acl_users_find(&fake_sessions->rights->users, name);
+    struct acl_user *user = acl_users_find(&fake_sessions->permissions->users, name);
     static const char *const rules[] = {"-@all", "+lockstep|status"};
     for (unsigned i = 0; i < 2; i++) {
         const struct iovec rule = {(void *)(uintptr_t)rules[i], strlen(rules[i])};
-        ck_assert_ptr_null(acl_user_apply(user, fake_sessions->rights->users.table, rule));
+        ck_assert_ptr_null(acl_user_apply(user, fake_sessions->permissions->users.table, rule));
     }
     json_t *root = read_document();
     ck_assert_ptr_null(json_object_get(root, "slow"));
     ck_assert_ptr_null(json_object_get(root, "hot"));
     json_decref(root);
     const struct iovec rule = {(void *)(uintptr_t) "-@all", 5};
-    ck_assert_ptr_null(acl_user_apply(user, fake_sessions->rights->users.table, rule));
+    ck_assert_ptr_null(acl_user_apply(user, fake_sessions->permissions->users.table, rule));
     ck_assert_uint_eq(status_of(ask("/console.json", "", "", "127.0.0.1")), 403);
 }
 END_TEST

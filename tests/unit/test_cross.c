@@ -98,7 +98,7 @@ static const struct {
 START_TEST(slots_that_were_read_are_locked_too)
 {
     RUN(locking[_i].request);
-    const struct slot_set *locks = store_trial_locks(cluster.shards[2].scripts);
+    const struct slot_set *locks = store_speculation_locks(cluster.shards[2].scripts);
     ck_assert(slot_set_has(locks, SLOT_A));
     ck_assert_uint_eq(slot_set_count(locks), locking[_i].slots);
 }
@@ -263,11 +263,11 @@ START_TEST(a_script_at_another_shard_uses_only_its_open_slots)
     const bool fails = confined[_i].kind != STORE_FAILURE_NONE;
     freeze_a();
     shard_begin(shard);
-    store_trial_reach(shard->scripts, STORE_REACH_SHARD);
-    ck_assert_int_eq(store_trial_run(shard->scripts, request_parse(requests, confined[_i].request, 0), &shard->effects,
-                                     &cluster.replies),
-                     fails ? STORE_TRIAL_FAILED : STORE_TRIAL_ANSWERED);
-    ck_assert_int_eq(store_trial_failure(shard->scripts)->kind, confined[_i].kind);
+    store_speculation_reach(shard->scripts, STORE_REACH_SHARD);
+    ck_assert_int_eq(store_speculation_run(shard->scripts, request_parse(requests, confined[_i].request, 0),
+                                           &shard->effects, &cluster.replies),
+                     fails ? STORE_SPECULATION_FAILED : STORE_SPECULATION_ANSWERED);
+    ck_assert_int_eq(store_speculation_failure(shard->scripts)->kind, confined[_i].kind);
     shard_end(shard, true, false);
     ck_assert_uint_eq(store_keys(shard->store), fails ? 0 : 2);
 }

@@ -71,7 +71,8 @@ static void run_on_whole(const struct store_request *request)
     reply_record_clear(&whole.reply);
     if (store_request_has_script(request)) {
         shard_begin(&whole);
-        ck_assert_int_eq(store_trial_run(whole.scripts, request, &whole.effects, &whole.reply), STORE_TRIAL_ANSWERED);
+        ck_assert_int_eq(store_speculation_run(whole.scripts, request, &whole.effects, &whole.reply),
+                         STORE_SPECULATION_ANSWERED);
         shard_end(&whole, true, false);
     } else {
         shard_apply(&whole, request, &whole.reply.reply);

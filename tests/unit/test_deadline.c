@@ -99,7 +99,7 @@ static void add(uint64_t at_ms)
 
 static void take(unsigned i)
 {
-    const uint32_t place = key_place_get(model[i].key);
+    const uint32_t place = key_queue_index_get(model[i].key);
     ck_assert(deadlines_at(&queue, place) == model[i].key);
     if (deadlines_first(&queue)->key == model[i].key && below(4) > 0) {
         deadlines_remove_first(&queue);
@@ -114,7 +114,7 @@ static void take(unsigned i)
 
 static void change(unsigned i, uint64_t at_ms)
 {
-    const uint32_t place = key_place_get(model[i].key);
+    const uint32_t place = key_queue_index_get(model[i].key);
     const unsigned how = below(3);
     model[i].key = how > 0 ? key_move(model[i].key) : model[i].key;
     if (how == 1) {
@@ -129,7 +129,7 @@ static unsigned visits_left;
 
 static bool count_cb(void *ctx, struct key *key)
 {
-    ((uint8_t *)ctx)[key_place_get(key)]++;
+    ((uint8_t *)ctx)[key_queue_index_get(key)]++;
     return --visits_left > 0;
 }
 
@@ -140,7 +140,7 @@ static void check_due(uint64_t time_ms, unsigned max)
     visits_left = max;
     deadlines_each_due(&queue, time_ms, count_cb, visits);
     for (unsigned i = 0; i < n_model; i++) {
-        const unsigned n = visits[key_place_get(model[i].key)];
+        const unsigned n = visits[key_queue_index_get(model[i].key)];
         due += model[i].at_ms <= time_ms;
         visited += n;
         wrong += n > (model[i].at_ms <= time_ms);

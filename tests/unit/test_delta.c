@@ -22,7 +22,7 @@ struct world {
     unsigned n_writes, names, long_every;
     uint64_t sent_bytes, n_steps, n_staged;
     uint8_t bytes[CAPACITY_MAX];
-    struct delta_piece piece;
+    struct delta_chunk piece;
 };
 
 static unsigned draw(struct world *w, unsigned n)
@@ -194,7 +194,7 @@ static const char *receive(struct world *w)
 static enum delta_state produce(struct world *w, size_t capacity)
 {
     const struct key *key = keyspace_find(w->source, NAME);
-    w->piece = (struct delta_piece){.bytes = w->bytes, .capacity = capacity};
+    w->piece = (struct delta_chunk){.bytes = w->bytes, .capacity = capacity};
     const enum delta_state state = delta_step(w->sender, key, &w->piece);
     ck_assert_uint_le(w->piece.len, capacity);
     ck_assert_int_eq(delta_left(w->sender, key) == 0, state == DELTA_EQUAL);

@@ -601,7 +601,7 @@ static void snap_feed_cb(void *ctx)
         for (; n < 1000 && snap->at + n * 8 < SNAP_BYTES; n++) {
             words[n] = snap_word(snap->at / 8 + n);
         }
-        size_t room = snapshot_writer_room(snap->writer) / 8 * 8;
+        size_t room = snapshot_writer_capacity(snap->writer) / 8 * 8;
         size_t len = room < n * 8 ? room : n * 8;
         ck_assert_uint_eq(snapshot_writer_append(snap->writer, words, len), len);
         snap->at += len;

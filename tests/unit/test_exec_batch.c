@@ -86,8 +86,8 @@ static void teardown(void)
 {
     while (fake.first < fake.n) {
         fake_commit(ex);
-        mem_env_advance(mem, GATHER_RETURN_US);
-        executor_turn_end(ex);
+        mem_env_advance(mem, GROUP_COMMIT_RETURN_US);
+        executor_iteration_end(ex);
     }
     executor_free(ex);
     for (unsigned i = 0; i < n_requests; i++) {
@@ -104,16 +104,16 @@ START_TEST(what_comes_meanwhile_is_one_entry)
 {
     set(1);
     set(1);
-    executor_turn_end(ex);
+    executor_iteration_end(ex);
     ck_assert_uint_eq(fake.n, 1);
     for (unsigned i = 0; i < 3; i++) {
-        mem_env_advance(mem, GATHER_US / 4);
+        mem_env_advance(mem, GROUP_COMMIT_WAIT_US / 4);
         set(1);
-        executor_turn_end(ex);
+        executor_iteration_end(ex);
     }
     ck_assert_uint_eq(fake.n, 1);
     fake_commit(ex);
-    executor_turn_end(ex);
+    executor_iteration_end(ex);
     ck_assert_uint_eq(fake.n, 2);
     struct executor_stats stats;
     executor_stats(ex, &stats);
@@ -125,11 +125,11 @@ START_TEST(two_lone_clients_do_not_wait_for_each_other)
 {
     for (unsigned i = 0; i < 3; i++) {
         set(1);
-        executor_turn_end(ex);
+        executor_iteration_end(ex);
     }
     ck_assert_uint_eq(fake.n, 2); /* the third waits */
     fake_commit(ex);
-    executor_turn_end(ex);
+    executor_iteration_end(ex);
     ck_assert_uint_eq(fake.n, 3);
 }
 END_TEST
@@ -138,23 +138,23 @@ START_TEST(a_slow_entry_is_followed_in_time)
 {
     set(1);
     set(1);
-    executor_turn_end(ex);
-    mem_env_advance(mem, GATHER_US / 2);
+    executor_iteration_end(ex);
+    mem_env_advance(mem, GROUP_COMMIT_WAIT_US / 2);
     set(1);
-    executor_turn_end(ex);
-    mem_env_advance(mem, GATHER_US / 2 - 1);
-    executor_turn_end(ex);
+    executor_iteration_end(ex);
+    mem_env_advance(mem, GROUP_COMMIT_WAIT_US / 2 - 1);
+    executor_iteration_end(ex);
     ck_assert_uint_eq(fake.n, 1);
     ck_assert_uint_eq(ex->timer_us, exec_now_us(ex) + 1);
     mem_env_advance(mem, 1);
     ck_assert_uint_eq(ex->timer_us, UINT64_MAX); /* the timer fired: that ends a turn if nothing else does */
-    executor_turn_end(ex);
+    executor_iteration_end(ex);
     ck_assert_uint_eq(fake.n, 2);
     set(1);
-    executor_turn_end(ex);
+    executor_iteration_end(ex);
     ck_assert_uint_eq(fake.n, 2); /* it counts from the newest */
-    mem_env_advance(mem, GATHER_US);
-    executor_turn_end(ex);
+    mem_env_advance(mem, GROUP_COMMIT_WAIT_US);
+    executor_iteration_end(ex);
     ck_assert_uint_eq(fake.n, 3);
 }
 END_TEST
@@ -163,12 +163,12 @@ START_TEST(a_full_batch_follows_at_once)
 {
     set(1);
     set(1);
-    executor_turn_end(ex);
+    executor_iteration_end(ex);
     set(BATCH_BYTES);
-    executor_turn_end(ex);
+    executor_iteration_end(ex);
     ck_assert_uint_eq(fake.n, 1); /* nothing says yet that more will come */
     set(1);
-    executor_turn_end(ex);
+    executor_iteration_end(ex);
     ck_assert_uint_eq(fake.n, 2);
 }
 END_TEST
@@ -177,12 +177,12 @@ START_TEST(entries_in_flight_are_bounded)
 {
     for (unsigned i = 0; i < 4 * work_limits()->entries_in_flight; i++) {
         set(BATCH_BYTES);
-        mem_env_advance(mem, GATHER_US);
-        executor_turn_end(ex);
+        mem_env_advance(mem, GROUP_COMMIT_WAIT_US);
+        executor_iteration_end(ex);
     }
     ck_assert_uint_eq(fake.n, work_limits()->entries_in_flight);
     fake_commit(ex);
-    executor_turn_end(ex);
+    executor_iteration_end(ex);
     ck_assert_uint_eq(fake.n, work_limits()->entries_in_flight + 1);
 }
 END_TEST
@@ -192,7 +192,7 @@ static void set_many(unsigned n)
     while (n-- > 0) {
         set(1);
     }
-    executor_turn_end(ex);
+    executor_iteration_end(ex);
 }
 
 /* Sixteen clients have been answered, after a turn in which they were one entry. */
@@ -201,7 +201,7 @@ static void sixteen_answered(void)
     set_many(16);
     ck_assert_uint_eq(fake.n, 1);
     fake_commit(ex);
-    executor_turn_end(ex);
+    executor_iteration_end(ex);
 }
 
 START_TEST(answered_clients_are_waited_for)
@@ -223,20 +223,20 @@ START_TEST(clients_that_stay_away_are_not_waited_for_long)
     sixteen_answered();
     set_many(5);
     ck_assert_uint_eq(fake.n, 1);
-    ck_assert_uint_eq(ex->timer_us, exec_now_us(ex) + GATHER_RETURN_US);
-    mem_env_advance(mem, GATHER_RETURN_US);
-    executor_turn_end(ex);
+    ck_assert_uint_eq(ex->timer_us, exec_now_us(ex) + GROUP_COMMIT_RETURN_US);
+    mem_env_advance(mem, GROUP_COMMIT_RETURN_US);
+    executor_iteration_end(ex);
     ck_assert_uint_eq(fake.n, 2);
     set_many(11);
     fake_commit(ex);
-    executor_turn_end(ex); /* it was in vain: not this time */
+    executor_iteration_end(ex); /* it was in vain: not this time */
     ck_assert_uint_eq(fake.n, 3);
     set_many(5);
     fake_commit(ex);
-    executor_turn_end(ex); /* it is tried again */
+    executor_iteration_end(ex); /* it is tried again */
     ck_assert_uint_eq(fake.n, 3);
-    mem_env_advance(mem, GATHER_RETURN_US);
-    executor_turn_end(ex);
+    mem_env_advance(mem, GROUP_COMMIT_RETURN_US);
+    executor_iteration_end(ex);
     ck_assert_uint_eq(fake.n, 4);
 }
 END_TEST
@@ -248,18 +248,18 @@ START_TEST(a_varying_crowd_is_not_waited_for)
     ck_assert_uint_eq(fake.n, 2);
     set_many(4);
     fake_commit(ex); /* of eighteen now */
-    executor_turn_end(ex);
+    executor_iteration_end(ex);
     ck_assert_uint_eq(fake.n, 2);
-    mem_env_advance(mem, GATHER_RETURN_US);
-    executor_turn_end(ex);
+    mem_env_advance(mem, GROUP_COMMIT_RETURN_US);
+    executor_iteration_end(ex);
     ck_assert_uint_eq(fake.n, 3);
     fake_commit(ex); /* of four */
-    executor_turn_end(ex);
-    mem_env_advance(mem, GATHER_RETURN_US);
+    executor_iteration_end(ex);
+    mem_env_advance(mem, GROUP_COMMIT_RETURN_US);
     set_many(2);
     ck_assert_uint_eq(fake.n, 4);
     fake_commit(ex); /* of two */
-    executor_turn_end(ex);
+    executor_iteration_end(ex);
     set_many(1);
     ck_assert_uint_eq(fake.n, 5);
 }
@@ -269,9 +269,9 @@ END_TEST
 START_TEST(clients_are_waited_for_from_their_answer_on)
 {
     set_many(16);
-    mem_env_advance(mem, 2 * GATHER_RETURN_US);
+    mem_env_advance(mem, 2 * GROUP_COMMIT_RETURN_US);
     fake_commit(ex);
-    mem_env_advance(mem, GATHER_RETURN_US - 1);
+    mem_env_advance(mem, GROUP_COMMIT_RETURN_US - 1);
     set_many(5);
     ck_assert_uint_eq(fake.n, 1);
     set_many(11);
@@ -287,43 +287,43 @@ START_TEST(commands_that_do_not_depend_on_answers_are_not_waited_for)
     ck_assert_uint_eq(fake.n, 2);
     set_many(8); /* more than the two that were missing */
     fake_commit(ex);
-    executor_turn_end(ex);
+    executor_iteration_end(ex);
     ck_assert_uint_eq(fake.n, 3);
 }
 END_TEST
 
 START_TEST(entries_that_are_slow_are_not_waited_for_again)
 {
-    struct gather gather;
+    struct group_commit group_commit;
 
-    gather_init(&gather);
-    gather_proposed(&gather, 10, 0);
-    gather_applied(&gather, 10, 10, 0);
-    gather_proposed(&gather, 10, 0);
-    ck_assert(!gather_is_over(&gather, 10, GATHER_RETURN_US - 1));
-    ck_assert(gather_is_over(&gather, 10, GATHER_RETURN_US));
-    gather_proposed(&gather, 10, GATHER_RETURN_US);
-    ck_assert(!gather_is_over(&gather, 10, GATHER_RETURN_US + GATHER_US - 1));
-    ck_assert(gather_is_over(&gather, 10, GATHER_RETURN_US + GATHER_US));
+    group_commit_init(&group_commit);
+    group_commit_proposed(&group_commit, 10, 0);
+    group_commit_applied(&group_commit, 10, 10, 0);
+    group_commit_proposed(&group_commit, 10, 0);
+    ck_assert(!group_commit_is_due(&group_commit, 10, GROUP_COMMIT_RETURN_US - 1));
+    ck_assert(group_commit_is_due(&group_commit, 10, GROUP_COMMIT_RETURN_US));
+    group_commit_proposed(&group_commit, 10, GROUP_COMMIT_RETURN_US);
+    ck_assert(!group_commit_is_due(&group_commit, 10, GROUP_COMMIT_RETURN_US + GROUP_COMMIT_WAIT_US - 1));
+    ck_assert(group_commit_is_due(&group_commit, 10, GROUP_COMMIT_RETURN_US + GROUP_COMMIT_WAIT_US));
 }
 END_TEST
 
 START_TEST(a_large_batch_waits_for_nobody)
 {
-    struct gather gather;
+    struct group_commit group_commit;
 
-    gather_init(&gather);
-    gather_proposed(&gather, 4 * GATHER_RETURN_MAX, 0);
-    gather_applied(&gather, 4 * GATHER_RETURN_MAX, 0, 0);
-    ck_assert(!gather_is_over(&gather, GATHER_RETURN_MAX - 1, 0));
-    ck_assert(gather_is_over(&gather, GATHER_RETURN_MAX, 0));
+    group_commit_init(&group_commit);
+    group_commit_proposed(&group_commit, 4 * GROUP_COMMIT_RETURN_MAX, 0);
+    group_commit_applied(&group_commit, 4 * GROUP_COMMIT_RETURN_MAX, 0, 0);
+    ck_assert(!group_commit_is_due(&group_commit, GROUP_COMMIT_RETURN_MAX - 1, 0));
+    ck_assert(group_commit_is_due(&group_commit, GROUP_COMMIT_RETURN_MAX, 0));
 }
 END_TEST
 
 START_TEST(after_a_pause_nobody_is_waited_for)
 {
     sixteen_answered();
-    mem_env_advance(mem, GATHER_RETURN_US);
+    mem_env_advance(mem, GROUP_COMMIT_RETURN_US);
     set_many(1);
     ck_assert_uint_eq(fake.n, 2);
 }
@@ -331,9 +331,9 @@ END_TEST
 
 START_TEST(few_clients_are_not_waited_for)
 {
-    set_many(GATHER_RETURN_MIN - 1);
+    set_many(GROUP_COMMIT_RETURN_MIN - 1);
     fake_commit(ex);
-    executor_turn_end(ex);
+    executor_iteration_end(ex);
     set_many(1);
     ck_assert_uint_eq(fake.n, 2);
 }
@@ -347,7 +347,7 @@ START_TEST(who_has_waited_is_not_expected_back)
     set_has_waited = true;
     (void)set(1);
     set_has_waited = false;
-    executor_turn_end(ex);
+    executor_iteration_end(ex);
     ck_assert_uint_eq(fake.n, 1);
     set_many(1);
     ck_assert_uint_eq(fake.n, 2);
@@ -373,7 +373,7 @@ START_TEST(a_listener_hears_of_commands_before_they_are_proposed)
     ck_assert_uint_eq(n_added, 1);
     ck_assert_uint_eq(fake.n, 0);
     (void)set(1);
-    executor_turn_end(ex);
+    executor_iteration_end(ex);
     ck_assert_uint_eq(fake.n, 1);
     executor_on_added(ex, NULL, NULL);
     (void)set(1);
@@ -387,15 +387,15 @@ START_TEST(an_earlier_wake_up_does_not_hide_the_deadline_of_a_key)
     const struct iovec argv[] = {{"SET", 3}, {"k", 1}, {"v", 1}, {"PX", 2}, {"50", 2}};
 
     ck_assert(executor_command(ex, argv, 5, EXECUTOR_DROP));
-    executor_turn_end(ex);
+    executor_iteration_end(ex);
     fake_commit(ex);
-    executor_turn_end(ex);
+    executor_iteration_end(ex);
     const uint64_t due_us = ex->timer_us;
     ck_assert_uint_le(due_us, exec_now_us(ex) + 51000);
-    executor_turn_again(ex);
+    executor_schedule(ex);
     mem_env_advance(mem, 0);
     ck_assert_uint_eq(ex->timer_us, UINT64_MAX);
-    executor_turn_end(ex);
+    executor_iteration_end(ex);
     ck_assert_uint_eq(ex->timer_us, due_us);
 }
 END_TEST

@@ -76,7 +76,7 @@ static void run(const struct message *request, struct message *reply)
     } else {
         require(amount == 0 || amount > model.n, "writes are executed once, and in their order");
         model.n += amount;
-        const struct store_stamp stamp = {
+        const struct store_request_id stamp = {
             .session = request->route.node_session, .number = request->number, .count = 1};
         model.log[model.logged++] = entry_of(request->record, request->len, &stamp);
         (void)snprintf(reply->reply, sizeof reply->reply, ":%ld\r\n", model.n);

@@ -72,12 +72,12 @@ START_TEST(merges_go_into_the_entry_of_scripts_that_wait)
 {
     own("lockstep.merge become 7");
     turn();
-    ck_assert(executor_takes_merges(ex));
+    ck_assert(executor_accepts_merges(ex));
     struct test_request *script = submit("EVAL return(1) 0");
     turn();
-    ck_assert(!executor_takes_merges(ex));
+    ck_assert(!executor_accepts_merges(ex));
     fake_commit(ex);
-    ck_assert(executor_takes_merges(ex));
+    ck_assert(executor_accepts_merges(ex));
     own("lockstep.merge become 8");
     turn();
     fake_commit(ex);

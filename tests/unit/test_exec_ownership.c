@@ -119,7 +119,7 @@ END_TEST
 START_TEST(requests_do_not_wait_for_receipts)
 {
     const struct iovec argv[] = {{"lockstep.receipts", 17}, {"r", 1}, {"", 0}, {LATER, 7}};
-    ck_assert(executor_take_receipts(ex, argv, 4, changed_cb, NULL));
+    ck_assert(executor_import_idmp_records(ex, argv, 4, changed_cb, NULL));
     struct test_request *set = submit("SET a 1");
     turn();
     ck_assert_uint_eq(fake.n, 1);
@@ -281,7 +281,7 @@ static void forwarded(uint64_t prefixes)
     const struct wire_request wire = {
         .number = 100, .session = 9, .proto = 2, .form = WIRE_RECORD, .bytes = record->bytes, .len = record->len};
     struct resp_buffer frame;
-    uint8_t head[16] = {EXECUTOR_CHANNEL, 1, WIRE_JUDGED, 0, 1, 0, 0, 0, 5};
+    uint8_t head[16] = {EXECUTOR_CHANNEL, 1, WIRE_WITH_PREFIXES, 0, 1, 0, 0, 0, 5};
 
     resp_buffer_init(&frame);
     resp_buffer_append(&frame, head, sizeof head);

@@ -40,7 +40,7 @@ START_TEST(of_a_mixed_entry_only_the_own_write_is_counted)
     const struct iovec words[] = {{"INCR", 4}, {"n", 1}};
     struct meter meter;
     struct wire_request item;
-    struct store_stamps stamps = {.data = NULL};
+    struct store_request_ids stamps = {.data = NULL};
     struct store_batch batch;
     struct log_entry entry;
 
@@ -55,14 +55,14 @@ START_TEST(of_a_mixed_entry_only_the_own_write_is_counted)
         ck_assert_int_eq(store_batch_add(&batch, words, 2), STORE_OK);
     }
     ck_assert_int_eq(store_batch_seal(&batch, 1000000, STORE_LEVEL_MAX, &entry.data, &entry.len), STORE_OK);
-    store_stamps_add(&stamps,
-                     &(struct store_stamp){.session = reader.route.node_session, .number = item.number, .count = 1});
-    entry.len = store_entry_stamp(&entry.data, entry.len, &stamps);
+    store_request_ids_add(
+        &stamps, &(struct store_request_id){.session = reader.route.node_session, .number = item.number, .count = 1});
+    entry.len = store_entry_add_request_ids(&entry.data, entry.len, &stamps);
     entry_apply(entry);
     assert_reply(incr, ":1\r\n");
     ck_assert_uint_eq(meter.rows[meter_row_of(&meter, store_command_find("incr", 4))].calls, 1);
     ex->config.meter = NULL;
-    store_stamps_fini(&stamps);
+    store_request_ids_fini(&stamps);
     meter_fini(&meter);
 }
 END_TEST
@@ -236,12 +236,12 @@ START_TEST(the_reply_of_a_script_comes_with_its_effects)
     (void)frame_commands(0, text, sizeof text, numbers);
     reply_record_init(&reply);
     reply.reply.ops->integer(&reply.reply, 5);
-    const struct store_stamp stamp = {.session = frame_reader(0).route.node_session,
-                                      .number = numbers[0],
-                                      .count = 1,
-                                      .kind = _i == 0 ? STORE_STAMP_REPLY : STORE_STAMP_REPLY_LOST,
-                                      .notes = EXEC_FLUSHDB,
-                                      .reply = {reply.data, _i == 0 ? reply.len : 0}};
+    const struct store_request_id stamp = {.session = frame_reader(0).route.node_session,
+                                           .number = numbers[0],
+                                           .count = 1,
+                                           .kind = _i == 0 ? STORE_REQUEST_ID_REPLY : STORE_REQUEST_ID_REPLY_LOST,
+                                           .notes = EXEC_FLUSHDB,
+                                           .reply = {reply.data, _i == 0 ? reply.len : 0}};
     replace_leader(3);
     entry_apply(entry_of(record->bytes, record->len, &stamp));
     commit_fence(3);
@@ -387,8 +387,8 @@ static uint32_t first_reply_flags(void)
 
 START_TEST(the_leader_stamps_runs_of_writes)
 {
-    struct store_stamp_reader reader;
-    struct store_stamp stamp;
+    struct store_request_id_reader reader;
+    struct store_request_id stamp;
 
     (void)submit("SET a 1");
     (void)submit("GET a");
@@ -396,11 +396,11 @@ START_TEST(the_leader_stamps_runs_of_writes)
     turn();
     receive_own(0);
     turn();
-    store_stamp_reader_init(&reader, fake.log[0].data, fake.log[0].len);
-    ck_assert(store_stamp_next(&reader, &stamp));
+    store_request_id_reader_init(&reader, fake.log[0].data, fake.log[0].len);
+    ck_assert(store_request_id_next(&reader, &stamp));
     ck_assert_uint_eq(stamp.session, frame_reader(0).route.node_session);
     ck_assert_uint_eq(stamp.count, 2);
-    ck_assert(!store_stamp_next(&reader, &stamp));
+    ck_assert(!store_request_id_next(&reader, &stamp));
 }
 END_TEST
 
@@ -528,7 +528,7 @@ END_TEST
 
 START_TEST(without_numbers_a_lost_write_is_unknown)
 {
-    fake.feature_level = STORE_LEVEL_STAMPS - 1;
+    fake.feature_level = STORE_LEVEL_REQUEST_IDS - 1;
     struct test_request *get = submit("GET n"), *incr = submit("INCR n");
     (void)submit("GET m");
     turn();
@@ -542,7 +542,7 @@ END_TEST
 
 START_TEST(without_numbers_entries_have_no_stamps)
 {
-    fake.feature_level = STORE_LEVEL_STAMPS - 1;
+    fake.feature_level = STORE_LEVEL_REQUEST_IDS - 1;
     set_leader(1, 7);
     (void)submit("INCR n");
     turn();
@@ -553,7 +553,7 @@ END_TEST
 /* 0.2.0 also declines such a command if it has proposed it. */
 START_TEST(a_declined_command_with_idmp_may_have_been_executed)
 {
-    fake.feature_level = STORE_LEVEL_STAMPS - 1;
+    fake.feature_level = STORE_LEVEL_REQUEST_IDS - 1;
     struct test_request *once = submit("IDMP p 1 INCR n");
     turn();
     answer(0, 0, "-TRY\r\n", NOT_LEADER);

@@ -282,7 +282,7 @@ START_TEST(a_read_whose_slot_closes_while_it_is_confirmed_is_redirected)
 }
 END_TEST
 
-static void apply_step(const struct store_batch_step *batch_step)
+static void apply_step(const struct store_batch_op *batch_step)
 {
     struct store_batch batch;
     void *data;
@@ -299,11 +299,11 @@ static void apply_step(const struct store_batch_step *batch_step)
 static void lock_a(void)
 {
     struct store_prepared batch = {.id.number = 1};
-    struct store_batch_step prepare;
+    struct store_batch_op prepare;
 
     slot_set_add(&batch.locks, SLOT_A);
     make_entry("SET a new", store_time_ms(store), &batch.effects.iov_base, &batch.effects.iov_len);
-    store_step_prepare(&prepare, &batch);
+    store_batch_op_prepare(&prepare, &batch);
     apply_step(&prepare);
     free(batch.effects.iov_base);
 }
@@ -311,7 +311,7 @@ static void lock_a(void)
 START_TEST(a_read_whose_slot_is_locked_while_it_is_confirmed_is_not_overtaken)
 {
     struct test_request *get = submit("GET a");
-    struct store_batch_step finish;
+    struct store_batch_op finish;
 
     turn();
     lock_a();
@@ -320,7 +320,7 @@ START_TEST(a_read_whose_slot_is_locked_while_it_is_confirmed_is_not_overtaken)
     fake_confirm(REPLICA_OK);
     turn();
     ck_assert_uint_eq(fake.n, 0);
-    store_step_finish(&finish, (struct store_batch_id){.number = 2}, (struct store_batch_id){.number = 1});
+    store_batch_op_finish(&finish, (struct store_batch_id){.number = 2}, (struct store_batch_id){.number = 1});
     apply_step(&finish);
     executor_follow_shards(ex, NULL); /* wakes them, as a participant would */
     turn();
@@ -402,7 +402,7 @@ static void forwarded(uint64_t digest)
     const struct wire_request wire = {
         .number = 100, .session = 9, .proto = 2, .form = WIRE_RECORD, .bytes = record->bytes, .len = record->len};
     struct resp_buffer frame;
-    uint8_t head[16] = {EXECUTOR_CHANNEL, 1, WIRE_JUDGED, 0, 1, 0, 0, 0, 5};
+    uint8_t head[16] = {EXECUTOR_CHANNEL, 1, WIRE_WITH_PREFIXES, 0, 1, 0, 0, 0, 5};
 
     resp_buffer_init(&frame);
     resp_buffer_append(&frame, head, sizeof head);

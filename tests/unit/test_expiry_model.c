@@ -131,8 +131,8 @@ static void run_on_reference(const struct store_request *request)
     if (store_request_has_script(request)) {
         executes_cb(NULL, NULL);
         shard_begin(&reference);
-        ck_assert_int_eq(store_trial_run(reference.scripts, request, &reference.effects, &reference.reply),
-                         STORE_TRIAL_ANSWERED);
+        ck_assert_int_eq(store_speculation_run(reference.scripts, request, &reference.effects, &reference.reply),
+                         STORE_SPECULATION_ANSWERED);
         shard_end(&reference, true, false);
         if (request->command != NULL) {
             executed_cb(NULL, request->command, request->argv, request->argc);
@@ -150,7 +150,7 @@ static void run_on_reference(const struct store_request *request)
 }
 
 struct entry_replies {
-    enum store_trial_result results[BATCH_MAX];
+    enum store_speculation_result results[BATCH_MAX];
     uint32_t checksums[BATCH_MAX], checksum; /* the second: of the record that is being applied */
     struct reply_reader of_trial;
 };
@@ -159,7 +159,7 @@ static struct store_reply *entry_reply_cb(void *ctx, unsigned i)
 {
     struct entry_replies *replies = ctx;
     replies->checksum = replies->checksums[i];
-    if (replies->results[i] == STORE_TRIAL_LOGGED) {
+    if (replies->results[i] == STORE_SPECULATION_LOGGED) {
         return &cluster.replies.reply;
     }
     reply_play(&replies->of_trial, &cluster.replies.reply);
@@ -175,7 +175,7 @@ static uint32_t entry_checksum_cb(void *ctx)
 static unsigned single_try(const struct text_request *requests, unsigned n)
 {
     struct entry_replies replies;
-    enum store_trial_result result = STORE_TRIAL_LOGGED;
+    enum store_speculation_result result = STORE_SPECULATION_LOGGED;
     bool has_script = false;
     unsigned done = 0;
     for (unsigned i = 0; i < n; i++) {
@@ -186,25 +186,25 @@ static unsigned single_try(const struct text_request *requests, unsigned n)
     shard_begin(&single);
     for (; done < n; replies.results[done++] = result) {
         if (has_script) {
-            result = store_trial_run(single.scripts, &requests[done].request, &single.effects, &single.reply);
+            result = store_speculation_run(single.scripts, &requests[done].request, &single.effects, &single.reply);
         } else {
             ck_assert_int_eq(store_batch_add_request(&single.effects, &requests[done].request), STORE_OK);
         }
-        replies.checksums[done] = result == STORE_TRIAL_ANSWERED ? store_trial_checksum(single.scripts) : 0;
-        if (result == STORE_TRIAL_LATER || result == STORE_TRIAL_FAILED) {
+        replies.checksums[done] = result == STORE_SPECULATION_ANSWERED ? store_speculation_checksum(single.scripts) : 0;
+        if (result == STORE_SPECULATION_LATER || result == STORE_SPECULATION_FAILED) {
             break;
         }
     }
     const struct iovec entry = sealed(&single.effects);
-    store_trial_end(single.scripts);
-    if (result != STORE_TRIAL_FAILED) {
+    store_speculation_end(single.scripts);
+    if (result != STORE_SPECULATION_FAILED) {
         reply_reader_init(&replies.of_trial, single.reply.data, single.reply.len);
         store_apply(
             single.store, entry.iov_base, entry.iov_len,
             &(struct store_apply_hooks){.ctx = &replies, .begin = entry_reply_cb, .checksum = entry_checksum_cb});
     }
     free(entry.iov_base);
-    return result != STORE_TRIAL_FAILED ? done : 0;
+    return result != STORE_SPECULATION_FAILED ? done : 0;
 }
 
 /* Returns how many requests `cluster.replies` answers. As in the executor, a failed trial waits for ticks. */
@@ -619,7 +619,7 @@ END_TEST
 
 START_TEST(a_trial_that_ignores_overdue_parts_is_caught)
 {
-    store_plant = _i % 2 == 0 ? STORE_PLANT_TRIAL_UNSETTLED : STORE_PLANT_TRIAL_UNCHECKED;
+    store_plant = _i % 2 == 0 ? STORE_PLANT_SPECULATION_NO_EXPIRY : STORE_PLANT_SPECULATION_UNCHECKED;
     run_seed((unsigned)_i / 2);
     ck_assert_str_ne(difference, "");
     store_plant = STORE_PLANT_NONE;

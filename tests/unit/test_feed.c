@@ -44,7 +44,7 @@ static void teardown(void)
 /* How many events there are behind this revision. */
 static uint64_t count_events(uint64_t revision)
 {
-    struct feed_place places[FEED_PLACES];
+    struct feed_location places[FEED_LOCATIONS];
     const struct iovec all = {.iov_len = 0};
     struct feed_search search = {.prefixes = &all,
                                  .n_prefixes = 1,
@@ -64,10 +64,10 @@ static uint64_t count_events(uint64_t revision)
 
 static bool ask_cb(void *ctx)
 {
-    struct feed_figures figures;
+    struct feed_status figures;
     (void)ctx;
     n_asked++;
-    feed_figures(feed, &figures);
+    feed_status(feed, &figures);
     ck_assert_uint_eq(figures.end, before);
     ck_assert_uint_eq(count_events(before - 1), 1);
     bytes_early = figures.bytes;

@@ -68,7 +68,7 @@ static void close_ring(struct feed_ring *ring)
 /* Every block behind `begin` is there, in order. Returns how many could be read. */
 static unsigned check_blocks(struct feed_ring *ring)
 {
-    struct feed_place place;
+    struct feed_location place;
     struct resp_buffer events;
     unsigned n = 0;
     resp_buffer_init(&events);

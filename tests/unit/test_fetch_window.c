@@ -125,7 +125,7 @@ static uint64_t paced(uint64_t rate, uint64_t len, uint64_t late_us)
 {
     uint64_t bytes = 0, free_us = 0;
     for (uint64_t now = 1000000; now<11000000; now = free_us> now ? free_us + late_us : now) {
-        free_us = fetch_pace(free_us, now, len, rate);
+        free_us = fetch_next_send_us(free_us, now, len, rate);
         bytes += len;
     }
     return bytes;
@@ -135,9 +135,9 @@ START_TEST(pieces_leave_at_the_rate_although_timers_are_late)
 {
     static const uint64_t rates[] = {2000000, 64000000, 128000000};
     const uint64_t rate = rates[_i], len = 1u << 18;
-    for (uint64_t late_us = 0; late_us < FETCH_PACE_LATE_US; late_us += 500) {
+    for (uint64_t late_us = 0; late_us < FETCH_RATE_LATE_US; late_us += 500) {
         const uint64_t bytes = paced(rate, len, late_us);
-        ck_assert_uint_le(bytes, rate * 10 + len + rate * FETCH_PACE_LATE_US / 1000000);
+        ck_assert_uint_le(bytes, rate * 10 + len + rate * FETCH_RATE_LATE_US / 1000000);
         ck_assert_uint_ge(bytes, rate * 10 - len);
     }
 }
@@ -145,8 +145,8 @@ END_TEST
 
 START_TEST(what_a_long_pause_kept_from_leaving_is_not_made_up_for)
 {
-    const uint64_t free_us = fetch_pace(1000, 60000000, 1000, 1000000);
-    ck_assert_uint_eq(free_us, 60000000 - FETCH_PACE_LATE_US + 1000);
+    const uint64_t free_us = fetch_next_send_us(1000, 60000000, 1000, 1000000);
+    ck_assert_uint_eq(free_us, 60000000 - FETCH_RATE_LATE_US + 1000);
 }
 END_TEST
 

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/lockstepd/observe/history.h"
-#include "cmd/lockstepd/observe/pace.h"
+#include "cmd/lockstepd/observe/time_series.h"
+#include "cmd/lockstepd/observe/latency_sampler.h"
 #include "cmd/lockstepd/observe/recent.h"
 #include "store/store.h"
 #include "tests/unit/golden.h"
@@ -22,156 +22,156 @@ uint64_t uv_hrtime(void)
 
 START_TEST(figures_of_an_earlier_version_are_unknown)
 {
-    uint8_t frame[FIGURES_FRAME_BYTES];
-    uint64_t figures[FIGURES_N];
+    uint8_t frame[NODE_METRICS_FRAME_BYTES];
+    uint64_t figures[NODE_METRICS_N];
     const size_t len = golden_read("figures-v1.hex", frame, sizeof frame);
 
-    ck_assert(figures_decode(frame, len, figures));
+    ck_assert(node_metrics_decode(frame, len, figures));
     ck_assert_uint_eq(figures[0], 1);
     ck_assert_uint_eq(figures[2], 3);
-    ck_assert_uint_eq(figures[3], FIGURE_UNKNOWN);
-    ck_assert_uint_eq(figures[FIGURES_N - 1], FIGURE_UNKNOWN);
+    ck_assert_uint_eq(figures[3], NODE_METRIC_UNKNOWN);
+    ck_assert_uint_eq(figures[NODE_METRICS_N - 1], NODE_METRIC_UNKNOWN);
 }
 END_TEST
 
 START_TEST(figures_of_a_later_version_are_skipped)
 {
-    uint8_t frame[FIGURES_FRAME_BYTES + 16] = {0};
-    uint64_t figures[FIGURES_N], again[FIGURES_N];
-    const uint32_t more = FIGURES_N + 2;
+    uint8_t frame[NODE_METRICS_FRAME_BYTES + 16] = {0};
+    uint64_t figures[NODE_METRICS_N], again[NODE_METRICS_N];
+    const uint32_t more = NODE_METRICS_N + 2;
 
-    for (unsigned i = 0; i < FIGURES_N; i++) {
+    for (unsigned i = 0; i < NODE_METRICS_N; i++) {
         figures[i] = i * 1000;
     }
-    figures_encode(figures, frame);
+    node_metrics_encode(figures, frame);
     memcpy(frame + 4, &more, sizeof more);
-    ck_assert(figures_decode(frame, sizeof frame, again));
+    ck_assert(node_metrics_decode(frame, sizeof frame, again));
     ck_assert_mem_eq(figures, again, sizeof again);
 }
 END_TEST
 
 START_TEST(malformed_figures_are_refused)
 {
-    uint8_t frame[FIGURES_FRAME_BYTES];
-    uint64_t figures[FIGURES_N] = {0};
+    uint8_t frame[NODE_METRICS_FRAME_BYTES];
+    uint64_t figures[NODE_METRICS_N] = {0};
 
-    figures_encode(figures, frame);
-    ck_assert(!figures_decode(frame, 7, figures));
-    ck_assert(!figures_decode(frame, sizeof frame - 1, figures));
+    node_metrics_encode(figures, frame);
+    ck_assert(!node_metrics_decode(frame, 7, figures));
+    ck_assert(!node_metrics_decode(frame, sizeof frame - 1, figures));
     frame[1]++;
-    ck_assert(!figures_decode(frame, sizeof frame, figures));
+    ck_assert(!node_metrics_decode(frame, sizeof frame, figures));
     frame[1]--;
     memset(frame + 4, 0xff, 4); /* the count: its bytes must not wrap */
-    ck_assert(!figures_decode(frame, sizeof frame, figures));
+    ck_assert(!node_metrics_decode(frame, sizeof frame, figures));
 }
 END_TEST
 
 /* --- History ------------------------------------------------------------------------------------------------------ */
 
-static void add_seconds(struct history *history, unsigned n, uint64_t requests, uint64_t failed, uint64_t read_us)
+static void add_seconds(struct time_series *history, unsigned n, uint64_t requests, uint64_t failed, uint64_t read_us)
 {
-    uint64_t figures[FIGURES_N] = {0};
+    uint64_t figures[NODE_METRICS_N] = {0};
 
-    figures[FIGURE_REQUESTS] = requests;
-    figures[FIGURE_FAILED] = failed;
-    figures[FIGURE_READ_US] = read_us;
+    figures[NODE_METRIC_REQUESTS] = requests;
+    figures[NODE_METRIC_FAILED] = failed;
+    figures[NODE_METRIC_READ_US] = read_us;
     for (unsigned i = 0; i < n; i++) {
-        history_add(history, figures);
+        time_series_add(history, figures);
     }
 }
 
 START_TEST(a_point_sums_up_ten_seconds)
 {
-    static struct history history;
+    static struct time_series history;
 
     add_seconds(&history, 5, 100, 1, 7);
     add_seconds(&history, 5, 200, 0, 9);
-    history_end_point(&history);
+    time_series_end_point(&history);
     ck_assert_uint_eq(history.n, 1);
-    ck_assert_uint_eq(history_last(&history, FIGURE_REQUESTS), 150);
-    ck_assert_uint_eq(history_last(&history, FIGURE_FAILED), 5);
-    ck_assert_uint_eq(history_last(&history, FIGURE_READ_US), 9);
-    ck_assert_uint_eq(history_last(&history, FIGURE_CLIENTS), FIGURE_UNKNOWN); /* it has no history */
-    history_end_point(&history);                                               /* nothing was heard */
-    ck_assert_uint_eq(history_last(&history, FIGURE_REQUESTS), FIGURE_UNKNOWN);
-    ck_assert_uint_eq(history_at(&history, 0, HISTORY_POINTS - 2), 150);
-    ck_assert_uint_eq(history_at(&history, 0, 0), FIGURE_UNKNOWN);
+    ck_assert_uint_eq(time_series_last(&history, NODE_METRIC_REQUESTS), 150);
+    ck_assert_uint_eq(time_series_last(&history, NODE_METRIC_FAILED), 5);
+    ck_assert_uint_eq(time_series_last(&history, NODE_METRIC_READ_US), 9);
+    ck_assert_uint_eq(time_series_last(&history, NODE_METRIC_CLIENTS), NODE_METRIC_UNKNOWN); /* it has no history */
+    time_series_end_point(&history);                                                         /* nothing was heard */
+    ck_assert_uint_eq(time_series_last(&history, NODE_METRIC_REQUESTS), NODE_METRIC_UNKNOWN);
+    ck_assert_uint_eq(time_series_at(&history, 0, TIME_SERIES_POINTS - 2), 150);
+    ck_assert_uint_eq(time_series_at(&history, 0, 0), NODE_METRIC_UNKNOWN);
 }
 END_TEST
 
 START_TEST(the_oldest_points_make_room)
 {
-    static struct history history;
+    static struct time_series history;
 
-    for (unsigned i = 0; i < HISTORY_POINTS + 5; i++) {
+    for (unsigned i = 0; i < TIME_SERIES_POINTS + 5; i++) {
         add_seconds(&history, 1, i, 0, 0);
-        history_end_point(&history);
+        time_series_end_point(&history);
     }
-    ck_assert_uint_eq(history.n, HISTORY_POINTS);
-    ck_assert_uint_eq(history_at(&history, 0, 0), 5);
-    ck_assert_uint_eq(history_at(&history, 0, HISTORY_POINTS - 1), HISTORY_POINTS + 4);
+    ck_assert_uint_eq(history.n, TIME_SERIES_POINTS);
+    ck_assert_uint_eq(time_series_at(&history, 0, 0), 5);
+    ck_assert_uint_eq(time_series_at(&history, 0, TIME_SERIES_POINTS - 1), TIME_SERIES_POINTS + 4);
 }
 END_TEST
 
 /* --- How long clients wait ---------------------------------------------------------------------------------------- */
 
 /* Returns how many of the requests were looked at. */
-static unsigned serve(struct pace *pace, unsigned n, const char *key, uint64_t ns)
+static unsigned serve(struct latency_sampler *sampler, unsigned n, const char *key, uint64_t ns)
 {
     const struct iovec argv[] = {{(void *)(uintptr_t) "get", 3}, {(void *)(uintptr_t)key, strlen(key)}};
     const struct store_command *get = store_command_find("get", 3);
     unsigned seen = 0;
 
     for (unsigned i = 0; i < n; i++) {
-        if (pace_is_due(pace)) {
-            pace_begin(pace, &(struct store_request){.command = get, .argv = argv, .argc = 2}, false, "client");
+        if (sampler_is_due(sampler)) {
+            sampler_begin(sampler, &(struct store_request){.command = get, .argv = argv, .argc = 2}, false, "client");
         }
         now_ns += ns;
-        seen += pace->current != NULL;
-        pace_routed(pace);
+        seen += sampler->current != NULL;
+        sampler_routed(sampler);
     }
     return seen;
 }
 
 START_TEST(few_requests_are_all_looked_at)
 {
-    static struct pace pace;
+    static struct latency_sampler sampler;
 
-    pace_init(&pace);
+    sampler_init(&sampler);
     now_ns = 1;
-    ck_assert_uint_eq(serve(&pace, 98, "a", 1000), 98);
-    ck_assert_uint_eq(serve(&pace, 2, "b", 5000000), 2);
-    for (unsigned i = 0; i < PACE_PERIOD_S; i++) {
-        pace_tick(&pace, 10);
+    ck_assert_uint_eq(serve(&sampler, 98, "a", 1000), 98);
+    ck_assert_uint_eq(serve(&sampler, 2, "b", 5000000), 2);
+    for (unsigned i = 0; i < SAMPLER_PERIOD_S; i++) {
+        sampler_tick(&sampler, 10);
     }
-    ck_assert_uint_ge(pace.read_us, 5000);
-    ck_assert_uint_le(pace.read_us, 5400);
-    ck_assert_uint_eq(pace.write_us, 0);
-    for (unsigned i = PACE_PERIOD_S; i < PACE_KEYS_S; i++) {
-        pace_tick(&pace, 10);
+    ck_assert_uint_ge(sampler.read_us, 5000);
+    ck_assert_uint_le(sampler.read_us, 5400);
+    ck_assert_uint_eq(sampler.write_us, 0);
+    for (unsigned i = SAMPLER_PERIOD_S; i < SAMPLER_KEYS_S; i++) {
+        sampler_tick(&sampler, 10);
     }
-    ck_assert_uint_eq(pace.read_us, 0); /* of the last ten seconds */
-    ck_assert_uint_eq(pace.keys.n, 2);
-    ck_assert_uint_eq(pace.keys.keys[0].weight, 98);
-    pace_fini(&pace);
+    ck_assert_uint_eq(sampler.read_us, 0); /* of the last ten seconds */
+    ck_assert_uint_eq(sampler.keys.n, 2);
+    ck_assert_uint_eq(sampler.keys.keys[0].weight, 98);
+    sampler_fini(&sampler);
 }
 END_TEST
 
 START_TEST(many_requests_cost_little)
 {
-    static struct pace pace;
+    static struct latency_sampler sampler;
 
-    pace_init(&pace);
+    sampler_init(&sampler);
     now_ns = 1;
-    pace_tick(&pace, 100 * PACE_REQUESTS);
-    const unsigned seen = serve(&pace, 100 * PACE_REQUESTS, "a", 1000);
-    ck_assert_uint_le(seen, PACE_REQUESTS);
-    ck_assert_uint_ge(seen, PACE_REQUESTS - 5);
-    for (unsigned i = 1; i < PACE_KEYS_S; i++) {
-        pace_tick(&pace, 0);
+    sampler_tick(&sampler, 100 * SAMPLER_REQUESTS);
+    const unsigned seen = serve(&sampler, 100 * SAMPLER_REQUESTS, "a", 1000);
+    ck_assert_uint_le(seen, SAMPLER_REQUESTS);
+    ck_assert_uint_ge(seen, SAMPLER_REQUESTS - 5);
+    for (unsigned i = 1; i < SAMPLER_KEYS_S; i++) {
+        sampler_tick(&sampler, 0);
     }
-    ck_assert_uint_ge(pace.keys.keys[0].weight, 99 * PACE_REQUESTS); /* each stands for those that were not */
-    pace_fini(&pace);
+    ck_assert_uint_ge(sampler.keys.keys[0].weight, 99 * SAMPLER_REQUESTS); /* each stands for those that were not */
+    sampler_fini(&sampler);
 }
 END_TEST
 
@@ -179,74 +179,76 @@ START_TEST(many_keys_of_one_command_cost_little)
 {
     static struct iovec argv[1000];
     static char names[1000][8];
-    static struct pace pace;
+    static struct latency_sampler sampler;
 
-    pace_init(&pace);
+    sampler_init(&sampler);
     argv[0] = (struct iovec){(void *)(uintptr_t) "mget", 4};
     for (unsigned i = 1; i < 1000; i++) {
         argv[i] = (struct iovec){names[i], (size_t)snprintf(names[i], sizeof names[i], "%u", i)};
     }
-    pace_begin(&pace, &(struct store_request){.command = store_command_find("mget", 4), .argv = argv, .argc = 1000},
-               false, NULL);
-    pace_begin(&pace, &(struct store_request){.command = store_command_find("mget", 4), .argv = argv, .argc = 1000},
-               false, NULL);
-    ck_assert_uint_eq(pace.newer.n, PACE_COMMAND_KEYS);
-    ck_assert_uint_eq(pace.newer.keys[PACE_COMMAND_KEYS - 1].weight, 2);
-    pace_fini(&pace);
+    sampler_begin(&sampler,
+                  &(struct store_request){.command = store_command_find("mget", 4), .argv = argv, .argc = 1000}, false,
+                  NULL);
+    sampler_begin(&sampler,
+                  &(struct store_request){.command = store_command_find("mget", 4), .argv = argv, .argc = 1000}, false,
+                  NULL);
+    ck_assert_uint_eq(sampler.newer.n, SAMPLER_COMMAND_KEYS);
+    ck_assert_uint_eq(sampler.newer.keys[SAMPLER_COMMAND_KEYS - 1].weight, 2);
+    sampler_fini(&sampler);
 }
 END_TEST
 
 START_TEST(a_sudden_load_costs_little)
 {
-    static struct pace pace;
+    static struct latency_sampler sampler;
 
-    pace_init(&pace);
+    sampler_init(&sampler);
     now_ns = 1;
-    ck_assert_uint_le(serve(&pace, 1000000, "a", 1000), 13 * PACE_REQUESTS);
-    pace_fini(&pace);
+    ck_assert_uint_le(serve(&sampler, 1000000, "a", 1000), 13 * SAMPLER_REQUESTS);
+    sampler_fini(&sampler);
 }
 END_TEST
 
 /* Every tenth request of a busy second is slow, and blocks have ten requests. All of a calm second are slower still. */
 START_TEST(neither_patterns_nor_changes_of_load_bias_the_histogram)
 {
-    static struct pace pace;
-    const uint64_t *counts = pace.kinds[false].latency.counts;
+    static struct latency_sampler sampler;
+    const uint64_t *counts = sampler.kinds[false].latency.counts;
 
-    pace_init(&pace);
+    sampler_init(&sampler);
     for (unsigned second = 0; second < 300; second++) {
         const bool is_calm = second % 3 == 0;
         for (unsigned i = 0; i < 240; i++) {
-            serve(&pace, 1, "a", pace_bounds_ns[is_calm ? 2 : 1]);
-            serve(&pace, is_calm ? 0 : 9, "a", pace_bounds_ns[0]);
+            serve(&sampler, 1, "a", sampler_bounds_ns[is_calm ? 2 : 1]);
+            serve(&sampler, is_calm ? 0 : 9, "a", sampler_bounds_ns[0]);
         }
-        pace_tick(&pace, is_calm ? 240 : 2400);
+        sampler_tick(&sampler, is_calm ? 240 : 2400);
     }
     ck_assert_double_eq_tol((double)counts[0] / (200 * 240 * 9), 1, 0.03);
     ck_assert_double_eq_tol((double)counts[1] / (200 * 240), 1, 0.03);
     ck_assert_double_eq_tol((double)counts[2] / (100 * 240), 1, 0.03);
-    pace_fini(&pace);
+    sampler_fini(&sampler);
 }
 END_TEST
 
 START_TEST(the_slowest_samples_are_kept_for_a_while)
 {
-    static struct pace pace;
+    static struct latency_sampler sampler;
 
-    pace_init(&pace);
+    sampler_init(&sampler);
     for (unsigned i = 0; i < 100; i++) {
-        serve(&pace, 1, "a", i * 37 % 100);
+        serve(&sampler, 1, "a", i * 37 % 100);
     }
-    for (unsigned i = 1; i < PACE_MINUTES * 60; i++) {
-        pace_tick(&pace, 0);
+    for (unsigned i = 1; i < SAMPLER_MINUTES * 60; i++) {
+        sampler_tick(&sampler, 0);
     }
-    ck_assert_uint_eq(pace.minutes[0].n, PACE_SLOWEST);
-    for (unsigned i = 0; i < PACE_SLOWEST; i++) {
-        ck_assert_uint_eq(pace.minutes[0].slowest[i]->ns, 99 - i);
+    ck_assert_uint_eq(sampler.minutes[0].n, SAMPLER_SLOWEST);
+    for (unsigned i = 0; i < SAMPLER_SLOWEST; i++) {
+        ck_assert_uint_eq(sampler.minutes[0].slowest[i]->ns, 99 - i);
     }
-    pace_tick(&pace, 0);
-    ck_assert_uint_eq(pace.minutes[0].n, 0);
-    pace_fini(&pace);
+    sampler_tick(&sampler, 0);
+    ck_assert_uint_eq(sampler.minutes[0].n, 0);
+    sampler_fini(&sampler);
 }
 END_TEST
 

@@ -60,15 +60,15 @@ START_TEST(words_come_back_only_from_all_their_bytes)
 {
     const struct iovec words[] = {arg_of("SET"), arg_of(""), arg_of("v")};
     const char expected[] = "\3\0\0\0SET\0\0\0\0\1\0\0\0v";
-    const size_t len = forward_words_bytes(words, 3);
+    const size_t len = forward_args_bytes(words, 3);
     struct iovec read[3];
     uint8_t bytes[32] = {0};
 
     ck_assert_uint_eq(len, sizeof expected - 1);
-    forward_words_write(bytes, words, 3);
+    forward_args_write(bytes, words, 3);
     ck_assert_mem_eq(bytes, expected, len);
     for (size_t n = 0; n <= len + 1; n++) {
-        ck_assert_int_eq(forward_words_read((struct iovec){bytes, n}, read, 3), n == len);
+        ck_assert_int_eq(forward_args_read((struct iovec){bytes, n}, read, 3), n == len);
     }
     for (unsigned i = 0; i < 3; i++) {
         ck_assert(arg_equal(read[i], words[i]));

@@ -1,102 +1,102 @@
 /* When an empty node may found a cluster, how histories compare, and which of two clusters is the twin. */
-#include "cmd/lockstepd/node/founding/founding.h"
+#include "cmd/lockstepd/node/bootstrap/bootstrap.h"
 
 #include <check.h>
 #include <string.h>
 
-#include "cmd/lockstepd/node/founding/twin.h"
+#include "cmd/lockstepd/node/bootstrap/twin.h"
 #include "cmd/lockstepd/node/groups/history_file.h"
 #include "cmd/lockstepd/util/small_file.h"
 #include "tests/unit/suite.h"
 #include "tests/unit/temp_dir.h"
 
 #define START_MS 1000u
-#define LATE_MS (START_MS + FOUNDING_LISTEN_MS)
+#define LATE_MS (START_MS + BOOTSTRAP_LISTEN_MS)
 #define OLDER UINT64_C(0x6a00000000000003)
 #define NEWER UINT64_C(0x6b35a73a03a71a01)
 
-static const struct founding_links linked = {0}, silent = {.is_silent = 2, .is_unlinked = 2};
+static const struct bootstrap_links linked = {0}, silent = {.is_silent = 2, .is_unlinked = 2};
 static const struct config_member claimant = {.id = 4, .host = "host-4"};
 
-static struct founding founder(bool waits_for_init, bool has_spare)
+static struct bootstrap_state founder(bool waits_for_init, bool has_spare)
 {
     static char address[] = "host-1:7379";
     const struct config config = {.wait_for_init = waits_for_init, .spare = has_spare ? address : NULL};
-    struct founding f;
+    struct bootstrap_state f;
 
-    founding_init(&f, &config, true, START_MS);
+    bootstrap_init(&f, &config, true, START_MS);
     return f;
 }
 
 START_TEST(a_released_configuration_waits_only_for_silent_founders)
 {
-    const struct founding f = founder(false, false);
+    const struct bootstrap_state f = founder(false, false);
 
-    ck_assert_int_eq(founding_stage(&f, &linked, START_MS), FOUNDING_ELECTING);
-    ck_assert_int_eq(founding_stage(&f, &silent, START_MS + FOUNDING_SILENCE_MS - 1), FOUNDING_LISTENING);
-    ck_assert_int_eq(founding_stage(&f, &silent, START_MS + FOUNDING_SILENCE_MS), FOUNDING_ELECTING);
+    ck_assert_int_eq(bootstrap_stage(&f, &linked, START_MS), BOOTSTRAP_ELECTING);
+    ck_assert_int_eq(bootstrap_stage(&f, &silent, START_MS + BOOTSTRAP_SILENCE_MS - 1), BOOTSTRAP_LISTENING);
+    ck_assert_int_eq(bootstrap_stage(&f, &silent, START_MS + BOOTSTRAP_SILENCE_MS), BOOTSTRAP_ELECTING);
 }
 END_TEST
 
 START_TEST(a_node_that_could_rejoin_listens_first)
 {
-    const struct founding f = founder(false, true);
+    const struct bootstrap_state f = founder(false, true);
 
-    ck_assert_int_eq(founding_rule(founding_stage(&f, &linked, LATE_MS - 1)), REPLICA_ABSTAINS);
-    ck_assert_int_eq(founding_rule(founding_stage(&f, &linked, LATE_MS)), REPLICA_FOUNDS);
+    ck_assert_int_eq(bootstrap_rule(bootstrap_stage(&f, &linked, LATE_MS - 1)), REPLICA_ABSTAINS);
+    ck_assert_int_eq(bootstrap_rule(bootstrap_stage(&f, &linked, LATE_MS)), REPLICA_FOUNDS);
 }
 END_TEST
 
 START_TEST(only_a_permit_ends_the_wait_for_init)
 {
-    struct founding f = founder(true, false);
+    struct bootstrap_state f = founder(true, false);
 
-    ck_assert_int_eq(founding_stage(&f, &silent, UINT64_MAX), FOUNDING_INCOMPLETE);
-    ck_assert_int_eq(founding_stage(&f, &linked, UINT64_MAX), FOUNDING_READY);
-    ck_assert_int_eq(founding_rule(FOUNDING_READY), REPLICA_FOLLOWS);
-    founding_permit(&f);
-    ck_assert_int_eq(founding_stage(&f, &linked, LATE_MS), FOUNDING_ELECTING);
-    ck_assert_int_eq(founding_stage(&f, &(struct founding_links){.objects = 3}, LATE_MS), FOUNDING_REFUSED);
+    ck_assert_int_eq(bootstrap_stage(&f, &silent, UINT64_MAX), BOOTSTRAP_INCOMPLETE);
+    ck_assert_int_eq(bootstrap_stage(&f, &linked, UINT64_MAX), BOOTSTRAP_READY);
+    ck_assert_int_eq(bootstrap_rule(BOOTSTRAP_READY), REPLICA_FOLLOWS);
+    bootstrap_permit(&f);
+    ck_assert_int_eq(bootstrap_stage(&f, &linked, LATE_MS), BOOTSTRAP_ELECTING);
+    ck_assert_int_eq(bootstrap_stage(&f, &(struct bootstrap_links){.objects = 3}, LATE_MS), BOOTSTRAP_REFUSED);
 }
 END_TEST
 
 START_TEST(data_in_one_group_stands_for_the_permit)
 {
-    struct founding f = founder(true, false);
+    struct bootstrap_state f = founder(true, false);
 
     f.has_data = true;
-    founding_hear(&f, CLAIM_CERTAIN, &claimant, START_MS);
-    ck_assert_int_eq(founding_stage(&f, &linked, START_MS), FOUNDING_ELECTING);
+    bootstrap_record_claim(&f, CLAIM_CERTAIN, &claimant, START_MS);
+    ck_assert_int_eq(bootstrap_stage(&f, &linked, START_MS), BOOTSTRAP_ELECTING);
 }
 END_TEST
 
 START_TEST(a_claim_holds_for_a_while)
 {
-    struct founding f = founder(false, false);
-    char text[FOUNDING_TEXT_BYTES];
+    struct bootstrap_state f = founder(false, false);
+    char text[BOOTSTRAP_TEXT_BYTES];
 
-    founding_hear(&f, CLAIM_CERTAIN, &claimant, START_MS);
-    ck_assert_int_eq(founding_stage(&f, &linked, START_MS + FOUNDING_CLAIM_MS - 1), FOUNDING_REFUSED);
-    founding_explain(&f, &linked, START_MS, text);
+    bootstrap_record_claim(&f, CLAIM_CERTAIN, &claimant, START_MS);
+    ck_assert_int_eq(bootstrap_stage(&f, &linked, START_MS + BOOTSTRAP_CLAIM_MS - 1), BOOTSTRAP_REFUSED);
+    bootstrap_explain(&f, &linked, START_MS, text);
     ck_assert_ptr_nonnull(strstr(text, "node 4 at host-4"));
-    ck_assert_int_eq(founding_stage(&f, &linked, START_MS + FOUNDING_CLAIM_MS), FOUNDING_ELECTING);
+    ck_assert_int_eq(bootstrap_stage(&f, &linked, START_MS + BOOTSTRAP_CLAIM_MS), BOOTSTRAP_ELECTING);
 }
 END_TEST
 
 START_TEST(histories_compare_in_four_ways)
 {
-    const struct group_history first = {.id = OLDER}, unknown = {0};
-    struct group_history fork = history_fork(&first, 9);
+    const struct history_id first = {.id = OLDER}, unknown = {0};
+    struct history_id fork = history_id_fork(&first, 9);
 
-    ck_assert_int_eq(history_compare(&first, OLDER), HISTORY_SAME);
-    ck_assert_int_eq(history_compare(&first, NEWER), HISTORY_DIFFERENT);
-    ck_assert_int_eq(history_compare(&first, 0), HISTORY_UNKNOWN);
-    ck_assert_int_eq(history_compare(&unknown, OLDER), HISTORY_UNKNOWN);
-    ck_assert_int_eq(history_compare(&unknown, 0), HISTORY_UNKNOWN);
-    fork = history_fork(&fork, 12); /* before it had a leader */
+    ck_assert_int_eq(history_id_compare(&first, OLDER), HISTORY_SAME);
+    ck_assert_int_eq(history_id_compare(&first, NEWER), HISTORY_DIFFERENT);
+    ck_assert_int_eq(history_id_compare(&first, 0), HISTORY_UNKNOWN);
+    ck_assert_int_eq(history_id_compare(&unknown, OLDER), HISTORY_UNKNOWN);
+    ck_assert_int_eq(history_id_compare(&unknown, 0), HISTORY_UNKNOWN);
+    fork = history_id_fork(&fork, 12); /* before it had a leader */
     ck_assert_uint_eq(fork.index, 9);
     fork.id = NEWER;
-    ck_assert_int_eq(history_compare(&fork, OLDER), HISTORY_DESCENDANT);
+    ck_assert_int_eq(history_id_compare(&fork, OLDER), HISTORY_DESCENDANT);
 }
 END_TEST
 
@@ -115,12 +115,12 @@ END_TEST
 
 START_TEST(a_damaged_history_file_names_no_history)
 {
-    const struct group_history history = {NEWER, OLDER, 258, 0x1ce54149, true};
+    const struct history_id history = {NEWER, OLDER, 258, 0x1ce54149, true};
     char text[128];
 
     temp_dir_make();
     ck_assert(history_file_write(temp_dir, &history));
-    const struct group_history read = history_file_read(temp_dir);
+    const struct history_id read = history_file_read(temp_dir);
     ck_assert(read.id == NEWER && read.parent == OLDER && read.index == 258 && read.founders == 0x1ce54149);
     ck_assert(read.is_implicit);
     ck_assert(small_file_read(temp_dir, "history", text, sizeof text));
@@ -133,20 +133,20 @@ END_TEST
 
 START_TEST(a_twin_is_shown_only_by_all_of_the_evidence)
 {
-    const struct group_history own = {.id = NEWER, .is_implicit = true};
-    const struct twin_witness older = {.history = OLDER, .has_same_founders = true, .claims_this_node = true};
+    const struct history_id own = {.id = NEWER, .is_implicit = true};
+    const struct twin_witness older = {.history = OLDER, .has_same_initial_members = true, .claims_this_node = true};
     struct twin_witness weaker[] = {older, older, older, older, older, older};
 
-    ck_assert(twin_is_shown(&own, &older));
-    ck_assert(!twin_is_shown(&(struct group_history){.id = NEWER}, &older));
+    ck_assert(twin_is_detected(&own, &older));
+    ck_assert(!twin_is_detected(&(struct history_id){.id = NEWER}, &older));
     weaker[0].history = 0;
     weaker[1].history = NEWER;
     weaker[2].history = NEWER + (UINT64_C(1) << 32);
-    weaker[3].has_same_founders = false;
+    weaker[3].has_same_initial_members = false;
     weaker[4].claims_this_node = false;
     weaker[5].was_met = true;
     for (size_t i = 0; i < sizeof weaker / sizeof weaker[0]; i++) {
-        ck_assert_msg(!twin_is_shown(&own, &weaker[i]), "witness %zu", i);
+        ck_assert_msg(!twin_is_detected(&own, &weaker[i]), "witness %zu", i);
     }
 }
 END_TEST

@@ -1,6 +1,6 @@
 /* A client's session on a node with three groups: eu, ap and us. Keys that begin with "2:" belong to the second group,
  * those that begin with "3:" to the third, all others to the first. */
-#include "cmd/lockstepd/session/gather/reducers.h"
+#include "cmd/lockstepd/session/scatter_gather/reducers.h"
 #include "tests/unit/fake_node.h"
 #include "tests/unit/suite.h"
 

@@ -1,6 +1,6 @@
 /* IDMP, CHECK and the conditions of EXEC: what is executed, what is remembered, and for how long. */
 #include "store/eviction.h"
-#include "store/once.h"
+#include "store/idmp.h"
 #include "tests/unit/store_probe.h"
 #include "tests/unit/suite.h"
 
@@ -236,7 +236,7 @@ END_TEST
 START_TEST(a_retry_gets_a_reply_of_its_own_form)
 {
     struct probe probe;
-    struct store_recall recall;
+    struct store_idmp_lookup recall;
     probe_init(&probe);
     ck_assert_str_eq(probe_ask(&probe, "IDMP p 1 INCR a"), ":1");
     ck_assert_str_eq(transact(&probe, "IDMP p 1; INCR a", NULL), USED);
@@ -252,7 +252,7 @@ START_TEST(a_retry_gets_a_reply_of_its_own_form)
     const struct store_queued queued[] = {
         {.argv = idmp, .argc = 3}, {.argv = mget, .argc = 3}, {.argv = incr, .argc = 2}};
     const struct store_request refused = {.commands = queued, .n_commands = 3};
-    ck_assert(store_recall_init(&recall, &refused, "OOM no memory"));
+    ck_assert(store_idmp_lookup_init(&recall, &refused, "OOM no memory"));
     ck_assert_str_eq(probe_execute(&probe, recall.request.argv, recall.request.argc), "*3 +OK *2 $2 _ :3");
     probe_fini(&probe);
 }

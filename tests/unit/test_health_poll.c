@@ -102,7 +102,7 @@ static void report_cb(void *ctx, struct resp_buffer *out, bool with_view)
     (void)ctx;
     n_reports++;
     n_views += with_view;
-    health_report_write(out, &none, (struct fact_levels){0}, 0, 0, 0);
+    health_report_write(out, &none, (struct state_levels){0}, 0, 0, 0);
 }
 
 static void setup(void)
@@ -146,7 +146,7 @@ static void run(unsigned seconds, uint64_t answering_id)
 
 static unsigned count_reported(void)
 {
-    struct fact_shard shard;
+    struct state_shard shard;
     unsigned n = 0;
 
     for (unsigned i = 0; i < STORE_SHARDS_MAX; i++) {

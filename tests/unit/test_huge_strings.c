@@ -47,7 +47,7 @@ static void check_stream(void)
 /* Before the walk reaches the key, and in the middle of its value; with both kinds of digest. */
 START_TEST(a_snapshot_keeps_only_the_changed_pages)
 {
-    entry_level = _i % 4 == 3 ? STORE_LEVEL_PIECES - 1 : STORE_LEVEL_MAX;
+    entry_level = _i % 4 == 3 ? STORE_LEVEL_CHUNKS - 1 : STORE_LEVEL_MAX;
     struct store *store = filled(), *twin = filled();
     const unsigned level = entry_level;
     snapshot = begin(store);

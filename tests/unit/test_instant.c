@@ -14,7 +14,7 @@ struct connection {
 
 static struct connection leaders[2];
 static unsigned writes_per_request;
-static struct survey survey;
+static struct cluster_logs cluster_logs;
 static struct instant instant;
 
 struct connection *connection_open(const struct address *address, unsigned timeout_ms, bool reads_too,
@@ -36,7 +36,8 @@ bool connection_send(struct connection *c, int argc, const char *const *argv, co
         c->is_held = strcmp(argv[3], "0") != 0 && !c->resumes_early;
         c->holds += c->is_held;
     }
-    (void)snprintf(c->reply, sizeof c->reply, "*3\r\n:%u\r\n:1\r\n:%u\r\n", c->last, survey.shards != 0 ? 3u : 0u);
+    (void)snprintf(c->reply, sizeof c->reply, "*3\r\n:%u\r\n:1\r\n:%u\r\n", c->last,
+                   cluster_logs.shards != 0 ? 3u : 0u);
     return true;
 }
 
@@ -52,8 +53,8 @@ const char *connection_error(const struct connection *c)
     return c->reply;
 }
 
-bool survey_read_status(struct connection *c, const struct log_name *name, struct node_status *status,
-                        char error[CONNECTION_ERROR_MAX])
+bool cluster_logs_read_status(struct connection *c, const struct log_name *name, struct node_status *status,
+                              char error[CONNECTION_ERROR_MAX])
 {
     (void)name;
     error[0] = '\0';
@@ -67,7 +68,7 @@ const char *log_name_title(const struct log_name *name, char title[LOG_TITLE_MAX
     return memcpy(title, name->shard, sizeof name->shard);
 }
 
-int group_words(const char **argv, int argc, const char *group)
+int group_append_args(const char **argv, int argc, const char *group)
 {
     (void)argv, (void)group;
     return argc;
@@ -80,19 +81,19 @@ bool group_merges(const char *owner)
 
 static void setup(void)
 {
-    survey.n = 2;
-    survey.shards = 3;
-    survey.timeout_ms = 600000;
+    cluster_logs.n = 2;
+    cluster_logs.shards = 3;
+    cluster_logs.timeout_ms = 600000;
     writes_per_request = 4;
     for (unsigned i = 0; i < 2; i++) {
         leaders[i] = (struct connection){.last = 1, .term = 1};
-        survey.logs[i] = (struct surveyed_log){.leader = {.port = i}, .term = 1};
+        cluster_logs.logs[i] = (struct cluster_log){.leader = {.port = i}, .term = 1};
     }
 }
 
 START_TEST(a_point_has_a_prefix_of_the_writes)
 {
-    ck_assert(instant_take(&instant, &survey));
+    ck_assert(instant_take(&instant, &cluster_logs));
     ck_assert_uint_ge(instant.indexes[0], instant.indexes[1]);
     ck_assert_uint_le(instant.indexes[0], instant.indexes[1] + 1);
     ck_assert(!leaders[0].is_held && !leaders[1].is_held);
@@ -102,7 +103,7 @@ END_TEST
 START_TEST(a_hold_that_has_ended_gives_no_point)
 {
     leaders[1].resumes_early = true;
-    ck_assert(!instant_take(&instant, &survey));
+    ck_assert(!instant_take(&instant, &cluster_logs));
     ck_assert(!leaders[0].is_held);
 }
 END_TEST
@@ -110,14 +111,14 @@ END_TEST
 START_TEST(a_deposed_leader_gives_no_point)
 {
     leaders[1].term = 2;
-    ck_assert(!instant_take(&instant, &survey));
+    ck_assert(!instant_take(&instant, &cluster_logs));
 }
 END_TEST
 
 START_TEST(a_new_shard_gives_no_point)
 {
-    survey.shards = 1;
-    ck_assert(!instant_take(&instant, &survey));
+    cluster_logs.shards = 1;
+    ck_assert(!instant_take(&instant, &cluster_logs));
 }
 END_TEST
 
@@ -125,7 +126,7 @@ START_TEST(idle_leaders_are_not_held_but_must_commit)
 {
     writes_per_request = 0;
     leaders[0].polls_to_commit = 3;
-    ck_assert(instant_take(&instant, &survey));
+    ck_assert(instant_take(&instant, &cluster_logs));
     ck_assert_uint_eq(leaders[0].holds + leaders[1].holds, 0);
     ck_assert_uint_eq(leaders[0].polls_to_commit, 0);
 }
@@ -133,17 +134,17 @@ END_TEST
 
 START_TEST(one_group_beside_merge_groups_is_not_held)
 {
-    survey.shards = 0;
-    survey.logs[1].name.group[0] = '+';
-    ck_assert(instant_take(&instant, &survey));
+    cluster_logs.shards = 0;
+    cluster_logs.logs[1].name.group[0] = '+';
+    ck_assert(instant_take(&instant, &cluster_logs));
     ck_assert_uint_eq(leaders[0].holds + leaders[1].holds, 0);
 }
 END_TEST
 
 START_TEST(merge_groups_of_shards_are_held)
 {
-    survey.logs[0].name.group[0] = survey.logs[1].name.group[0] = '+';
-    ck_assert(instant_take(&instant, &survey));
+    cluster_logs.logs[0].name.group[0] = cluster_logs.logs[1].name.group[0] = '+';
+    ck_assert(instant_take(&instant, &cluster_logs));
     ck_assert(leaders[0].holds > 0 && leaders[1].holds > 0);
 }
 END_TEST

@@ -1,5 +1,5 @@
 /* What a joining node learns from a member. */
-#include "cmd/lockstepd/node/join.h"
+#include "cmd/lockstepd/node/join/join.h"
 
 #include <check.h>
 #include <stdlib.h>

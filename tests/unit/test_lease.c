@@ -15,8 +15,8 @@ static struct lease lease;
 static void compare_clocks(unsigned peers)
 {
     for (uint64_t id = 2; id < 2 + peers; id++) {
-        lease_echo(&lease, id, 1, 1000, 7000200, 0, 1500);
-        lease_echo(&lease, id, 1, 1000 + T_US, 7000200 + T_US, 0, 1500 + T_US);
+        lease_heartbeat_ack(&lease, id, 1, 1000, 7000200, 0, 1500);
+        lease_heartbeat_ack(&lease, id, 1, 1000 + T_US, 7000200 + T_US, 0, 1500 + T_US);
     }
 }
 
@@ -35,7 +35,7 @@ static void setup_with(uint32_t rho_ppm, unsigned peers)
 
 static void echo(uint64_t id, uint64_t stamp, uint64_t now)
 {
-    lease_echo(&lease, id, 1, stamp, now + 7000000, 10, now);
+    lease_heartbeat_ack(&lease, id, 1, stamp, now + 7000000, 10, now);
 }
 
 START_TEST(no_echo_no_lease)
@@ -92,7 +92,7 @@ END_TEST
 START_TEST(ping_echo_extends_nothing)
 {
     setup_with(10000, 2);
-    lease_echo(&lease, 2, 1, 0, 42, 10, 1000000);
+    lease_heartbeat_ack(&lease, 2, 1, 0, 42, 10, 1000000);
     ck_assert_int_eq(lease_check(&lease, 1000000), LEASE_OFF_QUORUM);
 }
 END_TEST
@@ -110,15 +110,15 @@ START_TEST(leases_are_turned_off_and_on)
     uint64_t instant;
     setup_with(10000, 2);
     echo(2, 1000000, 1000500);
-    lease_turn(&lease, false, true);
+    lease_enable(&lease, false, true);
     ck_assert_int_eq(lease_check(&lease, 1000500), LEASE_OFF_CONFIG);
     ck_assert_uint_eq(lease_grant(&lease, 2, 10, 1000500, &instant), 0);
-    lease_turn(&lease, true, false);
+    lease_enable(&lease, true, false);
     ck_assert_int_eq(lease_check(&lease, 1000500), LEASE_NONE);
     ck_assert_uint_eq(lease_grant(&lease, 2, 10, 1000500, &instant), 0);
-    lease_turn(&lease, true, true);
+    lease_enable(&lease, true, true);
     ck_assert_uint_eq(lease_grant(&lease, 2, 10, 1000500, &instant), G_US);
-    lease_turn(&lease, false, false); /* writers still wait for who may read */
+    lease_enable(&lease, false, false); /* writers still wait for who may read */
     ck_assert_uint_eq(lease_exposed(&lease, 20, 1000500), 10);
 }
 END_TEST
@@ -154,14 +154,14 @@ START_TEST(a_far_peer_keeps_up_if_it_has_what_was_committed_a_round_trip_ago)
     uint64_t instant;
 
     setup_with(10000, 2);
-    lease_place(&lease, 3, LEASE_FAR);
+    lease_set_reach(&lease, 3, LEASE_FAR);
     echo(2, 1000000, 1000500);
     ck_assert_uint_eq(lease_grant(&lease, 3, 10, 1000500, &instant), 0); /* nothing is known of it yet */
-    lease_asks(&lease, 3, 1000000, 10);
-    lease_asks(&lease, 3, 1020000, 400); /* not watched: the frame before is still on its way */
+    lease_ack_requested(&lease, 3, 1000000, 10);
+    lease_ack_requested(&lease, 3, 1020000, 400); /* not watched: the frame before is still on its way */
     echo(3, 1000000, 1050000);
     ck_assert_uint_eq(lease_grant(&lease, 3, 500, 1050000, &instant), G_US);
-    lease_asks(&lease, 3, 1050000, 500);
+    lease_ack_requested(&lease, 3, 1050000, 500);
     echo(3, 1050000, 1100000); /* it has received 10 only */
     echo(2, 1100000, 1100000);
     ck_assert_uint_eq(lease_grant(&lease, 3, 500, 1100000, &instant), 0);
@@ -173,9 +173,9 @@ START_TEST(writers_wait_for_a_far_peer_with_a_grant)
     uint64_t instant;
 
     setup_with(10000, 2);
-    lease_place(&lease, 3, LEASE_FAR);
+    lease_set_reach(&lease, 3, LEASE_FAR);
     echo(2, 1000000, 1000500);
-    lease_asks(&lease, 3, 1000000, 10);
+    lease_ack_requested(&lease, 3, 1000000, 10);
     echo(3, 1000000, 1050000);
     ck_assert_uint_eq(lease_grant(&lease, 3, 500, 1050000, &instant), G_US);
     ck_assert_uint_eq(lease_exposed(&lease, 500, 1050000), 10);
@@ -187,14 +187,14 @@ START_TEST(a_barred_peer_gets_no_grant)
     uint64_t instant;
 
     setup_with(10000, 2);
-    lease_place(&lease, 3, LEASE_BARRED);
+    lease_set_reach(&lease, 3, LEASE_BARRED);
     echo(2, 1000000, 1000500);
     echo(3, 1000000, 1000500);
     ck_assert_uint_eq(lease_grant(&lease, 3, 10, 1000500, &instant), 0);
     ck_assert_uint_ne(instant, 0); /* its stale reads still learn how old its copy is */
-    ck_assert(!lease_wants_echo(&lease, 3, 1000500));
+    ck_assert(!lease_wants_ack(&lease, 3, 1000500));
     ck_assert_uint_eq(lease_grant(&lease, 2, 10, 1000500, &instant), G_US);
-    lease_place(&lease, 2, LEASE_BARRED); /* the grant that it has still counts */
+    lease_set_reach(&lease, 2, LEASE_BARRED); /* the grant that it has still counts */
     ck_assert_uint_eq(lease_exposed(&lease, 500, 1000500), 10);
 }
 END_TEST
@@ -219,15 +219,15 @@ START_TEST(entries_ask_for_echoes_of_grantees_to_be)
     uint64_t instant;
 
     setup_with(10000, 2);
-    ck_assert(!lease_wants_echo(&lease, 3, 1000500)); /* without a lease there are no grants */
+    ck_assert(!lease_wants_ack(&lease, 3, 1000500)); /* without a lease there are no grants */
     echo(2, 1000000, 1000500);
-    ck_assert(lease_wants_echo(&lease, 3, 1000500));
+    ck_assert(lease_wants_ack(&lease, 3, 1000500));
     ck_assert_uint_eq(lease_grant(&lease, 2, 10, 1000500, &instant), G_US);
     lease_transfer_begins(&lease);
-    ck_assert(!lease_wants_echo(&lease, 3, 1000600));
-    ck_assert(lease_wants_echo(&lease, 2, 1000600)); /* its grant is out */
-    ck_assert(!lease_wants_echo(&lease, 2, lease_grant_until(&lease, 2)));
-    ck_assert(!lease_wants_echo(&lease, 9, 1000600));
+    ck_assert(!lease_wants_ack(&lease, 3, 1000600));
+    ck_assert(lease_wants_ack(&lease, 2, 1000600)); /* its grant is out */
+    ck_assert(!lease_wants_ack(&lease, 2, lease_grant_until(&lease, 2)));
+    ck_assert(!lease_wants_ack(&lease, 9, 1000600));
 }
 END_TEST
 
@@ -239,7 +239,7 @@ START_TEST(exposure_waits_for_every_active_grantee)
     echo(2, 1000000, 1000500);
     ck_assert_uint_gt(lease_grant(&lease, 2, 10, 1000500, &instant), 0);
     ck_assert_uint_eq(lease_exposed(&lease, 12, 1000600), 10);
-    lease_echo(&lease, 2, 1, 1000700, 9000000, 12, 1000800);
+    lease_heartbeat_ack(&lease, 2, 1, 1000700, 9000000, 12, 1000800);
     ck_assert_uint_eq(lease_exposed(&lease, 12, 1000900), 12);
 }
 END_TEST
@@ -284,9 +284,9 @@ START_TEST(received_does_not_survive_a_new_connection)
     setup_with(10000, 2);
     echo(2, 1000000, 1000500);
     ck_assert_uint_gt(lease_grant(&lease, 2, 10, 1000500, &instant), 0);
-    lease_echo(&lease, 2, 2, 1000600, 9000000, 4, 1000700);
+    lease_heartbeat_ack(&lease, 2, 2, 1000600, 9000000, 4, 1000700);
     ck_assert_uint_eq(lease_exposed(&lease, 12, 1000800), 4);
-    lease_echo(&lease, 2, 1, 1000900, 9000000, 12, 1001000); /* late, of the old connection */
+    lease_heartbeat_ack(&lease, 2, 1, 1000900, 9000000, 12, 1001000); /* late, of the old connection */
     ck_assert_uint_eq(lease_exposed(&lease, 12, 1001000), 4);
 }
 END_TEST
@@ -312,7 +312,7 @@ static enum lease_off after_drift(uint64_t ppm)
     uint64_t now = 1000000;
 
     for (unsigned i = 0; i < 166; i++, now += 30000) {
-        lease_echo(&lease, 2, 1, now, 5000000 + (now - 1000000) * ppm / 1000000, 10, now + 200);
+        lease_heartbeat_ack(&lease, 2, 1, now, 5000000 + (now - 1000000) * ppm / 1000000, 10, now + 200);
     }
     return lease_check(&lease, now - 30000 + 300);
 }
@@ -338,7 +338,7 @@ END_TEST
 START_TEST(a_new_connection_compares_clocks_anew)
 {
     setup_with(10000, 2);
-    lease_echo(&lease, 2, 2, 1000000, 8000000, 10, 1000500);
+    lease_heartbeat_ack(&lease, 2, 2, 1000000, 8000000, 10, 1000500);
     ck_assert_int_eq(lease_check(&lease, 1000500), LEASE_OFF_QUORUM);
 }
 END_TEST
@@ -347,7 +347,7 @@ START_TEST(drift_outlasts_the_term)
 {
     setup_with(10000, 2);
     echo(2, 1000000, 1000500);
-    lease_echo(&lease, 2, 1, 1200000, 8000500 + 300000, 10, 1200500);
+    lease_heartbeat_ack(&lease, 2, 1, 1200000, 8000500 + 300000, 10, 1200500);
     ck_assert_int_eq(lease_check(&lease, 1200500), LEASE_OFF_DRIFT);
     lease_lead_begins(&lease);
     compare_clocks(2);
@@ -364,10 +364,10 @@ START_TEST(a_holder_that_drifts_counts_for_longer)
     echo(2, 1000000, 1000500);
     ck_assert_uint_eq(lease_grant(&lease, 2, 10, 1000500, &instant), G_US);
     const uint64_t until = lease_grant_until(&lease, 2);
-    lease_echo(&lease, 2, 1, 1140000, 8000500 + 10000, 10, 1140500); /* its clock nearly stands still */
+    lease_heartbeat_ack(&lease, 2, 1, 1140000, 8000500 + 10000, 10, 1140500); /* its clock nearly stands still */
     ck_assert_int_eq(lease_check(&lease, 1140500), LEASE_OFF_DRIFT);
     ck_assert_uint_eq(lease_grant_until(&lease, 2), until + G_US);
-    lease_echo(&lease, 2, 1, 1145000, 8000500 + 10100, 10, 1145500);
+    lease_heartbeat_ack(&lease, 2, 1, 1145000, 8000500 + 10100, 10, 1145500);
     ck_assert_uint_eq(lease_grant_until(&lease, 2), until + G_US); /* once */
 }
 END_TEST
@@ -386,7 +386,7 @@ START_TEST(long_grants_are_known_when_the_timeout_is_lowered)
     echo(3, 1010000, 1010500);
     ck_assert_uint_eq(lease_grant(&lease, 3, 10, 1010500, &instant), G_US / 3);
     ck_assert_uint_eq(lease_long_grants_end(&lease), until);
-    lease_echo(&lease, 2, 1, 1140000, 8000500 + 10000, 10, 1140500); /* its clock nearly stands still */
+    lease_heartbeat_ack(&lease, 2, 1, 1140000, 8000500 + 10000, 10, 1140500); /* its clock nearly stands still */
     ck_assert_uint_eq(lease_long_grants_end(&lease), until + G_US);
 }
 END_TEST
@@ -416,8 +416,8 @@ START_TEST(the_clock_of_a_barred_learner_does_not_matter)
 
     setup_with(10000, 2);
     lease_members(&lease, ids, learner_3, 2, true);
-    lease_place(&lease, 3, LEASE_BARRED);
-    lease_echo(&lease, 3, 1, 1200000, 7300200 + 10000, 10, 1200500); /* its clock nearly stands still */
+    lease_set_reach(&lease, 3, LEASE_BARRED);
+    lease_heartbeat_ack(&lease, 3, 1, 1200000, 7300200 + 10000, 10, 1200500); /* its clock nearly stands still */
     echo(2, 1200000, 1200500);
     ck_assert_int_eq(lease_check(&lease, 1200500), LEASE_NONE);
     lease_members(&lease, ids, voter_3, 2, true);
@@ -473,12 +473,12 @@ static uint64_t delay_a_write(uint64_t now, uint64_t index, bool is_peers_fault)
     uint64_t instant;
 
     for (uint64_t id = 2; id <= 3; id++) {
-        lease_echo(&lease, id, 1, now, now + 7000200, index - 1, now + 500);
+        lease_heartbeat_ack(&lease, id, 1, now, now + 7000200, index - 1, now + 500);
     }
     ck_assert_uint_eq(lease_grant(&lease, 3, index - 1, now + 500, &instant), G_US);
-    lease_echo(&lease, 2, 1, now + 1000, now + 7001200, index, now + 1500);
+    lease_heartbeat_ack(&lease, 2, 1, now + 1000, now + 7001200, index, now + 1500);
     ck_assert_uint_eq(lease_watch_delays(&lease, index, now + 1500), 0);
-    lease_echo(&lease, 3, 1, now + 1000, now + (is_peers_fault ? 7101200 : 7001200), index, now + 101500);
+    lease_heartbeat_ack(&lease, 3, 1, now + 1000, now + (is_peers_fault ? 7101200 : 7001200), index, now + 101500);
     return lease_watch_delays(&lease, index, now + 101500);
 }
 
@@ -492,7 +492,7 @@ START_TEST(only_a_peer_that_is_late_itself_is_banned)
     }
     for (uint64_t later = now; later <= now + 10000000; later += 10000000) {
         for (uint64_t id = 2; id <= 3; id++) {
-            lease_echo(&lease, id, 1, later, later + 7000200, index, later + 500);
+            lease_heartbeat_ack(&lease, id, 1, later, later + 7000200, index, later + 500);
         }
         ck_assert_uint_eq(lease_grant(&lease, 3, index, later + 500, &instant), later == now ? 0 : G_US);
     }

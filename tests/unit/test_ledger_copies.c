@@ -173,7 +173,7 @@ static void step_trial(void)
     static const char script[] = "for i = 1, 40 do redis.call('LEDGER.TRANSFER', KEYS[1], ARGV[1] .. i, "
                                  "'account:00007', 'account:00008', i, 'AND', 'account:00008', 'account:00007', i) end";
     (void)RUN("EVAL", script, "1", number[0] == '0' ? "ledger:0" : number[0] == '1' ? "ledger:1" : "ledger:2", id);
-    store_trial_end(scripts);
+    store_speculation_end(scripts);
     store_batch_fini(&effects);
 }
 

@@ -7,7 +7,7 @@
 
 #define IDS 300000u
 
-static struct books books;
+static struct ledger_client client;
 static struct sorter sorter;
 
 static void each_cb(void *count, const struct sorter_item *items, size_t n)
@@ -25,7 +25,7 @@ static bool add_all(void)
     bool ok = true;
     for (unsigned i = 0; ok && i < IDS + 3; i++) {
         unsigned id[32] = {i % IDS};
-        ok = sorter_add(&sorter, &books, &(struct sorter_item){{id, sizeof id}, {&i, sizeof i}, i + 1});
+        ok = sorter_add(&sorter, &client, &(struct sorter_item){{id, sizeof id}, {&i, sizeof i}, i + 1});
     }
     return ok;
 }
@@ -34,7 +34,7 @@ START_TEST(repetitions_are_found_in_the_files)
 {
     unsigned count = 0;
     ck_assert(add_all());
-    ck_assert(sorter_drain(&sorter, &books, each_cb, &count));
+    ck_assert(sorter_drain(&sorter, &client, each_cb, &count));
     ck_assert_uint_eq(count, 3);
     sorter_fini(&sorter);
 }
@@ -45,7 +45,7 @@ START_TEST(a_wrong_directory_is_an_error)
     sorter = (struct sorter){0};
     ck_assert_int_eq(setenv("TMPDIR", "/dev/null", 1), 0);
     ck_assert(!add_all());
-    ck_assert_ptr_nonnull(strstr(books.error, "TMPDIR"));
+    ck_assert_ptr_nonnull(strstr(client.error, "TMPDIR"));
     sorter_fini(&sorter);
 }
 END_TEST

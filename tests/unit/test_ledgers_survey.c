@@ -4,21 +4,21 @@
 #include "tests/unit/suite.h"
 
 static struct store *store;
-static struct ledgers_survey survey;
+static struct ledgers_scan survey;
 static struct ledgers_moment now;
 
 static const struct ledgers_report *after(uint64_t seconds)
 {
     now.steady_ms += 1000 * seconds;
     now.wall_ms += 1000 * seconds;
-    ledgers_survey_step(&survey, store, &now);
+    ledgers_scan_next(&survey, store, &now);
     return &survey.report;
 }
 
 static void setup(void)
 {
     store = probe_store(1);
-    survey = (struct ledgers_survey){0};
+    survey = (struct ledgers_scan){0};
     now = (struct ledgers_moment){.wall_ms = 1700000000000, .limit_bytes = 100000};
     tell_at(store, now.wall_ms, "LEDGER.OPEN {b} bank NOFLOOR");
     tell(store, "LEDGER.OPEN {b} ann");

@@ -2,7 +2,7 @@
  * with the members 1, 2 and 3, and node 4 was removed. The links are those of node 1, which dials node 3: the test
  * answers in its place. */
 #include "cmd/lockstepd/node/backups/repositories.h"
-#include "cmd/lockstepd/node/census.h"
+#include "cmd/lockstepd/node/subscriber_counts.h"
 #include "cmd/lockstepd/node/links/handover.h"
 #include "cmd/lockstepd/node/links/links.h"
 
@@ -18,7 +18,7 @@
 
 #include "cmd/lockstepd/node/links/hello.h"
 #include "cmd/lockstepd/node/links/waiter_message.h"
-#include "cmd/lockstepd/observe/figures.h"
+#include "cmd/lockstepd/observe/node_metrics.h"
 #include "consensus/messages/message.h"
 #include "net/frame.h"
 #include "tests/unit/fake_links_group.h"
@@ -29,8 +29,8 @@
 
 static uv_loop_t loop;
 static struct node_links *links;
-static bool is_stand_in;
-static struct founding founding;
+static bool is_placeholder;
+static struct bootstrap_state founding;
 static uint64_t twin_of; /* the witness; 0: none */
 
 static uint64_t told_by; /* the node whose figures came last */
@@ -110,7 +110,7 @@ static void setup_node(unsigned servers, bool several_groups, unsigned members)
                                          .twin = twin_cb,
                                          .config = &config,
                                          .links_of = several_groups ? links_of_cb : NULL,
-                                         .is_stand_in = is_stand_in,
+                                         .is_placeholder = is_placeholder,
                                          .find_witness = find_witness_cb,
                                          .has_met = has_met_cb,
                                          .would_know = would_know_cb,
@@ -143,9 +143,9 @@ static void setup_node(unsigned servers, bool several_groups, unsigned members)
     third = bound_socket(&config.members[0].peer_port);
     config.members[1].peer_port = config.members[0].peer_port;
     ck_assert_int_eq(listen(third, 8), 0);
-    history = (struct group_history){0};
+    history = (struct history_id){0};
     twin_of = 0;
-    founding_init(&founding, &config, true, uv_now(&loop));
+    bootstrap_init(&founding, &config, true, uv_now(&loop));
     links = node_links_new(&lc, &error);
     ck_assert_msg(error == NULL, "%s", error);
     ck_assert_int_eq(close(reserved), 0);
@@ -165,9 +165,9 @@ static void setup_two(void)
 /* The files of this node's copy are damaged. */
 static void setup_stand_in(void)
 {
-    is_stand_in = true;
+    is_placeholder = true;
     setup_node(3, false, 1);
-    is_stand_in = false;
+    is_placeholder = false;
 }
 
 /* The first of several groups does not know its members yet. */
@@ -471,10 +471,10 @@ END_TEST
 /* Node 3 has the data of a cluster, and the others may all have lost theirs. */
 START_TEST(a_node_without_its_data_waits_for_the_one_that_has_them)
 {
-    ck_assert_uint_eq(node_links_founding(links).is_silent, 3);
+    ck_assert_uint_eq(node_links_bootstrap(links).is_silent, 3);
     refuse(answer_the_call(), "its data directory is not the one it had: ...");
-    ck_assert_uint_eq(node_links_founding(links).objects, 3);
-    ck_assert_int_eq(founding_claim(&founding, uv_now(&loop)), CLAIM_CERTAIN);
+    ck_assert_uint_eq(node_links_bootstrap(links).objects, 3);
+    ck_assert_int_eq(bootstrap_claim(&founding, uv_now(&loop)), CLAIM_CERTAIN);
     ck_assert_int_eq(node_links_lost_data(links, 3), LOST_DATA_HERE);
     ck_assert_int_eq(node_links_lost_data(links, 2), LOST_DATA_NONE);
 }
@@ -484,8 +484,8 @@ END_TEST
 START_TEST(an_empty_node_heeds_the_successor_of_a_founder)
 {
     refuse(answer_the_call(), HELLO_OTHER_NODE);
-    ck_assert_uint_eq(node_links_founding(links).objects, 3);
-    ck_assert_int_eq(founding_claim(&founding, uv_now(&loop)), CLAIM_CERTAIN);
+    ck_assert_uint_eq(node_links_bootstrap(links).objects, 3);
+    ck_assert_int_eq(bootstrap_claim(&founding, uv_now(&loop)), CLAIM_CERTAIN);
 }
 END_TEST
 
@@ -495,18 +495,18 @@ START_TEST(a_caller_that_has_met_another_disk_claims_the_address)
 
     grown.group[15]++;
     check_refused(&grown, HELLO_OTHER_CLUSTER);
-    ck_assert_int_eq(founding_claim(&founding, uv_now(&loop)), CLAIM_NONE);
+    ck_assert_int_eq(bootstrap_claim(&founding, uv_now(&loop)), CLAIM_NONE);
     grown.peer_copy = 1;
     grown.group[0]++; /* another name */
     check_refused(&grown, HELLO_OTHER_CLUSTER);
-    ck_assert_int_eq(founding_claim(&founding, uv_now(&loop)), CLAIM_NONE);
+    ck_assert_int_eq(bootstrap_claim(&founding, uv_now(&loop)), CLAIM_NONE);
     grown.group[0]--;
     grown.peer++; /* its history does not name its founders, and it looks for another id */
     check_refused(&grown, HELLO_OTHER_CLUSTER);
-    ck_assert_int_eq(founding_claim(&founding, uv_now(&loop)), CLAIM_POSSIBLE);
+    ck_assert_int_eq(bootstrap_claim(&founding, uv_now(&loop)), CLAIM_POSSIBLE);
     grown.peer--;
     check_refused(&grown, HELLO_OTHER_CLUSTER);
-    ck_assert_int_eq(founding_claim(&founding, uv_now(&loop)), CLAIM_CERTAIN);
+    ck_assert_int_eq(bootstrap_claim(&founding, uv_now(&loop)), CLAIM_CERTAIN);
     ck_assert_uint_eq(founding.claimant.peer_port, grown.port);
 }
 END_TEST
@@ -515,7 +515,7 @@ START_TEST(another_history_is_refused_and_an_older_one_shows_a_twin)
 {
     struct hello other = hello_of(3, 1);
 
-    history = (struct group_history){.id = UINT64_C(2) << 32, .founders = 7, .is_implicit = true};
+    history = (struct history_id){.id = UINT64_C(2) << 32, .founders = 7, .is_implicit = true};
     const struct hello own = greet_well(&other); /* it has none yet */
     ck_assert(own.history == history.id && own.founders == 7);
     other.history = UINT64_C(1) << 32;
@@ -585,8 +585,10 @@ END_TEST
 /* Earlier versions would drop the connection. */
 START_TEST(frames_go_to_members_that_take_them)
 {
-    static uint8_t figures[8] = {FIGURES_CHANNEL, 1}, waiter[8] = {WAITERS_CHANNEL, 1}, census[8] = {CENSUS_CHANNEL, 1};
-    static const uint16_t takes[] = {0, HELLO_FIGURES, HELLO_WAITERS, HELLO_CENSUS, HELLO_HANDOVER, HELLO_REPOSITORIES};
+    static uint8_t figures[8] = {NODE_METRICS_CHANNEL, 1}, waiter[8] = {WAITERS_CHANNEL, 1},
+                   census[8] = {SUBSCRIBERS_CHANNEL, 1};
+    static const uint16_t takes[] = {
+        0, HELLO_METRICS, HELLO_WAITERS, HELLO_SUBSCRIBERS, HELLO_HANDOVER, HELLO_REPOSITORIES};
     static uint8_t handover[8] = {HANDOVER_CHANNEL, 1}, list[8] = {REPOSITORIES_CHANNEL};
     const uint8_t *const frames[] = {NULL, figures, waiter, census, handover, list};
     struct hello member = hello_of(3, 1);
@@ -601,8 +603,8 @@ START_TEST(frames_go_to_members_that_take_them)
             (void)uv_run(&loop, UV_RUN_NOWAIT);
         }
         for (unsigned turn = 0; turn < 10; turn++) { /* the link is up after a turn */
-            node_links_tell(links, list, sizeof list);
-            node_links_tell(links, figures, sizeof figures);
+            node_links_broadcast(links, list, sizeof list);
+            node_links_broadcast(links, figures, sizeof figures);
             (void)node_links_send_waiter(links, 3, (struct iovec){waiter, sizeof waiter});
             (void)node_links_send_waiter(links, 3, (struct iovec){census, sizeof census});
             (void)node_links_send_waiter(links, 3, (struct iovec){handover, sizeof handover});
@@ -633,7 +635,7 @@ END_TEST
 
 START_TEST(figures_of_a_member_are_heard)
 {
-    static const uint8_t figures[8] = {FIGURES_CHANNEL, 1};
+    static const uint8_t figures[8] = {NODE_METRICS_CHANNEL, 1};
     const struct hello member = hello_of(3, 1);
     char answer[PEER_HELLO_BYTES_MAX];
     enum frame_kind kind;

@@ -73,14 +73,14 @@ START_TEST(a_flood_is_counted_instead_of_written)
     for (unsigned i = 0; i < 1000; i++) {
         (void)snprintf(line, sizeof line, "connection from 10.0.%u.%u refused", i / 256, i % 256);
         written += log_limit_allows(&limit, line, 5000 + i);
-        ck_assert(!log_limit_tells(&limit, 5000 + i, line));
+        ck_assert(!log_limit_summary(&limit, 5000 + i, line));
     }
     ck_assert_uint_eq(written, LOG_LIMIT_LINES);
     ck_assert(log_limit_allows(&limit, "another kind", 6000));
-    ck_assert(!log_limit_tells(&limit, 5000 + LOG_LIMIT_MS - 1, line));
-    ck_assert(log_limit_tells(&limit, 5000 + LOG_LIMIT_MS, line));
+    ck_assert(!log_limit_summary(&limit, 5000 + LOG_LIMIT_MS - 1, line));
+    ck_assert(log_limit_summary(&limit, 5000 + LOG_LIMIT_MS, line));
     ck_assert_str_eq(line, "980 more lines of this kind were left out: connection from 10.0.0.20 refused...");
-    ck_assert(!log_limit_tells(&limit, 5000 + LOG_LIMIT_MS, line));
+    ck_assert(!log_limit_summary(&limit, 5000 + LOG_LIMIT_MS, line));
     ck_assert(log_limit_allows(&limit, "connection from 10.0.0.1 refused", 5000 + LOG_LIMIT_MS));
 }
 END_TEST

@@ -1,5 +1,5 @@
 /* Pieces of the log as bytes: what goes in comes out, and nothing that is damaged or cut does. */
-#include "consensus/entries/log_piece.h"
+#include "consensus/entries/log_chunk.h"
 
 #include <check.h>
 #include <stdlib.h>
@@ -32,29 +32,29 @@ static void setup(void)
 /* Of exactly its size, so that sanitizers see every step too far. */
 static uint8_t *encoded(unsigned n, size_t *len)
 {
-    *len = log_piece_bytes(entries, n);
+    *len = log_chunk_bytes(entries, n);
     uint8_t *bytes = malloc(*len);
     ck_assert_ptr_nonnull(bytes);
-    log_piece_encode(bytes, entries, n, 1234);
+    log_chunk_encode(bytes, entries, n, 1234);
     return bytes;
 }
 
 static void piece_check(const uint8_t *bytes, size_t len, unsigned n)
 {
-    struct log_piece piece;
+    struct log_chunk piece;
     struct wal_entry entry;
-    ck_assert(log_piece_open(&piece, bytes, len));
+    ck_assert(log_chunk_open(&piece, bytes, len));
     ck_assert_uint_eq(piece.left, n);
     ck_assert_uint_eq(piece.last, 1234);
     for (unsigned i = 0; i < n; i++) {
-        ck_assert(log_piece_next(&piece, &entry));
+        ck_assert(log_chunk_next(&piece, &entry));
         ck_assert_uint_eq(entry.index, entries[i].index);
         ck_assert_uint_eq(entry.term, entries[i].term);
         ck_assert_int_eq(entry.type, entries[i].type);
         ck_assert_uint_eq(entry.len, entries[i].len);
         ck_assert(entry.len == 0 || memcmp(entry.data, payload, entry.len) == 0);
     }
-    ck_assert(!log_piece_next(&piece, &entry));
+    ck_assert(!log_chunk_next(&piece, &entry));
 }
 
 START_TEST(entries_come_back)
@@ -72,13 +72,13 @@ START_TEST(every_flipped_bit_is_noticed)
 {
     size_t len;
     uint8_t *bytes = encoded(ENTRIES, &len);
-    struct log_piece piece;
+    struct log_chunk piece;
     for (size_t i = 0; i < len * 8; i++) {
         bytes[i / 8] ^= (uint8_t)(1u << i % 8);
-        ck_assert(!log_piece_open(&piece, bytes, len));
+        ck_assert(!log_chunk_open(&piece, bytes, len));
         bytes[i / 8] ^= (uint8_t)(1u << i % 8);
     }
-    ck_assert(log_piece_open(&piece, bytes, len));
+    ck_assert(log_chunk_open(&piece, bytes, len));
     free(bytes);
 }
 END_TEST
@@ -87,12 +87,12 @@ START_TEST(every_cut_is_noticed)
 {
     size_t len;
     uint8_t *bytes = encoded(ENTRIES, &len);
-    struct log_piece piece;
+    struct log_chunk piece;
     for (size_t cut = 0; cut < len; cut++) {
         uint8_t *part = malloc(cut > 0 ? cut : 1);
         ck_assert_ptr_nonnull(part);
         memcpy(part, bytes, cut);
-        ck_assert(!log_piece_open(&piece, part, cut));
+        ck_assert(!log_chunk_open(&piece, part, cut));
         free(part);
     }
     free(bytes);

@@ -8,8 +8,8 @@
 
 START_TEST(waiting_for_a_core_is_not_our_own)
 {
-    struct loop_figures f = {0};
-    loop_figures_add(&f, 25000, 4000, 21000);
+    struct loop_metrics f = {0};
+    loop_metrics_add(&f, 25000, 4000, 21000);
     ck_assert_uint_eq(f.last, 25000);
     ck_assert_uint_eq(f.max, 25000);
     ck_assert_uint_eq(f.max_cpu, 4000);
@@ -21,8 +21,8 @@ END_TEST
 
 START_TEST(what_blocks_a_turn_is_our_own)
 {
-    struct loop_figures f = {0};
-    loop_figures_add(&f, 25000, 4000, 1000);
+    struct loop_metrics f = {0};
+    loop_metrics_add(&f, 25000, 4000, 1000);
     ck_assert_uint_eq(f.max_own, 24000);
     ck_assert_uint_eq(f.own_over_10ms, 1);
 }
@@ -30,10 +30,10 @@ END_TEST
 
 START_TEST(processor_time_is_never_excused)
 {
-    struct loop_figures f = {0};
-    loop_figures_add(&f, 25000, 24000, 500000);
+    struct loop_metrics f = {0};
+    loop_metrics_add(&f, 25000, 24000, 500000);
     ck_assert_uint_eq(f.max_own, 24000);
-    loop_figures_add(&f, 10, 11, 500000); /* the clocks are not read at one instant */
+    loop_metrics_add(&f, 10, 11, 500000); /* the clocks are not read at one instant */
     ck_assert_uint_eq(f.last, 10);
     ck_assert_uint_eq(f.max, 25000);
     ck_assert_uint_eq(f.own_over_10ms, 1);
@@ -68,13 +68,13 @@ static uint64_t cpu_us(void)
 }
 
 static struct loop_watch watch;
-static struct loop_figures first_half;
+static struct loop_metrics first_half;
 static unsigned timers_left;
 
 static void prepare_cb(uv_prepare_t *handle)
 {
     (void)handle;
-    loop_watch_turn(&watch, timers_left > 3 ? &first_half : NULL);
+    loop_watch_iteration(&watch, timers_left > 3 ? &first_half : NULL);
 }
 
 /* Computes for 15 ms in every other of its calls. */

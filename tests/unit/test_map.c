@@ -52,7 +52,7 @@ static void drop(struct map *map)
     if (map->root.node != NULL) {
         node_drop(&nodes, map->root.node);
     }
-    while (nodes_step(&nodes, UINT32_MAX)) {
+    while (nodes_free_dead(&nodes, UINT32_MAX)) {
     }
 }
 

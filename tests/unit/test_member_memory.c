@@ -134,7 +134,7 @@ void replica_set_backlog_memory(struct replica *replica, uint64_t bytes)
     (void)replica, (void)bytes;
 }
 
-bool replica_lacks_content(const struct replica *replica)
+bool replica_lacks_dataset(const struct replica *replica)
 {
     return ((const struct group *)replica)->lacks_content;
 }
@@ -234,7 +234,7 @@ static void share_at(uint32_t level)
         groups[i] = (struct group){.voter = 1};
     }
     node_memory_init(&shared, NULL, n_groups);
-    node_memory_turn_end(&shared);
+    node_memory_iteration_end(&shared);
     node_memory_follow(&shared);
     node_memory_tick(&shared, 0);
 }
@@ -381,7 +381,7 @@ static uint64_t raised_mb(uint64_t logical_mb, uint64_t real_mb, uint64_t *befor
     shared.budget = (struct memory_budget){.bytes = 10000 * MB, .n_groups = 1};
     for (feature_level = 7; feature_level <= 8; feature_level++) {
         *before_mb = config_maxmemory(&config) / MB;
-        node_memory_turn_end(&shared);
+        node_memory_iteration_end(&shared);
         node_memory_tick(&shared, 0);
     }
     return (config_maxmemory(&config) + MB / 2) / MB;
@@ -416,7 +416,7 @@ START_TEST(a_group_that_loads_a_snapshot_counts_as_before)
     node_memory_tick(&shared, 0);
     const uint64_t all = config_maxmemory(&config), limit = groups[0].limit, held = shared.held_bytes;
     groups[1] = (struct group){.voter = 1, .lacks_content = true};
-    node_memory_turn_end(&shared);
+    node_memory_iteration_end(&shared);
     ck_assert_uint_eq(groups[0].limit, limit);
     node_memory_tick(&shared, 0);
     ck_assert_uint_le(groups[0].limit, limit);

@@ -170,7 +170,7 @@ START_TEST(large_blocks_are_given_back_in_pieces)
     memory_release(memory, MEMORY_KEY, block, LARGE);
     ck_assert_uint_eq(memory_bytes(memory), 0);
     unsigned steps = 1;
-    while (memory_step(memory, PIECE)) {
+    while (memory_give_back(memory, PIECE)) {
         steps++;
     }
     ck_assert_uint_ge(steps, LARGE / PIECE);
@@ -213,9 +213,9 @@ START_TEST(free_pages_go_back_to_the_system_in_steps)
         }
     }
     ck_assert_uint_eq(resident_bytes(at, N, SIZE), full);
-    ck_assert(memory_step(blocks->memory, STEP));
+    ck_assert(memory_give_back(blocks->memory, STEP));
     ck_assert_uint_ge(resident_bytes(at, N, SIZE), full - STEP);
-    while (memory_step(blocks->memory, STEP)) {
+    while (memory_give_back(blocks->memory, STEP)) {
     }
     ck_assert_uint_le(resident_bytes(at, N, SIZE), KEPT);
     for (size_t i = 0; i < N; i += EVERY) {
@@ -270,13 +270,13 @@ START_TEST(free_blocks_between_used_ones_go_back_to_the_system)
             give(blocks, i);
         }
     }
-    while (memory_step(blocks->memory, 1 << 20)) {
+    while (memory_give_back(blocks->memory, 1 << 20)) {
     }
     ck_assert_uint_le(resident_bytes(at, n, size), (n / 10 + 1) * (size + 2 * (size_t)sysconf(_SC_PAGESIZE)) + kept);
     for (size_t i = 0; i < n; i += 10) {
         give(blocks, i); /* checks that it has kept its bytes */
     }
-    while (memory_step(blocks->memory, 1 << 20)) {
+    while (memory_give_back(blocks->memory, 1 << 20)) {
     }
     ck_assert_uint_le(resident_bytes(at, n, size), kept);
     ck_assert_uint_eq(memory_bytes(blocks->memory), 0);
@@ -297,7 +297,7 @@ START_TEST(medium_blocks_keep_their_bytes_through_random_use_and_a_detach)
         } else {
             take(blocks, i, MEMORY_SMALL_MAX + 1 + below((size_t)MEMORY_SMALL_MAX << below(4) * 2));
         }
-        (void)memory_step(blocks->memory, 1);
+        (void)memory_give_back(blocks->memory, 1);
         if (step % 5000 == 0) {
             struct memory *left = blocks->memory;
             blocks->memory = memory_detach(left);
@@ -328,10 +328,10 @@ START_TEST(discarded_memory_is_reused_or_given_back)
         memory_discard(blocks->memory);
         ck_assert_uint_eq(memory_bytes(blocks->memory), 0);
         if (round % 2 == 0) {
-            memory_step(blocks->memory, 1000000);
+            memory_give_back(blocks->memory, 1000000);
         }
     }
-    while (memory_step(blocks->memory, 1 << 20)) {
+    while (memory_give_back(blocks->memory, 1 << 20)) {
     }
     blocks_free(blocks);
 }

@@ -12,7 +12,7 @@ static void record_cb(unsigned r, const struct store_merger_command *command)
 {
     const struct iovec payload = command->argv[2];
     const uint8_t kind = *(const uint8_t *)payload.iov_base;
-    if (r == 2 && (kind == PAYLOAD_STEPS || kind == PAYLOAD_BATCH) && payloads[kind == PAYLOAD_BATCH].len == 0) {
+    if (r == 2 && (kind == PAYLOAD_DELTAS || kind == PAYLOAD_BATCH) && payloads[kind == PAYLOAD_BATCH].len == 0) {
         bytes_add(&payloads[kind == PAYLOAD_BATCH], payload.iov_base, payload.iov_len);
     }
 }

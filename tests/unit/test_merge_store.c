@@ -42,7 +42,7 @@ static char events[4096];
 
 static void mirror_cb(void *ctx, const struct store_change *change)
 {
-    struct iovec argv[STORE_EFFECT_WORDS + 256] = {{"DEL", 3}, change->name};
+    struct iovec argv[STORE_EFFECT_ARGS + 256] = {{"DEL", 3}, change->name};
     struct store_effect effect;
     unsigned argc = 0;
     (void)ctx;
@@ -226,15 +226,15 @@ static const char *eval_after(unsigned n_writes, const char *script)
     struct store_batch effects;
     reply_record_init(&replies);
     store_batch_init(&effects, PROBE_BATCH_BYTES_MAX);
-    store_trial_begin(scripts, &(struct store_trial){.time_ms = probe->time_ms,
-                                                     .level = probe->level,
-                                                     .memory_left = UINT64_MAX,
-                                                     .memory_max = UINT64_MAX});
+    store_speculation_begin(scripts, &(struct store_speculation){.time_ms = probe->time_ms,
+                                                                 .level = probe->level,
+                                                                 .memory_left = UINT64_MAX,
+                                                                 .memory_max = UINT64_MAX});
     for (unsigned i = 0; i < n_writes; i++) {
-        ck_assert_int_eq(store_trial_run(scripts, &write, &effects, &replies), STORE_TRIAL_LOGGED);
+        ck_assert_int_eq(store_speculation_run(scripts, &write, &effects, &replies), STORE_SPECULATION_LOGGED);
     }
-    ck_assert_int_eq(store_trial_run(scripts, &request, &effects, &replies), STORE_TRIAL_ANSWERED);
-    store_trial_end(scripts);
+    ck_assert_int_eq(store_speculation_run(scripts, &request, &effects, &replies), STORE_SPECULATION_ANSWERED);
+    store_speculation_end(scripts);
     probe_seal(probe, &effects, NULL);
     probe->len = 0;
     reply_play_bytes(replies.data, replies.len, &probe->base);

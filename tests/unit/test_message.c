@@ -60,10 +60,10 @@ START_TEST(fields_arrive_where_they_belong)
     ck_assert_uint_eq(decoded.snapshot_ask.at.check, 0x34);
     ck_assert_uint_eq(decoded.snapshot_ask.window, 0x43);
     ck_assert_uint_eq(decoded.snapshot_ask.round, 0x44);
-    len = sample_frame(MESSAGE_SNAPSHOT_PIECE);
+    len = sample_frame(MESSAGE_SNAPSHOT_CHUNK);
     ck_assert(message_decode(frame, len, &decoded, entries));
-    ck_assert_uint_eq(decoded.snapshot_piece.at.offset, 0x32);
-    ck_assert_mem_eq(decoded.snapshot_piece.data, "block", 5);
+    ck_assert_uint_eq(decoded.snapshot_chunk.at.offset, 0x32);
+    ck_assert_mem_eq(decoded.snapshot_chunk.data, "block", 5);
 }
 END_TEST
 
@@ -79,16 +79,17 @@ START_TEST(every_flag_is_carried_alone)
         ck_assert(decodes(frame, frame_of(&m, NULL, frame)));
         ck_assert(decoded.vote_result.granted == one);
         ck_assert(decoded.vote_result.pre_vote == two);
-        m = (struct message){.type = MESSAGE_ECHO, .term = 7, .echo = {.stamp = 1, .accepted = one}};
+        m = (struct message){
+            .type = MESSAGE_HEARTBEAT_ACK, .term = 7, .heartbeat_ack = {.send_time = 1, .accepted = one}};
         ck_assert(decodes(frame, frame_of(&m, NULL, frame)));
-        ck_assert(decoded.echo.accepted == one);
-        ck_assert(!decoded.echo.snapshot_waits);
-        ck_assert(!decoded.echo.snapshot_writes);
-        m.echo = (struct message_echo){.stamp = 1, .snapshot_waits = one, .snapshot_writes = two};
+        ck_assert(decoded.heartbeat_ack.accepted == one);
+        ck_assert(!decoded.heartbeat_ack.snapshot_waits);
+        ck_assert(!decoded.heartbeat_ack.snapshot_writes);
+        m.heartbeat_ack = (struct message_heartbeat_ack){.send_time = 1, .snapshot_waits = one, .snapshot_writes = two};
         ck_assert(decodes(frame, frame_of(&m, NULL, frame)));
-        ck_assert(!decoded.echo.accepted);
-        ck_assert(decoded.echo.snapshot_waits == one);
-        ck_assert(decoded.echo.snapshot_writes == two);
+        ck_assert(!decoded.heartbeat_ack.accepted);
+        ck_assert(decoded.heartbeat_ack.snapshot_waits == one);
+        ck_assert(decoded.heartbeat_ack.snapshot_writes == two);
         m = (struct message){.type = MESSAGE_APPEND, .term = 7, .append = {.permit = (enum snapshot_permit)bits}};
         ck_assert(decodes(frame, frame_of(&m, NULL, frame)));
         ck_assert_int_eq((int)decoded.append.permit, bits);
@@ -100,13 +101,15 @@ END_TEST
 START_TEST(the_formula_of_a_digest_is_carried)
 {
     for (uint32_t formula = 1; formula < 4; formula++) {
-        struct message m = {.type = MESSAGE_ECHO, .term = 7, .echo = {.stamp = 1, .formula = formula}};
+        struct message m = {
+            .type = MESSAGE_HEARTBEAT_ACK, .term = 7, .heartbeat_ack = {.send_time = 1, .formula = formula}};
         ck_assert(decodes(frame, frame_of(&m, NULL, frame)));
-        ck_assert_uint_eq(decoded.echo.formula, formula);
+        ck_assert_uint_eq(decoded.heartbeat_ack.formula, formula);
         ck_assert_uint_eq(frame[4], formula == 1 ? 0 : formula);
-        m = (struct message){.type = MESSAGE_VERDICT, .term = 7, .verdict = {.index = 1, .formula = formula}};
+        m = (struct message){
+            .type = MESSAGE_DIGEST_RESULT, .term = 7, .digest_result = {.index = 1, .formula = formula}};
         ck_assert(decodes(frame, frame_of(&m, NULL, frame)));
-        ck_assert_uint_eq(decoded.verdict.formula, formula);
+        ck_assert_uint_eq(decoded.digest_result.formula, formula);
         m = sample_of(MESSAGE_SNAPSHOT_ASK);
         m.snapshot_ask.formula = formula;
         ck_assert(decodes(frame, frame_of(&m, NULL, frame)));
@@ -118,18 +121,18 @@ END_TEST
 /* Only if the leader has asked for it: earlier versions refuse longer frames. */
 START_TEST(an_echo_may_have_the_delays_of_its_sender)
 {
-    struct message m = sample_of(MESSAGE_ECHO);
+    struct message m = sample_of(MESSAGE_HEARTBEAT_ACK);
     const size_t without = frame_of(&m, NULL, frame);
     ck_assert(decodes(frame, without));
-    ck_assert(!decoded.echo.has_delays);
-    m.echo.has_delays = true;
-    m.echo.delays = (struct message_delays){7, 8};
+    ck_assert(!decoded.heartbeat_ack.has_delays);
+    m.heartbeat_ack.has_delays = true;
+    m.heartbeat_ack.delays = (struct message_delays){7, 8};
     const size_t with = frame_of(&m, NULL, frame);
     ck_assert_uint_eq(with, without + 8);
     ck_assert(decodes(frame, with));
-    ck_assert(decoded.echo.has_delays);
-    ck_assert_uint_eq(decoded.echo.delays.write_us, 7);
-    ck_assert_uint_eq(decoded.echo.delays.core_us, 8);
+    ck_assert(decoded.heartbeat_ack.has_delays);
+    ck_assert_uint_eq(decoded.heartbeat_ack.delays.write_us, 7);
+    ck_assert_uint_eq(decoded.heartbeat_ack.delays.core_us, 8);
     ck_assert(!decodes(frame, without));
     ck_assert(!decodes(frame, with + 8));
     m = sample_of(MESSAGE_APPEND);
@@ -226,9 +229,9 @@ static const struct change changes[] = {
     {MESSAGE_APPEND_RESULT, 24, 8, HALF, false},
     {MESSAGE_VOTE, 16, 8, 0, false}, /* candidate */
     {MESSAGE_PING, 16, 8, 0, false}, /* stamp */
-    {MESSAGE_ECHO, 16, 8, 0, false},
+    {MESSAGE_HEARTBEAT_ACK, 16, 8, 0, false},
     {MESSAGE_REMOVED, 16, 8, 0, false},
-    {MESSAGE_VERDICT, 16, 8, 0, false},
+    {MESSAGE_DIGEST_RESULT, 16, 8, 0, false},
     /* snapshots */
     {MESSAGE_SNAPSHOT_OFFER, 16, 8, 0, false}, /* where the log begins */
     {MESSAGE_SNAPSHOT_OFFER, 4, 4, 0, false},  /* bytes of the header */
@@ -245,11 +248,11 @@ static const struct change changes[] = {
     {MESSAGE_SNAPSHOT_ASK, 56, 8, HALF, false},
     {MESSAGE_SNAPSHOT_ASK, 88, 4, 0, true},  /* window */
     {MESSAGE_SNAPSHOT_ASK, 92, 4, 0, false}, /* round */
-    {MESSAGE_SNAPSHOT_PIECE, 72, 4, 0, false},
-    {MESSAGE_SNAPSHOT_PIECE, 4, 4, 0, false}, /* bytes of data */
-    {MESSAGE_SNAPSHOT_PIECE, 4, 4, 8, true},
-    {MESSAGE_SNAPSHOT_PIECE, 4, 4, 9, false},
-    {MESSAGE_SNAPSHOT_PIECE, 4, 4, UINT32_MAX, false},
+    {MESSAGE_SNAPSHOT_CHUNK, 72, 4, 0, false},
+    {MESSAGE_SNAPSHOT_CHUNK, 4, 4, 0, false}, /* bytes of data */
+    {MESSAGE_SNAPSHOT_CHUNK, 4, 4, 8, true},
+    {MESSAGE_SNAPSHOT_CHUNK, 4, 4, 9, false},
+    {MESSAGE_SNAPSHOT_CHUNK, 4, 4, UINT32_MAX, false},
     {MESSAGE_SNAPSHOT_REFUSED, 40, 4, 0, false}, /* why */
     {MESSAGE_SNAPSHOT_REFUSED, 40, 4, 1, true},
     {MESSAGE_SNAPSHOT_REFUSED, 40, 4, MESSAGE_REFUSALS - 1, true},
@@ -291,13 +294,13 @@ END_TEST
 
 START_TEST(the_largest_parts_of_a_snapshot_fit_and_no_larger)
 {
-    static uint8_t zeros[MESSAGE_SNAPSHOT_PIECE_MAX + 1];
-    struct message m = sample_of(MESSAGE_SNAPSHOT_PIECE);
-    m.snapshot_piece.data = zeros;
-    m.snapshot_piece.len = MESSAGE_SNAPSHOT_PIECE_MAX;
+    static uint8_t zeros[MESSAGE_SNAPSHOT_CHUNK_MAX + 1];
+    struct message m = sample_of(MESSAGE_SNAPSHOT_CHUNK);
+    m.snapshot_chunk.data = zeros;
+    m.snapshot_chunk.len = MESSAGE_SNAPSHOT_CHUNK_MAX;
     ck_assert(decodes(frame, frame_of(&m, NULL, frame)));
-    ck_assert_uint_eq(decoded.snapshot_piece.len, MESSAGE_SNAPSHOT_PIECE_MAX);
-    m.snapshot_piece.len = MESSAGE_SNAPSHOT_PIECE_MAX + 1;
+    ck_assert_uint_eq(decoded.snapshot_chunk.len, MESSAGE_SNAPSHOT_CHUNK_MAX);
+    m.snapshot_chunk.len = MESSAGE_SNAPSHOT_CHUNK_MAX + 1;
     ck_assert(!decodes(frame, frame_of(&m, NULL, frame)));
     m = sample_of(MESSAGE_SNAPSHOT_OFFER);
     m.snapshot_offer.header = zeros;

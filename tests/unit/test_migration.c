@@ -118,7 +118,7 @@ START_TEST(receipts_and_loaded_scripts_are_copied)
     expect_reply(say(&target, "idmp p 1 incr a"), ":1");
     expect_reply(say(&target, "idmp p 3 incr %s", late_tag), ":1");
     expect_reply(say(&target, "idmp p 4 incr a"), ":2");
-    ck_assert_uint_eq(database_table(target.store, DATABASE_RECEIPTS)->n_keys, 3);
+    ck_assert_uint_eq(database_table(target.store, DATABASE_IDMP)->n_keys, 3);
     store_stats(target.store, &stats);
     ck_assert_uint_eq(stats.scripts, 1);
 }
@@ -433,7 +433,7 @@ static uint64_t apply_damaged(uint64_t hash_seed, unsigned damaged, const struct
     bytes_fini(&stream);
     OK(&p, "lockstep.slots cancel 0 7");
     drop_leftovers(&p);
-    ck_assert_uint_eq(store_memory(p.store), p.store->databases[DATABASE_RECEIPTS].logical_bytes);
+    ck_assert_uint_eq(store_memory(p.store), p.store->databases[DATABASE_IDMP].logical_bytes);
     probe_fini(&p);
     return digest;
 }

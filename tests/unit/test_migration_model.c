@@ -2,7 +2,7 @@
  * store without shards. Each shard has a follower, which is now and then rebuilt from a snapshot that was taken while
  * entries were applied, and from those entries. */
 #include "store/keyspace/key.h"
-#include "store/once.h"
+#include "store/idmp.h"
 #include "tests/unit/migration_probe.h"
 
 #define TAGS 6u
@@ -266,7 +266,7 @@ static void compare_with_model(void)
         ck_assert(slot.keys == again.keys && slot.bytes == again.bytes);
         bytes += slot.bytes;
     }
-    ck_assert_uint_eq(bytes, store_memory(model.store) - store_receipt_bytes(model.store));
+    ck_assert_uint_eq(bytes, store_memory(model.store) - store_idmp_record_bytes(model.store));
 }
 
 /* --- Moves -------------------------------------------------------------------------------------------------------- */

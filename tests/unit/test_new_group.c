@@ -34,7 +34,7 @@ static uint64_t first_revision(const uint8_t uuid[16])
         .election_timeout_ms = 300, .heartbeat_ms = 30, .rho_ppm = 10000, .feature_level = 1};
     const struct configuration_server server = {1, "a:2,a:1", true};
     struct new_group group = {.id = 1, .servers = &server, .n_servers = 1, .settings = &settings};
-    struct content content;
+    struct dataset dataset;
     char error[NEW_GROUP_ERROR_MAX];
 
     memcpy(group.uuid, uuid, sizeof group.uuid);
@@ -42,13 +42,13 @@ static uint64_t first_revision(const uint8_t uuid[16])
     temp_dir_make();
     struct env *env = file_env_new(&config, error);
     ck_assert_msg(env != NULL, "%s", error);
-    ck_assert(content_empty(&content));
-    content.meta.index = 8;
-    content.meta.term = 1;
-    ck_assert_msg(new_group_write(&group, &content, env, error), "%s", error);
-    const uint64_t revision = store_revision(content.store);
-    ck_assert_uint_eq(content.meta.revision, 0);
-    content_fini(&content);
+    ck_assert(dataset_empty(&dataset));
+    dataset.meta.index = 8;
+    dataset.meta.term = 1;
+    ck_assert_msg(new_group_write(&group, &dataset, env, error), "%s", error);
+    const uint64_t revision = store_revision(dataset.store);
+    ck_assert_uint_eq(dataset.meta.revision, 0);
+    dataset_fini(&dataset);
     file_env_free(env);
     temp_dir_remove();
     return revision;
@@ -123,21 +123,21 @@ END_TEST
 START_TEST(a_lifted_store_without_writes_is_not_ahead_of_the_clock)
 {
     static const struct slot_set none;
-    struct content first, second, shard;
+    struct dataset first, second, shard;
 
-    ck_assert(content_empty(&first) && content_empty(&second) && content_empty(&shard));
+    ck_assert(dataset_empty(&first) && dataset_empty(&second) && dataset_empty(&shard));
     store_set_time(second.store, MADE_MS - DAY_MS);
-    store_succession_lift(second.store, MADE_MS);
+    store_succession_raise_revision(second.store, MADE_MS);
     ck_assert(store_division_take(shard.store, first.store, &none, true));
     ck_assert(store_division_take(shard.store, second.store, &none, false));
     for (uint64_t now_ms = MADE_MS + 1; now_ms <= MADE_MS + 2; now_ms++) {
-        store_succession_lift(shard.store, now_ms);
+        store_succession_raise_revision(shard.store, now_ms);
         ck_assert_uint_eq(store_revision(shard.store), store_succession_revision(0, 0, now_ms));
     }
     ck_assert_uint_eq(store_time_ms(shard.store), MADE_MS - DAY_MS);
-    content_fini(&first);
-    content_fini(&second);
-    content_fini(&shard);
+    dataset_fini(&first);
+    dataset_fini(&second);
+    dataset_fini(&shard);
 }
 END_TEST
 
@@ -147,18 +147,18 @@ START_TEST(data_of_a_newer_version_is_refused)
         .election_timeout_ms = 300, .heartbeat_ms = 30, .rho_ppm = 10000, .feature_level = feature_level_max};
     const struct configuration_server server = {1, "a:2,a:1", true};
     uint8_t bytes[1024] = {0};
-    struct content content = {
+    struct dataset dataset = {
         .meta = {.configuration = bytes, .configuration_len = (uint32_t)configuration_bytes(&server, 1, &settings)}};
     char error[NEW_GROUP_ERROR_MAX];
 
     configuration_encode(&server, 1, &settings, bytes);
-    ck_assert(new_group_check(&content, error));
-    content.meta.configuration_len += 8; /* settings with a further field */
-    ck_assert(!new_group_check(&content, error));
-    content.meta.configuration_len -= 8;
+    ck_assert(new_group_check(&dataset, error));
+    dataset.meta.configuration_len += 8; /* settings with a further field */
+    ck_assert(!new_group_check(&dataset, error));
+    dataset.meta.configuration_len -= 8;
     settings.feature_level++;
     configuration_encode(&server, 1, &settings, bytes);
-    ck_assert(!new_group_check(&content, error));
+    ck_assert(!new_group_check(&dataset, error));
     ck_assert_ptr_nonnull(strstr(error, "newer version"));
 }
 END_TEST

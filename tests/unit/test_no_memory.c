@@ -137,7 +137,7 @@ static bool read_requests(void)
         memcpy(lent, request_bytes + at, len);
         at += len;
         ok = resp_reader_lend(reader, lent, len, NULL) == RESP_OK && drain(reader, &requests, &args) &&
-             resp_reader_settle(reader) == RESP_OK;
+             resp_reader_end_borrow(reader) == RESP_OK;
     }
     if (ok) {
         MUST(requests == 3);

@@ -255,7 +255,7 @@ START_TEST(events_have_one_sample_a_second)
     static struct latency latency;
 
     latency = (struct latency){.threshold_ms = 10};
-    const struct latency_history *h = &latency.events[LATENCY_FSYNC];
+    const struct latency_series *h = &latency.events[LATENCY_FSYNC];
     latency_add(&latency, LATENCY_FSYNC, 100, 9999);
     ck_assert_uint_eq(h->n, 0);
     latency_add(&latency, LATENCY_FSYNC, 100, 20000);

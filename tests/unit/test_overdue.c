@@ -2,7 +2,7 @@
 #include "store/entry/format.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/watch/watch.h"
-#include "store/once.h"
+#include "store/idmp.h"
 #include "store/overdue.h"
 #include "tests/unit/script_probe.h"
 
@@ -165,8 +165,8 @@ START_TEST(a_script_waits_for_what_the_overlay_cannot_foresee)
     ck_assert_int_eq(_i == 0   ? RUN("DEL", "key")
                      : _i == 1 ? RUN("FLUSHALL")
                                : RUN("lockstep.settings", "always", "databases", "number", "1"),
-                     STORE_TRIAL_LOGGED);
-    ck_assert_int_eq(RUN("EVAL", "return 1", "0"), STORE_TRIAL_LATER);
+                     STORE_SPECULATION_LOGGED);
+    ck_assert_int_eq(RUN("EVAL", "return 1", "0"), STORE_SPECULATION_LATER);
     end();
 }
 END_TEST
@@ -176,8 +176,8 @@ START_TEST(a_retry_does_not_get_a_false_reply)
 {
     const char *script = "return redis.call('incr', 'n')";
     begin();
-    ck_assert_int_eq(RUN("IDMP", "p", "1", "EVAL", script, "0"), STORE_TRIAL_ANSWERED);
-    ck_assert_int_eq(RUN("IDMP", "p", "2", "EVAL", "return redis.call('get', 'n')", "0"), STORE_TRIAL_ANSWERED);
+    ck_assert_int_eq(RUN("IDMP", "p", "1", "EVAL", script, "0"), STORE_SPECULATION_ANSWERED);
+    ck_assert_int_eq(RUN("IDMP", "p", "2", "EVAL", "return redis.call('get', 'n')", "0"), STORE_SPECULATION_ANSWERED);
     probe_ask(&probe, "SET n 10");
     end();
     ck_assert_uint_eq(store_mismatches(probe.store), 1);

@@ -2,7 +2,7 @@
  */
 #include "golden.h"
 #include "snapshot_probe.h"
-#include "store/keyspace/digest/pieces.h"
+#include "store/keyspace/digest/chunks.h"
 #include "tests/unit/suite.h"
 
 #define XXH_INLINE_ALL
@@ -96,7 +96,7 @@ START_TEST(strings_of_older_levels_change_when_they_are_written)
                                         "APPEND d x"};
     static const unsigned in_pieces[] = {0, 0, 0, 1, 2, 2, 1, 0, 1};
     struct store *store = probe_store(1);
-    entry_level = STORE_LEVEL_PIECES - 1;
+    entry_level = STORE_LEVEL_CHUNKS - 1;
     tell(store, "SETRANGE a 20000 x");
     tell(store, "SETRANGE b 20000 x");
     entry_level = STORE_LEVEL_MAX;
@@ -105,7 +105,7 @@ START_TEST(strings_of_older_levels_change_when_they_are_written)
         tell(store, lines[i]);
         for (const char *name = "abcd"; *name != '\0'; name++) {
             const struct key *key = keyspace_find(store, (struct iovec){(void *)(uintptr_t)name, 1});
-            found += key != NULL && key_in_pieces(key);
+            found += key != NULL && key_is_chunked(key);
         }
         ck_assert_msg(found == in_pieces[i], "%s: %u in pieces", lines[i], found);
         check(store);

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "cmd/files/archive_file.h"
-#include "cmd/files/content.h"
+#include "cmd/files/dataset.h"
 #include "cmd/files/file_env.h"
 #include "tests/unit/suite.h"
 #include "tests/unit/temp_dir.h"
@@ -22,15 +22,15 @@ static const uint8_t theirs[16] = "0123456789abcdf";
 static void write_base(void)
 {
     const struct file_env_config config = {.dir = temp_dir, .mode = FILE_ENV_WRITE};
-    struct content content;
+    struct dataset dataset;
     char error[FILE_ENV_ERROR_MAX];
     struct env *env = file_env_new(&config, error);
     ck_assert_msg(env != NULL, "%s", error);
-    ck_assert(content_empty(&content));
+    ck_assert(dataset_empty(&dataset));
     struct snapshot_meta meta = {.index = BASE_INDEX, .term = BASE_TERM};
     memcpy(meta.cluster, ours, sizeof meta.cluster);
-    ck_assert_msg(content_write(&content, env, &meta), "%s", content.error);
-    content_fini(&content);
+    ck_assert_msg(dataset_write(&dataset, env, &meta), "%s", dataset.error);
+    dataset_fini(&dataset);
     file_env_free(env);
 }
 
@@ -52,10 +52,10 @@ static void write_entries(const uint8_t cluster[16], uint64_t first, uint64_t la
 
 static bool load_point(const struct point *point, uint64_t *last, char error[POINT_ERROR_MAX])
 {
-    struct content content;
-    const bool ok = point_load(temp_dir, point, &content, error, NULL);
-    *last = content.meta.index;
-    content_fini(&content);
+    struct dataset dataset;
+    const bool ok = point_load(temp_dir, point, &dataset, error, NULL);
+    *last = dataset.meta.index;
+    dataset_fini(&dataset);
     return ok;
 }
 

@@ -287,16 +287,16 @@ START_TEST(a_prefix_is_not_opened_from_a_copy_that_has_dropped_its_receipts)
     openings_init(&prefixes, NULL);
     store_displace(giver, loaded);
     fake_groups[0].lacks_content = true;
-    openings_turn_end(&prefixes);
+    openings_iteration_end(&prefixes);
     ck_assert_str_eq(fake_change, "");
     store_replace(giver, loaded);
     fake_groups[0].lacks_content = false;
-    openings_turn_end(&prefixes);
+    openings_iteration_end(&prefixes);
     ck_assert_mem_eq(fake_change, "lockstep.receipts ", 18);
 
     prefixes.at[1].cursor = 7; /* as in a large table, while those receipts are on their way */
     fake_groups[0].lacks_content = true;
-    openings_turn_end(&prefixes);
+    openings_iteration_end(&prefixes);
     ck_assert_uint_eq(prefixes.at[1].cursor, 0);
     fake_groups[0].lacks_content = false;
     fake_groups[0].store = NULL;

@@ -167,14 +167,14 @@ START_TEST(a_full_group_gets_no_prefix)
     probe_init(&giver);
     probe_init(&receiver);
     (void)probe_ask(&receiver, "lockstep.prefix first '' eu");
-    ck_assert(store_prefix_has_room(giver.store, receiver.store, prefix));
+    ck_assert(store_prefix_has_capacity(giver.store, receiver.store, prefix));
     for (unsigned i = 1; i < STORE_PREFIXES_MAX - STORE_PREFIXES_FREE - 1; i++) {
         (void)snprintf(line, sizeof line, "lockstep.prefix open q%04u", i);
         ck_assert_str_eq(probe_ask(&receiver, line), "+OK");
     }
-    ck_assert(store_prefix_has_room(giver.store, receiver.store, prefix));
+    ck_assert(store_prefix_has_capacity(giver.store, receiver.store, prefix));
     (void)probe_ask(&giver, "lockstep.prefix first pa us"); /* a part of the prefix needs a row, too */
-    ck_assert(!store_prefix_has_room(giver.store, receiver.store, prefix));
+    ck_assert(!store_prefix_has_capacity(giver.store, receiver.store, prefix));
     for (unsigned i = 0; i <= STORE_PREFIXES_FREE; i++) {
         (void)snprintf(line, sizeof line, "lockstep.prefix open r%04u", i);
         ck_assert_str_eq(probe_ask(&receiver, line), "+OK");
@@ -188,7 +188,7 @@ END_TEST
 /* The receiver takes those that a retry may still need. The others would end at once, and be found again. */
 START_TEST(receipts_that_have_ended_stay_with_the_giver)
 {
-    static struct store_prefix_receipts found;
+    static struct store_prefix_idmp_records found;
     struct probe giver, receiver;
     uint64_t cursor = 0;
     probe_init(&giver);
@@ -197,12 +197,12 @@ START_TEST(receipts_that_have_ended_stay_with_the_giver)
     (void)probe_ask(&giver, "lockstep.prefix first p: us");
     const struct store_prefix_opening opening = {
         .giver = giver.store, .receiver = receiver.store, .giver_name = text_of("eu"), .receiver_name = text_of("us")};
-    store_prefix_receipts_next(&opening, text_of("p:"), &cursor, &found);
+    store_prefix_idmp_records_next(&opening, text_of("p:"), &cursor, &found);
     ck_assert_uint_eq(found.argc, 4);
     (void)probe_ask(&receiver, "set k v");
     probe_advance(&receiver, 3600000);
     cursor = 0;
-    store_prefix_receipts_next(&opening, text_of("p:"), &cursor, &found);
+    store_prefix_idmp_records_next(&opening, text_of("p:"), &cursor, &found);
     ck_assert_uint_eq(found.argc, 0);
     probe_fini(&giver);
     probe_fini(&receiver);
@@ -421,7 +421,7 @@ END_TEST
 /* The lost group had given the prefix away, and nobody has opened it yet. */
 START_TEST(a_new_group_keeps_receipts_for_who_opens_the_prefix)
 {
-    static struct store_prefix_receipts found;
+    static struct store_prefix_idmp_records found;
     struct probe giver, receiver;
     uint64_t cursor = 0;
     probe_init(&giver);
@@ -431,7 +431,7 @@ START_TEST(a_new_group_keeps_receipts_for_who_opens_the_prefix)
     (void)store_succession_drop(giver.store);
     const struct store_prefix_opening opening = {
         .giver = giver.store, .receiver = receiver.store, .giver_name = text_of("eu"), .receiver_name = text_of("us")};
-    store_prefix_receipts_next(&opening, text_of("p:"), &cursor, &found);
+    store_prefix_idmp_records_next(&opening, text_of("p:"), &cursor, &found);
     ck_assert_uint_eq(found.argc, 4);
     probe_fini(&giver);
     probe_fini(&receiver);
@@ -443,7 +443,7 @@ START_TEST(a_new_group_gives_no_revision_again)
     struct probe probe;
     probe_init(&probe);
     probe_ask(&probe, "set k v");
-    store_succession_lift(probe.store, 0);
+    store_succession_raise_revision(probe.store, 0);
     ck_assert_uint_gt(store_revision(probe.store), UINT32_MAX);
     ck_assert_str_eq(probe_ask(&probe, "get k"), "$v");
     ck_assert_str_eq(probe_ask(&probe, "set k w"), "+OK");

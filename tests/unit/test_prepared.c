@@ -59,22 +59,22 @@ static struct bytes effects_of(const char *line)
     return entry_of(p->time_ms, argv, argc);
 }
 
-static void step_of(struct store_batch_step *step, uint64_t number, const char *slots, const struct bytes *effects)
+static void step_of(struct store_batch_op *step, uint64_t number, const char *slots, const struct bytes *effects)
 {
     struct store_prepared batch = {.id = id(number), .growth = 100, .effects = {effects->data, effects->len}};
 
     ck_assert(slot_set_parse(&batch.locks, arg_of(slots)));
-    store_step_prepare(step, &batch);
+    store_batch_op_prepare(step, &batch);
 }
 
-static const char *run(struct probe *probe, const struct store_batch_step *step)
+static const char *run(struct probe *probe, const struct store_batch_op *step)
 {
     return execute(probe, step->request.argv, step->request.argc);
 }
 
 static bool prepare(struct probe *probe, uint64_t number, const char *slots, const char *line)
 {
-    struct store_batch_step step;
+    struct store_batch_op step;
     struct bytes effects = effects_of(line);
 
     step_of(&step, number, slots, &effects);
@@ -85,17 +85,17 @@ static bool prepare(struct probe *probe, uint64_t number, const char *slots, con
 
 static void finish(struct probe *probe, struct store_batch_id horizon, struct store_batch_id committed)
 {
-    struct store_batch_step step;
+    struct store_batch_op step;
 
-    store_step_finish(&step, horizon, committed);
+    store_batch_op_finish(&step, horizon, committed);
     expect_reply(run(probe, &step), "+OK");
 }
 
 static void commit(uint64_t number, uint64_t participants)
 {
-    struct store_batch_step step;
+    struct store_batch_op step;
 
-    store_step_commit(&step, id(number), participants);
+    store_batch_op_commit(&step, id(number), participants);
     expect_reply(run(&shards[0], &step), "+OK");
 }
 
@@ -227,7 +227,7 @@ START_TEST(large_effects_pass_through_parts_and_snapshots)
 {
     static char value[100000];
     struct bytes effects = entry_of(p->time_ms, (struct iovec[]){arg_of("set"), arg_of("a"), {value, sizeof value}}, 3);
-    struct store_batch_step step;
+    struct store_batch_op step;
 
     step_of(&step, 1, ALL, &effects);
     struct bytes whole = entry_of(p->time_ms, step.request.argv, step.request.argc);
@@ -248,7 +248,7 @@ START_TEST(a_malformed_step_changes_nothing)
 {
     const uint64_t digest = store_digest(p->store);
     struct bytes effects = effects_of("set a 1");
-    struct store_batch_step step;
+    struct store_batch_op step;
 
     for (unsigned i = 1; i < 5; i++) {
         step_of(&step, 1, SLOT_A, &effects);
@@ -266,18 +266,19 @@ END_TEST
 
 static void recover(unsigned lost)
 {
-    struct store_verdict *verdict = store_verdict_new(&(struct store_verdict_round){7, lost, 7, 1u << lost});
-    struct iovec argv[STORE_VERDICT_WORDS];
+    struct store_recovery_plan *verdict =
+        store_recovery_plan_new(&(struct store_recovery_round){7, lost, 7, 1u << lost});
+    struct iovec argv[STORE_RECOVERY_PLAN_ARGS];
 
     store_recovery_begin(shards[lost].store, lost);
     reload(&shards[lost]);
     for (unsigned i = 0; i < N_SHARDS; i++) {
         (void)say(&shards[i], "lockstep.slots fence 7 %u", lost);
-        ck_assert(store_verdict_hear(verdict, i, (struct iovec){shards[i].text + 1, shards[i].len - 1}));
+        ck_assert(store_recovery_plan_add_report(verdict, i, (struct iovec){shards[i].text + 1, shards[i].len - 1}));
     }
-    (void)store_verdict_decide(verdict);
+    (void)store_recovery_plan_decide(verdict);
     for (unsigned i = 0; i < N_SHARDS; i++) {
-        expect_reply(execute(&shards[i], argv, store_verdict_command(verdict, i, argv)), "+OK");
+        expect_reply(execute(&shards[i], argv, store_recovery_plan_command(verdict, i, argv)), "+OK");
     }
     free(verdict);
 }
@@ -327,15 +328,15 @@ static void check_golden(const char *name, struct bytes bytes)
 
 START_TEST(the_bytes_of_the_steps_and_of_the_state_are_pinned)
 {
-    struct store_batch_step steps[3];
+    struct store_batch_op steps[3];
     struct store_batch batch;
     void *data;
     size_t len;
 
     entry_level = STORE_LEVEL_PREPARED;
     struct bytes effects = effects_of("set a 1");
-    store_step_commit(&steps[0], id(3), 6);
-    store_step_finish(&steps[1], id(4), id(3));
+    store_batch_op_commit(&steps[0], id(3), 6);
+    store_batch_op_finish(&steps[1], id(4), id(3));
     step_of(&steps[2], 4, SLOT_A "," SLOT_B, &effects);
     store_batch_init(&batch, PROBE_BATCH_BYTES_MAX);
     for (unsigned i = 0; i < 3; i++) {

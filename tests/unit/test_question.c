@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "cmd/lockstepd/config/config.h"
-#include "cmd/lockstepd/node/question.h"
+#include "cmd/lockstepd/node/sync_request.h"
 #include "tests/unit/suite.h"
 
 static struct sockaddr_in addresses[2];
@@ -56,13 +56,13 @@ static bool is_complete(const char *reply, size_t len)
 
 START_TEST(an_address_that_accepts_but_does_not_answer_is_passed_over)
 {
-    const struct question q = {
+    const struct sync_request q = {
         .option = "join", .address = "nodes:1", .request = {(char[]){'?'}, 1}, .is_complete = is_complete};
     const pid_t spare = serve(0, 0), member = serve(1, 3);
     char reply[8], error[CONFIG_ERROR_MAX];
 
     found[0].ai_next = &found[1];
-    ck_assert_uint_eq(question_ask(&q, reply, sizeof reply, error), 3);
+    ck_assert_uint_eq(sync_request_send(&q, reply, sizeof reply, error), 3);
     ck_assert_str_eq(reply, "yes");
     ck_assert(waitpid(spare, NULL, 0) == spare && waitpid(member, NULL, 0) == member);
 }

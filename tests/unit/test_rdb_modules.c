@@ -147,8 +147,8 @@ START_TEST(pieces_give_the_value_from_wherever_they_are_repeated)
         struct rdb_reader reader = {.at = (const uint8_t *)from.text + 2, .left = from.len - 2};
         if (!replay.is_joined[replay.first]) {
             replay.n = 0;
-            ck_assert(rdb_take_pieces(&reader, rdb_type_of(RDB_TYPE_MODULE, &reader),
-                                      &(struct rdb_pieces){arg_of("k"), 8, command_cb, &replay}));
+            ck_assert(rdb_take_chunks(&reader, rdb_type_of(RDB_TYPE_MODULE, &reader),
+                                      &(struct rdb_chunks){arg_of("k"), 8, command_cb, &replay}));
             assert_same_dump(&replay.probe, &from);
         }
     } while (++replay.first < replay.n);

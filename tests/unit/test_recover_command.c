@@ -9,7 +9,7 @@
 #include <time.h>
 
 #include "cmd/lockstep/cluster/regions/steps.h"
-#include "cmd/lockstep/cluster/view/census.h"
+#include "cmd/lockstep/cluster/view/cluster_status.h"
 #include "cmd/lockstep/command.h"
 #include "tests/unit/suite.h"
 
@@ -56,26 +56,26 @@ bool cluster_view_get(struct cluster_view *view, const struct seeds *seeds, unsi
     *view = (struct cluster_view){.nodes = nodes, .n = NODES, .leader = &nodes[0]};
     return true;
 }
-bool census_take_own(struct census *census, const struct seeds *seeds, unsigned timeout_ms)
+bool cluster_status_get_own(struct cluster_status *cluster_status, const struct seeds *seeds, unsigned timeout_ms)
 {
-    static struct census_shard only = {.view = {.nodes = nodes, .n = NODES, .leader = &nodes[0]}};
+    static struct cluster_status_shard only = {.view = {.nodes = nodes, .n = NODES, .leader = &nodes[0]}};
 
     (void)seeds, (void)timeout_ms;
-    *census = (struct census){.shards = &only, .n = 1, .own = &only, .is_complete = true};
+    *cluster_status = (struct cluster_status){.shards = &only, .n = 1, .own = &only, .is_complete = true};
     return true;
 }
-bool census_take(struct census *census, const struct seeds *seeds, unsigned timeout_ms)
+bool cluster_status_get(struct cluster_status *cluster_status, const struct seeds *seeds, unsigned timeout_ms)
 {
-    return census_take_own(census, seeds, timeout_ms);
+    return cluster_status_get_own(cluster_status, seeds, timeout_ms);
 }
-bool census_confirm(struct census *census, unsigned timeout_ms)
+bool cluster_status_confirm(struct cluster_status *cluster_status, unsigned timeout_ms)
 {
     (void)timeout_ms;
-    return census->is_complete;
+    return cluster_status->is_complete;
 }
-void census_free(struct census *census)
+void cluster_status_free(struct cluster_status *cluster_status)
 {
-    (void)census;
+    (void)cluster_status;
 }
 void cluster_view_seeds(const struct cluster_view *view, struct seeds *seeds)
 {
@@ -151,9 +151,9 @@ static void setup(void)
 static int recover_without(uint64_t id)
 {
     struct recover_options options = {
-        .pursuit = {.wait_s = 5, .job = {.request.kind = JOB_REGION_RECOVER, .without = {{id}, id != 0}}}, .yes = true};
+        .client = {.wait_s = 5, .job = {.request.kind = JOB_REGION_RECOVER, .without = {{id}, id != 0}}}, .yes = true};
 
-    return recover_begin(&options) == EXIT_OK ? recover_finish(&options.pursuit) : EXIT_FAILED;
+    return recover_begin(&options) == EXIT_OK ? recover_finish(&options.client) : EXIT_FAILED;
 }
 
 static int recover(void)
@@ -306,7 +306,7 @@ END_TEST
 /* Otherwise the command would refuse because a leader is missing for a moment. The first `_i` nodes are loading. */
 START_TEST(the_removal_of_a_region_waits_for_an_election)
 {
-    struct pursuit removal = {.wait_s = 5, .job.request = {.kind = JOB_REGION_REMOVE, .region = "eu"}};
+    struct job_client removal = {.wait_s = 5, .job.request = {.kind = JOB_REGION_REMOVE, .region = "eu"}};
 
     for (unsigned i = 0; i < NODES; i++) {
         nodes[i].status.groups[1].leader = 0;
@@ -315,7 +315,7 @@ START_TEST(the_removal_of_a_region_waits_for_an_election)
         let_load_orders(i);
     }
     elected_at = 3;
-    ck_assert(!pursuit_run(&removal)); /* since it is the home of both groups */
+    ck_assert(!job_client_run(&removal)); /* since it is the home of both groups */
     ck_assert_uint_eq(looks, elected_at);
 }
 END_TEST
@@ -327,7 +327,7 @@ struct steps_taken {
 };
 
 /* The 20th one is the last. */
-static enum verdict take_step(void *ctx)
+static enum plan_result take_step(void *ctx)
 {
     struct steps_taken *taken = ctx;
 

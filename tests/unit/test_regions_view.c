@@ -99,13 +99,13 @@ START_TEST(voters_in_three_regions_survive_each)
     setup_group(0x3b, true); /* 2 + 2 + 1 */
     ck_assert_str_eq(warning(), "");
     const struct region_group *group = regions_group(&regions, "eu");
-    ck_assert_uint_eq(regions_heir(&regions, group, 0), 1);
-    ck_assert_uint_eq(regions_heir(&regions, group, 1), 0);
-    ck_assert_uint_eq(regions_heir(&regions, group, 2), 0);
+    ck_assert_uint_eq(regions_failover_target(&regions, group, 0), 1);
+    ck_assert_uint_eq(regions_failover_target(&regions, group, 1), 0);
+    ck_assert_uint_eq(regions_failover_target(&regions, group, 2), 0);
     setup_group(0x07, false);
     regions_of(&view, &regions);
-    ck_assert_uint_eq(regions_heir(&regions, regions_group(&regions, "eu"), 0), regions.n); /* nobody */
-    ck_assert_uint_eq(regions_heir(&regions, regions_group(&regions, "eu"), 1), 0);
+    ck_assert_uint_eq(regions_failover_target(&regions, regions_group(&regions, "eu"), 0), regions.n); /* nobody */
+    ck_assert_uint_eq(regions_failover_target(&regions, regions_group(&regions, "eu"), 1), 0);
 }
 END_TEST
 

@@ -85,7 +85,7 @@ static uint64_t wait_at_follower(void)
     fake_leader = 2;
     (void)client_send(&a, "BLPOP k 0");
     fake_finish_elements("+none");
-    return next_sent(WAITER_STANDS, 2)->ticket;
+    return next_sent(WAITER_BLOCKED, 2)->ticket;
 }
 
 START_TEST(a_client_tries_when_the_leader_calls)
@@ -94,7 +94,7 @@ START_TEST(a_client_tries_when_the_leader_calls)
 
     fake_apply_line("RPUSH k v");
     assert_silence();
-    receive(2, &(struct waiter_message){.type = WAITER_CALL, .term = fake_term, .ticket = ticket});
+    receive(2, &(struct waiter_message){.type = WAITER_WAKE, .term = fake_term, .ticket = ticket});
     fake_assert_oldest("BLPOP k 0");
     fake_finish_elements("*2 $k $v");
     const struct sent *left = next_sent(WAITER_LEAVES, 2);
@@ -110,10 +110,10 @@ START_TEST(tickets_tell_who_came_first)
     fake_looks = true;
     (void)client_send(&a, "BLMOVE k to LEFT RIGHT 0");
     (void)client_send(&b, "BLPOP k 0");
-    const uint64_t second = next_sent(WAITER_STANDS, 2)->ticket;
+    const uint64_t second = next_sent(WAITER_BLOCKED, 2)->ticket;
     fake_assert_oldest("BLMOVE k to LEFT RIGHT 0");
     fake_finish_elements("_");
-    ck_assert_uint_lt(next_sent(WAITER_STANDS, 2)->ticket, second);
+    ck_assert_uint_lt(next_sent(WAITER_BLOCKED, 2)->ticket, second);
 }
 END_TEST
 
@@ -123,7 +123,7 @@ START_TEST(a_leader_that_does_not_call_is_told_again)
     const uint64_t ticket = wait_at_follower();
 
     fake_apply_line("RPUSH k v");
-    ck_assert_uint_eq(next_sent(WAITER_STANDS, 2)->ticket, ticket);
+    ck_assert_uint_eq(next_sent(WAITER_BLOCKED, 2)->ticket, ticket);
     assert_silence();
 }
 END_TEST
@@ -182,7 +182,7 @@ START_TEST(a_new_leader_is_told_who_waits)
 
     fake_leader = 3;
     fake_callbacks.leaders_changed(fake_callbacks.ctx);
-    ck_assert_uint_eq(next_sent(WAITER_STANDS, 3)->ticket, ticket);
+    ck_assert_uint_eq(next_sent(WAITER_BLOCKED, 3)->ticket, ticket);
 }
 END_TEST
 
@@ -193,10 +193,10 @@ START_TEST(a_new_leader_calls_its_own_clients)
     (void)client_send(&b, "BLPOP k 0");
     (void)uv_run(&fake_loop, UV_RUN_NOWAIT);
     fake_finish_elements("+none");
-    (void)next_sent(WAITER_STANDS, 2);
+    (void)next_sent(WAITER_BLOCKED, 2);
     fake_apply_line("RPUSH k v");
     if (_i == 0) {
-        (void)next_sent(WAITER_STANDS, 2);
+        (void)next_sent(WAITER_BLOCKED, 2);
     } else {
         client_close(&a);
         (void)next_sent(WAITER_LEAVES, 2);
@@ -216,7 +216,7 @@ END_TEST
 /* A client of another node has found nothing. */
 static void stand(uint64_t peer, uint64_t ticket)
 {
-    receive(peer, &(struct waiter_message){.type = WAITER_STANDS,
+    receive(peer, &(struct waiter_message){.type = WAITER_BLOCKED,
                                            .term = fake_term,
                                            .ticket = ticket,
                                            .kind = 0, /* a list */
@@ -229,10 +229,10 @@ START_TEST(clients_are_called_in_their_order)
     stand(2, 7);
     stand(3, 7);
     fake_apply_line("RPUSH k v");
-    ck_assert_uint_eq(next_sent(WAITER_CALL, 2)->ticket, 7);
+    ck_assert_uint_eq(next_sent(WAITER_WAKE, 2)->ticket, 7);
     assert_silence();
     fake_apply_line("RPUSH k w");
-    ck_assert_uint_eq(next_sent(WAITER_CALL, 3)->ticket, 7);
+    ck_assert_uint_eq(next_sent(WAITER_WAKE, 3)->ticket, 7);
     assert_silence();
 }
 END_TEST
@@ -243,7 +243,7 @@ START_TEST(clients_of_a_node_are_called_in_the_order_in_which_they_came)
     static const struct {
         uint64_t peer, ticket;
     } told[] = {{2, 6}, {3, 1}, {2, 7}, {2, 5}}, called[] = {{2, 5}, {2, 6}, {3, 1}, {2, 7}};
-    struct waiter_message m = {.type = WAITER_STANDS, .term = fake_term, .names = {{"k", 1}, {"k", 1}}};
+    struct waiter_message m = {.type = WAITER_BLOCKED, .term = fake_term, .names = {{"k", 1}, {"k", 1}}};
 
     if (_i == 1) {
         fake_apply_line("XGROUP CREATE k g $ MKSTREAM");
@@ -257,7 +257,7 @@ START_TEST(clients_of_a_node_are_called_in_the_order_in_which_they_came)
     }
     fake_apply_line(_i == 1 ? "XADD k * f v" : "RPUSH k v");
     for (unsigned i = 0; i < 4; i++) { /* each one leaves without the element */
-        ck_assert_uint_eq(next_sent(WAITER_CALL, called[i].peer)->ticket, called[i].ticket);
+        ck_assert_uint_eq(next_sent(WAITER_WAKE, called[i].peer)->ticket, called[i].ticket);
         assert_silence();
         receive(called[i].peer,
                 &(struct waiter_message){.type = WAITER_LEAVES, .term = fake_term, .ticket = called[i].ticket});
@@ -273,7 +273,7 @@ START_TEST(a_late_client_passes_a_bounded_number_of_others)
     }
     stand(2, 1);
     fake_apply_line("RPUSH k v");
-    ck_assert_uint_eq(next_sent(WAITER_CALL, 2)->ticket, _i == 0 ? 1 : 2);
+    ck_assert_uint_eq(next_sent(WAITER_WAKE, 2)->ticket, _i == 0 ? 1 : 2);
 }
 END_TEST
 
@@ -288,7 +288,7 @@ START_TEST(a_first_try_at_the_leader_does_not_keep_the_wrong_order)
     stand(2, 1);
     fake_finish_elements("_");
     fake_apply_line("RPUSH k v");
-    ck_assert_uint_eq(next_sent(WAITER_CALL, 2)->ticket, 1);
+    ck_assert_uint_eq(next_sent(WAITER_WAKE, 2)->ticket, 1);
 }
 END_TEST
 
@@ -297,11 +297,11 @@ START_TEST(a_client_that_is_being_called_keeps_its_turn)
 {
     stand(2, 2);
     fake_apply_line("RPUSH k v");
-    ck_assert_uint_eq(next_sent(WAITER_CALL, 2)->ticket, 2);
+    ck_assert_uint_eq(next_sent(WAITER_WAKE, 2)->ticket, 2);
     stand(2, 1);
     assert_silence();
     fake_apply_line("RPUSH k w");
-    ck_assert_uint_eq(next_sent(WAITER_CALL, 2)->ticket, 1);
+    ck_assert_uint_eq(next_sent(WAITER_WAKE, 2)->ticket, 1);
 }
 END_TEST
 
@@ -317,7 +317,7 @@ START_TEST(a_repeated_message_takes_no_turn_away)
     fake_added(fake_added_ctx, s->at->executor, &request);
     stand(2, 1);
     ck_assert_uint_eq(n_sent, 1);
-    ck_assert_uint_eq(next_sent(WAITER_CALL, 2)->ticket, 1);
+    ck_assert_uint_eq(next_sent(WAITER_WAKE, 2)->ticket, 1);
 }
 END_TEST
 
@@ -328,9 +328,9 @@ START_TEST(who_does_not_answer_loses_its_place)
     stand(2, 2);
     stand(3, 1);
     fake_apply_line("RPUSH k v");
-    (void)next_sent(WAITER_CALL, 2);
+    (void)next_sent(WAITER_WAKE, 2);
     (void)next_sent(WAITER_REPEAT, 2);
-    (void)next_sent(WAITER_CALL, 3);
+    (void)next_sent(WAITER_WAKE, 3);
     assert_silence();
 }
 END_TEST
@@ -343,7 +343,7 @@ START_TEST(a_look_at_the_leader_is_no_read)
     store_stats(fake_store, &before);
     stand(2, 1);
     fake_apply_line("RPUSH k v");
-    (void)next_sent(WAITER_CALL, 2);
+    (void)next_sent(WAITER_WAKE, 2);
     store_stats(fake_store, &after);
     ck_assert_uint_eq(after.hits, before.hits);
     ck_assert_uint_eq(after.misses, before.misses);
@@ -364,7 +364,7 @@ START_TEST(a_new_client_gets_what_is_left_for_it)
         stand(2, i);
     }
     fake_apply_line("RPUSH k v");
-    (void)next_sent(WAITER_CALL, 2);
+    (void)next_sent(WAITER_WAKE, 2);
     fake_apply_line(rows[_i].change);
     (void)client_send(&a, "BLPOP k 0");
     (void)uv_run(&fake_loop, UV_RUN_NOWAIT);
@@ -390,7 +390,7 @@ START_TEST(the_line_has_a_bound)
 {
     struct account account = {.measure = measure_cb, .trim = trim_cb};
     static char name[WAITER_BYTES_MAX];
-    struct waiter_message m = {.type = WAITER_STANDS, .term = fake_term, .n_names = 1};
+    struct waiter_message m = {.type = WAITER_BLOCKED, .term = fake_term, .n_names = 1};
 
     account_tick(&account, 64u << 20, 0);
     fake_config.account = &account;

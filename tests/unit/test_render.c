@@ -138,9 +138,9 @@ START_TEST(a_string_in_pieces_is_one_string)
 {
     begin(2);
     r->ops->bulk_begin(r, 5);
-    r->ops->bulk_piece(r, "ab", 2);
-    r->ops->bulk_piece(r, "", 0);
-    r->ops->bulk_piece(r, "cde", 3);
+    r->ops->bulk_chunk(r, "ab", 2);
+    r->ops->bulk_chunk(r, "", 0);
+    r->ops->bulk_chunk(r, "cde", 3);
     r->ops->bulk_begin(r, 0);
     r->ops->null(r);
     check_reply("$5\r\nabcde\r\n$0\r\n\r\n$-1\r\n");

@@ -86,7 +86,7 @@ START_TEST(commands_are_adapted)
 
     snprintf(line, sizeof line, "%s", adapted[_i][0]);
     while (rest != NULL) {
-        argv[argc++] = request_word(strsep(&rest, " "));
+        argv[argc++] = request_arg(strsep(&rest, " "));
     }
     const char *result = replay_command(&replay, argv, argc, &write) ? joined(write.argv, write.argc) : "nothing";
     ck_assert_str_eq(result, adapted[_i][1]);

@@ -31,7 +31,7 @@ static void slow_turns(unsigned n)
         if (mem_env_pending(mem) > 0) {
             mem_env_complete(mem, 0, ENV_OK);
         }
-        replica_turn_end(replica);
+        replica_iteration_end(replica);
         mem_env_advance(mem, 1000);
     }
 }
@@ -76,7 +76,7 @@ START_TEST(it_says_how_fast_it_goes)
     turns_until(true);
     slow_turns(1);
     mem_env_advance(mem, 3000000);
-    replica_turn_end(replica);
+    replica_iteration_end(replica);
     ck_assert(replica_is_loading(replica));
     const char *line = strstr(mem_env_log(mem), "replaying the log: ");
     ck_assert_ptr_nonnull(line);

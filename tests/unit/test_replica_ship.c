@@ -17,7 +17,7 @@ static struct {
     bool answers;
     uint64_t has; /* its log, and what it says of it */
     uint64_t rejects;
-    uint64_t stamp; /* newest one to be echoed */
+    uint64_t send_time; /* newest one to be echoed */
     bool asked;
     unsigned offers;
     uint8_t file_id[16];
@@ -40,7 +40,7 @@ static bool send_cb(void *ctx, uint64_t peer, const struct iovec *pieces, unsign
     ck_assert(message_decode(frame, len, &m, entries));
     if (m.type == MESSAGE_APPEND) {
         learner.asked = true;
-        learner.stamp = m.append.stamp > 0 ? m.append.stamp : learner.stamp;
+        learner.send_time = m.append.send_time > 0 ? m.append.send_time : learner.send_time;
         learner.rejects = m.append.prev_index > learner.has ? m.append.prev_index : 0;
         learner.has = learner.rejects == 0 && m.append.prev_index + m.append.n_entries > learner.has
                           ? m.append.prev_index + m.append.n_entries
@@ -235,14 +235,14 @@ END_TEST
 /* The learner's digest at `index`, and what the leader logs about it. */
 static const char *report(uint64_t index, uint64_t digest)
 {
-    struct message m = {.type = MESSAGE_ECHO};
+    struct message m = {.type = MESSAGE_HEARTBEAT_ACK};
 
     m.term = look().term;
-    m.echo.stamp = learner.stamp;
-    m.echo.accepted = true;
-    m.echo.applied = index;
-    m.echo.digest_index = index;
-    m.echo.digest = digest;
+    m.heartbeat_ack.send_time = learner.send_time;
+    m.heartbeat_ack.accepted = true;
+    m.heartbeat_ack.applied = index;
+    m.heartbeat_ack.digest_index = index;
+    m.heartbeat_ack.digest = digest;
     say(&m);
     return mem_env_log(mem);
 }

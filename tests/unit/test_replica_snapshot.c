@@ -30,7 +30,7 @@ START_TEST(it_is_answered_once_it_is_durable)
     write_entries(3);
     ask(&asked);
     for (unsigned i = 0; i < 20; i++) { /* the disk does nothing */
-        replica_turn_end(replica);
+        replica_iteration_end(replica);
         mem_env_advance(mem, 1000);
     }
     ck_assert_uint_eq(asked.answers, 0);
@@ -61,7 +61,7 @@ START_TEST(what_was_asked_for_meanwhile_sees_what_was_applied_meanwhile)
 
     write_entries(3);
     ask(&first);
-    replica_turn_end(replica); /* the cut is fixed */
+    replica_iteration_end(replica); /* the cut is fixed */
     const uint64_t at_cut = replica_applied(replica);
     write_entries(1);
     ask(&second);
@@ -91,7 +91,7 @@ START_TEST(the_writer_holds_it_back)
     write_entries(1);
     ask(&asked);
     for (unsigned i = 0; i < 200; i++) { /* the disk does nothing */
-        replica_turn_end(replica);
+        replica_iteration_end(replica);
         mem_env_advance(mem, 1000);
     }
     ck_assert_uint_lt(look().snapshot_bytes_written, 2u << 20);
@@ -154,7 +154,7 @@ static uint64_t replay_cb(void *ctx)
 /* One more entry leads to these figures. Gives the number of snapshots so far. */
 static uint64_t snapshots_at(uint64_t content_mb, uint64_t replay_mb)
 {
-    snapshots.content_bytes = content_cb;
+    snapshots.dataset_bytes = content_cb;
     snapshots.replay_bytes = replay_cb;
     config.snapshots.log_bytes = 10u << 20;
     replica_snapshot_configure(replica, &config.snapshots);
@@ -345,7 +345,7 @@ static void fail_at(enum env_disk_op op, enum env_status status, enum replica_st
     ask(&asked);
     bool failed = false;
     for (unsigned i = 0; i < 1000 && !failed; i++) {
-        replica_turn_end(replica);
+        replica_iteration_end(replica);
         mem_env_advance(mem, 1000);
         failed = mem_env_complete_op(mem, op, status);
         if (!failed && mem_env_pending(mem) > 0) {
@@ -392,7 +392,7 @@ START_TEST(entries_wait_while_a_snapshot_holds_the_reserve)
     turns(5);
     write_entries(1);
     ask(&asked);
-    replica_turn_end(replica);
+    replica_iteration_end(replica);
     mem_env_capacity(mem, 0);
     ck_assert_int_eq(propose_one(), REPLICA_BUSY);
     turns(50);
@@ -424,7 +424,7 @@ START_TEST(closing_ends_it)
     toy.filler = 8u << 20;
     write_entries(1);
     ask(&asked);
-    replica_turn_end(replica);
+    replica_iteration_end(replica);
     close_replica();
     ck_assert_uint_eq(asked.answers, 1);
     ck_assert_int_eq(asked.status, REPLICA_BUSY);
@@ -569,7 +569,7 @@ START_TEST(an_error_of_the_disk_is_the_machines)
 
     ck_assert_ptr_nonnull(entry);
     ck_assert_int_eq(replica_propose(replica, entry, sizeof *entry, &proposals[n_proposals++]), REPLICA_OK);
-    replica_turn_end(replica);
+    replica_iteration_end(replica);
     ck_assert(mem_env_complete_op(mem, ENV_DISK_WRITE, ENV_IO));
     ck_assert_ptr_nonnull(strstr(mem_env_log(mem), "fail-stop: writing the log failed"));
     ck_assert_int_eq(mem_env_cause(mem), ENV_CAUSE_MACHINE);

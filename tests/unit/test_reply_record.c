@@ -39,8 +39,8 @@ static void give_sample(struct store_reply *to)
     to->ops->close(to, STORE_SET, 2);
     to->ops->null_array(to);
     to->ops->bulk_begin(to, 3);
-    to->ops->bulk_piece(to, "xy", 2);
-    to->ops->bulk_piece(to, "z", 1);
+    to->ops->bulk_chunk(to, "xy", 2);
+    to->ops->bulk_chunk(to, "z", 1);
     to->ops->close(to, STORE_ARRAY, 5);
 }
 

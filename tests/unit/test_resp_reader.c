@@ -92,7 +92,7 @@ static void check_split(const struct resp_limits *limits, const char *data, size
             feed(reader, data + at, ends[i] - at);
         at = ends[i];
         good = outcome_drain(&o, reader);
-        ck_assert_int_eq(resp_reader_settle(reader), RESP_OK);
+        ck_assert_int_eq(resp_reader_end_borrow(reader), RESP_OK);
         memset(shared, 'Z', sizeof(shared)); /* what is still referred to there shows */
     }
     resp_buffer_append(&o.text, "", 1);
@@ -416,7 +416,7 @@ START_TEST(a_large_argument_moves_few_times_and_ends_exact)
     ck_assert_uint_eq(argv[2].iov_len, value_len);
     ck_assert_uint_le(grown, 14);
     ck_assert_uint_lt(memory, value_len + 4096);
-    ck_assert_int_eq(resp_reader_settle(reader), RESP_OK);
+    ck_assert_int_eq(resp_reader_end_borrow(reader), RESP_OK);
     ck_assert_uint_lt(resp_reader_memory(reader), 1024);
     resp_reader_free(reader);
 }
@@ -446,12 +446,12 @@ START_TEST(an_idle_reader_holds_no_buffer)
     char shared[4096];
     feed_lent(reader, &no_limits, shared, "*1\r\n$4\r\nPING\r\n*1\r\n$4", 20);
     ck_assert(outcome_drain(&o, reader));
-    ck_assert_int_eq(resp_reader_settle(reader), RESP_OK);
+    ck_assert_int_eq(resp_reader_end_borrow(reader), RESP_OK);
     ck_assert_uint_eq(resp_reader_buffered(reader), 6);
     const size_t partial = resp_reader_memory(reader);
     feed_lent(reader, &no_limits, shared, "\r\nPING\r\n", 8);
     ck_assert(outcome_drain(&o, reader));
-    ck_assert_int_eq(resp_reader_settle(reader), RESP_OK);
+    ck_assert_int_eq(resp_reader_end_borrow(reader), RESP_OK);
     ck_assert_uint_eq(resp_reader_buffered(reader), 0);
     ck_assert_uint_lt(resp_reader_memory(reader), partial);
     ck_assert_uint_lt(resp_reader_memory(reader), 512);

@@ -129,9 +129,9 @@ START_TEST(keys_of_an_unknown_group_are_nowhere_else)
     const struct iovec key = {(void *)"p:k", 3}, other = {(void *)"k", 1};
     tell(1, "lockstep.prefix first p: mars");
     ck_assert_str_eq(owner("p:k"), "us");
-    ck_assert_int_eq(routing_place(NULL, &groups[1], key), EXECUTOR_NOWHERE);
-    ck_assert_int_eq(routing_place(NULL, &groups[0], key), EXECUTOR_ELSEWHERE);
-    ck_assert_int_eq(routing_place(NULL, &groups[0], other), EXECUTOR_HERE);
+    ck_assert_int_eq(routing_locate(NULL, &groups[1], key), EXECUTOR_NOWHERE);
+    ck_assert_int_eq(routing_locate(NULL, &groups[0], key), EXECUTOR_ELSEWHERE);
+    ck_assert_int_eq(routing_locate(NULL, &groups[0], other), EXECUTOR_HERE);
     ck_assert_str_eq(listed(), " eu, p: mars!, ");
 }
 END_TEST

@@ -116,10 +116,10 @@ START_TEST(a_batch_runs_on_one_overlay)
 {
     probe_ask(&probe, "SET n 5");
     begin();
-    ck_assert_int_eq(RUN("INCR", "n"), STORE_TRIAL_LOGGED);
-    ck_assert_int_eq(RUN("EVAL", "return redis.call('INCR', KEYS[1])", "1", "n"), STORE_TRIAL_ANSWERED);
-    ck_assert_int_eq(RUN("DEL", "n"), STORE_TRIAL_LOGGED);
-    ck_assert_int_eq(RUN("EVAL", "return redis.call('INCR', KEYS[1])", "1", "n"), STORE_TRIAL_ANSWERED);
+    ck_assert_int_eq(RUN("INCR", "n"), STORE_SPECULATION_LOGGED);
+    ck_assert_int_eq(RUN("EVAL", "return redis.call('INCR', KEYS[1])", "1", "n"), STORE_SPECULATION_ANSWERED);
+    ck_assert_int_eq(RUN("DEL", "n"), STORE_SPECULATION_LOGGED);
+    ck_assert_int_eq(RUN("EVAL", "return redis.call('INCR', KEYS[1])", "1", "n"), STORE_SPECULATION_ANSWERED);
     ck_assert_str_eq(probe_ask(&probe, "GET n"), "$5");
     ck_assert_str_eq(end(), ":7 :1");
     ck_assert_str_eq(probe_ask(&probe, "GET n"), "$1");
@@ -193,8 +193,8 @@ START_TEST(a_transaction_that_deletes_nothing_ends_a_fill)
     const struct store_watch watch = {.key = name, .revision = store_watch_revision(probe.store, name)};
     const struct store_request request = {.watches = &watch, .n_watches = 1, .commands = commands, .n_commands = 1};
     begin();
-    ck_assert_int_eq(store_trial_run(scripts, &request, &effects, &replies), STORE_TRIAL_ANSWERED);
-    ck_assert_int_eq(RUN("EVAL", "return 1", "0"), STORE_TRIAL_ANSWERED);
+    ck_assert_int_eq(store_speculation_run(scripts, &request, &effects, &replies), STORE_SPECULATION_ANSWERED);
+    ck_assert_int_eq(RUN("EVAL", "return 1", "0"), STORE_SPECULATION_ANSWERED);
     ck_assert_str_eq(end(), "*1 :0 :1");
     ck_assert_str_eq(probe_ask(&probe, line), "_");
 }
@@ -426,8 +426,8 @@ START_TEST(a_script_that_has_written_goes_on_when_memory_is_full)
     memory_left = 0;
     memory_max = 1000;
     begin();
-    ck_assert_int_eq(RUN("EVAL", TAKE_JOB "return 1", "0"), STORE_TRIAL_ANSWERED);
-    ck_assert_int_eq(RUN("EVAL", "return redis.pcall('SET', 'next', 1)", "0"), STORE_TRIAL_ANSWERED);
+    ck_assert_int_eq(RUN("EVAL", TAKE_JOB "return 1", "0"), STORE_SPECULATION_ANSWERED);
+    ck_assert_int_eq(RUN("EVAL", "return redis.pcall('SET', 'next', 1)", "0"), STORE_SPECULATION_ANSWERED);
     ck_assert_str_eq(end(), ":1 -OOM no memory");
     ck_assert_str_eq(probe_ask(&probe, "HGET active job"), "$b");
 }
@@ -600,12 +600,12 @@ static const char *const endless[] = {
 START_TEST(a_script_that_is_ended_leaves_nothing_behind)
 {
     begin();
-    ck_assert_int_eq(RUN("EVAL", "return redis.call('SET', 'b', 2)", "0"), STORE_TRIAL_ANSWERED);
+    ck_assert_int_eq(RUN("EVAL", "return redis.call('SET', 'b', 2)", "0"), STORE_SPECULATION_ANSWERED);
     ask_error = _i < ENDLESS - 1 ? "ERR enough" : NULL;
-    ck_assert_int_eq(RUN("EVAL", endless[_i], "0"), STORE_TRIAL_ANSWERED);
+    ck_assert_int_eq(RUN("EVAL", endless[_i], "0"), STORE_SPECULATION_ANSWERED);
     ask_error = NULL;
-    ck_assert_int_eq(RUN("SET", "c", "3"), STORE_TRIAL_LOGGED);
-    ck_assert_int_eq(RUN("EVAL", "return 1", "0"), STORE_TRIAL_LATER);
+    ck_assert_int_eq(RUN("SET", "c", "3"), STORE_SPECULATION_LOGGED);
+    ck_assert_int_eq(RUN("EVAL", "return 1", "0"), STORE_SPECULATION_LATER);
     ck_assert_str_eq(end(),
                      _i < ENDLESS - 1 ? "+OK -ERR enough" : "+OK -ERR the script uses too much memory: not executed");
     ck_assert_str_eq(probe_ask(&probe, "MGET a b c"), "*3 _ $2 $3");
@@ -617,8 +617,8 @@ END_TEST
 START_TEST(scripts_wait_for_a_change_of_prefixes)
 {
     begin();
-    ck_assert_int_eq(RUN("lockstep.prefix", "freeze", "p", "1800000000000"), STORE_TRIAL_LOGGED);
-    ck_assert_int_eq(RUN("EVAL", "return redis.call('SET', KEYS[1], 1)", "1", "pa"), STORE_TRIAL_LATER);
+    ck_assert_int_eq(RUN("lockstep.prefix", "freeze", "p", "1800000000000"), STORE_SPECULATION_LOGGED);
+    ck_assert_int_eq(RUN("EVAL", "return redis.call('SET', KEYS[1], 1)", "1", "pa"), STORE_SPECULATION_LATER);
     (void)end();
 }
 END_TEST
@@ -632,15 +632,15 @@ static void begin_with_guess(char revision[24])
     (void)eval(script); /* its text is in the log from now on */
     (void)snprintf(revision, 24, "%llu", (unsigned long long)store_revision(probe.store) + 1);
     begin();
-    ck_assert_int_eq(RUN("EVAL", script, "0"), STORE_TRIAL_ANSWERED);
-    ck_assert_int_eq(RUN("SET", "a", "x"), STORE_TRIAL_LOGGED);
+    ck_assert_int_eq(RUN("EVAL", script, "0"), STORE_SPECULATION_ANSWERED);
+    ck_assert_int_eq(RUN("SET", "a", "x"), STORE_SPECULATION_LOGGED);
 }
 
 START_TEST(scripts_wait_for_a_revision_that_the_log_gives)
 {
     char revision[24];
     begin_with_guess(revision);
-    ck_assert_int_eq(RUN("CHECK", "IFREV", "a", revision, "EVAL", "return 1", "0"), STORE_TRIAL_LATER);
+    ck_assert_int_eq(RUN("CHECK", "IFREV", "a", revision, "EVAL", "return 1", "0"), STORE_SPECULATION_LATER);
     (void)end();
     ck_assert_str_eq(probe_ask(&probe, "OBJECT REVISION a") + 1, revision);
 }
@@ -650,8 +650,8 @@ START_TEST(a_guard_that_a_trial_can_not_judge_spoils_it)
 {
     char revision[24];
     begin_with_guess(revision);
-    ck_assert_int_eq(RUN("CHECK", "IFREV", "a", revision, "SET", "b", "1"), STORE_TRIAL_LOGGED);
-    ck_assert_int_eq(RUN("EVAL", "return redis.call('EXISTS', 'b')", "0"), STORE_TRIAL_LATER);
+    ck_assert_int_eq(RUN("CHECK", "IFREV", "a", revision, "SET", "b", "1"), STORE_SPECULATION_LOGGED);
+    ck_assert_int_eq(RUN("EVAL", "return redis.call('EXISTS', 'b')", "0"), STORE_SPECULATION_LATER);
     (void)end();
     ck_assert_str_eq(eval("return redis.call('EXISTS', 'b')"), ":1");
 }
@@ -664,9 +664,9 @@ START_TEST(a_trial_judges_old_revisions)
     probe_script(&probe, "SET a 0");
     (void)snprintf(revision, sizeof revision, "%llu", (unsigned long long)store_revision(probe.store));
     begin();
-    ck_assert_int_eq(RUN("CHECK", "IFREV", "a", revision, "SET", "a", "1"), STORE_TRIAL_LOGGED);
-    ck_assert_int_eq(RUN("CHECK", "IFREV", "a", revision, "SET", "a", "2"), STORE_TRIAL_LOGGED);
-    ck_assert_int_eq(RUN("EVAL", "return redis.call('GET', 'a')", "0"), STORE_TRIAL_ANSWERED);
+    ck_assert_int_eq(RUN("CHECK", "IFREV", "a", revision, "SET", "a", "1"), STORE_SPECULATION_LOGGED);
+    ck_assert_int_eq(RUN("CHECK", "IFREV", "a", revision, "SET", "a", "2"), STORE_SPECULATION_LOGGED);
+    ck_assert_int_eq(RUN("EVAL", "return redis.call('GET', 'a')", "0"), STORE_SPECULATION_ANSWERED);
     ck_assert_str_eq(end(), "$1");
     ck_assert_str_eq(probe_ask(&probe, "GET a"), "$1");
 }
@@ -683,8 +683,8 @@ START_TEST(a_script_can_not_use_the_keys_of_all_groups)
         (void)snprintf(script, sizeof script, "return redis.pcall(%s)", calls[i]);
         ck_assert_str_eq(eval(script), "-CROSSSLOT all groups");
         begin();
-        ck_assert_int_eq(RUN("CHECK", "XX", "a", "EVAL", script, "0"), STORE_TRIAL_ANSWERED);
-        ck_assert_int_eq(RUN("IDMP", "client", "1", "EVAL", script, "0"), STORE_TRIAL_ANSWERED);
+        ck_assert_int_eq(RUN("CHECK", "XX", "a", "EVAL", script, "0"), STORE_SPECULATION_ANSWERED);
+        ck_assert_int_eq(RUN("IDMP", "client", "1", "EVAL", script, "0"), STORE_SPECULATION_ANSWERED);
         ck_assert_str_eq(end(), "-CROSSSLOT all groups -CROSSSLOT all groups");
     }
     ck_assert_str_eq(probe_ask(&probe, "GET a"), "$1");
@@ -698,7 +698,7 @@ START_TEST(time_may_go_back_after_a_trial_without_effects)
     probe.time_ms += 1000;
     begin();
     (void)RUN("EVAL", "return 1", "0");
-    store_trial_end(scripts);
+    store_speculation_end(scripts);
     store_batch_fini(&effects);
     probe.time_ms -= 1000;
     ck_assert_str_eq(eval("return redis.call('GET', 'a')"), "$1");
@@ -717,8 +717,8 @@ START_TEST(a_transaction_with_a_script_is_one_request)
     struct store_request request = {.watches = &watch, .n_watches = 1, .commands = commands, .n_commands = 2};
     ck_assert(store_request_has_script(&request));
     begin();
-    ck_assert_int_eq(store_trial_run(scripts, &request, &effects, &replies), STORE_TRIAL_ANSWERED);
-    ck_assert_int_eq(store_trial_run(scripts, &request, &effects, &replies), STORE_TRIAL_ANSWERED);
+    ck_assert_int_eq(store_speculation_run(scripts, &request, &effects, &replies), STORE_SPECULATION_ANSWERED);
+    ck_assert_int_eq(store_speculation_run(scripts, &request, &effects, &replies), STORE_SPECULATION_ANSWERED);
     ck_assert_str_eq(end(), "*2 +OK :2 *_"); /* the first one has changed the key */
     ck_assert_str_eq(probe_ask(&probe, "GET a"), "$2");
 }
@@ -758,7 +758,7 @@ START_TEST(a_large_collection_outlives_a_script_that_is_ended)
     const uint64_t digest = store_digest(probe.store);
     begin();
     (void)RUN("EVAL", "for i = 0, 998 do redis.call('HDEL', 'h', 'f' .. i) end return 1", "0");
-    store_trial_end(scripts);
+    store_speculation_end(scripts);
     store_batch_fini(&effects);
     ck_assert_uint_eq(store_digest(probe.store), digest);
     ck_assert_str_eq(probe_ask(&probe, "HLEN h"), ":1000");

@@ -83,7 +83,7 @@ START_TEST(a_library_that_older_nodes_cannot_load_is_refused)
 
     for (probe.level = 7; probe.level <= 8; probe.level++) {
         begin();
-        ck_assert_int_eq(store_trial_run(scripts, &request, &effects, &replies), STORE_TRIAL_ANSWERED);
+        ck_assert_int_eq(store_speculation_run(scripts, &request, &effects, &replies), STORE_SPECULATION_ANSWERED);
         ck_assert_int_eq(end()[0], probe.level < 8 ? '-' : '+');
         ck_assert_int_eq(ASK("FUNCTION", "LOAD", "REPLACE", newer_libraries[_i])[0], probe.level < 8 ? '-' : '$');
         ck_assert_str_eq(ASK("FCALL", "f", "0"), probe.level < 8 ? "-ERR Function not found" : ":1");

@@ -12,7 +12,7 @@ static void set_megabytes(const char *n)
         RUN("EVAL",
             "local v = ('x'):rep(1000):rep(1000) for i = 1, ARGV[1] do redis.call('SET', 'big', v) end return 1", "0",
             n),
-        STORE_TRIAL_ANSWERED);
+        STORE_SPECULATION_ANSWERED);
 }
 
 static unsigned n_asked_in_copy;

@@ -204,11 +204,11 @@ START_TEST(dumps_of_redis_are_restored)
     struct iovec argv[] = {{"FUNCTION", 8}, {"RESTORE", 7}, {(void *)(uintptr_t)dump, sizeof dump - 1}};
     const struct store_request request = {.command = store_command_find("function", 8), .argv = argv, .argc = 3};
     begin();
-    ck_assert_int_eq(store_trial_run(scripts, &request, &effects, &replies), STORE_TRIAL_ANSWERED);
+    ck_assert_int_eq(store_speculation_run(scripts, &request, &effects, &replies), STORE_SPECULATION_ANSWERED);
     (void)RUN("FCALL", "f1", "0");
     ck_assert_str_eq(end(), "+OK $a long string a long string a long string a long string");
     begin();
-    ck_assert_int_eq(store_trial_run(scripts, &request, &effects, &replies), STORE_TRIAL_ANSWERED);
+    ck_assert_int_eq(store_speculation_run(scripts, &request, &effects, &replies), STORE_SPECULATION_ANSWERED);
     ck_assert_str_eq(end(), "-ERR Library one already exists");
 }
 END_TEST
@@ -221,7 +221,7 @@ START_TEST(a_refused_restore_undoes_nothing_else)
     const struct store_queued commands[] = {{set_a, 3, 0}, {restore, 3, 0}, {restore, 3, 0}, {set_b, 3, 0}};
     const struct store_request request = {.commands = commands, .n_commands = 4};
     begin();
-    ck_assert_int_eq(store_trial_run(scripts, &request, &effects, &replies), STORE_TRIAL_ANSWERED);
+    ck_assert_int_eq(store_speculation_run(scripts, &request, &effects, &replies), STORE_SPECULATION_ANSWERED);
     ck_assert_str_eq(end(), "*4 +OK +OK -ERR Library one already exists +OK");
     ck_assert_str_eq(probe_ask(&probe, "MGET a b"), "*2 $1 $2");
     ck_assert_str_eq(ASK("FCALL", "f1", "0"), "$a long string a long string a long string a long string");

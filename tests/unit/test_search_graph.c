@@ -65,7 +65,7 @@ static const char *find(const char *filter, unsigned k, uint64_t seed, const cha
     return probe.text;
 }
 
-static struct search_content *content(void)
+static struct search_index_data *content(void)
 {
     return &search_catalog_find(probe.store, arg_of("i"))->content;
 }

@@ -150,7 +150,7 @@ START_TEST(queries_can_pause_and_be_given_up)
         say(&probe, "FT.SEARCH i word SORTBY t DESC LIMIT 999 1 RETURN 1 n");
         if (left == 0) {
             ck_assert_uint_eq(probe.len, 0);
-            store_read_given_up(probe.store);
+            store_read_aborted(probe.store);
         }
     }
     ck_assert_uint_gt(pauses, 3);
@@ -171,7 +171,7 @@ static void write_article(unsigned i, bool is_json)
 
 static uint64_t n_postings(void)
 {
-    const struct search_content *c = &search_catalog_find(probe.store, arg_of("i"))->content;
+    const struct search_index_data *c = &search_catalog_find(probe.store, arg_of("i"))->content;
     return c->terms.count + c->texts.n_postings + c->texts.n_unswept;
 }
 
@@ -324,7 +324,7 @@ START_TEST(corruption_is_found_and_repaired)
     fill(200);
     backfill();
     struct search_index *index = search_catalog_find(probe.store, arg_of("i"));
-    struct search_content *c = &index->content;
+    struct search_index_data *c = &index->content;
     if (_i == 0) {
         postings_set(&c->nodes, &c->terms, search_record_term(c->records[7], 0), 7, false);
     } else if (_i == 1) {
@@ -476,10 +476,10 @@ START_TEST(transaction_with_a_query_passes_a_trial_by)
     fill(1000);
     reply_record_init(&replies);
     store_batch_init(&batch, PROBE_BATCH_BYTES_MAX);
-    store_trial_begin(scripts, &(struct store_trial){.time_ms = probe.time_ms, .level = probe.level});
-    ck_assert_int_eq(store_trial_run(scripts, &transaction, &batch, &replies), STORE_TRIAL_LOGGED);
-    ck_assert_int_eq(store_trial_run(scripts, &eval, &batch, &replies), STORE_TRIAL_LATER);
-    store_trial_end(scripts);
+    store_speculation_begin(scripts, &(struct store_speculation){.time_ms = probe.time_ms, .level = probe.level});
+    ck_assert_int_eq(store_speculation_run(scripts, &transaction, &batch, &replies), STORE_SPECULATION_LOGGED);
+    ck_assert_int_eq(store_speculation_run(scripts, &eval, &batch, &replies), STORE_SPECULATION_LATER);
+    store_speculation_end(scripts);
     store_scripts_free(scripts);
     probe.len = 0;
     probe_seal(&probe, &batch, &probe.base); /* finishes the backfill */

@@ -83,7 +83,7 @@ END_TEST
 
 START_TEST(a_long_pipeline_does_not_starve_others)
 {
-    f.config.requests_per_turn = 4;
+    f.config.requests_per_iteration = 4;
     start();
     int greedy = client_new();
     int modest = client_new();
@@ -104,7 +104,7 @@ END_TEST
 
 START_TEST(a_connection_gets_one_share_per_turn)
 {
-    f.config.requests_per_turn = 4;
+    f.config.requests_per_iteration = 4;
     start();
     int fd = client_new();
     RUN_UNTIL(n_sessions == 1);
@@ -121,7 +121,7 @@ END_TEST
 
 START_TEST(two_long_pipelines_take_turns)
 {
-    f.config.requests_per_turn = 2;
+    f.config.requests_per_iteration = 2;
     start();
     int a = client_new(), b = client_new();
     RUN_UNTIL(n_sessions == 2);
@@ -454,7 +454,7 @@ END_TEST
 
 START_TEST(empty_lines_count_as_requests_for_fairness)
 {
-    f.config.requests_per_turn = 4;
+    f.config.requests_per_iteration = 4;
     start();
     int fd = client_new();
     char lines[4096];

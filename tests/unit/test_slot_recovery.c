@@ -77,25 +77,25 @@ static void lose(struct probe *probe)
     ck_assert_int_ne(store_slot_state(probe->store, SLOT_B), STORE_SLOT_OPEN);
 }
 
-static struct store_verdict *fence(struct probe shards[2], unsigned own, unsigned lost)
+static struct store_recovery_plan *fence(struct probe shards[2], unsigned own, unsigned lost)
 {
     static const char *const names[] = {"", "0", "1", "0,1"};
-    struct store_verdict *verdict = store_verdict_new(&(struct store_verdict_round){BALLOT, own, 3, lost});
+    struct store_recovery_plan *verdict = store_recovery_plan_new(&(struct store_recovery_round){BALLOT, own, 3, lost});
 
     for (unsigned i = 0; i < 2; i++) {
         struct probe *probe = &shards[own ^ i];
         (void)say(probe, "lockstep.slots fence %d %s", BALLOT, names[lost]);
-        ck_assert(store_verdict_hear(verdict, own ^ i, (struct iovec){probe->text + 1, probe->len - 1}));
+        ck_assert(store_recovery_plan_add_report(verdict, own ^ i, (struct iovec){probe->text + 1, probe->len - 1}));
     }
-    (void)store_verdict_decide(verdict);
+    (void)store_recovery_plan_decide(verdict);
     return verdict;
 }
 
-static const char *conclude(struct probe shards[2], struct store_verdict *verdict, unsigned shard)
+static const char *conclude(struct probe shards[2], struct store_recovery_plan *verdict, unsigned shard)
 {
-    struct iovec argv[STORE_VERDICT_WORDS];
+    struct iovec argv[STORE_RECOVERY_PLAN_ARGS];
 
-    return execute(&shards[shard], argv, store_verdict_command(verdict, shard, argv));
+    return execute(&shards[shard], argv, store_recovery_plan_command(verdict, shard, argv));
 }
 
 static void recover(struct history *h, unsigned lost, const unsigned instants[2])
@@ -112,7 +112,7 @@ static void recover(struct history *h, unsigned lost, const unsigned instants[2]
     }
     for (unsigned i = 0; i < 2; lost &= ~(1u << i++)) {
         if ((lost >> i & 1) != 0) {
-            struct store_verdict *verdict = fence(shards, i, lost);
+            struct store_recovery_plan *verdict = fence(shards, i, lost);
             expect_reply(conclude(shards, verdict, 1 - i), "+OK");
             expect_reply(conclude(shards, verdict, i), "+OK");
             free(verdict);
@@ -156,8 +156,8 @@ START_TEST(a_round_ends_when_another_one_has_fenced)
     begin_shards(shards);
     lose(&shards[0]);
     expect_reply(say(&shards[0], "lockstep.slots expect 1 9 5 0 0"), "-TRYAGAIN the shard is being recovered");
-    struct store_verdict *verdict = fence(shards, 0, 1);
-    ck_assert(!store_verdict_hear(verdict, 1, arg_of("no report, but long enough for its head")));
+    struct store_recovery_plan *verdict = fence(shards, 0, 1);
+    ck_assert(!store_recovery_plan_add_report(verdict, 1, arg_of("no report, but long enough for its head")));
     expect_reply(say(&shards[0], "lockstep.slots resume %d 1 1 1 x", BALLOT), "-ERR syntax error");
     ck_assert_int_eq(say(&shards[1], "lockstep.slots settle %d 9 1 1 8 5", BALLOT)[0], '-');
     for (unsigned i = 0; i < 2; i++) {

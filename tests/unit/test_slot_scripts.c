@@ -11,13 +11,13 @@ static void begin_sharded(void)
 {
     store_batch_init(&effects, PROBE_BATCH_BYTES_MAX);
     reply_record_clear(&replies);
-    store_trial_begin(scripts, &(struct store_trial){.time_ms = probe.time_ms,
-                                                     .level = probe.level,
-                                                     .memory_left = UINT64_MAX,
-                                                     .memory_max = UINT64_MAX,
-                                                     .not_here = "TRYAGAIN not here",
-                                                     .other_group = "CROSSSLOT other slot",
-                                                     .all_groups = "CROSSSLOT all keys"});
+    store_speculation_begin(scripts, &(struct store_speculation){.time_ms = probe.time_ms,
+                                                                 .level = probe.level,
+                                                                 .memory_left = UINT64_MAX,
+                                                                 .memory_max = UINT64_MAX,
+                                                                 .not_here = "TRYAGAIN not here",
+                                                                 .other_group = "CROSSSLOT other slot",
+                                                                 .all_groups = "CROSSSLOT all keys"});
 }
 
 static const struct {
@@ -38,7 +38,7 @@ START_TEST(a_script_touches_only_the_open_slot_of_its_request)
     probe_script(&probe, calls[_i].prepare);
     begin_sharded();
     ck_assert_int_eq(RUN("EVAL", calls[_i].script, calls[_i].n_keys, calls[_i].key, calls[_i].arg),
-                     STORE_TRIAL_ANSWERED);
+                     STORE_SPECULATION_ANSWERED);
     ck_assert_str_eq(end(), calls[_i].reply);
 }
 END_TEST
@@ -47,11 +47,11 @@ START_TEST(a_script_waits_for_a_change_of_slots_before_it)
 {
     probe_script(&probe, "lockstep.slots first; lockstep.slots begin 1 15495");
     begin_sharded();
-    ck_assert_int_eq(RUN("lockstep.slots", "drop", "0", "a"), STORE_TRIAL_LOGGED);
-    ck_assert_int_eq(RUN("EVAL", "return 1", "1", "a"), STORE_TRIAL_ANSWERED);
-    ck_assert_int_eq(RUN("lockstep.slots", "freeze", EPOCH, "1700000005000"), STORE_TRIAL_LOGGED);
-    ck_assert_int_eq(RUN("EVAL", "return 1", "1", "a"), STORE_TRIAL_LATER);
-    store_trial_end(scripts);
+    ck_assert_int_eq(RUN("lockstep.slots", "drop", "0", "a"), STORE_SPECULATION_LOGGED);
+    ck_assert_int_eq(RUN("EVAL", "return 1", "1", "a"), STORE_SPECULATION_ANSWERED);
+    ck_assert_int_eq(RUN("lockstep.slots", "freeze", EPOCH, "1700000005000"), STORE_SPECULATION_LOGGED);
+    ck_assert_int_eq(RUN("EVAL", "return 1", "1", "a"), STORE_SPECULATION_LATER);
+    store_speculation_end(scripts);
     store_batch_fini(&effects);
 }
 END_TEST
@@ -66,9 +66,9 @@ START_TEST(a_transaction_in_a_trial_sees_no_hidden_keys)
                  "mset a 1 b 2; set {a}due 1 px 1; lockstep.slots first; " FREEZE_A "; lockstep.slots give " EPOCH);
     probe.time_ms += 5;
     begin_sharded();
-    ck_assert_int_eq(
-        store_trial_run(scripts, &(struct store_request){.commands = queued, .n_commands = 3}, &effects, &replies),
-        STORE_TRIAL_ANSWERED);
+    ck_assert_int_eq(store_speculation_run(scripts, &(struct store_request){.commands = queued, .n_commands = 3},
+                                           &effects, &replies),
+                     STORE_SPECULATION_ANSWERED);
     ck_assert_str_eq(end(), "*3 *1 $b :1 -ERR SWAPDB is not allowed in cluster mode");
 }
 END_TEST

@@ -145,7 +145,7 @@ START_TEST(what_may_be_wrong_is_set_aside)
     const uint64_t fifth = snapshot_dir_at(dir, 1)->file_bytes;
     const uint64_t third = snapshot_dir_at(dir, 3)->file_bytes;
     struct snapshot_use use = {0};
-    ck_assert(snapshot_dir_hold(dir, &use, 4, 1));
+    ck_assert(snapshot_dir_pin(dir, &use, 4, 1));
     snapshot_dir_set_aside(dir, 6, 1);
     ck_assert_int_eq(snapshot_dir_at(dir, 1)->status, SNAPSHOT_DAMAGED); /* at once: it is neither loaded nor sent */
     ck_assert_uint_eq(snapshot_dir_newest(dir)->index, 6);
@@ -263,11 +263,11 @@ START_TEST(a_held_one_stays_until_it_is_released)
         put(mem, i);
     }
     struct snapshot_dir *dir = dir_open(mem);
-    ck_assert(snapshot_dir_hold(dir, &uses[0], 2, 1));
-    ck_assert(snapshot_dir_hold(dir, &uses[1], 2, 1));
-    ck_assert(!snapshot_dir_hold(dir, &refused, 99, 1));
+    ck_assert(snapshot_dir_pin(dir, &uses[0], 2, 1));
+    ck_assert(snapshot_dir_pin(dir, &uses[1], 2, 1));
+    ck_assert(!snapshot_dir_pin(dir, &refused, 99, 1));
     snapshot_dir_prune(dir);
-    ck_assert(!snapshot_dir_hold(dir, &refused, 1, 1)); /* on its way out */
+    ck_assert(!snapshot_dir_pin(dir, &refused, 1, 1)); /* on its way out */
     mem_env_run(mem);
     ck_assert_ptr_nonnull(bytes(mem, 2));
     ck_assert_uint_eq(mem_env_file_count(mem), 3);
@@ -291,7 +291,7 @@ START_TEST(what_is_held_outlives_the_directory)
     }
     struct snapshot_dir *dir = dir_open(mem);
     for (uint64_t i = 0; i < 3; i++) {
-        ck_assert(snapshot_dir_hold(dir, &uses[i], 1, 1));
+        ck_assert(snapshot_dir_pin(dir, &uses[i], 1, 1));
     }
     snapshot_use_end(&uses[1]);
     mem_env_run(mem);
@@ -315,15 +315,15 @@ START_TEST(a_file_is_not_replaced_while_it_is_used_nor_used_while_it_is_replaced
         put(mem, i);
     }
     struct snapshot_dir *dir = dir_open(mem);
-    ck_assert(snapshot_dir_hold(dir, &reads, 1, 1));
+    ck_assert(snapshot_dir_pin(dir, &reads, 1, 1));
     ck_assert(!snapshot_dir_claim(dir, &refused, 1, 1));
     ck_assert(snapshot_dir_claim(dir, &writes, 7, 1)); /* not there yet */
     ck_assert(!snapshot_dir_claim(dir, &refused, 7, 1));
     snapshot_use_end(&writes);
     ck_assert(snapshot_dir_claim(dir, &writes, 2, 1));
-    ck_assert(!snapshot_dir_hold(dir, &refused, 2, 1));
+    ck_assert(!snapshot_dir_pin(dir, &refused, 2, 1));
     snapshot_use_end(&writes);
-    ck_assert(snapshot_dir_hold(dir, &writes, 2, 1));
+    ck_assert(snapshot_dir_pin(dir, &writes, 2, 1));
     snapshot_use_end(&writes);
     snapshot_use_end(&reads);
     ck_assert_uint_eq(mem_env_pending(mem), 1); /* 1 goes */

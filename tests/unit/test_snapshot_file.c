@@ -117,7 +117,7 @@ START_TEST(a_writer_takes_no_more_than_its_buffers_hold)
     snap_write_begin(&write, mem, 9, 1, data, 8u << 20, 0);
     size_t bound = write.at; /* nothing has reached the disk */
     ck_assert_uint_eq(bound, 3 * SNAPSHOT_BLOCK_BYTES);
-    ck_assert_uint_eq(snapshot_writer_room(write.writer), 0);
+    ck_assert_uint_eq(snapshot_writer_capacity(write.writer), 0);
     ck_assert_uint_eq(snapshot_writer_append(write.writer, data, 1), 0);
     ck_assert_uint_eq(write.ready, 0);
     snap_run(mem);

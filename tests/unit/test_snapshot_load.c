@@ -605,8 +605,8 @@ START_TEST(records_that_cannot_be_are_refused)
          "a large key of 536870913 bytes"},
         {{.kind = SNAPSHOT_LARGE, .revision = 1}, "a large key of 0 bytes"},
         {{.kind = SNAPSHOT_LARGE, .revision = 101, .name_len = 1}, "revision 101"},
-        {{.kind = SNAPSHOT_PIECE, .name_len = 1}, "a piece of 1 bytes where 0 are missing"},
-        {{.kind = SNAPSHOT_PIECE, .value_len = 1}, "reserved field of a piece"},
+        {{.kind = SNAPSHOT_CHUNK, .name_len = 1}, "a piece of 1 bytes where 0 are missing"},
+        {{.kind = SNAPSHOT_CHUNK, .value_len = 1}, "reserved field of a piece"},
         {{.kind = SNAPSHOT_TRAILER, .revision = 1}, "reserved field of the trailer"},
         {{.kind = SNAPSHOT_SETTING, .revision = 1, .type = STORE_SETTING_TEXT}, "a setting is not valid"},
         {{.kind = SNAPSHOT_SETTING, .revision = 1, .type = STORE_SETTING_NUMBER, .name_len = 1, .value_len = 1},
@@ -692,7 +692,7 @@ END_TEST
 START_TEST(large_keys_that_are_not_whole_are_refused)
 {
     const struct snapshot_record large = {.kind = SNAPSHOT_LARGE, .revision = 1, .name_len = 1, .value_len = 9};
-    const struct snapshot_record piece = {.kind = SNAPSHOT_PIECE, .name_len = 6};
+    const struct snapshot_record piece = {.kind = SNAPSHOT_CHUNK, .name_len = 6};
     struct bytes stream = stream_begin();
     add_record(&stream, &large, "", 0);
     add_record(&stream, &piece, "kvalue", 6);
@@ -720,9 +720,9 @@ START_TEST(small_keys_may_come_between_the_pieces_of_a_large_one)
     tell_at(store, 1700000000003, "SET key other");
     finish_into(snapshot, 100, &stream);
     ck_assert_uint_eq(stream.data[SNAPSHOT_HEADER_BYTES], SNAPSHOT_LARGE);
-    ck_assert_uint_eq(stream.data[SNAPSHOT_HEADER_BYTES + SNAPSHOT_RECORD_HEADER_BYTES], SNAPSHOT_PIECE);
+    ck_assert_uint_eq(stream.data[SNAPSHOT_HEADER_BYTES + SNAPSHOT_RECORD_HEADER_BYTES], SNAPSHOT_CHUNK);
     ck_assert_uint_eq(stream.data[second], SNAPSHOT_KEY);
-    ck_assert_uint_eq(stream.data[second + SNAPSHOT_RECORD_HEADER_BYTES + 8], SNAPSHOT_PIECE);
+    ck_assert_uint_eq(stream.data[second + SNAPSHOT_RECORD_HEADER_BYTES + 8], SNAPSHOT_CHUNK);
     struct store *loaded = load_ok(&stream, 1);
     ck_assert_same(cut, loaded);
     store_free(loaded);

@@ -22,7 +22,7 @@ struct link {
     bool receiver_open;
     struct snapshot_position resumed; /* where the receiver began */
     struct snapshot_end end;
-    uint8_t piece[SNAPSHOT_PIECE_BYTES_MAX];
+    uint8_t piece[SNAPSHOT_CHUNK_BYTES_MAX];
     size_t piece_len;
     bool has_piece;
     enum snapshot_status piece_status;
@@ -222,10 +222,10 @@ START_TEST(a_receiver_takes_no_more_than_its_buffers_hold)
     struct link link;
     link_begin(&link, 6u << 20);
     snap_run(link.to);
-    ck_assert_uint_eq(snapshot_receiver_room(link.receiver, 1u << 20), 1u << 20);
+    ck_assert_uint_eq(snapshot_receiver_capacity(link.receiver, 1u << 20), 1u << 20);
     size_t room = 1;
     while (room > 0 && carry(&link)) { /* the receiver's disk stands still */
-        const size_t now = snapshot_receiver_room(link.receiver, 8u << 20);
+        const size_t now = snapshot_receiver_capacity(link.receiver, 8u << 20);
         ck_assert_uint_lt(now, 4u << 20);
         room = now;
     }
@@ -239,7 +239,7 @@ START_TEST(a_receiver_takes_no_more_than_its_buffers_hold)
     ck_assert_int_eq(snapshot_receiver_put(link.receiver, &at, link.piece, link.piece_len), SNAPSHOT_BUSY);
     snap_run(link.to);
     ck_assert_uint_eq(link.ready, 1);
-    ck_assert_uint_gt(snapshot_receiver_room(link.receiver, 8u << 20), 1u << 20);
+    ck_assert_uint_gt(snapshot_receiver_capacity(link.receiver, 8u << 20), 1u << 20);
     carry_all(&link);
     ck_assert_int_eq(link.status, SNAPSHOT_OK);
     check_received(&link);

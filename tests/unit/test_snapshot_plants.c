@@ -18,10 +18,10 @@ static struct store *store_filled(void)
 }
 
 /* Every key is overwritten after the first step. */
-static enum store_snapshot_state snapshot_amid_writes(struct store *store, struct bytes *stream, struct store_cut *cut)
+static enum store_snapshot_state snapshot_amid_writes(struct store *store, struct bytes *stream, struct store_view *cut)
 {
     struct store_snapshot *snapshot = begin(store);
-    store_snapshot_cut(snapshot, cut);
+    store_snapshot_view(snapshot, cut);
     enum store_snapshot_state state = step_into(snapshot, 4096, stream);
     char line[64];
     for (unsigned i = 0; i < 2000; i++) {
@@ -40,7 +40,7 @@ START_TEST(without_a_plant_the_snapshot_is_a_cut)
     store_plant = STORE_PLANT_NONE;
     struct store *store = store_filled();
     struct bytes stream = {0};
-    struct store_cut cut;
+    struct store_view cut;
     ck_assert_int_eq(snapshot_amid_writes(store, &stream, &cut), STORE_SNAPSHOT_DONE);
     struct store *loaded = load_ok(&stream, 1);
     ck_assert_uint_eq(store_digest(loaded), cut.digest);
@@ -55,7 +55,7 @@ START_TEST(keys_that_writes_did_not_save_are_missed_by_the_snapshot_itself)
     store_plant = STORE_PLANT_SKIP_SAVE;
     struct store *store = store_filled();
     struct bytes stream = {0};
-    struct store_cut cut;
+    struct store_view cut;
     ck_assert_int_eq(snapshot_amid_writes(store, &stream, &cut), STORE_SNAPSHOT_BROKEN);
     store_free(store);
     bytes_fini(&stream);
@@ -64,10 +64,10 @@ END_TEST
 
 START_TEST(what_is_not_a_cut_loads_unnoticed_and_only_its_digest_tells)
 {
-    store_plant = STORE_PLANT_NOT_A_CUT;
+    store_plant = STORE_PLANT_INCONSISTENT_VIEW;
     struct store *store = store_filled();
     struct bytes stream = {0};
-    struct store_cut cut;
+    struct store_view cut;
     ck_assert_int_eq(snapshot_amid_writes(store, &stream, &cut), STORE_SNAPSHOT_DONE);
     struct store *loaded = load_ok(&stream, 1);
     ck_assert_uint_eq(store_revision(loaded), cut.revision);

@@ -350,8 +350,8 @@ static struct bytes snapshot_amid(struct history *history, unsigned writes, size
 {
     struct bytes stream = {0};
     struct store_snapshot *snapshot = begin(history->store);
-    struct store_cut cut;
-    store_snapshot_cut(snapshot, &cut);
+    struct store_view cut;
+    store_snapshot_view(snapshot, &cut);
     ck_assert_uint_eq(cut.digest, store_digest(history->twin));
     enum store_snapshot_state state = STORE_SNAPSHOT_MORE;
     while (state == STORE_SNAPSHOT_MORE) {
@@ -392,7 +392,7 @@ START_TEST(random_writes_between_steps_leave_the_cut_as_it_was)
     struct history history;
     history_init(&history, (uint64_t)_i);
     for (unsigned i = 0; i < 4000; i++) {
-        entry_level = i < 3000 ? STORE_LEVEL_PIECES - 1 : STORE_LEVEL_MAX; /* an upgrade has ended */
+        entry_level = i < 3000 ? STORE_LEVEL_CHUNKS - 1 : STORE_LEVEL_MAX; /* an upgrade has ended */
         write_random(&history);
     }
     size_t sizes = sizeof step_sizes / sizeof step_sizes[0];
@@ -814,8 +814,8 @@ START_TEST(replicas_with_other_seeds_and_pasts_give_the_same_digest)
     uint64_t digests[3];
     for (unsigned i = 0; i < 3; i++) {
         struct store_snapshot *snapshot = begin(stores[i]);
-        struct store_cut cut;
-        store_snapshot_cut(snapshot, &cut);
+        struct store_view cut;
+        store_snapshot_view(snapshot, &cut);
         digests[i] = cut.digest;
         bytes_fini(&stream);
         finish_into(snapshot, 4096, &stream);

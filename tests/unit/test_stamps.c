@@ -4,7 +4,7 @@
 
 #include "store/reply_record.h"
 #include "store/snapshot.h"
-#include "store/stamps.h"
+#include "store/request_ids.h"
 #include "tests/unit/golden.h"
 #include "tests/unit/suite.h"
 
@@ -14,16 +14,16 @@ struct entry {
 };
 
 static const uint8_t null_reply[] = {REPLY_NULL};
-static const struct store_stamp samples[] = {
+static const struct store_request_id samples[] = {
     {.session = 7, .number = 100, .record = 0, .count = 1},
     {.session = 7, .number = 101, .record = 1, .count = 1},
-    {9, 5, 2, 1, STORE_STAMP_REPLY, 2, {(void *)null_reply, sizeof null_reply}, {0}},
+    {9, 5, 2, 1, STORE_REQUEST_ID_REPLY, 2, {(void *)null_reply, sizeof null_reply}, {0}},
 };
 
 /* Three empty transactions. */
-static struct entry entry_new(uint64_t time_ms, const struct store_stamp *each, unsigned n)
+static struct entry entry_new(uint64_t time_ms, const struct store_request_id *each, unsigned n)
 {
-    struct store_stamps stamps = {.data = NULL};
+    struct store_request_ids stamps = {.data = NULL};
     struct store_batch batch;
     struct entry entry;
 
@@ -31,17 +31,17 @@ static struct entry entry_new(uint64_t time_ms, const struct store_stamp *each, 
     for (unsigned i = 0; i < 3; i++) {
         ck_assert_int_eq(store_batch_add_transaction(&batch, NULL, 0, NULL, 0), STORE_OK);
     }
-    ck_assert_int_eq(store_batch_seal(&batch, time_ms, STORE_LEVEL_STAMPS, &entry.data, &entry.len), STORE_OK);
+    ck_assert_int_eq(store_batch_seal(&batch, time_ms, STORE_LEVEL_REQUEST_IDS, &entry.data, &entry.len), STORE_OK);
     for (unsigned i = 0; i < n; i++) {
-        store_stamps_add(&stamps, &each[i]);
+        store_request_ids_add(&stamps, &each[i]);
     }
-    entry.len = store_entry_stamp(&entry.data, entry.len, &stamps);
-    store_stamps_fini(&stamps);
+    entry.len = store_entry_add_request_ids(&entry.data, entry.len, &stamps);
+    store_request_ids_fini(&stamps);
     ck_assert_int_eq(store_entry_check(entry.data, entry.len), STORE_OK);
     return entry;
 }
 
-static void apply(struct store *store, uint64_t time_ms, const struct store_stamp *each, unsigned n)
+static void apply(struct store *store, uint64_t time_ms, const struct store_request_id *each, unsigned n)
 {
     const struct entry entry = entry_new(time_ms, each, n);
 
@@ -99,17 +99,17 @@ END_TEST
 
 START_TEST(a_reply_that_does_not_fit_is_left_out)
 {
-    static const char text[STORE_STAMPS_BYTES_MAX / 2];
-    struct store_stamp_reader reader;
+    static const char text[STORE_REQUEST_IDS_BYTES_MAX / 2];
+    struct store_request_id_reader reader;
     struct reply_record reply;
 
     reply_record_init(&reply);
     reply.reply.ops->bulk(&reply.reply, text, sizeof text);
-    struct store_stamp stamp = {9, 5, 2, 1, STORE_STAMP_REPLY, 0, {reply.data, reply.len}, {0}};
+    struct store_request_id stamp = {9, 5, 2, 1, STORE_REQUEST_ID_REPLY, 0, {reply.data, reply.len}, {0}};
     const struct entry entry = entry_new(1000, &stamp, 1);
-    store_stamp_reader_init(&reader, entry.data, entry.len);
-    ck_assert(store_stamp_next(&reader, &stamp));
-    ck_assert_int_eq(stamp.kind, STORE_STAMP_REPLY_LOST);
+    store_request_id_reader_init(&reader, entry.data, entry.len);
+    ck_assert(store_request_id_next(&reader, &stamp));
+    ck_assert_int_eq(stamp.kind, STORE_REQUEST_ID_REPLY_LOST);
     reply_record_fini(&reply);
     free(entry.data);
 }
@@ -142,7 +142,7 @@ START_TEST(a_snapshot_keeps_the_highest_numbers)
     struct store *store = store_of_test(), *plain = store_of_test();
 
     apply(store, 1000, samples, 3);
-    apply(store, 1000, &(struct store_stamp){.session = 7, .number = 90, .count = 1}, 1);
+    apply(store, 1000, &(struct store_request_id){.session = 7, .number = 90, .count = 1}, 1);
     apply(plain, 1000, NULL, 0);
     store = through_snapshot(store);
     ck_assert(store_may_have_applied(store, 7, 101, 0));
@@ -160,7 +160,7 @@ START_TEST(a_forgotten_session_may_have_written_until_it_fell_silent)
     struct store *store = store_of_test();
 
     for (uint64_t session = 1; session <= 65; session++) {
-        apply(store, 1000 + session, &(struct store_stamp){.session = session, .number = 5, .count = 1}, 1);
+        apply(store, 1000 + session, &(struct store_request_id){.session = session, .number = 5, .count = 1}, 1);
     }
     store = through_snapshot(store);
     ck_assert(store_may_have_applied(store, 1, 5, 1001));
@@ -172,20 +172,21 @@ END_TEST
 
 START_TEST(a_run_ends_where_its_tags_do_not_follow_each_other)
 {
-    const struct store_stamp tagged[] = {{.session = 7, .number = 1, .record = 0, .count = 1, .tag = {3, 50, 8, 6}},
-                                         {.session = 7, .number = 2, .record = 1, .count = 1, .tag = {3, 50, 9, 6}},
-                                         {.session = 7, .number = 3, .record = 2, .count = 1, .tag = {5, 51, 10, 0}}};
+    const struct store_request_id tagged[] = {
+        {.session = 7, .number = 1, .record = 0, .count = 1, .tag = {3, 50, 8, 6}},
+        {.session = 7, .number = 2, .record = 1, .count = 1, .tag = {3, 50, 9, 6}},
+        {.session = 7, .number = 3, .record = 2, .count = 1, .tag = {5, 51, 10, 0}}};
     const struct entry entry = entry_new(1000, tagged, 3);
-    struct store_stamp_reader reader;
-    struct store_stamp stamp;
+    struct store_request_id_reader reader;
+    struct store_request_id stamp;
 
-    store_stamp_reader_init(&reader, entry.data, entry.len);
+    store_request_id_reader_init(&reader, entry.data, entry.len);
     for (unsigned i = 0; i < 3; i += 2) {
-        ck_assert(store_stamp_next(&reader, &stamp));
+        ck_assert(store_request_id_next(&reader, &stamp));
         ck_assert_uint_eq(stamp.count, i == 0 ? 2 : 1);
         ck_assert_mem_eq(&stamp.tag, &tagged[i].tag, sizeof stamp.tag);
     }
-    ck_assert(!store_stamp_next(&reader, &stamp));
+    ck_assert(!store_request_id_next(&reader, &stamp));
     free(entry.data);
 }
 END_TEST
@@ -193,19 +194,19 @@ END_TEST
 START_TEST(a_fence_outlasts_snapshots_and_any_number_of_others)
 {
     struct store *store = store_of_test();
-    struct store_stamp fence = {.session = 7, .count = 1, .tag = {.tunnel = 1, .number = STORE_TAG_FENCE}};
-    const uint64_t n = 2 * STORE_FENCES_MAX;
+    struct store_request_id fence = {.session = 7, .count = 1, .tag = {.tunnel = 1, .number = STORE_TAG_BARRIER}};
+    const uint64_t n = 2 * STORE_BARRIERS_MAX;
 
     for (uint64_t i = 0; i < n; i++) {
         fence.tag.opened = 10 + 2 * (i * 389 % n); /* each once, in no order */
         apply(store, 1000, &fence, 1);
         store = i % 100 == 0 ? through_snapshot(store) : store;
-        ck_assert(i >= STORE_FENCES_MAX - 1 || !store_fences_have(store_fences(store), 9));
+        ck_assert(i >= STORE_BARRIERS_MAX - 1 || !store_barriers_have(store_barriers(store), 9));
     }
     store = through_snapshot(store);
     for (uint64_t i = 0; i < n; i++) {
-        ck_assert(store_fences_have(store_fences(store), 10 + 2 * i));
-        ck_assert_int_eq(store_fences_have(store_fences(store), 11 + 2 * i), i < n - STORE_FENCES_MAX);
+        ck_assert(store_barriers_have(store_barriers(store), 10 + 2 * i));
+        ck_assert_int_eq(store_barriers_have(store_barriers(store), 11 + 2 * i), i < n - STORE_BARRIERS_MAX);
     }
     store_free(store);
 }

@@ -169,7 +169,7 @@ START_TEST(a_read_can_be_given_up_and_done_again)
     give_up_after = 2;
     store_read(probe.store, keys, argv, 2, NULL);
     ck_assert_uint_eq(n_asked, 2);
-    store_read_given_up(probe.store);
+    store_read_aborted(probe.store);
     give_up_after = 0;
     store_read(probe.store, keys, argv, 2, NULL);
     ck_assert_uint_ge(n_asked, 10);

@@ -8,7 +8,7 @@
 
 #define COLUMN(name, value, type)                                                                                      \
     {                                                                                                                  \
-        request_word(name), request_word(value), type                                                                  \
+        request_arg(name), request_arg(value), type                                                                    \
     }
 #define TEXT(name, value) COLUMN(name, value, COLUMN_TEXT)
 #define NONE(name) COLUMN(name, "", COLUMN_NULL)
@@ -125,7 +125,7 @@ END_TEST
 
 START_TEST(null_is_not_the_empty_text)
 {
-    const struct row *row = ROW(COLUMN("id", "1", COLUMN_JSON), NONE("n"), {request_word("e"), {0}, COLUMN_TEXT});
+    const struct row *row = ROW(COLUMN("id", "1", COLUMN_JSON), NONE("n"), {request_arg("e"), {0}, COLUMN_TEXT});
 
     ck_assert_str_eq(mapped("u:{id}", FORM_HASH, NULL, row), "hash u:1 id=1 e=;");
     ck_assert_str_eq(mapped("u:{id}", FORM_JSON, NULL, row), "string u:1 {\"id\":1,\"n\":null,\"e\":\"\"};");

@@ -1,6 +1,6 @@
 /* CLIENT TRACKING: which clients are told of which changes, and what many of them cost. */
 #include "cmd/lockstepd/session/messages/tracking.h"
-#include "cmd/lockstepd/session/messages/cut_off.h"
+#include "cmd/lockstepd/session/messages/missed_changes.h"
 #include "cmd/lockstepd/session/messages/tracking_options.h"
 #include "tests/unit/fake_node.h"
 #include "tests/unit/suite.h"
@@ -244,12 +244,12 @@ START_TEST(copies_of_a_node_that_is_cut_off_are_thrown_away)
         (void)client_output(&a);
         fake_fresh_us = fake_now_us;
         fake_now_us += 2000000;
-        cut_off_tick(fake_sessions);
+        missed_changes_tick(fake_sessions);
         ck_assert_str_eq(client_output(&a), "");
         fake_now_us += 2000000;
-        cut_off_tick(fake_sessions);
+        missed_changes_tick(fake_sessions);
         ck_assert_str_eq(client_output(&a), told);
-        cut_off_tick(fake_sessions);
+        missed_changes_tick(fake_sessions);
         ck_assert_str_eq(client_output(&a), _i == 1 ? told : ""); /* with BCAST, others may have read again */
     }
     fake_now_us = before_us;
@@ -271,7 +271,7 @@ START_TEST(copies_of_a_group_that_is_heard_stay)
         fake_finish_status("v");
     }
     (void)client_output(&a);
-    cut_off_tick(fake_sessions);
+    missed_changes_tick(fake_sessions);
     ck_assert_str_eq(client_output(&a), told);
     (void)client_send(&a, "GET 3:k");
     fake_finish_status("v");
@@ -279,7 +279,7 @@ START_TEST(copies_of_a_group_that_is_heard_stay)
     (void)client_send(&a, "SET k v"); /* is no read */
     fake_finish_status("OK");
     (void)client_output(&a);
-    cut_off_tick(fake_sessions);
+    missed_changes_tick(fake_sessions);
     ck_assert_str_eq(client_output(&a), "");
     fake_now_us = before_us;
     fake_fresh_group = UINT_MAX;

@@ -67,11 +67,11 @@ static void twin_init(struct twin *twin, bool ordered, uint64_t seed)
 
 static void settle(struct twin *twin)
 {
-    while (twin->order.mark == NULL && tree_settle(&twin->tree) > 0) {
+    while (twin->order.mark == NULL && tree_update_sums(&twin->tree) > 0) {
     }
 }
 
-static void change(struct twin *twin, const struct place *place, bool erase, const uint32_t *key)
+static void change(struct twin *twin, const struct cursor *cursor, bool erase, const uint32_t *key)
 {
     const bool settled = twin->order.mark == NULL && draw(twin, 3) == 0;
     const struct tree_edit edit = {
@@ -82,14 +82,14 @@ static void change(struct twin *twin, const struct place *place, bool erase, con
         settle(twin);
     }
     if (key == NULL) {
-        tree_change(&edit, place, erase, NULL);
+        tree_change(&edit, cursor, erase, NULL);
         return;
     }
     for (unsigned i = 0; i < 4; i++) {
         head[i] = (uint8_t)(*key >> (24 - 8 * i));
     }
     pieces[1].iov_len = filler_bytes(*key);
-    tree_change(&edit, place, erase, &(struct pieces){.at = pieces, .n = 2});
+    tree_change(&edit, cursor, erase, &(struct chunks){.at = pieces, .n = 2});
 }
 
 static void array_insert(struct twin *twin, unsigned at, uint32_t key)
@@ -119,14 +119,14 @@ static void cut(struct twin *twin, unsigned at, unsigned n)
 {
     const struct tree_edit edit = {.nodes = &twin->nodes, .tree = &twin->tree, .order = &twin->order};
     struct tree gone = {.count = n};
-    struct place place;
-    bool more = tree_at(&twin->tree, at, &place);
+    struct cursor cursor;
+    bool more = tree_at(&twin->tree, at, &cursor);
     for (unsigned i = 0; i < n && more; i++) {
-        gone.bytes += packed_length_bytes(place.element.iov_len) + place.element.iov_len;
-        gone.digest += sum_element(place.element.iov_base, place.element.iov_len);
-        more = place_next(&place);
+        gone.bytes += packed_length_bytes(cursor.element.iov_len) + cursor.element.iov_len;
+        gone.digest += sum_element(cursor.element.iov_base, cursor.element.iov_len);
+        more = cursor_next(&cursor);
     }
-    tree_cut(&edit, at, &gone);
+    tree_remove_range(&edit, at, &gone);
     twin->n -= n;
     memmove(&twin->keys[at], &twin->keys[at + n], (twin->n - at) * sizeof twin->keys[0]);
 }
@@ -134,55 +134,55 @@ static void cut(struct twin *twin, unsigned at, unsigned n)
 /* Forwards, backwards, and all figures. */
 static void check_tree(const struct twin *twin, const struct tree *tree)
 {
-    struct place place;
+    struct cursor cursor;
     uint64_t bytes = 0, sum = 0;
     unsigned i = 0;
     must(tree->count == twin->n);
-    for (bool more = tree_at(tree, 0, &place); more; more = place_next(&place)) {
-        must(key_of(place.element) == twin->keys[i]);
-        must(place.element.iov_len == 4 + filler_bytes(twin->keys[i]));
+    for (bool more = tree_at(tree, 0, &cursor); more; more = cursor_next(&cursor)) {
+        must(key_of(cursor.element) == twin->keys[i]);
+        must(cursor.element.iov_len == 4 + filler_bytes(twin->keys[i]));
         if (i % 97 == 0) {
-            must(place_rank(&place) == i);
+            must(cursor_rank(&cursor) == i);
         }
-        const uint64_t one = sum_element(place.element.iov_base, place.element.iov_len);
+        const uint64_t one = sum_element(cursor.element.iov_base, cursor.element.iov_len);
         if (twin->order.mark != NULL) {
             sum += one;
         } else {
             uint8_t run[5100];
-            uint8_t *end = packed_length_write(run, place.element.iov_len);
-            memcpy(end, place.element.iov_base, place.element.iov_len);
+            uint8_t *end = packed_length_write(run, cursor.element.iov_len);
+            memcpy(end, cursor.element.iov_base, cursor.element.iov_len);
             sum = sum_list_join(sum, i, sum_list_run(run, 1));
         }
-        bytes += packed_length_bytes(place.element.iov_len) + place.element.iov_len;
+        bytes += packed_length_bytes(cursor.element.iov_len) + cursor.element.iov_len;
         i++;
     }
     must(i == twin->n);
     must(tree->bytes == bytes);
     must(tree->digest == sum);
-    (void)tree_at(tree, tree->count, &place);
-    while (place_previous(&place)) {
-        must(key_of(place.element) == twin->keys[--i]);
+    (void)tree_at(tree, tree->count, &cursor);
+    while (cursor_previous(&cursor)) {
+        must(key_of(cursor.element) == twin->keys[--i]);
     }
     must(i == 0);
 }
 
 static void step(struct twin *twin, bool grow)
 {
-    struct place place;
+    struct cursor cursor;
     const uint32_t key = draw(twin, 60000);
     const struct wanted wanted = {.mark = key / 50, .compare = compare, .alone = grow && key % 2 == 0, .number = key};
     if (twin->order.mark != NULL) {
         const unsigned at = array_find(twin, key);
         const bool there = at < twin->n && twin->keys[at] == key;
-        must(tree_seek(&twin->tree, &wanted, &place) == there);
-        must(place_rank(&place) == at);
+        must(tree_seek(&twin->tree, &wanted, &cursor) == there);
+        must(cursor_rank(&cursor) == at);
         if (grow && twin->n < ELEMENTS_MAX) {
-            change(twin, &place, there, &key);
+            change(twin, &cursor, there, &key);
             if (!there) {
                 array_insert(twin, at, key);
             }
         } else if (at < twin->n) {
-            change(twin, &place, true, NULL);
+            change(twin, &cursor, true, NULL);
             array_remove(twin, at);
         }
         return;
@@ -190,16 +190,16 @@ static void step(struct twin *twin, bool grow)
     /* Lists change at their ends and in the middle. */
     const unsigned kind = draw(twin, 4);
     const unsigned at = kind == 0 ? 0 : kind == 1 ? twin->n : draw(twin, twin->n + 1);
-    const bool there = tree_at(&twin->tree, at, &place);
+    const bool there = tree_at(&twin->tree, at, &cursor);
     must(there == (at < twin->n));
     if (grow && twin->n < ELEMENTS_MAX) {
-        change(twin, &place, false, &key);
+        change(twin, &cursor, false, &key);
         array_insert(twin, at, key);
     } else if (there && draw(twin, 5) == 0) {
-        change(twin, &place, true, &key);
+        change(twin, &cursor, true, &key);
         twin->keys[at] = key;
     } else if (there) {
-        change(twin, &place, true, NULL);
+        change(twin, &cursor, true, NULL);
         array_remove(twin, at);
     }
 }
@@ -238,13 +238,13 @@ START_TEST(tree_is_as_an_array_and_copies_stay_as_they_were)
         if (copy.tree.root != NULL) {
             node_drop(&twin.nodes, copy.tree.root);
         }
-        while (nodes_step(&twin.nodes, 100)) {
+        while (nodes_free_dead(&twin.nodes, 100)) {
         }
     }
     if (twin.tree.root != NULL) {
         node_drop(&twin.nodes, twin.tree.root);
     }
-    while (nodes_step(&twin.nodes, 100)) {
+    while (nodes_free_dead(&twin.nodes, 100)) {
     }
     /* Only pages that classes keep are left. */
     ck_assert_uint_le(memory_bytes(twin.nodes.memory), 300u * 64 * 1024);
@@ -257,11 +257,11 @@ START_TEST(ranges_leave_few_leaves)
 {
     static struct twin twin;
     unsigned runs = 1;
-    struct place place;
+    struct cursor cursor;
     twin_init(&twin, _i == 0, 1);
     for (uint32_t key = 0; key < ELEMENTS_MAX; key++) {
-        (void)tree_at(&twin.tree, key, &place);
-        change(&twin, &place, false, &key);
+        (void)tree_at(&twin.tree, key, &cursor);
+        change(&twin, &cursor, false, &key);
         twin.keys[twin.n++] = key;
     }
     for (unsigned at = 0; at + 100 < twin.n; at += 3) {
@@ -269,13 +269,13 @@ START_TEST(ranges_leave_few_leaves)
     }
     settle(&twin);
     check_tree(&twin, &twin.tree);
-    for ((void)tree_at(&twin.tree, 0, &place); place_next_run(&place);) {
+    for ((void)tree_at(&twin.tree, 0, &cursor); cursor_next_run(&cursor);) {
         runs++;
     }
     ck_assert_uint_le(runs, twin.tree.bytes / (TREE_LEAF_BYTES / 4) + 1);
     cut(&twin, 0, twin.n);
     ck_assert_ptr_null(twin.tree.root);
-    while (nodes_step(&twin.nodes, 100)) {
+    while (nodes_free_dead(&twin.nodes, 100)) {
     }
     memory_free(twin.nodes.memory);
 }
@@ -285,16 +285,16 @@ START_TEST(elements_added_at_the_end_fill_leaves)
 {
     static struct twin twin;
     twin_init(&twin, _i == 0, 1);
-    struct place place;
+    struct cursor cursor;
     for (uint32_t key = 0; key < 100000; key++) {
         const struct iovec element = {&(uint32_t){__builtin_bswap32(key)}, 4};
         const struct tree_edit edit = {.nodes = &twin.nodes, .tree = &twin.tree, .order = &twin.order};
-        (void)tree_at(&twin.tree, twin.tree.count, &place);
-        tree_change(&edit, &place, false, &(struct pieces){.at = &element, .n = 1});
+        (void)tree_at(&twin.tree, twin.tree.count, &cursor);
+        tree_change(&edit, &cursor, false, &(struct chunks){.at = &element, .n = 1});
     }
     ck_assert_uint_eq(twin.tree.count, 100000);
     unsigned runs = 1;
-    for ((void)tree_at(&twin.tree, 0, &place); place_next_run(&place);) {
+    for ((void)tree_at(&twin.tree, 0, &cursor); cursor_next_run(&cursor);) {
         runs++;
     }
     ck_assert_uint_le(runs, 100000 / PACKED_ELEMENTS_MAX + 1);
@@ -307,12 +307,12 @@ START_TEST(leaves_keep_no_room_when_others_follow)
     static struct twin twin;
     const unsigned n = 100000; /* two in each leaf, which then takes 512 bytes */
     twin_init(&twin, true, 1);
-    struct place place;
+    struct cursor cursor;
     for (uint32_t key = 0; key < n; key++) {
         const struct iovec pieces[] = {{&(uint32_t){__builtin_bswap32(key)}, 4}, {filler, 216}};
         const struct tree_edit edit = {.nodes = &twin.nodes, .tree = &twin.tree, .order = &twin.order};
-        (void)tree_at(&twin.tree, twin.tree.count, &place);
-        tree_change(&edit, &place, false, &(struct pieces){.at = pieces, .n = 2});
+        (void)tree_at(&twin.tree, twin.tree.count, &cursor);
+        tree_change(&edit, &cursor, false, &(struct chunks){.at = pieces, .n = 2});
     }
     /* Inner nodes of each size have begun a page. */
     ck_assert_uint_le(memory_bytes(twin.nodes.memory), n / 2 * 512 * 11 / 10 + 80u * 64 * 1024);

@@ -134,15 +134,15 @@ static void cut_range(struct items *items)
 static void check_items(const struct items *items, const char *name)
 {
     struct value value;
-    struct place place;
+    struct cursor cursor;
     unsigned i = 0;
     const struct key *key = keyspace_find(items->store, (struct iovec){(void *)name, strlen(name)});
     value_open(&value, key, items->key[0] == 'l' ? KEYSPACE_LIST : KEYSPACE_ZSET);
     ck_assert_uint_eq(value.count, items->n);
-    for (bool more = value_at(&value, 0, &place); more; more = place_next(&place), i++) {
+    for (bool more = value_at(&value, 0, &cursor); more; more = cursor_next(&cursor), i++) {
         char digits[12];
         const size_t len = (size_t)snprintf(digits, sizeof digits, "%u", items->at[i]);
-        const struct iovec element = place.element; /* a sorted set's member is at its end */
+        const struct iovec element = cursor.element; /* a sorted set's member is at its end */
         if (element.iov_len < len || memcmp((char *)element.iov_base + element.iov_len - len, digits, len) != 0) {
             ck_abort_msg("%s: element %u is not %u", name, i, items->at[i]);
         }

@@ -6,7 +6,7 @@ static struct client a;
 
 static struct test_wait {
     struct wait wait; /* first */
-    unsigned begun, looks, released;
+    unsigned begun, is_not_yet_blocked, released;
     bool ready; /* there is an answer */
 } test_wait;
 
@@ -20,7 +20,7 @@ static bool answer_cb(struct wait *wait, bool late)
     struct test_wait *w = (struct test_wait *)wait;
     struct call call = wait_call(wait);
 
-    w->looks++;
+    w->is_not_yet_blocked++;
     if (w->ready || late) {
         call_bulk_text(&call, late ? "late" : "ready");
     }
@@ -144,7 +144,7 @@ END_TEST
 START_TEST(no_request_is_taken_until_it_ends)
 {
     give(WAIT_NO_DEADLINE);
-    ck_assert_uint_eq(test_wait.looks, 1);
+    ck_assert_uint_eq(test_wait.is_not_yet_blocked, 1);
     ck_assert_uint_eq(a.conn.resumed, 0);
     ck_assert(fake_callbacks.eof(a.session, &a.conn)); /* the client may have gone, and requests be left */
     wait_end(&test_wait.wait);
@@ -175,7 +175,7 @@ START_TEST(an_answer_is_looked_for_after_each_event)
 {
     give(WAIT_NO_DEADLINE);
     (void)uv_run(&fake_loop, UV_RUN_NOWAIT);
-    ck_assert_uint_eq(test_wait.looks, 2);
+    ck_assert_uint_eq(test_wait.is_not_yet_blocked, 2);
     test_wait.ready = true;
     (void)uv_run(&fake_loop, UV_RUN_NOWAIT);
     ck_assert_uint_eq(test_wait.released, 1);
@@ -194,21 +194,21 @@ static void check_cb(struct watcher *watcher)
 /* After a start, thousands of clients may wait for the same moment. */
 START_TEST(many_waits_are_checked_over_several_turns_and_then_cost_nothing)
 {
-    struct watcher many[WATCHERS_PER_TURN + 1];
+    struct watcher many[WATCHERS_PER_ITERATION + 1];
     struct sessions *owner = ((struct session *)a.session)->owner;
 
-    for (unsigned i = 0; i <= WATCHERS_PER_TURN; i++) {
+    for (unsigned i = 0; i <= WATCHERS_PER_ITERATION; i++) {
         many[i].check = check_cb;
         list_init(&many[i].link);
         watchers_add(&owner->watchers, &many[i]);
     }
     (void)uv_run(&fake_loop, UV_RUN_NOWAIT);
-    ck_assert_uint_eq(n_checks, WATCHERS_PER_TURN);
-    ck_assert(step_is_scheduled(&owner->watchers.again));
+    ck_assert_uint_eq(n_checks, WATCHERS_PER_ITERATION);
+    ck_assert(deferred_is_scheduled(&owner->watchers.again));
     (void)uv_run(&fake_loop, UV_RUN_NOWAIT);
-    ck_assert_uint_eq(n_checks, WATCHERS_PER_TURN + 1);
-    ck_assert(!step_is_scheduled(&owner->watchers.again));
-    for (unsigned i = 0; i <= WATCHERS_PER_TURN; i++) {
+    ck_assert_uint_eq(n_checks, WATCHERS_PER_ITERATION + 1);
+    ck_assert(!deferred_is_scheduled(&owner->watchers.again));
+    for (unsigned i = 0; i <= WATCHERS_PER_ITERATION; i++) {
         list_remove(&many[i].link);
     }
 }
@@ -576,9 +576,9 @@ START_TEST(in_a_crowd_everybody_is_called)
     (void)uv_run(&fake_loop, UV_RUN_NOWAIT);
     ck_assert_uint_lt(fake_last - fake_first, CROWD);
     while (fake_first < fake_last) {
-        const bool looks = strcmp(fake_oldest()->text, "TYPE k") == 0;
-        served += !looks;
-        fake_finish_elements(looks ? "+list" : "*2 $k $v");
+        const bool is_not_yet_blocked = strcmp(fake_oldest()->text, "TYPE k") == 0;
+        served += !is_not_yet_blocked;
+        fake_finish_elements(is_not_yet_blocked ? "+list" : "*2 $k $v");
         (void)uv_run(&fake_loop, UV_RUN_NOWAIT);
     }
     ck_assert_uint_eq(served, CROWD);

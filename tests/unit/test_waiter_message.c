@@ -8,7 +8,7 @@
 #include "tests/unit/suite.h"
 
 static const struct waiter_message consumer = {
-    .type = WAITER_STANDS,
+    .type = WAITER_BLOCKED,
     .term = 7,
     .ticket = 9,
     .kind = 2,
@@ -35,7 +35,7 @@ START_TEST(a_message_is_read_as_it_was_written)
     ck_assert_uint_eq(golden_read("waiter-v1.hex", golden, sizeof golden), frame.len);
     ck_assert_mem_eq(golden, frame.data, frame.len);
     ck_assert(waiter_message_decode(frame.data, frame.len, &m));
-    ck_assert_int_eq(m.type, WAITER_STANDS);
+    ck_assert_int_eq(m.type, WAITER_BLOCKED);
     ck_assert_uint_eq(m.term, 7);
     ck_assert_uint_eq(m.ticket, 9);
     ck_assert_uint_eq(m.kind, 2);
@@ -50,7 +50,7 @@ END_TEST
 
 START_TEST(a_client_without_a_consumer_group_has_none)
 {
-    const struct waiter_message plain = {.type = WAITER_STANDS, .names = {{"", 0}}, .n_names = 1};
+    const struct waiter_message plain = {.type = WAITER_BLOCKED, .names = {{"", 0}}, .n_names = 1};
     struct resp_buffer frame;
     struct waiter_message m;
 

@@ -381,14 +381,14 @@ START_TEST(a_full_disk_shrinks_the_room_and_stops_nothing_that_was_allowed)
     struct fix fix;
     fix_init(&fix);
     fix_open(&fix);
-    uint64_t before = wal_room(fix.wal);
+    uint64_t before = wal_free_bytes(fix.wal);
     mem_env_capacity(fix.mem, 2 * FIX_SEGMENT_BYTES); /* what exists, and no more */
-    uint64_t room = wal_room(fix.wal);
+    uint64_t room = wal_free_bytes(fix.wal);
     ck_assert_uint_lt(room, before);
     ck_assert_uint_gt(room, FIX_SEGMENT_BYTES);
     uint64_t index = 0;
     /* Rolling asks for a third segment, which fails. */
-    while (wal_room(fix.wal) >= 2000) {
+    while (wal_free_bytes(fix.wal) >= 2000) {
         index++;
         fix_append_durable(&fix, index, index, 1, 1000);
     }
@@ -413,7 +413,7 @@ START_TEST(appends_beyond_the_room_wait_and_go_on_when_space_returns)
     mem_env_run(fix.mem);
     ck_assert_uint_lt(wal_durable(fix.wal), 120);
     ck_assert_uint_eq(fix.n_failed, 0);
-    ck_assert_uint_eq(wal_room(fix.wal), 0);
+    ck_assert_uint_eq(wal_free_bytes(fix.wal), 0);
     for (int i = 0; i < 5; i++) {
         mem_env_advance(fix.mem, 6000000); /* tries again, in vain */
         mem_env_run(fix.mem);
@@ -424,7 +424,7 @@ START_TEST(appends_beyond_the_room_wait_and_go_on_when_space_returns)
     mem_env_run(fix.mem);
     ck_assert_uint_eq(wal_durable(fix.wal), 120);
     ck_assert_uint_eq(fix.persisted[fix.n_persisted - 1].index, 120);
-    ck_assert_uint_gt(wal_room(fix.wal), FIX_SEGMENT_BYTES);
+    ck_assert_uint_gt(wal_free_bytes(fix.wal), FIX_SEGMENT_BYTES);
     fix_close(&fix);
     fix_open(&fix);
     fix_check_range(&fix, 1, 120, 1, 1000);
@@ -446,11 +446,11 @@ START_TEST(a_creation_without_descriptors_is_tried_again)
     ck_assert_uint_eq(fix.n_failed, 0);
     ck_assert_ptr_nonnull(strstr(mem_env_log(fix.mem), "too many open files"));
     mem_env_run(fix.mem);
-    const uint64_t room = wal_room(fix.wal);
+    const uint64_t room = wal_free_bytes(fix.wal);
     mem_env_advance(fix.mem, 6000000);
     mem_env_run(fix.mem);
     ck_assert_uint_eq(wal_durable(fix.wal), 40);
-    ck_assert_uint_gt(wal_room(fix.wal), room);
+    ck_assert_uint_gt(wal_free_bytes(fix.wal), room);
     fix_fini(&fix);
 }
 END_TEST
@@ -482,7 +482,7 @@ START_TEST(a_failed_write_is_reported_once_and_ends_the_log)
     ck_assert_uint_eq(mem_env_pending(fix.mem), 0);
     struct wal_entry entry = {.index = 3, .term = 1, .type = WAL_COMMAND, .data = "x", .len = 1};
     ck_assert_int_eq(wal_append(fix.wal, &entry, 1), WAL_IO);
-    ck_assert_uint_eq(wal_room(fix.wal), 0);
+    ck_assert_uint_eq(wal_free_bytes(fix.wal), 0);
     fix_fini(&fix);
 }
 END_TEST

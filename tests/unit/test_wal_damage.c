@@ -4,7 +4,7 @@
 
 #include "consensus/wal/damage/checkpoint.h"
 #include "consensus/wal/damage/salvage.h"
-#include "consensus/wal/damage/survey.h"
+#include "consensus/wal/damage/last_entry.h"
 #include "consensus/wal/format.h"
 #include "consensus/wal/sectors.h"
 #include "tests/unit/golden.h"
@@ -72,12 +72,12 @@ static uint64_t begin_log(struct fix *fix, bool is_reused)
     return last;
 }
 
-static struct wal_survey survey_of(struct fix *fix)
+static struct wal_last_entry survey_of(struct fix *fix)
 {
     const struct wal_config config = {.is_checked = true, .durable = fix->durable};
-    struct wal_survey survey;
+    struct wal_last_entry survey;
 
-    ck_assert_int_eq(wal_survey(mem_env_env(fix->mem), &config, &survey), WAL_OK);
+    ck_assert_int_eq(wal_last_entry_find(mem_env_env(fix->mem), &config, &survey), WAL_OK);
     return survey;
 }
 
@@ -91,7 +91,7 @@ START_TEST(no_changed_byte_of_the_last_write_passes_for_a_torn_tail)
     for (size_t at = 0; at < wal_record_size(LEN); at++) {
         bytes_at(&fix, &place)[at] ^= (uint8_t)(1u << at % 8);
         ck_assert_msg(fix_try_open(&fix) == WAL_CORRUPT, "byte %zu", at);
-        const struct wal_survey survey = survey_of(&fix);
+        const struct wal_last_entry survey = survey_of(&fix);
         ck_assert_msg(!survey.is_complete || survey.last.index == last, "byte %zu", at);
         bytes_at(&fix, &place)[at] ^= (uint8_t)(1u << at % 8);
     }
@@ -242,7 +242,7 @@ START_TEST(a_hole_leaves_the_end_known)
 {
     struct fix fix;
     const uint32_t salt = log_with_hole(&fix);
-    const struct wal_survey survey = survey_of(&fix);
+    const struct wal_last_entry survey = survey_of(&fix);
 
     ck_assert(survey.is_complete);
     ck_assert_uint_eq(survey.salt, salt);
@@ -287,16 +287,16 @@ START_TEST(replaced_entries_do_not_keep_a_damaged_segment)
     fix_open(&fix);
     fix_append_durable(&fix, 1, 40, 1, LEN);
     fix_append(&fix, 5, 5, 2, LEN);
-    ck_assert(wal_condemn(fix.wal, 2));
-    ck_assert(wal_is_condemned(fix.wal, &needed));
+    ck_assert(wal_mark_damaged(fix.wal, 2));
+    ck_assert(wal_has_damaged_segment(fix.wal, &needed));
     ck_assert_uint_eq(needed, 40); /* a crash may bring them back */
     wal_flush(fix.wal);
     mem_env_run(fix.mem);
-    ck_assert(wal_is_condemned(fix.wal, &needed));
+    ck_assert(wal_has_damaged_segment(fix.wal, &needed));
     ck_assert_uint_eq(needed, 5);
     wal_drop_prefix(fix.wal, needed);
     mem_env_run(fix.mem);
-    ck_assert(!wal_is_condemned(fix.wal, &needed));
+    ck_assert(!wal_has_damaged_segment(fix.wal, &needed));
     fix_crash(&fix, NULL, NULL);
     fix.start_index = 5;
     fix.start_term = 2;

@@ -196,7 +196,7 @@ START_TEST(stamping_changes_the_mark_alone)
     uint8_t bytes[WAL_RECORD_BYTES + 8];
     struct wal_record record = {.prev = 1, .seq = 2, .index = 3, .term = 4, .mark = 5, .len = 8, .type = 1};
     wal_record_encode(bytes, &record, "12345678");
-    record.check = wal_record_stamp(bytes, 99);
+    record.check = wal_record_set_mark(bytes, 99);
     record.mark = 99;
     struct wal_record back;
     ck_assert(wal_record_decode(bytes, &back));

@@ -327,18 +327,18 @@ START_TEST(room_counts_recycled_segments)
     open_image(&fix, image, LOG_LAST);
     uint64_t used = wal_files(fix.mem) * FIX_SEGMENT_BYTES;
     mem_env_capacity(fix.mem, used + 2 * 8 * FIX_SEGMENT_BYTES); /* with less they would not be recycled */
-    uint64_t before = wal_room(fix.wal);
+    uint64_t before = wal_free_bytes(fix.wal);
     wal_drop_prefix(fix.wal, LOG_LAST);
     mem_env_run(fix.mem);
     ck_assert_uint_eq(wal_files(fix.mem) * FIX_SEGMENT_BYTES, used); /* all recycled: at most 8 */
     const uint64_t each = FIX_SEGMENT_BYTES - ENV_BLOCK - WAL_HEADER_BYTES - WAL_MARK_BYTES;
-    ck_assert_uint_eq(wal_room(fix.wal), before + 6 * each);
-    uint64_t room = wal_room(fix.wal);
+    ck_assert_uint_eq(wal_free_bytes(fix.wal), before + 6 * each);
+    uint64_t room = wal_free_bytes(fix.wal);
     uint64_t last = LOG_LAST;
     while (room >= 2 * wal_record_size(LEN)) {
         last++;
         fix_append_durable(&fix, last, last, 1, LEN);
-        room = wal_room(fix.wal);
+        room = wal_free_bytes(fix.wal);
     }
     ck_assert_uint_gt(last, LOG_LAST + 180);
     mem_env_free(image);
@@ -357,7 +357,7 @@ START_TEST(when_space_runs_low_no_spares_are_kept)
     wal_drop_prefix(fix.wal, LOG_LAST);
     mem_env_run(fix.mem);
     ck_assert_uint_eq(wal_files(fix.mem), 2); /* the current one, and the one that is always prepared */
-    ck_assert_uint_ge(wal_room(fix.wal), capacity / 2);
+    ck_assert_uint_ge(wal_free_bytes(fix.wal), capacity / 2);
     mem_env_free(image);
     fix_fini(&fix);
 }
@@ -718,7 +718,7 @@ START_TEST(the_map_gives_back_its_pages)
     struct wal_index index;
     wal_index_init(&index, 1);
     for (uint64_t at = 1; at <= 50000; at++) {
-        struct wal_place place = {
+        struct wal_location place = {
             .term = at / 1000 + 1, .offset = at * 8, .generation = (uint32_t)(at / 300 + 1), .len = 5, .type = 1};
         ck_assert(wal_index_reserve(&index, at, 1, 1));
         wal_index_push(&index, &place);
@@ -728,7 +728,7 @@ START_TEST(the_map_gives_back_its_pages)
         wal_index_drop(&index, first);
         ck_assert_uint_le(index.n_pages, (50000 - first) / 4096 + 2);
         for (uint64_t at = first; at <= 50000; at += 97) {
-            struct wal_place place;
+            struct wal_location place;
             wal_index_get(&index, at, &place);
             ck_assert_uint_eq(place.term, at / 1000 + 1);
             ck_assert_uint_eq(place.offset, at * 8);
@@ -741,7 +741,7 @@ START_TEST(the_map_gives_back_its_pages)
     ck_assert_uint_eq(index.terms.n, 1);
     wal_index_reset(&index, 7);
     ck_assert_uint_eq(index.n_pages, 0);
-    struct wal_place place = {.term = 9, .offset = 8, .generation = 3, .len = 1, .type = 2};
+    struct wal_location place = {.term = 9, .offset = 8, .generation = 3, .len = 1, .type = 2};
     ck_assert(wal_index_reserve(&index, 7, 1, 1));
     wal_index_push(&index, &place);
     ck_assert_uint_eq(wal_index_term(&index, 7), 9);

@@ -257,7 +257,7 @@ END_TEST
 START_TEST(the_map_agrees_with_a_plain_array)
 {
     enum { MAX = 20000 };
-    static struct wal_place model[MAX + 1];
+    static struct wal_location model[MAX + 1];
     struct wal_index index;
     wal_index_init(&index, 1);
     uint64_t x = 7;
@@ -276,11 +276,11 @@ START_TEST(the_map_agrees_with_a_plain_array)
             offset = 64;
         }
         if (index.last < MAX) {
-            struct wal_place place = {.term = term,
-                                      .offset = offset,
-                                      .generation = generation,
-                                      .len = (uint32_t)(x >> 40) % 1000,
-                                      .type = (uint8_t)(1 + (x >> 50) % 3)};
+            struct wal_location place = {.term = term,
+                                         .offset = offset,
+                                         .generation = generation,
+                                         .len = (uint32_t)(x >> 40) % 1000,
+                                         .type = (uint8_t)(1 + (x >> 50) % 3)};
             ck_assert(wal_index_reserve(&index, index.last + 1, 1, 1));
             wal_index_push(&index, &place);
             model[index.last] = place;
@@ -288,7 +288,7 @@ START_TEST(the_map_agrees_with_a_plain_array)
         }
         if (index.last > 0) {
             uint64_t at = 1 + (x >> 20) % index.last;
-            struct wal_place place;
+            struct wal_location place;
             wal_index_get(&index, at, &place);
             ck_assert_uint_eq(place.term, model[at].term);
             ck_assert_uint_eq(place.offset, model[at].offset);

@@ -12,30 +12,30 @@
 #define NOW_S 1700000000u
 #define DAY_S 86400u
 
-static struct facts facts;
-static uint64_t figures[FACTS_NODES_MAX][FIGURES_N];
+static struct cluster_state facts;
+static uint64_t readings[STATE_NODES_MAX][NODE_METRICS_N];
 static struct warnings found;
 
 /* A cluster that is well: node 1 is this node and leads, and all nodes vote. */
 static void make(unsigned n_nodes)
 {
     memset(&facts, 0, sizeof facts);
-    memset(figures, 0, sizeof figures);
+    memset(readings, 0, sizeof readings);
     facts.now_s = NOW_S;
     facts.launcher = LAUNCHER_SYSTEMD;
     facts.next_id = n_nodes + 1;
     facts.n_nodes = n_nodes;
     facts.self = &facts.nodes[0];
     facts.n_groups = 1;
-    facts.groups[0] = (struct fact_group){.name = "", .leader = 1, .memory = 10, .memory_max = 100};
+    facts.groups[0] = (struct state_group){.name = "", .leader = 1, .memory = 10, .memory_max = 100};
     for (unsigned i = 0; i < n_nodes; i++) {
-        struct fact_node *node = &facts.nodes[i];
+        struct state_node *node = &facts.nodes[i];
         *node =
-            (struct fact_node){.id = i + 1, .port = 7379, .is_up = true, .has_figures = true, .figures = figures[i]};
-        node->name = facts_name(node->id, "");
+            (struct state_node){.id = i + 1, .port = 7379, .is_up = true, .has_metrics = true, .readings = readings[i]};
+        node->name = cluster_state_name(node->id, "");
         (void)snprintf(node->host, sizeof node->host, "10.0.0.%u", i + 1);
-        figures[i][FIGURE_DISK_FREE] = (uint64_t)100 << 30;
-        figures[i][FIGURE_DISK_TOTAL] = (uint64_t)200 << 30;
+        readings[i][NODE_METRIC_DISK_FREE] = (uint64_t)100 << 30;
+        readings[i][NODE_METRIC_DISK_TOTAL] = (uint64_t)200 << 30;
         facts.groups[0].votes[i] = true;
     }
 }
@@ -47,7 +47,7 @@ static void setup(void)
 
 static void end_node(unsigned i, uint64_t silent_s)
 {
-    facts.nodes[i].is_up = facts.nodes[i].has_figures = false;
+    facts.nodes[i].is_up = facts.nodes[i].has_metrics = false;
     facts.nodes[i].silent_s = silent_s;
 }
 
@@ -211,16 +211,16 @@ END_TEST
 
 START_TEST(disks_and_certificates_of_all_nodes)
 {
-    figures[2][FIGURE_DISK_FREE] = 500u << 20;
+    readings[2][NODE_METRIC_DISK_FREE] = 500u << 20;
     ck_assert_uint_eq(expect("disk", WARNING_NORMAL)->node, 3);
-    figures[2][FIGURE_TROUBLES] = TROUBLE_DISK_FULL;
+    readings[2][NODE_METRIC_TROUBLES] = TROUBLE_DISK_FULL;
     ck_assert_str_eq(expect("disk", WARNING_CRITICAL)->title, "The disk of node 3 is full.");
     setup();
-    figures[1][FIGURE_CERTIFICATE_END] = NOW_S + 15 * DAY_S;
+    readings[1][NODE_METRIC_CERTIFICATE_END] = NOW_S + 15 * DAY_S;
     expect_calm();
-    figures[1][FIGURE_CERTIFICATE_END] = NOW_S + 13 * DAY_S;
+    readings[1][NODE_METRIC_CERTIFICATE_END] = NOW_S + 13 * DAY_S;
     ck_assert_str_eq(expect("certificate", WARNING_NORMAL)->title, "The certificate of node 2 expires in 13 days.");
-    figures[1][FIGURE_CERTIFICATE_END] = NOW_S;
+    readings[1][NODE_METRIC_CERTIFICATE_END] = NOW_S;
     expect("certificate", WARNING_CRITICAL);
 }
 END_TEST
@@ -238,21 +238,21 @@ START_TEST(what_a_node_tells_of_itself)
                 {TROUBLE_AUDIT, "audit-log", WARNING_NORMAL}};
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        figures[1][FIGURE_TROUBLES] = rows[i].trouble;
+        readings[1][NODE_METRIC_TROUBLES] = rows[i].trouble;
         ck_assert_uint_eq(expect(rows[i].code, rows[i].severity)->node, 2);
     }
-    figures[1][FIGURE_TROUBLES] = TROUBLE_LOADING;
+    readings[1][NODE_METRIC_TROUBLES] = TROUBLE_LOADING;
     expect_calm();
 }
 END_TEST
 
 START_TEST(a_node_that_lags)
 {
-    figures[1][FIGURE_AGE_MS] = 4999;
+    readings[1][NODE_METRIC_AGE_MS] = 4999;
     expect_calm();
-    figures[1][FIGURE_AGE_MS] = 12000;
+    readings[1][NODE_METRIC_AGE_MS] = 12000;
     ck_assert_str_eq(expect("behind", WARNING_NORMAL)->title, "Node 2 lags by 12 s.");
-    figures[1][FIGURE_TROUBLES] = TROUBLE_LOADING; /* that takes a while */
+    readings[1][NODE_METRIC_TROUBLES] = TROUBLE_LOADING; /* that takes a while */
     expect_calm();
 }
 END_TEST
@@ -260,9 +260,9 @@ END_TEST
 /* An older version does not tell all figures. */
 START_TEST(unknown_figures_are_no_trouble)
 {
-    memset(figures[1], 0xff, sizeof figures[1]);
+    memset(readings[1], 0xff, sizeof readings[1]);
     expect_calm();
-    facts.nodes[1].has_figures = false;
+    facts.nodes[1].has_metrics = false;
     expect_calm();
 }
 END_TEST
@@ -380,19 +380,19 @@ START_TEST(a_group_that_survives_a_region)
     for (unsigned i = 0; i < 5; i++) {
         (void)snprintf(facts.nodes[i].region, sizeof facts.nodes[i].region, "%s", regions[i]);
     }
-    ck_assert_int_eq(facts_survival(&facts, &facts.groups[0]).next, SURVIVES_REGION);
+    ck_assert_int_eq(cluster_state_survival(&facts, &facts.groups[0]).next, SURVIVES_REGION);
     end_node(4, 1);
-    ck_assert_int_eq(facts_survival(&facts, &facts.groups[0]).next, SURVIVES_NODE);
+    ck_assert_int_eq(cluster_state_survival(&facts, &facts.groups[0]).next, SURVIVES_NODE);
     end_node(3, 1);
-    ck_assert_int_eq(facts_survival(&facts, &facts.groups[0]).next, SURVIVES_NOTHING);
+    ck_assert_int_eq(cluster_state_survival(&facts, &facts.groups[0]).next, SURVIVES_NOTHING);
 }
 END_TEST
 
 START_TEST(more_than_there_is_room_for)
 {
-    make(FACTS_NODES_MAX);
-    for (unsigned i = 0; i < FACTS_NODES_MAX; i++) {
-        figures[i][FIGURE_TROUBLES] = TROUBLE_CLOCK | TROUBLE_SNAPSHOTS | TROUBLE_QUARANTINED;
+    make(STATE_NODES_MAX);
+    for (unsigned i = 0; i < STATE_NODES_MAX; i++) {
+        readings[i][NODE_METRIC_TROUBLES] = TROUBLE_CLOCK | TROUBLE_SNAPSHOTS | TROUBLE_QUARANTINED;
     }
     warnings_find(&facts, &found);
     ck_assert_uint_eq(found.n, WARNINGS_MAX);
@@ -404,7 +404,7 @@ static struct shard blue;
 static struct health_report report;
 
 /* What was made so far becomes the shard blue, which reports to a healthy shard. */
-static struct fact_shard *view_from_another_shard(void)
+static struct state_shard *view_from_another_shard(void)
 {
     static char bytes[2 * HEALTH_REPORT_WARNING_BYTES];
     struct resp_buffer out = {0};
@@ -412,17 +412,17 @@ static struct fact_shard *view_from_another_shard(void)
     blue = (struct shard){.name = "blue", .n_members = facts.n_nodes};
     strcpy(facts.shard, blue.name);
     for (unsigned i = 0; i < facts.n_nodes; i++) {
-        facts.nodes[i].name = facts_name(i + 1, blue.name);
+        facts.nodes[i].name = cluster_state_name(i + 1, blue.name);
         blue.members[i] = (struct shard_member){.id = i + 1, .host = "h", .is_linked = facts.nodes[i].is_up};
     }
     warnings_find_in_shard(&facts, &found);
-    health_report_write(&out, &found, facts_levels(&facts), facts.protection_of_shard, 0, 0);
+    health_report_write(&out, &found, cluster_state_levels(&facts), facts.protection_of_shard, 0, 0);
     ck_assert_uint_le(out.len, sizeof bytes);
     memcpy(bytes, out.data, out.len);
     ck_assert(health_report_read(&report, (struct iovec){bytes, out.len}));
     resp_buffer_fini(&out);
     make(3);
-    facts.shards[facts.n_shards++] = (struct fact_shard){.listed = &blue, .report = &report};
+    facts.shards[facts.n_shards++] = (struct state_shard){.listed = &blue, .report = &report};
     return facts.shards;
 }
 
@@ -434,8 +434,8 @@ static const char *health(void)
 
 START_TEST(troubles_of_another_shard_are_seen_here)
 {
-    figures[0][FIGURE_TROUBLES] = TROUBLE_DISK_FULL;
-    figures[1][FIGURE_TROUBLES] = TROUBLE_QUARANTINED;
+    readings[0][NODE_METRIC_TROUBLES] = TROUBLE_DISK_FULL;
+    readings[1][NODE_METRIC_TROUBLES] = TROUBLE_QUARANTINED;
     facts.groups[0].memory = 100;
     facts.groups[0].is_recovering = true;
     end_node(2, 10);
@@ -456,7 +456,7 @@ END_TEST
 
 START_TEST(all_is_well_only_if_all_was_checked)
 {
-    struct fact_shard *shard = view_from_another_shard();
+    struct state_shard *shard = view_from_another_shard();
 
     ck_assert_str_eq(health(), "ok");
     shard->report = NULL;
@@ -469,7 +469,7 @@ START_TEST(all_is_well_only_if_all_was_checked)
     ck_assert_str_eq(health(), "degraded");
 
     make(3);
-    facts.nodes[1].has_figures = false;
+    facts.nodes[1].has_metrics = false;
     facts.nodes[1].unreported_s = 10;
     view_from_another_shard();
     ck_assert_str_eq(expect("node-unknown", WARNING_NORMAL)->title, "The health of node 2.blue is not known.");
@@ -481,7 +481,7 @@ static void use_level(unsigned level)
 {
     facts.groups[0].level = level;
     for (unsigned i = 0; i < facts.n_nodes; i++) {
-        figures[i][FIGURE_LEVEL_MAX] = 9;
+        readings[i][NODE_METRIC_LEVEL_MAX] = 9;
     }
 }
 
@@ -489,7 +489,7 @@ START_TEST(a_forgotten_upgrade)
 {
     use_level(8);
     ck_assert_str_eq(expect("upgrade", WARNING_NORMAL)->steps[0].command, "lockstep upgrade --addr 10.0.0.1:7379");
-    figures[2][FIGURE_LEVEL_MAX] = FIGURE_UNKNOWN;
+    readings[2][NODE_METRIC_LEVEL_MAX] = NODE_METRIC_UNKNOWN;
     expect_calm(); /* that node still runs the older version */
     view_from_another_shard();
     use_level(8);
@@ -505,14 +505,14 @@ END_TEST
 
 START_TEST(a_report_is_bounded_and_counts_the_rest)
 {
-    make(FACTS_NODES_MAX);
-    for (unsigned i = 0; i < FACTS_NODES_MAX; i++) {
-        figures[i][FIGURE_TROUBLES] = TROUBLE_QUARANTINED | TROUBLE_CLOCK | TROUBLE_AUDIT;
+    make(STATE_NODES_MAX);
+    for (unsigned i = 0; i < STATE_NODES_MAX; i++) {
+        readings[i][NODE_METRIC_TROUBLES] = TROUBLE_QUARANTINED | TROUBLE_CLOCK | TROUBLE_AUDIT;
     }
     view_from_another_shard();
     find("quarantine");
-    ck_assert_uint_eq(found.counts[WARNING_CRITICAL], FACTS_NODES_MAX);
-    ck_assert_uint_eq(found.counts[WARNING_NORMAL], 2 * FACTS_NODES_MAX);
+    ck_assert_uint_eq(found.counts[WARNING_CRITICAL], STATE_NODES_MAX);
+    ck_assert_uint_eq(found.counts[WARNING_NORMAL], 2 * STATE_NODES_MAX);
 }
 END_TEST
 
@@ -538,9 +538,9 @@ END_TEST
 
 START_TEST(another_shard_without_a_leader)
 {
-    struct fact_shard *shard = view_from_another_shard();
+    struct state_shard *shard = view_from_another_shard();
 
-    *shard = (struct fact_shard){.listed = &blue, .leaderless_group = "", .slots = 5, .leaderless_s = 2};
+    *shard = (struct state_shard){.listed = &blue, .leaderless_group = "", .slots = 5, .leaderless_s = 2};
     blue.members[1].is_linked = false;
     expect_calm();
     shard->leaderless_s = 3;
@@ -553,17 +553,17 @@ END_TEST
 
 START_TEST(a_critical_warning_is_never_left_out)
 {
-    make(FACTS_NODES_MAX);
-    for (unsigned i = 0; i < FACTS_NODES_MAX; i++) {
-        figures[i][FIGURE_TROUBLES] = TROUBLE_CLOCK | TROUBLE_SNAPSHOTS | TROUBLE_AUDIT;
+    make(STATE_NODES_MAX);
+    for (unsigned i = 0; i < STATE_NODES_MAX; i++) {
+        readings[i][NODE_METRIC_TROUBLES] = TROUBLE_CLOCK | TROUBLE_SNAPSHOTS | TROUBLE_AUDIT;
     }
-    for (unsigned i = FACTS_NODES_MAX - 2; i < FACTS_NODES_MAX; i++) {
-        figures[i][FIGURE_TROUBLES] |= TROUBLE_QUARANTINED;
+    for (unsigned i = STATE_NODES_MAX - 2; i < STATE_NODES_MAX; i++) {
+        readings[i][NODE_METRIC_TROUBLES] |= TROUBLE_QUARANTINED;
     }
     warnings_find(&facts, &found);
     ck_assert_uint_eq(found.n, WARNINGS_MAX);
     ck_assert_uint_eq(found.counts[WARNING_CRITICAL], 2);
-    ck_assert_uint_eq(found.counts[WARNING_NORMAL], 3 * FACTS_NODES_MAX);
+    ck_assert_uint_eq(found.counts[WARNING_NORMAL], 3 * STATE_NODES_MAX);
     ck_assert_str_eq(found.at[0].code, "quarantine");
     ck_assert_str_eq(found.at[1].code, "quarantine");
     ck_assert_str_eq(found.at[2].code, "clock");
@@ -574,17 +574,17 @@ START_TEST(regions_that_merge)
 {
     struct merging_peer *us = &facts.merge.peers[0].state;
 
-    facts.merge = (struct fact_merge){.name = "eu+", .peers = {{.name = "us+"}}, .n_peers = 1};
+    facts.merge = (struct state_merge){.name = "eu+", .peers = {{.name = "us+"}}, .n_peers = 1};
     facts.groups[facts.n_groups++] =
-        (struct fact_group){.name = "us+", .is_copy = true, .leaderless_s = 60, .votes = {false, false, true}};
+        (struct state_group){.name = "us+", .is_copy = true, .leaderless_s = 60, .votes = {false, false, true}};
     *us = (struct merging_peer){.lag_ms = 9999, .skew_ms = -1000};
     ck_assert_str_eq(expect("no-leader", WARNING_CRITICAL)->title, "Writes of the group us+ fail: there is no leader.");
     end_node(2, 0);
     expect_calm(); /* that region may be cut off, and have a leader */
     strcpy(facts.nodes[1].region, "ap");
-    figures[1][FIGURE_TROUBLES] = TROUBLE_MERGE_LAG;
+    readings[1][NODE_METRIC_TROUBLES] = TROUBLE_MERGE_LAG;
     ck_assert_str_eq(expect("merge-lag", WARNING_NORMAL)->title, "Region ap lacks recent writes of another region.");
-    figures[1][FIGURE_TROUBLES] = 0;
+    readings[1][NODE_METRIC_TROUBLES] = 0;
     us->lag_ms = 12000;
     ck_assert_str_eq(expect("merge-lag", WARNING_NORMAL)->title, "eu+ lacks the writes of us+ of the last 12 s.");
     us->missing_bytes = 1;
@@ -629,8 +629,8 @@ END_TEST
 START_TEST(a_node_with_less_protection)
 {
     facts.protection_of_any = PROTECTION_PASSWORD | PROTECTION_CLIENT_TLS;
-    figures[0][FIGURE_PROTECTION] = facts.protection_of_any;
-    figures[1][FIGURE_PROTECTION] = FIGURE_UNKNOWN;
+    readings[0][NODE_METRIC_PROTECTION] = facts.protection_of_any;
+    readings[1][NODE_METRIC_PROTECTION] = NODE_METRIC_UNKNOWN;
     facts.poll_round_s = 2;
     facts.nodes[2].weaker_s = 4;
     expect_calm(); /* a change may be on its way */
@@ -640,7 +640,7 @@ START_TEST(a_node_with_less_protection)
     ck_assert_uint_eq(found.at[0].n_steps, 2);
     facts.protection_of_any |= PROTECTION_TLS_ROLLOUT;
     expect_violation("protection-differs"); /* that excuses no password */
-    figures[2][FIGURE_PROTECTION] = PROTECTION_PASSWORD;
+    readings[2][NODE_METRIC_PROTECTION] = PROTECTION_PASSWORD;
     expect("tls-rollout", WARNING_NORMAL);
     ck_assert(!warning_kind_find("tls-rollout")->is_violation);
 }
@@ -648,9 +648,9 @@ END_TEST
 
 START_TEST(open_ports_make_one_warning)
 {
-    figures[0][FIGURE_PROTECTION] = FIGURE_UNKNOWN;
+    readings[0][NODE_METRIC_PROTECTION] = NODE_METRIC_UNKNOWN;
     expect_calm();
-    figures[1][FIGURE_PROTECTION] = figures[2][FIGURE_PROTECTION] = PROTECTION_OPEN;
+    readings[1][NODE_METRIC_PROTECTION] = readings[2][NODE_METRIC_PROTECTION] = PROTECTION_OPEN;
     ck_assert_str_eq(expect("open-port", WARNING_NORMAL)->title,
                      "Node 2 and 1 more are open to the network without a password.");
 }
@@ -660,7 +660,7 @@ static bool report_has_text(const char *text)
 {
     struct resp_buffer out = {0};
 
-    health_report_write(&out, &found, facts_levels(&facts), 0, 0, 0);
+    health_report_write(&out, &found, cluster_state_levels(&facts), 0, 0, 0);
     const bool has = memmem(out.data, out.len, text, strlen(text)) != NULL;
     resp_buffer_fini(&out);
     return has;
@@ -693,10 +693,10 @@ END_TEST
 
 static void report_repair(unsigned i, enum replica_repair_state state, uint64_t first, uint64_t last)
 {
-    figures[i][FIGURE_REPAIR] = state;
-    figures[i][FIGURE_REPAIR_GROUP] = figures_group_code("");
-    figures[i][FIGURE_MISSING_FIRST] = first;
-    figures[i][FIGURE_MISSING_LAST] = last;
+    readings[i][NODE_METRIC_REPAIR] = state;
+    readings[i][NODE_METRIC_REPAIR_GROUP] = node_metrics_group_code("");
+    readings[i][NODE_METRIC_MISSING_FIRST] = first;
+    readings[i][NODE_METRIC_MISSING_LAST] = last;
 }
 
 static void lose_leader(void)
@@ -719,12 +719,12 @@ static bool advises(const char *word)
 
 START_TEST(damage_warns_during_its_repair_or_if_it_repeats)
 {
-    figures[1][FIGURE_DAMAGED_FILES] = figures[1][FIGURE_RECENT_REPAIRS] = 1;
+    readings[1][NODE_METRIC_DAMAGED_FILES] = readings[1][NODE_METRIC_RECENT_REPAIRS] = 1;
     report_repair(1, REPAIR_HEALING, 0, 0);
     ck_assert_uint_eq(expect("repairing", WARNING_NORMAL)->node, 2);
     report_repair(1, REPAIR_NONE, 0, 0);
     expect_calm();
-    figures[1][FIGURE_RECENT_REPAIRS] = 2;
+    readings[1][NODE_METRIC_RECENT_REPAIRS] = 2;
     ck_assert_uint_eq(expect("disk-failing", WARNING_NORMAL)->node, 2);
     ck_assert(advises("remove 2"));
 }
@@ -735,7 +735,7 @@ START_TEST(the_node_with_the_only_copy_is_named_and_not_given_up)
     make(4);
     facts.groups[0].votes[3] = false;
     (void)snprintf(facts.groups[0].home, sizeof facts.groups[0].home, "eu");
-    figures[1][FIGURE_RECENT_REPAIRS] = 2;
+    readings[1][NODE_METRIC_RECENT_REPAIRS] = 2;
     end_node(2, 60);
     end_node(3, 60);
     lose_leader();
@@ -767,7 +767,7 @@ START_TEST(entries_without_a_copy_are_named_with_the_longest_log)
     ck_assert_str_eq(w->steps[0].host, "10.0.0.3");
     ck_assert(advises("--accept-data-loss"));
 
-    figures[1][FIGURE_REPAIR_GROUP] = figures[2][FIGURE_REPAIR_GROUP] = figures_group_code("another");
+    readings[1][NODE_METRIC_REPAIR_GROUP] = readings[2][NODE_METRIC_REPAIR_GROUP] = node_metrics_group_code("another");
     find("no-leader");
     ck_assert(!advises("recover"));
 }

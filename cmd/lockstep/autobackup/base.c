@@ -8,12 +8,12 @@
 #define POLL_MS 20u
 
 /* Into the scratch directory. `head` gets the header and the trailer. */
-static bool fetch_and_load(struct storage *r, const struct stream_task *task, struct content *head)
+static bool fetch_and_load(struct storage *r, const struct stream_task *task, struct dataset *head)
 {
     struct fetch fetch = {.group = task->name.group, .timeout_ms = task->timeout_ms};
     char error[FILE_ENV_ERROR_MAX], name[SNAPSHOT_NAME_BYTES];
     struct env *env = file_env_new(&(struct file_env_config){.dir = r->scratch, .mode = FILE_ENV_WRITE}, error);
-    struct content content = {0};
+    struct dataset dataset = {0};
     uint8_t uuid[16];
 
     if (env == NULL) {
@@ -22,10 +22,10 @@ static bool fetch_and_load(struct storage *r, const struct stream_task *task, st
     bool ok = (fetch_take(&fetch, &(struct seeds){{task->leader}, 1}, false) && fetch_run(&fetch, env)) ||
               storage_fail(r, "%s", fetch.error);
     snapshot_name_format(name, fetch.index, fetch.term, "");
-    ok = ok && (content_read(&content, env, name, CONTENT_LOADED, NULL) || storage_fail(r, "%s", content.error));
-    const uint64_t history = content_history(&content).id;
-    *head = (struct content){.meta = content.meta, .end = content.end};
-    content_fini(&content);
+    ok = ok && (dataset_read(&dataset, env, name, DATASET_LOADED, NULL) || storage_fail(r, "%s", dataset.error));
+    const uint64_t history = dataset_history(&dataset).id;
+    *head = (struct dataset){.meta = dataset.meta, .end = dataset.end};
+    dataset_fini(&dataset);
     file_env_free(env);
     log_name_uuid(&task->name, uuid);
     return ok && ((memcmp(uuid, head->meta.cluster, sizeof uuid) == 0 &&
@@ -34,15 +34,15 @@ static bool fetch_and_load(struct storage *r, const struct stream_task *task, st
 }
 
 /* An idle log has this base backup already. It is read back, and replaced if it has been damaged. */
-static bool store(const struct log_files *f, const struct content *head, uint64_t *stamp)
+static bool store(const struct log_files *f, const struct dataset *head, uint64_t *stamp)
 {
     const size_t n = listing_up_to(&f->bases, head->meta.index);
     char name[SNAPSHOT_NAME_BYTES], file[STORAGE_FILE_MAX];
-    struct content old;
+    struct dataset old;
 
     if (n > 0 && f->bases.at[n - 1].key == head->meta.index) {
-        const bool is_good = log_files_read_base(f, n - 1, CONTENT_BLOCKS, &old);
-        content_fini(&old);
+        const bool is_good = log_files_read_base(f, n - 1, DATASET_BLOCKS, &old);
+        dataset_fini(&old);
         *stamp = f->bases.at[n - 1].stamp;
         if (is_good || !log_files_is_loss(f->repository) ||
             !storage_remove(f->repository, log_files_file(f, LOG_FILE_BASE, n - 1, file))) {
@@ -56,10 +56,10 @@ static bool store(const struct log_files *f, const struct content *head, uint64_
 }
 
 /* Does what a restore of the points since the last base backup would do. An audit finds out which file is to blame. */
-static bool check_previous(struct storage *r, const struct stream_task *task, const struct content *head)
+static bool check_previous(struct storage *r, const struct stream_task *task, const struct dataset *head)
 {
     const uint64_t index = head->meta.index, until_ms = now_ms() + TAIL_WAIT_MS;
-    struct content content = {0};
+    struct dataset dataset = {0};
     struct log_files f;
 
     task->stream->base_goal = index;
@@ -70,12 +70,12 @@ static bool check_previous(struct storage *r, const struct stream_task *task, co
     const size_t n = listing_up_to(&f.bases, task->base);
     ok =
         ok &&
-        (n > 0 ? log_files_read_base(&f, n - 1, CONTENT_LOADED, &content)
+        (n > 0 ? log_files_read_base(&f, n - 1, DATASET_LOADED, &dataset)
                : storage_fail(r, "the previous one is missing")) &&
-        log_files_replay(&f, &content, index) &&
-        (content.meta.index == index || storage_fail(r, "entry %" PRIu64 " is not archived", content.meta.index + 1)) &&
-        log_files_compare(&f, &content, head);
-    content_fini(&content);
+        log_files_replay(&f, &dataset, index) &&
+        (dataset.meta.index == index || storage_fail(r, "entry %" PRIu64 " is not archived", dataset.meta.index + 1)) &&
+        log_files_compare(&f, &dataset, head);
+    dataset_fini(&dataset);
     log_files_fini(&f);
     if (!ok) {
         worker_send(
@@ -89,7 +89,7 @@ bool stream_back_up(struct storage *r, void *ctx)
 {
     const struct stream_task *task = ctx;
     struct log_files f = {0};
-    struct content head = {0};
+    struct dataset head = {0};
     struct listed file = {0};
     const bool ok =
         log_files_init(&f, r, task->name.folder) && fetch_and_load(r, task, &head) && store(&f, &head, &file.stamp);

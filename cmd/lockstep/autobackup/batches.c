@@ -11,8 +11,8 @@ static void add(struct service *s, const struct instant *instant)
 {
     json_t *logs = json_array();
 
-    for (unsigned i = 0; i < s->survey.n; i++) {
-        (void)json_array_append_new(logs, log_name_pack(&s->survey.logs[i].name));
+    for (unsigned i = 0; i < s->cluster_logs.n; i++) {
+        (void)json_array_append_new(logs, log_name_pack(&s->cluster_logs.logs[i].name));
     }
     if (!points_have_logs(s->batch, logs) || points_count(s->batch) == BATCH_POINTS_MAX) {
         batches_close(s);
@@ -34,14 +34,14 @@ void batches_add_point(struct service *s)
         }
     }
     struct instant instant = {.has_digests = rehearsal_schedule_wants_point(s)};
-    s->is_whole = instant_take(&instant, &s->survey);
+    s->is_whole = instant_take(&instant, &s->cluster_logs);
     const uint64_t rest_ms = instant.paused_ms * 100 / s->options.pause_percent;
     s->point_at_ms = now_ms() + (rest_ms > s->options.point_ms ? rest_ms : s->options.point_ms);
     s->failed_instants = s->is_whole ? 0 : s->failed_instants + 1;
     if (!s->is_whole) {
-        s->survey_at_ms = 0;
+        s->poll_at_ms = 0;
         if (s->failed_instants > 1) { /* one failure is how a new leader or shard shows */
-            memcpy(problem, s->survey.error, STORAGE_ERROR_MAX);
+            memcpy(problem, s->cluster_logs.error, STORAGE_ERROR_MAX);
         }
     } else if (instant.time_ms <= s->taken_point_ms) {
         (void)snprintf(problem, STORAGE_ERROR_MAX,
@@ -50,7 +50,7 @@ void batches_add_point(struct service *s)
         problem[0] = '\0';
         add(s, &instant);
         if (instant.has_digests) {
-            rehearsal_plan(&s->rehearsals.current, &s->survey, &instant);
+            rehearsal_plan(&s->rehearsals.current, &s->cluster_logs, &instant);
             batches_close(s);
         }
     }
@@ -71,7 +71,7 @@ void batches_close(struct service *s)
 }
 
 /* Removes the points whose entries are lost. False: some are still to come. */
-static bool settle(struct service *s, json_t *batch)
+static bool drop_lost_points(struct service *s, json_t *batch)
 {
     struct log_name name;
     bool is_settled = true;
@@ -95,7 +95,7 @@ static bool settle(struct service *s, json_t *batch)
 
 void batches_write(struct service *s)
 {
-    for (json_t *batch; (batch = json_array_get(s->waiting, 0)) != NULL && settle(s, batch);) {
+    for (json_t *batch; (batch = json_array_get(s->waiting, 0)) != NULL && drop_lost_points(s, batch);) {
         if (points_count(batch) > 0) {
             if (!points_write(&s->repository, batch, s->newest_point_ms)) {
                 memcpy(s->problems[PROBLEM_POINTS], s->repository.error, STORAGE_ERROR_MAX);

@@ -13,7 +13,7 @@
 #define PAUSE_SLACK_MS 50u
 #define COMMIT_POLL_MS 5u
 
-static bool fail(struct survey *s, const struct surveyed_log *log, const char *why)
+static bool fail(struct cluster_logs *s, const struct cluster_log *log, const char *why)
 {
     char title[LOG_TITLE_MAX];
 
@@ -22,7 +22,7 @@ static bool fail(struct survey *s, const struct surveyed_log *log, const char *w
 }
 
 /* `words` must have space for the group's name. */
-static bool send_to(struct survey *s, struct surveyed_log *log, const char **words, int n)
+static bool send_to(struct cluster_logs *s, struct cluster_log *log, const char **words, int n)
 {
     char error[CONNECTION_ERROR_MAX];
 
@@ -32,11 +32,11 @@ static bool send_to(struct survey *s, struct surveyed_log *log, const char **wor
     if (log->connection == NULL) {
         return fail(s, log, error);
     }
-    return connection_send(log->connection, group_words(words, n, log->name.group), words, NULL) ||
+    return connection_send(log->connection, group_append_args(words, n, log->name.group), words, NULL) ||
            fail(s, log, connection_error(log->connection));
 }
 
-static bool read_mark(struct survey *s, const struct surveyed_log *log, struct instant *instant)
+static bool read_mark(struct cluster_logs *s, const struct cluster_log *log, struct instant *instant)
 {
     struct reply_item head = {0}, last, term, shards, digest, formula;
     struct reply_cursor cursor;
@@ -68,19 +68,19 @@ static bool read_mark(struct survey *s, const struct surveyed_log *log, struct i
 
 /* Merge groups promise no order with other groups, so they need no pause. But those of different shards exchange
  * slots, and commit transactions together. */
-static bool is_ordered(const struct survey *s, const struct surveyed_log *log)
+static bool is_ordered(const struct cluster_logs *s, const struct cluster_log *log)
 {
     return s->shards != 0 || !group_merges(log->name.group);
 }
 
 /* `pause` is the argument of MARK, or NULL. `is_still` NULL: this is the first round of two. */
-static bool run_round(struct instant *instant, struct survey *s, const char *pause, bool *is_still)
+static bool run_round(struct instant *instant, struct cluster_logs *s, const char *pause, bool *is_still)
 {
     const bool wants_digests = instant->has_digests && is_still != NULL;
     unsigned n_ordered = 0, n_grown = 0;
     bool ok = true;
 
-    for (struct surveyed_log *log = s->logs; ok && log < s->logs + s->n; log++) {
+    for (struct cluster_log *log = s->logs; ok && log < s->logs + s->n; log++) {
         const char *words[7] = {"LOCKSTEP", "SNAPSHOT", "MARK", pause};
         const int n = pause != NULL && is_ordered(s, log) ? 4 : 3;
         words[n] = "DIGEST";
@@ -101,7 +101,7 @@ static bool run_round(struct instant *instant, struct survey *s, const char *pau
     return ok;
 }
 
-static bool find_instant(struct instant *instant, struct survey *s)
+static bool find_instant(struct instant *instant, struct cluster_logs *s)
 {
     char pause[24];
     bool is_still;
@@ -130,7 +130,7 @@ static bool find_instant(struct instant *instant, struct survey *s)
 }
 
 /* `*pending` gets a log whose entry is not committed yet, or NULL. */
-static bool confirm_round(const struct instant *instant, struct survey *s, const struct surveyed_log **pending)
+static bool confirm_round(const struct instant *instant, struct cluster_logs *s, const struct cluster_log **pending)
 {
     char error[CONNECTION_ERROR_MAX];
     struct node_status status;
@@ -142,8 +142,8 @@ static bool confirm_round(const struct instant *instant, struct survey *s, const
         }
     }
     for (unsigned i = 0; i < s->n; i++) {
-        const struct surveyed_log *log = &s->logs[i];
-        if (!survey_read_status(log->connection, &log->name, &status, error)) {
+        const struct cluster_log *log = &s->logs[i];
+        if (!cluster_logs_read_status(log->connection, &log->name, &status, error)) {
             return fail(s, log, error);
         }
         if (status.term != log->term || status.n_groups != log->n_groups ||
@@ -155,9 +155,9 @@ static bool confirm_round(const struct instant *instant, struct survey *s, const
     return true;
 }
 
-bool instant_take(struct instant *instant, struct survey *s)
+bool instant_take(struct instant *instant, struct cluster_logs *s)
 {
-    const struct surveyed_log *pending = NULL;
+    const struct cluster_log *pending = NULL;
 
     instant->paused_ms = 0;
     bool ok = find_instant(instant, s) && confirm_round(instant, s, &pending);

@@ -2,18 +2,18 @@
 #ifndef LOCKSTEP_LOCKSTEP_AUTOBACKUP_INSTANT_H
 #define LOCKSTEP_LOCKSTEP_AUTOBACKUP_INSTANT_H
 
-#include "cmd/lockstep/autobackup/survey.h"
+#include "cmd/lockstep/autobackup/cluster_logs.h"
 
 struct instant {
-    bool has_digests;                  /* asks for digests; cleared if a leader computes them differently */
-    uint64_t time_ms;                  /* of this host, just after the instant */
-    uint64_t indexes[SURVEY_LOGS_MAX]; /* committed log indexes, in the order of the cluster's logs */
-    uint64_t digests[SURVEY_LOGS_MAX]; /* of the datasets after these entries */
-    uint64_t paused_ms;                /* how long writes have waited, also after a failure */
+    bool has_digests;                        /* asks for digests; cleared if a leader computes them differently */
+    uint64_t time_ms;                        /* of this host, just after the instant */
+    uint64_t indexes[CLUSTER_LOGS_LOGS_MAX]; /* committed log indexes, in the order of the cluster's logs */
+    uint64_t digests[CLUSTER_LOGS_LOGS_MAX]; /* of the datasets after these entries */
+    uint64_t paused_ms;                      /* how long writes have waited, also after a failure */
 };
 
 /* `cluster_logs` must list all logs of the cluster. False: cluster_logs->error says why, and the caller must poll
  * again. */
-bool instant_take(struct instant *instant, struct survey *survey);
+bool instant_take(struct instant *instant, struct cluster_logs *cluster_logs);
 
 #endif

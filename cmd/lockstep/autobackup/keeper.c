@@ -208,7 +208,7 @@ static void start(struct service *s)
     k->is_auditing = k->worker.pid != 0;
 }
 
-bool keeper_tend(struct service *s, bool may_start)
+bool keeper_tick(struct service *s, bool may_start)
 {
     struct keeper *k = &s->keeper;
     const bool has_ended = worker_reap(&k->worker, &s->repository, RETRY_MS_MAX);

@@ -7,7 +7,7 @@
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/view/leader.h"
 #include "cmd/lockstep/format.h"
-#include "consensus/members/history.h"
+#include "consensus/members/history_id.h"
 
 #define RETRY_MS 200u
 
@@ -95,7 +95,7 @@ static enum outcome ask(struct question *q, const struct seeds *seeds, char erro
     return outcome;
 }
 
-static bool is_settled(enum outcome outcome)
+static bool is_final(enum outcome outcome)
 {
     return outcome == ANSWERED || outcome == UNSUPPORTED;
 }
@@ -122,14 +122,14 @@ bool notice_send(const struct seeds *seeds, unsigned timeout_ms, const struct no
         q.n_words = 7;
         outcome = ask(&q, seeds, error);
     }
-    return is_settled(outcome);
+    return is_final(outcome);
 }
 
-enum notice_memory notice_recall(const struct seeds *seeds, unsigned timeout_ms, const char *place,
-                                 char error[CONNECTION_ERROR_MAX])
+enum notice_lookup_result notice_lookup(const struct seeds *seeds, unsigned timeout_ms, const char *place,
+                                        char error[CONNECTION_ERROR_MAX])
 {
     static const char *const words[] = {"LOCKSTEP", "SNAPSHOT", "REPOSITORIES"};
     struct question q = {.words = words, .n_words = 3, .timeout_ms = timeout_ms, .place = place};
 
-    return !is_settled(ask(&q, seeds, error)) ? NOTICE_UNANSWERED : q.is_listed ? NOTICE_KNOWN : NOTICE_NONE;
+    return !is_final(ask(&q, seeds, error)) ? NOTICE_UNANSWERED : q.is_listed ? NOTICE_KNOWN : NOTICE_NONE;
 }

@@ -18,10 +18,10 @@ struct notice {
 bool notice_send(const struct seeds *seeds, unsigned timeout_ms, const struct notice *notice,
                  char error[CONNECTION_ERROR_MAX]);
 
-enum notice_memory { NOTICE_NONE, NOTICE_KNOWN, NOTICE_UNANSWERED /* `error` says why */ };
+enum notice_lookup_result { NOTICE_NONE, NOTICE_KNOWN, NOTICE_UNANSWERED /* `error` says why */ };
 /* Asks the cluster whether it has had a repository at this location. Nodes that are too old for notices know of
  * none. */
-enum notice_memory notice_recall(const struct seeds *seeds, unsigned timeout_ms, const char *place,
-                                 char error[CONNECTION_ERROR_MAX]);
+enum notice_lookup_result notice_lookup(const struct seeds *seeds, unsigned timeout_ms, const char *place,
+                                        char error[CONNECTION_ERROR_MAX]);
 
 #endif

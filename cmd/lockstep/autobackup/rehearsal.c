@@ -15,7 +15,7 @@
 #define MIB (UINT64_C(1) << 20)
 #define RESERVE_BYTES_MAX (1024 * MIB)
 
-void rehearsal_plan(struct rehearsal *r, const struct survey *s, const struct instant *instant)
+void rehearsal_plan(struct rehearsal *r, const struct cluster_logs *s, const struct instant *instant)
 {
     r->point_ms = instant->time_ms;
     r->n_shards = s->shards != 0 ? STORE_SHARDS_MAX : 1;
@@ -70,7 +70,7 @@ static bool restore_task(struct storage *own, void *ctx)
     (void)snprintf(time, sizeof time, "%" PRIu64, r->point_ms);
     (void)snprintf(id, sizeof id, shard > 0 ? "%u.s%u" : "%u", shard + 1, shard);
     format_nodes(r, nodes);
-    if (limit_file_size(r->room_bytes) && setenv("TMPDIR", own->scratch, 1) == 0) {
+    if (limit_file_size(r->space_bytes) && setenv("TMPDIR", own->scratch, 1) == 0) {
         (void)execl("/proc/self/exe", "lockstep", "restore", "--json", "--to-time", time, "--to", to, "--id", id,
                     "--nodes", nodes, "--", name, (char *)NULL);
     }
@@ -86,12 +86,12 @@ static uint64_t free_bytes(const struct storage *repository)
                                                                       : UINT64_MAX;
 }
 
-static const char *describe_room(const struct rehearsal *r, const struct storage *repository,
-                                 char why[STORAGE_ERROR_MAX])
+static const char *describe_space(const struct rehearsal *r, const struct storage *repository,
+                                  char why[STORAGE_ERROR_MAX])
 {
     (void)snprintf(why, STORAGE_ERROR_MAX,
                    "it needs more than the %" PRIu64 " MiB that it may use in %.800s: make room there%s",
-                   r->room_bytes / MIB, repository->scratch,
+                   r->space_bytes / MIB, repository->scratch,
                    strcmp(repository->scratch, repository->staging) != 0 ? ", or set TMPDIR" : "");
     return why;
 }
@@ -104,11 +104,11 @@ void rehearsal_start(struct rehearsal *r, const struct storage *repository, unsi
     char why[STORAGE_ERROR_MAX];
 
     r->reserve_bytes = bytes / 4 < RESERVE_BYTES_MAX ? bytes / 4 : RESERVE_BYTES_MAX;
-    r->room_bytes = bytes != UINT64_MAX ? bytes - r->reserve_bytes : UINT64_MAX;
-    r->lacks_room = r->room_bytes < MIB;
+    r->space_bytes = bytes != UINT64_MAX ? bytes - r->reserve_bytes : UINT64_MAX;
+    r->lacks_space = r->space_bytes < MIB;
     r->worker.captures = true;
-    if (r->lacks_room) {
-        worker_fail(&r->worker, describe_room(r, repository, why), retry_ms_max);
+    if (r->lacks_space) {
+        worker_fail(&r->worker, describe_space(r, repository, why), retry_ms_max);
     } else {
         worker_start(&r->worker, repository, restore_task, r);
     }
@@ -159,12 +159,12 @@ bool rehearsal_reap(struct rehearsal *r, const struct storage *repository, unsig
 
     if (has_ended && w->failures > 0 &&
         (strstr(w->error, strerror(EFBIG)) != NULL || strcasestr(w->error, "no space left") != NULL)) {
-        r->lacks_room = true;
-        (void)describe_room(r, repository, w->error);
+        r->lacks_space = true;
+        (void)describe_space(r, repository, w->error);
     } else if (w->pid != 0 && free_bytes(repository) < r->reserve_bytes) {
-        r->lacks_room = has_ended = true;
+        r->lacks_space = has_ended = true;
         worker_kill(w, repository);
-        worker_fail(w, describe_room(r, repository, why), retry_ms_max);
+        worker_fail(w, describe_space(r, repository, why), retry_ms_max);
     }
     r->point_ms = has_ended ? 0 : r->point_ms;
     return has_ended;

@@ -12,16 +12,17 @@ struct rehearsal {
     /* public, read only */
     struct worker worker;
     uint64_t point_ms; /* 0: none is planned or running */
-    bool lacks_room;   /* the last rehearsal failed for lack of disk space */
+    bool lacks_space;  /* the last rehearsal failed for lack of disk space */
     /* private */
-    uint64_t room_bytes, reserve_bytes; /* of the free space at the start: for the restore, and for the uploads */
-    uint64_t digests[NODE_GROUPS_MAX];  /* as restore prints them in --data */
+    uint64_t space_bytes, reserve_bytes; /* of the free space at the start: for the restore, and for the uploads */
+    uint64_t digests[NODE_GROUPS_MAX];   /* as restore prints them in --data */
     char groups[NODE_GROUPS_MAX][NODE_GROUP_NAME_MAX];
     unsigned n_groups, n_shards;
 };
 
 /* Plans the rehearsal of a restore point. `instant` must have digests, and must have been taken with `cluster_logs`. */
-void rehearsal_plan(struct rehearsal *rehearsal, const struct survey *survey, const struct instant *instant);
+void rehearsal_plan(struct rehearsal *rehearsal, const struct cluster_logs *cluster_logs,
+                    const struct instant *instant);
 /* Call when the planned point is stored. If the rehearsal can't start, point_ms is 0 and its worker has failed. */
 void rehearsal_start(struct rehearsal *rehearsal, const struct storage *repository, unsigned retry_ms_max);
 /* True if the rehearsal has just ended. Its worker then has the result. */

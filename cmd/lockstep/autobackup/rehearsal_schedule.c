@@ -73,7 +73,7 @@ bool rehearsal_schedule_wants_point(struct service *s)
             return false;
         }
     }
-    for (const struct surveyed_log *log = s->survey.logs; log < s->survey.logs + s->survey.n; log++) {
+    for (const struct cluster_log *log = s->cluster_logs.logs; log < s->cluster_logs.logs + s->cluster_logs.n; log++) {
         if (!log->gives_digests) {
             if (!r->has_warned) {
                 report_event(s, "warning", "restores are not rehearsed until the leader of %s has version 0.6",
@@ -120,7 +120,7 @@ static void note_result(struct service *s, uint64_t point_ms)
         r->deadline_ms = deadline_after(s, point_ms);
         point_format_time(when, point_ms);
         report_event(s, "rehearsal", "restore point %s restored, with the cluster's digests", when);
-    } else if (!r->has_doubted && !r->current.lacks_room) {
+    } else if (!r->has_doubted && !r->current.lacks_space) {
         r->has_doubted = true;
         doubt_files(s);
     }
@@ -146,7 +146,7 @@ static void start_if_stored(struct service *s)
     }
 }
 
-bool rehearsal_schedule_tend(struct service *s)
+bool rehearsal_schedule_tick(struct service *s)
 {
     struct rehearsals *r = &s->rehearsals;
     const uint64_t point_ms = r->current.point_ms;

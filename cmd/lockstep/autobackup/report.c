@@ -172,10 +172,10 @@ void report_notify(struct service *s, bool is_last)
     if (is_new && s->is_whole && s->is_confirmed &&
         (is_last || (now_ms() >= s->notice_at_ms && worker_may_start(&s->notifier)))) {
         struct notification n = {
-            s->survey.seen,
+            s->cluster_logs.seen,
             s->options.timeout_ms,
-            {.place = scratch_place(&s->repository, place),
-             .history = s->survey.logs[0].name.history,
+            {.place = scratch_location(&s->repository, place),
+             .history = s->cluster_logs.logs[0].name.history,
              .point_ms = point_ms,
              .age_ms_max = point_age_ms_max(&s->options),
              .rehearsal_ms = s->rehearsals.good_ms,

@@ -109,14 +109,14 @@ static struct stream *next_backup(struct service *s)
     return next;
 }
 
-bool schedule_tend(struct service *s)
+bool schedule_tick(struct service *s)
 {
-    const bool backs_up = reap(s), rehearses = rehearsal_schedule_tend(s);
+    const bool backs_up = reap(s), rehearses = rehearsal_schedule_tick(s);
 
     if (!backs_up && !rehearses) {
         record_if_complete(s);
     }
-    if (keeper_tend(s, !backs_up) || backs_up) {
+    if (keeper_tick(s, !backs_up) || backs_up) {
         return true;
     }
     struct stream *next = next_backup(s);

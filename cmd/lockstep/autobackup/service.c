@@ -26,16 +26,16 @@ static void stop_cb(int number)
 
 static bool goes_on(struct service *s)
 {
-    return !stopping && claim_holds(&s->lease, &s->repository);
+    return !stopping && claim_is_valid(&s->lease, &s->repository);
 }
 
 /* True: a backup, an audit or a rehearsal runs. */
 static bool tick(struct service *s, bool takes_points)
 {
-    if (now_ms() >= s->survey_at_ms) {
-        streams_survey(s);
+    if (now_ms() >= s->poll_at_ms) {
+        streams_poll(s);
     }
-    (void)streams_tend(s, true);
+    (void)streams_supervise(s, true);
     if (takes_points && s->is_whole && now_ms() >= s->point_at_ms) {
         batches_add_point(s);
     }
@@ -45,7 +45,7 @@ static bool tick(struct service *s, bool takes_points)
     if (now_ms() >= s->write_at_ms) {
         batches_write(s);
     }
-    return schedule_tend(s);
+    return schedule_tick(s);
 }
 
 /* An audit, the backup if one is due, one restore point, then the pruning and the rehearsal if one is due. */
@@ -76,7 +76,7 @@ static void finish(struct service *s)
 
     rehearsal_cancel(&s->rehearsals.current, &s->repository);
     batches_close(s);
-    while (streams_tend(s, false) > 0 && now_ms() < until_ms && claim_holds(&s->lease, &s->repository)) {
+    while (streams_supervise(s, false) > 0 && now_ms() < until_ms && claim_is_valid(&s->lease, &s->repository)) {
         pause_ms(TICK_MS);
     }
     keeper_stop(s);
@@ -88,7 +88,7 @@ static void finish(struct service *s)
     batches_write(s);
     (void)report_update(s, false);
     report_notify(s, true);
-    survey_disconnect(&s->survey);
+    cluster_logs_disconnect(&s->cluster_logs);
 }
 
 static bool run(struct service *s)
@@ -119,7 +119,7 @@ static bool run(struct service *s)
         point_format_time(when, catalog_newest(&s->catalog)->end);
     }
     report_event(s, "stop", "newest restore point: %s", when);
-    return claim_holds(&s->lease, &s->repository) &&
+    return claim_is_valid(&s->lease, &s->repository) &&
            (ok || storage_fail(&s->repository, "not everything was done: run the command again"));
 }
 
@@ -132,8 +132,8 @@ int service_run(const struct service_options *options)
         return EXIT_FAILED;
     }
     s->options = *options;
-    s->survey.seeds = options->seeds;
-    s->survey.timeout_ms = options->timeout_ms;
+    s->cluster_logs.seeds = options->seeds;
+    s->cluster_logs.timeout_ms = options->timeout_ms;
     s->waiting = json_array();
     const bool ok = run(s);
     if (!ok) {

@@ -8,7 +8,7 @@
 #include "cmd/lockstep/autobackup/stream.h"
 #include "cmd/lockstep/storage/claim.h"
 
-#define SERVICE_STREAMS_MAX (2 * SURVEY_LOGS_MAX)
+#define SERVICE_STREAMS_MAX (2 * CLUSTER_LOGS_LOGS_MAX)
 /* With --once, problems that last for so many timeouts end the command. */
 #define SERVICE_ONCE_TIMEOUTS 6u
 #define KEEPER_REPORT_MAX ((size_t)64 << 20)
@@ -68,7 +68,7 @@ struct service {
     bool takes_remains; /* --new has found REPOSITORY_REMAINS, and the marker is not written yet */
     struct claim lease;
     struct catalog catalog;
-    struct survey survey;
+    struct cluster_logs cluster_logs;
     bool is_confirmed; /* the cluster has been found to be the repository's, so the service may set its retention */
     bool is_whole;     /* the last poll found all logs, and nothing has contradicted it since */
     struct stream streams[SERVICE_STREAMS_MAX];
@@ -84,7 +84,7 @@ struct service {
     uint64_t taken_point_ms, newest_point_ms; /* the newest point that was taken, and the newest stored one */
     uint64_t notified_point_ms;
     /* When each periodic task is due, on the clock of now_ms */
-    uint64_t survey_at_ms, point_at_ms, upload_at_ms, write_at_ms, status_at_ms, notice_at_ms;
+    uint64_t poll_at_ms, point_at_ms, upload_at_ms, write_at_ms, status_at_ms, notice_at_ms;
     char problems[SERVICE_PROBLEMS][STORAGE_ERROR_MAX];
     json_t *reported; /* the problems in the last status */
     struct keeper keeper;
@@ -104,9 +104,9 @@ bool startup_run(struct service *service);
 /* NULL: there is none. */
 struct stream *streams_find(struct service *service, const char *folder);
 /* Polls the cluster for its logs and leaders, and updates the streams to match. */
-void streams_survey(struct service *service);
+void streams_poll(struct service *service);
 /* Reaps the tails, and with `restarts` starts those that are missing. Returns how many run. */
-unsigned streams_tend(struct service *service, bool restarts);
+unsigned streams_supervise(struct service *service, bool restarts);
 struct stream_task streams_task(const struct service *service, struct stream *stream);
 /* Takes the notes of the stream's workers. */
 void streams_receive(struct service *service, struct stream *stream);
@@ -118,13 +118,13 @@ bool streams_can_restore(const struct service *service, const struct stream *str
 /* Enters a change into the catalog. Takes note->span.needs. */
 void keeper_note(struct service *service, const struct note *note);
 /* Advances audits and pruning. True: backups should wait. */
-bool keeper_tend(struct service *service, bool may_start);
+bool keeper_tick(struct service *service, bool may_start);
 void keeper_stop(struct service *service);
 
 /* --- schedule.c --- */
 
 /* Advances backups, audits and rehearsals. True: one of them runs. */
-bool schedule_tend(struct service *service);
+bool schedule_tick(struct service *service);
 bool schedule_is_due(const struct service *service);
 
 /* --- rehearsal_schedule.c --- */
@@ -134,7 +134,7 @@ void rehearsal_schedule_resume(struct service *service, const json_t *status);
 /* True if the next restore point is to be rehearsed. */
 bool rehearsal_schedule_wants_point(struct service *service);
 /* True: a rehearsal is planned or running. */
-bool rehearsal_schedule_tend(struct service *service);
+bool rehearsal_schedule_tick(struct service *service);
 
 /* --- batches.c --- */
 

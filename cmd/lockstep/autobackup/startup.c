@@ -6,7 +6,7 @@
 #include "cmd/lockstep/repository/points.h"
 #include "cmd/lockstep/storage/scratch.h"
 
-#define RECALL_AGAIN_MS 500u
+#define LOOKUP_RETRY_MS 500u
 
 /* An empty place may be a volume that is not mounted. Only the cluster knows whether it has had a repository. */
 static bool may_create(struct service *s)
@@ -16,8 +16,8 @@ static bool may_create(struct service *s)
     char error[CONNECTION_ERROR_MAX], place[PATH_MAX];
 
     for (unsigned attempts = 0; !o->begins_anew; attempts++) {
-        const enum notice_memory memory =
-            notice_recall(&o->seeds, o->timeout_ms, scratch_place(&s->repository, place), error);
+        const enum notice_lookup_result memory =
+            notice_lookup(&o->seeds, o->timeout_ms, scratch_location(&s->repository, place), error);
         if (memory != NOTICE_UNANSWERED) {
             return memory == NOTICE_NONE ||
                    storage_fail(&s->repository,
@@ -35,7 +35,7 @@ static bool may_create(struct service *s)
                          "(--new does not ask): %s",
                          error);
         }
-        pause_ms(RECALL_AGAIN_MS);
+        pause_ms(LOOKUP_RETRY_MS);
     }
     return true;
 }

@@ -5,7 +5,7 @@
 
 #include <stdatomic.h>
 
-#include "cmd/lockstep/autobackup/survey.h"
+#include "cmd/lockstep/autobackup/cluster_logs.h"
 #include "cmd/lockstep/autobackup/worker.h"
 
 #define STREAM_REMEDY "Its backups stay as they are. A new or restored cluster needs a new repository"

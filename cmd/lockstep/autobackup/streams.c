@@ -5,8 +5,8 @@
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/continuity/continuity.h"
 
-#define SURVEY_MS 10000u
-#define SURVEY_AGAIN_MS 500u
+#define POLL_MS 10000u
+#define POLL_RETRY_MS 500u
 #define TAIL_RETRY_MS_MAX 4000u
 
 struct stream *streams_find(struct service *s, const char *folder)
@@ -33,19 +33,19 @@ static const struct catalog_log *find_stored(const struct service *s, const stru
  * some other log goes on. Only equal ids prove that. Without an id, the log's tail decides. */
 static bool assign_folders(struct service *s)
 {
-    struct survey *survey = &s->survey;
+    struct cluster_logs *cluster_logs = &s->cluster_logs;
     struct continuity history = {.what = "the repository", .remedy = STREAM_REMEDY};
-    bool is_proven = false, is_possible = survey->n == 0 || s->catalog.n_logs == 0, is_contradicted = false;
+    bool is_proven = false, is_possible = cluster_logs->n == 0 || s->catalog.n_logs == 0, is_contradicted = false;
     char own[LOG_FOLDER_MAX];
 
     (void)storage_fail(&s->repository, "the repository is of another cluster. " STREAM_REMEDY);
-    for (struct surveyed_log *log = survey->logs; log < survey->logs + survey->n; log++) {
+    for (struct cluster_log *log = cluster_logs->logs; log < cluster_logs->logs + cluster_logs->n; log++) {
         const struct catalog_log *stored = find_stored(s, &log->name, own);
         if (stored == NULL) {
             continue;
         }
         history.id = stored->name.history;
-        const enum continuity_verdict verdict = continuity_compare(&history, &log->history);
+        const enum continuity_result verdict = continuity_compare(&history, &log->history);
         is_proven = is_proven || verdict == CONTINUITY_SAME;
         is_possible = is_possible || verdict == CONTINUITY_ADOPTED;
         if (!continuity_holds(verdict)) {
@@ -64,7 +64,7 @@ static bool is_vouched_for(struct service *s, const struct log_name *name)
 {
     char title[LOG_TITLE_MAX];
 
-    if (s->survey.has_all_slots || catalog_need(&s->catalog, name->folder, 0) != UINT64_MAX) {
+    if (s->cluster_logs.has_all_slots || catalog_need(&s->catalog, name->folder, 0) != UINT64_MAX) {
         return true;
     }
     (void)snprintf(s->problems[PROBLEM_CLUSTER], STORAGE_ERROR_MAX,
@@ -76,12 +76,12 @@ static bool is_vouched_for(struct service *s, const struct log_name *name)
 /* A recovery takes a shard's newest history, so an empty one must not get beside the real one. */
 static bool may_follow(const struct service *s, const struct log_name *name)
 {
-    return s->survey.has_all_slots || strcmp(name->folder, name->uuid) == 0 ||
+    return s->cluster_logs.has_all_slots || strcmp(name->folder, name->uuid) == 0 ||
            catalog_find(&s->catalog, name->folder) != NULL;
 }
 
 /* False: ended streams have taken all places. */
-static bool follow(struct service *s, const struct surveyed_log *log)
+static bool follow(struct service *s, const struct cluster_log *log)
 {
     struct stream *stream = streams_find(s, log->name.folder);
 
@@ -107,25 +107,26 @@ static bool follow(struct service *s, const struct surveyed_log *log)
     return true;
 }
 
-void streams_survey(struct service *s)
+void streams_poll(struct service *s)
 {
-    const bool has_all = survey_take(&s->survey), is_ours = assign_folders(s);
+    const bool has_all = cluster_logs_poll(&s->cluster_logs), is_ours = assign_folders(s);
 
     s->is_whole = has_all && is_ours;
     if (!s->is_whole) {
-        memcpy(s->problems[PROBLEM_CLUSTER], is_ours ? s->survey.error : s->repository.error, STORAGE_ERROR_MAX);
+        memcpy(s->problems[PROBLEM_CLUSTER], is_ours ? s->cluster_logs.error : s->repository.error, STORAGE_ERROR_MAX);
     }
-    for (unsigned i = 0; s->is_whole && i < s->survey.n; i++) {
-        s->is_whole = is_vouched_for(s, &s->survey.logs[i].name);
+    for (unsigned i = 0; s->is_whole && i < s->cluster_logs.n; i++) {
+        s->is_whole = is_vouched_for(s, &s->cluster_logs.logs[i].name);
     }
-    s->survey_at_ms = now_ms() + (s->is_whole ? SURVEY_MS : SURVEY_AGAIN_MS);
+    s->poll_at_ms = now_ms() + (s->is_whole ? POLL_MS : POLL_RETRY_MS);
     for (struct stream *stream = s->streams; stream < s->streams + s->n_streams; stream++) {
         if (stream->state == STREAM_LED || stream->state == STREAM_UNREACHABLE) {
             stream->state = s->is_whole ? STREAM_ENDED : STREAM_UNREACHABLE;
         }
     }
-    for (unsigned i = 0; is_ours && i < s->survey.n; i++) {
-        s->is_whole = may_follow(s, &s->survey.logs[i].name) && follow(s, &s->survey.logs[i]) && s->is_whole;
+    for (unsigned i = 0; is_ours && i < s->cluster_logs.n; i++) {
+        s->is_whole =
+            may_follow(s, &s->cluster_logs.logs[i].name) && follow(s, &s->cluster_logs.logs[i]) && s->is_whole;
     }
 }
 
@@ -183,7 +184,7 @@ void streams_receive(struct service *s, struct stream *stream)
     }
 }
 
-unsigned streams_tend(struct service *s, bool restarts)
+unsigned streams_supervise(struct service *s, bool restarts)
 {
     unsigned running = 0;
 
@@ -196,7 +197,7 @@ unsigned streams_tend(struct service *s, bool restarts)
         streams_receive(s, stream);
         s->is_confirmed = s->is_confirmed || are_confirmed(s);
         if (has_failed) {
-            s->survey_at_ms = 0;
+            s->poll_at_ms = 0;
             /* Polling the cluster can't confirm this */
             stream->is_confirmed = stream->is_confirmed && stream->name.history != 0;
         }

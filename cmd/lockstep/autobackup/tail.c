@@ -6,7 +6,7 @@
 #include "cmd/lockstep/autobackup/stream.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/continuity/continuity.h"
-#include "cmd/lockstep/repository/follower.h"
+#include "cmd/lockstep/repository/log_tailer.h"
 
 #define POLL_MS 100u
 
@@ -15,7 +15,7 @@ struct tail {
     struct stream *stream;
     struct storage *repository;
     struct log_files files;
-    struct follower follower;
+    struct log_tailer tailer;
     struct node_status status; /* of the leader, as of the last confirm_cb */
     uint64_t stored;
 };
@@ -29,13 +29,13 @@ static bool node_fail(const struct tail *t, const char *why)
 static bool confirm_cb(void *ctx)
 {
     struct tail *t = ctx;
-    struct connection *connection = t->follower.connection;
+    struct connection *connection = t->tailer.connection;
     char error[CONNECTION_ERROR_MAX];
 
     if (!connection_send(connection, 2, (const char *[]){"LOCKSTEP", "STATUS"}, NULL)) {
         return node_fail(t, connection_error(connection));
     }
-    return survey_read_status(connection, &t->task->name, &t->status, error) || node_fail(t, error);
+    return cluster_logs_read_status(connection, &t->task->name, &t->status, error) || node_fail(t, error);
 }
 
 static void send_note(const struct tail *t, enum note_kind kind, struct span span)
@@ -55,14 +55,14 @@ static void stored_cb(void *ctx, const struct listed *file, uint64_t last)
 
 static void note_position(struct tail *t)
 {
-    t->stored = t->follower.next.first_index - 1;
+    t->stored = t->tailer.next.first_index - 1;
     send_note(t, NOTE_RESUMED, (struct span){.end = t->stored});
 }
 
 /* `why` NULL: it is the first one. */
 static bool begin_run(struct tail *t, const char *why)
 {
-    struct archive_head *next = &t->follower.next;
+    struct archive_head *next = &t->tailer.next;
     char title[LOG_TITLE_MAX];
 
     if (!confirm_cb(t)) {
@@ -88,17 +88,17 @@ static bool begin_run(struct tail *t, const char *why)
 /* For a log whose newest run has no entry that can be read. */
 static bool read_end_of_base(const struct log_files *f, struct log_end *end)
 {
-    struct content base;
-    const bool ok = log_files_read_base(f, f->bases.n - 1, CONTENT_HEADERS, &base);
+    struct dataset base;
+    const bool ok = log_files_read_base(f, f->bases.n - 1, DATASET_HEADERS, &base);
 
     *end = log_end_of_snapshot(&base.meta);
-    content_fini(&base);
+    dataset_fini(&base);
     return ok;
 }
 
 /* A cluster that begins anew with the same configuration has the same uuid. It must not displace the backups of the
  * lost one. A log without any entry or base backup has nothing to lose. */
-static bool check_history(struct tail *t, const struct log_end *end)
+static bool check_history_id(struct tail *t, const struct log_end *end)
 {
     const struct stream_task *task = t->task;
     const uint64_t since_ms = task->since_ms != 0 ? task->since_ms : wall_ms();
@@ -132,17 +132,17 @@ static bool resume(struct tail *t)
     const uint64_t run = listing_last(&t->files.runs), file = listing_last(&t->files.entries);
     struct log_end end = {0};
 
-    t->follower.next.first_index = run;
-    const bool is_intact = file == 0 || file < run || follower_resume(&t->follower, &end);
-    if ((!is_intact && t->repository->failure != STORAGE_DAMAGED) || !check_history(t, &end)) {
+    t->tailer.next.first_index = run;
+    const bool is_intact = file == 0 || file < run || log_tailer_resume(&t->tailer, &end);
+    if ((!is_intact && t->repository->failure != STORAGE_DAMAGED) || !check_history_id(t, &end)) {
         return false;
     }
     if (!is_intact) {
-        t->follower.next.first_index = file;
+        t->tailer.next.first_index = file;
         send_note(t, NOTE_DOUBT, (struct span){.first = file, .end = file});
         return begin_run(t, "the last file of the repository is damaged");
     }
-    if (t->follower.next.first_index == 0) {
+    if (t->tailer.next.first_index == 0) {
         return begin_run(t, NULL);
     }
     note_position(t);
@@ -151,35 +151,35 @@ static bool resume(struct tail *t)
 
 static bool is_awaited(const struct tail *t, uint64_t goal)
 {
-    return goal > t->stored && goal < t->follower.next.first_index;
+    return goal > t->stored && goal < t->tailer.next.first_index;
 }
 
 /* While there are restore points, they set the pace. */
 static bool is_due(const struct tail *t)
 {
     return is_awaited(t, t->stream->point_goal) || is_awaited(t, t->stream->base_goal) ||
-           now_ms() >= t->follower.pending_ms + 2 * t->task->upload_ms;
+           now_ms() >= t->tailer.pending_ms + 2 * t->task->upload_ms;
 }
 
 static bool pull(struct tail *t)
 {
     char error[STORAGE_ERROR_MAX];
-    const enum follower_pulled pulled = follower_pull(&t->follower);
+    const enum log_tailer_result pulled = log_tailer_pull(&t->tailer);
 
-    if (pulled == FOLLOWER_GONE) {
-        return follower_seal(&t->follower) &&
+    if (pulled == LOG_TAILER_GONE) {
+        return log_tailer_seal(&t->tailer) &&
                begin_run(t, "the leader has dropped them. A larger log-keep prevents that");
     }
-    if (pulled == FOLLOWER_LOST) { /* these may be the last entries of a lost shard */
+    if (pulled == LOG_TAILER_LOST) { /* these may be the last entries of a lost shard */
         memcpy(error, t->repository->error, sizeof error);
-        return follower_seal(&t->follower) && storage_fail(t->repository, "%s", error);
+        return log_tailer_seal(&t->tailer) && storage_fail(t->repository, "%s", error);
     }
-    return pulled != FOLLOWER_FAILED;
+    return pulled != LOG_TAILER_FAILED;
 }
 
 static bool follow(struct tail *t)
 {
-    struct follower *f = &t->follower;
+    struct log_tailer *f = &t->tailer;
 
     for (;;) {
         const bool stops = t->stream->stops;
@@ -187,9 +187,9 @@ static bool follow(struct tail *t)
             return false;
         }
         if (stops && (!f->has_more || f->next.first_index > t->stream->point_goal)) {
-            return follower_seal(f);
+            return log_tailer_seal(f);
         }
-        if (is_due(t) && !follower_seal(f)) {
+        if (is_due(t) && !log_tailer_seal(f)) {
             return false;
         }
         t->stream->is_flowing = t->stream->is_flowing || f->pending_ms == 0;
@@ -202,16 +202,16 @@ bool stream_tail(struct storage *repository, void *ctx)
     const struct stream_task *task = ctx;
     struct tail t = {.task = task, .stream = task->stream, .repository = repository};
 
-    t.follower = (struct follower){.files = &t.files,
+    t.tailer = (struct log_tailer){.files = &t.files,
                                    .group = task->name.group,
                                    .timeout_ms = task->timeout_ms,
                                    .confirm = confirm_cb,
                                    .stored = stored_cb,
                                    .ctx = &t};
-    log_name_uuid(&task->name, t.follower.next.cluster);
+    log_name_uuid(&task->name, t.tailer.next.cluster);
     const bool ok = log_files_init(&t.files, repository, task->name.folder) &&
-                    follower_connect(&t.follower, &task->leader) && resume(&t) && follow(&t);
-    follower_fini(&t.follower);
+                    log_tailer_connect(&t.tailer, &task->leader) && resume(&t) && follow(&t);
+    log_tailer_fini(&t.tailer);
     log_files_fini(&t.files);
     return ok;
 }

@@ -35,7 +35,7 @@
 
 #define READ_BYTES (256u << 10)
 #define EVENTS_MAX 256
-#define TURN_MS 50
+#define ITERATION_MS 50
 #define CONNECT_MS 5000
 #define RECONNECT_EVERY_NS UINT64_C(50000000)
 #define RECONNECT_NS UINT64_C(10000000000)
@@ -570,7 +570,7 @@ static uint64_t load_due_ns(const struct bench_load *load, uint64_t number)
 }
 
 /* Returns the next connection that can take a request, round-robin. NULL: none can. */
-static struct load_conn *load_conn_with_room(struct bench_load *load)
+static struct load_conn *load_conn_with_capacity(struct bench_load *load)
 {
     uint32_t room_below = load->options->depth;
     for (unsigned i = 0; i < load->n_conns; i++) {
@@ -586,12 +586,12 @@ static struct load_conn *load_conn_with_room(struct bench_load *load)
 }
 
 /* Sends all requests that are due, as far as connections can take them, and sets the timer for the next one. */
-static void load_pace(struct bench_load *load)
+static void load_send_due(struct bench_load *load)
 {
     uint64_t now_ns = bench_now_ns();
     while (load->n_again > 0 || load_due_ns(load, load->paced) <= now_ns) {
         uint64_t n = 1;
-        struct load_conn *conn = load_conn_with_room(load);
+        struct load_conn *conn = load_conn_with_capacity(load);
         if (conn == NULL || !load_may_send(load, now_ns, &n)) {
             return; /* the next reply calls this function again */
         }
@@ -679,9 +679,9 @@ void bench_load_run(struct bench_load *load)
     }
     for (;;) {
         if (load->options->rate > 0) {
-            load_pace(load);
+            load_send_due(load);
         }
-        int n = epoll_wait(load->epoll_fd, events, EVENTS_MAX, TURN_MS);
+        int n = epoll_wait(load->epoll_fd, events, EVENTS_MAX, ITERATION_MS);
         for (int i = 0; i < n; i++) {
             if (events[i].data.ptr == NULL) {
                 uint64_t expirations;
@@ -804,7 +804,7 @@ static void load_divide(struct bench_load *load)
     }
     const char *password = getenv(CONNECTION_PASSWORD_VARIABLE);
     if (password != NULL && password[0] != '\0') {
-        const struct iovec words[] = {request_word("AUTH"), request_word(connection_user()), request_word(password)};
+        const struct iovec words[] = {request_arg("AUTH"), request_arg(connection_user()), request_arg(password)};
         if (!requests_add(&load->auth, words, 3)) {
             worker_fail(load->worker, "not enough memory");
         }

@@ -145,35 +145,36 @@ void workload_fini(struct workload *workload)
     memset(workload, 0, sizeof(*workload));
 }
 
-enum word_kind { WORD_LITERAL, WORD_KEY, WORD_COUNTER, WORD_VALUE, WORD_ID };
+enum arg_kind { ARG_LITERAL, ARG_KEY, ARG_COUNTER, ARG_VALUE, ARG_ID };
 
 /* One word of a template: literal text, then perhaps a placeholder, which takes `len` bytes in a request. */
-struct word {
+struct template_arg {
     const char *text;
     size_t text_len, len;
-    enum word_kind kind;
+    enum arg_kind kind;
 };
 
-static struct word word_classify(const struct workload *workload, const char *text, size_t len)
+static struct template_arg arg_classify(const struct workload *workload, const char *text, size_t len)
 {
     const struct {
         const char *name;
-        enum word_kind kind;
+        enum arg_kind kind;
         size_t bytes;
-    } placeholders[] = {{"{key}", WORD_KEY, workload->key_bytes},
-                        {"{counter}", WORD_COUNTER, workload->key_bytes},
-                        {"{value}", WORD_VALUE, workload->value_bytes},
-                        {"{id}", WORD_ID, ID_BYTES}};
+    } placeholders[] = {{"{key}", ARG_KEY, workload->key_bytes},
+                        {"{counter}", ARG_COUNTER, workload->key_bytes},
+                        {"{value}", ARG_VALUE, workload->value_bytes},
+                        {"{id}", ARG_ID, ID_BYTES}};
     for (size_t i = 0; i < sizeof(placeholders) / sizeof(placeholders[0]); i++) {
         const size_t name_len = strlen(placeholders[i].name);
         if (len >= name_len && memcmp(text + len - name_len, placeholders[i].name, name_len) == 0) {
-            return (struct word){text, len - name_len, placeholders[i].bytes, placeholders[i].kind};
+            return (struct template_arg){text, len - name_len, placeholders[i].bytes, placeholders[i].kind};
         }
     }
-    return (struct word){text, len, 0, WORD_LITERAL};
+    return (struct template_arg){text, len, 0, ARG_LITERAL};
 }
 
-static size_t words_split(const struct workload *workload, const char *template, struct word *words, size_t words_max)
+static size_t args_split(const struct workload *workload, const char *template, struct template_arg *words,
+                         size_t words_max)
 {
     size_t n = 0;
     const char *at = template;
@@ -186,25 +187,25 @@ static size_t words_split(const struct workload *workload, const char *template,
         if (n == words_max) {
             return words_max + 1;
         }
-        words[n++] = word_classify(workload, at, len);
+        words[n++] = arg_classify(workload, at, len);
         at += len;
     }
 }
 
-static void op_append_word(const struct workload *workload, struct workload_op *op, const struct word *word)
+static void op_append_arg(const struct workload *workload, struct workload_op *op, const struct template_arg *word)
 {
     op->len += (size_t)sprintf(op->bytes + op->len, "$%zu\r\n", word->text_len + word->len);
     memcpy(op->bytes + op->len, word->text, word->text_len);
     op->len += word->text_len;
-    if (word->kind != WORD_LITERAL) {
+    if (word->kind != ARG_LITERAL) {
         struct workload_hole *hole = &op->holes[op->n_holes++];
-        hole->kind = word->kind == WORD_VALUE ? WORKLOAD_VALUE : word->kind == WORD_ID ? WORKLOAD_ID : WORKLOAD_KEY;
+        hole->kind = word->kind == ARG_VALUE ? WORKLOAD_VALUE : word->kind == ARG_ID ? WORKLOAD_ID : WORKLOAD_KEY;
         /* Only the digits of a key change, not its prefix. */
         hole->offset = (uint32_t)(op->len + (hole->kind == WORKLOAD_KEY ? KEY_PREFIX_LEN : 0));
         if (hole->kind == WORKLOAD_ID) {
             memset(op->bytes + op->len, 'a', word->len);
         } else if (hole->kind == WORKLOAD_KEY) {
-            memcpy(op->bytes + op->len, word->kind == WORD_KEY ? KEY_PREFIX : COUNTER_PREFIX, KEY_PREFIX_LEN);
+            memcpy(op->bytes + op->len, word->kind == ARG_KEY ? KEY_PREFIX : COUNTER_PREFIX, KEY_PREFIX_LEN);
             memset(op->bytes + op->len + KEY_PREFIX_LEN, '0', workload->key_digits);
         } else {
             memcpy(op->bytes + op->len, workload->values, word->len);
@@ -217,13 +218,13 @@ static void op_append_word(const struct workload *workload, struct workload_op *
 
 bool workload_add(struct workload *workload, const char *name, const char *template, uint32_t weight, const char **why)
 {
-    struct word words[WORKLOAD_HOLES_MAX];
+    struct template_arg words[WORKLOAD_HOLES_MAX];
     if (workload->n_ops == WORKLOAD_OPS_MAX) {
         *why = "too many operations in one mix";
         return false;
     }
     size_t n = strlen(template) > TEMPLATE_BYTES_MAX ? WORKLOAD_HOLES_MAX + 1
-                                                     : words_split(workload, template, words, WORKLOAD_HOLES_MAX);
+                                                     : args_split(workload, template, words, WORKLOAD_HOLES_MAX);
     if (n == 0 || n > WORKLOAD_HOLES_MAX) {
         *why = n == 0 ? "an empty command" : "a command too long for a template";
         return false;
@@ -244,7 +245,7 @@ bool workload_add(struct workload *workload, const char *name, const char *templ
     workload->weight_sum += weight;
     op->len = (size_t)sprintf(op->bytes, "*%zu\r\n", n);
     for (size_t i = 0; i < n; i++) {
-        op_append_word(workload, op, &words[i]);
+        op_append_arg(workload, op, &words[i]);
     }
     assert(op->len <= bytes);
     return true;

@@ -16,7 +16,7 @@
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/client/connection.h"
 #include "cmd/lockstep/client/url.h"
-#include "cmd/lockstep/client/words.h"
+#include "cmd/lockstep/client/split_args.h"
 #include "cmd/lockstep/terminal.h"
 
 #define CONNECT_TIMEOUT_MS 5000 /* until a node has said hello */
@@ -181,10 +181,10 @@ static bool cli_execute(struct cli *cli, size_t n, const char *const *text, cons
 /* Runs the command on one line of input. False: there is no connection. */
 static bool cli_line(struct cli *cli, const char *line)
 {
-    struct words words;
-    enum words_status status = words_split(line, &words);
-    if (status != WORDS_OK) {
-        fputs(status == WORDS_UNBALANCED
+    struct split_args words;
+    enum split_args_status status = split_args_parse(line, &words);
+    if (status != SPLIT_ARGS_OK) {
+        fputs(status == SPLIT_ARGS_UNBALANCED
                   ? "lockstep: a quote is not closed, or a character follows the closing one directly\n"
                   : "lockstep: too many words\n",
               stderr);
@@ -196,7 +196,7 @@ static bool cli_line(struct cli *cli, const char *line)
         fprintf(stderr, "lockstep: the command's name has %s\n", lookalike);
     }
     bool ok = words.n == 0 || cli_execute(cli, words.n, (const char *const *)words.text, words.lens);
-    words_free(&words);
+    split_args_free(&words);
     return ok;
 }
 

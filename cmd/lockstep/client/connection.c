@@ -85,7 +85,7 @@ static bool send_auth(struct connection *connection, const char *password, struc
     return answered;
 }
 
-static bool give_password(struct connection *connection, unsigned timeout_ms, bool *is_loading,
+static bool send_password(struct connection *connection, unsigned timeout_ms, bool *is_loading,
                           char error[CONNECTION_ERROR_MAX])
 {
     const char *password = given_password();
@@ -197,7 +197,7 @@ static struct connection *log_in(const struct address *address, unsigned timeout
     }
     if ((connection_uses_tls() &&
          !tls_begin(connection, connection_tls_keys(why), address->host, timeout_ms, why, error)) ||
-        !give_password(connection, timeout_ms, is_loading, error)) {
+        !send_password(connection, timeout_ms, is_loading, error)) {
         connection_close(connection);
         return NULL;
     }

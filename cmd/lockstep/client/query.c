@@ -5,7 +5,7 @@
 
 #include "cmd/lockstep/format.h"
 
-#define WORDS_MAX 8
+#define QUERY_ARGS_MAX 8
 #define ANSWER_BYTES_MAX ((size_t)16 << 20)
 
 static json_t *item_json(const struct reply_item *item)
@@ -53,15 +53,15 @@ json_t *query_run(const struct address *address, unsigned timeout_ms, const char
                   char error[CONNECTION_ERROR_MAX])
 {
     struct connection *connection = connection_open(address, timeout_ms, true, error);
-    const char *words[WORDS_MAX], *data;
-    size_t lens[WORDS_MAX], len;
+    const char *words[QUERY_ARGS_MAX], *data;
+    size_t lens[QUERY_ARGS_MAX], len;
     json_t *reply = NULL;
     int n = 0;
 
     if (connection == NULL) {
         return NULL;
     }
-    for (; *command != '\0' && n < WORDS_MAX; n++) {
+    for (; *command != '\0' && n < QUERY_ARGS_MAX; n++) {
         words[n] = command;
         lens[n] = strcspn(command, " ");
         command += lens[n] + strspn(command + lens[n], " ");

@@ -204,7 +204,7 @@ static bool frame_is_map(const struct frame *frame)
 
 /* Prints what stands in front of an item: its number, or the arrow between the key and the value of a map. The first
  * item of an aggregate stands on the line of its parent and needs no indentation. */
-static void print_place(FILE *out, const struct frame *frame)
+static void print_item_prefix(FILE *out, const struct frame *frame)
 {
     if (frame_is_map(frame) && frame->done % 2 == 1) {
         fputs(" => ", out);
@@ -275,7 +275,7 @@ bool reply_print(FILE *out, const char *data, size_t len)
         }
         struct frame *frame = depth == 0 ? NULL : &frames[depth - 1];
         if (frame != NULL) {
-            print_place(out, frame);
+            print_item_prefix(out, frame);
             frame->done++;
         }
         if (reply_is_aggregate(&item) && item.integer > 0) {

@@ -5,12 +5,12 @@
 #include <string.h>
 
 #define HEAD_BYTES 32u /* of a command, or of an argument */
-#define STEP_BYTES ((size_t)64 * 1024)
+#define GROWTH_BYTES ((size_t)64 * 1024)
 
 static bool reserve(struct requests *requests, size_t more)
 {
     if (requests->capacity - requests->len < more) {
-        const size_t capacity = 2 * requests->capacity + more + STEP_BYTES;
+        const size_t capacity = 2 * requests->capacity + more + GROWTH_BYTES;
         char *grown = realloc(requests->data, capacity);
         if (grown == NULL) {
             return false;
@@ -64,7 +64,7 @@ bool requests_add(struct requests *requests, const struct iovec *argv, unsigned 
     return true;
 }
 
-struct iovec request_word(const char *text)
+struct iovec request_arg(const char *text)
 {
     return (struct iovec){.iov_base = (void *)(uintptr_t)text, .iov_len = strlen(text)};
 }

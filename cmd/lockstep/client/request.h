@@ -14,6 +14,6 @@ struct requests {
 /* Add a command. False: not enough memory. */
 bool requests_add(struct requests *requests, const struct iovec *argv, unsigned argc);
 /* Makes an argument of a NUL-terminated string. */
-struct iovec request_word(const char *text);
+struct iovec request_arg(const char *text);
 
 #endif

@@ -9,7 +9,7 @@
 #include "cmd/lockstep/client/connection.h"
 
 /* Ends a text at `separator`, which may be NULL. Returns what follows, or NULL. */
-static char *cut(char *separator)
+static char *split_at(char *separator)
 {
     if (separator == NULL) {
         return NULL;
@@ -37,7 +37,7 @@ static bool set_decoded(const char *variable, char *text)
 /* USER:PASSWORD, or a password alone, as for redis-cli. */
 static bool take_login(char *login)
 {
-    char *password = cut(strchr(login, ':'));
+    char *password = split_at(strchr(login, ':'));
     return password == NULL
                ? set_decoded(CONNECTION_PASSWORD_VARIABLE, login)
                : set_decoded(CONNECTION_USER_VARIABLE, login) && set_decoded(CONNECTION_PASSWORD_VARIABLE, password);
@@ -45,7 +45,7 @@ static bool take_login(char *login)
 
 bool url_take(char *text, struct address *address, uint32_t *database)
 {
-    char *rest = cut(strstr(text, "://"));
+    char *rest = split_at(strstr(text, "://"));
     const bool tls = strcasecmp(text, "rediss") == 0 || strcasecmp(text, "valkeys") == 0;
 
     if (rest == NULL || (!tls && strcasecmp(text, "redis") != 0 && strcasecmp(text, "valkey") != 0)) {
@@ -53,9 +53,9 @@ bool url_take(char *text, struct address *address, uint32_t *database)
         return false;
     }
     rest += strlen("//");
-    char *after_login = cut(strrchr(rest, '@'));
+    char *after_login = split_at(strrchr(rest, '@'));
     char *place = after_login != NULL ? after_login : rest;
-    const char *path = cut(strchr(place, '/'));
+    const char *path = split_at(strchr(place, '/'));
     if (!option_address("-u", place, address) ||
         (path != NULL && path[0] != '\0' && !option_u32("the database in -u", path, 0, INT32_MAX, database))) {
         return false;

@@ -9,7 +9,7 @@
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/regions/merge_check.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
-#include "cmd/lockstep/cluster/view/census.h"
+#include "cmd/lockstep/cluster/view/cluster_status.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/command.h"
@@ -110,7 +110,7 @@ static void ask(struct check *c, struct replica_check *r)
         return;
     }
     r->connection = connection_open(&r->node->member.address, c->timeout_ms + 2000, true, r->error);
-    if (r->connection != NULL && !connection_send(r->connection, group_words(argv, 4, c->group), argv, NULL)) {
+    if (r->connection != NULL && !connection_send(r->connection, group_append_args(argv, 4, c->group), argv, NULL)) {
         snprintf(r->error, sizeof r->error, "%s", connection_error(r->connection));
         connection_close(r->connection);
         r->connection = NULL;
@@ -264,7 +264,7 @@ static bool all_equal(const struct check *c)
     return equal;
 }
 
-static const char *verdict_of(const struct check *c, const struct replica_check *r, bool equal)
+static const char *result_text(const struct check *c, const struct replica_check *r, bool equal)
 {
     const struct replica_check *majority = find_majority(c);
     if (r->outcome != OUTCOME_DIGEST) {
@@ -326,7 +326,7 @@ static void table_print(const struct check *c, bool equal)
         address_format(address, &r->node->member.address);
         printf("%-*s %-24s %-9s %-17s %s\n", width, NODE_NAME(r->node->member.id, c->shard), address,
                r->node->up ? r->node->status.role : "down", r->digest[0] != '\0' ? r->digest : "-",
-               verdict_of(c, r, equal));
+               result_text(c, r, equal));
     }
     if (!have_one_formula(c)) {
         puts("The nodes run versions that compute digests in different ways. Only nodes of one version were compared: "
@@ -430,15 +430,16 @@ static bool covers_slots(const struct check *c, const json_t *status)
 
 /* The leaders don't answer at one instant, so a move can make a slot seem to have no owner or two: only what lasts
  * counts. */
-static void census_settle(const struct check *c, struct census *census)
+static void await_cluster_status(const struct check *c, struct cluster_status *cluster_status)
 {
     const uint64_t until_ms = now_ms() + (uint64_t)TIMEOUTS_MAX * c->timeout_ms;
 
-    while ((census->list == NULL || (all_have_reported(census->list) && !covers_slots(c, census->list))) &&
+    while ((cluster_status->list == NULL ||
+            (all_have_reported(cluster_status->list) && !covers_slots(c, cluster_status->list))) &&
            now_ms() < until_ms) {
         pause_ms(OWNERS_PAUSE_MS);
-        census_free(census);
-        (void)census_take(census, &c->seeds, c->timeout_ms);
+        cluster_status_free(cluster_status);
+        (void)cluster_status_get(cluster_status, &c->seeds, c->timeout_ms);
     }
 }
 
@@ -495,23 +496,23 @@ static int regions_run(const struct check *c, const struct cluster_view *view, c
     return merge_check_code(&merged);
 }
 
-static int shards_run(struct check *c, struct census *census)
+static int shards_run(struct check *c, struct cluster_status *cluster_status)
 {
-    census_settle(c, census);
-    if (census->list == NULL) {
+    await_cluster_status(c, cluster_status);
+    if (cluster_status->list == NULL) {
         fprintf(stderr, "lockstep check: %s\n",
-                census->is_complete ? "the shards are changing: check again" : census->error);
+                cluster_status->is_complete ? "the shards are changing: check again" : cluster_status->error);
         return EXIT_FAILED;
     }
     json_t *results = json_array(), *regions = json_array();
     int worst = EXIT_OK;
-    for (unsigned i = 0; i < census->n; i++) {
-        c->shard = census->shards[i].view.shard;
-        c->seeds = census->shards[i].seeds;
-        worst = worse(worst, regions_run(c, &census->shards[i].view, census->list, regions));
+    for (unsigned i = 0; i < cluster_status->n; i++) {
+        c->shard = cluster_status->shards[i].view.shard;
+        c->seeds = cluster_status->shards[i].seeds;
+        worst = worse(worst, regions_run(c, &cluster_status->shards[i].view, cluster_status->list, regions));
         worst = worse(worst, each_group_run(c, results));
     }
-    const int owners = owners_run(c, census->list);
+    const int owners = owners_run(c, cluster_status->list);
     worst = worse(worst, owners);
     if (c->json) {
         json_print(json_pack("{s:b, s:b, s:o, s:O, s:O*}", "equal", worst != EXIT_FAILED, "complete", worst == EXIT_OK,
@@ -523,19 +524,19 @@ static int shards_run(struct check *c, struct census *census)
     return worst;
 }
 
-static int cluster_run(struct check *c, struct census *census)
+static int cluster_run(struct check *c, struct cluster_status *cluster_status)
 {
     json_t *result = NULL;
-    if (!census_take(census, &c->seeds, c->timeout_ms)) {
-        fprintf(stderr, "lockstep check: %s\n", census->error);
+    if (!cluster_status_get(cluster_status, &c->seeds, c->timeout_ms)) {
+        fprintf(stderr, "lockstep check: %s\n", cluster_status->error);
         return EXIT_FAILED;
     }
-    c->n_groups = cluster_view_groups(&census->own->view, c->groups);
+    c->n_groups = cluster_view_groups(&cluster_status->own->view, c->groups);
     c->group = "";
-    if (cluster_view_is_sharded(&census->own->view)) {
-        return shards_run(c, census);
+    if (cluster_view_is_sharded(&cluster_status->own->view)) {
+        return shards_run(c, cluster_status);
     }
-    const int code = c->groups[0][0] != '\0' ? groups_run(c, &census->own->view) : check_run(c, &result);
+    const int code = c->groups[0][0] != '\0' ? groups_run(c, &cluster_status->own->view) : check_run(c, &result);
     if (result != NULL) {
         json_print(result);
     }
@@ -560,9 +561,9 @@ int command_check(int argc, char **argv)
     if (code != OPTIONS_OK) {
         return code;
     }
-    struct census census;
-    code = cluster_run(&c, &census);
-    census_free(&census);
+    struct cluster_status cluster_status;
+    code = cluster_run(&c, &cluster_status);
+    cluster_status_free(&cluster_status);
     free(c.replicas);
     cluster_view_free(&c.view);
     return code;

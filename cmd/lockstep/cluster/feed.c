@@ -114,7 +114,7 @@ static bool hand_over(struct feed *f, const char *text, size_t len)
 
 static bool save(struct feed *f)
 {
-    const bool ok = f->file == NULL || feed_places_save(&f->reader.places, f->file);
+    const bool ok = f->file == NULL || feed_positions_save(&f->reader.positions, f->file);
     if (!ok) {
         note_error(f, "can't write %.200s: %s", f->file, strerror(errno));
     }
@@ -180,8 +180,8 @@ static int run(struct feed *f)
 
 static bool load(struct feed *f)
 {
-    feed_places_init(&f->reader.places, f->from);
-    const enum feed_load outcome = f->file != NULL ? feed_places_load(&f->reader.places, f->file) : FEED_NO_FILE;
+    feed_positions_init(&f->reader.positions, f->from);
+    const enum feed_load outcome = f->file != NULL ? feed_positions_load(&f->reader.positions, f->file) : FEED_NO_FILE;
     if (outcome == FEED_UNREADABLE) {
         fprintf(stderr, "lockstep feed: can't read %s: %s\n", f->file, strerror(errno));
     } else if (outcome == FEED_MALFORMED) {
@@ -209,7 +209,7 @@ static int follow(struct feed *f, const char *stream)
         fprintf(stderr, "lockstep feed: %s\n", f->error);
     }
     if (f->reader.failure == FEED_FAILURE_GAP && code == EXIT_PARTLY &&
-        (f->reader.shards != NULL || f->reader.places.at[0].slots < KEY_SLOTS)) {
+        (f->reader.shards != NULL || f->reader.positions.at[0].slots < KEY_SLOTS)) {
         fputs("lockstep feed: with shards, delete the position file, save the present position with --once, and read "
               "the keys again\n",
               stderr);

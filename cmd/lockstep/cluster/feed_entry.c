@@ -6,7 +6,7 @@
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/terminal.h"
 
-static bool is_word(const struct reply_item *item, const char *word)
+static bool text_equals(const struct reply_item *item, const char *word)
 {
     return item->len == strlen(word) && memcmp(item->text, word, item->len) == 0;
 }
@@ -37,7 +37,7 @@ static struct reply_item field(const struct feed_entry *entry, const char *wante
     struct reply_cursor cursor = entry->fields;
     struct reply_item name, value;
     for (int64_t n = entry->n_items; n > 1 && reply_read(&cursor, &name) && reply_read(&cursor, &value); n -= 2) {
-        if (is_word(&name, wanted) && value.text != NULL) {
+        if (text_equals(&name, wanted) && value.text != NULL) {
             return value;
         }
     }
@@ -75,14 +75,14 @@ bool feed_entry_read(struct reply_cursor *cursor, struct feed_entry *entry)
     memcpy(entry->id, id.text, id.len);
     const struct reply_item op = field(entry, "op");
     bool ok = true;
-    if (is_word(&op, "mark")) {
+    if (text_equals(&op, "mark")) {
         entry->kind = FEED_ENTRY_MARK;
-    } else if (is_word(&op, "join")) {
+    } else if (text_equals(&op, "join")) {
         entry->kind = FEED_ENTRY_JOIN;
         entry->joined_ms = field_number(entry, "time");
-    } else if (is_word(&op, "give") || is_word(&op, "open")) {
+    } else if (text_equals(&op, "give") || text_equals(&op, "open")) {
         entry->kind = FEED_ENTRY_MOVE;
-        ok = move_read(entry, is_word(&op, "open"));
+        ok = move_read(entry, text_equals(&op, "open"));
     }
     return ok && reply_pass(cursor, &fields);
 }
@@ -118,11 +118,11 @@ static json_t *command_json(const struct reply_item *bytes, bool *binary)
 
 static void field_to_json(json_t *object, const struct reply_item *name, const struct reply_item *value, bool *binary)
 {
-    const bool number = is_word(name, "at") || is_word(name, "left") || is_word(name, "db");
+    const bool number = text_equals(name, "at") || text_equals(name, "left") || text_equals(name, "db");
     (void)json_object_setn_new(object, name->text, name->len,
-                               number                 ? json_integer((json_int_t)number_of(value))
-                               : is_word(name, "cmd") ? command_json(value, binary)
-                                                      : json_bytes(value->text, value->len, binary));
+                               number                     ? json_integer((json_int_t)number_of(value))
+                               : text_equals(name, "cmd") ? command_json(value, binary)
+                                                          : json_bytes(value->text, value->len, binary));
 }
 
 static void print_json(FILE *out, const struct feed_entry *entry, const char *shard)
@@ -167,12 +167,12 @@ static void print_text(FILE *out, const struct feed_entry *entry, const char *sh
     struct reply_item name, value;
     fputs(entry->id, out);
     for (int64_t n = entry->n_items; n > 1 && reply_read(&cursor, &name) && reply_read(&cursor, &value); n -= 2) {
-        if (is_word(&name, "op")) {
+        if (text_equals(&name, "op")) {
             fprintf(out, " %.*s", (int)value.len, value.text);
-        } else if (is_word(&name, "cmd")) {
+        } else if (text_equals(&name, "cmd")) {
             fputs(" cmd=", out);
             command_print(out, &value);
-        } else if (!is_word(&name, "left") || !is_word(&value, "0")) {
+        } else if (!text_equals(&name, "left") || !text_equals(&value, "0")) {
             fprintf(out, " %.*s=", (int)name.len, name.text);
             reply_print_quoted(out, value.text, value.len);
         }

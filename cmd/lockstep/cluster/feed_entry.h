@@ -3,7 +3,7 @@
 #define LOCKSTEP_LOCKSTEP_CLUSTER_FEED_ENTRY_H
 
 #include "cmd/lockstep/client/reply.h"
-#include "cmd/lockstep/cluster/feed_places.h"
+#include "cmd/lockstep/cluster/feed_positions.h"
 #include "store/together.h"
 
 enum feed_entry_kind { FEED_ENTRY_CHANGE, FEED_ENTRY_MARK, FEED_ENTRY_JOIN, FEED_ENTRY_MOVE };

@@ -109,12 +109,12 @@ static json_t *list_get(struct feed_reader *f, const struct cluster_view *view, 
 
 static bool expects_shards(const struct feed_reader *f)
 {
-    return f->shards != NULL || f->places.at[0].slots < KEY_SLOTS;
+    return f->shards != NULL || f->positions.at[0].slots < KEY_SLOTS;
 }
 
 /* Renews f->shards. The first shard is asked first: that of --addr may be removed. `view` is to be freed in any case.
  * False: f->shards is as it was. */
-static bool look(struct feed_reader *f, struct cluster_view *view)
+static bool refresh_shards(struct feed_reader *f, struct cluster_view *view)
 {
     char error[CONNECTION_ERROR_MAX];
     struct seeds seeds = {.n = 0};
@@ -160,7 +160,7 @@ static bool confirms_slots(const struct feed_reader *f, struct feed_source *sour
 }
 
 /* The present position of a shard, from its leader. */
-static enum feed_outcome place_find(struct feed_reader *f, const json_t *shard, struct feed_place *place)
+static enum feed_outcome fetch_position(struct feed_reader *f, const json_t *shard, struct feed_shard_position *place)
 {
     struct feed_source source = {
         .stream = f->at[0].source.stream, .group = f->group, .timeout_ms = f->timeout_ms, .wants_leader = true};
@@ -171,7 +171,7 @@ static enum feed_outcome place_find(struct feed_reader *f, const json_t *shard, 
     size_t len;
     if (feed_source_connect_shard(&source, shard) && feed_source_joined(&source, &place->since_ms) &&
         confirms_slots(f, &source, shard) && feed_source_ask(&source, FEED_NOW, false)) {
-        outcome = feed_source_hear(&source, &data, &len);
+        outcome = feed_source_receive(&source, &data, &len);
     }
     if (outcome == FEED_SOME && feed_entries_begin(&cursor, data, len) > 0 && feed_entry_read(&cursor, &entry) &&
         confirms_slots(f, &source, shard)) {
@@ -201,23 +201,23 @@ static bool have_same_slots(const json_t *one, const json_t *other)
 /* No slots may change hands meanwhile: the positions must have both the `give` and the `open` of a move, or neither. */
 static enum feed_outcome begin_in_shards(struct feed_reader *f)
 {
-    struct feed_places places;
+    struct feed_positions positions;
     struct cluster_view view = {0};
     enum feed_outcome outcome = FEED_SOME;
-    if (strcmp(f->places.at[0].position, FEED_NOW) != 0) {
+    if (strcmp(f->positions.at[0].position, FEED_NOW) != 0) {
         note_error(f, "--from can't be used in a sharded cluster, where each shard has revisions of its own: use "
                       "--position");
         return FEED_FAILED;
     }
     json_t *before = json_incref(f->shards);
-    feed_places_init(&places, FEED_SHARD_BEGIN);
+    feed_positions_init(&positions, FEED_SHARD_BEGIN);
     for (unsigned i = 0; i < STORE_SHARDS_MAX && outcome == FEED_SOME; i++) {
         const json_t *shard = shard_of(before, i);
         if (i == 0 || shard_is(shard, "state", "up") || shard_number(shard, "slots") > 0) {
-            outcome = place_find(f, shard, &places.at[i]);
+            outcome = fetch_position(f, shard, &positions.at[i]);
         }
     }
-    if (outcome == FEED_SOME && !(look(f, &view) && have_same_slots(before, f->shards))) {
+    if (outcome == FEED_SOME && !(refresh_shards(f, &view) && have_same_slots(before, f->shards))) {
         note_error(f, "slots are changing hands, or their owners are not known");
         outcome = FEED_LOST;
     }
@@ -226,7 +226,7 @@ static enum feed_outcome begin_in_shards(struct feed_reader *f)
     if (outcome != FEED_SOME) {
         return outcome;
     }
-    f->places = places;
+    f->positions = positions;
     f->has_begun = true;
     return FEED_SOME;
 }
@@ -236,12 +236,12 @@ static enum feed_outcome begin_in_shards(struct feed_reader *f)
 /* A prefix may have changed its group, so any group of the node can vouch for the position. After a restore or a
  * recovery, the node itself knows whether changes were lost. A further shard without slots may be a new one with this
  * number. */
-static enum feed_outcome check_history(struct feed_reader *f, unsigned number)
+static enum feed_outcome check_history_id(struct feed_reader *f, unsigned number)
 {
     struct feed_source *source = &f->at[number].source;
-    struct feed_place *place = &f->places.at[number];
+    struct feed_shard_position *place = &f->positions.at[number];
     struct continuity stored = {.what = "the stored position", .remedy = f->remedy, .id = place->history};
-    enum continuity_verdict verdict = CONTINUITY_FOREIGN;
+    enum continuity_result verdict = CONTINUITY_FOREIGN;
     bool fits = number > 0 && place->slots == 0, is_unknown = false;
 
     for (unsigned i = source->n_histories; i > 0 && !fits; i--) {
@@ -272,7 +272,7 @@ static enum feed_outcome check_history(struct feed_reader *f, unsigned number)
 static enum feed_outcome connect_shard(struct feed_reader *f, unsigned number, const json_t *shard)
 {
     struct feed_source *source = &f->at[number].source;
-    struct feed_place *place = &f->places.at[number];
+    struct feed_shard_position *place = &f->positions.at[number];
     uint64_t joined_ms = 0;
     if (!feed_source_connect_shard(source, shard) || (number > 0 && !feed_source_joined(source, &joined_ms))) {
         note_error(f, "%s", source->error);
@@ -286,7 +286,7 @@ static enum feed_outcome connect_shard(struct feed_reader *f, unsigned number, c
         place->since_ms = joined_ms;
         f->at[number].end = f->at[number].end_ms = f->at[number].current_ms = 0;
     }
-    return check_history(f, number);
+    return check_history_id(f, number);
 }
 
 /* Leaves in the view only the nodes that route the prefix to the same group. */
@@ -332,7 +332,7 @@ static enum feed_outcome connect_only(struct feed_reader *f, struct cluster_view
         outcome = feed_source_connect(source, view) ? FEED_SOME : FEED_LOST;
         note_error(f, "%s", source->error);
     }
-    return outcome == FEED_SOME ? check_history(f, 0) : outcome;
+    return outcome == FEED_SOME ? check_history_id(f, 0) : outcome;
 }
 
 /* FEED_SOME: it is connected, or the positions were just found. */
@@ -340,7 +340,7 @@ static enum feed_outcome connect_next(struct feed_reader *f, unsigned number)
 {
     struct cluster_view view;
     enum feed_outcome outcome = FEED_LOST;
-    const bool is_new = look(f, &view);
+    const bool is_new = refresh_shards(f, &view);
     const char *misuse = is_new && f->shards != NULL ? check_region(f, f->group) : NULL;
     if (misuse != NULL || (is_new && f->shards != NULL && f->region != NULL && !has_group(&view, f->group))) {
         note_error(f, "%s", misuse != NULL ? misuse : NO_SUCH_REGION);
@@ -398,7 +398,7 @@ static uint64_t current_ms_of(const struct feed_reader *f, unsigned number)
     const struct feed_shard *at = &f->at[number];
     const bool is_inside_reply = number == f->shard && f->n_entries > 0;
 
-    return revision_of(f->places.at[number].position) >= at->end && !is_inside_reply ? at->end_ms : at->current_ms;
+    return revision_of(f->positions.at[number].position) >= at->end && !is_inside_reply ? at->end_ms : at->current_ms;
 }
 
 /* Asks the connected node for its end. That of a follower that lags or is cut off would prove nothing. */
@@ -411,7 +411,7 @@ static enum feed_outcome measure(struct feed_reader *f, unsigned number)
     const char *data = NULL;
     size_t len = 0;
     const enum feed_outcome outcome = feed_source_confirm(&at->source) && feed_source_ask(&at->source, FEED_NOW, false)
-                                          ? feed_source_hear(&at->source, &data, &len)
+                                          ? feed_source_receive(&at->source, &data, &len)
                                           : FEED_LOST;
 
     if (outcome != FEED_SOME || feed_entries_begin(&cursor, data, len) <= 0 || !feed_entry_read(&cursor, &entry)) {
@@ -437,7 +437,7 @@ enum feed_outcome feed_reader_begin(struct feed_reader *f)
     }
     outcome = outcome == FEED_SOME ? measure(f, 0) : outcome;
     if (outcome == FEED_SOME && !f->has_begun) {
-        (void)snprintf(f->places.at[0].position, FEED_POSITION_BYTES, "%" PRIu64, at->end);
+        (void)snprintf(f->positions.at[0].position, FEED_POSITION_BYTES, "%" PRIu64, at->end);
         f->has_begun = true;
     }
     at->source.wants_leader = f->once;
@@ -449,7 +449,7 @@ static enum feed_outcome ask(struct feed_reader *f, unsigned number)
 {
     struct feed_shard *at = &f->at[number];
 
-    if (f->places.at[number].history == 0 && now_ms() - at->connected_ms >= HISTORY_POLL_MS) {
+    if (f->positions.at[number].history == 0 && now_ms() - at->connected_ms >= HISTORY_POLL_MS) {
         feed_source_disconnect(&at->source);
     }
     enum feed_outcome outcome = at->source.connection != NULL ? FEED_SOME : connect_next(f, number);
@@ -464,7 +464,7 @@ static enum feed_outcome ask(struct feed_reader *f, unsigned number)
         return note_outcome(f, number, outcome);
     }
     at->asked = f->round;
-    if (feed_source_ask(&at->source, f->places.at[number].position, !f->once && !at->is_adopting)) {
+    if (feed_source_ask(&at->source, f->positions.at[number].position, !f->once && !at->is_adopting)) {
         return FEED_NONE;
     }
     note_error(f, "%s", at->source.error);
@@ -476,7 +476,7 @@ static enum feed_outcome hear(struct feed_reader *f, unsigned number)
     struct feed_source *source = &f->at[number].source;
     const char *data;
     size_t len;
-    const enum feed_outcome outcome = feed_source_hear(source, &data, &len);
+    const enum feed_outcome outcome = feed_source_receive(source, &data, &len);
 
     f->n_entries = outcome == FEED_SOME ? feed_entries_begin(&f->entries, data, len) : 0;
     f->has_begun = f->has_begun || outcome == FEED_SOME;
@@ -491,9 +491,9 @@ static enum feed_outcome hear(struct feed_reader *f, unsigned number)
 
 void feed_reader_pass(struct feed_reader *f, const struct feed_entry *entry, const struct reply_cursor *after)
 {
-    struct feed_place *place = &f->places.at[f->shard];
+    struct feed_shard_position *place = &f->positions.at[f->shard];
 
-    if (entry->kind == FEED_ENTRY_MOVE && !feed_places_pass(&f->places, &entry->move)) {
+    if (entry->kind == FEED_ENTRY_MOVE && !feed_positions_pass(&f->positions, &entry->move)) {
         f->at[f->shard].held = f->round;
         f->n_entries = 0;
         return;
@@ -518,7 +518,7 @@ static struct counts count_shards(const struct feed_reader *f)
 {
     struct counts n = {0};
     for (unsigned i = 0; i < STORE_SHARDS_MAX; i++) {
-        if (feed_places_need(&f->places, i)) {
+        if (feed_positions_need(&f->positions, i)) {
             n.all++;
             n.held += f->at[i].held == f->round;
             n.at_end += f->at[i].at_end == f->round;
@@ -561,7 +561,7 @@ enum feed_outcome feed_reader_poll(struct feed_reader *f, unsigned wait_ms)
     for (unsigned step = 1; step <= STORE_SHARDS_MAX; step++) {
         const unsigned i = (f->shard + step) % STORE_SHARDS_MAX;
         struct feed_shard *at = &f->at[i];
-        if (!feed_places_need(&f->places, i)) {
+        if (!feed_positions_need(&f->positions, i)) {
             feed_source_disconnect(&at->source);
             continue;
         }
@@ -596,9 +596,9 @@ uint64_t feed_reader_current_ms(const struct feed_reader *f, uint64_t *backlog)
 
     *backlog = 0;
     for (unsigned i = 0; i < STORE_SHARDS_MAX; i++) {
-        if (feed_places_need(&f->places, i)) {
+        if (feed_positions_need(&f->positions, i)) {
             const uint64_t ms = f->at[i].is_adopting ? 0 : current_ms_of(f, i),
-                           revision = revision_of(f->places.at[i].position);
+                           revision = revision_of(f->positions.at[i].position);
             oldest_ms = ms < oldest_ms ? ms : oldest_ms;
             *backlog += f->at[i].end > revision ? f->at[i].end - revision : 0;
         }

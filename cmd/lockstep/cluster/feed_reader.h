@@ -36,7 +36,7 @@ struct feed_reader {
     uint32_t timeout_ms;
     bool once;         /* it reads from the leaders, and does not wait for changes */
     bool is_connector; /* it prints nothing, and measures its lag */
-    struct feed_places places;
+    struct feed_positions positions;
     bool has_begun;                     /* the positions were loaded, or came from a node */
     const char *remedy;                 /* advice if the positions belong to another history (continuity.h) */
     void (*warns)(const char *message); /* called at most once, if stored positions have no history id */

@@ -11,7 +11,7 @@
 #include "consensus/members/region.h"
 
 #define BLOCK_MS 1000u
-#define PATIENCE_MS 30000u
+#define GIVE_UP_MS 30000u
 #define ANSWER_BYTES_MAX ((size_t)256 * 1024 * 1024)
 
 /* Returns false. */
@@ -195,7 +195,7 @@ bool feed_source_joined(struct feed_source *s, uint64_t *joined_ms)
         return fail_text(s, connection_error(s->connection));
     }
     s->asked_ms = now_ms();
-    const enum feed_outcome outcome = feed_source_hear(s, &data, &len);
+    const enum feed_outcome outcome = feed_source_receive(s, &data, &len);
     s->compacted = s->compacted && s->n_gone > 0;
     if (outcome == FEED_SOME && feed_entries_begin(&cursor, data, len) > 0 && feed_entry_read(&cursor, &entry)) {
         *joined_ms = entry.joined_ms;
@@ -220,7 +220,7 @@ bool feed_source_confirm(struct feed_source *s)
     const char *argv[5] = {"LOCKSTEP", "STATUS", "LINEARIZABLE"};
     struct reply_item reply;
 
-    if (!connection_call(s->connection, group_words(argv, 3, s->group), argv, &reply)) {
+    if (!connection_call(s->connection, group_append_args(argv, 3, s->group), argv, &reply)) {
         (void)fail_text(s, connection_error(s->connection));
     } else if (reply_is_error(&reply) && answer_of_error(reply.text, reply.len) != ANSWER_TOO_OLD) {
         (void)fail(s, reply.text, reply.len);
@@ -274,7 +274,7 @@ static enum feed_outcome refused(struct feed_source *s, const struct reply_item 
     return passes ? FEED_LOST : FEED_FAILED;
 }
 
-enum feed_outcome feed_source_hear(struct feed_source *s, const char **data, size_t *len)
+enum feed_outcome feed_source_receive(struct feed_source *s, const char **data, size_t *len)
 {
     struct reply_cursor cursor;
     struct reply_item item;
@@ -338,5 +338,5 @@ bool feed_source_lost(struct feed_source *s, const char *why, bool is_awaited)
     if (s->n_gone > 0) {
         memcpy(s->error, s->gone_error, sizeof s->error);
     }
-    return (!is_awaited && s->n_gone == 0) || now - s->lost_ms < PATIENCE_MS;
+    return (!is_awaited && s->n_gone == 0) || now - s->lost_ms < GIVE_UP_MS;
 }

@@ -30,7 +30,7 @@ struct feed_source {
     char shard[33];   /* its name; "": the cluster has only one */
     char cluster[33]; /* the uuid, as of the last connection that found a leader */
     /* History ids at the connected node: first that of `group` or the first group; without a merge group, then all */
-    struct group_history histories[1 + NODE_GROUPS_MAX];
+    struct history_id histories[1 + NODE_GROUPS_MAX];
     unsigned n_histories;
     unsigned n_gone; /* nodes that lack the next change */
     struct connection *connection;
@@ -72,7 +72,7 @@ bool feed_source_ask(struct feed_source *source, const char *position, bool wait
 /* True if the reply has begun to arrive, or is overdue. */
 bool feed_source_is_due(struct feed_source *source);
 /* Waits for the answer. With FEED_SOME its bytes are borrowed until the next call. */
-enum feed_outcome feed_source_hear(struct feed_source *source, const char **data, size_t *len);
+enum feed_outcome feed_source_receive(struct feed_source *source, const char **data, size_t *len);
 
 /* Call one of these three after each outcome but FEED_FAILED. If the last two return false, give up: see `error`. */
 void feed_source_answered(struct feed_source *source, bool has_changes);

@@ -78,7 +78,7 @@ static void check_founder(struct init *init, const struct node_founder *founder)
     }
 }
 
-static void survey(struct init *init)
+static void poll_nodes(struct init *init)
 {
     char error[CONNECTION_ERROR_MAX];
     struct node_status status;
@@ -180,7 +180,7 @@ int command_init(int argc, char **argv)
         return code;
     }
     const uint64_t until_ms = now_ms() + (uint64_t)init.wait_s * 1000;
-    for (survey(&init); init.finding == FINDING_WAITS && now_ms() < until_ms; survey(&init)) {
+    for (poll_nodes(&init); init.finding == FINDING_WAITS && now_ms() < until_ms; poll_nodes(&init)) {
         pause_ms(POLL_MS);
     }
     if (init.finding == FINDING_EXISTS) {

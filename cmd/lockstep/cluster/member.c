@@ -20,7 +20,7 @@
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/progress.h"
 
-#define WORDS_MAX 6
+#define ARGS_MAX 6
 #define TIMEOUT_MS 2000
 
 static const char usage_text[] =
@@ -62,7 +62,7 @@ static const char usage_text[] =
 struct member_options {
     struct seeds seeds;
     uint32_t wait_s;
-    const char *words[WORDS_MAX]; /* the command for the leader: LOCKSTEP MEMBER ... */
+    const char *words[ARGS_MAX]; /* the command for the leader: LOCKSTEP MEMBER ... */
     int n_words;
     struct node_name name;
     char id[24];       /* in `words` */
@@ -286,7 +286,7 @@ int command_member(int argc, char **argv)
                                         {.name = "all", .flag = &o.all},
                                         {.name = NULL}};
     const struct command_line line = {
-        .usage = usage_text, .rules = rules, .operands = "ACTION", .operands_min = 1, .operands_max = WORDS_MAX - 2};
+        .usage = usage_text, .rules = rules, .operands = "ACTION", .operands_min = 1, .operands_max = ARGS_MAX - 2};
     const int code = options_read(&line, argc, argv);
 
     if (code != OPTIONS_OK) {

@@ -73,9 +73,9 @@ int member_list(const struct seeds *seeds, uint32_t wait_s, bool all, bool json)
                                       .goes_on = true,
                                       .run = shard_cb,
                                       .ctx = &listing};
-    const int code = all                                                ? shard_list_visit(&visit)
-                     : shard_of_seeds_tell("member", seeds, TIMEOUT_MS) ? shard_cb(&listing, seeds, NULL)
-                                                                        : EXIT_FAILED;
+    const int code = all                                                 ? shard_list_visit(&visit)
+                     : shard_of_seeds_print("member", seeds, TIMEOUT_MS) ? shard_cb(&listing, seeds, NULL)
+                                                                         : EXIT_FAILED;
 
     if (json_array_size(listing.shards) > 0) {
         json_print(all ? json_pack("{s:O}", "shards", listing.shards) : json_incref(json_array_get(listing.shards, 0)));

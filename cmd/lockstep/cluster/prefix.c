@@ -6,7 +6,7 @@
 #include <time.h>
 
 #include "cmd/lockstep/clock.h"
-#include "cmd/lockstep/cluster/jobs/pursuit.h"
+#include "cmd/lockstep/cluster/jobs/job_client.h"
 #include "cmd/lockstep/cluster/view/leader.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
@@ -90,12 +90,12 @@ static const struct {
     const char *word;
 } rule_words[] = {
     {STORE_MERGE_DELETE_WINS, "delete-wins"}, {STORE_MERGE_BOUNDED, "bounded"}, {STORE_MERGE_REGIONAL, "regional"}};
-#define RULE_WORDS (sizeof rule_words / sizeof rule_words[0])
+#define RULE_ARGS (sizeof rule_words / sizeof rule_words[0])
 
 static void print_merged(const struct row *row)
 {
     printf("%-30.*s every region: merge", (int)row->prefix.len, row->prefix.text);
-    for (size_t i = 0; i < RULE_WORDS; i++) {
+    for (size_t i = 0; i < RULE_ARGS; i++) {
         if ((rules_of(row) & rule_words[i].rule) != 0) {
             printf(" %s", rule_words[i].word);
         }
@@ -130,7 +130,7 @@ static json_t *json_of(const struct row *row)
     }
     if (rules_of(row) != 0) {
         json_t *rules = json_array();
-        for (size_t i = 0; i < RULE_WORDS; i++) {
+        for (size_t i = 0; i < RULE_ARGS; i++) {
             if ((rules_of(row) & rule_words[i].rule) != 0) {
                 json_array_append_new(rules, json_string(rule_words[i].word));
             }
@@ -216,9 +216,9 @@ static struct answer give_empty(const struct prefix_options *o, const char *pref
     }
 }
 
-static struct pursuit pursuit_of(const struct prefix_options *o, enum job_kind kind, const char *prefix)
+static struct job_client job_client_of(const struct prefix_options *o, enum job_kind kind, const char *prefix)
 {
-    struct pursuit p = {
+    struct job_client p = {
         .seeds = o->seeds, .wait_s = o->wait_s, .job = {.request.kind = kind, .timeout_ms = STATUS_TIMEOUT_MS}};
 
     (void)snprintf(p.job.request.prefix, JOB_PREFIX_BYTES, "%s", prefix);
@@ -240,23 +240,23 @@ static void warn_of_pattern(const char *prefix)
     fputc('\n', stderr);
 }
 
-static int advise(const struct pursuit *p)
+static int advise(const struct job_client *p)
 {
     if (p->job.reason == JOB_NO_MEMORY) {
         fputs("The prefix stays as it is, since a copy of all its keys does not fit. Merged keys are larger than\n"
               "others, too. Raise maxmemory or delete keys, and run the command again\n",
               stderr);
     }
-    return pursuit_fail(p);
+    return job_client_fail(p);
 }
 
 static int give(const struct prefix_options *o, const char *prefix, const char *group)
 {
-    struct pursuit p = pursuit_of(o, JOB_PREFIX_GIVE, prefix);
+    struct job_client p = job_client_of(o, JOB_PREFIX_GIVE, prefix);
 
     warn_of_pattern(prefix);
     (void)snprintf(p.job.request.group, JOB_NAME_BYTES, "%s", group);
-    const struct answer answer = o->with_keys ? (struct answer){.kind = pursuit_run(&p) ? ANSWER_OK : ANSWER_REFUSED}
+    const struct answer answer = o->with_keys ? (struct answer){.kind = job_client_run(&p) ? ANSWER_OK : ANSWER_REFUSED}
                                               : give_empty(o, prefix, group);
     const char *text = o->with_keys ? p.job.text : answer.text;
     if (answer.kind != ANSWER_OK && answer.kind != ANSWER_UNOPENED) {
@@ -292,9 +292,9 @@ static bool is_agreed(const char *prefix)
 /* `operands` are the prefix and its rules. */
 static int merge(const struct prefix_options *o, int n, char **operands)
 {
-    struct pursuit p = pursuit_of(o, JOB_PREFIX_MERGE, operands[0]);
+    struct job_client p = job_client_of(o, JOB_PREFIX_MERGE, operands[0]);
 
-    const int code = pursuit_leave_out(&p, "prefix", o->without);
+    const int code = job_client_exclude_node(&p, "prefix", o->without);
     if (code != EXIT_OK) {
         return code;
     }
@@ -306,7 +306,7 @@ static int merge(const struct prefix_options *o, int n, char **operands)
     for (int i = 1; i < n; i++) { /* an empty word is no rule, and must not pass for none */
         (void)snprintf(p.job.request.rules[i - 1], JOB_NAME_BYTES, "%s", operands[i][0] != '\0' ? operands[i] : "''");
     }
-    if (!pursuit_run(&p)) {
+    if (!job_client_run(&p)) {
         fprintf(stderr, "lockstep prefix: %s: %s\n", p.job.state == JOB_FAILED ? operands[0] : "not done yet",
                 p.job.text);
         return advise(&p);

@@ -77,7 +77,7 @@ static bool is_hidden(const struct cluster_view *view, const struct cluster_node
 
 bool quorum_lacks_voter(const struct cluster_view *view)
 {
-    const struct cluster_node *speaker = cluster_view_speaker(view);
+    const struct cluster_node *speaker = cluster_view_best_node(view);
     const struct node_replacement *last = speaker != NULL ? &speaker->status.spares.replacement : NULL;
 
     return last != NULL && strcmp(last->state, "running") == 0 && cluster_view_node(view, last->old_id) == NULL;
@@ -105,8 +105,8 @@ static struct tally count_voters(const struct cluster_view *view, const bool *hi
 }
 
 /* `hidden` is in the order of the view's nodes. Only a leader's list of members is sure to be current. */
-static enum quorum_verdict judge_group(const struct cluster_view *view, const bool *hidden, const char *name,
-                                       uint64_t id)
+static enum quorum_result check_group(const struct cluster_view *view, const bool *hidden, const char *name,
+                                      uint64_t id)
 {
     const struct cluster_node *node = cluster_view_node(view, id), *leader = view->leader;
     const struct tally t = count_voters(view, hidden, name, id);
@@ -156,12 +156,12 @@ static bool has_lag(const struct cluster_view *view)
     return false;
 }
 
-enum quorum_verdict quorum_judge(struct cluster_view *view, uint64_t id, unsigned timeout_ms)
+enum quorum_result quorum_check(struct cluster_view *view, uint64_t id, unsigned timeout_ms)
 {
     char names[NODE_GROUPS_MAX][NODE_GROUP_NAME_MAX], error[CONNECTION_ERROR_MAX];
     const unsigned n = cluster_view_groups(view, names);
     bool answered[NODE_STATUS_MEMBERS_MAX] = {false}, hidden[NODE_STATUS_MEMBERS_MAX] = {false};
-    enum quorum_verdict verdict = QUORUM_SPARES;
+    enum quorum_result verdict = QUORUM_SPARES;
 
     for (unsigned i = 0; i < view->n; i++) {
         answered[i] = view->nodes[i].up;
@@ -177,7 +177,7 @@ enum quorum_verdict quorum_judge(struct cluster_view *view, uint64_t id, unsigne
         if (has_lag(view)) {
             ask_again(view, names[g], timeout_ms);
         }
-        verdict = judge_group(view, hidden, names[g], id);
+        verdict = check_group(view, hidden, names[g], id);
     }
     return verdict;
 }

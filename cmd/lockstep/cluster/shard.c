@@ -210,7 +210,7 @@ static int await_shard(struct shard_asker *asker, const char *name)
 static int add_shard(struct shard_options *o, const struct seeds *newcomer, const json_t *self)
 {
     char together[TOGETHER_TEXT_BYTES];
-    const char *words[SHARD_WORDS_MAX] = {"ADD", o->operands[0], "TOGETHER", together};
+    const char *words[SHARD_ARGS_MAX] = {"ADD", o->operands[0], "TOGETHER", together};
     unsigned n = together_format(&o->together, together) > 0 ? 4 : 2;
     json_t *reply = shard_ask_status(&o->asker);
     const bool is_second = json_array_size(json_object_get(reply, "shards")) == 0;
@@ -229,7 +229,7 @@ static int add_shard(struct shard_options *o, const struct seeds *newcomer, cons
     if (is_second && !o->yes && !is_agreed(o)) {
         return EXIT_FAILED;
     }
-    for (size_t i = 0; i < json_array_size(self) && n < SHARD_WORDS_MAX; i++) {
+    for (size_t i = 0; i < json_array_size(self) && n < SHARD_ARGS_MAX; i++) {
         words[n++] = json_string_value(json_array_get(self, i));
     }
     if ((reply = shard_ask(&o->asker, words, n)) == NULL) {
@@ -314,7 +314,7 @@ static int run_rebalance(struct shard_options *o)
         return EXIT_USAGE;
     }
     if (!o->dry_run) {
-        return shard_pursue(&o->asker, words, 2, o->detach, NULL);
+        return shard_submit_goal(&o->asker, words, 2, o->detach, NULL);
     }
     json_t *plan = shard_ask(&o->asker, words, 3);
     if (plan == NULL) {
@@ -331,7 +331,7 @@ static int run_rebalance(struct shard_options *o)
 
 static int run_move(struct shard_options *o)
 {
-    return shard_pursue(&o->asker, (const char *[]){"MOVE", o->operands[0], o->operands[1]}, 3, o->detach, NULL);
+    return shard_submit_goal(&o->asker, (const char *[]){"MOVE", o->operands[0], o->operands[1]}, 3, o->detach, NULL);
 }
 
 static int run_remove(struct shard_options *o)
@@ -340,8 +340,8 @@ static int run_remove(struct shard_options *o)
 
     memcpy(words + 1, o->operands, o->n_operands * sizeof *words);
     json_t *before = shard_ask_current(&o->asker), *after = NULL;
-    int code =
-        before != NULL ? shard_pursue(&o->asker, words, 1 + o->n_operands, o->detach, &after) : shard_fail(&o->asker);
+    int code = before != NULL ? shard_submit_goal(&o->asker, words, 1 + o->n_operands, o->detach, &after)
+                              : shard_fail(&o->asker);
     for (unsigned i = 0; i < o->n_operands && after != NULL; i++) {
         code = shard_report_retired(o->operands[i], before, after, o->asker.wait_s) == EXIT_OK ? code : EXIT_FAILED;
     }

@@ -11,7 +11,7 @@
 #define ANSWER_BYTES_MAX ((size_t)16 << 20)
 #define RETRY_MS 100u
 
-static json_t *words_of(struct reply_cursor *cursor)
+static json_t *strings_of(struct reply_cursor *cursor)
 {
     json_t *words = json_array();
     struct reply_item item;
@@ -36,7 +36,7 @@ static json_t *parse(struct shard_asker *asker, const char *data, size_t len)
     if (item.type == '+') {
         reply = json_true();
     } else if (item.type == '*') {
-        reply = words_of(&cursor);
+        reply = strings_of(&cursor);
     } else if (item.type == '$' && item.text != NULL) {
         reply = json_loadb(item.text, item.len, 0, NULL);
     }
@@ -90,11 +90,11 @@ static json_t *ask_seed(struct shard_asker *asker, const struct address *seed, c
 
 static json_t *ask_seeds(struct shard_asker *asker, const char *subcommand, const char *const *words, unsigned n)
 {
-    const char *argv[2 + SHARD_WORDS_MAX] = {"LOCKSTEP", subcommand};
+    const char *argv[2 + SHARD_ARGS_MAX] = {"LOCKSTEP", subcommand};
     const uint64_t until_ms = now_ms() + (uint64_t)asker->wait_s * 1000;
     struct address *seeds = asker->seeds.at;
 
-    assert(n <= SHARD_WORDS_MAX);
+    assert(n <= SHARD_ARGS_MAX);
     memcpy(argv + 2, words, n * sizeof *words);
     for (;;) {
         for (unsigned i = 0; i < asker->seeds.n; i++) {

@@ -6,7 +6,7 @@
 
 #include "cmd/lockstep/cluster/view/leader.h"
 
-#define SHARD_WORDS_MAX 66u
+#define SHARD_ARGS_MAX 66u
 
 struct shard_asker {
     struct seeds seeds;  /* the seed that answered last is moved to the front */

@@ -6,7 +6,7 @@
 
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
-#include "cmd/lockstep/cluster/view/census.h"
+#include "cmd/lockstep/cluster/view/cluster_status.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
 #include "store/arg.h"
@@ -23,7 +23,7 @@ static void interrupted_cb(int number)
 }
 
 /* NULL: the reason has been printed. */
-static json_t *ask(const struct census_cursor *at, const char *const *words, unsigned n)
+static json_t *ask(const struct cluster_cursor *at, const char *const *words, unsigned n)
 {
     const struct cluster_node *node = at->node;
     struct shard_asker asker = {.seeds = {.at = {node->member.address}, .n = 1}};
@@ -37,14 +37,14 @@ static json_t *ask(const struct census_cursor *at, const char *const *words, uns
 }
 
 /* A node that does not start is marked as down, so that its old numbers are not taken. */
-static void count(struct census *census, uint32_t seconds)
+static void count(struct cluster_status *cluster_status, uint32_t seconds)
 {
     char text[16];
     unsigned n_started = 0;
 
     (void)sigaction(SIGINT, &(struct sigaction){.sa_handler = interrupted_cb, .sa_flags = (int)SA_RESETHAND}, NULL);
     (void)snprintf(text, sizeof text, "%" PRIu32, seconds);
-    for (struct census_cursor at = {0}; census_next(census, &at);) {
+    for (struct cluster_cursor at = {0}; cluster_status_next(cluster_status, &at);) {
         struct cluster_node *node = at.node;
         json_t *reply = node->up ? ask(&at, (const char *[]){"CHECK", "START", text}, 3) : NULL;
         if (reply == NULL && node->up) {
@@ -61,7 +61,7 @@ static void count(struct census *census, uint32_t seconds)
     for (const uint64_t until_ms = now_ms() + (uint64_t)seconds * 1000; !is_interrupted && now_ms() < until_ms;) {
         pause_ms(50);
     }
-    for (struct census_cursor at = {0}; census_next(census, &at);) {
+    for (struct cluster_cursor at = {0}; cluster_status_next(cluster_status, &at);) {
         json_decref(at.node->up ? ask(&at, (const char *[]){"CHECK", "STOP"}, 2) : NULL);
     }
 }
@@ -95,14 +95,14 @@ static void add_rows(json_t *sum, const json_t *part, const char *name)
     }
 }
 
-static json_t *gather(const struct census *census)
+static json_t *collect_counts(const struct cluster_status *cluster_status)
 {
-    json_t *sum = json_pack("{s:i, s:i, s:i, s:i, s:i, s:[], s:i, s:[], s:[]}", "nodes", (int)census_count(census),
-                            "nodes_counted", 0, "ms", 0, "requests", 0, "refused", 0, "commands", "slow", 0,
-                            "slow_commands", "together");
+    json_t *sum = json_pack("{s:i, s:i, s:i, s:i, s:i, s:[], s:i, s:[], s:[]}", "nodes",
+                            (int)cluster_status_count(cluster_status), "nodes_counted", 0, "ms", 0, "requests", 0,
+                            "refused", 0, "commands", "slow", 0, "slow_commands", "together");
     struct together suggested = {0};
 
-    for (struct census_cursor at = {0}; census_next(census, &at);) {
+    for (struct cluster_cursor at = {0}; cluster_status_next(cluster_status, &at);) {
         json_t *part = ask(&at, (const char *[]){"CHECK"}, 1);
         const json_t *prefixes = json_object_get(part, "together");
         const uint64_t ms = shard_number(part, "ms"), longest_ms = shard_number(sum, "ms");
@@ -176,26 +176,26 @@ static void print(const json_t *sum)
 
 int shard_check(const struct seeds *seeds, uint32_t seconds, bool json)
 {
-    struct census census;
+    struct cluster_status cluster_status;
 
-    if (!census_take(&census, seeds, TIMEOUT_MS) || !census.is_complete) {
-        fprintf(stderr, "lockstep shard: %s\n", census.error);
-        census_free(&census);
+    if (!cluster_status_get(&cluster_status, seeds, TIMEOUT_MS) || !cluster_status.is_complete) {
+        fprintf(stderr, "lockstep shard: %s\n", cluster_status.error);
+        cluster_status_free(&cluster_status);
         return EXIT_FAILED;
     }
     if (seconds > 0) {
-        count(&census, seconds);
+        count(&cluster_status, seconds);
     }
-    json_t *sum = gather(&census);
-    const int code = shard_number(sum, "refused") > 0                             ? EXIT_PARTLY
-                     : shard_number(sum, "nodes_counted") < census_count(&census) ? EXIT_NOT_LOOKED
-                                                                                  : EXIT_OK;
+    json_t *sum = collect_counts(&cluster_status);
+    const int code = shard_number(sum, "refused") > 0                                             ? EXIT_PARTLY
+                     : shard_number(sum, "nodes_counted") < cluster_status_count(&cluster_status) ? EXIT_NOT_LOOKED
+                                                                                                  : EXIT_OK;
     if (json) {
         json_print(json_incref(sum));
     } else {
         print(sum);
     }
     json_decref(sum);
-    census_free(&census);
+    cluster_status_free(&cluster_status);
     return code;
 }

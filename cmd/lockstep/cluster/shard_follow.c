@@ -12,7 +12,7 @@
 #define LINE_MS 10000u /* between lines of progress, if they go to no terminal */
 #define GOES_ON "`lockstep shard status` shows the progress, and `lockstep shard stop` ends the work.\n"
 
-struct follower {
+struct balancer_watch {
     struct shard_asker *asker;
     json_t *status;             /* the last one */
     bool is_terminal, has_line; /* a line of progress that will be overwritten */
@@ -38,7 +38,7 @@ static void interrupted_cb(int number)
     _exit(EXIT_FAILED);
 }
 
-static void clear_line(struct follower *f)
+static void clear_line(struct balancer_watch *f)
 {
     if (f->has_line) {
         (void)dprintf(STDERR_FILENO, "\r\033[K"); /* stderr would not let it pass: terminal.h */
@@ -46,7 +46,7 @@ static void clear_line(struct follower *f)
     f->has_line = false;
 }
 
-static void show(struct follower *f, const json_t *status)
+static void show(struct balancer_watch *f, const json_t *status)
 {
     const char *message = shard_text(status, "message");
     char progress[SHARD_PROGRESS_MAX];
@@ -82,7 +82,7 @@ static int conclude(json_t *status, json_t **done)
 
 static enum follow_state poll_cb(void *ctx)
 {
-    struct follower *f = ctx;
+    struct balancer_watch *f = ctx;
 
     json_decref(f->status);
     f->status = shard_ask_current(f->asker);
@@ -95,7 +95,7 @@ static enum follow_state poll_cb(void *ctx)
 
 static int follow(struct shard_asker *asker, json_t **done)
 {
-    struct follower f = {.asker = asker, .is_terminal = isatty(STDERR_FILENO) == 1, .line_ms = now_ms()};
+    struct balancer_watch f = {.asker = asker, .is_terminal = isatty(STDERR_FILENO) == 1, .line_ms = now_ms()};
     const bool has_ended = follow_run(poll_cb, &f, asker->wait_s) == FOLLOW_DONE;
 
     clear_line(&f);
@@ -117,7 +117,7 @@ static void add_first_shard(struct shard_asker *asker)
     json_decref(status);
 }
 
-int shard_pursue(struct shard_asker *asker, const char *const *words, unsigned n, bool detaches, json_t **done)
+int shard_submit_goal(struct shard_asker *asker, const char *const *words, unsigned n, bool detaches, json_t **done)
 {
     (void)sigaction(SIGINT, &(struct sigaction){.sa_handler = interrupted_cb}, NULL);
     json_t *reply = shard_ask(asker, words, n);

@@ -10,6 +10,6 @@ int shard_fail(const struct shard_asker *asker);
 /* Sends `words` as shard_ask does, and waits for the outcome unless `detaches`. Gives up when the work has been paused
  * for asker->wait_s. Returns the exit code. If the goal is reached and `done` is not NULL, gives the last status there
  * (json_decref). */
-int shard_pursue(struct shard_asker *asker, const char *const *words, unsigned n, bool detaches, json_t **done);
+int shard_submit_goal(struct shard_asker *asker, const char *const *words, unsigned n, bool detaches, json_t **done);
 
 #endif

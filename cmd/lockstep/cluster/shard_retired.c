@@ -10,10 +10,10 @@
 #define WAIT_S_MAX 10u
 
 /* A later one outweighs an earlier one. */
-enum verdict { UNREACHED, UNSURE, IN_USE, EMPTY };
+enum retired_state { UNREACHED, UNSURE, IN_USE, EMPTY };
 
 /* SELF is linearizable, so one node speaks for its shard. */
-static enum verdict ask_node(const struct address *node)
+static enum retired_state ask_node(const struct address *node)
 {
     struct shard_asker asker = {.seeds = {.at = {*node}, .n = 1}, .timeout_ms = TIMEOUT_MS};
     json_t *self = shard_ask(&asker, (const char *[]){"SELF"}, 1);
@@ -32,16 +32,16 @@ static enum verdict ask_node(const struct address *node)
     return node_status_fetch(node, TIMEOUT_MS, &status, error) && status.shard[0] != '\0' ? IN_USE : UNSURE;
 }
 
-static enum verdict ask_shard(const json_t *shard, uint32_t wait_s)
+static enum retired_state ask_shard(const json_t *shard, uint32_t wait_s)
 {
     const uint64_t until_ms = now_ms() + (uint64_t)wait_s * 1000;
     struct seeds nodes = {.n = 0};
 
     shard_add_seeds(shard, &nodes);
     for (;; pause_ms(100)) {
-        enum verdict verdict = UNREACHED;
+        enum retired_state verdict = UNREACHED;
         for (unsigned i = 0; i < nodes.n && verdict != EMPTY; i++) {
-            const enum verdict own = ask_node(&nodes.at[i]);
+            const enum retired_state own = ask_node(&nodes.at[i]);
             verdict = own > verdict ? own : verdict;
         }
         if (verdict == EMPTY || verdict == UNREACHED || now_ms() >= until_ms) {

@@ -58,7 +58,7 @@ static bool is_behind(struct stall *stall, const struct cluster_view *view, cons
     return behind;
 }
 
-static const char *look(struct stall *stall, const struct cluster_view *view, uint64_t id)
+static const char *detect_stall(struct stall *stall, const struct cluster_view *view, uint64_t id)
 {
     const struct cluster_node *node = NULL;
     bool lags;
@@ -95,7 +95,7 @@ bool stall_check(struct stall *stall, uint64_t id, const struct address *address
     }
     stall->check_ms = now_ms() + QUIET_MS;
     const char *why = cluster_view_get_for(&view, stall->seeds, stall->group, stall->timeout_ms, error)
-                          ? look(stall, &view, id)
+                          ? detect_stall(stall, &view, id)
                           : NULL;
     cluster_view_free(&view);
     if (why == NULL) {

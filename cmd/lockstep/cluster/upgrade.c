@@ -50,7 +50,7 @@ static bool ask(struct upgrade *u, const struct address *leader)
     const char *argv[5] = {"LOCKSTEP", "UPGRADE", level};
 
     snprintf(level, sizeof level, "%" PRIu64, u->level);
-    return leader_ask(leader, u->timeout_ms, group_words(argv, 3, u->group), argv, u->text);
+    return leader_ask(leader, u->timeout_ms, group_append_args(argv, 3, u->group), argv, u->text);
 }
 
 static uint64_t highest_level(const struct cluster_view *view)
@@ -173,11 +173,11 @@ static int groups_run(struct upgrade *u, const struct cluster_view *view, time_t
 }
 
 /* A leader checks only its own members, and a raised level can't be taken back when a later shard refuses. */
-static bool all_are_ready(const struct census *census, uint64_t level)
+static bool all_are_ready(const struct cluster_status *cluster_status, uint64_t level)
 {
     bool ready = true;
 
-    for (struct census_cursor at = {0}; census_next(census, &at);) {
+    for (struct cluster_cursor at = {0}; cluster_status_next(cluster_status, &at);) {
         const struct cluster_node *node = at.node;
         const struct node_name_text name = node_name_format(node->member.id, at.view->shard);
         if (!node->up) {
@@ -194,29 +194,30 @@ static bool all_are_ready(const struct census *census, uint64_t level)
     return ready;
 }
 
-static int shards_run(struct upgrade *u, const struct census *census, time_t until)
+static int shards_run(struct upgrade *u, const struct cluster_status *cluster_status, time_t until)
 {
-    const struct levels levels = health_levels(census);
+    const struct levels levels = health_levels(cluster_status);
     int code = EXIT_OK;
 
     u->level = u->level != 0 ? u->level : levels.known_by_any;
-    if (census->n > 1 && levels.used < u->level && !all_are_ready(census, u->level)) {
+    if (cluster_status->n > 1 && levels.used < u->level && !all_are_ready(cluster_status, u->level)) {
         fputs("lockstep upgrade: nothing was changed\n", stderr);
         return EXIT_FAILED;
     }
-    for (unsigned i = 0; i < census->n && code == EXIT_OK; i++) {
-        u->seeds = census->shards[i].seeds;
-        code = groups_run(u, &census->shards[i].view, until);
+    for (unsigned i = 0; i < cluster_status->n && code == EXIT_OK; i++) {
+        u->seeds = cluster_status->shards[i].seeds;
+        code = groups_run(u, &cluster_status->shards[i].view, until);
     }
     return code;
 }
 
 /* Only a leader knows the level and the groups of its shard. */
-static bool all_are_led(struct census *census)
+static bool all_are_led(struct cluster_status *cluster_status)
 {
-    for (unsigned i = 0; i < census->n; i++) {
-        if (census->shards[i].view.leader == NULL) {
-            snprintf(census->error, sizeof census->error, "shard %s has no leader", census->shards[i].view.shard);
+    for (unsigned i = 0; i < cluster_status->n; i++) {
+        if (cluster_status->shards[i].view.leader == NULL) {
+            snprintf(cluster_status->error, sizeof cluster_status->error, "shard %s has no leader",
+                     cluster_status->shards[i].view.shard);
             return false;
         }
     }
@@ -226,21 +227,21 @@ static bool all_are_led(struct census *census)
 static int run(struct upgrade *u)
 {
     const time_t until = time(NULL) + (time_t)u->wait_s;
-    struct census census;
+    struct cluster_status cluster_status;
 
-    while (!census_take(&census, &u->seeds, u->timeout_ms) || !census_confirm(&census, u->timeout_ms) ||
-           !all_are_led(&census)) {
+    while (!cluster_status_get(&cluster_status, &u->seeds, u->timeout_ms) ||
+           !cluster_status_confirm(&cluster_status, u->timeout_ms) || !all_are_led(&cluster_status)) {
         if (time(NULL) >= until) {
-            fprintf(stderr, "lockstep upgrade: %s\n", census.error);
-            census_free(&census);
+            fprintf(stderr, "lockstep upgrade: %s\n", cluster_status.error);
+            cluster_status_free(&cluster_status);
             return EXIT_FAILED;
         }
-        progress_wait("upgrade", census.error);
-        census_free(&census);
+        progress_wait("upgrade", cluster_status.error);
+        cluster_status_free(&cluster_status);
         pause_ms(100);
     }
-    const int code = shards_run(u, &census, until);
-    census_free(&census);
+    const int code = shards_run(u, &cluster_status, until);
+    cluster_status_free(&cluster_status);
     return code;
 }
 

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "cmd/lockstep/completion/live_words.h"
+#include "cmd/lockstep/completion/live_names.h"
 #include "store/command.h"
 
 #define OPERANDS_MAX 16
@@ -79,7 +79,7 @@ static void offer_live(struct request *r, const char *kind)
         options_read(&(struct command_line){.usage = "", .rules = rules}, r->n_connect, r->connect) != OPTIONS_OK) {
         return;
     }
-    json_t *words = live_words_get(kind, &seeds, timeout_ms);
+    json_t *words = live_names_get(kind, &seeds, timeout_ms);
     json_object_foreach(words, word, value)
     {
         offer(r, word, strlen(word));

@@ -5,8 +5,8 @@
 #include "cmd/lockstep/continuity/internal.h"
 #include "cmd/lockstep/format.h"
 
-static enum continuity_verdict compare_end(struct continuity *c, const struct address *node, const char *group,
-                                           unsigned timeout_ms)
+static enum continuity_result compare_end(struct continuity *c, const struct address *node, const char *group,
+                                          unsigned timeout_ms)
 {
     char error[CONNECTION_ERROR_MAX];
     struct connection *connection = connection_open(node, timeout_ms, true, error);
@@ -35,8 +35,8 @@ static enum continuity_verdict compare_end(struct continuity *c, const struct ad
     return continuity_say(c, CONTINUITY_UNKNOWN, "%s", error);
 }
 
-enum continuity_verdict continuity_ask(struct continuity *c, const struct address *node, const char *group,
-                                       unsigned timeout_ms)
+enum continuity_result continuity_ask(struct continuity *c, const struct address *node, const char *group,
+                                      unsigned timeout_ms)
 {
     char error[CONNECTION_ERROR_MAX] = "it does not have this group", uuid[NODE_GROUP_UUID_BYTES];
     struct node_status status;

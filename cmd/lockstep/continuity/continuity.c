@@ -7,7 +7,7 @@
 
 #include "cmd/lockstep/continuity/internal.h"
 
-enum continuity_verdict continuity_say(struct continuity *c, enum continuity_verdict verdict, const char *format, ...)
+enum continuity_result continuity_say(struct continuity *c, enum continuity_result verdict, const char *format, ...)
 {
     va_list args;
 
@@ -17,7 +17,7 @@ enum continuity_verdict continuity_say(struct continuity *c, enum continuity_ver
     return verdict;
 }
 
-enum continuity_verdict continuity_adopt(struct continuity *c, const char *evidence)
+enum continuity_result continuity_adopt(struct continuity *c, const char *evidence)
 {
     if (c->live.id == 0) {
         return continuity_say(
@@ -31,14 +31,14 @@ enum continuity_verdict continuity_adopt(struct continuity *c, const char *evide
                           c->live.id, evidence);
 }
 
-enum continuity_verdict continuity_compare(struct continuity *c, const struct group_history *live)
+enum continuity_result continuity_compare(struct continuity *c, const struct history_id *live)
 {
-    const time_t drawn_s = (time_t)history_drawn_s(live->id);
+    const time_t drawn_s = (time_t)history_id_created_s(live->id);
     char drawn[40];
 
     c->live = *live;
     c->message[0] = '\0';
-    switch (history_compare(live, c->id)) {
+    switch (history_id_compare(live, c->id)) {
     case HISTORY_SAME:
         return CONTINUITY_SAME;
     case HISTORY_DESCENDANT:

@@ -1,11 +1,11 @@
 /* Checks that a running group continues the data that a tool has stored of it. Backups, archives, repositories and the
- * positions of consumers all decide that here, by history ids (consensus/members/history.h), and get their messages
+ * positions of consumers all decide that here, by history ids (consensus/members/history_id.h), and get their messages
  * here. Knows nothing of how they store an id. Blocks. One thread. */
 #ifndef LOCKSTEP_LOCKSTEP_CONTINUITY_CONTINUITY_H
 #define LOCKSTEP_LOCKSTEP_CONTINUITY_CONTINUITY_H
 
 #include "cmd/lockstep/continuity/log_end.h"
-#include "consensus/members/history.h"
+#include "consensus/members/history_id.h"
 
 #define CONTINUITY_MESSAGE_MAX 560u
 /* For the usage of a command that sets `adopts`. */
@@ -21,11 +21,11 @@ struct continuity {
     struct log_end end; /* only for continuity_ask, and only without an id */
     bool adopts;        /* the operator has confirmed what `end` can't prove */
     /* Results */
-    struct group_history live;
+    struct history_id live;
     char message[CONTINUITY_MESSAGE_MAX]; /* "" if the ids are the same */
 };
 
-enum continuity_verdict {
+enum continuity_result {
     CONTINUITY_SAME,
     CONTINUITY_ADOPTED, /* the data has no id, and may be continued: show the message, and store live.id */
     CONTINUITY_UNKNOWN, /* change nothing; another node or a later attempt may decide it */
@@ -34,13 +34,13 @@ enum continuity_verdict {
 };
 
 /* Checks a consumer's position. A consumer deletes nothing and has no entry to compare, so no id means adopted. */
-enum continuity_verdict continuity_compare(struct continuity *stored, const struct group_history *live);
+enum continuity_result continuity_compare(struct continuity *stored, const struct history_id *live);
 /* For a copy of a log: asks one node. Without an id, the copy is adopted only if the node's log has its last entry, or
  * if the node has dropped that entry and `adopts` is set. */
-enum continuity_verdict continuity_ask(struct continuity *stored, const struct address *node, const char *group,
-                                       unsigned timeout_ms);
+enum continuity_result continuity_ask(struct continuity *stored, const struct address *node, const char *group,
+                                      unsigned timeout_ms);
 
-static inline bool continuity_holds(enum continuity_verdict verdict)
+static inline bool continuity_holds(enum continuity_result verdict)
 {
     return verdict == CONTINUITY_SAME || verdict == CONTINUITY_ADOPTED;
 }

@@ -5,9 +5,9 @@
 #include "cmd/lockstep/continuity/continuity.h"
 
 /* Returns `verdict`. */
-enum continuity_verdict continuity_say(struct continuity *stored, enum continuity_verdict verdict, const char *format,
-                                       ...) __attribute__((format(printf, 3, 4)));
+enum continuity_result continuity_say(struct continuity *stored, enum continuity_result verdict, const char *format,
+                                      ...) __attribute__((format(printf, 3, 4)));
 /* `evidence` is "", or a clause that begins with a comma. */
-enum continuity_verdict continuity_adopt(struct continuity *stored, const char *evidence);
+enum continuity_result continuity_adopt(struct continuity *stored, const char *evidence);
 
 #endif

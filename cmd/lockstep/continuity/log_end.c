@@ -5,7 +5,7 @@
 #include <xxhash.h>
 
 #include "cmd/lockstep/cluster/view/one_group.h"
-#include "consensus/entries/log_piece.h"
+#include "consensus/entries/log_chunk.h"
 #include "store/store.h"
 
 #define ANSWER_BYTES_MAX ((size_t)80 << 20) /* one entry of the largest size */
@@ -41,10 +41,10 @@ static enum log_end_match read_entry(struct connection *c, const char *group, ui
     char number[24];
     const char *words[7] = {"LOCKSTEP", "LOG", "READ", number, "1"};
     struct reply_item reply;
-    struct log_piece piece;
+    struct log_chunk piece;
 
     (void)snprintf(number, sizeof number, "%" PRIu64, index);
-    if (!connection_call(c, group_words(words, 5, group), words, &reply)) {
+    if (!connection_call(c, group_append_args(words, 5, group), words, &reply)) {
         (void)snprintf(error, CONNECTION_ERROR_MAX, "%s", connection_error(c));
         return LOG_END_FAILED;
     }
@@ -53,7 +53,7 @@ static enum log_end_match read_entry(struct connection *c, const char *group, ui
         return reply_has_code(&reply, "LOGGONE") ? LOG_END_GONE : LOG_END_FAILED;
     }
     (void)snprintf(error, CONNECTION_ERROR_MAX, "it does not send entry %" PRIu64, index);
-    return reply.type == '$' && log_piece_open(&piece, reply.text, reply.len) && log_piece_next(&piece, entry)
+    return reply.type == '$' && log_chunk_open(&piece, reply.text, reply.len) && log_chunk_next(&piece, entry)
                ? LOG_END_FOUND
                : LOG_END_FAILED;
 }

@@ -112,7 +112,7 @@ static unsigned regions_named(const struct dev *dev, const char *word)
     return dev_region_find(dev, word, &region) ? 1u << region : 0;
 }
 
-static void print_cuts(const struct dev *dev)
+static void print_partitions(const struct dev *dev)
 {
     unsigned n = 0;
 
@@ -156,7 +156,7 @@ bool dev_links_command(struct dev *dev, const char *line)
             }
         }
     }
-    print_cuts(dev);
+    print_partitions(dev);
     return true;
 }
 

@@ -63,11 +63,11 @@ static json_t *ask(struct dev *dev, unsigned shard, const char *const *words, un
 
 static void admit(struct dev *dev, unsigned shard, const char *name)
 {
-    const char *words[SHARD_WORDS_MAX] = {"ADD", name};
+    const char *words[SHARD_ARGS_MAX] = {"ADD", name};
     json_t *self = ask(dev, shard, (const char *[]){"SELF"}, 1);
     unsigned n = 2;
 
-    for (size_t i = 0; i < json_array_size(self) && n < SHARD_WORDS_MAX; i++) {
+    for (size_t i = 0; i < json_array_size(self) && n < SHARD_ARGS_MAX; i++) {
         words[n++] = json_string_value(json_array_get(self, i));
     }
     if (n > 2) {

@@ -28,9 +28,9 @@
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/continuity/continuity.h"
 #include "cmd/lockstep/format.h"
-#include "cmd/files/content.h"
+#include "cmd/files/dataset.h"
 #include "cmd/lockstep/files/fetch.h"
-#include "cmd/lockstep/repository/follower.h"
+#include "cmd/lockstep/repository/log_tailer.h"
 #include "cmd/lockstep/repository/tally.h"
 #include "cmd/lockstep/storage/claim.h"
 #include "cmd/lockstep/storage/scratch.h"
@@ -45,7 +45,7 @@
 #define POLL_MS 100u
 #define TALLY_MS 60000u
 #define RETRY_MS 500u
-#define ONCE_PATIENCE_S 30
+#define ONCE_TIMEOUT_S 30
 
 static const char usage_text[] =
     "Usage: lockstep archive DIR [OPTION]...\n"
@@ -87,7 +87,7 @@ struct archive {
     struct storage storage; /* has the error */
     struct claim lease;
     struct log_files files; /* as of the start */
-    struct follower follower;
+    struct log_tailer tailer;
     struct tally tally;
     uint64_t tally_at_ms; /* when it is saved next */
     struct env *env; /* receives base backups: the archive's directory if the follower appends, or else the scratch */
@@ -135,12 +135,12 @@ static void found_cb(void *ctx, const char *name, uint64_t size)
 }
 
 /* Of the newest base backup. With `jump` the archive continues after it, even if that leaves a gap. */
-static void note_base(struct archive *a, const struct content *base, bool jump)
+static void note_base(struct archive *a, const struct dataset *base, bool jump)
 {
-    struct archive_head *next = &a->follower.next;
+    struct archive_head *next = &a->tailer.next;
     hex_format(a->files.uuid, base->meta.cluster, sizeof next->cluster);
     memcpy(next->cluster, base->meta.cluster, sizeof next->cluster);
-    a->history.id = content_history(base).id;
+    a->history.id = dataset_history(base).id;
     a->history.end = log_end_of_snapshot(&base->meta);
     if (jump && base->meta.index >= next->first_index) {
         next->first_index = base->meta.index + 1;
@@ -150,7 +150,7 @@ static void note_base(struct archive *a, const struct content *base, bool jump)
 
 static bool find_end(struct archive *a)
 {
-    struct content base = {0};
+    struct dataset base = {0};
     bool has_loss = false;
     bool ok = log_files_init(&a->files, &a->storage, "") && tally_init(&a->tally, &a->files, &has_loss);
     if (has_loss) {
@@ -161,11 +161,11 @@ static bool find_end(struct archive *a)
         a->base = true;
     }
     if (ok && a->files.bases.n > 0 &&
-        (ok = log_files_read_base(&a->files, a->files.bases.n - 1, CONTENT_HEADERS, &base))) {
+        (ok = log_files_read_base(&a->files, a->files.bases.n - 1, DATASET_HEADERS, &base))) {
         note_base(a, &base, true);
     }
-    content_fini(&base);
-    if (!ok || a->files.entries.n == 0 || follower_resume(&a->follower, &a->history.end)) {
+    dataset_fini(&base);
+    if (!ok || a->files.entries.n == 0 || log_tailer_resume(&a->tailer, &a->history.end)) {
         return ok;
     }
     return a->storage.failure == STORAGE_DAMAGED &&
@@ -175,12 +175,12 @@ static bool find_end(struct archive *a)
 }
 
 /* Nothing is copied from a node before this holds. */
-static enum continuity_verdict check_history(struct archive *a, const struct address *node)
+static enum continuity_result check_history_id(struct archive *a, const struct address *node)
 {
-    if (a->follower.next.first_index == 0) {
+    if (a->tailer.next.first_index == 0) {
         return CONTINUITY_SAME;
     }
-    const enum continuity_verdict verdict = continuity_ask(&a->history, node, a->group, a->timeout_ms);
+    const enum continuity_result verdict = continuity_ask(&a->history, node, a->group, a->timeout_ms);
     if (!continuity_holds(verdict)) {
         (void)storage_fail(&a->storage, "%s:%u: %s", node->host, node->port, a->history.message);
     } else if (verdict == CONTINUITY_ADOPTED && !a->is_adopted) {
@@ -240,26 +240,26 @@ static bool shards_note(struct archive *a, const struct wal_entry *entry)
 static bool store_base(struct archive *a, struct fetch *fetch, bool jump)
 {
     char name[SNAPSHOT_NAME_BYTES];
-    struct content base;
+    struct dataset base;
     snapshot_name_format(name, fetch->index, fetch->term, "");
-    bool ok = content_read(&base, a->env, name, CONTENT_HEADERS, NULL);
+    bool ok = dataset_read(&base, a->env, name, DATASET_HEADERS, NULL);
     if (!ok) {
-        content_fini(&base);
+        dataset_fini(&base);
         if (!fetch_run(fetch, a->env)) {
             return storage_fail(&a->storage, "%s", fetch->error);
         }
-        ok = content_read(&base, a->env, name, CONTENT_HEADERS, NULL) || storage_fail(&a->storage, "%s", base.error);
+        ok = dataset_read(&base, a->env, name, DATASET_HEADERS, NULL) || storage_fail(&a->storage, "%s", base.error);
     }
     ok =
         ok && (log_files_is_ours(&a->files, base.meta.cluster) ||
                storage_fail(&a->storage, "%s is of another cluster than the rest of %s: one directory for each cluster",
                             name, a->dir));
-    ok = ok && (a->follower.appends || log_files_put(&a->files, name) || a->storage.failure == STORAGE_EXISTS);
+    ok = ok && (a->tailer.appends || log_files_put(&a->files, name) || a->storage.failure == STORAGE_EXISTS);
     if (ok) {
         note_base(a, &base, jump);
         a->tally = (struct tally){0};
     }
-    content_fini(&base);
+    dataset_fini(&base);
     return ok;
 }
 
@@ -274,7 +274,7 @@ static bool take_base(struct archive *a, const struct found *found, bool jump)
         return storage_fail(&a->storage, "%s", fetch.error);
     }
     if (!covers_enough_at(a, &(struct seeds){{fetch.address}, 1}) ||
-        !continuity_holds(check_history(a, &fetch.address)) || !store_base(a, &fetch, jump)) {
+        !continuity_holds(check_history_id(a, &fetch.address)) || !store_base(a, &fetch, jump)) {
         return false;
     }
     if (!a->quiet) {
@@ -305,10 +305,10 @@ static bool goal_find(struct archive *a, const struct cluster_view *view, char e
 /* The connection is opened first: it breaks if the node is replaced after the check. */
 static bool connect_to(struct archive *a, bool leads)
 {
-    if (!follower_connect(&a->follower, &a->address)) {
+    if (!log_tailer_connect(&a->tailer, &a->address)) {
         return false;
     }
-    const enum continuity_verdict verdict = check_history(a, &a->address);
+    const enum continuity_result verdict = check_history_id(a, &a->address);
     a->is_foreign = leads && (verdict == CONTINUITY_FORKED || verdict == CONTINUITY_FOREIGN);
     a->lacks_id = verdict == CONTINUITY_ADOPTED && a->history.live.id != 0;
     return continuity_holds(verdict);
@@ -346,7 +346,7 @@ static bool connect_next(struct archive *a)
     return ok;
 }
 
-static bool names_history(const struct wal_entry *entry)
+static bool has_history_id(const struct wal_entry *entry)
 {
     struct configuration_settings settings;
     return entry->type == WAL_CHANGE &&
@@ -359,7 +359,7 @@ static bool inspect_cb(void *ctx, const struct wal_entry *entry)
     struct archive *a = ctx;
     if (a->history.id == 0) {
         log_end_advance(&a->history.end, entry);
-        a->lacks_id = a->lacks_id || names_history(entry);
+        a->lacks_id = a->lacks_id || has_history_id(entry);
     }
     return shards_note(a, entry);
 }
@@ -372,27 +372,27 @@ static void stored_cb(void *ctx, const struct listed *file, uint64_t last)
 }
 
 /* Until the archive has caught up, the shards may be a thing of the past. */
-static enum follower_pulled pull(struct archive *a)
+static enum log_tailer_result pull(struct archive *a)
 {
-    const enum follower_pulled pulled = follower_pull(&a->follower);
-    const bool is_current = (pulled == FOLLOWER_SOME || pulled == FOLLOWER_NONE) && !a->follower.has_more;
-    return is_current && !covers_enough(a) ? FOLLOWER_FAILED : pulled;
+    const enum log_tailer_result pulled = log_tailer_pull(&a->tailer);
+    const bool is_current = (pulled == LOG_TAILER_SOME || pulled == LOG_TAILER_NONE) && !a->tailer.has_more;
+    return is_current && !covers_enough(a) ? LOG_TAILER_FAILED : pulled;
 }
 
 /* All nodes have dropped the next entry: takes a new base backup and continues after it. */
 static bool bridge_gap(struct archive *a)
 {
-    const uint64_t due = a->follower.next.first_index;
-    if (!follower_seal(&a->follower) || !take_base(a, NULL, true)) {
+    const uint64_t due = a->tailer.next.first_index;
+    if (!log_tailer_seal(&a->tailer) || !take_base(a, NULL, true)) {
         return false;
     }
-    if (a->follower.next.first_index > due) {
+    if (a->tailer.next.first_index > due) {
         fprintf(stderr,
                 "lockstep archive: entries %" PRIu64 " to %" PRIu64
                 " are gone from all nodes: revisions between the end "
                 "of the archive and the new base backup can't be restored. Archive without interruption, or let the "
                 "nodes keep more of the log\n",
-                due, a->follower.next.first_index - 1);
+                due, a->tailer.next.first_index - 1);
     }
     return true;
 }
@@ -402,7 +402,7 @@ static bool lost_for_good(struct archive *a)
 {
     const uint64_t now_us = a->env->ops->now_us(a->env);
     a->lost_us = a->lost_us != 0 ? a->lost_us : now_us;
-    return now_us - a->lost_us > ONCE_PATIENCE_S * UINT64_C(1000000);
+    return now_us - a->lost_us > ONCE_TIMEOUT_S * UINT64_C(1000000);
 }
 
 /* A failure is no reason to stop: the next connection tries again. */
@@ -417,43 +417,43 @@ static void adopt(struct archive *a)
 /* Pulls entries once, and handles whatever went wrong. False: a->storage.error says why the archive can't go on. */
 static bool round_run(struct archive *a)
 {
-    enum follower_pulled pulled = FOLLOWER_LOST;
-    if (a->follower.connection != NULL || connect_next(a)) {
+    enum log_tailer_result pulled = LOG_TAILER_LOST;
+    if (a->tailer.connection != NULL || connect_next(a)) {
         pulled = pull(a);
     }
     if (a->is_foreign) {
         return false;
     }
-    if (a->lacks_id && a->history.id == 0 && (pulled == FOLLOWER_SOME || pulled == FOLLOWER_NONE)) {
+    if (a->lacks_id && a->history.id == 0 && (pulled == LOG_TAILER_SOME || pulled == LOG_TAILER_NONE)) {
         adopt(a);
     }
     switch (pulled) {
-    case FOLLOWER_SOME:
+    case LOG_TAILER_SOME:
         stall_end(&a->stall);
         a->lost_us = 0;
         a->node = 0;
         a->gone = 0;
         break;
-    case FOLLOWER_NONE:
+    case LOG_TAILER_NONE:
         a->lost_us = 0;
-        if (a->follower.appends && !follower_flush(&a->follower)) {
+        if (a->tailer.appends && !log_tailer_flush(&a->tailer)) {
             return false;
         }
         if (stall_check(&a->stall, a->id, &a->address)) {
-            follower_disconnect(&a->follower);
+            log_tailer_disconnect(&a->tailer);
         }
         pause_ms(POLL_MS);
         break;
-    case FOLLOWER_GONE:
-        follower_disconnect(&a->follower);
+    case LOG_TAILER_GONE:
+        log_tailer_disconnect(&a->tailer);
         if (++a->gone > a->n_nodes) {
             a->gone = 0;
             a->node = 0;
             return bridge_gap(a);
         }
         break;
-    case FOLLOWER_LOST:
-        follower_disconnect(&a->follower);
+    case LOG_TAILER_LOST:
+        log_tailer_disconnect(&a->tailer);
         if (a->node % 10 == 1) {
             fprintf(stderr, "lockstep archive: %s; trying again\n", a->storage.error);
         }
@@ -462,16 +462,16 @@ static bool round_run(struct archive *a)
         }
         pause_ms(RETRY_MS);
         break;
-    case FOLLOWER_FAILED:
+    case LOG_TAILER_FAILED:
         return false;
     }
-    return now_ms() < a->follower.pending_ms + a->sync_ms || follower_flush(&a->follower);
+    return now_ms() < a->tailer.pending_ms + a->sync_ms || log_tailer_flush(&a->tailer);
 }
 
 static bool archive_loop(struct archive *a)
 {
-    while (!stopping && !(a->goal != 0 && a->follower.next.first_index > a->goal)) {
-        if (!claim_holds(&a->lease, &a->storage) || !round_run(a)) {
+    while (!stopping && !(a->goal != 0 && a->tailer.next.first_index > a->goal)) {
+        if (!claim_is_valid(&a->lease, &a->storage) || !round_run(a)) {
             return false;
         }
         if (!a->tally.is_saved && now_ms() >= a->tally_at_ms) {
@@ -491,7 +491,7 @@ static bool occupy(struct archive *a, struct found *found)
         return false;
     }
     const bool appends = !storage_is_remote(s) && !storage_encrypts();
-    a->follower = (struct follower){.files = &a->files,
+    a->tailer = (struct log_tailer){.files = &a->files,
                                     .group = a->group,
                                     .timeout_ms = a->timeout_ms,
                                     .appends = appends,
@@ -513,7 +513,7 @@ static bool occupy(struct archive *a, struct found *found)
 
 static void release(struct archive *a)
 {
-    follower_fini(&a->follower);
+    log_tailer_fini(&a->tailer);
     claim_release(&a->lease);
     if (a->env != NULL) {
         file_env_free(a->env);
@@ -527,14 +527,14 @@ static int archive_run(struct archive *a)
     struct found found = {0};
     bool ok = occupy(a, &found) && covers_enough_at(a, &a->seeds) && find_end(a);
     if (ok && (a->files.bases.n == 0 || a->base)) {
-        ok = take_base(a, &found, a->follower.next.first_index == 0);
+        ok = take_base(a, &found, a->tailer.next.first_index == 0);
     }
     if (ok && !a->quiet) {
-        printf("archiving from entry %" PRIu64 " on\n", a->follower.next.first_index);
+        printf("archiving from entry %" PRIu64 " on\n", a->tailer.next.first_index);
         (void)fflush(stdout);
     }
-    ok = ok && archive_loop(a) && follower_seal(&a->follower) && tally_save(&a->tally, &a->storage);
-    if (ok && a->once && (a->goal == 0 || a->follower.next.first_index <= a->goal)) {
+    ok = ok && archive_loop(a) && log_tailer_seal(&a->tailer) && tally_save(&a->tally, &a->storage);
+    if (ok && a->once && (a->goal == 0 || a->tailer.next.first_index <= a->goal)) {
         ok =
             storage_fail(&a->storage, "stopped before everything was archived; run the same command again to continue");
     }
@@ -544,10 +544,10 @@ static int archive_run(struct archive *a)
         fprintf(stderr, "lockstep archive: %s\n", a->storage.error);
     } else if (a->json) {
         json_print(json_pack("{s:o, s:I, s:I, s:b}", "dir", json_bytes(a->dir, strlen(a->dir), &(bool){false}), "index",
-                             (json_int_t)(a->follower.next.first_index - 1), "term",
-                             (json_int_t)a->follower.next.prev_term, "one_shard", a->is_sharded));
+                             (json_int_t)(a->tailer.next.first_index - 1), "term", (json_int_t)a->tailer.next.prev_term,
+                             "one_shard", a->is_sharded));
     } else if (!a->quiet) {
-        printf("archived up to entry %" PRIu64 "\n", a->follower.next.first_index - 1);
+        printf("archived up to entry %" PRIu64 "\n", a->tailer.next.first_index - 1);
     }
     return ok ? EXIT_OK : EXIT_FAILED;
 }
@@ -585,7 +585,7 @@ int command_archive(int argc, char **argv)
         fprintf(stderr, "lockstep archive: the path of DIR is too long\n");
         return EXIT_USAGE;
     }
-    if (a.one_shard && !(a.quiet ? shard_of_seeds_check : shard_of_seeds_tell)("archive", &a.seeds, a.timeout_ms)) {
+    if (a.one_shard && !(a.quiet ? shard_of_seeds_check : shard_of_seeds_print)("archive", &a.seeds, a.timeout_ms)) {
         return EXIT_FAILED;
     }
     (void)sigaction(SIGINT, &stop, NULL);

@@ -12,12 +12,12 @@
 
 #include "cmd/files/artifact.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
-#include "cmd/lockstep/cluster/view/census.h"
+#include "cmd/lockstep/cluster/view/cluster_status.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
-#include "cmd/files/content.h"
+#include "cmd/files/dataset.h"
 #include "cmd/lockstep/continuity/continuity.h"
 #include "cmd/lockstep/files/backup_replace.h"
 #include "cmd/lockstep/files/backup_set.h"
@@ -107,12 +107,12 @@ static bool part_of(const char *path, uint64_t *index, uint64_t *term)
 }
 
 /* Prints what the finished file holds. */
-static void done_print(const struct backup *b, const struct content *head)
+static void done_print(const struct backup *b, const struct dataset *head)
 {
     const struct fetch *f = &b->fetch;
     const struct snapshot_meta *m = &head->meta;
     char digest[17], history[HISTORY_TEXT_BYTES];
-    history_id_format(content_history(head).id, history);
+    history_id_format(dataset_history(head).id, history);
     snprintf(digest, sizeof digest, "%016" PRIx64, head->end.digest);
     if (b->json) {
         json_t *result = json_pack("{s:s, s:I, s:I, s:I, s:I, s:I, s:s, s:s, s:I, s:b, s:s}", "file", b->name, "index",
@@ -182,7 +182,7 @@ struct copy {
     struct storage storage;
     enum storage_mode mode;
     char part[PATH_MAX]; /* FILE.part */
-    struct content head;
+    struct dataset head;
 };
 
 static bool fetch_to_file(struct copy *c, const char *path)
@@ -192,7 +192,7 @@ static bool fetch_to_file(struct copy *c, const char *path)
     struct env *env = file_env_new(&config, f->error);
     const bool ok = ((env != NULL && snapshot_choose(c->backup, path) && fetch_run(f, env)) ||
                      storage_fail(&c->storage, "%s", f->error)) &&
-                    (content_read(&c->head, env, "snapshot", CONTENT_HEADERS, NULL) ||
+                    (dataset_read(&c->head, env, "snapshot", DATASET_HEADERS, NULL) ||
                      storage_fail(&c->storage, "%s", c->head.error));
 
     file_env_free(env);
@@ -227,7 +227,7 @@ static bool copy_encrypted(struct copy *c)
 {
     struct storage *storage = &c->storage;
     const bool ok = storage_put_stream(storage, c->backup->name, &(struct storage_filler){stream_cb, c}, c->mode) &&
-                    storage_settle(storage, c->backup->name);
+                    storage_make_durable(storage, c->backup->name);
 
     if (ok && !storage_is_remote(storage)) {
         (void)unlink(c->part);
@@ -268,7 +268,7 @@ static int group_run(struct backup *b)
     } else if (is_begun) {
         fprintf(stderr, "lockstep backup: %s: %s\n", b->name, c.storage.error);
     }
-    content_fini(&c.head);
+    dataset_fini(&c.head);
     storage_fini(&c.storage);
     return ok ? EXIT_OK : EXIT_FAILED;
 }
@@ -312,22 +312,23 @@ static bool set_fail(const struct backup_set *set, const char *error)
 /* The shards have no common instant: saves each by itself. */
 static void salvage_run(const struct backup *all, struct backup_set *set)
 {
-    struct census census;
-    const bool knows_all = census_take(&census, &all->seeds, all->fetch.timeout_ms) && census.list != NULL;
+    struct cluster_status cluster_status;
+    const bool knows_all =
+        cluster_status_get(&cluster_status, &all->seeds, all->fetch.timeout_ms) && cluster_status.list != NULL;
 
-    for (unsigned i = 0; knows_all && i < census.n && i < STORE_SHARDS_MAX; i++) {
+    for (unsigned i = 0; knows_all && i < cluster_status.n && i < STORE_SHARDS_MAX; i++) {
         struct backup b = *all;
-        b.shard = census.shards[i].view.shard;
-        b.seeds = census.shards[i].seeds;
+        b.shard = cluster_status.shards[i].view.shard;
+        b.seeds = cluster_status.shards[i].seeds;
         b.fetch.is_hurried = true;
         (void)snprintf(set->groups[i], sizeof set->groups[i], "shard-%u",
-                       (unsigned)shard_number(census.shards[i].row, "number") % STORE_SHARDS_MAX);
+                       (unsigned)shard_number(cluster_status.shards[i].row, "number") % STORE_SHARDS_MAX);
         (void)member_run(&b, set, i);
     }
     (void)json_array_append_new(all->missing,
                                 json_sprintf("%s%s%s", knows_all ? "a common instant of the shards" : "all shards",
                                              all->fetch.group[0] != '\0' ? " in group " : "", all->fetch.group));
-    census_free(&census);
+    cluster_status_free(&cluster_status);
 }
 
 /* A hash of the prefixes that groups own; 0: no node says. */
@@ -369,14 +370,14 @@ static bool owners_have_changed(struct backup *b)
 /* A set of files. */
 static bool files_run(struct backup *all, struct backup_set *set)
 {
-    struct shard_cut cuts[STORE_SHARDS_MAX] = {0};
+    struct shard_snapshot cuts[STORE_SHARDS_MAX] = {0};
     char error[S3_ERROR_MAX];
     bool is_whole = true;
 
     if (!backup_set_begin(set, error)) {
         return set_fail(set, error);
     }
-    if (set->is_sharded && !backup_shards_cut(&all->fetch, &all->seeds, set, cuts)) {
+    if (set->is_sharded && !backup_shards_snapshot(&all->fetch, &all->seeds, set, cuts)) {
         fprintf(stderr, "lockstep backup: %s\n", all->fetch.error);
         salvage_run(all, set);
         return false;

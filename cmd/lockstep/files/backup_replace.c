@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "cmd/files/content.h"
+#include "cmd/files/dataset.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
-#include "cmd/lockstep/cluster/view/census.h"
+#include "cmd/lockstep/cluster/view/cluster_status.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/continuity/continuity.h"
 #include "cmd/lockstep/files/data_files.h"
@@ -23,16 +23,16 @@ struct replacing {
 static bool read_file(const char *path, struct continuity *stored)
 {
     char error[FILE_ENV_ERROR_MAX];
-    struct content head = {0};
+    struct dataset head = {0};
     struct env *env = file_env_new(&(struct file_env_config){.file = path, .mode = FILE_ENV_FROZEN}, error);
 
     if (env == NULL) {
         return false;
     }
-    const bool ok = content_read(&head, env, "snapshot", CONTENT_HEADERS, NULL);
-    stored->id = content_history(&head).id;
+    const bool ok = dataset_read(&head, env, "snapshot", DATASET_HEADERS, NULL);
+    stored->id = dataset_history(&head).id;
     stored->end = log_end_of_snapshot(&head.meta);
-    content_fini(&head);
+    dataset_fini(&head);
     file_env_free(env);
     return ok;
 }
@@ -82,7 +82,7 @@ static bool refuse(const char *path, const char *why)
     return false;
 }
 
-static bool check_group(const struct replacing *r, const struct census_shard *shard, const char *group)
+static bool check_group(const struct replacing *r, const struct cluster_status_shard *shard, const char *group)
 {
     const unsigned number = (unsigned)shard_number(shard->row, "number");
     const struct cluster_node *node = choose_node(&shard->view, group);
@@ -105,7 +105,7 @@ static bool check_group(const struct replacing *r, const struct census_shard *sh
     if (node == NULL || !is_of_use) {
         return refuse(path, node == NULL ? "no node of its group answers" : "it can't be read");
     }
-    const enum continuity_verdict verdict = continuity_ask(&stored, &node->member.address, group, r->fetch->timeout_ms);
+    const enum continuity_result verdict = continuity_ask(&stored, &node->member.address, group, r->fetch->timeout_ms);
     if (verdict == CONTINUITY_SAME || (verdict == CONTINUITY_FORKED && stored.end.index <= stored.live.index)) {
         return true;
     }
@@ -117,7 +117,7 @@ bool backup_replace_is_safe(const struct backup_set *set, const struct fetch *fe
                             bool adopts)
 {
     const struct replacing r = {set, fetch, adopts};
-    struct census census;
+    struct cluster_status cluster_status;
 
     if (!backup_set_is_local(set->name)) {
         return true;
@@ -125,17 +125,17 @@ bool backup_replace_is_safe(const struct backup_set *set, const struct fetch *fe
     if (!data_files_visit(set->name, key_cb, NULL)) {
         return false;
     }
-    bool ok = census_take(&census, seeds, fetch->timeout_ms);
+    bool ok = cluster_status_get(&cluster_status, seeds, fetch->timeout_ms);
     if (!ok) {
-        fprintf(stderr, "lockstep backup: %s\n", census.error);
-    } else if ((set->is_sharded || set->has_sets) && census.list == NULL) {
+        fprintf(stderr, "lockstep backup: %s\n", cluster_status.error);
+    } else if ((set->is_sharded || set->has_sets) && cluster_status.list == NULL) {
         ok = refuse(set->name, "no node lists the shards");
     }
-    for (unsigned i = 0; ok && i < census.n; i++) {
+    for (unsigned i = 0; ok && i < cluster_status.n; i++) {
         for (unsigned g = 0; ok && g < (set->is_sharded ? 1 : set->n); g++) {
-            ok = check_group(&r, &census.shards[i], set->is_sharded ? fetch->group : set->groups[g]);
+            ok = check_group(&r, &cluster_status.shards[i], set->is_sharded ? fetch->group : set->groups[g]);
         }
     }
-    census_free(&census);
+    cluster_status_free(&cluster_status);
     return ok;
 }

@@ -18,7 +18,7 @@
 /* A caller that can do without a leader waits for one during so many timeouts. */
 #define LEADER_TIMEOUTS 3u
 /* Attempts in which snapshots were taken in vain. */
-#define CUTS_MAX 5u
+#define ATTEMPTS_MAX 5u
 
 struct leader {
     unsigned number; /* of its shard */
@@ -29,7 +29,7 @@ struct leader {
 struct attempt {
     struct fetch *fetch;
     struct backup_set *set;
-    struct shard_cut *cuts;
+    struct shard_snapshot *cuts;
     struct leader leaders[STORE_SHARDS_MAX];
     struct store_batch_id committed[STORE_SHARDS_MAX]; /* by the first shard, in any order; else zeros */
     bool has_cut, is_busy, is_hopeless;
@@ -88,7 +88,7 @@ static struct connection *ask_for_shards(const struct seeds *seeds, const char *
 
     for (unsigned i = 0; i < seeds->n; i++) {
         struct connection *c = connection_open(&seeds->at[i], timeout_ms, true, error);
-        if (c != NULL && connection_send(c, group_words(words, 3, group), words, NULL) &&
+        if (c != NULL && connection_send(c, group_append_args(words, 3, group), words, NULL) &&
             connection_read(c, &data, &len)) {
             reply_begin(cursor, data, len);
             if (reply_read(cursor, &item) && item.type == '*' && item.integer > 0) {
@@ -117,7 +117,7 @@ bool backup_shards_exist(const struct seeds *seeds, unsigned timeout_ms)
 
 static bool leader_read(struct attempt *a, unsigned i, struct reply_cursor *cursor)
 {
-    struct shard_cut *cut = &a->cuts[i];
+    struct shard_snapshot *cut = &a->cuts[i];
     struct reply_item item;
     uint64_t number = 0, port = 0;
     const bool ok =
@@ -168,7 +168,7 @@ static bool send_to(struct attempt *a, unsigned i, const char *action, bool with
 
     (void)snprintf(index, sizeof index, "%" PRIu64, a->set->shards[i].index);
     (void)snprintf(term, sizeof term, "%" PRIu64, a->set->shards[i].term);
-    return connection_send(c, group_words(words, with_entry ? 5 : 3, a->fetch->group), words, NULL) ||
+    return connection_send(c, group_append_args(words, with_entry ? 5 : 3, a->fetch->group), words, NULL) ||
            fail(a, i, "%s", connection_error(c));
 }
 
@@ -193,7 +193,7 @@ static bool array_read(struct attempt *a, unsigned i, struct reply_cursor *curso
     return fail(a, i, "its leader takes no snapshot: %.*s", shown, shown > 0 ? item.text : "");
 }
 
-static bool hold_all(struct attempt *a)
+static bool pause_all(struct attempt *a)
 {
     bool ok = true;
 
@@ -234,7 +234,7 @@ static bool batches_read(struct attempt *a, unsigned i, struct reply_cursor *cur
     return true;
 }
 
-static bool cut_all(struct attempt *a)
+static bool snapshot_all(struct attempt *a)
 {
     bool ok = true;
 
@@ -282,7 +282,7 @@ static void attempt_end(struct attempt *a, bool ok)
 
     for (unsigned i = 0; i < a->set->n && a->leaders[i].connection != NULL; i++) {
         if (!ok) {
-            (void)connection_send(a->leaders[i].connection, group_words(words, 3, a->fetch->group), words, NULL);
+            (void)connection_send(a->leaders[i].connection, group_append_args(words, 3, a->fetch->group), words, NULL);
         }
         connection_close(a->leaders[i].connection);
     }
@@ -301,8 +301,8 @@ static bool group_is_right(struct fetch *fetch, const struct seeds *seeds)
     return ok;
 }
 
-bool backup_shards_cut(struct fetch *fetch, const struct seeds *seeds, struct backup_set *set,
-                       struct shard_cut cuts[STORE_SHARDS_MAX])
+bool backup_shards_snapshot(struct fetch *fetch, const struct seeds *seeds, struct backup_set *set,
+                            struct shard_snapshot cuts[STORE_SHARDS_MAX])
 {
     static struct attempt a;
     const uint64_t busy_until_ms = now_ms() + RETRY_BUSY_MS;
@@ -315,7 +315,8 @@ bool backup_shards_cut(struct fetch *fetch, const struct seeds *seeds, struct ba
     }
     for (unsigned pause = PAUSE_MS_MIN;; pause = 2 * pause < PAUSE_MS_MAX ? 2 * pause : PAUSE_MS_MAX) {
         a = (struct attempt){.fetch = fetch, .set = set, .cuts = cuts};
-        const bool is_led = find_leaders(&a, seeds), ok = is_led && hold_all(&a) && cut_all(&a) && assign_slots(&a);
+        const bool is_led = find_leaders(&a, seeds),
+                   ok = is_led && pause_all(&a) && snapshot_all(&a) && assign_slots(&a);
         attempt_end(&a, ok);
         n_cuts += a.has_cut;
         led_ms = is_led ? now_ms() : led_ms;
@@ -325,7 +326,7 @@ bool backup_shards_cut(struct fetch *fetch, const struct seeds *seeds, struct ba
         if (a.has_cut || (a.is_busy && now_ms() < busy_until_ms)) {
             until_ms = now_ms() + RETRY_MS;
         }
-        if (ok || a.is_hopeless || n_cuts == CUTS_MAX || now_ms() >= until_ms) {
+        if (ok || a.is_hopeless || n_cuts == ATTEMPTS_MAX || now_ms() >= until_ms) {
             return ok;
         }
         pause_ms(pause);

@@ -6,7 +6,7 @@
 #include "cmd/lockstep/files/fetch.h"
 
 /* Where the snapshot of a shard is. */
-struct shard_cut {
+struct shard_snapshot {
     char name[64];
     struct address leader;
     uint64_t file_bytes;
@@ -16,7 +16,7 @@ struct shard_cut {
 bool backup_shards_exist(const struct seeds *seeds, unsigned timeout_ms);
 /* Takes a consistent snapshot of fetch->group in all shards. Fills in the members of `set`, and `cuts` for each of
  * them. Retries for some time. False: fetch->error says why. */
-bool backup_shards_cut(struct fetch *fetch, const struct seeds *seeds, struct backup_set *set,
-                       struct shard_cut cuts[STORE_SHARDS_MAX]);
+bool backup_shards_snapshot(struct fetch *fetch, const struct seeds *seeds, struct backup_set *set,
+                            struct shard_snapshot cuts[STORE_SHARDS_MAX]);
 
 #endif

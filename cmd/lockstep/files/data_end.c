@@ -59,10 +59,10 @@ bool data_ends_same_version(const struct data_ends *wanted, char error[POINT_ERR
     return false;
 }
 
-struct point_end data_end_of(const struct content *content)
+struct point_end data_end_of(const struct dataset *dataset)
 {
     return (struct point_end){
-        .index = content->meta.index, .term = content->meta.term, .digest = store_digest(content->store)};
+        .index = dataset->meta.index, .term = dataset->meta.term, .digest = store_digest(dataset->store)};
 }
 
 void data_ends_format(const struct data_ends *ends, char text[DATA_ENDS_TEXT_MAX])

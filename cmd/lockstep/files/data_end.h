@@ -5,7 +5,7 @@
 #ifndef LOCKSTEP_LOCKSTEP_FILES_DATA_END_H
 #define LOCKSTEP_LOCKSTEP_FILES_DATA_END_H
 
-#include "cmd/files/content.h"
+#include "cmd/files/dataset.h"
 #include "cmd/files/point.h"
 #include "cmd/lockstep/files/new_cluster.h"
 
@@ -24,7 +24,7 @@ bool data_ends_take(void *ctx, char *text);
 /* Call before loading. True if this version made the first node, or if there is no --data to compare with. False:
  * `error` says what to do. */
 bool data_ends_same_version(const struct data_ends *wanted, char error[POINT_ERROR_MAX]);
-struct point_end data_end_of(const struct content *content);
+struct point_end data_end_of(const struct dataset *dataset);
 void data_ends_format(const struct data_ends *ends, char text[DATA_ENDS_TEXT_MAX]);
 /* True if the data loaded from `source` end where --data says. False: `error` says what to do. */
 bool data_ends_check(const struct data_ends *wanted, const struct data_ends *loaded, const char *source, bool recover,

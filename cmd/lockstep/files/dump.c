@@ -10,7 +10,7 @@
 #include "cmd/files/artifact.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
-#include "cmd/files/content.h"
+#include "cmd/files/dataset.h"
 #include "cmd/lockstep/files/dump_keys.h"
 #include "cmd/files/entries.h"
 #include "cmd/lockstep/options.h"
@@ -70,7 +70,7 @@ static void trouble(struct dump *d, int code, const char *path, const char *text
 
 /* --- Entries ----------------------------------------------------------------------------------------------------- */
 
-static void words_print(unsigned database, const struct iovec *argv, unsigned argc)
+static void args_print(unsigned database, const struct iovec *argv, unsigned argc)
 {
     if (database != 0) {
         printf(" [database %u]", database);
@@ -86,7 +86,7 @@ static void words_print(unsigned database, const struct iovec *argv, unsigned ar
     putchar('\n');
 }
 
-static json_t *words_json(const struct iovec *argv, unsigned argc, bool *binary)
+static json_t *args_json(const struct iovec *argv, unsigned argc, bool *binary)
 {
     json_t *words = json_array();
     for (unsigned i = 0; i < argc; i++) {
@@ -106,7 +106,7 @@ static void transaction_print(const struct store_request *r)
     putchar('\n');
     for (unsigned i = 0; i < r->n_commands; i++) {
         printf("   ");
-        words_print(r->commands[i].database, r->commands[i].argv, r->commands[i].argc);
+        args_print(r->commands[i].database, r->commands[i].argv, r->commands[i].argc);
     }
     puts("  exec");
 }
@@ -120,7 +120,7 @@ static json_t *transaction_json(const struct store_request *r, bool *binary)
                               json_pack("{s:o, s:I}", "key", key, "revision", (json_int_t)r->watches[i].revision));
     }
     for (unsigned i = 0; i < r->n_commands; i++) {
-        json_array_append_new(commands, words_json(r->commands[i].argv, r->commands[i].argc, binary));
+        json_array_append_new(commands, args_json(r->commands[i].argv, r->commands[i].argc, binary));
     }
     return json_pack("{s:o, s:o}", "watch", watches, "multi", commands);
 }
@@ -137,7 +137,7 @@ static void commands_print(const struct wal_entry *entry)
             transaction_print(&r.request);
         } else {
             putchar(' ');
-            words_print(r.request.database, r.request.argv, r.request.argc);
+            args_print(r.request.database, r.request.argv, r.request.argc);
         }
     }
     store_entry_reader_fini(&r);
@@ -150,9 +150,8 @@ static void commands_json(const struct wal_entry *entry, json_t *object)
     bool binary = false;
     store_entry_reader_init(&r, entry->data, entry->len);
     while (store_entry_next(&r)) {
-        json_array_append_new(commands, r.request.command == NULL
-                                            ? transaction_json(&r.request, &binary)
-                                            : words_json(r.request.argv, r.request.argc, &binary));
+        json_array_append_new(commands, r.request.command == NULL ? transaction_json(&r.request, &binary)
+                                                                  : args_json(r.request.argv, r.request.argc, &binary));
     }
     store_entry_reader_fini(&r);
     json_object_set_new(object, "time_ms", json_integer((json_int_t)store_entry_time_ms(entry->data, entry->len)));
@@ -285,22 +284,22 @@ static void entries_print(struct dump *d, struct entries *entries, const char *p
 
 /* --- Snapshots --------------------------------------------------------------------------------------------------- */
 
-static void header_print(const struct dump *d, const struct content *content, const char *path)
+static void header_print(const struct dump *d, const struct dataset *dataset, const char *path)
 {
-    const struct snapshot_meta *m = &content->meta;
+    const struct snapshot_meta *m = &dataset->meta;
     char cluster[33], file_id[33], digest[17], when[40];
     hex_format(cluster, m->cluster, 16);
     hex_format(file_id, m->file_id, 16);
     point_format_time(when, m->cluster_time_ms);
-    snprintf(digest, sizeof digest, "%016" PRIx64, content->end.digest);
+    snprintf(digest, sizeof digest, "%016" PRIx64, dataset->end.digest);
     if (d->json) {
         json_t *c = m->configuration_len > 0 ? configuration_json(m->configuration, m->configuration_len) : NULL;
         json_print_line(json_pack("{s:s, s:I, s:I, s:I, s:I, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:o}", "snapshot", path,
                                   "index", (json_int_t)m->index, "term", (json_int_t)m->term, "revision",
                                   (json_int_t)m->revision, "time_ms", (json_int_t)m->cluster_time_ms, "digest", digest,
                                   "cluster", cluster, "file_id", file_id, "feature_level", (json_int_t)m->feature_level,
-                                  "bytes", (json_int_t)content->end.file_bytes, "payload_bytes",
-                                  (json_int_t)content->end.payload_bytes, "configuration_index",
+                                  "bytes", (json_int_t)dataset->end.file_bytes, "payload_bytes",
+                                  (json_int_t)dataset->end.payload_bytes, "configuration_index",
                                   (json_int_t)m->configuration_index, "configuration", c != NULL ? c : json_null()));
         return;
     }
@@ -308,7 +307,7 @@ static void header_print(const struct dump *d, const struct content *content, co
            m->term, m->revision, when);
     printf("  digest %s, cluster %s, file %s, feature level %u\n", digest, cluster, file_id, m->feature_level);
     printf("  %" PRIu64 " bytes in %" PRIu64 " blocks, of content %" PRIu64 "; configuration of entry %" PRIu64 ":\n",
-           content->end.file_bytes, content->end.blocks, content->end.payload_bytes, m->configuration_index);
+           dataset->end.file_bytes, dataset->end.blocks, dataset->end.payload_bytes, m->configuration_index);
     if (m->configuration_len > 0) {
         configuration_print(m->configuration, m->configuration_len);
     }
@@ -320,10 +319,10 @@ static void origins_print(const struct dump *d, const struct store *store)
     struct store_merge_info info;
     store_merge_info(store, &info);
     for (const struct store_merge_origin *o = info.origins; o < info.origins + info.n_origins; o++) {
-        const char *state = o->origin == info.origin         ? "own"
-                            : o->stamp == STORE_MERGE_SEALED ? "sealed"
-                            : o->is_retired                  ? "retired"
-                                                             : "living";
+        const char *state = o->origin == info.origin             ? "own"
+                            : o->timestamp == STORE_MERGE_SEALED ? "sealed"
+                            : o->is_retired                      ? "retired"
+                                                                 : "living";
         char origin[9];
         snprintf(origin, sizeof origin, "%08" PRIx32, o->origin);
         if (d->json) {
@@ -336,23 +335,23 @@ static void origins_print(const struct dump *d, const struct store *store)
 
 static void snapshot_print(struct dump *d, struct env *env, const char *name, const char *path)
 {
-    struct content content;
-    if (!content_read(&content, env, name, d->keys ? CONTENT_LOADED : CONTENT_HEADERS, NULL)) {
-        trouble(d, EXIT_FAILED, path, content.error);
+    struct dataset dataset;
+    if (!dataset_read(&dataset, env, name, d->keys ? DATASET_LOADED : DATASET_HEADERS, NULL)) {
+        trouble(d, EXIT_FAILED, path, dataset.error);
     } else {
-        header_print(d, &content, path);
+        header_print(d, &dataset, path);
         if (d->keys) {
-            origins_print(d, content.store);
+            origins_print(d, dataset.store);
         }
         if (d->keys && d->shard != NULL) {
-            store_prepared_resolve(content.store, d->shard->commits);
-            store_division_show(content.store, &d->shard->slots);
+            store_prepared_resolve(dataset.store, d->shard->commits);
+            store_division_show(dataset.store, &d->shard->slots);
         }
-        if (d->keys && !dump_keys(content.store, d->json)) {
+        if (d->keys && !dump_keys(dataset.store, d->json)) {
             trouble(d, EXIT_FAILED, path, "out of memory");
         }
     }
-    content_fini(&content);
+    dataset_fini(&dataset);
 }
 
 static void snapshot_file_print(struct dump *d, const char *path)

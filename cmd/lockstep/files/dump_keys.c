@@ -51,7 +51,7 @@ static void sink_bulk_begin(struct store_reply *r, size_t len)
     s->filled = 0;
 }
 
-static void sink_bulk_piece(struct store_reply *r, const void *data, size_t len)
+static void sink_bulk_chunk(struct store_reply *r, const void *data, size_t len)
 {
     struct sink *s = (struct sink *)r;
     if (!s->no_memory && len > 0) {
@@ -63,7 +63,7 @@ static void sink_bulk_piece(struct store_reply *r, const void *data, size_t len)
 static void sink_bulk(struct store_reply *r, const void *data, size_t len)
 {
     sink_bulk_begin(r, len);
-    sink_bulk_piece(r, data, len);
+    sink_bulk_chunk(r, data, len);
 }
 
 static void sink_error(struct store_reply *r, const char *text, size_t len)
@@ -106,7 +106,7 @@ static const struct store_reply_ops sink_ops = {
     .integer = sink_integer,
     .bulk = sink_bulk,
     .bulk_begin = sink_bulk_begin,
-    .bulk_piece = sink_bulk_piece,
+    .bulk_chunk = sink_bulk_chunk,
     .null = sink_ignore,
     .null_array = sink_ignore,
     .aggregate = sink_ignore_aggregate,

@@ -156,7 +156,7 @@ static enum taken take(struct fetch *f, struct connection *c)
     uint64_t values[3];
     const char *data;
     size_t len;
-    const bool sent = connection_send(c, group_words(words, 3, f->group), words, NULL);
+    const bool sent = connection_send(c, group_append_args(words, 3, f->group), words, NULL);
     if (sent && !fetch_wait(f, c)) {
         return TAKEN_NOT;
     }
@@ -212,7 +212,7 @@ static bool node_has(struct fetch *f, const struct address *address, uint64_t in
     if (c == NULL) {
         return false;
     }
-    if (connection_send(c, group_words(words, 3, f->group), words, NULL) && connection_read(c, &data, &len)) {
+    if (connection_send(c, group_append_args(words, 3, f->group), words, NULL) && connection_read(c, &data, &len)) {
         reply_begin(&cursor, data, len);
         uint64_t values[3];
         bool more = reply_read(&cursor, &item) && item.type == '*';
@@ -250,7 +250,7 @@ bool fetch_find(struct fetch *f, const struct seeds *seeds, uint64_t index, uint
 /* Outlasts a broken connection. */
 struct stream {
     FILE *out;
-    struct content *head;
+    struct dataset *head;
     struct snapshot_position next; /* offset 0: nothing is written yet */
 };
 
@@ -305,9 +305,9 @@ static bool window_read(struct pull *p, uint64_t offset)
     snprintf(words[2], sizeof words[2], "%" PRIu64, p->window_offset);
     snprintf(words[3], sizeof words[3], "%" PRIu64, WINDOW_BYTES);
     const bool says_shard = !f->wants_all && p->window_offset == 0;
-    bool answered = connection_call(p->connection, group_words(argv, says_shard ? 8 : 7, f->group), argv, &item);
+    bool answered = connection_call(p->connection, group_append_args(argv, says_shard ? 8 : 7, f->group), argv, &item);
     if (answered && says_shard && reply_has_code(&item, "ERR")) { /* nodes before 0.4.0 don't know the word */
-        answered = connection_call(p->connection, group_words(argv, 7, f->group), argv, &item);
+        answered = connection_call(p->connection, group_append_args(argv, 7, f->group), argv, &item);
     }
     if (!answered) {
         return fail(f, "%s:%u: %s", f->address.host, f->address.port, connection_error(p->connection));
@@ -344,7 +344,7 @@ static bool header_read(struct pull *p)
 
 /* Returns the length of the chunk at `at` if the window holds all of it, otherwise 0. `*from` is where the chunk
  * begins. */
-static size_t piece_in_window(const struct pull *p, const struct snapshot_position *at, uint64_t *from)
+static size_t chunk_in_window(const struct pull *p, const struct snapshot_position *at, uint64_t *from)
 {
     const uint64_t trailer = snapshot_trailer_offset(at->offset);
     struct snapshot_block block;
@@ -364,10 +364,10 @@ static size_t piece_in_window(const struct pull *p, const struct snapshot_positi
 }
 
 /* Borrows the block or the trailer at `at` from the window. NULL: it can't be read. */
-static const uint8_t *piece_read(struct pull *p, struct snapshot_position at, size_t *piece_len)
+static const uint8_t *chunk_read(struct pull *p, struct snapshot_position at, size_t *piece_len)
 {
     uint64_t from;
-    size_t len = piece_in_window(p, &at, &from);
+    size_t len = chunk_in_window(p, &at, &from);
     if (len == 0) {
         const bool trailer = snapshot_trailer_offset(at.offset) + SNAPSHOT_TRAILER_BYTES == p->fetch->bytes;
         if (!p->fetch->quiet) {
@@ -376,7 +376,7 @@ static const uint8_t *piece_read(struct pull *p, struct snapshot_position at, si
         if (!window_read(p, at.offset)) {
             return NULL;
         }
-        len = piece_in_window(p, &at, &from);
+        len = chunk_in_window(p, &at, &from);
         if (len == 0 && trailer && window_read(p, snapshot_trailer_offset(at.offset))) {
             from = snapshot_trailer_offset(at.offset);
             len = p->window_len >= SNAPSHOT_TRAILER_BYTES ? SNAPSHOT_TRAILER_BYTES : 0;
@@ -402,11 +402,11 @@ static bool fail_damaged(struct pull *p, uint64_t number)
 }
 
 /* Gives the receiver the next chunk. */
-static bool piece_give(struct pull *p)
+static bool chunk_deliver(struct pull *p)
 {
     const struct snapshot_position at = snapshot_receiver_next(p->receiver);
     size_t len;
-    const uint8_t *bytes = piece_read(p, at, &len);
+    const uint8_t *bytes = chunk_read(p, at, &len);
     if (bytes == NULL) {
         return false;
     }
@@ -415,24 +415,24 @@ static bool piece_give(struct pull *p)
     if (status == SNAPSHOT_DAMAGED) {
         return fail_damaged(p, at.number);
     }
-    while (status == SNAPSHOT_BUSY && !p->ready && !p->done && file_env_turn(p->env)) {
+    while (status == SNAPSHOT_BUSY && !p->ready && !p->done && file_env_run_one(p->env)) {
     }
     return true;
 }
 
 static bool body_pull(struct pull *p)
 {
-    while (!p->opened && !p->done && file_env_turn(p->env)) {
+    while (!p->opened && !p->done && file_env_run_one(p->env)) {
     }
     while (p->opened && !p->done) {
         const struct snapshot_position before = snapshot_receiver_next(p->receiver);
-        if (!piece_give(p)) {
+        if (!chunk_deliver(p)) {
             return false;
         }
         const struct snapshot_position after = snapshot_receiver_next(p->receiver);
         if (after.number == before.number &&
             snapshot_trailer_offset(before.offset) + SNAPSHOT_TRAILER_BYTES == p->fetch->bytes) {
-            while (!p->done && file_env_turn(p->env)) { /* the trailer was taken; only disk work is left */
+            while (!p->done && file_env_run_one(p->env)) { /* the trailer was taken; only disk work is left */
             }
         }
     }
@@ -455,7 +455,7 @@ static bool pull_to_env(struct pull *p, void *env)
     const enum snapshot_status status = snapshot_receiver_open(&config, &events, &p->receiver);
     const bool ok = status == SNAPSHOT_OK ? body_pull(p) : fail_header(p, status);
     snapshot_receiver_close(p->receiver, true);
-    while (file_env_turn(env)) {
+    while (file_env_run_one(env)) {
     }
     return ok;
 }
@@ -473,7 +473,7 @@ static bool stream_begin(struct pull *p, struct stream *s)
     if (status != SNAPSHOT_OK) {
         return fail_header(p, status);
     }
-    if (!content_set_header(s->head, &meta)) {
+    if (!dataset_set_header(s->head, &meta)) {
         return fail(p->fetch, "out of memory");
     }
     s->next.offset = p->header_len;
@@ -499,7 +499,7 @@ static bool pull_to_stream(struct pull *p, void *stream)
     const uint8_t *bytes;
     size_t len;
     bool ok = s->next.offset > 0 || stream_begin(p, s);
-    while (ok && (bytes = piece_read(p, s->next, &len)) != NULL) {
+    while (ok && (bytes = chunk_read(p, s->next, &len)) != NULL) {
         if (!snapshot_block_decode(bytes, &s->next, &block)) {
             return stream_end(p, s, bytes);
         }
@@ -550,8 +550,8 @@ bool fetch_run(struct fetch *f, struct env *env)
     return attempts_run(f, pull_to_env, env);
 }
 
-bool fetch_stream(struct fetch *f, FILE *out, struct content *head)
+bool fetch_stream(struct fetch *f, FILE *out, struct dataset *head)
 {
-    *head = (struct content){0};
+    *head = (struct dataset){0};
     return attempts_run(f, pull_to_stream, &(struct stream){.out = out, .head = head});
 }

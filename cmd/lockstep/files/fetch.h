@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "cmd/lockstep/cluster/view/view.h"
-#include "cmd/files/content.h"
+#include "cmd/files/dataset.h"
 
 #define FETCH_ERROR_MAX 800
 
@@ -36,8 +36,8 @@ bool fetch_find(struct fetch *fetch, const struct seeds *seeds, uint64_t index, 
  * file of the same snapshot. Verifies, syncs and renames it at the end. After an error the received part stays, and can
  * be continued. */
 bool fetch_run(struct fetch *fetch, struct env *env);
-/* Like fetch_run, but writes to a stream, and verifies each chunk first. `head` becomes what content_read gives for
- * CONTENT_HEADERS; call content_fini in any case. */
-bool fetch_stream(struct fetch *fetch, FILE *out, struct content *head);
+/* Like fetch_run, but writes to a stream, and verifies each chunk first. `head` becomes what dataset_read gives for
+ * DATASET_HEADERS; call dataset_fini in any case. */
+bool fetch_stream(struct fetch *fetch, FILE *out, struct dataset *head);
 
 #endif

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "cmd/files/content.h"
+#include "cmd/files/dataset.h"
 #include "cmd/lockstep/files/source.h"
 #include "cmd/lockstep/progress.h"
 #include "store/division.h"
@@ -26,7 +26,7 @@ static void snapshot_path(const struct group_data *d, unsigned i, const char *en
     snprintf(path, PATH_MAX, "%s.snapshot-%u%s", d->beside, i, ending);
 }
 
-static bool fetch_one(struct group_data *d, unsigned i, const struct shard_cut *cut)
+static bool fetch_one(struct group_data *d, unsigned i, const struct shard_snapshot *cut)
 {
     char path[PATH_MAX], error[FILE_ENV_ERROR_MAX];
     struct fetch *fetch = &d->fetch;
@@ -49,10 +49,10 @@ static bool fetch_one(struct group_data *d, unsigned i, const struct shard_cut *
 /* All snapshots are copied before the first is loaded: the leaders keep them only for a while. */
 static bool fetch_all(struct group_data *d)
 {
-    struct shard_cut cuts[STORE_SHARDS_MAX] = {0};
+    struct shard_snapshot cuts[STORE_SHARDS_MAX] = {0};
     struct backup_set *set = &d->set;
     set->is_sharded = backup_shards_exist(&d->seeds, d->fetch.timeout_ms);
-    if (set->is_sharded && !backup_shards_cut(&d->fetch, &d->seeds, set, cuts)) {
+    if (set->is_sharded && !backup_shards_snapshot(&d->fetch, &d->seeds, set, cuts)) {
         return refuse(d, "", d->fetch.error);
     }
     bool ok = true;
@@ -83,23 +83,23 @@ static bool owns_all_slots(const struct store *store)
 }
 
 /* Makes the store show the keys for which file `i` stands. */
-static bool choose_keys(struct group_data *d, unsigned i, const char *path, struct content *content)
+static bool choose_keys(struct group_data *d, unsigned i, const char *path, struct dataset *dataset)
 {
     const struct backup_set *set = &d->set;
     char error[S3_ERROR_MAX];
     if (!set->is_sharded) {
-        d->is_of_one_shard = !owns_all_slots(content->store);
+        d->is_of_one_shard = !owns_all_slots(dataset->store);
         return !d->is_of_one_shard || d->backup[0] != '\0' ||
                refuse(d, "", "the cluster has turned out to be sharded: run the command again");
     }
-    if (!backup_set_names(set, i, &content->meta, error)) {
+    if (!backup_set_names(set, i, &dataset->meta, error)) {
         return refuse(d, path, error);
     }
-    if (!store_division_has(content->store, &set->shards[i].slots)) {
+    if (!store_division_has(dataset->store, &set->shards[i].slots)) {
         return refuse(d, path, "it lacks slots that the list of the backup gives it");
     }
-    store_prepared_resolve(content->store, set->shards[i].commits);
-    store_division_show(content->store, &set->shards[i].slots);
+    store_prepared_resolve(dataset->store, set->shards[i].commits);
+    store_division_show(dataset->store, &set->shards[i].slots);
     return true;
 }
 
@@ -107,20 +107,20 @@ static bool load_file(struct group_data *d, unsigned i, const char *path, bool (
                       void *ctx)
 {
     char error[FILE_ENV_ERROR_MAX];
-    struct content content;
+    struct dataset dataset;
     struct env *env = file_env_new(&(struct file_env_config){.file = path, .mode = FILE_ENV_FROZEN}, error);
     if (env == NULL) {
         return refuse(d, "", error);
     }
-    bool ok = content_read(&content, env, "snapshot", CONTENT_LOADED, d->fetch.quiet ? NULL : progress_show)
-                  ? choose_keys(d, i, path, &content)
-                  : refuse(d, "", content.error);
+    bool ok = dataset_read(&dataset, env, "snapshot", DATASET_LOADED, d->fetch.quiet ? NULL : progress_show)
+                  ? choose_keys(d, i, path, &dataset)
+                  : refuse(d, "", dataset.error);
     progress_clear();
     if (ok && d->key.iov_base != NULL) {
-        d->slot = store_key_slot(content.store, d->key);
+        d->slot = store_key_slot(dataset.store, d->key);
     }
-    ok = ok && (!is_wanted(d, i) || use(ctx, content.store));
-    content_fini(&content);
+    ok = ok && (!is_wanted(d, i) || use(ctx, dataset.store));
+    dataset_fini(&dataset);
     file_env_free(env);
     return ok;
 }

@@ -40,7 +40,7 @@ static const char usage_text[] =
     "\n"
     "See also: lockstep backup, and the guide Encrypt backups\n";
 
-struct survey {
+struct key_scan {
     struct keys keys;
     bool rewraps, json;
     json_t *counts; /* of files, by the id of their key */
@@ -55,7 +55,7 @@ static int fail(const char *error)
     return EXIT_FAILED;
 }
 
-static int new_run(struct survey *s, const char *path)
+static int new_run(struct key_scan *s, const char *path)
 {
     char error[KEYS_ERROR_MAX];
 
@@ -82,8 +82,8 @@ static void unfinished_cb(void *interrupted, const char *name, uint64_t stamp)
     }
 }
 
-/* storage_settle reads the whole directory, which is too slow for each file of a long log. */
-static bool remove_unfinished(struct survey *s, struct storage *storage, const char *dir, const char *file)
+/* storage_make_durable reads the whole directory, which is too slow for each file of a long log. */
+static bool remove_unfinished(struct key_scan *s, struct storage *storage, const char *dir, const char *file)
 {
     if (strcmp(dir, s->dir) != 0) {
         (void)snprintf(s->dir, sizeof s->dir, "%s", dir);
@@ -92,7 +92,7 @@ static bool remove_unfinished(struct survey *s, struct storage *storage, const c
             return false;
         }
     }
-    return json_object_get(s->interrupted, artifact_basename(file)) == NULL || storage_settle(storage, file);
+    return json_object_get(s->interrupted, artifact_basename(file)) == NULL || storage_make_durable(storage, file);
 }
 
 /* An archiver without a key would go on appending to a file that has been replaced. `*lock` is -1 if none is needed. */
@@ -114,7 +114,7 @@ static bool exclude_archiver(struct storage *storage, const char *dir, const cha
 }
 
 /* Of a symbolic link, the target is replaced. */
-static bool rewrap_local(struct survey *s, struct storage *storage, const char *file)
+static bool rewrap_local(struct key_scan *s, struct storage *storage, const char *file)
 {
     char real[PATH_MAX], parent[PATH_MAX];
     int lock;
@@ -132,7 +132,7 @@ static bool rewrap_local(struct survey *s, struct storage *storage, const char *
 
 static bool file_cb(void *ctx, struct storage *storage, const char *file, bool is_readable)
 {
-    struct survey *s = ctx;
+    struct key_scan *s = ctx;
     const char *id = storage->key_id[0] != '\0' ? storage->key_id : PLAIN;
     const bool is_counted = is_readable || storage->failure == STORAGE_KEY;
     bool ok = s->rewraps ? is_readable : is_counted;
@@ -158,7 +158,7 @@ static bool file_cb(void *ctx, struct storage *storage, const char *file, bool i
 }
 
 /* False: there is a key file, and it does not open all files. */
-static bool survey_print(const struct survey *s)
+static bool key_scan_print(const struct key_scan *s)
 {
     struct table table = {.headings = (const char *const[]){"key", "state", "files"}, .n_columns = 3, .n_left = 2};
     json_t *rows = json_array();
@@ -191,7 +191,7 @@ static bool survey_print(const struct survey *s)
     return opens_all || s->keys.n == 0;
 }
 
-static int survey_run(struct survey *s, char *const *places, int n)
+static int key_scan_run(struct key_scan *s, char *const *places, int n)
 {
     char error[KEYS_ERROR_MAX];
 
@@ -211,7 +211,7 @@ static int survey_run(struct survey *s, char *const *places, int n)
             s->failed++;
         }
     }
-    const bool opens_all = survey_print(s);
+    const bool opens_all = key_scan_print(s);
     json_decref(s->counts);
     json_decref(s->interrupted);
     (void)fflush(stdout);
@@ -220,7 +220,7 @@ static int survey_run(struct survey *s, char *const *places, int n)
 
 int command_key(int argc, char **argv)
 {
-    struct survey s = {0};
+    struct key_scan s = {0};
     const struct option_rule rules[] = {KEYS_RULE, {.name = "json", .flag = &s.json}, {.name = NULL}};
     const struct command_line line = {
         .usage = usage_text, .rules = rules, .operands = "ACTION", .operands_min = 1, .operands_max = INT_MAX};
@@ -240,7 +240,7 @@ int command_key(int argc, char **argv)
         (void)fail("rewrap needs --" KEYS_OPTION " or " KEYS_VARIABLE);
         return EXIT_USAGE;
     }
-    code = is_new ? new_run(&s, argv[optind + 1]) : survey_run(&s, argv + optind + 1, n);
+    code = is_new ? new_run(&s, argv[optind + 1]) : key_scan_run(&s, argv + optind + 1, n);
     keys_fini(&s.keys);
     return code;
 }

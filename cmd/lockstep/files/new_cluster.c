@@ -137,9 +137,9 @@ bool new_cluster_uuid(struct new_cluster *c, const char *text)
     return true;
 }
 
-void new_cluster_settings(struct new_cluster *c, const struct content *content)
+void new_cluster_settings(struct new_cluster *c, const struct dataset *dataset)
 {
-    const struct snapshot_meta *meta = &content->meta;
+    const struct snapshot_meta *meta = &dataset->meta;
     c->settings = (struct configuration_settings){
         .election_timeout_ms = 300, .heartbeat_ms = 30, .rho_ppm = 10000, .feature_level = CONFIGURATION_FEATURE_LEVEL};
     if (meta->configuration_len > 0) {
@@ -246,7 +246,7 @@ static bool group_write(const struct node_files *f, unsigned i, struct env *env,
     memcpy(group.uuid, g->uuid, sizeof group.uuid);
     group.n_servers = servers_of(c, &g->settings.placement, servers);
     group.settings = &g->settings;
-    return new_group_write(&group, &g->content, env, error);
+    return new_group_write(&group, &g->dataset, env, error);
 }
 
 static bool folder_write(const struct node_files *f, unsigned i, const char *dir, char error[NEW_CLUSTER_ERROR_MAX])
@@ -288,7 +288,7 @@ bool new_cluster_write_groups(const struct new_cluster *c, struct new_cluster_gr
     char joined[JOINED_BYTES];
 
     for (unsigned i = 0; i < n; i++) {
-        if (!new_group_check(&groups[i].content, error)) {
+        if (!new_group_check(&groups[i].dataset, error)) {
             return false;
         }
     }
@@ -296,14 +296,14 @@ bool new_cluster_write_groups(const struct new_cluster *c, struct new_cluster_gr
     return target_dir_write(to, fill_cb, &(struct node_files){c, joined, groups, n}, error);
 }
 
-bool new_cluster_write(const struct new_cluster *c, struct content *content, struct target_dir *to,
+bool new_cluster_write(const struct new_cluster *c, struct dataset *dataset, struct target_dir *to,
                        char error[NEW_CLUSTER_ERROR_MAX])
 {
-    struct new_cluster_group group = {.settings = c->settings, .content = *content};
+    struct new_cluster_group group = {.settings = c->settings, .dataset = *dataset};
 
     memcpy(group.uuid, c->uuid, sizeof group.uuid);
     const bool ok = new_cluster_write_groups(c, &group, 1, to, error);
-    *content = group.content;
+    *dataset = group.dataset;
     return ok;
 }
 

@@ -2,7 +2,7 @@
 #ifndef LOCKSTEP_LOCKSTEP_FILES_NEW_CLUSTER_H
 #define LOCKSTEP_LOCKSTEP_FILES_NEW_CLUSTER_H
 
-#include "cmd/files/content.h"
+#include "cmd/files/dataset.h"
 #include "cmd/files/new_group.h"
 #include "cmd/lockstep/files/target_dir.h"
 #include "cmd/lockstep/options.h"
@@ -34,7 +34,7 @@ struct new_cluster_group {
     char name[REGION_NAME_MAX + 1]; /* "": the only group, in a cluster without regions */
     uint8_t uuid[16];
     struct configuration_settings settings; /* its voters are in the region settings.placement.home */
-    struct content content;
+    struct dataset dataset;
 };
 
 /* Parses "1=HOST:PORT[:PEERPORT][/REGION],2=...", which is overwritten. False: a message was printed. */
@@ -42,9 +42,9 @@ bool new_cluster_nodes(struct new_cluster *cluster, char *list);
 /* Parses 32 hexadecimal digits; NULL: makes a uuid. Sets made_ms by it. False: a message was printed. */
 bool new_cluster_uuid(struct new_cluster *cluster, const char *text);
 /* Takes the timeouts from the configuration in the data, or the defaults, unless another one was chosen. */
-void new_cluster_settings(struct new_cluster *cluster, const struct content *content);
+void new_cluster_settings(struct new_cluster *cluster, const struct dataset *dataset);
 /* Writes the data directory, as target_dir_write does. The revision of the data is lifted (new_group_write). */
-bool new_cluster_write(const struct new_cluster *cluster, struct content *content, struct target_dir *to,
+bool new_cluster_write(const struct new_cluster *cluster, struct dataset *dataset, struct target_dir *to,
                        char error[NEW_CLUSTER_ERROR_MAX]);
 /* Like new_cluster_write, for a cluster with regions. The first group comes first in the array. */
 bool new_cluster_write_groups(const struct new_cluster *cluster, struct new_cluster_group *groups, unsigned n,

@@ -144,8 +144,8 @@ bool new_shards_were_there(const struct store *store)
 }
 
 /* NULL, or why the source can't give the keys of these slots. */
-static const char *check_source(const struct new_shards *shards, const struct content *content,
-                                const struct content *source, const struct slot_set *slots)
+static const char *check_source(const struct new_shards *shards, const struct dataset *dataset,
+                                const struct dataset *source, const struct slot_set *slots)
 {
     struct store_prefix prefix;
 
@@ -153,7 +153,7 @@ static const char *check_source(const struct new_shards *shards, const struct co
         return "the data are of one group of a cluster with regions: restore all groups, or this one into a single "
                "shard";
     }
-    if (content->store != NULL && !shard_uuid_same_cluster(content->meta.cluster, source->meta.cluster)) {
+    if (dataset->store != NULL && !shard_uuid_same_cluster(dataset->meta.cluster, source->meta.cluster)) {
         return "the files of the backup are of different clusters";
     }
     if (shards->n > 1 && shards->has_source && slot_set_count(slots) > 0 &&
@@ -163,21 +163,21 @@ static const char *check_source(const struct new_shards *shards, const struct co
     return store_division_has(source->store, slots) ? NULL : "a file of the backup lacks slots that its list gives it";
 }
 
-bool new_shards_take(struct new_shards *shards, struct content *content, struct content *source,
+bool new_shards_take(struct new_shards *shards, struct dataset *dataset, struct dataset *source,
                      const struct slot_set *slots, char error[POINT_ERROR_MAX])
 {
-    const bool is_first = content->store == NULL;
-    const char *why = check_source(shards, content, source, slots);
+    const bool is_first = dataset->store == NULL;
+    const char *why = check_source(shards, dataset, source, slots);
     /* Another hash seed than the source's: a table grows slowly if its keys come in its own order. */
     const uint8_t seed[16] = {(uint8_t)~source->meta.cluster[0]};
     const bool merges = store_merge_origin(source->store) != 0; /* its contexts are ranges of hashes */
     struct store *store =
-        is_first && why == NULL ? content_store_new(merges ? source->meta.cluster : seed) : content->store;
+        is_first && why == NULL ? dataset_store_new(merges ? source->meta.cluster : seed) : dataset->store;
     struct slot_set wanted = {0};
 
     if (why != NULL || store == NULL) {
         (void)snprintf(error, POINT_ERROR_MAX, "%s", why != NULL ? why : "out of memory");
-        content_fini(source);
+        dataset_fini(source);
         return false;
     }
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
@@ -192,11 +192,11 @@ bool new_shards_take(struct new_shards *shards, struct content *content, struct 
     const bool fits = store_division_take(store, source->store, &wanted, is_first);
     if (is_first) {
         store_free(source->store);
-        *content = *source;
-        content->store = store;
-        *source = (struct content){0};
+        *dataset = *source;
+        dataset->store = store;
+        *source = (struct dataset){0};
     }
-    content_fini(source);
+    dataset_fini(source);
     if (!fits) {
         (void)snprintf(error, POINT_ERROR_MAX,
                        "one shard can't take the merged keys of so many: restore into more shards");
@@ -253,10 +253,10 @@ static bool list_write(const struct new_shards *shards, const uint8_t first[16],
     return store_division_set(store, SHARD_LIST_SETTING, shards->n > 1 ? text : "") && ok;
 }
 
-bool new_shards_settle(const struct new_shards *shards, struct new_cluster_group *group, unsigned place,
+bool new_shards_finish(const struct new_shards *shards, struct new_cluster_group *group, unsigned place,
                        char error[NEW_CLUSTER_ERROR_MAX])
 {
-    struct store *store = group->content.store;
+    struct store *store = group->dataset.store;
 
     for (size_t i = 0; i < sizeof old_settings / sizeof old_settings[0]; i++) {
         (void)store_division_set(store, old_settings[i], "");
@@ -279,17 +279,17 @@ bool new_shards_settle(const struct new_shards *shards, struct new_cluster_group
     return true;
 }
 
-bool new_shards_write(const struct new_shards *shards, const struct new_cluster *cluster, struct content *content,
+bool new_shards_write(const struct new_shards *shards, const struct new_cluster *cluster, struct dataset *dataset,
                       struct target_dir *to, char error[NEW_CLUSTER_ERROR_MAX])
 {
-    const uint64_t revision = store_revision(content->store);
-    struct new_cluster_group group = {.settings = cluster->settings, .content = *content};
+    const uint64_t revision = store_revision(dataset->store);
+    struct new_cluster_group group = {.settings = cluster->settings, .dataset = *dataset};
 
     memcpy(group.uuid, cluster->uuid, sizeof group.uuid);
     const bool ok =
-        new_shards_settle(shards, &group, 0, error) && new_cluster_write_groups(cluster, &group, 1, to, error);
-    *content = group.content;
-    content->meta.revision = revision;
+        new_shards_finish(shards, &group, 0, error) && new_cluster_write_groups(cluster, &group, 1, to, error);
+    *dataset = group.dataset;
+    dataset->meta.revision = revision;
     return ok;
 }
 

@@ -29,16 +29,16 @@ bool new_shards_parse(struct new_shards *shards, const char *list, const char *o
 /* True if the store belongs to a cluster that is sharded, or once was. */
 bool new_shards_were_there(const struct store *store);
 /* Adds to `dataset`, which is all zeros at first, what `source` has for this shard among the keys of `slots`. The first
- * source also gives users, options, functions and the header. Ends `source`. Call content_fini for `dataset` in any
+ * source also gives users, options, functions and the header. Ends `source`. Call dataset_fini for `dataset` in any
  * case. False: `error` says why. */
-bool new_shards_take(struct new_shards *shards, struct content *content, struct content *source,
+bool new_shards_take(struct new_shards *shards, struct dataset *dataset, struct dataset *source,
                      const struct slot_set *slots, char error[POINT_ERROR_MAX]);
 /* Turns what new_shards_take has collected into the data of this node's shard. `group` is the one at this index among
  * the groups, with its settings, and with its uuid in the first shard, which is replaced. False: `error` says why. */
-bool new_shards_settle(const struct new_shards *shards, struct new_cluster_group *group, unsigned place,
+bool new_shards_finish(const struct new_shards *shards, struct new_cluster_group *group, unsigned place,
                        char error[NEW_CLUSTER_ERROR_MAX]);
 /* As new_cluster_write, for what new_shards_take has collected. `cluster` has the first shard's uuid. */
-bool new_shards_write(const struct new_shards *shards, const struct new_cluster *cluster, struct content *content,
+bool new_shards_write(const struct new_shards *shards, const struct new_cluster *cluster, struct dataset *dataset,
                       struct target_dir *to, char error[NEW_CLUSTER_ERROR_MAX]);
 /* As new_cluster_advice, for several shards. */
 void new_shards_advice(const struct new_shards *shards, const struct new_cluster *cluster, const char *again,

@@ -142,12 +142,12 @@ struct restore {
 };
 
 /* Says what the node that is left has, and what is lost. */
-static void loss_print(const struct restore *r, const struct content *content)
+static void loss_print(const struct restore *r, const struct dataset *dataset)
 {
     FILE *out = r->json ? stderr : stdout; /* with --json only the object goes to standard output */
     struct configuration_server servers[REPLICA_SERVERS_MAX];
     struct configuration_settings settings;
-    const struct snapshot_meta *m = &content->meta;
+    const struct snapshot_meta *m = &dataset->meta;
     const uint64_t now_ms = (uint64_t)time(NULL) * 1000;
     char when[40];
     unsigned other_voters = 0;
@@ -158,18 +158,18 @@ static void loss_print(const struct restore *r, const struct content *content)
             ", cluster time %s, %" PRIu64 " s ago\n",
             r->from, m->index, m->term, m->revision, when,
             now_ms > m->cluster_time_ms ? (now_ms - m->cluster_time_ms) / 1000 : 0);
-    point_print_loss(out, content);
+    point_print_loss(out, dataset);
     if (m->configuration_len > 0 && configuration_check(m->configuration, m->configuration_len, REPLICA_SERVERS_MAX,
                                                         REPLICA_ADDRESS_MAX, &settings)) {
         const unsigned n = configuration_servers(m->configuration, servers, REPLICA_SERVERS_MAX);
         for (unsigned i = 0; i < n; i++) {
-            other_voters += servers[i].voter && servers[i].id != content->node;
-            complete = complete || (servers[i].voter && servers[i].id == content->node);
+            other_voters += servers[i].voter && servers[i].id != dataset->node;
+            complete = complete || (servers[i].voter && servers[i].id == dataset->node);
             fprintf(out, "  member of the old cluster: node %" PRIu64 " %s %s\n", servers[i].id, servers[i].address,
                     servers[i].voter ? "voter" : "learner");
         }
         const bool is_alone = complete && other_voters == 0;
-        complete = is_alone && content->lost_last == 0;
+        complete = is_alone && dataset->lost_last == 0;
         fprintf(out, "%s\n",
                 complete   ? "It was the only voting node: it has every acknowledged write."
                 : is_alone ? "It was the only voting node."
@@ -206,30 +206,30 @@ static void again_format(const struct restore *r, char *text, size_t size)
              r->accept ? " --accept-data-loss" : "");
 }
 
-static void done_print(const struct restore *r, const struct content *content)
+static void done_print(const struct restore *r, const struct dataset *dataset)
 {
-    const struct snapshot_meta *m = &content->meta;
+    const struct snapshot_meta *m = &dataset->meta;
     char uuid[33], digest[17], new_digest[17], when[40], data[DATA_ENDS_TEXT_MAX], again[NEW_SHARDS_AGAIN_BYTES];
     hex_format(uuid, r->cluster.uuid, sizeof r->cluster.uuid);
     data_ends_format(&r->loaded, data);
     snprintf(digest, sizeof digest, "%016" PRIx64, r->loaded.at[0].digest); /* in the old cluster, at this revision */
-    snprintf(new_digest, sizeof new_digest, "%016" PRIx64, store_digest(content->store));
+    snprintf(new_digest, sizeof new_digest, "%016" PRIx64, store_digest(dataset->store));
     if (r->json) {
         json_print(json_pack("{s:s, s:I, s:s, s:I, s:I, s:I, s:I, s:I, s:s, s:I, s:s, s:s, s:b, s:o*}", "dir",
                              r->to.path, "id", (json_int_t)r->cluster.id, "uuid", uuid, "revision",
                              (json_int_t)m->revision, "index", (json_int_t)m->index, "term", (json_int_t)m->term,
-                             "time_ms", (json_int_t)store_time_ms(content->store), "keys",
-                             (json_int_t)store_keys(content->store), "digest", digest, "new_revision",
-                             (json_int_t)store_revision(content->store), "new_digest", new_digest, "data", data,
-                             "password", restore_password_is_kept(content->store), "point_ms",
+                             "time_ms", (json_int_t)store_time_ms(dataset->store), "keys",
+                             (json_int_t)store_keys(dataset->store), "digest", digest, "new_revision",
+                             (json_int_t)store_revision(dataset->store), "new_digest", new_digest, "data", data,
+                             "password", restore_password_is_kept(dataset->store), "point_ms",
                              r->instant != NULL ? json_integer((json_int_t)r->instant->time_ms) : NULL));
         return;
     }
-    point_format_time(when, store_time_ms(content->store));
+    point_format_time(when, store_time_ms(dataset->store));
     printf("%s: revision %" PRIu64 ", entry %" PRIu64 ", cluster time %s, %" PRIu64 " keys, digest %s\n", r->to.path,
-           m->revision, m->index, when, store_keys(content->store), digest);
+           m->revision, m->index, when, store_keys(dataset->store), digest);
     printf("node %" PRIu64 " of the new cluster %s\n", r->cluster.id, uuid);
-    printf("The new cluster counts revisions from %" PRIu64 ", and its digest is %s\n", store_revision(content->store),
+    printf("The new cluster counts revisions from %" PRIu64 ", and its digest is %s\n", store_revision(dataset->store),
            new_digest);
     again_format(r, again, sizeof again);
     if (r->shards->n > 1) {
@@ -237,7 +237,7 @@ static void done_print(const struct restore *r, const struct content *content)
     } else {
         new_cluster_advice(&r->cluster, again, &r->to, r->recover ? r->from : NULL);
     }
-    restore_password_warn(content->store);
+    restore_password_warn(dataset->store);
 }
 
 /* Nodes that begin with different data would answer differently: an archive may have grown since the first node. */
@@ -314,50 +314,50 @@ static bool paths_are_right(const struct restore *r, char source[DATADIR_PATH_MA
     return target_is_outside(r);
 }
 
-static bool load_one(struct restore *r, const char *source, struct content *content, char error[POINT_ERROR_MAX])
+static bool load_one(struct restore *r, const char *source, struct dataset *dataset, char error[POINT_ERROR_MAX])
 {
     r->point.salvage = r->recover ? POINT_SALVAGE_ALWAYS : POINT_SALVAGE_NEVER;
     r->point.end = r->wanted.n > 0 ? &r->wanted.at[0] : NULL;
-    if (!(r->recover ? point_load(source, &r->point, content, error, progress_show)
-                     : source_load(source, &r->point, content, error))) {
+    if (!(r->recover ? point_load(source, &r->point, dataset, error, progress_show)
+                     : source_load(source, &r->point, dataset, error))) {
         return false;
     }
     progress_clear();
-    r->loaded = (struct data_ends){.at = {data_end_of(content)}, .n = 1};
-    if (store_merge_origin(content->store) != 0) {
-        store_merge_dissolve(content->store);
+    r->loaded = (struct data_ends){.at = {data_end_of(dataset)}, .n = 1};
+    if (store_merge_origin(dataset->store) != 0) {
+        store_merge_dissolve(dataset->store);
     }
-    r->is_divided = r->shards->n > 1 || new_shards_were_there(content->store);
-    return !r->is_divided || shard_source_divide(r->shards, r->from, content, error);
+    r->is_divided = r->shards->n > 1 || new_shards_were_there(dataset->store);
+    return !r->is_divided || shard_source_divide(r->shards, r->from, dataset, error);
 }
 
-static bool load_set(struct restore *r, struct content *content, char error[POINT_ERROR_MAX])
+static bool load_set(struct restore *r, struct dataset *dataset, char error[POINT_ERROR_MAX])
 {
     r->is_divided = true;
     r->loaded.n = 1;
-    const bool ok = shard_source_load(r->shards, r->set, content, &r->loaded.at[0], error);
-    if (ok && store_merge_origin(content->store) != 0) {
-        store_merge_dissolve(content->store);
+    const bool ok = shard_source_load(r->shards, r->set, dataset, &r->loaded.at[0], error);
+    if (ok && store_merge_origin(dataset->store) != 0) {
+        store_merge_dissolve(dataset->store);
     }
     return ok;
 }
 
-static bool load_instant(struct restore *r, struct content *content, char error[POINT_ERROR_MAX])
+static bool load_instant(struct restore *r, struct dataset *dataset, char error[POINT_ERROR_MAX])
 {
-    const bool ok = restore_point_load(r->instant, "", r->shards, content, &r->loaded.at[0]);
+    const bool ok = restore_point_load(r->instant, "", r->shards, dataset, &r->loaded.at[0]);
 
     snprintf(error, POINT_ERROR_MAX, "%s", r->instant->repository.error);
-    r->is_divided = ok && (r->shards->n > 1 || new_shards_were_there(content->store));
+    r->is_divided = ok && (r->shards->n > 1 || new_shards_were_there(dataset->store));
     r->loaded.n = 1;
     return ok;
 }
 
-static bool load(struct restore *r, const char *source, struct content *content, char error[POINT_ERROR_MAX])
+static bool load(struct restore *r, const char *source, struct dataset *dataset, char error[POINT_ERROR_MAX])
 {
     const bool ok =
-        data_ends_same_version(&r->wanted, error) && (r->instant != NULL ? load_instant(r, content, error)
-                                                      : r->set != NULL   ? load_set(r, content, error)
-                                                                         : load_one(r, source, content, error));
+        data_ends_same_version(&r->wanted, error) && (r->instant != NULL ? load_instant(r, dataset, error)
+                                                      : r->set != NULL   ? load_set(r, dataset, error)
+                                                                         : load_one(r, source, dataset, error));
 
     progress_clear();
     return ok && data_ends_check(&r->wanted, &r->loaded, r->from, r->recover, error);
@@ -365,14 +365,14 @@ static bool load(struct restore *r, const char *source, struct content *content,
 
 static int restore_run(struct restore *r)
 {
-    struct content content = {0};
+    struct dataset dataset = {0};
     char error[POINT_ERROR_MAX], why[NEW_CLUSTER_ERROR_MAX] = "", source[DATADIR_PATH_MAX];
     if (r->set == NULL && r->instant == NULL && !paths_are_right(r, source)) {
         return EXIT_FAILED;
     }
-    bool ok = load(r, source, &content, error);
+    bool ok = load(r, source, &dataset, error);
     if (ok && r->recover) {
-        loss_print(r, &content);
+        loss_print(r, &dataset);
         if (!r->accept) {
             snprintf(error, sizeof error,
                      "this was a dry run; nothing is written. To continue, add --accept-data-loss");
@@ -380,18 +380,18 @@ static int restore_run(struct restore *r)
         }
     }
     if (ok) {
-        new_cluster_settings(&r->cluster, &content);
-        ok = r->is_divided ? new_shards_write(r->shards, &r->cluster, &content, &r->to, why)
-                           : new_cluster_write(&r->cluster, &content, &r->to, why);
+        new_cluster_settings(&r->cluster, &dataset);
+        ok = r->is_divided ? new_shards_write(r->shards, &r->cluster, &dataset, &r->to, why)
+                           : new_cluster_write(&r->cluster, &dataset, &r->to, why);
         snprintf(error, sizeof error, "%s", why);
     }
     if (ok) {
-        done_print(r, &content);
+        done_print(r, &dataset);
         unchecked_warn(r);
     } else {
         fprintf(stderr, "lockstep: %s\n", error);
     }
-    content_fini(&content);
+    dataset_fini(&dataset);
     return ok ? EXIT_OK : EXIT_FAILED;
 }
 

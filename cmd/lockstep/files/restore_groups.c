@@ -64,24 +64,24 @@ static bool has_group(const struct work *w, struct iovec name)
 
 /* A group that was added, and has no data yet. Followers without entries don't get a snapshot that ends with entry 1.
  */
-static void begin_empty(struct content *content)
+static void begin_empty(struct dataset *dataset)
 {
-    content->meta.index = 8;
-    content->meta.term = 1;
+    dataset->meta.index = 8;
+    dataset->meta.term = 1;
 }
 
 /* --- Loading ------------------------------------------------------------------------------------------------------ */
 
 static bool load_empty(struct work *w, unsigned i)
 {
-    struct content *content = &w->groups[i].content;
+    struct dataset *dataset = &w->groups[i].dataset;
 
-    if (!content_empty(content)) {
+    if (!dataset_empty(dataset)) {
         (void)snprintf(w->error, sizeof w->error, "out of memory");
         return false;
     }
-    begin_empty(content);
-    w->loaded.at[i] = data_end_of(content);
+    begin_empty(dataset);
+    w->loaded.at[i] = data_end_of(dataset);
     return true;
 }
 
@@ -99,28 +99,28 @@ static bool load_set(struct work *w, unsigned i, const char *path)
         (void)snprintf(w->error, sizeof w->error, "%.100s: %s", path, why);
         return false;
     }
-    return shard_source_load(w->r->shards, &set, &w->groups[i].content, &w->loaded.at[i], w->error);
+    return shard_source_load(w->r->shards, &set, &w->groups[i].dataset, &w->loaded.at[i], w->error);
 }
 
 static bool load_file(struct work *w, unsigned i, const char *path)
 {
-    struct content *content = &w->groups[i].content;
+    struct dataset *dataset = &w->groups[i].dataset;
     struct point point = *w->r->point;
 
     point.salvage = w->r->old_dir != NULL ? POINT_SALVAGE_ALWAYS : POINT_SALVAGE_NEVER;
     point.end = i < w->r->data->n ? &w->r->data->at[i] : NULL;
-    const bool ok = w->r->old_dir != NULL ? point_load(path, &point, content, w->error, progress_show)
-                                          : source_load(path, &point, content, w->error);
+    const bool ok = w->r->old_dir != NULL ? point_load(path, &point, dataset, w->error, progress_show)
+                                          : source_load(path, &point, dataset, w->error);
     progress_clear();
     if (!ok) {
         return false;
     }
-    if (content->meta.index == 0) { /* the node was to follow the group, and has got nothing yet */
-        begin_empty(content);
+    if (dataset->meta.index == 0) { /* the node was to follow the group, and has got nothing yet */
+        begin_empty(dataset);
     }
-    w->loaded.at[i] = data_end_of(content);
-    return (w->r->shards->n == 1 && !store_is_sharded(content->store)) ||
-           shard_source_divide(w->r->shards, path, content, w->error);
+    w->loaded.at[i] = data_end_of(dataset);
+    return (w->r->shards->n == 1 && !store_is_sharded(dataset->store)) ||
+           shard_source_divide(w->r->shards, path, dataset, w->error);
 }
 
 static bool is_in_place(struct work *w, unsigned i)
@@ -138,7 +138,7 @@ static bool load_instant(struct work *w, unsigned i)
     if (!is_in_place(w, i) || !data_ends_same_version(w->r->data, w->error)) {
         return false;
     }
-    const bool ok = restore_point_load(instant, group->name, w->r->shards, &group->content, &w->loaded.at[i]);
+    const bool ok = restore_point_load(instant, group->name, w->r->shards, &group->dataset, &w->loaded.at[i]);
     (void)snprintf(w->error, sizeof w->error, "%s", instant->repository.error);
     return ok;
 }
@@ -178,11 +178,11 @@ static bool load(struct work *w, unsigned i)
 static bool is_of_its_kind(struct work *w, unsigned i)
 {
     const struct new_cluster_group *group = &w->groups[i];
-    const bool merges = store_merge_origin(group->content.store) != 0;
+    const bool merges = store_merge_origin(group->dataset.store) != 0;
 
     (void)snprintf(w->error, sizeof w->error, "the data given for %s are %s: give each group its own backup",
                    group->name, merges ? "those of a merge group" : "not those of a merge group");
-    return store_is_merge_group(group->name) ? merges || store_keys(group->content.store) == 0 : !merges;
+    return store_is_merge_group(group->name) ? merges || store_keys(group->dataset.store) == 0 : !merges;
 }
 
 /* --- Which keys belong to which group ----------------------------------------------------------------------------- */
@@ -234,7 +234,7 @@ static bool has_ended(const struct store *store, struct store_setting setting)
 /* True if each group that group `i` knows of has a backup. The first group has all keys without a prefix. */
 static bool is_complete(struct work *w, unsigned i)
 {
-    const struct store *store = w->groups[i].content.store;
+    const struct store *store = w->groups[i].dataset.store;
     const struct iovec first = text_of(w->groups[0].name);
     struct store_setting setting;
     struct store_prefix row;
@@ -273,7 +273,7 @@ static bool predates_gift(const struct work *w, const struct store_prefix *gift)
     for (unsigned g = 0; g < w->n; g++) {
         const struct new_cluster_group *to = &w->groups[g];
         if ((merges ? store_is_merge_group(to->name) : arg_equal(text_of(to->name), gift->group)) &&
-            store_prefix_of_key(to->content.store, gift->prefix, &row)) {
+            store_prefix_of_key(to->dataset.store, gift->prefix, &row)) {
             if (row.state == STORE_PREFIX_OPEN && arg_equal(row.prefix, gift->prefix)) {
                 return false;
             }
@@ -288,7 +288,7 @@ static void warn_of_later_gifts(const struct work *w, unsigned i)
 {
     struct store_prefix row;
 
-    for (unsigned k = 0; store_prefix_at(w->groups[i].content.store, k, &row); k++) {
+    for (unsigned k = 0; store_prefix_at(w->groups[i].dataset.store, k, &row); k++) {
         if (row.state == STORE_PREFIX_AWAY && row.prefix.iov_len > 0 && predates_gift(w, &row)) {
             const struct iovec to = store_merge_rules_of(row.group) != 0 ? text_of("the merge groups") : row.group;
             fprintf(stderr,
@@ -304,7 +304,7 @@ static void warn_of_later_gifts(const struct work *w, unsigned i)
  * it away is older than that. If the backup of the receiver is the older one, it opens the prefix when it runs. */
 static bool share_keys(struct work *w, unsigned i)
 {
-    struct store *store = w->groups[i].content.store;
+    struct store *store = w->groups[i].dataset.store;
     struct store_prefix row;
 
     /* A group without any row would have all keys. */
@@ -316,7 +316,7 @@ static bool share_keys(struct work *w, unsigned i)
     }
     for (unsigned g = 0; g < w->n; g++) {
         const struct new_cluster_group *other = &w->groups[g];
-        for (unsigned k = 0; g != i && store_prefix_at(other->content.store, k, &row); k++) {
+        for (unsigned k = 0; g != i && store_prefix_at(other->dataset.store, k, &row); k++) {
             const struct iovec holder = store_merge_rules_of(row.group) != 0 ? row.group : text_of(other->name);
             if (row.state == STORE_PREFIX_OPEN && !store_succession_away(store, row.prefix, holder)) {
                 (void)snprintf(w->error, sizeof w->error, "%s: there are too many prefixes", w->groups[i].name);
@@ -363,15 +363,15 @@ static void choose_home(const struct new_cluster *c, const struct snapshot_meta 
 static void choose_settings(struct work *w, unsigned i)
 {
     struct new_cluster *c = w->r->cluster;
-    const bool is_empty = w->groups[i].content.meta.configuration_len == 0;
-    const struct content *content = &w->groups[is_empty ? 0 : i].content;
+    const bool is_empty = w->groups[i].dataset.meta.configuration_len == 0;
+    const struct dataset *dataset = &w->groups[is_empty ? 0 : i].dataset;
 
-    new_cluster_settings(c, content);
+    new_cluster_settings(c, dataset);
     w->groups[i].settings = c->settings;
     if (is_empty) {
-        w->groups[i].settings.history = (struct group_history){0}; /* it has no parent */
+        w->groups[i].settings.history = (struct history_id){0}; /* it has no parent */
     }
-    choose_home(c, &content->meta, &w->groups[i].settings.placement);
+    choose_home(c, &dataset->meta, &w->groups[i].settings.placement);
     w->groups[i].settings.rho_ppm = w->groups[0].settings.rho_ppm;
 }
 
@@ -382,13 +382,13 @@ static bool accepts_loss(struct work *w)
     char when[40];
 
     for (unsigned i = 0; i < w->n && w->r->old_dir != NULL; i++) {
-        const struct snapshot_meta *m = &w->groups[i].content.meta;
+        const struct snapshot_meta *m = &w->groups[i].dataset.meta;
         point_format_time(when, m->cluster_time_ms);
         fprintf(out,
                 "%s: entries up to index %" PRIu64 " of term %" PRIu64 ", cluster time %s. Every write after them is "
                 "lost\n",
                 w->groups[i].name, m->index, m->term, when);
-        point_print_loss(out, &w->groups[i].content);
+        point_print_loss(out, &w->groups[i].dataset);
     }
     (void)snprintf(w->error, sizeof w->error,
                    "this was a dry run; nothing is written. To continue, add --accept-data-loss");
@@ -406,21 +406,21 @@ static bool is_same_data(struct work *w)
 static bool write_all(struct work *w)
 {
     const struct restore_groups *r = w->r;
-    const bool has_shards = r->shards->n > 1 || new_shards_were_there(w->groups[0].content.store);
+    const bool has_shards = r->shards->n > 1 || new_shards_were_there(w->groups[0].dataset.store);
     const bool needs_level = r->shards->n > 1 && store_is_merge_group(w->groups[w->n - 1].name); /* they come last */
     uint64_t revisions[NEW_CLUSTER_GROUPS_MAX] = {0};
     bool ok = true;
 
     for (unsigned i = 0; ok && i < w->n; i++) {
-        revisions[i] = store_revision(w->groups[i].content.store);
+        revisions[i] = store_revision(w->groups[i].dataset.store);
         if (needs_level && w->groups[i].settings.feature_level < SHARD_LEVEL_MERGE) {
             w->groups[i].settings.feature_level = SHARD_LEVEL_MERGE;
         }
-        ok = !has_shards || new_shards_settle(r->shards, &w->groups[i], i, w->error);
+        ok = !has_shards || new_shards_finish(r->shards, &w->groups[i], i, w->error);
     }
     ok = ok && new_cluster_write_groups(r->cluster, w->groups, w->n, r->to, w->error);
     for (unsigned i = 0; i < w->n; i++) {
-        w->groups[i].content.meta.revision = revisions[i];
+        w->groups[i].dataset.meta.revision = revisions[i];
     }
     return ok;
 }
@@ -471,17 +471,17 @@ static void print_json(const struct work *w, const char *uuid, const char *data)
     json_t *groups = json_array();
 
     for (unsigned i = 0; i < w->n; i++) {
-        const struct content *content = &w->groups[i].content;
-        const struct store *store = content->store;
+        const struct dataset *dataset = &w->groups[i].dataset;
+        const struct store *store = dataset->store;
         (void)json_array_append_new(
             groups, json_pack("{s:s, s:s, s:I, s:I, s:I, s:I}", "name", w->groups[i].name, "home",
-                              w->groups[i].settings.placement.home, "revision", (json_int_t)content->meta.revision,
+                              w->groups[i].settings.placement.home, "revision", (json_int_t)dataset->meta.revision,
                               "new_revision", (json_int_t)store_revision(store), "time_ms",
                               (json_int_t)store_time_ms(store), "keys", (json_int_t)store_keys(store)));
     }
     json_print(json_pack("{s:s, s:I, s:s, s:s, s:o, s:b, s:o*}", "dir", w->r->to->path, "id",
                          (json_int_t)w->r->cluster->id, "uuid", uuid, "data", data, "groups", groups, "password",
-                         restore_password_is_kept(w->groups[0].content.store), "point_ms",
+                         restore_password_is_kept(w->groups[0].dataset.store), "point_ms",
                          w->r->instant != NULL ? json_integer((json_int_t)w->r->instant->time_ms) : NULL));
 }
 
@@ -491,7 +491,7 @@ static bool has_bounded_prefix(const struct work *w)
     bool has = false;
 
     for (unsigned i = 0; i < w->n; i++) {
-        for (unsigned k = 0; store_prefix_at(w->groups[i].content.store, k, &row); k++) {
+        for (unsigned k = 0; store_prefix_at(w->groups[i].dataset.store, k, &row); k++) {
             has = has || (store_merge_rules_of(row.group) & STORE_MERGE_BOUNDED) != 0;
         }
     }
@@ -512,10 +512,10 @@ static void report(const struct work *w)
         return;
     }
     for (unsigned i = 0; i < w->n; i++) {
-        const struct store *store = w->groups[i].content.store;
+        const struct store *store = w->groups[i].dataset.store;
         point_format_time(when, store_time_ms(store));
         printf("%s: revision %" PRIu64 ", cluster time %s, %" PRIu64 " keys, home %s\n", w->groups[i].name,
-               w->groups[i].content.meta.revision, when, store_keys(store), w->groups[i].settings.placement.home);
+               w->groups[i].dataset.meta.revision, when, store_keys(store), w->groups[i].settings.placement.home);
     }
     if (has_bounded_prefix(w)) {
         puts("Bounded counters refuse decrements until you run: lockstep region thaw all --to REGION");
@@ -542,7 +542,7 @@ static void report(const struct work *w)
     } else {
         new_cluster_advice(r->cluster, again, r->to, r->old_dir);
     }
-    restore_password_warn(w->groups[0].content.store);
+    restore_password_warn(w->groups[0].dataset.store);
 }
 
 int restore_groups_run(const struct restore_groups *r)
@@ -561,7 +561,7 @@ int restore_groups_run(const struct restore_groups *r)
         fprintf(stderr, "lockstep: %s\n", w->error);
     }
     for (unsigned i = 0; i < w->n; i++) {
-        content_fini(&w->groups[i].content);
+        dataset_fini(&w->groups[i].dataset);
     }
     free(w);
     return ok ? EXIT_OK : EXIT_FAILED;

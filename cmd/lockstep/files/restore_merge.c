@@ -60,8 +60,8 @@ static void take_old(struct merge_work *w, unsigned n)
             continue;
         }
         w->old[w->n_old] = group;
-        w->origins[w->n_old] = store_merge_origin(group.content.store);
-        const bool is_newer = store_time_ms(group.content.store) > store_time_ms(w->old[w->base].content.store);
+        w->origins[w->n_old] = store_merge_origin(group.dataset.store);
+        const bool is_newer = store_time_ms(group.dataset.store) > store_time_ms(w->old[w->base].dataset.store);
         if (w->origins[w->n_old] != 0 && (w->origins[w->base] == 0 || is_newer)) {
             w->base = w->n_old;
         }
@@ -110,13 +110,13 @@ static bool add_group(struct merge_work *w, const char *region)
     }
     restore_uuid_of(w->cluster, g.name, g.uuid);
     restore_uuid_of(w->cluster, "+", shared);
-    memcpy(g.uuid, w->origins[w->base] != 0 ? base->content.meta.cluster : shared, MERGE_UUID_SHARED);
+    memcpy(g.uuid, w->origins[w->base] != 0 ? base->dataset.meta.cluster : shared, MERGE_UUID_SHARED);
     g.uuid[MERGE_UUID_SHARED - 1] ^= (uint8_t)w->shard;
     const unsigned own = find_old(w, g.name);
     g.settings = own < w->n_old ? w->old[own].settings : g.settings;
     g.settings.placement = (struct placement){0};
     (void)snprintf(g.settings.placement.home, sizeof g.settings.placement.home, "%s", region);
-    const bool ok = own < w->n_old || content_copy(&g.content, &base->content);
+    const bool ok = own < w->n_old || dataset_copy(&g.dataset, &base->dataset);
     w->groups[w->n++] = g;
     return ok || fail(w, g.name, "out of memory");
 }
@@ -131,8 +131,8 @@ static bool add_groups(struct merge_work *w)
     for (unsigned i = w->first; i < w->n; i++) {
         const unsigned own = find_old(w, w->groups[i].name);
         if (own < w->n_old) {
-            w->groups[i].content = w->old[own].content;
-            w->old[own].content = (struct content){.store = NULL};
+            w->groups[i].dataset = w->old[own].dataset;
+            w->old[own].dataset = (struct dataset){.store = NULL};
         }
     }
     return true;
@@ -150,13 +150,13 @@ static bool lacks(const struct store *own, const struct store *copy)
     store_merge_info(copy, &source);
     for (unsigned i = 0; i < source.n_origins; i++) {
         const struct store_merge_origin *entry = &source.origins[i];
-        bool is_covered = entry->stamp == 0 || entry->stamp == STORE_MERGE_SEALED;
+        bool is_covered = entry->timestamp == 0 || entry->timestamp == STORE_MERGE_SEALED;
         for (unsigned k = 0; k < target.n_origins; k++) {
             const struct store_merge_origin *known = &target.origins[k];
             if (known->origin == entry->origin && known->is_retired && entry->origin == source.origin) {
                 return false;
             }
-            is_covered = is_covered || (known->origin == entry->origin && known->stamp >= entry->stamp);
+            is_covered = is_covered || (known->origin == entry->origin && known->timestamp >= entry->timestamp);
         }
         missing += !is_covered;
     }
@@ -167,29 +167,29 @@ static bool lacks(const struct store *own, const struct store *copy)
  * nothing is sealed or purged without them. */
 static bool merge_backup(struct merge_work *w, struct new_cluster_group *g, const struct new_cluster_group *backup)
 {
-    struct store_merger_config config = {.own = g->content.store,
-                                         .copies = {backup->content.store},
+    struct store_merger_config config = {.own = g->dataset.store,
+                                         .copies = {backup->dataset.store},
                                          .n_copies = 1,
                                          .command_bytes_max = COMMAND_BYTES,
                                          .queue_bytes_max = COMMAND_BYTES};
-    struct store_merger_view view = {.leads = 1, .now_ms = store_time_ms(g->content.store)};
+    struct store_merger_view view = {.leads = 1, .now_ms = store_time_ms(g->dataset.store)};
     struct store_merger_command command;
     bool ok = true;
 
     for (unsigned i = w->first; i < w->n; i++) {
         if (&w->groups[i] != g) {
             view.copies[config.n_copies] = STORE_COPY_ABSENT;
-            config.copies[config.n_copies++] = w->groups[i].content.store;
+            config.copies[config.n_copies++] = w->groups[i].dataset.store;
         }
     }
     struct store_merger *merger = store_merger_new(&config);
     if (merger == NULL) {
         return fail(w, g->name, "out of memory");
     }
-    for (unsigned idle = 0; ok && idle < IDLE_MAX && lacks(config.own, backup->content.store);) {
+    for (unsigned idle = 0; ok && idle < IDLE_MAX && lacks(config.own, backup->dataset.store);) {
         const enum store_merger_next next = store_merger_next(merger, &view, &command);
         if (next == STORE_MERGER_PROPOSE) {
-            ok = content_command(&g->content, command.argv, command.argc) || fail(w, g->name, g->content.error);
+            ok = dataset_command(&g->dataset, command.argv, command.argc) || fail(w, g->name, g->dataset.error);
             store_merger_ended(merger, ok);
         } else if (next == STORE_MERGER_IDLE) {
             view.now_ms += IDLE_MS;
@@ -197,7 +197,7 @@ static bool merge_backup(struct merge_work *w, struct new_cluster_group *g, cons
         }
     }
     store_merger_free(merger);
-    return ok && (!lacks(config.own, backup->content.store) ||
+    return ok && (!lacks(config.own, backup->dataset.store) ||
                   fail(w, backup->name, "this backup can't be merged with those of the other merge groups"));
 }
 
@@ -207,7 +207,7 @@ static bool retire(struct merge_work *w, struct new_cluster_group *g, uint32_t o
 
     (void)snprintf(text, sizeof text, "%" PRIu32, origin);
     const struct iovec argv[] = {arg_of(STORE_MERGE_COMMAND), arg_of("retire"), arg_of(text)};
-    return origin == 0 || content_command(&g->content, argv, 3) || fail(w, g->name, g->content.error);
+    return origin == 0 || dataset_command(&g->dataset, argv, 3) || fail(w, g->name, g->dataset.error);
 }
 
 /* The origins that any backup knows. */
@@ -222,7 +222,7 @@ static void collect_origins(const struct new_cluster_group *groups, unsigned n, 
 
     all->n = 0;
     for (unsigned i = 0; i < n; i++) {
-        store_merge_info(groups[i].content.store, &info);
+        store_merge_info(groups[i].dataset.store, &info);
         for (unsigned k = 0; k < info.n_origins; k++) {
             unsigned at = 0;
             while (at < all->n && all->at[at] != info.origins[k].origin) {
@@ -236,10 +236,10 @@ static void collect_origins(const struct new_cluster_group *groups, unsigned n, 
 
 static bool fill_group(struct merge_work *w, struct new_cluster_group *g, const struct origins *old)
 {
-    bool ok = new_group_take_origin(g->uuid, &g->content) || fail(w, g->name, g->content.error);
+    bool ok = new_group_take_origin(g->uuid, &g->dataset) || fail(w, g->name, g->dataset.error);
 
     for (unsigned i = 0; ok && i < w->n_old; i++) {
-        ok = w->old[i].content.store == NULL || merge_backup(w, g, &w->old[i]);
+        ok = w->old[i].dataset.store == NULL || merge_backup(w, g, &w->old[i]);
     }
     for (unsigned i = 0; ok && i < old->n; i++) {
         ok = retire(w, g, old->at[i]);
@@ -271,8 +271,8 @@ static bool record(struct merge_work *w, const char *name, const uint8_t uuid[16
                                  arg_of(followers),
                                  arg_of("text"),
                                  arg_of("yes")};
-    return content_command(&w->groups[0].content, argv, merge_uuid_is_tombstone(uuid) ? 5 : 8) ||
-           fail(w, w->groups[0].name, w->groups[0].content.error);
+    return dataset_command(&w->groups[0].dataset, argv, merge_uuid_is_tombstone(uuid) ? 5 : 8) ||
+           fail(w, w->groups[0].name, w->groups[0].dataset.error);
 }
 
 static bool record_all(struct merge_work *w)
@@ -295,7 +295,7 @@ static bool is_one_cluster(struct merge_work *w)
 {
     for (unsigned i = 0; i < w->n_old; i++) {
         if (w->origins[i] != 0 &&
-            memcmp(w->old[i].content.meta.cluster, w->old[w->base].content.meta.cluster, MERGE_UUID_SHARED) != 0) {
+            memcmp(w->old[i].dataset.meta.cluster, w->old[w->base].dataset.meta.cluster, MERGE_UUID_SHARED) != 0) {
             return fail(w, w->old[i].name, "the backups of the merge groups are of different clusters");
         }
     }
@@ -333,7 +333,7 @@ bool restore_merge_groups(const struct new_cluster *cluster, unsigned shard, str
     take_old(&w, *n);
     const bool ok = w.n_old == 0 || convert(&w);
     for (unsigned i = 0; i < w.n_old; i++) {
-        content_fini(&w.old[i].content);
+        dataset_fini(&w.old[i].dataset);
     }
     *n = w.n;
     return ok;
@@ -348,7 +348,7 @@ static bool record_endings(struct merge_work *w)
     char text[64], name[REGION_NAME_MAX + 1];
     bool ok = true;
 
-    for (unsigned i = 0; ok && store_setting_at(w->groups[0].content.store, i, &setting); i++) {
+    for (unsigned i = 0; ok && store_setting_at(w->groups[0].dataset.store, i, &setting); i++) {
         (void)snprintf(text, sizeof text, "%.*s", (int)setting.name.iov_len, (const char *)setting.name.iov_base);
         if (sscanf(text, "group-%16s", name) == 1 && store_is_merge_group(name) && find_new(w, name) == NULL) {
             uint8_t tombstone[16] = MERGE_TOMBSTONE;
@@ -372,7 +372,7 @@ bool restore_merge_origins(const struct new_cluster *cluster, struct new_cluster
     bool ok = record_endings(&w);
     for (struct new_cluster_group *g = groups; ok && g < groups + n; g++) {
         if (store_is_merge_group(g->name)) {
-            ok = (store_merge_origin(g->content.store) == 0 || fill_group(&w, g, &old)) && record(&w, g->name, g->uuid);
+            ok = (store_merge_origin(g->dataset.store) == 0 || fill_group(&w, g, &old)) && record(&w, g->name, g->uuid);
         }
     }
     return ok;

@@ -14,7 +14,7 @@
 struct gathering {
     struct restore_point *point;
     struct new_shards *shards;
-    struct content *content;
+    struct dataset *dataset;
     uint64_t digest;
     struct slot_set taken;
     struct old_shard {
@@ -86,20 +86,20 @@ void restore_point_fini(struct restore_point *p)
 }
 
 /* False: `dataset` is ended. */
-static bool load_log(struct restore_point *p, size_t log, struct content *content)
+static bool load_log(struct restore_point *p, size_t log, struct dataset *dataset)
 {
     struct log_files files;
     struct log_name name;
 
-    *content = (struct content){0};
+    *dataset = (struct dataset){0};
     (void)points_log(p->batch, log, &name);
     bool ok = log_files_init(&files, &p->repository, name.folder);
     files.sample = p->sample;
     files.denied = p->denied;
-    ok = ok && log_files_load(&files, points_index(p->batch, p->at, log), content);
+    ok = ok && log_files_load(&files, points_index(p->batch, p->at, log), dataset);
     log_files_fini(&files);
     if (!ok) {
-        content_fini(content);
+        dataset_fini(dataset);
     }
     return ok;
 }
@@ -111,9 +111,9 @@ bool restore_point_probe(const char *repository, char *denied, char error[STORAG
     const size_t n_logs = json_array_size(json_object_get(p.batch, "logs"));
 
     for (size_t log = 0; ok && log < n_logs; log++) {
-        struct content content;
+        struct dataset dataset;
         p.sample = PROBE_FILES / n_logs + 1;
-        ok = load_log(&p, log, &content);
+        ok = load_log(&p, log, &dataset);
     }
     ok = ok || log_files_excuse(&p.repository, denied);
     memcpy(error, p.repository.error, STORAGE_ERROR_MAX);
@@ -127,7 +127,7 @@ uint64_t restore_point_digest(uint64_t so_far, unsigned position, uint64_t diges
 }
 
 /* Ends `source`. */
-static bool take(struct gathering *g, struct content *source, const struct slot_set *slots)
+static bool take(struct gathering *g, struct dataset *source, const struct slot_set *slots)
 {
     char error[POINT_ERROR_MAX];
 
@@ -136,17 +136,17 @@ static bool take(struct gathering *g, struct content *source, const struct slot_
             continue;
         }
         if (slot_set_has(&g->taken, slot)) {
-            content_fini(source);
+            dataset_fini(source);
             return storage_fail(&g->point->repository,
                                 "two shards own slot %u at this restore point: choose another time", slot);
         }
         slot_set_add(&g->taken, slot);
     }
     if (g->n_old == 1 && g->shards->n == 1 && !new_shards_were_there(source->store)) {
-        *g->content = *source;
+        *g->dataset = *source;
         return true;
     }
-    return new_shards_take(g->shards, g->content, source, slots, error) ||
+    return new_shards_take(g->shards, g->dataset, source, slots, error) ||
            storage_fail(&g->point->repository, "%s", error);
 }
 
@@ -168,7 +168,7 @@ static bool take_owned(struct gathering *g, struct old_shard *old)
 {
     const enum store_slot_state without_table = old == g->old ? STORE_SLOT_OPEN : STORE_SLOT_AWAY;
     struct slot_set slots = {0};
-    struct content source;
+    struct dataset source;
 
     if (!load_log(g->point, old->log, &source)) {
         return false;
@@ -190,7 +190,7 @@ static bool take_owned(struct gathering *g, struct old_shard *old)
 
 static bool take_given(struct gathering *g, const struct old_shard *target)
 {
-    struct content source;
+    struct dataset source;
 
     for (unsigned i = 0; i < g->n_old && target->move.stage == STORE_MOVE_READY; i++) {
         const struct store_move *move = &g->old[i].move;
@@ -202,10 +202,10 @@ static bool take_given(struct gathering *g, const struct old_shard *target)
     return true;
 }
 
-bool restore_point_load(struct restore_point *p, const char *group, struct new_shards *shards, struct content *content,
+bool restore_point_load(struct restore_point *p, const char *group, struct new_shards *shards, struct dataset *dataset,
                         struct point_end *end)
 {
-    struct gathering g = {.point = p, .shards = shards, .content = content};
+    struct gathering g = {.point = p, .shards = shards, .dataset = dataset};
     struct log_name name;
     bool ok = true;
 

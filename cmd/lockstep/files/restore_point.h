@@ -24,9 +24,9 @@ struct restore_point {
 bool restore_point_init(struct restore_point *point, const char *repository, uint64_t time_ms);
 void restore_point_fini(struct restore_point *point);
 /* Fills `dataset`, which is all zeros. The index of `end` is the time of the point, so that --data names it. Call
- * content_fini in any case. False: point->repository.error says why. */
+ * dataset_fini in any case. False: point->repository.error says why. */
 bool restore_point_load(struct restore_point *point, const char *group, struct new_shards *shards,
-                        struct content *content, struct point_end *end);
+                        struct dataset *dataset, struct point_end *end);
 /* The digest in restore_point_load's `end` covers each old shard's log. Adds that of shard `position`, from 0. */
 uint64_t restore_point_digest(uint64_t so_far, unsigned position, uint64_t digest);
 

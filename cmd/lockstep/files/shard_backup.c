@@ -38,7 +38,7 @@ static bool find_newest_log(struct storage *r, const struct shard_wanted *wanted
     return ok;
 }
 
-static bool from_repository(const char *source, const struct shard_wanted *wanted, struct content *content,
+static bool from_repository(const char *source, const struct shard_wanted *wanted, struct dataset *dataset,
                             char error[POINT_ERROR_MAX])
 {
     const struct shard_wanted first = {SHARD_FIRST_NAME, 0, wanted->group, wanted->is_first_group};
@@ -50,10 +50,10 @@ static bool from_repository(const char *source, const struct shard_wanted *wante
     json_decref(ok ? audit_read_status(&r, &known) : NULL);
     ok = ok && find_newest_log(&r, wanted, &files) && (files.bases.n > 0 || find_newest_log(&r, &first, &files)) &&
          (files.bases.n > 0 || storage_fail(&r, "%s has no backup of the shard %s", r.name, wanted->name)) &&
-         log_files_load(&files, UINT64_MAX, content);
+         log_files_load(&files, UINT64_MAX, dataset);
 
-    if (ok && (listing_last(&files.entries) > content->meta.index ||
-               catalog_last_need(&known, files.folder) > content->meta.index)) {
+    if (ok && (listing_last(&files.entries) > dataset->meta.index ||
+               catalog_last_need(&known, files.folder) > dataset->meta.index)) {
         fprintf(stderr, "lockstep: warning: the archived log of the shard %s has a gap. The data end before it\n",
                 wanted->name);
     }
@@ -66,7 +66,7 @@ static bool from_repository(const char *source, const struct shard_wanted *wante
 
 /* Applies the file's prepared batch if the list beside the file knows it as committed. Otherwise the first shard
  * decides, after the recovery. */
-static void apply_committed(const char *path, struct content *content)
+static void apply_committed(const char *path, struct dataset *dataset)
 {
     static struct backup_set set; /* too large for the stack */
     static char folder[PATH_MAX];
@@ -76,14 +76,14 @@ static void apply_committed(const char *path, struct content *content)
     const unsigned n = backup_set_read(&set, folder, why) ? set.n : 0;
     for (unsigned i = 0; i < n; i++) {
         backup_set_member(&set, i, member);
-        if (set.shards[i].commits && strcmp(member, path) == 0 && backup_set_names(&set, i, &content->meta, why)) {
-            store_prepared_resolve(content->store, true);
+        if (set.shards[i].commits && strcmp(member, path) == 0 && backup_set_names(&set, i, &dataset->meta, why)) {
+            store_prepared_resolve(dataset->store, true);
         }
     }
 }
 
 /* A partial backup has no list, and its files are where a complete one has them. */
-static bool from_set(const char *source, const struct shard_wanted *wanted, struct content *content,
+static bool from_set(const char *source, const struct shard_wanted *wanted, struct dataset *dataset,
                      char error[POINT_ERROR_MAX])
 {
     static struct backup_set set; /* too large for the stack */
@@ -98,20 +98,20 @@ static bool from_set(const char *source, const struct shard_wanted *wanted, stru
         (void)snprintf(path, sizeof path, "%s%s%s%sshard-%u.snap", source, slash, folder, folder[0] != '\0' ? "/" : "",
                        wanted->number);
     }
-    const bool ok = source_load(path, &(struct point){0}, content, error);
-    if (ok && store_prepared(content->store) != NULL) {
-        apply_committed(path, content);
+    const bool ok = source_load(path, &(struct point){0}, dataset, error);
+    if (ok && store_prepared(dataset->store) != NULL) {
+        apply_committed(path, dataset);
     }
     return ok;
 }
 
-bool shard_backup_load(const char *source, const struct shard_wanted *wanted, struct content *content,
+bool shard_backup_load(const char *source, const struct shard_wanted *wanted, struct dataset *dataset,
                        char error[POINT_ERROR_MAX])
 {
-    *content = (struct content){0};
-    return repository_is_named(source)   ? from_repository(source, wanted, content, error)
-           : backup_set_is_named(source) ? from_set(source, wanted, content, error)
-                                         : source_load(source, &(struct point){0}, content, error);
+    *dataset = (struct dataset){0};
+    return repository_is_named(source)   ? from_repository(source, wanted, dataset, error)
+           : backup_set_is_named(source) ? from_set(source, wanted, dataset, error)
+                                         : source_load(source, &(struct point){0}, dataset, error);
 }
 
 /* A restore point proves that the repository has had all groups. Logs may have been added after the last one. */

@@ -7,11 +7,11 @@
 #include "cmd/lockstep/files/source.h"
 #include "store/recovery.h"
 
-bool shard_source_divide(struct new_shards *shards, const char *name, struct content *content,
+bool shard_source_divide(struct new_shards *shards, const char *name, struct dataset *dataset,
                          char error[POINT_ERROR_MAX])
 {
-    const bool is_shard = store_is_sharded(content->store);
-    struct content whole = *content;
+    const bool is_shard = store_is_sharded(dataset->store);
+    struct dataset whole = *dataset;
     struct slot_set slots = {0};
 
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
@@ -28,12 +28,12 @@ bool shard_source_divide(struct new_shards *shards, const char *name, struct con
             "its own: it has no other keys, and is not part of the old one\n",
             name, slot_set_count(&slots), KEY_SLOTS);
     }
-    *content = (struct content){0};
-    return new_shards_take(shards, content, &whole, &slots, error);
+    *dataset = (struct dataset){0};
+    return new_shards_take(shards, dataset, &whole, &slots, error);
 }
 
 /* False: `shard` is ended. */
-static bool load_member(const struct backup_set *set, unsigned i, struct content *shard, char error[POINT_ERROR_MAX])
+static bool load_member(const struct backup_set *set, unsigned i, struct dataset *shard, char error[POINT_ERROR_MAX])
 {
     char path[PATH_MAX], why[S3_ERROR_MAX];
 
@@ -45,15 +45,15 @@ static bool load_member(const struct backup_set *set, unsigned i, struct content
     if (is_loaded) {
         snprintf(error, POINT_ERROR_MAX, "%.300s: %.800s", path, why);
     }
-    content_fini(shard);
+    dataset_fini(shard);
     return false;
 }
 
-bool shard_source_load(struct new_shards *shards, const struct backup_set *set, struct content *content,
+bool shard_source_load(struct new_shards *shards, const struct backup_set *set, struct dataset *dataset,
                        struct point_end *end, char error[POINT_ERROR_MAX])
 {
     for (unsigned i = 0; i < set->n; i++) {
-        struct content shard = {0};
+        struct dataset shard = {0};
         if (!load_member(set, i, &shard, error)) {
             return false;
         }
@@ -64,7 +64,7 @@ bool shard_source_load(struct new_shards *shards, const struct backup_set *set, 
             end->digest = XXH3_64bits_withSeed(&own.digest, sizeof own.digest, end->digest);
         }
         store_prepared_resolve(shard.store, set->shards[i].commits);
-        if (!new_shards_take(shards, content, &shard, &set->shards[i].slots, error)) {
+        if (!new_shards_take(shards, dataset, &shard, &set->shards[i].slots, error)) {
             return false;
         }
     }

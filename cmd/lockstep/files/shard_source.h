@@ -10,11 +10,11 @@
 
 /* `dataset` was loaded from the file or archive `name`, and becomes that of this node's shard. Warns if it lacks slots.
  * False: `error` says why. */
-bool shard_source_divide(struct new_shards *shards, const char *name, struct content *content,
+bool shard_source_divide(struct new_shards *shards, const char *name, struct dataset *dataset,
                          char error[POINT_ERROR_MAX]);
 /* Fills `dataset`, which is all zeros, from a backup of all shards. The data end as those of the first shard, with a
- * digest of all. Call content_fini in any case. False: as above. */
-bool shard_source_load(struct new_shards *shards, const struct backup_set *set, struct content *content,
+ * digest of all. Call dataset_fini in any case. False: as above. */
+bool shard_source_load(struct new_shards *shards, const struct backup_set *set, struct dataset *dataset,
                        struct point_end *end, char error[POINT_ERROR_MAX]);
 
 #endif

@@ -148,17 +148,17 @@ void source_reword(const struct source *s, char *text, size_t size)
     free(rest);
 }
 
-bool source_load(const char *name, const struct point *point, struct content *content, char error[POINT_ERROR_MAX])
+bool source_load(const char *name, const struct point *point, struct dataset *dataset, char error[POINT_ERROR_MAX])
 {
     struct source source;
     bool ok = source_init(&source, name);
 
     if (ok) {
-        ok = point_load(source.path, point, content, error, progress_show);
+        ok = point_load(source.path, point, dataset, error, progress_show);
         progress_clear();
         source_reword(&source, error, POINT_ERROR_MAX);
     } else {
-        *content = (struct content){0};
+        *dataset = (struct dataset){0};
         (void)snprintf(error, POINT_ERROR_MAX, "%.300s: %.800s", name, source.storage.error);
     }
     source_fini(&source);

@@ -26,6 +26,6 @@ void source_reword(const struct source *source, char *text, size_t size);
 /* True if the name is a prefix in object storage, with its last slash, that has files of a log archive. */
 bool source_is_remote_archive(const char *name);
 /* point_load for a source. */
-bool source_load(const char *name, const struct point *point, struct content *content, char error[POINT_ERROR_MAX]);
+bool source_load(const char *name, const struct point *point, struct dataset *dataset, char error[POINT_ERROR_MAX]);
 
 #endif

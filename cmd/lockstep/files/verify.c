@@ -16,7 +16,7 @@
 #include "cmd/files/restored_dir.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
-#include "cmd/files/content.h"
+#include "cmd/files/dataset.h"
 #include "cmd/files/entries.h"
 #include "cmd/files/mirror_file.h"
 #include "cmd/lockstep/options.h"
@@ -109,9 +109,9 @@ static void row(struct verify *v, enum result result, enum artifact kind, const 
     }
 }
 
-static enum result result_of_content(const struct content *content)
+static enum result result_of_dataset(const struct dataset *dataset)
 {
-    return content->status == SNAPSHOT_NO_MEMORY || content->status == SNAPSHOT_VERSION ? RESULT_UNREADABLE
+    return dataset->status == SNAPSHOT_NO_MEMORY || dataset->status == SNAPSHOT_VERSION ? RESULT_UNREADABLE
                                                                                         : RESULT_DAMAGED;
 }
 
@@ -134,29 +134,29 @@ static void part_format(char *text, size_t size, const struct store *store)
     snprintf(text, size, "; ONE SHARD ONLY, with %u of the %u slots", owned, KEY_SLOTS);
 }
 
-static bool snapshot_check(struct verify *v, struct content *content, struct env *env, const char *name,
+static bool snapshot_check(struct verify *v, struct dataset *dataset, struct env *env, const char *name,
                            const char *path)
 {
-    const bool good = content_read(content, env, name, v->quick ? CONTENT_BLOCKS : CONTENT_LOADED, NULL);
+    const bool good = dataset_read(dataset, env, name, v->quick ? DATASET_BLOCKS : DATASET_LOADED, NULL);
     if (!good) {
-        row(v, result_of_content(content), ARTIFACT_SNAPSHOT, path, "%s", content->error);
+        row(v, result_of_dataset(dataset), ARTIFACT_SNAPSHOT, path, "%s", dataset->error);
         return false;
     }
     char keys[48] = "", part[64] = "", error[S3_ERROR_MAX];
-    if (v->set != NULL && !backup_set_names(v->set, v->member, &content->meta, error)) {
+    if (v->set != NULL && !backup_set_names(v->set, v->member, &dataset->meta, error)) {
         row(v, RESULT_DAMAGED, ARTIFACT_SNAPSHOT, path, "%s", error);
         return false;
     }
-    if (content->store != NULL) {
-        snprintf(keys, sizeof keys, ", %" PRIu64 " keys", store_keys(content->store));
+    if (dataset->store != NULL) {
+        snprintf(keys, sizeof keys, ", %" PRIu64 " keys", store_keys(dataset->store));
     }
-    if (content->store != NULL && (v->set == NULL || !v->set->is_sharded) && store_is_sharded(content->store)) {
-        part_format(part, sizeof part, content->store);
+    if (dataset->store != NULL && (v->set == NULL || !v->set->is_sharded) && store_is_sharded(dataset->store)) {
+        part_format(part, sizeof part, dataset->store);
     }
     row(v, RESULT_OK, ARTIFACT_SNAPSHOT, path,
         "index %" PRIu64 ", term %" PRIu64 ", revision %" PRIu64 "%s, %" PRIu64 " bytes, digest %016" PRIx64 "%s",
-        content->meta.index, content->meta.term, content->meta.revision, keys, content->end.file_bytes,
-        content->end.digest, v->quick ? " (as noted, not loaded)" : part);
+        dataset->meta.index, dataset->meta.term, dataset->meta.revision, keys, dataset->end.file_bytes,
+        dataset->end.digest, v->quick ? " (as noted, not loaded)" : part);
     return true;
 }
 
@@ -165,14 +165,14 @@ static void snapshot_file(struct verify *v, const char *path)
     const struct file_env_config config = {.file = path, .mode = FILE_ENV_FROZEN};
     char error[FILE_ENV_ERROR_MAX], name[SNAPSHOT_NAME_BYTES];
     struct env *env = file_env_new(&config, error);
-    struct content content;
+    struct dataset dataset;
     if (env == NULL) {
         row(v, RESULT_UNREADABLE, ARTIFACT_SNAPSHOT, path, "%s", error);
         return;
     }
     snprintf(name, sizeof name, "%s", artifact_basename(path));
-    (void)snapshot_check(v, &content, env, name, path);
-    content_fini(&content);
+    (void)snapshot_check(v, &dataset, env, name, path);
+    dataset_fini(&dataset);
     file_env_free(env);
 }
 
@@ -184,7 +184,7 @@ struct walk {
 };
 
 /* Unless the result is RESULT_OK, `why` explains it. */
-static enum result entry_judge(const struct wal_entry *entry, char why[200])
+static enum result entry_verify(const struct wal_entry *entry, char why[200])
 {
     struct configuration_settings settings;
     if (entry->type == WAL_COMMAND) {
@@ -207,8 +207,8 @@ static enum result entry_judge(const struct wal_entry *entry, char why[200])
 /* Checks all entries, and applies those that follow `dataset` (may be NULL). Calls `passed` after each applied entry,
  * to compare snapshots. False: something is wrong, and was reported. */
 static bool walk_entries(struct verify *v, struct entries *entries, enum artifact kind, const char *path,
-                         struct walk *walk, struct content *content,
-                         bool (*passed)(void *ctx, const struct content *content), void *ctx)
+                         struct walk *walk, struct dataset *dataset,
+                         bool (*passed)(void *ctx, const struct dataset *dataset), void *ctx)
 {
     struct wal_entry entry;
     enum entries_state state;
@@ -216,10 +216,10 @@ static bool walk_entries(struct verify *v, struct entries *entries, enum artifac
     while ((state = entries_next(entries, &entry)) == ENTRIES_MORE || state == ENTRIES_GAP) {
         if (state == ENTRIES_GAP) {
             row(v, RESULT_GAP, kind, path, "%s", entries->error);
-            content = NULL; /* the entries after the gap need a later backup */
+            dataset = NULL; /* the entries after the gap need a later backup */
             continue;
         }
-        const enum result result = entry_judge(&entry, why);
+        const enum result result = entry_verify(&entry, why);
         if (result != RESULT_OK) {
             row(v, result, kind, path, "%s", why);
             return false;
@@ -229,15 +229,15 @@ static bool walk_entries(struct verify *v, struct entries *entries, enum artifac
         walk->term = entry.term;
         walk->bytes += entry.len;
         walk->n++;
-        if (content == NULL || entry.index <= content->meta.index) {
+        if (dataset == NULL || entry.index <= dataset->meta.index) {
             continue;
         }
-        if (!content_apply(content, &entry)) {
-            row(v, result_of_content(content), kind, path, "%s", content->error);
+        if (!dataset_apply(dataset, &entry)) {
+            row(v, result_of_dataset(dataset), kind, path, "%s", dataset->error);
             return false;
         }
         walk->replayed++;
-        if (passed != NULL && !passed(ctx, content)) {
+        if (passed != NULL && !passed(ctx, dataset)) {
             return false;
         }
     }
@@ -291,18 +291,18 @@ struct known {
 };
 
 /* Compares the data with the snapshot that ends with the same entry, if there is one. */
-static bool passed_cb(void *ctx, const struct content *content)
+static bool passed_cb(void *ctx, const struct dataset *dataset)
 {
     struct known *known = ctx;
     for (unsigned i = 0; i < known->n; i++) {
-        if (known->at[i].index != content->meta.index || known->at[i].formula != STORE_DIGEST_FORMULA) {
+        if (known->at[i].index != dataset->meta.index || known->at[i].formula != STORE_DIGEST_FORMULA) {
             continue;
         }
-        if (known->at[i].digest != store_digest(content->store)) {
+        if (known->at[i].digest != store_digest(dataset->store)) {
             row(known->v, RESULT_DAMAGED, ARTIFACT_SNAPSHOT, known->path,
                 "the snapshot up to entry %" PRIu64 " has digest %016" PRIx64 ", but the log leads to %016" PRIx64
                 " there: the node had bad memory when it wrote one of them; replace it",
-                content->meta.index, known->at[i].digest, store_digest(content->store));
+                dataset->meta.index, known->at[i].digest, store_digest(dataset->store));
             return false;
         }
         known->compared++;
@@ -311,28 +311,28 @@ static bool passed_cb(void *ctx, const struct content *content)
 }
 
 /* A snapshot that can't be read only for its version still explains why the log begins after it. */
-static void known_add_failed(struct known *known, const struct content *content, uint64_t index, uint64_t term)
+static void known_add_failed(struct known *known, const struct dataset *dataset, uint64_t index, uint64_t term)
 {
-    if (content->status == SNAPSHOT_VERSION && index > known->newer_index) {
+    if (dataset->status == SNAPSHOT_VERSION && index > known->newer_index) {
         known->newer_index = index;
         known->newer_term = term;
     }
 }
 
-static void known_add(struct known *known, const struct content *content)
+static void known_add(struct known *known, const struct dataset *dataset)
 {
     if (known->n < SNAPSHOTS_MAX) {
-        known->at[known->n].index = content->meta.index;
-        known->at[known->n].term = content->meta.term;
-        known->at[known->n].digest = content->end.digest;
-        known->at[known->n].formula = content->meta.digest_formula;
+        known->at[known->n].index = dataset->meta.index;
+        known->at[known->n].term = dataset->meta.term;
+        known->at[known->n].digest = dataset->end.digest;
+        known->at[known->n].formula = dataset->meta.digest_formula;
         known->n++;
     }
 }
 
 /* Loads the oldest good snapshot that the entries continue, or begins without data at entry 1. False: there is nothing
  * to begin with. */
-static bool replay_base(struct verify *v, struct content *content, struct env *env, const struct known *known,
+static bool replay_base(struct verify *v, struct dataset *dataset, struct env *env, const struct known *known,
                         uint64_t first)
 {
     char name[SNAPSHOT_NAME_BYTES];
@@ -340,14 +340,14 @@ static bool replay_base(struct verify *v, struct content *content, struct env *e
         return false;
     }
     if (first == 1) {
-        return content_empty(content);
+        return dataset_empty(dataset);
     }
     for (unsigned i = 0; i < known->n; i++) {
         if (known->at[i].index + 1 < first) {
             continue;
         }
         snapshot_name_format(name, known->at[i].index, known->at[i].term, "");
-        return content_read(content, env, name, CONTENT_LOADED, NULL);
+        return dataset_read(dataset, env, name, DATASET_LOADED, NULL);
     }
     return false;
 }
@@ -356,25 +356,25 @@ static bool replay_base(struct verify *v, struct content *content, struct env *e
 static void replayed_walk(struct verify *v, struct entries *entries, enum artifact kind, const char *path,
                           struct env *env, struct known *known, uint64_t first)
 {
-    struct content content = {0};
+    struct dataset dataset = {0};
     struct walk walk = {0};
     char more[200] = "";
-    const bool replay = replay_base(v, &content, env, known, first);
-    const uint64_t from = content.meta.index;
-    if (walk_entries(v, entries, kind, path, &walk, replay ? &content : NULL, passed_cb, known)) {
+    const bool replay = replay_base(v, &dataset, env, known, first);
+    const uint64_t from = dataset.meta.index;
+    if (walk_entries(v, entries, kind, path, &walk, replay ? &dataset : NULL, passed_cb, known)) {
         if (replay) {
             char part[64] = "";
-            if (kind == ARTIFACT_ENTRIES && store_is_sharded(content.store)) {
-                part_format(part, sizeof part, content.store);
+            if (kind == ARTIFACT_ENTRIES && store_is_sharded(dataset.store)) {
+                part_format(part, sizeof part, dataset.store);
             }
             snprintf(more, sizeof more,
                      "; replayed from %" PRIu64 ": revision %" PRIu64 ", digest %016" PRIx64
                      " (%u snapshots compared)%s",
-                     from, store_revision(content.store), store_digest(content.store), known->compared, part);
+                     from, store_revision(dataset.store), store_digest(dataset.store), known->compared, part);
         }
         walk_row(v, kind, path, &walk, more);
     }
-    content_fini(&content);
+    dataset_fini(&dataset);
 }
 
 /* --- Directories ------------------------------------------------------------------------------------------------- */
@@ -494,21 +494,21 @@ static void snapshots_rows(struct verify *v, struct datadir *d, const char *path
     for (size_t i = n; i-- > 0;) {
         const struct snapshot_info *info = snapshot_dir_at(d->snapshots, i);
         char name[SNAPSHOT_NAME_BYTES], file[4200];
-        struct content content;
+        struct dataset dataset;
         snapshot_name_format(name, info->index, info->term, "");
-        if (snapshot_check(v, &content, d->env, name, join(file, path, name))) {
-            known_add(known, &content);
+        if (snapshot_check(v, &dataset, d->env, name, join(file, path, name))) {
+            known_add(known, &dataset);
             if (d->slots_status == SLOTS_OK &&
-                memcmp(content.meta.cluster, d->state.cluster, sizeof d->state.cluster) != 0) {
+                memcmp(dataset.meta.cluster, d->state.cluster, sizeof d->state.cluster) != 0) {
                 row(v, RESULT_DAMAGED, ARTIFACT_SNAPSHOT, file, "it is of another cluster than the file `state`");
             }
         } else {
-            known_add_failed(known, &content, info->index, info->term);
-            if (content.status == SNAPSHOT_DAMAGED) {
-                snapshot_dir_mark_bad(d->snapshots, info->index, info->term, content.status);
+            known_add_failed(known, &dataset, info->index, info->term);
+            if (dataset.status == SNAPSHOT_DAMAGED) {
+                snapshot_dir_mark_bad(d->snapshots, info->index, info->term, dataset.status);
             }
         }
-        content_fini(&content);
+        dataset_fini(&dataset);
     }
 }
 
@@ -620,17 +620,17 @@ static void archive_base_cb(void *ctx, const char *name, uint64_t size)
     struct archive_list *list = ctx;
     uint64_t index, term;
     char file[4200];
-    struct content content;
+    struct dataset dataset;
     (void)size;
     if (!snapshot_name_parse(name, &index, &term)) {
         return;
     }
-    if (snapshot_check(list->v, &content, list->env, name, join(file, list->path, name))) {
-        known_add(list->known, &content);
+    if (snapshot_check(list->v, &dataset, list->env, name, join(file, list->path, name))) {
+        known_add(list->known, &dataset);
     } else {
-        known_add_failed(list->known, &content, index, term);
+        known_add_failed(list->known, &dataset, index, term);
     }
-    content_fini(&content);
+    dataset_fini(&dataset);
 }
 
 static void archive_directory(struct verify *v, const char *path)

@@ -5,7 +5,7 @@
 #include <limits.h>
 
 #include "cmd/lockstep/command.h"
-#include "cmd/lockstep/ledger/books.h"
+#include "cmd/lockstep/ledger/ledger_client.h"
 #include "cmd/lockstep/ledger/chain.h"
 #include "cmd/lockstep/ledger/listing.h"
 #include "cmd/lockstep/ledger/period.h"
@@ -13,7 +13,7 @@
 /* In the archive location of several ledgers, this placeholder stands for each ledger's key. */
 #define LEDGER_KEY_MARK "{key}"
 /* Writes the pattern to `place`, with the key instead of LEDGER_KEY_MARK, and returns `place`. */
-const char *ledger_place(char place[PATH_MAX], const char *pattern, const char *key);
+const char *ledger_archive_location(char place[PATH_MAX], const char *pattern, const char *key);
 
 /* Texts that were not given are NULL. */
 struct ledger_options {
@@ -29,14 +29,14 @@ struct ledger_options {
     bool once, edited, quiet, adopt, reindex, append, expire_ids;
 };
 
-int action_list(struct books *books, const struct ledger_options *options);
-int action_accounts(struct books *books, const struct ledger_options *options);
-int action_statement(struct books *books, const struct ledger_options *options);
-int action_find(struct books *books, const struct ledger_options *options);
-int action_archive(struct books *books, const struct ledger_options *options);
-int action_audit(struct books *books, const struct ledger_options *options);
-int action_replay(struct books *books, const struct ledger_options *options);
-int action_export(struct books *books, const struct ledger_options *options);
-int action_import(struct books *books, const struct ledger_options *options);
+int action_list(struct ledger_client *client, const struct ledger_options *options);
+int action_accounts(struct ledger_client *client, const struct ledger_options *options);
+int action_statement(struct ledger_client *client, const struct ledger_options *options);
+int action_find(struct ledger_client *client, const struct ledger_options *options);
+int action_archive(struct ledger_client *client, const struct ledger_options *options);
+int action_audit(struct ledger_client *client, const struct ledger_options *options);
+int action_replay(struct ledger_client *client, const struct ledger_options *options);
+int action_export(struct ledger_client *client, const struct ledger_options *options);
+int action_import(struct ledger_client *client, const struct ledger_options *options);
 
 #endif

@@ -104,10 +104,10 @@ void balances_follow_holds(struct balances *b, const struct record *entry, const
     }
 }
 
-bool balances_follow(struct balances *b, struct books *books, const struct record *entry)
+bool balances_follow(struct balances *b, struct ledger_client *client, const struct record *entry)
 {
     struct journal_leg leg;
-    if (!journal_leg_of(books, entry, &leg)) {
+    if (!journal_leg_of(client, entry, &leg)) {
         return false;
     }
     balances_follow_holds(b, entry, &leg);

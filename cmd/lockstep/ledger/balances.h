@@ -46,7 +46,7 @@ void balances_hold(struct balances *balances, const struct hold *hold);
 struct named balances_hold_key(const struct record *entry);
 /* Apply a journal entry: this one only to the holds and the memo, the next function also to the balances. */
 void balances_follow_holds(struct balances *balances, const struct record *entry, const struct journal_leg *leg);
-bool balances_follow(struct balances *balances, struct books *books, const struct record *entry);
+bool balances_follow(struct balances *balances, struct ledger_client *client, const struct record *entry);
 
 /* Takes the next account from a page of LEDGER.SCAN WITHBALANCES. */
 bool balances_take(struct reply_cursor *page, struct iovec *account, money_t *balance, money_t *reserved);

@@ -37,16 +37,16 @@ struct chain_text chain_format(const struct chain *chain)
 void chain_append(struct record *record, const struct chain *chain, struct chain_text *text)
 {
     *text = chain_format(chain);
-    record_append(record, "id", request_word(text->identity));
-    record_append(record, "chain-start", request_word(text->start));
-    record_append(record, "hash", request_word(text->hash));
+    record_append(record, "id", request_arg(text->identity));
+    record_append(record, "chain-start", request_arg(text->start));
+    record_append(record, "hash", request_arg(text->hash));
 }
 
 bool chain_parse_head(const char *text, struct chain *head)
 {
     const size_t len = strspn(text, "0123456789");
     *head = (struct chain){.exists = true, .n = strtoull(text, NULL, 10)};
-    return len > 0 && text[len] == ':' && parse_hex(request_word(text + len + 1), head->hash.bytes, sizeof head->hash);
+    return len > 0 && text[len] == ':' && parse_hex(request_arg(text + len + 1), head->hash.bytes, sizeof head->hash);
 }
 
 bool chain_is_same_ledger(const struct chain *a, const struct chain *b)
@@ -71,7 +71,7 @@ bool chain_add(struct chain *chain, const struct record *entry)
     for (unsigned i = 0; i < STORE_LEDGER_FIELDS_N; i++) {
         values[i] = record_get(entry, names[i]);
         n_fields += values[i].iov_base != NULL;
-        values[i] = values[i].iov_base != NULL ? values[i] : request_word("");
+        values[i] = values[i].iov_base != NULL ? values[i] : request_arg("");
     }
     chain->n++;
     return store_ledger_hash_entry(&chain->hash, values) && n_fields == entry->n && record_has(entry, "type", "entry");

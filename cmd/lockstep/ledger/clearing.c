@@ -51,7 +51,7 @@ void clearing_units_follow(struct clearing_units *units, const struct record *en
     }
 }
 
-bool clearing_partner(struct clearing_units *units, struct books *books, struct iovec name, struct iovec *key)
+bool clearing_partner(struct clearing_units *units, struct ledger_client *client, struct iovec name, struct iovec *key)
 {
     *key = (struct iovec){0};
     if (!has_prefix(name)) {
@@ -59,10 +59,10 @@ bool clearing_partner(struct clearing_units *units, struct books *books, struct 
     }
     const struct account *account = named_find(&units->accounts, (struct named){name, 0});
     if (account == NULL) {
-        const struct iovec argv[] = {request_word("LEDGER.ACCOUNT"), books->key, name};
+        const struct iovec argv[] = {request_arg("LEDGER.ACCOUNT"), client->key, name};
         struct record fields = {0};
-        if (!books_request(books, argv, 3) ||
-            !(record_append_reply(&fields, books_inside(books)) || books_malformed(books))) {
+        if (!ledger_client_request(client, argv, 3) ||
+            !(record_append_reply(&fields, ledger_client_reply(client)) || ledger_client_malformed(client))) {
             return false;
         }
         account = add(units, name, record_get(&fields, "unit"));
@@ -76,7 +76,7 @@ bool clearing_partner(struct clearing_units *units, struct books *books, struct 
 unsigned clearing_key_index(const struct ledger_options *options, struct iovec key)
 {
     unsigned i = 0;
-    while (i < options->n_keys && record_compare(request_word(options->keys[i]), key) != 0) {
+    while (i < options->n_keys && record_compare(request_arg(options->keys[i]), key) != 0) {
         i++;
     }
     return i;

@@ -21,13 +21,14 @@ void clearing_units_fini(struct clearing_units *units);
 void clearing_units_follow(struct clearing_units *units, const struct record *entry);
 /* Gives the partner's key, borrowed from `account`; null if that is no clearing account. Asks the ledger once for each
  * account. */
-bool clearing_partner(struct clearing_units *units, struct books *books, struct iovec account, struct iovec *key);
+bool clearing_partner(struct clearing_units *units, struct ledger_client *client, struct iovec account,
+                      struct iovec *key);
 
 /* The position of a key in options->keys; options->n_keys if it is not there. */
 unsigned clearing_key_index(const struct ledger_options *options, struct iovec key);
 
 /* Checks that the clearing accounts between options->keys cancel out. `with_partners`: also those with ledgers that are
  * not named, if they exist and this user may read them. Gives the audit's JSON report (json_decref), or NULL. */
-json_t *clearing_compare_sums(struct books *books, const struct ledger_options *options, bool with_partners);
+json_t *clearing_compare_sums(struct ledger_client *client, const struct ledger_options *options, bool with_partners);
 
 #endif

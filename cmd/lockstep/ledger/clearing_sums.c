@@ -12,7 +12,7 @@
 #define ACCOUNT_MAX 160u
 
 struct clearing {
-    struct books *books;
+    struct ledger_client *client;
     const struct ledger_options *options;
     void *compared; /* names of accounts, each with the number of its ledger */
     json_int_t n_compared;
@@ -21,7 +21,8 @@ struct clearing {
 };
 
 /* An account that does not exist counts as 0. */
-static bool sum_of(struct books *books, const char *const *keys, const char *const *accounts, unsigned n, money_t *sum)
+static bool sum_of(struct ledger_client *client, const char *const *keys, const char *const *accounts, unsigned n,
+                   money_t *sum)
 {
     struct command {
         const char *words[4];
@@ -32,15 +33,15 @@ static bool sum_of(struct books *books, const char *const *keys, const char *con
         commands[i] = (struct command){{"LEDGER.BALANCE", keys[i], accounts[i], NULL}};
         list[i] = commands[i].words;
     }
-    bool ok = books_transact(books, list, n, replies);
+    bool ok = ledger_client_transact(client, list, n, replies);
     *sum = 0;
     for (unsigned i = 0; ok && i < n; i++) {
         struct reply_cursor reply = record_inside(replies[i]);
         money_t balance = 0;
-        ok = record_take_value(&reply, &value) || books_malformed(books);
+        ok = record_take_value(&reply, &value) || ledger_client_malformed(client);
         if (ok && value.iov_base != NULL) {
             reply = record_inside(value);
-            ok = (record_take_value(&reply, &value) && money_parse(value, &balance)) || books_malformed(books);
+            ok = (record_take_value(&reply, &value) && money_parse(value, &balance)) || ledger_client_malformed(client);
         }
         *sum += balance;
     }
@@ -51,13 +52,13 @@ static bool sum_of(struct books *books, const char *const *keys, const char *con
 }
 
 /* No payment runs between ledgers that no transaction can read together. */
-static bool sum_apart(struct books *books, const char *const *keys, const char *const *accounts, unsigned n,
+static bool sum_apart(struct ledger_client *client, const char *const *keys, const char *const *accounts, unsigned n,
                       money_t *sum)
 {
-    bool ok = books_got(books, "CROSSSLOT");
+    bool ok = ledger_client_error_is(client, "CROSSSLOT");
     for (unsigned i = 0; ok && i < n; i++) {
         money_t balance;
-        ok = sum_of(books, keys + i, accounts + i, 1, &balance);
+        ok = sum_of(client, keys + i, accounts + i, 1, &balance);
         *sum += balance;
     }
     return ok;
@@ -67,29 +68,29 @@ static void compare(struct clearing *c, const char *const *keys, const char *con
 {
     char text[MONEY_TEXT_MAX];
     money_t sum = 0;
-    c->ok = c->ok && (sum_of(c->books, keys, accounts, n, &sum) || sum_apart(c->books, keys, accounts, n, &sum));
+    c->ok = c->ok && (sum_of(c->client, keys, accounts, n, &sum) || sum_apart(c->client, keys, accounts, n, &sum));
     c->n_compared += n;
     if (c->ok && sum != 0) {
-        books_fail(c->books, "\"%s\" of %s and \"%s\" of %s add up to %s instead of 0", accounts[0], keys[0],
-                   accounts[1], n == 2 ? keys[1] : "the others", money_format(text, sum));
-        (void)json_array_append_new(c->faults, json_bytes(c->books->error, strlen(c->books->error), &(bool){false}));
+        ledger_client_fail(c->client, "\"%s\" of %s and \"%s\" of %s add up to %s instead of 0", accounts[0], keys[0],
+                           accounts[1], n == 2 ? keys[1] : "the others", money_format(text, sum));
+        (void)json_array_append_new(c->faults, json_bytes(c->client->error, strlen(c->client->error), &(bool){false}));
     }
 }
 
 /* `account` is empty if there is none. */
-static bool read_account(struct books *books, const char *key, const char *name, struct record *account)
+static bool read_account(struct ledger_client *client, const char *key, const char *name, struct record *account)
 {
     struct iovec reply;
     account->n = 0;
-    return books_call(books, BOOKS_WORDS("LEDGER.ACCOUNT", key, name), &reply) &&
-           (record_append_reply(account, reply) || books_malformed(books));
+    return ledger_client_call(client, LEDGER_ARGS("LEDGER.ACCOUNT", key, name), &reply) &&
+           (record_append_reply(account, reply) || ledger_client_malformed(client));
 }
 
 /* Users may name an account "clearing:visa" although no ledger has that key. */
 static bool is_readable_ledger(struct clearing *c, const char *key)
 {
-    const bool is_read = books_call(c->books, BOOKS_WORDS("LEDGER.INFO", key), NULL);
-    c->ok = is_read || !c->books->is_transient;
+    const bool is_read = ledger_client_call(c->client, LEDGER_ARGS("LEDGER.INFO", key), NULL);
+    c->ok = is_read || !c->client->is_transient;
     return is_read;
 }
 
@@ -101,9 +102,9 @@ static void account_cb(void *ctx, void *item)
     char name[ACCOUNT_MAX], other_key[ACCOUNT_MAX], other[2 * ACCOUNT_MAX];
     struct clearing_units units = {0};
     struct iovec partner = {0};
-    c->books->key = request_word(key);
+    c->client->key = request_arg(key);
     if (c->ok && named_find(&c->compared, *own) == NULL) {
-        c->ok = clearing_partner(&units, c->books, own->name, &partner);
+        c->ok = clearing_partner(&units, c->client, own->name, &partner);
         clearing_units_fini(&units);
     }
     if (partner.iov_base == NULL) {
@@ -115,22 +116,22 @@ static void account_cb(void *ctx, void *item)
     snprintf(other, sizeof other, STORE_LEDGER_CLEARING "%s%s", key,
              name + strlen(STORE_LEDGER_CLEARING) + strlen(other_key));
     if (i != own->leg && (i < c->options->n_keys || (c->with_partners && is_readable_ledger(c, other_key)))) {
-        (void)named_add(&c->compared, (struct named){request_word(other), i}, sizeof *own);
-        compare(c, BOOKS_WORDS(key, other_key), BOOKS_WORDS(name, other), 2);
+        (void)named_add(&c->compared, (struct named){request_arg(other), i}, sizeof *own);
+        compare(c, LEDGER_ARGS(key, other_key), LEDGER_ARGS(name, other), 2);
     }
 }
 
 static bool find_accounts(struct clearing *c, unsigned i, void **accounts)
 {
     static const char pattern[] = STORE_LEDGER_CLEARING "*";
-    char cursor[BOOKS_CURSOR_MAX] = "0";
+    char cursor[LEDGER_CLIENT_CURSOR_MAX] = "0";
     do {
         struct reply_cursor page;
         struct iovec reply, name;
-        if (!books_call(c->books,
-                        BOOKS_WORDS("LEDGER.SCAN", c->options->keys[i], cursor, "MATCH", pattern, "COUNT", "5000"),
-                        &reply) ||
-            !books_page(c->books, reply, cursor, &page)) {
+        if (!ledger_client_call(
+                c->client, LEDGER_ARGS("LEDGER.SCAN", c->options->keys[i], cursor, "MATCH", pattern, "COUNT", "5000"),
+                &reply) ||
+            !ledger_client_page(c->client, reply, cursor, &page)) {
             return false;
         }
         while (record_take_value(&page, &name)) {
@@ -148,18 +149,18 @@ static void compare_shared(struct clearing *c)
     struct record account;
     for (unsigned i = 0; c->ok && i < o->n_keys; i++) {
         accounts[i] = o->clearing;
-        c->ok = read_account(c->books, o->keys[i], o->clearing, &account) &&
+        c->ok = read_account(c->client, o->keys[i], o->clearing, &account) &&
                 (account.n > 0 ||
-                 books_fail(c->books, "%s has no account \"%s\": check --clearing", o->keys[i], o->clearing));
+                 ledger_client_fail(c->client, "%s has no account \"%s\": check --clearing", o->keys[i], o->clearing));
     }
     compare(c, (const char *const *)o->keys, accounts, o->n_keys);
     free((void *)accounts);
 }
 
-json_t *clearing_compare_sums(struct books *books, const struct ledger_options *options, bool with_partners)
+json_t *clearing_compare_sums(struct ledger_client *client, const struct ledger_options *options, bool with_partners)
 {
     struct clearing c = {
-        .books = books, .options = options, .faults = json_array(), .with_partners = with_partners, .ok = true};
+        .client = client, .options = options, .faults = json_array(), .with_partners = with_partners, .ok = true};
     void *accounts = NULL;
     for (unsigned i = 0; c.ok && i < options->n_keys; i++) {
         c.ok = find_accounts(&c, i, &accounts);

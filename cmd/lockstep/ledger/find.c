@@ -4,7 +4,7 @@
 #include "cmd/files/point.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/ledger/actions.h"
-#include "cmd/lockstep/ledger/history.h"
+#include "cmd/lockstep/ledger/ledger_reader.h"
 #include "store/timed_id.h"
 
 /* TIMEDIDS accepts an id a minute before its time. The rest is for ids from before that setting. */
@@ -26,13 +26,13 @@ struct search {
     struct listing listing;
 };
 
-static bool seek(struct search *s, struct history *h, bool may_narrow)
+static bool seek(struct search *s, struct ledger_reader *h, bool may_narrow)
 {
-    s->is_timed = timed_id_parse(request_word(s->id), &s->timed);
+    s->is_timed = timed_id_parse(request_arg(s->id), &s->timed);
     const uint64_t id_ms = s->is_timed ? timed_id_ms(&s->timed) : 0;
     s->is_unique = may_narrow && h->info.has_timed_ids && id_ms > AHEAD_MS && id_ms < wall_ms() + AHEAD_MS;
     s->period.first_ms = s->is_unique ? id_ms - AHEAD_MS : s->period.first_ms;
-    return history_seek(h, s->period.first_ms);
+    return ledger_reader_seek(h, s->period.first_ms);
 }
 
 static bool matches(const struct search *s, const struct record *entry)
@@ -44,36 +44,37 @@ static bool matches(const struct search *s, const struct record *entry)
 }
 
 /* Entries that are not in the index are not acknowledged, so the ledger remembers their ids. */
-static bool is_remembered(struct books *books, const char *id)
+static bool is_remembered(struct ledger_client *client, const char *id)
 {
     struct record transfer = {0};
     struct iovec reply;
-    return books_call(books, BOOKS_WORDS("LEDGER.GET", books_key, id), &reply)
+    return ledger_client_call(client, LEDGER_ARGS("LEDGER.GET", ledger_key_arg, id), &reply)
                ? record_append_reply(&transfer, reply) && record_get(&transfer, "entry").iov_len > 0
-               : books->is_transient;
+               : client->is_transient;
 }
 
 /* Once the watermark has passed an id, only a replay can begin a transfer with it. */
-static bool is_too_late(struct search *s, const struct history *h)
+static bool is_too_late(struct search *s, const struct ledger_reader *h)
 {
     if (s->expired_n == 0 && s->is_unique && !s->is_remembered && h->is_sealed &&
-        h->segment.number >= history_late_segment(h) && timed_id_ms(&s->timed) <= h->segment.watermark_ms) {
+        h->segment.number >= ledger_reader_late_segment(h) && timed_id_ms(&s->timed) <= h->segment.watermark_ms) {
         s->expired_n = h->segment.added;
     }
     return s->expired_n > 0 && h->n > s->expired_n && s->listing.rows.len == 0;
 }
 
-static bool collect(struct search *s, struct history *h)
+static bool collect(struct search *s, struct ledger_reader *h)
 {
-    enum history_status status;
-    while ((status = history_next_past(h)) == HISTORY_ENTRY && h->ms <= s->period.last_ms && !is_too_late(s, h)) {
+    enum ledger_reader_status status;
+    while ((status = ledger_reader_next_past(h)) == LEDGER_READER_ENTRY && h->ms <= s->period.last_ms &&
+           !is_too_late(s, h)) {
         if (h->ms < s->period.first_ms || !matches(s, &h->entry)) {
             continue;
         }
         struct record row = {0};
         char time[40];
         point_format_time(time, h->ms);
-        record_append(&row, "time", request_word(time));
+        record_append(&row, "time", request_arg(time));
         for (const struct listing_column *column = columns + 1; column->name != NULL; column++) {
             record_append(&row, column->name, record_get(&h->entry, column->name));
         }
@@ -82,10 +83,10 @@ static bool collect(struct search *s, struct history *h)
             break;
         }
     }
-    return (status == HISTORY_ENTRY || status == HISTORY_END) && history_prove(h);
+    return (status == LEDGER_READER_ENTRY || status == LEDGER_READER_END) && ledger_reader_prove(h);
 }
 
-static int report_absent(const struct search *s, const struct history *h, bool is_offline)
+static int report_absent(const struct search *s, const struct ledger_reader *h, bool is_offline)
 {
     char from[40], to[40];
     if (h->known_ms > s->period.first_ms || (is_offline && h->ms <= s->period.last_ms)) {
@@ -102,19 +103,19 @@ static int report_absent(const struct search *s, const struct history *h, bool i
     return EXIT_PARTLY;
 }
 
-int action_find(struct books *books, const struct ledger_options *options)
+int action_find(struct ledger_client *client, const struct ledger_options *options)
 {
     struct search s = {
         .id = options->operand, .period = options->period, .listing = {.name = "entries", .columns = columns}};
-    struct history h = {0};
-    s.is_remembered = options->archive != NULL && books->target != NULL && is_remembered(books, s.id);
-    const bool ok =
-        history_init(&h, books, options->archive, false) && seek(&s, &h, options->from == NULL) && collect(&s, &h);
+    struct ledger_reader h = {0};
+    s.is_remembered = options->archive != NULL && client->target != NULL && is_remembered(client, s.id);
+    const bool ok = ledger_reader_init(&h, client, options->archive, false) && seek(&s, &h, options->from == NULL) &&
+                    collect(&s, &h);
     int code = ok ? listing_print(&s.listing, options->format, NULL) : EXIT_FAILED;
     if (code == EXIT_OK && s.listing.rows.len == 0) {
-        code = report_absent(&s, &h, books->target == NULL);
+        code = report_absent(&s, &h, client->target == NULL);
     }
-    history_fini(&h);
+    ledger_reader_fini(&h);
     free(s.listing.rows.data);
     return code;
 }

@@ -49,10 +49,10 @@ static bool find_consumer(const struct record *info, const char *name, struct re
     return false;
 }
 
-bool journal_info(struct books *books, const char *consumer, struct journal_info *info)
+bool journal_info(struct ledger_client *client, const char *consumer, struct journal_info *info)
 {
     struct record all, own;
-    if (!books_info(books, &all)) {
+    if (!ledger_client_info(client, &all)) {
         return false;
     }
     *info =
@@ -70,23 +70,23 @@ bool journal_info(struct books *books, const char *consumer, struct journal_info
     return true;
 }
 
-bool journal_chain_at(struct books *books, uint64_t n, struct chain *chain)
+bool journal_chain_at(struct ledger_client *client, uint64_t n, struct chain *chain)
 {
     char digits[RECORD_DIGITS_MAX];
     struct record info = {0};
     struct iovec reply;
     (void)record_digits(digits, n);
-    const bool ok = books_call(books, BOOKS_WORDS("LEDGER.INFO", books_key, "AT", digits), &reply) &&
-                    (record_append_reply(&info, reply) || books_malformed(books));
+    const bool ok = ledger_client_call(client, LEDGER_ARGS("LEDGER.INFO", ledger_key_arg, "AT", digits), &reply) &&
+                    (record_append_reply(&info, reply) || ledger_client_malformed(client));
     *chain = chain_of(&info, "hash", n);
     return ok;
 }
 
-bool journal_acknowledge(struct books *books, const char *consumer, const struct journal_position *position,
+bool journal_acknowledge(struct ledger_client *client, const char *consumer, const struct journal_position *position,
                          const struct chain *chain, const char *seal)
 {
     char n[RECORD_DIGITS_MAX];
-    const char *words[10] = {"LEDGER.ACK", books_key, consumer, n, position->id}, **more = words + 5;
+    const char *words[10] = {"LEDGER.ACK", ledger_key_arg, consumer, n, position->id}, **more = words + 5;
     struct chain_text text;
     (void)record_digits(n, position->n);
     if (chain != NULL && position->n >= chain->start) {
@@ -98,7 +98,7 @@ bool journal_acknowledge(struct books *books, const char *consumer, const struct
         *more++ = "SEAL";
         *more = seal;
     }
-    return books_call(books, words, NULL);
+    return ledger_client_call(client, words, NULL);
 }
 
 bool journal_take(struct reply_cursor *reply, struct record *entry)
@@ -110,7 +110,7 @@ bool journal_take(struct reply_cursor *reply, struct record *entry)
         return false;
     }
     entry->n = 0;
-    record_append(entry, "type", request_word("entry"));
+    record_append(entry, "type", request_arg("entry"));
     record_append(entry, "entry", id);
     for (int64_t left = fields.integer / 2; left > 0; left--) {
         if (!record_take_field(reply, entry)) {
@@ -171,7 +171,7 @@ static bool append_transfers(struct reply_cursor *page, struct journal_position 
     return true;
 }
 
-enum journal_status journal_fetch(struct books *books, struct journal_position *position, struct lines *to,
+enum journal_status journal_fetch(struct ledger_client *client, struct journal_position *position, struct lines *to,
                                   struct journal_month *month)
 {
     const char *start = position->n > 0 ? position->id : "-";
@@ -179,19 +179,19 @@ enum journal_status journal_fetch(struct books *books, struct journal_position *
     struct iovec replies[2];
     char count[RECORD_DIGITS_MAX];
     (void)record_digits(count, JOURNAL_PAGE_ENTRIES);
-    if (!books_call_both(books, BOOKS_WORDS("LEDGER.INFO", books_key),
-                         BOOKS_WORDS("XRANGE", books_key, start, "+", "COUNT", count), replies) ||
-        !(record_append_reply(&info, replies[0]) || books_malformed(books))) {
+    if (!ledger_client_call_both(client, LEDGER_ARGS("LEDGER.INFO", ledger_key_arg),
+                                 LEDGER_ARGS("XRANGE", ledger_key_arg, start, "+", "COUNT", count), replies) ||
+        !(record_append_reply(&info, replies[0]) || ledger_client_malformed(client))) {
         return JOURNAL_FAILED;
     }
     struct reply_cursor page = record_inside(replies[1]);
     const enum journal_status status = position->n > 0 ? check_position(position, &info, &page) : JOURNAL_OK;
-    return status != JOURNAL_OK || append_transfers(&page, position, to, month) || books_malformed(books)
+    return status != JOURNAL_OK || append_transfers(&page, position, to, month) || ledger_client_malformed(client)
                ? status
                : JOURNAL_FAILED;
 }
 
-bool journal_leg_of(struct books *books, const struct record *entry, struct journal_leg *leg)
+bool journal_leg_of(struct ledger_client *client, const struct record *entry, struct journal_leg *leg)
 {
     static const struct {
         const char *name;
@@ -213,7 +213,8 @@ bool journal_leg_of(struct books *books, const struct record *entry, struct jour
     if (!money_parse(record_get(entry, "amount"), &leg->amount) ||
         !money_parse(record_get(entry, "from-balance"), &leg->after[JOURNAL_FROM]) ||
         !money_parse(record_get(entry, "to-balance"), &leg->after[JOURNAL_TO])) {
-        return books_fail(books, "entry %.*s has an invalid amount or balance", RECORD_SHOWN(record_get(entry, "n")));
+        return ledger_client_fail(client, "entry %.*s has an invalid amount or balance",
+                                  RECORD_SHOWN(record_get(entry, "n")));
     }
     leg->before[JOURNAL_FROM] = leg->after[JOURNAL_FROM] + (leg->moves ? leg->amount : 0);
     leg->before[JOURNAL_TO] = leg->after[JOURNAL_TO] - (leg->moves ? leg->amount : 0);

@@ -3,7 +3,7 @@
 #ifndef LOCKSTEP_LOCKSTEP_LEDGER_JOURNAL_H
 #define LOCKSTEP_LOCKSTEP_LEDGER_JOURNAL_H
 
-#include "cmd/lockstep/ledger/books.h"
+#include "cmd/lockstep/ledger/ledger_client.h"
 #include "cmd/lockstep/ledger/chain.h"
 #include "cmd/lockstep/ledger/money.h"
 #include "store/timed_id.h"
@@ -37,7 +37,7 @@ struct journal_info {
     struct journal_position acknowledged;
     char seal[JOURNAL_SEAL_MAX];
 };
-bool journal_info(struct books *books, const char *consumer, struct journal_info *info);
+bool journal_info(struct ledger_client *client, const char *consumer, struct journal_info *info);
 
 enum journal_status {
     JOURNAL_OK,
@@ -46,7 +46,7 @@ enum journal_status {
     JOURNAL_FAILED    /* client->error says why */
 };
 /* The ledger's chain after entry `n`. It does not exist if the journal does not reach that entry. */
-bool journal_chain_at(struct books *books, uint64_t n, struct chain *chain);
+bool journal_chain_at(struct ledger_client *client, uint64_t n, struct chain *chain);
 
 /* Limits pages to the month of the first entry. Starts as zeros. */
 struct journal_month {
@@ -55,10 +55,10 @@ struct journal_month {
 };
 /* Appends a line for each entry of the next whole transfers, if there are any, and advances the position. `month` may
  * be NULL. */
-enum journal_status journal_fetch(struct books *books, struct journal_position *position, struct lines *to,
+enum journal_status journal_fetch(struct ledger_client *client, struct journal_position *position, struct lines *to,
                                   struct journal_month *month);
 /* `chain` and `seal` may be NULL. */
-bool journal_acknowledge(struct books *books, const char *consumer, const struct journal_position *position,
+bool journal_acknowledge(struct ledger_client *client, const char *consumer, const struct journal_position *position,
                          const struct chain *chain, const char *seal);
 /* Takes [id, fields] from a reply. False: there is none. */
 bool journal_take(struct reply_cursor *reply, struct record *entry);
@@ -72,6 +72,6 @@ struct journal_leg {
     struct iovec accounts[JOURNAL_SIDES];
     money_t before[JOURNAL_SIDES], after[JOURNAL_SIDES]; /* balances */
 };
-bool journal_leg_of(struct books *books, const struct record *entry, struct journal_leg *leg);
+bool journal_leg_of(struct ledger_client *client, const struct record *entry, struct journal_leg *leg);
 
 #endif

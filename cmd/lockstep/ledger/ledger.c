@@ -80,7 +80,7 @@ static const struct action {
     const char *name, *operands;
     int n_operands;      /* with one key; an audit and a replay take more */
     const char *options; /* each between blanks; besides those of all actions */
-    int (*run)(struct books *books, const struct ledger_options *options);
+    int (*run)(struct ledger_client *client, const struct ledger_options *options);
 } actions[] = {
     {"list", "nothing", 0, " match csv json ", action_list},
     {"accounts", "KEY", 1, " match csv json ", action_accounts},
@@ -94,7 +94,7 @@ static const struct action {
 };
 #define COMMON_RULES 5u
 
-const char *ledger_place(char place[PATH_MAX], const char *pattern, const char *key)
+const char *ledger_archive_location(char place[PATH_MAX], const char *pattern, const char *key)
 {
     const char *mark = strstr(pattern, LEDGER_KEY_MARK);
     if (mark != NULL) {
@@ -105,26 +105,26 @@ const char *ledger_place(char place[PATH_MAX], const char *pattern, const char *
     return place;
 }
 
-static bool takes_several(const struct action *action)
+static bool accepts_several(const struct action *action)
 {
     return action->run == action_audit || action->run == action_replay;
 }
 
 /* NULL: client->error says what is wrong. */
-static const struct action *choose_action(struct books *books, int argc, char **argv)
+static const struct action *choose_action(struct ledger_client *client, int argc, char **argv)
 {
     for (const struct action *action = actions; action < actions + sizeof actions / sizeof actions[0]; action++) {
         if (strcmp(action->name, argv[0]) == 0) {
-            const bool fits = (takes_several(action) ? argc > action->n_operands : argc - 1 == action->n_operands) &&
+            const bool fits = (accepts_several(action) ? argc > action->n_operands : argc - 1 == action->n_operands) &&
                               (argc < 3 || argv[2][0] != '\0');
-            return fits || books_fail(books, "%s wants %s", action->name, action->operands) ? action : NULL;
+            return fits || ledger_client_fail(client, "%s wants %s", action->name, action->operands) ? action : NULL;
         }
     }
-    books_fail(books, "there is no action \"%s\"", argv[0]);
+    ledger_client_fail(client, "there is no action \"%s\"", argv[0]);
     return NULL;
 }
 
-static bool check_rules(struct books *books, const struct action *action, const struct option_rule *rules)
+static bool check_rules(struct ledger_client *client, const struct action *action, const struct option_rule *rules)
 {
     for (const struct option_rule *rule = rules; rule->name != NULL; rule++) {
         const bool is_given = rule->flag != NULL   ? *rule->flag
@@ -133,70 +133,71 @@ static bool check_rules(struct books *books, const struct action *action, const 
         char word[32];
         snprintf(word, sizeof word, " %s ", rule->name);
         if (is_given && strstr(action->options, word) == NULL) {
-            return books_fail(books, "%s has no option --%s", action->name, rule->name);
+            return ledger_client_fail(client, "%s has no option --%s", action->name, rule->name);
         }
         if (is_given && rule->text != NULL && (*rule->text)[0] == '\0') {
-            return books_fail(books, "--%s is empty", rule->name);
+            return ledger_client_fail(client, "--%s is empty", rule->name);
         }
     }
     return true;
 }
 
-static bool read_time(struct books *books, const char *option, const char *text, struct period *period)
+static bool read_time(struct ledger_client *client, const char *option, const char *text, struct period *period)
 {
     *period = (struct period){0, PERIOD_END_MS};
     return text == NULL || period_parse(text, wall_ms(), period) ||
-           books_fail(books, "%s wants a time such as 2027-03-31 or 2027-03-31T14:30+02:00, not \"%s\"", option, text);
+           ledger_client_fail(client, "%s wants a time such as 2027-03-31 or 2027-03-31T14:30+02:00, not \"%s\"",
+                              option, text);
 }
 
-static bool check_keys(struct books *books, const struct ledger_options *o)
+static bool check_keys(struct ledger_client *client, const struct ledger_options *o)
 {
     if (o->n_keys < 2) {
         return (o->clearing == NULL && !o->append) ||
-               books_fail(books, "%s needs several ledgers", o->append ? "--append" : "--clearing");
+               ledger_client_fail(client, "%s needs several ledgers", o->append ? "--append" : "--clearing");
     }
     for (unsigned i = 1; i < o->n_keys; i++) {
         for (unsigned k = 0; k < i; k++) {
             if (strcmp(o->keys[i], o->keys[k]) == 0) {
-                return books_fail(books, "the ledger %s is named twice", o->keys[i]);
+                return ledger_client_fail(client, "the ledger %s is named twice", o->keys[i]);
             }
         }
     }
-    if (o->head_text != NULL || books->target == NULL) {
-        return books_fail(books, "--head and --offline are for one ledger");
+    if (o->head_text != NULL || client->target == NULL) {
+        return ledger_client_fail(client, "--head and --offline are for one ledger");
     }
     const char *place = o->operand != NULL ? o->operand : o->archive;
     return place == NULL || strstr(place, LEDGER_KEY_MARK) != NULL ||
-           books_fail(books, "each ledger has its own archive: write " LEDGER_KEY_MARK " for its key in %s",
-                      o->operand != NULL ? "PLACE" : "--archive");
+           ledger_client_fail(client, "each ledger has its own archive: write " LEDGER_KEY_MARK " for its key in %s",
+                              o->operand != NULL ? "PLACE" : "--archive");
 }
 
-static bool check_values(struct books *books, struct ledger_options *o)
+static bool check_values(struct ledger_client *client, struct ledger_options *o)
 {
     struct period to;
-    if (!read_time(books, "--from", o->from, &o->period) || !read_time(books, "--to", o->to, &to)) {
+    if (!read_time(client, "--from", o->from, &o->period) || !read_time(client, "--to", o->to, &to)) {
         return false;
     }
     o->period.last_ms = to.last_ms;
     if (o->period.first_ms > o->period.last_ms) {
-        return books_fail(books, "--from is later than --to");
+        return ledger_client_fail(client, "--from is later than --to");
     }
     if (o->consumer != NULL && strlen(o->consumer) >= SEGMENTS_CONSUMER_MAX) {
-        return books_fail(books, "--consumer has at most %u bytes", SEGMENTS_CONSUMER_MAX - 1);
+        return ledger_client_fail(client, "--consumer has at most %u bytes", SEGMENTS_CONSUMER_MAX - 1);
     }
     if ((o->adopt || o->reindex) && !o->once) {
-        return books_fail(books, "--adopt and --reindex need --once: they don't belong into a service");
+        return ledger_client_fail(client, "--adopt and --reindex need --once: they don't belong into a service");
     }
     if (o->head_text != NULL && !chain_parse_head(o->head_text, &o->head)) {
-        return books_fail(
-            books, "--head wants what an audit prints after \"head:\": a number, a colon and 64 hexadecimal digits");
+        return ledger_client_fail(
+            client, "--head wants what an audit prints after \"head:\": a number, a colon and 64 hexadecimal digits");
     }
-    return books->target != NULL || o->archive != NULL || books_fail(books, "--offline needs --archive");
+    return client->target != NULL || o->archive != NULL || ledger_client_fail(client, "--offline needs --archive");
 }
 
 int command_ledger(int argc, char **argv)
 {
-    struct target target = {.timeout_ms = TIMEOUT_MS_DEFAULT, .patience_ms = RETRY_MS, .is_linearizable = true};
+    struct target target = {.timeout_ms = TIMEOUT_MS_DEFAULT, .retry_timeout_ms = RETRY_MS, .is_linearizable = true};
     struct ledger_options o = {.database = UINT32_MAX};
     bool csv = false, json = false, offline = false;
     const struct option_rule rules[] = {{.name = "addr", .seeds = &target.seeds},
@@ -230,24 +231,25 @@ int command_ledger(int argc, char **argv)
     if (code != OPTIONS_OK) {
         return code;
     }
-    struct books books = {.target = offline ? NULL : &target, .database = o.database != UINT32_MAX ? o.database : 0};
-    const struct action *action = choose_action(&books, argc - optind, argv + optind);
+    struct ledger_client client = {.target = offline ? NULL : &target,
+                                   .database = o.database != UINT32_MAX ? o.database : 0};
+    const struct action *action = choose_action(&client, argc - optind, argv + optind);
     o.keys = argv + optind + 1;
-    o.n_keys = action != NULL && takes_several(action) ? (unsigned)(argc - optind - action->n_operands) : 0;
+    o.n_keys = action != NULL && accepts_several(action) ? (unsigned)(argc - optind - action->n_operands) : 0;
     o.operand = action != NULL && action->n_operands > 1 ? argv[argc - 1] : NULL;
-    if (action == NULL || !check_rules(&books, action, rules + COMMON_RULES) || !check_values(&books, &o) ||
-        !check_keys(&books, &o) || (csv && json && !books_fail(&books, "give either --csv or --json"))) {
-        fprintf(stderr, "lockstep ledger: %s (lockstep ledger --help)\n", books.error);
+    if (action == NULL || !check_rules(&client, action, rules + COMMON_RULES) || !check_values(&client, &o) ||
+        !check_keys(&client, &o) || (csv && json && !ledger_client_fail(&client, "give either --csv or --json"))) {
+        fprintf(stderr, "lockstep ledger: %s (lockstep ledger --help)\n", client.error);
         return EXIT_USAGE;
     }
-    books.key = request_word(action->n_operands > 0 ? argv[optind + 1] : "");
+    client.key = request_arg(action->n_operands > 0 ? argv[optind + 1] : "");
     o.format = json ? LISTING_JSON : csv ? LISTING_CSV : LISTING_TABLE;
     target_init(&target);
-    code = action->run(&books, &o);
+    code = action->run(&client, &o);
     target_fini(&target);
     progress_clear();
-    if (code == EXIT_FAILED && books.error[0] != '\0') {
-        fprintf(stderr, "lockstep ledger %s: %s\n", action->name, books.error);
+    if (code == EXIT_FAILED && client.error[0] != '\0') {
+        fprintf(stderr, "lockstep ledger %s: %s\n", action->name, client.error);
     }
     return code;
 }

@@ -21,25 +21,25 @@ static const struct listing_column account_columns[] = {
     {"account", LISTING_TEXT}, {"unit", LISTING_TEXT},  {"balance", LISTING_AMOUNT}, {"reserved", LISTING_AMOUNT},
     {"floor", LISTING_AMOUNT}, {"state", LISTING_TEXT}, {"metadata", LISTING_TEXT},  {0}};
 
-struct survey {
-    struct books *books;
+struct ledger_scan {
+    struct ledger_client *client;
     struct names names;
-    char cursor[BOOKS_CURSOR_MAX];
+    char cursor[LEDGER_CLIENT_CURSOR_MAX];
     struct listing listing;
 };
 
 /* `words` contain s->cursor. */
-static bool scan(struct survey *s, const char *const *words)
+static bool scan(struct ledger_scan *s, const char *const *words)
 {
     do {
         struct reply_cursor page;
         struct iovec reply, name;
-        if (!books_call(s->books, words, &reply) || !books_page(s->books, reply, s->cursor, &page)) {
+        if (!ledger_client_call(s->client, words, &reply) || !ledger_client_page(s->client, reply, s->cursor, &page)) {
             return false;
         }
         while (record_take_value(&page, &name)) {
-            if (!names_add(&s->names, s->books->database, name)) {
-                return books_fail(s->books, "not enough memory");
+            if (!names_add(&s->names, s->client->database, name)) {
+                return ledger_client_fail(s->client, "not enough memory");
             }
         }
     } while (strcmp(s->cursor, "0") != 0);
@@ -52,16 +52,16 @@ static int compare_cb(const void *one, const void *other)
     return a->database != b->database ? (int)a->database - (int)b->database : record_compare(a->text, b->text);
 }
 
-static bool take_details(struct survey *s, const struct reply_item *reply, struct record *details)
+static bool take_details(struct ledger_scan *s, const struct reply_item *reply, struct record *details)
 {
     if (reply_is_error(reply)) {
-        return books_refused(s->books, reply);
+        return ledger_client_refused(s->client, reply);
     }
-    return record_append_reply(details, books_inside(s->books)) || books_malformed(s->books);
+    return record_append_reply(details, ledger_client_reply(s->client)) || ledger_client_malformed(s->client);
 }
 
 /* The details fill the columns that the row lacks. */
-static void add_row(struct survey *s, struct record *row, const struct record *details)
+static void add_row(struct ledger_scan *s, struct record *row, const struct record *details)
 {
     for (const struct listing_column *column = s->listing.columns; column->name != NULL; column++) {
         const struct iovec value = record_get(details, column->name);
@@ -74,7 +74,7 @@ static void add_row(struct survey *s, struct record *row, const struct record *d
 
 static void ledger_cb(void *ctx, uint64_t tag, const struct reply_item *reply)
 {
-    struct survey *s = ctx;
+    struct ledger_scan *s = ctx;
     const bool is_importing = reply_has_code(reply, "NOLEDGER");
     char digits[3][RECORD_DIGITS_MAX], flags[64] = "";
     struct record info = {0}, row = {0};
@@ -97,13 +97,13 @@ static void ledger_cb(void *ctx, uint64_t tag, const struct reply_item *reply)
     record_append(&row, "ledger", s->names.at[tag].text);
     record_append(&row, "consumers", record_digits(digits[1], consumers));
     record_append(&row, "lag", record_digits(digits[2], lag));
-    record_append(&row, "flags", request_word(flags + 1));
+    record_append(&row, "flags", request_arg(flags + 1));
     add_row(s, &row, &info);
 }
 
 static void account_cb(void *ctx, uint64_t tag, const struct reply_item *reply)
 {
-    struct survey *s = ctx;
+    struct ledger_scan *s = ctx;
     struct record account = {0}, row = {0};
     if (take_details(s, reply, &account)) {
         record_append(&row, "account", s->names.at[tag].text);
@@ -112,10 +112,10 @@ static void account_cb(void *ctx, uint64_t tag, const struct reply_item *reply)
 }
 
 /* Sends a command for each name, which becomes its last argument. */
-static bool describe(struct survey *s, struct iovec *argv, unsigned argc,
+static bool describe(struct ledger_scan *s, struct iovec *argv, unsigned argc,
                      void (*answered)(void *, uint64_t, const struct reply_item *))
 {
-    struct target *target = s->books->target;
+    struct target *target = s->client->target;
     bool ok = true;
     if (s->names.n > 0) {
         qsort(s->names.at, s->names.n, sizeof *s->names.at, compare_cb);
@@ -129,10 +129,10 @@ static bool describe(struct survey *s, struct iovec *argv, unsigned argc,
     }
     ok = ok && target_finish(target);
     target->ctx = NULL;
-    return ok ? s->books->error[0] == '\0' : books_unreachable(s->books);
+    return ok ? s->client->error[0] == '\0' : ledger_client_unreachable(s->client);
 }
 
-static int finish(struct survey *s, bool ok, enum listing_format format)
+static int finish(struct ledger_scan *s, bool ok, enum listing_format format)
 {
     const int code = ok ? listing_print(&s->listing, format, NULL) : EXIT_FAILED;
     names_clear(&s->names);
@@ -140,25 +140,26 @@ static int finish(struct survey *s, bool ok, enum listing_format format)
     return code;
 }
 
-int action_list(struct books *books, const struct ledger_options *options)
+int action_list(struct ledger_client *client, const struct ledger_options *options)
 {
-    struct survey s = {.books = books, .cursor = "0", .listing = {.name = "ledgers", .columns = ledger_columns}};
+    struct ledger_scan s = {.client = client, .cursor = "0", .listing = {.name = "ledgers", .columns = ledger_columns}};
     const char *match = options->match != NULL ? options->match : "*";
     const unsigned end = options->database == UINT32_MAX ? STORE_DATABASES : options->database + 1;
-    struct iovec argv[2] = {request_word("LEDGER.INFO")};
-    bool ok = target_find_shards(books->target) || books_unreachable(books);
-    for (; ok && books->database < end; books->database++) {
-        ok = scan(&s, BOOKS_WORDS("SCAN", s.cursor, "MATCH", match, "COUNT", "5000", "TYPE", "ledger"));
+    struct iovec argv[2] = {request_arg("LEDGER.INFO")};
+    bool ok = target_find_shards(client->target) || ledger_client_unreachable(client);
+    for (; ok && client->database < end; client->database++) {
+        ok = scan(&s, LEDGER_ARGS("SCAN", s.cursor, "MATCH", match, "COUNT", "5000", "TYPE", "ledger"));
     }
     return finish(&s, ok && describe(&s, argv, 2, ledger_cb), options->format);
 }
 
-int action_accounts(struct books *books, const struct ledger_options *options)
+int action_accounts(struct ledger_client *client, const struct ledger_options *options)
 {
-    struct survey s = {.books = books, .cursor = "0", .listing = {.name = "accounts", .columns = account_columns}};
+    struct ledger_scan s = {
+        .client = client, .cursor = "0", .listing = {.name = "accounts", .columns = account_columns}};
     const char *match = options->match != NULL ? options->match : "*";
-    struct iovec argv[3] = {request_word("LEDGER.ACCOUNT"), books->key};
-    const bool ok = books_info(books, &(struct record){0}) &&
-                    scan(&s, BOOKS_WORDS("LEDGER.SCAN", books_key, s.cursor, "MATCH", match, "COUNT", "1000"));
+    struct iovec argv[3] = {request_arg("LEDGER.ACCOUNT"), client->key};
+    const bool ok = ledger_client_info(client, &(struct record){0}) &&
+                    scan(&s, LEDGER_ARGS("LEDGER.SCAN", ledger_key_arg, s.cursor, "MATCH", match, "COUNT", "1000"));
     return finish(&s, ok && describe(&s, argv, 3, account_cb), options->format);
 }

@@ -89,7 +89,7 @@ static void put_cell(struct printer *p, unsigned i, struct iovec value)
         put(p, "\":");
         lines_add(&p->line, value.iov_base, value.iov_len);
     } else if (p->format == LISTING_JSON) {
-        record_field_to_json(&p->line, request_word(column->name), value);
+        record_field_to_json(&p->line, request_arg(column->name), value);
     } else if (is_number || value.iov_len == 0) {
         lines_add(&p->line, value.iov_base, value.iov_len);
     } else {
@@ -126,7 +126,7 @@ static void visit(struct printer *p, void (*each)(struct printer *, const struct
     struct record row = {0};
     struct iovec line;
     for (const struct listing_column *column = listing->columns; column->name != NULL; column++) {
-        record_append(&row, column->name, request_word(column->name));
+        record_append(&row, column->name, request_arg(column->name));
     }
     if (p->format != LISTING_JSON) {
         each(p, &row);

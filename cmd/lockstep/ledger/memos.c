@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "cmd/lockstep/ledger/archive/checkpoint.h"
-#include "cmd/lockstep/ledger/history.h"
+#include "cmd/lockstep/ledger/ledger_reader.h"
 
 static struct hold *wanted(const struct memos *m, struct iovec id)
 {
@@ -30,7 +30,7 @@ static void found_cb(void *ctx, void *item)
 }
 
 struct asking {
-    struct books *books;
+    struct ledger_client *client;
     struct balances found;
     bool ok;
 };
@@ -40,7 +40,7 @@ static void answered_cb(void *ctx, uint64_t tag, const struct reply_item *reply)
     struct asking *a = ctx;
     struct record r = {0};
     (void)tag;
-    if (reply_is_aggregate(reply) && record_append_reply(&r, books_inside(a->books)) &&
+    if (reply_is_aggregate(reply) && record_append_reply(&r, ledger_client_reply(a->client)) &&
         record_get(&r, "legs").iov_base != NULL) {
         balances_hold(&a->found, &(struct hold){.key.name = record_get(&r, "id"), .memo = record_get(&r, "data")});
     }
@@ -49,56 +49,57 @@ static void answered_cb(void *ctx, uint64_t tag, const struct reply_item *reply)
 static void ask_cb(void *ctx, void *item)
 {
     struct asking *a = ctx;
-    const struct iovec argv[] = {request_word("LEDGER.GET"), a->books->key, ((const struct hold *)item)->key.name};
-    a->ok = a->ok && target_add(a->books->target,
-                                &(struct target_request){.database = a->books->database, .argv = argv, .argc = 3});
+    const struct iovec argv[] = {request_arg("LEDGER.GET"), a->client->key, ((const struct hold *)item)->key.name};
+    a->ok = a->ok && target_add(a->client->target,
+                                &(struct target_request){.database = a->client->database, .argv = argv, .argc = 3});
 }
 
-bool memos_ask(struct memos *m, struct books *books)
+bool memos_ask(struct memos *m, struct ledger_client *client)
 {
-    struct asking a = {.books = books, .ok = true};
-    books->target->answered = answered_cb;
-    books->target->ctx = &a;
+    struct asking a = {.client = client, .ok = true};
+    client->target->answered = answered_cb;
+    client->target->ctx = &a;
     named_each(m->wanted.holds, ask_cb, &a);
-    const bool ok = (a.ok && target_finish(books->target)) || books_unreachable(books);
-    books->target->ctx = NULL;
+    const bool ok = (a.ok && target_finish(client->target)) || ledger_client_unreachable(client);
+    client->target->ctx = NULL;
     named_each(a.found.holds, found_cb, m);
     balances_fini(&a.found);
     return ok;
 }
 
-static bool search(struct memos *m, struct books *books, const char *archive, uint64_t ms)
+static bool search(struct memos *m, struct ledger_client *client, const char *archive, uint64_t ms)
 {
-    enum history_status status = HISTORY_ENTRY;
+    enum ledger_reader_status status = LEDGER_READER_ENTRY;
     struct balances open = {0};
     struct journal_leg leg;
-    struct history h;
-    bool found = false, ok = history_init(&h, books, archive, false) && history_seek_checkpoint(&h, ms, &found) &&
-                             (found || books_fail(books, "the archive has no checkpoint before the period")) &&
-                             history_next(&h) == HISTORY_ENTRY && h.checkpoint != NULL &&
+    struct ledger_reader h;
+    bool found = false, ok = ledger_reader_init(&h, client, archive, false) &&
+                             ledger_reader_seek_checkpoint(&h, ms, &found) &&
+                             (found || ledger_client_fail(client, "the archive has no checkpoint before the period")) &&
+                             ledger_reader_next(&h) == LEDGER_READER_ENTRY && h.checkpoint != NULL &&
                              checkpoint_read_holds(&h.segments, h.checkpoint, &open);
-    while (ok && status == HISTORY_ENTRY && h.ms < ms && (ok = journal_leg_of(books, &h.entry, &leg))) {
+    while (ok && status == LEDGER_READER_ENTRY && h.ms < ms && (ok = journal_leg_of(client, &h.entry, &leg))) {
         balances_follow_holds(&open, &h.entry, &leg);
-        status = history_next_past(&h);
+        status = ledger_reader_next_past(&h);
     }
-    ok = ok && (status == HISTORY_ENTRY || status == HISTORY_END) && history_prove(&h);
+    ok = ok && (status == LEDGER_READER_ENTRY || status == LEDGER_READER_END) && ledger_reader_prove(&h);
     if (ok) {
         named_each(open.holds, found_cb, m);
     }
-    history_fini(&h);
+    ledger_reader_fini(&h);
     balances_fini(&open);
     return ok;
 }
 
-void memos_fill(struct memos *m, struct books *books, const char *archive, uint64_t ms, struct lines *rows)
+void memos_fill(struct memos *m, struct ledger_client *client, const char *archive, uint64_t ms, struct lines *rows)
 {
     struct lines filled = {0}, room = {0};
     struct record row;
-    const bool has_failed = m->n_missing > 0 && archive != NULL && !search(m, books, archive, ms);
+    const bool has_failed = m->n_missing > 0 && archive != NULL && !search(m, client, archive, ms);
     if (m->n_missing > 0) {
         fprintf(stderr, "lockstep ledger statement: note: the data of %" PRIu64 " transfers was not found: %s\n",
                 m->n_missing,
-                has_failed        ? books->error
+                has_failed        ? client->error
                 : archive == NULL ? "give --archive"
                                   : "give an earlier --from");
     }

@@ -13,10 +13,11 @@ struct memos {
 };
 void memos_want(struct memos *memos, struct iovec id);
 /* Asks the ledger about transfers that are in its journal. */
-bool memos_ask(struct memos *memos, struct books *books);
+bool memos_ask(struct memos *memos, struct ledger_client *client);
 /* Searches the archive, which may be NULL, for holds that were open at this time, and adds all memos to the rows
  * without "data". Prints a note if some are still missing. */
-void memos_fill(struct memos *memos, struct books *books, const char *archive, uint64_t ms, struct lines *rows);
+void memos_fill(struct memos *memos, struct ledger_client *client, const char *archive, uint64_t ms,
+                struct lines *rows);
 void memos_fini(struct memos *memos);
 
 #endif

@@ -69,7 +69,7 @@ bool lines_previous(const struct lines *lines, size_t *at, struct iovec *line)
 void record_append(struct record *record, const char *name, struct iovec value)
 {
     assert(record->n < RECORD_FIELDS_MAX);
-    record->names[record->n] = request_word(name);
+    record->names[record->n] = request_arg(name);
     record->values[record->n++] = value;
 }
 
@@ -93,7 +93,7 @@ int record_compare(struct iovec a, struct iovec b)
 
 bool record_has(const struct record *record, const char *name, const char *value)
 {
-    return record_compare(record_get(record, name), request_word(value)) == 0;
+    return record_compare(record_get(record, name), request_arg(value)) == 0;
 }
 
 uint64_t record_number(const struct record *record, const char *name)

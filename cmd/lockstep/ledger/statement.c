@@ -7,7 +7,7 @@
 #include "cmd/files/point.h"
 #include "cmd/lockstep/ledger/actions.h"
 #include "cmd/lockstep/ledger/archive/checkpoint.h"
-#include "cmd/lockstep/ledger/history.h"
+#include "cmd/lockstep/ledger/ledger_reader.h"
 #include "cmd/lockstep/ledger/memos.h"
 
 static const struct listing_column columns[] = {{"time", LISTING_TEXT},
@@ -23,7 +23,7 @@ static const struct listing_column columns[] = {{"time", LISTING_TEXT},
                                                 {0}};
 
 struct statement {
-    struct books *books;
+    struct ledger_client *client;
     const struct ledger_options *options;
     struct listing listing;
     struct money_total totals[JOURNAL_SIDES];
@@ -48,7 +48,7 @@ static void add_row(struct statement *s, const struct record *entry, const struc
     struct record row = {0};
     char time[40];
     point_format_time(time, journal_id_ms(record_get(entry, "entry")));
-    record_append(&row, "time", request_word(time));
+    record_append(&row, "time", request_arg(time));
     for (size_t i = 0; i < sizeof copied / sizeof copied[0]; i++) {
         if (record_get(entry, copied[i]).iov_base != NULL) {
             record_append(&row, copied[i], record_get(entry, copied[i]));
@@ -79,45 +79,46 @@ static bool read_ledger(struct statement *s)
         struct record page = {0}, entry;
         struct journal_leg leg;
         struct iovec reply;
-        if (!books_call(s->books,
-                        BOOKS_WORDS("LEDGER.STATEMENT", books_key, s->options->operand, start, end, "COUNT", "1000"),
-                        &reply)) {
+        if (!ledger_client_call(
+                s->client,
+                LEDGER_ARGS("LEDGER.STATEMENT", ledger_key_arg, s->options->operand, start, end, "COUNT", "1000"),
+                &reply)) {
             return false;
         }
         if (!record_append_reply(&page, reply) || !money_parse(record_get(&page, "opening"), &s->opening)) {
-            return books_malformed(s->books);
+            return ledger_client_malformed(s->client);
         }
         for (struct reply_cursor entries = record_inside(record_get(&page, "entries")); entries.at < entries.end;) {
-            if (!journal_take(&entries, &entry) || !journal_leg_of(s->books, &entry, &leg)) {
-                return books_malformed(s->books);
+            if (!journal_take(&entries, &entry) || !journal_leg_of(s->client, &entry, &leg)) {
+                return ledger_client_malformed(s->client);
             }
             add_row(s, &entry, &leg, record_get(&entry, "data"));
         }
         snprintf(end, sizeof end, "%.*s", RECORD_SHOWN(record_get(&page, "next")));
     }
-    return memos_ask(&s->memos, s->books);
+    return memos_ask(&s->memos, s->client);
 }
 
 /* An account that the checkpoint lacks was opened later. Without a ledger, it may also not exist. */
-static bool take_checkpoint(struct statement *s, struct history *h)
+static bool take_checkpoint(struct statement *s, struct ledger_reader *h)
 {
-    const struct iovec name = request_word(s->options->operand);
+    const struct iovec name = request_arg(s->options->operand);
     struct balances near = {0};
     const bool ok = checkpoint_read_near(&h->segments, h->checkpoint, name, &near);
     const struct balance *balance = named_find(&near.accounts, (struct named){name, 0});
     s->opening = balance != NULL ? balance->amount : 0;
-    s->has_opening = balance != NULL || s->books->target != NULL;
+    s->has_opening = balance != NULL || s->client->target != NULL;
     balances_fini(&near);
     return ok;
 }
 
 /* Each entry has the account's balance, so the nearest one on either side gives the opening balance. */
-static bool take_entry(struct statement *s, const struct history *h, struct balances *open)
+static bool take_entry(struct statement *s, const struct ledger_reader *h, struct balances *open)
 {
     const enum journal_side side = side_of(s, &h->entry);
     const struct period *period = &s->options->period;
     struct journal_leg leg;
-    if (!journal_leg_of(s->books, &h->entry, &leg)) {
+    if (!journal_leg_of(s->client, &h->entry, &leg)) {
         return false;
     }
     balances_follow_holds(open, &h->entry, &leg);
@@ -140,37 +141,39 @@ static bool fail_too_early(struct statement *s, uint64_t known_ms)
     char time[40];
     point_format_time(time, known_ms);
     return known_ms == UINT64_MAX
-               ? books_fail(s->books, "no entries of this period are available: check --archive")
-               : books_fail(s->books, "the history is complete only from %s on: give that or a later time as --from%s",
-                            time, s->options->archive == NULL ? ", or give --archive" : "");
+               ? ledger_client_fail(s->client, "no entries of this period are available: check --archive")
+               : ledger_client_fail(s->client,
+                                    "the history is complete only from %s on: give that or a later time as --from%s",
+                                    time, s->options->archive == NULL ? ", or give --archive" : "");
 }
 
 /* `goes_back`: begins with the checkpoint before the period, or else with the first entry. */
 static bool scan(struct statement *s, bool goes_back)
 {
     const struct period *period = &s->options->period;
-    enum history_status status = HISTORY_ENTRY;
+    enum ledger_reader_status status = LEDGER_READER_ENTRY;
     struct balances open = {0};
-    struct history h;
+    struct ledger_reader h;
     bool has_checkpoint = false;
-    bool ok = history_init(&h, s->books, s->options->archive, false) &&
-              (!goes_back || history_seek_checkpoint(&h, period->first_ms, &has_checkpoint)) &&
-              (has_checkpoint || history_seek(&h, goes_back ? 0 : period->first_ms));
-    while (ok && status == HISTORY_ENTRY && !(s->has_opening && h.ms > period->last_ms)) {
-        status = history_next_past(&h);
+    bool ok = ledger_reader_init(&h, s->client, s->options->archive, false) &&
+              (!goes_back || ledger_reader_seek_checkpoint(&h, period->first_ms, &has_checkpoint)) &&
+              (has_checkpoint || ledger_reader_seek(&h, goes_back ? 0 : period->first_ms));
+    while (ok && status == LEDGER_READER_ENTRY && !(s->has_opening && h.ms > period->last_ms)) {
+        status = ledger_reader_next_past(&h);
         const bool uses_checkpoint = h.checkpoint != NULL && !s->has_opening && (goes_back || h.ms > period->last_ms);
-        ok = (status == HISTORY_END ||
-              (status == HISTORY_ENTRY && (!uses_checkpoint || take_checkpoint(s, &h)) && take_entry(s, &h, &open))) &&
+        ok = (status == LEDGER_READER_END ||
+              (status == LEDGER_READER_ENTRY && (!uses_checkpoint || take_checkpoint(s, &h)) &&
+               take_entry(s, &h, &open))) &&
              (h.known_ms <= period->first_ms || fail_too_early(s, h.known_ms));
     }
     balances_fini(&open);
-    ok = ok && history_prove(&h);
-    if (ok && status == HISTORY_END && s->books->target == NULL && !goes_back && h.ms <= period->last_ms) {
+    ok = ok && ledger_reader_prove(&h);
+    if (ok && status == LEDGER_READER_END && s->client->target == NULL && !goes_back && h.ms <= period->last_ms) {
         char time[40];
         point_format_time(time, h.ms);
         fprintf(stderr, "lockstep ledger statement: note: the archive ends at %s\n", time);
     }
-    history_fini(&h);
+    ledger_reader_fini(&h);
     return ok;
 }
 
@@ -179,7 +182,7 @@ static bool read_offline(struct statement *s)
     const uint64_t from_ms = s->options->period.first_ms;
     return scan(s, false) && (s->has_opening || from_ms == 0 || scan(s, true)) &&
            (s->has_opening ||
-            books_fail(s->books, "the archive has no entry of the account \"%s\"", s->options->operand));
+            ledger_client_fail(s->client, "the archive has no entry of the account \"%s\"", s->options->operand));
 }
 
 static bool read_online(struct statement *s, char *unit, size_t size)
@@ -187,14 +190,14 @@ static bool read_online(struct statement *s, char *unit, size_t size)
     struct statement fresh = *s;
     struct record account = {0};
     struct iovec reply;
-    if (!books_info(s->books, &(struct record){0}) ||
-        !books_call(s->books, BOOKS_WORDS("LEDGER.ACCOUNT", books_key, s->options->operand), &reply)) {
+    if (!ledger_client_info(s->client, &(struct record){0}) ||
+        !ledger_client_call(s->client, LEDGER_ARGS("LEDGER.ACCOUNT", ledger_key_arg, s->options->operand), &reply)) {
         return false;
     }
     /* If the scan meets no entry of the account, its balance has not changed since the period began. */
     if (!record_append_reply(&account, reply) || !money_parse(record_get(&account, "balance"), &fresh.opening)) {
-        return books_fail(s->books, "there is no account \"%s\" (lockstep ledger accounts lists them)",
-                          s->options->operand);
+        return ledger_client_fail(s->client, "there is no account \"%s\" (lockstep ledger accounts lists them)",
+                                  s->options->operand);
     }
     snprintf(unit, size, "%.*s", RECORD_SHOWN(record_get(&account, "unit")));
     if (read_ledger(s)) {
@@ -203,29 +206,29 @@ static bool read_online(struct statement *s, char *unit, size_t size)
     free(s->listing.rows.data);
     memos_fini(&s->memos);
     *s = fresh;
-    return books_got(s->books, "TRIMMED") && scan(s, false);
+    return ledger_client_error_is(s->client, "TRIMMED") && scan(s, false);
 }
 
-int action_statement(struct books *books, const struct ledger_options *options)
+int action_statement(struct ledger_client *client, const struct ledger_options *options)
 {
-    struct statement s = {.books = books, .options = options, .listing = {.name = "entries", .columns = columns}};
+    struct statement s = {.client = client, .options = options, .listing = {.name = "entries", .columns = columns}};
     char unit[32] = "", amounts[4][MONEY_TEXT_MAX], from[40], to[40];
     struct record summary = {0};
-    const bool ok = books->target != NULL ? read_online(&s, unit, sizeof unit) : read_offline(&s);
+    const bool ok = client->target != NULL ? read_online(&s, unit, sizeof unit) : read_offline(&s);
     if (ok) {
-        memos_fill(&s.memos, books, options->archive, options->period.first_ms, &s.listing.rows);
+        memos_fill(&s.memos, client, options->archive, options->period.first_ms, &s.listing.rows);
     }
     memos_fini(&s.memos);
     point_format_time(from, options->period.first_ms);
     point_format_time(to, options->period.last_ms);
-    record_append(&summary, "account", request_word(options->operand));
-    record_append(&summary, "unit", unit[0] != '\0' ? request_word(unit) : (struct iovec){0});
-    record_append(&summary, "from", options->from != NULL ? request_word(from) : (struct iovec){0});
-    record_append(&summary, "to", options->to != NULL ? request_word(to) : (struct iovec){0});
-    record_append(&summary, "opening", request_word(money_format(amounts[0], s.opening)));
-    record_append(&summary, "debits", request_word(money_total_format(amounts[1], &s.totals[JOURNAL_FROM])));
-    record_append(&summary, "credits", request_word(money_total_format(amounts[2], &s.totals[JOURNAL_TO])));
-    record_append(&summary, "closing", request_word(money_format(amounts[3], s.opening + s.change)));
+    record_append(&summary, "account", request_arg(options->operand));
+    record_append(&summary, "unit", unit[0] != '\0' ? request_arg(unit) : (struct iovec){0});
+    record_append(&summary, "from", options->from != NULL ? request_arg(from) : (struct iovec){0});
+    record_append(&summary, "to", options->to != NULL ? request_arg(to) : (struct iovec){0});
+    record_append(&summary, "opening", request_arg(money_format(amounts[0], s.opening)));
+    record_append(&summary, "debits", request_arg(money_total_format(amounts[1], &s.totals[JOURNAL_FROM])));
+    record_append(&summary, "credits", request_arg(money_total_format(amounts[2], &s.totals[JOURNAL_TO])));
+    record_append(&summary, "closing", request_arg(money_format(amounts[3], s.opening + s.change)));
     const int code = ok ? listing_print(&s.listing, options->format, &summary) : EXIT_FAILED;
     free(s.listing.rows.data);
     return code;

@@ -36,7 +36,7 @@ void trailer_digest_of(const struct lines *lines, char digest[TRAILER_DIGEST_MAX
 void trailer_write(struct lines *to, const char *digest)
 {
     struct record record = {0};
-    record_append(&record, "type", request_word("end"));
-    record_append(&record, "sha256", request_word(digest));
+    record_append(&record, "type", request_arg("end"));
+    record_append(&record, "sha256", request_arg(digest));
     record_to_json(to, &record);
 }

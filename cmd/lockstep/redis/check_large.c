@@ -10,8 +10,8 @@
 #include <xxhash.h>
 
 #define DUMP_BYTES_MAX ((uint64_t)32 << 20)
-#define PIECE_BYTES ((uint64_t)1 << 20)
-#define PIECE_ELEMENTS_MAX 4096u
+#define CHUNK_BYTES ((uint64_t)1 << 20)
+#define CHUNK_ELEMENTS_MAX 4096u
 #define NUMBER_BYTES 48u
 
 struct walk {
@@ -41,10 +41,10 @@ static struct iovec text_of(const struct reply_item *item)
 /* `words` follow the key, and end with NULL. An error ends the walk, so that the value differs. */
 static bool ask(struct walk *w, const char *command, const char *const *words, struct reply_item *reply)
 {
-    struct iovec argv[8] = {request_word(command), w->key->name};
+    struct iovec argv[8] = {request_arg(command), w->key->name};
     struct target_request request = {.database = w->key->database, .argv = argv, .argc = 2};
     for (; *words != NULL; words++) {
-        argv[request.argc++] = request_word(*words);
+        argv[request.argc++] = request_arg(*words);
     }
     if (!target_call(&w->import->target, &request, reply)) {
         return false;
@@ -68,7 +68,7 @@ static bool walk_string(struct walk *w)
     struct reply_item reply;
     XXH3_state_t state;
     (void)XXH3_64bits_reset(&state);
-    w->count = PIECE_BYTES;
+    w->count = CHUNK_BYTES;
     while (ask_range(w, "GETRANGE", NULL, &reply) && !w->is_done) {
         (void)XXH3_64bits_update(&state, reply.text, reply.len);
         w->digest->elements += reply.len;
@@ -135,7 +135,7 @@ static bool add_fields(struct walk *w, unsigned n)
             values[i] = text_of(&value);
         }
         snprintf(count, sizeof count, "%u", n);
-        memcpy(argv, (struct iovec[]){{"HPEXPIRETIME", 12}, w->key->name, {"FIELDS", 6}, request_word(count)},
+        memcpy(argv, (struct iovec[]){{"HPEXPIRETIME", 12}, w->key->name, {"FIELDS", 6}, request_arg(count)},
                4 * sizeof *argv);
         ok = target_call(target, &(struct target_request){.database = w->key->database, .argv = argv, .argc = 4 + n},
                          &item);
@@ -216,11 +216,11 @@ bool import_digest_large(struct import *import, const struct rdb_item *item, uin
                          struct value_digest *digest)
 {
     const enum rdb_kind kind = rdb_type_kind(item->type);
-    const uint64_t count = 1 + elements * PIECE_BYTES / item->value.iov_len;
+    const uint64_t count = 1 + elements * CHUNK_BYTES / item->value.iov_len;
     struct walk w = {.import = import,
                      .key = item,
                      .digest = digest,
-                     .count = count < PIECE_ELEMENTS_MAX ? count : PIECE_ELEMENTS_MAX,
+                     .count = count < CHUNK_ELEMENTS_MAX ? count : CHUNK_ELEMENTS_MAX,
                      .from = "0"};
     *digest = (struct value_digest){0};
     return kind == RDB_STRING                     ? walk_string(&w)

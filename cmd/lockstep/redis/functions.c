@@ -39,7 +39,7 @@ static struct iovec name_of(struct iovec code)
 
 bool import_function_put(struct import *import, struct iovec code, unsigned database, uint64_t at)
 {
-    const struct iovec argv[] = {request_word("FUNCTION"), request_word("LOAD"), request_word("REPLACE"), code};
+    const struct iovec argv[] = {request_arg("FUNCTION"), request_arg("LOAD"), request_arg("REPLACE"), code};
     const uint64_t tag = import_remember(import, &(struct rdb_item){.name = name_of(code), .database = database}, at);
     import_pending(import, tag)->is_function = true;
     return tag != 0 && target_add(&import->target,
@@ -51,7 +51,7 @@ bool import_functions_update(struct import *import, const struct names *before, 
     bool ok = true;
     for (size_t i = 0; ok && i < before->n; i++) {
         if (!names_has(now, 0, before->at[i].text)) {
-            const struct iovec argv[] = {request_word("FUNCTION"), request_word("DELETE"), name_of(before->at[i].text)};
+            const struct iovec argv[] = {request_arg("FUNCTION"), request_arg("DELETE"), name_of(before->at[i].text)};
             ok = target_add(&import->target, &(struct target_request){.argv = argv, .argc = 3});
             import->functions -= import->functions > 0;
         }
@@ -73,7 +73,7 @@ static void dumped(void *ctx, uint64_t tag, const struct reply_item *reply)
 
 bool import_functions_check(struct import *import, const struct names *libraries)
 {
-    const struct iovec argv[] = {request_word("FUNCTION"), request_word("DUMP")};
+    const struct iovec argv[] = {request_arg("FUNCTION"), request_arg("DUMP")};
     struct target *target = &import->target;
     struct names found = {0};
     target->answered = dumped;

@@ -18,7 +18,7 @@
 
 #define REPORTS_MAX 10u
 #define TIMEOUT_MS_DEFAULT 5000u
-#define PATIENCE_MS 60000u
+#define RETRY_TIMEOUT_MS 60000u
 #define REDIS_PORT 6379u
 
 static const char usage_text[] =
@@ -300,7 +300,7 @@ int command_import(int argc, char **argv)
         import_fail("not enough memory");
         return EXIT_FAILED;
     }
-    import->target.patience_ms = PATIENCE_MS;
+    import->target.retry_timeout_ms = RETRY_TIMEOUT_MS;
     import->target.timeout_ms = TIMEOUT_MS_DEFAULT;
     const struct option_rule rules[] = {
         {.name = "addr", .seeds = &import->target.seeds},

@@ -62,7 +62,7 @@ static void answered(void *ctx, uint64_t tag, const struct reply_item *reply)
 
 static bool ask(struct import *import, const char *command, const struct rdb_item *item, uint64_t tag)
 {
-    const struct iovec argv[] = {request_word(command), item->name};
+    const struct iovec argv[] = {request_arg(command), item->name};
     return target_add(&import->target,
                       &(struct target_request){.database = item->database, .argv = argv, .argc = 2, .tag = tag});
 }

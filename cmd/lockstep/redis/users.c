@@ -43,7 +43,7 @@ static const char no_rule[] = "?", no_rule_error[] = "modifier '?'";
 static bool keeps_rule(struct import *import, struct user *user, struct iovec rule, bool *keeps)
 {
     const char *text = rule.iov_base;
-    const struct iovec argv[] = {user->argv[0], user->argv[1], user->argv[NAME_AT], rule, request_word(no_rule)};
+    const struct iovec argv[] = {user->argv[0], user->argv[1], user->argv[NAME_AT], rule, request_arg(no_rule)};
     struct reply_item reply;
     const bool limits_databases = arg_is(rule, "resetdbs") || strncmp(text, "db=", 3) == 0;
     user->has_databases = user->has_databases || limits_databases;
@@ -63,7 +63,7 @@ static bool keeps_rule(struct import *import, struct user *user, struct iovec ru
 }
 
 /* A word of a selector may have its parentheses, which stay if the rule is dropped. */
-static bool add_word(struct import *import, struct user *user, char *word, bool *in_selector)
+static bool add_arg(struct import *import, struct user *user, char *word, bool *in_selector)
 {
     const size_t len = strlen(word);
     const bool opens = !*in_selector && word[0] == '(', closes = (opens || *in_selector) && word[len - 1] == ')';
@@ -74,7 +74,7 @@ static bool add_word(struct import *import, struct user *user, char *word, bool 
         return false;
     }
     if (keeps || opens || closes) {
-        user->argv[user->argc++] = request_word(keeps ? word : opens && closes ? "()" : opens ? "(" : ")");
+        user->argv[user->argc++] = request_arg(keeps ? word : opens && closes ? "()" : opens ? "(" : ")");
     }
     return true;
 }
@@ -92,11 +92,11 @@ static bool user_parse(struct import *import, struct iovec line, struct user *us
     const char *name = strtok_r(user->line, BLANKS, &rest) != NULL ? strtok_r(NULL, BLANKS, &rest) : NULL;
     const char *const head[RULES_AT] = {"ACL", "SETUSER", name != NULL ? name : "", "reset"};
     for (; user->argc < RULES_AT; user->argc++) {
-        user->argv[user->argc] = request_word(head[user->argc]);
+        user->argv[user->argc] = request_arg(head[user->argc]);
     }
     bool ok = true, in_selector = false;
     for (char *word; ok && name != NULL && (word = strtok_r(NULL, BLANKS, &rest)) != NULL;) {
-        ok = add_word(import, user, word, &in_selector);
+        ok = add_arg(import, user, word, &in_selector);
     }
     return ok;
 }
@@ -129,13 +129,13 @@ static bool is_stock(const struct user *user)
 
 static bool check_user(struct import *import, struct user *user, struct names *seen)
 {
-    const struct iovec get[] = {user->argv[0], request_word("GETUSER"), user->argv[NAME_AT]};
+    const struct iovec get[] = {user->argv[0], request_arg("GETUSER"), user->argv[NAME_AT]};
     struct reply_item reply;
     if (names_has(seen, 0, user->argv[NAME_AT]) || !names_add(seen, 0, user->argv[NAME_AT])) {
         import_fail("user %s: the source has it twice, with different rules", name_of(user));
         return false;
     }
-    user->argv[user->argc] = request_word(no_rule);
+    user->argv[user->argc] = request_arg(no_rule);
     if (!call(import, user->argv, user->argc + 1, &reply)) {
         return false;
     }

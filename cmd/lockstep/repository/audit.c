@@ -57,15 +57,15 @@ static bool read_batch(const struct walk *w, struct span *span)
 
 static bool read_data(const struct walk *w, struct span *span)
 {
-    struct content content = {0};
-    const bool ok = w->kind == LOG_FILE_BASE ? log_files_read_base(w->files, w->next, CONTENT_BLOCKS, &content)
-                                             : log_files_replay_file(w->files, w->next, &content, UINT64_MAX);
+    struct dataset dataset = {0};
+    const bool ok = w->kind == LOG_FILE_BASE ? log_files_read_base(w->files, w->next, DATASET_BLOCKS, &dataset)
+                                             : log_files_replay_file(w->files, w->next, &dataset, UINT64_MAX);
 
-    span->end = ok ? content.meta.index : span->first;
+    span->end = ok ? dataset.meta.index : span->first;
     if (ok && w->kind == LOG_FILE_ENTRIES) {
         memcpy(span->key_id, w->audit->repository->key_id, sizeof span->key_id);
     }
-    content_fini(&content);
+    dataset_fini(&dataset);
     return ok;
 }
 

@@ -36,24 +36,24 @@ static bool expect(struct check *c, bool ok)
 static void check_bases(struct check *c, const struct log_files *f, const char *title)
 {
     json_t *ranges = json_array();
-    struct content newer = {.meta = {.index = UINT64_MAX}};
+    struct dataset newer = {.meta = {.index = UINT64_MAX}};
     char text[200];
 
     for (size_t i = f->bases.n; i-- > 0;) {
-        struct content content;
-        if (expect(c, log_files_read_base(f, i, c->checker->is_quick ? CONTENT_BLOCKS : CONTENT_LOADED, &content))) {
-            const struct content base = {.meta = content.meta, .end = content.end};
-            if (expect(c, log_files_replay(f, &content, newer.meta.index) &&
-                              (content.meta.index != newer.meta.index || log_files_compare(f, &content, &newer)))) {
+        struct dataset dataset;
+        if (expect(c, log_files_read_base(f, i, c->checker->is_quick ? DATASET_BLOCKS : DATASET_LOADED, &dataset))) {
+            const struct dataset base = {.meta = dataset.meta, .end = dataset.end};
+            if (expect(c, log_files_replay(f, &dataset, newer.meta.index) &&
+                              (dataset.meta.index != newer.meta.index || log_files_compare(f, &dataset, &newer)))) {
                 (void)snprintf(text, sizeof text, "%s: base backup up to entry %" PRIu64 ", log up to entry %" PRIu64,
-                               title, base.meta.index, content.meta.index);
+                               title, base.meta.index, dataset.meta.index);
                 report(c, FINDING_GOOD, text);
             }
             (void)json_array_append_new(
-                ranges, json_pack("[I, I]", (json_int_t)base.meta.index, (json_int_t)content.meta.index));
+                ranges, json_pack("[I, I]", (json_int_t)base.meta.index, (json_int_t)dataset.meta.index));
             newer = base;
         }
-        content_fini(&content);
+        dataset_fini(&dataset);
     }
     (void)json_object_set_new(c->ranges, f->folder, ranges);
 }

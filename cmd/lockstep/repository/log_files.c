@@ -93,14 +93,14 @@ static bool fail_damaged(const struct log_files *f, const char *file, const char
     return storage_fail_file(f->repository, STORAGE_DAMAGED, file, why);
 }
 
-static bool fail_content(const struct log_files *f, const char *file, const struct content *content,
+static bool fail_dataset(const struct log_files *f, const char *file, const struct dataset *dataset,
                          enum storage_failure otherwise)
 {
-    const enum storage_failure failure = content->status == SNAPSHOT_VERSION   ? STORAGE_NEWER
-                                         : content->status == SNAPSHOT_DAMAGED ? STORAGE_DAMAGED
+    const enum storage_failure failure = dataset->status == SNAPSHOT_VERSION   ? STORAGE_NEWER
+                                         : dataset->status == SNAPSHOT_DAMAGED ? STORAGE_DAMAGED
                                                                                : otherwise;
 
-    return storage_fail_file(f->repository, failure, file, content->error);
+    return storage_fail_file(f->repository, failure, file, dataset->error);
 }
 
 bool log_files_fail_entries(const struct log_files *f, const char *file, const char *error)
@@ -162,13 +162,13 @@ bool log_files_open(const struct log_files *f, enum log_file kind, size_t i)
     return is_open || log_files_excuse(f->repository, f->denied);
 }
 
-bool log_files_read_base(const struct log_files *f, size_t i, enum content_depth depth, struct content *content)
+bool log_files_read_base(const struct log_files *f, size_t i, enum dataset_depth depth, struct dataset *dataset)
 {
     char file[STORAGE_FILE_MAX], error[FILE_ENV_ERROR_MAX];
 
-    *content = (struct content){0};
+    *dataset = (struct dataset){0};
     if (f->sample != 0) {
-        content->meta.index = f->bases.at[i].key;
+        dataset->meta.index = f->bases.at[i].key;
         return log_files_open(f, LOG_FILE_BASE, i);
     }
     const char *path = storage_get(f->repository, log_files_file(f, LOG_FILE_BASE, i, file));
@@ -180,28 +180,28 @@ bool log_files_read_base(const struct log_files *f, size_t i, enum content_depth
         return storage_fail_file(f->repository, STORAGE_FAILED, file, error);
     }
     const bool ok =
-        content_read(content, env, "snapshot", depth, progress_show) || fail_content(f, file, content, STORAGE_FAILED);
+        dataset_read(dataset, env, "snapshot", depth, progress_show) || fail_dataset(f, file, dataset, STORAGE_FAILED);
     progress_clear();
     file_env_free(env);
-    return ok && ((log_files_is_ours(f, content->meta.cluster) && content->meta.index == f->bases.at[i].key) ||
+    return ok && ((log_files_is_ours(f, dataset->meta.cluster) && dataset->meta.index == f->bases.at[i].key) ||
                   fail_damaged(f, file, "it is of another log, or was renamed"));
 }
 
 static bool apply_all(const struct log_files *f, const char *file, struct archive_reader *reader,
-                      struct content *content, uint64_t last)
+                      struct dataset *dataset, uint64_t last)
 {
     enum archive_end end = ARCHIVE_MORE;
     struct wal_entry entry;
 
-    while (content->meta.index < last && (end = archive_reader_next(reader, &entry)) == ARCHIVE_MORE) {
-        if (entry.index <= content->meta.index) {
+    while (dataset->meta.index < last && (end = archive_reader_next(reader, &entry)) == ARCHIVE_MORE) {
+        if (entry.index <= dataset->meta.index) {
             continue;
         }
-        if (content->store != NULL && !content_apply(content, &entry)) {
-            return fail_content(f, file, content, STORAGE_DAMAGED);
+        if (dataset->store != NULL && !dataset_apply(dataset, &entry)) {
+            return fail_dataset(f, file, dataset, STORAGE_DAMAGED);
         }
-        content->meta.index = entry.index;
-        content->meta.term = entry.term;
+        dataset->meta.index = entry.index;
+        dataset->meta.term = entry.term;
     }
     if (end == ARCHIVE_MORE || end == ARCHIVE_SEALED) {
         return true;
@@ -214,7 +214,7 @@ static bool apply_all(const struct log_files *f, const char *file, struct archiv
         "it is damaged, cut short or unreadable. Restore points before it, and after the next backup, don't need it");
 }
 
-bool log_files_replay_file(const struct log_files *f, size_t i, struct content *content, uint64_t last)
+bool log_files_replay_file(const struct log_files *f, size_t i, struct dataset *dataset, uint64_t last)
 {
     char file[STORAGE_FILE_MAX], error[ARCHIVE_ERROR_MAX];
     const char *path = storage_get(f->repository, log_files_file(f, LOG_FILE_ENTRIES, i, file));
@@ -228,36 +228,36 @@ bool log_files_replay_file(const struct log_files *f, size_t i, struct content *
     }
     const struct archive_head *head = archive_reader_head(reader);
     const bool ok = log_files_is_ours(f, head->cluster) && head->first_index == f->entries.at[i].key
-                        ? apply_all(f, file, reader, content, last)
+                        ? apply_all(f, file, reader, dataset, last)
                         : fail_damaged(f, file, "it is of another log, or was renamed");
     archive_reader_close(reader);
     return ok;
 }
 
 /* Stands in for the replay of file `i`. The sample has the first and the last file of the replay. */
-static bool sample_file(const struct log_files *f, size_t i, const struct progress *replay, struct content *content,
+static bool sample_file(const struct log_files *f, size_t i, const struct progress *replay, struct dataset *dataset,
                         uint64_t last)
 {
     const uint64_t end = i + 1 < f->entries.n ? f->entries.at[i + 1].key - 1 : last;
     const uint64_t step = replay->of / (f->sample + 1) + 1;
 
-    content->meta.index = end < last ? end : last;
+    dataset->meta.index = end < last ? end : last;
     return (replay->done % step != 0 && end < last) || log_files_open(f, LOG_FILE_ENTRIES, i);
 }
 
-bool log_files_replay(const struct log_files *f, struct content *content, uint64_t last)
+bool log_files_replay(const struct log_files *f, struct dataset *dataset, uint64_t last)
 {
-    const size_t runs = listing_up_to(&f->runs, content->meta.index + 1);
-    size_t i = listing_up_to(&f->entries, content->meta.index + 1);
+    const size_t runs = listing_up_to(&f->runs, dataset->meta.index + 1);
+    size_t i = listing_up_to(&f->entries, dataset->meta.index + 1);
     bool ok = true;
 
     i -= i > 0 &&
          (runs == 0 || f->entries.at[i - 1].key >= f->runs.at[runs - 1].key); /* that file may hold the next entry */
     struct progress progress = {
         .of = listing_up_to(&f->entries, last) - i, .begun_ms = now_ms(), .things = "log files"};
-    for (; ok && i < f->entries.n && f->entries.at[i].key <= content->meta.index + 1 && content->meta.index < last;
+    for (; ok && i < f->entries.n && f->entries.at[i].key <= dataset->meta.index + 1 && dataset->meta.index < last;
          i++) {
-        ok = f->sample != 0 ? sample_file(f, i, &progress, content, last) : log_files_replay_file(f, i, content, last);
+        ok = f->sample != 0 ? sample_file(f, i, &progress, dataset, last) : log_files_replay_file(f, i, dataset, last);
         progress.n = ++progress.done;
         progress_bar(&progress);
     }
@@ -266,41 +266,41 @@ bool log_files_replay(const struct log_files *f, struct content *content, uint64
 }
 
 /* From the newest good one of the first `*n` base backups, whose position it leaves there. */
-static bool load_from(const struct log_files *f, size_t *n, uint64_t last, struct content *content)
+static bool load_from(const struct log_files *f, size_t *n, uint64_t last, struct dataset *dataset)
 {
-    while (!log_files_read_base(f, --*n, CONTENT_LOADED, content)) {
+    while (!log_files_read_base(f, --*n, DATASET_LOADED, dataset)) {
         if (*n == 0) {
             return false;
         }
         fprintf(stderr, "lockstep: " LOG_FILES_FALLBACK " (%s)\n", f->repository->error);
-        content_fini(content);
+        dataset_fini(dataset);
     }
-    return log_files_replay(f, content, last);
+    return log_files_replay(f, dataset, last);
 }
 
-bool log_files_load(const struct log_files *f, uint64_t last, struct content *content)
+bool log_files_load(const struct log_files *f, uint64_t last, struct dataset *dataset)
 {
     struct storage *r = f->repository;
     size_t n = listing_up_to(&f->bases, last);
 
-    *content = (struct content){0};
+    *dataset = (struct dataset){0};
     if (n == 0) {
         return storage_fail(r, "%s/" REPOSITORY_LOGS "/%s has no base backup from before that point", r->name,
                             f->folder);
     }
-    bool ok = load_from(f, &n, last, content);
-    if (ok && last != UINT64_MAX && content->meta.index < last && n > 0) { /* an earlier file may overlap the gap */
-        content_fini(content);
-        ok = load_from(f, &n, last, content);
+    bool ok = load_from(f, &n, last, dataset);
+    if (ok && last != UINT64_MAX && dataset->meta.index < last && n > 0) { /* an earlier file may overlap the gap */
+        dataset_fini(dataset);
+        ok = load_from(f, &n, last, dataset);
     }
-    return ok && (last == UINT64_MAX || content->meta.index == last ||
+    return ok && (last == UINT64_MAX || dataset->meta.index == last ||
                   storage_fail(r,
                                "%s/" REPOSITORY_LOGS "/%s lacks the file with entry %" PRIu64
                                ": choose a time that lockstep autobackup --status offers",
-                               r->name, f->folder, content->meta.index + 1));
+                               r->name, f->folder, dataset->meta.index + 1));
 }
 
-bool log_files_compare(const struct log_files *f, const struct content *replayed, const struct content *base)
+bool log_files_compare(const struct log_files *f, const struct dataset *replayed, const struct dataset *base)
 {
     const bool has_digests = replayed->store != NULL && base->meta.digest_formula == STORE_DIGEST_FORMULA;
 

@@ -3,7 +3,7 @@
 #ifndef LOCKSTEP_LOCKSTEP_REPOSITORY_LOG_FILES_H
 #define LOCKSTEP_LOCKSTEP_REPOSITORY_LOG_FILES_H
 
-#include "cmd/files/content.h"
+#include "cmd/files/dataset.h"
 #include "cmd/lockstep/repository/log_name.h"
 
 /* Begins the warning of log_files_load about a base backup that it can't use. */
@@ -50,17 +50,17 @@ bool log_files_put(const struct log_files *files, const char *name);
 bool log_files_open(const struct log_files *files, enum log_file kind, size_t i);
 /* If the last failure was a denied access and `denied` is set, copies the error there and returns true. */
 bool log_files_excuse(const struct storage *repository, char *denied);
-/* Reads base backup `i`. Call content_fini in any case. */
-bool log_files_read_base(const struct log_files *files, size_t i, enum content_depth depth, struct content *content);
+/* Reads base backup `i`. Call dataset_fini in any case. */
+bool log_files_read_base(const struct log_files *files, size_t i, enum dataset_depth depth, struct dataset *dataset);
 /* Applies entries up to index `last`, or to the next gap. If the dataset has no store, only checks them, and notes
  * index and term of the last one. */
-bool log_files_replay(const struct log_files *files, struct content *content, uint64_t last);
+bool log_files_replay(const struct log_files *files, struct dataset *dataset, uint64_t last);
 /* Like log_files_replay, for file `i` alone. */
-bool log_files_replay_file(const struct log_files *files, size_t i, struct content *content, uint64_t last);
+bool log_files_replay_file(const struct log_files *files, size_t i, struct dataset *dataset, uint64_t last);
 /* Loads the data after entry `last`; UINT64_MAX: the newest. Falls back to an older base backup if one is damaged. Call
- * content_fini in any case. */
-bool log_files_load(const struct log_files *files, uint64_t last, struct content *content);
+ * dataset_fini in any case. */
+bool log_files_load(const struct log_files *files, uint64_t last, struct dataset *dataset);
 /* True if `replayed`, which has reached the index of the base backup `base`, holds the same data as `base`. */
-bool log_files_compare(const struct log_files *files, const struct content *replayed, const struct content *base);
+bool log_files_compare(const struct log_files *files, const struct dataset *replayed, const struct dataset *base);
 
 #endif

@@ -5,7 +5,7 @@
 #include "cmd/files/shard_text.h"
 #include "cmd/topology/report/node_groups.h"
 #include "cmd/lockstep/repository/repository.h"
-#include "consensus/members/history.h"
+#include "consensus/members/history_id.h"
 
 #define LOG_NAME_FILE "log.json"
 #define LOG_TITLE_MAX 80u

@@ -28,11 +28,11 @@ static bool check_base(const struct log_files *f, struct catalog_log *log, uint6
 {
     const size_t i = count_before(&f->bases, base);
     const uint64_t last = need <= catalog_reach(log, base) ? need : base;
-    struct content content = {0};
+    struct dataset dataset = {0};
     const bool ok =
-        i == 0 || (log_files_read_base(f, i, CONTENT_BLOCKS, &content) && log_files_replay(f, &content, last));
+        i == 0 || (log_files_read_base(f, i, DATASET_BLOCKS, &dataset) && log_files_replay(f, &dataset, last));
 
-    content_fini(&content);
+    dataset_fini(&dataset);
     if (!ok) {
         catalog_doubt(log, base, last);
     }

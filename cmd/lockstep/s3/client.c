@@ -309,13 +309,13 @@ static bool is_in_other_region(const struct s3_request *r)
 /* To HEAD, Amazon reports an expired token with a bare 400, like several other errors. */
 static bool may_hide_expiry(const struct s3_request *r)
 {
-    return r->status == 400 && s3_refusal_verdict(r) == AWS_DENIED && aws.source.kind == AWS_ENVIRONMENT &&
+    return r->status == 400 && s3_refusal_rejection(r) == AWS_DENIED && aws.source.kind == AWS_ENVIRONMENT &&
            aws.keys.token[0] != '\0' && !is_in_other_region(r);
 }
 
 static bool awaits_renewal(const struct s3_request *r)
 {
-    return s3_refusal_verdict(r) != AWS_NO_VERDICT && aws.error[0] != '\0';
+    return s3_refusal_rejection(r) != AWS_NOT_REJECTED && aws.error[0] != '\0';
 }
 
 static void advise(struct s3 *s3, const struct s3_request *r)
@@ -326,14 +326,14 @@ static void advise(struct s3 *s3, const struct s3_request *r)
     if (is_in_other_region(r)) {
         (void)s3_fail(error, "%s. The bucket is not in the region %s: set AWS_REGION=%s", error, aws.source.region,
                       r->region);
-    } else if (flaw != NULL && s3_refusal_verdict(r) != AWS_NO_VERDICT && s3_refusal_verdict(r) != AWS_EXPIRED) {
+    } else if (flaw != NULL && s3_refusal_rejection(r) != AWS_NOT_REJECTED && s3_refusal_rejection(r) != AWS_EXPIRED) {
         (void)s3_fail(error, "%s. The %s has %s", error, which, flaw);
     } else if (s3->last.refusal == S3_EXPIRED || may_hide_expiry(r)) {
         (void)s3_fail(error, "%s. AWS_SESSION_TOKEN %s expired: get new credentials", error,
                       s3->last.refusal == S3_EXPIRED ? "has" : "may have");
     } else if (awaits_renewal(r)) {
         (void)s3_fail(error, "%s. The credentials can't be renewed: %s", error, aws.error);
-    } else if (s3_refusal_verdict(r) == AWS_EXPIRED) {
+    } else if (s3_refusal_rejection(r) == AWS_EXPIRED) {
         (void)s3_fail(error, "%s. The source of the credentials has only expired ones: renew them there", error);
     }
 }
@@ -422,7 +422,8 @@ static void ask_for_code(struct s3 *s3, struct s3_request *head)
 bool s3_try(struct s3 *s3, struct s3_request *r)
 {
     aws_cache_refresh(&aws);
-    if (exchange(s3, r) || (s3_refusal_verdict(r) != AWS_NO_VERDICT && aws_cache_refused(&aws) && exchange(s3, r))) {
+    if (exchange(s3, r) ||
+        (s3_refusal_rejection(r) != AWS_NOT_REJECTED && aws_cache_refused(&aws) && exchange(s3, r))) {
         const bool is_in_xml = r->wants != NULL && strcmp(r->wants, "/ETag") == 0;
         (void)snprintf(s3->last.etag, S3_ETAG_MAX, "%.*s", (int)S3_ETAG_MAX - 1, is_in_xml ? r->found : r->etag);
         s3->last.refusal = S3_OTHER;
@@ -435,7 +436,7 @@ bool s3_try(struct s3 *s3, struct s3_request *r)
     if (strcmp(r->method, "HEAD") == 0 && may_hide_expiry(r)) {
         ask_for_code(s3, r);
     }
-    s3->last.refusal = aws_cache_is_spent(&aws, s3_refusal_verdict(r)) ? S3_EXPIRED : s3_refusal_of(r);
+    s3->last.refusal = aws_cache_is_spent(&aws, s3_refusal_rejection(r)) ? S3_EXPIRED : s3_refusal_of(r);
     s3->last.etag[0] = '\0';
     if (s3->last.refusal == S3_ABSENT || s3->last.refusal == S3_EXISTS) {
         aws_cache_accepted(&aws);

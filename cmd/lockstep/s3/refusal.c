@@ -38,7 +38,7 @@ enum s3_refusal s3_refusal_of(const struct s3_request *r)
     return r->status == 404 && r->query == NULL && (has_code(r, "NoSuchKey") || is_bare(r)) ? S3_ABSENT : S3_OTHER;
 }
 
-enum aws_verdict s3_refusal_verdict(const struct s3_request *r)
+enum aws_rejection s3_refusal_rejection(const struct s3_request *r)
 {
     if (has_code(r, "ExpiredToken") || has_code(r, "TokenRefreshRequired")) {
         return AWS_EXPIRED;
@@ -48,7 +48,7 @@ enum aws_verdict s3_refusal_verdict(const struct s3_request *r)
     }
     const bool denied = r->status == 401 || has_code(r, "AccessDenied") || has_code(r, "SignatureDoesNotMatch") ||
                         (is_bare(r) && (r->status == 400 || r->status == 403));
-    return denied && !is_full(r) ? AWS_DENIED : AWS_NO_VERDICT;
+    return denied && !is_full(r) ? AWS_DENIED : AWS_NOT_REJECTED;
 }
 
 bool s3_refusal_ends_upload(const struct s3_request *r)

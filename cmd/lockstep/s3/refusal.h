@@ -7,7 +7,7 @@
 
 /* Never S3_EXPIRED, which depends on the source of the credentials. */
 enum s3_refusal s3_refusal_of(const struct s3_request *request);
-enum aws_verdict s3_refusal_verdict(const struct s3_request *request);
+enum aws_rejection s3_refusal_rejection(const struct s3_request *request);
 /* True if the same request may succeed a moment later. */
 bool s3_refusal_is_transient(const struct s3_request *request);
 /* CompleteMultipartUpload has met another write of the object. Amazon's API reference then demands a new upload. */

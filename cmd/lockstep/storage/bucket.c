@@ -32,7 +32,7 @@ static bool fail(struct storage *s, const char *file, const char *why)
 }
 
 /* Servers differ in where they quote an ETag. */
-static uint64_t stamp_of(const char *etag)
+static uint64_t fingerprint_of(const char *etag)
 {
     etag += etag[0] == '"';
     return etag[0] != '\0' ? XXH3_64bits(etag, strcspn(etag, "\"")) | 1 : 0;
@@ -52,7 +52,7 @@ static void object_cb(void *ctx, const char *name, const char *etag)
 {
     const struct listing *listing = ctx;
 
-    listing->each(listing->ctx, name, stamp_of(etag));
+    listing->each(listing->ctx, name, fingerprint_of(etag));
 }
 
 static bool bucket_list(struct storage *s, const char *folder, const char *stem, storage_each *each, void *ctx)
@@ -122,7 +122,7 @@ static bool bucket_peek(struct storage *s, const char *file, void *data, size_t 
             return true;
         }
     } while (s3_waits(&get, ++attempts));
-    return s3_last(s->s3)->refusal == S3_OTHER && s3_refusal_verdict(&get) == AWS_DENIED
+    return s3_last(s->s3)->refusal == S3_OTHER && s3_refusal_rejection(&get) == AWS_DENIED
                ? storage_fail_file(s, STORAGE_DENIED, file, s3_error(s->s3))
                : fail(s, file, s3_error(s->s3));
 }
@@ -156,7 +156,7 @@ static bool bucket_put(struct storage *s, const char *file, const char *path, en
         (mode == STORAGE_OLD ? s3_replace : s3_upload)(object_of(s, file), path, !s->shows_progress, error) ||
         fail(s, file, error);
     spool_keep_on_signal(false);
-    s->stamp = stamp_of(s3_last(s->s3)->etag);
+    s->stamp = fingerprint_of(s3_last(s->s3)->etag);
     (void)unlink(path);
     return ok;
 }
@@ -166,7 +166,7 @@ static bool bucket_create(struct storage *s, const char *file, const void *data,
     const bool ok = call(
         s, file, &(struct s3_request){.method = "PUT", .header = "if-none-match: *", .body = data, .body_bytes = len});
 
-    s->stamp = stamp_of(s3_last(s->s3)->etag);
+    s->stamp = fingerprint_of(s3_last(s->s3)->etag);
     return ok;
 }
 
@@ -181,7 +181,7 @@ static bool bucket_write(struct storage *s, const char *file, const void *data, 
 {
     const bool ok = call(s, file, &(struct s3_request){.method = "PUT", .body = data, .body_bytes = len});
 
-    s->stamp = stamp_of(s3_last(s->s3)->etag);
+    s->stamp = fingerprint_of(s3_last(s->s3)->etag);
     return ok;
 }
 

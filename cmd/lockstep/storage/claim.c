@@ -288,7 +288,7 @@ static bool is_renewed(struct claim *claim)
     return claim->renewer != 0;
 }
 
-bool claim_holds(struct claim *claim, struct storage *s)
+bool claim_is_valid(struct claim *claim, struct storage *s)
 {
     return is_renewed(claim) || storage_fail(s, "%s", claim->state->error);
 }

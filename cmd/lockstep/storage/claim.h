@@ -23,7 +23,7 @@ struct claim {
  * and fails if that is renewed instead. `renew_ms` is clamped to the bounds above. */
 bool claim_lease(struct claim *claim, struct storage *storage, uint64_t renew_ms);
 /* False: the lease is lost for good, so the writer must end. storage->error says why. Makes no request. */
-bool claim_holds(struct claim *claim, struct storage *storage);
+bool claim_is_valid(struct claim *claim, struct storage *storage);
 
 /* Asks the writer to delete nothing that is needed from `from` on. If that fails, as with read-only access, it prints a
  * warning. */

@@ -20,7 +20,7 @@ static bool read_keys(struct storage *s, const char *file, struct keys *keys)
 }
 
 /* True for CIPHER_OK. */
-static bool judge(struct storage *s, const char *file, enum cipher_status status)
+static bool check_cipher_status(struct storage *s, const char *file, enum cipher_status status)
 {
     char why[STORAGE_ERROR_MAX];
 
@@ -58,7 +58,8 @@ static bool judge(struct storage *s, const char *file, enum cipher_status status
 static bool check(struct storage *s, const char *file, const void *start, size_t len)
 {
     struct keys keys;
-    const bool ok = read_keys(s, file, &keys) && judge(s, file, cipher_check(&keys, start, len, s->key_id));
+    const bool ok =
+        read_keys(s, file, &keys) && check_cipher_status(s, file, cipher_check(&keys, start, len, s->key_id));
 
     keys_fini(&keys);
     return ok;
@@ -79,9 +80,9 @@ static bool decrypt(struct storage *s, const char *file, FILE *in, FILE *out)
     struct keys keys;
 
     if (out == NULL) {
-        return judge(s, file, CIPHER_WRITE_FAILED);
+        return check_cipher_status(s, file, CIPHER_WRITE_FAILED);
     }
-    const bool ok = read_keys(s, file, &keys) && judge(s, file, cipher_read(&keys, in, out, s->key_id));
+    const bool ok = read_keys(s, file, &keys) && check_cipher_status(s, file, cipher_read(&keys, in, out, s->key_id));
     keys_fini(&keys);
     return ok;
 }
@@ -92,7 +93,7 @@ static bool decrypt_and_close(struct storage *s, const char *file, FILE *in, FIL
     bool ok = decrypt(s, file, in, out);
 
     if (out != NULL && fclose(out) != 0 && ok) {
-        ok = judge(s, file, CIPHER_WRITE_FAILED);
+        ok = check_cipher_status(s, file, CIPHER_WRITE_FAILED);
     }
     (void)fclose(in);
     return ok;
@@ -106,7 +107,7 @@ static FILE *open_got(struct storage *s, const char *file, const char *path)
     if (in != NULL) {
         (void)setvbuf(in, NULL, _IONBF, 0);
     } else if (path != NULL) {
-        (void)(storage_is_remote(s) ? judge(s, file, CIPHER_READ_FAILED) : storage_fail_errno(s, file));
+        (void)(storage_is_remote(s) ? check_cipher_status(s, file, CIPHER_READ_FAILED) : storage_fail_errno(s, file));
     }
     return in;
 }
@@ -145,7 +146,7 @@ const char *storage_get(struct storage *s, const char *file)
         return NULL;
     }
     const size_t len = fread(s->start, 1, sizeof s->start, in);
-    const bool ok = ferror(in) ? judge(s, file, CIPHER_READ_FAILED) : check(s, file, s->start, len);
+    const bool ok = ferror(in) ? check_cipher_status(s, file, CIPHER_READ_FAILED) : check(s, file, s->start, len);
     (void)fclose(in);
     return ok ? path : NULL;
 }
@@ -154,7 +155,7 @@ bool storage_copy(struct storage *s, const char *file, const char *path)
 {
     if (storage_is_remote(s) && !storage_encrypts()) {
         const char *download = storage_get(s, file);
-        return download != NULL && (rename(download, path) == 0 || judge(s, file, CIPHER_WRITE_FAILED));
+        return download != NULL && (rename(download, path) == 0 || check_cipher_status(s, file, CIPHER_WRITE_FAILED));
     }
     return copy_out(s, file, path);
 }
@@ -182,7 +183,7 @@ char *storage_get_bytes(struct storage *s, const char *file, size_t *len)
 /* Only a directory's unfinished files take space in the storage. */
 static bool fail_write(struct storage *s, const char *file)
 {
-    return storage_is_remote(s) ? judge(s, file, CIPHER_WRITE_FAILED) : storage_fail_errno(s, file);
+    return storage_is_remote(s) ? check_cipher_status(s, file, CIPHER_WRITE_FAILED) : storage_fail_errno(s, file);
 }
 
 static bool encrypt(struct storage *s, const char *file, const struct storage_filler *filler, FILE *out)
@@ -224,7 +225,7 @@ bool storage_put_stream(struct storage *s, const char *file, const struct storag
 
 static bool copy_cb(struct storage *s, const char *file, void *in, FILE *out)
 {
-    return judge(s, file, cipher_copy(in, out));
+    return check_cipher_status(s, file, cipher_copy(in, out));
 }
 
 bool storage_put_as(struct storage *s, const char *file, const char *path, enum storage_mode mode)
@@ -235,7 +236,7 @@ bool storage_put_as(struct storage *s, const char *file, const char *path, enum 
     }
     FILE *in = fopen(path, "re");
     if (in == NULL) {
-        return judge(s, file, CIPHER_READ_FAILED);
+        return check_cipher_status(s, file, CIPHER_READ_FAILED);
     }
     const bool ok = storage_put_stream(s, file, &(struct storage_filler){copy_cb, in}, mode);
     (void)fclose(in);

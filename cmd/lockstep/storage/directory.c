@@ -24,7 +24,7 @@ bool storage_fail_errno(struct storage *s, const char *file)
     return storage_fail_file(s, failure, file, strerror(errno));
 }
 
-static uint64_t stamp_of(const struct stat *st)
+static uint64_t fingerprint_of(const struct stat *st)
 {
     const int64_t facts[] = {st->st_size, st->st_mtim.tv_sec, st->st_mtim.tv_nsec};
 
@@ -44,7 +44,8 @@ static bool directory_list(struct storage *s, const char *folder, const char *st
         if (strncmp(file->d_name, stem, strlen(stem)) == 0 && strcmp(file->d_name, ".") != 0 &&
             strcmp(file->d_name, "..") != 0) {
             /* Whoever reads a file that can't be examined finds out why. */
-            each(ctx, file->d_name + strlen(stem), fstatat(dirfd(dir), file->d_name, &st, 0) == 0 ? stamp_of(&st) : 1);
+            each(ctx, file->d_name + strlen(stem),
+                 fstatat(dirfd(dir), file->d_name, &st, 0) == 0 ? fingerprint_of(&st) : 1);
         }
     }
     const bool ok = errno == 0 || storage_fail_errno(s, folder);
@@ -157,7 +158,7 @@ static bool move_in(struct storage *s, const char *file, const char *from, enum 
     if (stat(to, &st) != 0 || !durable_sync_parent(to)) {
         return storage_fail_errno(s, file);
     }
-    s->stamp = stamp_of(&st);
+    s->stamp = fingerprint_of(&st);
     return true;
 }
 
@@ -167,7 +168,7 @@ static bool directory_put(struct storage *s, const char *file, const char *path,
 }
 
 /* Once a file exists, no unfinished one can become it, whether its writer is dead or not. */
-static bool directory_settle(struct storage *s, const char *file)
+static bool directory_make_durable(struct storage *s, const char *file)
 {
     const char *slash = strrchr(file, '/');
     char prefix[NAME_MAX + sizeof STORAGE_PART + 1];
@@ -231,7 +232,7 @@ static bool store(struct storage *s, const char *file, const void *data, size_t 
 
 static bool directory_create(struct storage *s, const char *file, const void *data, size_t len)
 {
-    return store(s, file, data, len, STORAGE_NEW) ? directory_settle(s, file)
+    return store(s, file, data, len, STORAGE_NEW) ? directory_make_durable(s, file)
                                                   : access(storage_path(s, file), F_OK) == 0 && fail_exists(s, file);
 }
 
@@ -256,6 +257,6 @@ const struct storage_backend storage_directory = {.list = directory_list,
                                                   .stage = directory_stage,
                                                   .put = directory_put,
                                                   .create = directory_create,
-                                                  .settle = directory_settle,
+                                                  .settle = directory_make_durable,
                                                   .read = directory_read,
                                                   .write = directory_write};

@@ -14,7 +14,7 @@
 #define SCRATCH "lockstep-scratch"
 #define LOCK "lock"
 
-const char *scratch_place(const struct storage *s, char place[PATH_MAX])
+const char *scratch_location(const struct storage *s, char place[PATH_MAX])
 {
     char here[PATH_MAX / 2];
     const bool is_relative = !storage_is_remote(s) && s->name[0] != '/' && getcwd(here, sizeof here) != NULL;
@@ -98,7 +98,7 @@ bool scratch_prepare(struct storage *s, const char *model)
             return ok;
         }
     }
-    const size_t len = strlen(scratch_place(s, place));
+    const size_t len = strlen(scratch_location(s, place));
     (void)snprintf(s->scratch, sizeof s->scratch, "%.900s/" SCRATCH "-%016" PRIx64,
                    temporary != NULL && temporary[0] != '\0' ? temporary : "/var/tmp",
                    XXH3_64bits_withSeed(place, len, geteuid()));

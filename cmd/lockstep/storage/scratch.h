@@ -16,6 +16,6 @@ bool scratch_inherit(struct storage *own, const struct storage *of_parent);
 /* Removes the scratch directories of a child process that has ended. */
 void scratch_remove(const struct storage *storage, pid_t child);
 /* Writes the storage's absolute path or URL to `place`, and returns `place`. */
-const char *scratch_place(const struct storage *storage, char place[PATH_MAX]);
+const char *scratch_location(const struct storage *storage, char place[PATH_MAX]);
 
 #endif

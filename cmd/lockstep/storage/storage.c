@@ -143,7 +143,7 @@ bool storage_can_put(struct storage *s, const char *file)
     return s->backend->can_put(s, file);
 }
 
-bool storage_settle(struct storage *s, const char *file)
+bool storage_make_durable(struct storage *s, const char *file)
 {
     return s->backend->settle == NULL || s->backend->settle(s, file);
 }

@@ -125,7 +125,7 @@ char *storage_get_bytes(struct storage *storage, const char *file, size_t *len);
 bool storage_put_bytes(struct storage *storage, const char *file, const void *data, size_t len);
 /* For a file that exists: makes its name durable, since its creator may have died, and deletes unfinished copies beside
  * it. */
-bool storage_settle(struct storage *storage, const char *file);
+bool storage_make_durable(struct storage *storage, const char *file);
 
 /* Reads only the header, and sets `key_id` and `start`. Fails as storage_get would for that header. */
 bool storage_check_key(struct storage *storage, const char *file);

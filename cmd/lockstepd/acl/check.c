@@ -4,7 +4,7 @@
 
 #include "cmd/lockstepd/feed/name.h"
 #include "store/arg.h"
-#include "store/once.h"
+#include "store/idmp.h"
 
 /* --- What a call names -------------------------------------------------------------------------------------------- */
 

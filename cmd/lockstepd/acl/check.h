@@ -5,10 +5,10 @@
 #include "cmd/lockstepd/acl/user.h"
 
 /* The result of a check. If a user has several selectors, Redis reports the refusal that is latest in this order. */
-enum acl_verdict { ACL_ALLOWED, ACL_NO_COMMAND, ACL_NO_KEY, ACL_NO_CHANNEL, ACL_WRONG_PASSWORD };
+enum acl_result { ACL_ALLOWED, ACL_NO_COMMAND, ACL_NO_KEY, ACL_NO_CHANNEL, ACL_WRONG_PASSWORD };
 
 struct acl_decision {
-    enum acl_verdict verdict;
+    enum acl_result verdict;
     struct iovec object; /* the command, key or channel that is not allowed; borrowed from the arguments */
 };
 

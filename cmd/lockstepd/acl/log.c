@@ -4,7 +4,7 @@
 #include <string.h>
 
 #define SAME_MS 60000u
-#define LOOK_BACK 10u /* how many recent entries are searched for an equal refusal */
+#define RECENT_ENTRIES 10u /* how many recent entries are searched for an equal refusal */
 
 static bool is_same(const struct acl_refusal *a, const struct acl_refusal *b)
 {
@@ -18,10 +18,10 @@ static struct acl_refusal *take_entry(struct acl_log *log, const struct acl_refu
     struct acl_refusal *entry;
     unsigned i = 0;
 
-    while (i < log->n && i < LOOK_BACK && !is_same(log->entries[i], like)) {
+    while (i < log->n && i < RECENT_ENTRIES && !is_same(log->entries[i], like)) {
         i++;
     }
-    if (i < log->n && i < LOOK_BACK) {
+    if (i < log->n && i < RECENT_ENTRIES) {
         entry = log->entries[i];
         memmove(log->entries + i, log->entries + i + 1, (--log->n - i) * sizeof(struct acl_refusal *));
         return entry;

@@ -13,7 +13,7 @@ enum acl_context { ACL_TOPLEVEL, ACL_IN_MULTI, ACL_IN_SCRIPT };
 struct acl_refusal {
     uint64_t id, count;
     uint64_t created_ms, updated_ms; /* Unix time */
-    enum acl_verdict reason;
+    enum acl_result reason;
     enum acl_context context;
     char object[ACL_LOG_TEXT_MAX], user[ACL_LOG_TEXT_MAX], client[ACL_LOG_TEXT_MAX];
 };

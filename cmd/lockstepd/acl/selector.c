@@ -22,10 +22,10 @@ static const char argument_of_subcommand[] = "Allowing first-arg of a subcommand
 
 void acl_selector_fini(struct acl_selector *s)
 {
-    acl_words_clear(&s->keys);
-    acl_words_clear(&s->channels);
-    acl_words_clear(&s->rules);
-    acl_words_clear(&s->first_arguments);
+    acl_strings_clear(&s->keys);
+    acl_strings_clear(&s->channels);
+    acl_strings_clear(&s->rules);
+    acl_strings_clear(&s->first_arguments);
 }
 
 /* --- Commands ----------------------------------------------------------------------------------------------------- */
@@ -56,7 +56,7 @@ static void forget_first_arguments(struct acl_selector *s, const char *command)
 {
     for (unsigned i = s->first_arguments.n; i > 0; i--) {
         if (belongs_to(s->first_arguments.at[i - 1], command)) {
-            acl_words_remove(&s->first_arguments, i - 1);
+            acl_strings_remove(&s->first_arguments, i - 1);
         }
     }
 }
@@ -87,10 +87,10 @@ static const char *keep_rule(struct acl_selector *s, const char *rule)
     }
     for (unsigned i = s->rules.n; i > 0; i--) {
         if (belongs_to(s->rules.at[i - 1] + 1, lower + 1)) {
-            acl_words_remove(&s->rules, i - 1);
+            acl_strings_remove(&s->rules, i - 1);
         }
     }
-    return acl_words_add(&s->rules, lower, len) ? NULL : acl_no_memory;
+    return acl_strings_add(&s->rules, lower, len) ? NULL : acl_no_memory;
 }
 
 const char *acl_selector_keep(struct acl_selector *s, const char *rule)
@@ -120,14 +120,14 @@ static const char *apply_category(struct acl_selector *s, const struct command_t
 /* "select|0" for a command that has no subcommands. */
 static const char *add_first_argument(struct acl_selector *s, const char *rule)
 {
-    const bool known = acl_words_find(&s->first_arguments, rule + 1) < s->first_arguments.n;
+    const bool known = acl_strings_find(&s->first_arguments, rule + 1) < s->first_arguments.n;
 
     for (const char *at = rule; *at != '\0'; at++) {
         if (*at == ' ' || iscntrl((unsigned char)*at)) { /* they separate rules where users are stored */
             return acl_syntax_error;
         }
     }
-    if (!known && !acl_words_add(&s->first_arguments, rule + 1, strlen(rule + 1))) {
+    if (!known && !acl_strings_add(&s->first_arguments, rule + 1, strlen(rule + 1))) {
         return acl_no_memory;
     }
     return keep_rule(s, rule);
@@ -171,8 +171,8 @@ static void set_all_commands(struct acl_selector *s, bool allowed)
 {
     s->all_commands = allowed;
     memset(s->commands, allowed ? 0xff : 0, sizeof s->commands);
-    acl_words_clear(&s->rules);
-    acl_words_clear(&s->first_arguments);
+    acl_strings_clear(&s->rules);
+    acl_strings_clear(&s->first_arguments);
 }
 
 bool acl_selector_has_command(const struct acl_selector *s, const struct command_table *table,
@@ -241,14 +241,14 @@ static const char *apply_key(struct acl_selector *s, const char *rule)
     /* "~*" is another rule: after that one no pattern may follow. */
     const bool fits_all = access == (ACL_READ | ACL_WRITE) && strcmp(pattern, "*") == 0;
     (void)stpcpy(stpcpy(canonical, fits_all ? "%RW~" : marks[access]), pattern);
-    if (!acl_words_add(&s->keys, canonical, strlen(canonical))) {
+    if (!acl_strings_add(&s->keys, canonical, strlen(canonical))) {
         return acl_no_memory;
     }
     if (i < s->keys.n - 1) { /* the new pattern replaces the old one */
         char *old = s->keys.at[i];
         s->keys.at[i] = s->keys.at[s->keys.n - 1];
         s->keys.at[s->keys.n - 1] = old;
-        acl_words_remove(&s->keys, s->keys.n - 1);
+        acl_strings_remove(&s->keys, s->keys.n - 1);
     }
     return NULL;
 }
@@ -322,8 +322,8 @@ static const char *apply_channel(struct acl_selector *s, const char *rule)
     if (has_blank(rule)) {
         return acl_syntax_error;
     }
-    const bool known = acl_words_find(&s->channels, rule) < s->channels.n;
-    return known || acl_words_add(&s->channels, rule, strlen(rule)) ? NULL : acl_no_memory;
+    const bool known = acl_strings_find(&s->channels, rule) < s->channels.n;
+    return known || acl_strings_add(&s->channels, rule, strlen(rule)) ? NULL : acl_no_memory;
 }
 
 bool acl_selector_has_channel(const struct acl_selector *s, struct iovec channel, bool is_pattern)
@@ -350,14 +350,14 @@ static bool is_either(const char *rule, const char *a, const char *b)
 }
 
 /* Apply a rule that is a single keyword. False: the rule is no such keyword. */
-static bool apply_word(struct acl_selector *s, const char *rule)
+static bool apply_token(struct acl_selector *s, const char *rule)
 {
     if (is_either(rule, "allkeys", "~*") || is_either(rule, "resetkeys", "resetkeys")) {
         s->all_keys = !is_either(rule, "resetkeys", "resetkeys");
-        acl_words_clear(&s->keys);
+        acl_strings_clear(&s->keys);
     } else if (is_either(rule, "allchannels", "&*") || is_either(rule, "resetchannels", "resetchannels")) {
         s->all_channels = !is_either(rule, "resetchannels", "resetchannels");
-        acl_words_clear(&s->channels);
+        acl_strings_clear(&s->channels);
     } else if (is_either(rule, "allcommands", "+@all") || is_either(rule, "nocommands", "-@all")) {
         set_all_commands(s, is_either(rule, "allcommands", "+@all"));
     } else {
@@ -368,7 +368,7 @@ static bool apply_word(struct acl_selector *s, const char *rule)
 
 const char *acl_selector_apply(struct acl_selector *s, const struct command_table *table, const char *rule)
 {
-    if (apply_word(s, rule)) {
+    if (apply_token(s, rule)) {
         return NULL;
     }
     switch (rule[0]) {
@@ -387,7 +387,7 @@ const char *acl_selector_apply(struct acl_selector *s, const struct command_tabl
 
 /* --- Text --------------------------------------------------------------------------------------------------------- */
 
-static void write_words(const struct acl_words *words, struct resp_buffer *to, char separator)
+static void write_strings(const struct acl_strings *words, struct resp_buffer *to, char separator)
 {
     for (unsigned i = 0; i < words->n; i++) {
         resp_buffer_append(to, &separator, i > 0 ? 1 : 0);
@@ -399,7 +399,7 @@ static void write_rules(const struct acl_selector *s, struct resp_buffer *to, ch
 {
     resp_buffer_append(to, s->all_commands ? "+@all" : "-@all", 5);
     resp_buffer_append(to, &separator, s->rules.n > 0 ? 1 : 0);
-    write_words(&s->rules, to, separator);
+    write_strings(&s->rules, to, separator);
 }
 
 void acl_selector_write_commands(const struct acl_selector *s, struct resp_buffer *to)
@@ -410,13 +410,13 @@ void acl_selector_write_commands(const struct acl_selector *s, struct resp_buffe
 void acl_selector_write_keys(const struct acl_selector *s, struct resp_buffer *to, char separator)
 {
     resp_buffer_append(to, "~*", s->all_keys ? 2 : 0);
-    write_words(&s->keys, to, separator);
+    write_strings(&s->keys, to, separator);
 }
 
 void acl_selector_write_channels(const struct acl_selector *s, struct resp_buffer *to, char separator)
 {
     resp_buffer_append(to, "&*", s->all_channels ? 2 : 0);
-    write_words(&s->channels, to, separator);
+    write_strings(&s->channels, to, separator);
 }
 
 void acl_selector_write(const struct acl_selector *s, struct resp_buffer *to, char separator)

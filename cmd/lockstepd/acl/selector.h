@@ -5,7 +5,7 @@
 
 #include <stdint.h>
 
-#include "cmd/lockstepd/acl/words.h"
+#include "cmd/lockstepd/acl/string_list.h"
 #include "cmd/lockstepd/calls/table.h"
 #include "net/resp.h"
 
@@ -18,12 +18,12 @@ enum acl_access { ACL_READ = 1u << 0, ACL_WRITE = 1u << 1 };
 struct acl_selector {
     /* public, read only */
     bool all_keys, all_channels;
-    bool all_commands;         /* the command rules begin with +@all, not with -@all */
-    struct acl_words keys;     /* as ACL LIST shows them: ~pattern, %R~pattern, %W~pattern, %RW~* */
-    struct acl_words channels; /* &pattern */
-    struct acl_words rules;    /* of commands, in their order: +get -@write +select|0 */
+    bool all_commands;           /* the command rules begin with +@all, not with -@all */
+    struct acl_strings keys;     /* as ACL LIST shows them: ~pattern, %R~pattern, %W~pattern, %RW~* */
+    struct acl_strings channels; /* &pattern */
+    struct acl_strings rules;    /* of commands, in their order: +get -@write +select|0 */
     /* private */
-    struct acl_words first_arguments;         /* "select|0": allowed with this argument */
+    struct acl_strings first_arguments;       /* "select|0": allowed with this argument */
     uint64_t commands[ACL_COMMANDS_MAX / 64]; /* allowed ones, by command_table_index */
 };
 

@@ -77,7 +77,7 @@ void acl_user_free(struct acl_user *user)
     if (user != NULL) {
         clear_parts(user, 0);
         free(user->parts);
-        acl_words_clear(&user->passwords);
+        acl_strings_clear(&user->passwords);
         free(user->name);
         free(user);
     }
@@ -115,22 +115,22 @@ static const char *apply_password(struct acl_user *user, struct iovec rule)
     } else {
         return bad_hash;
     }
-    const unsigned i = acl_words_find(&user->passwords, hash + 1);
+    const unsigned i = acl_strings_find(&user->passwords, hash + 1);
     const bool known = i < user->passwords.n;
     if (kind == '<' || kind == '!') {
         if (known) {
-            acl_words_remove(&user->passwords, i);
+            acl_strings_remove(&user->passwords, i);
         }
         return known ? NULL : no_such_password;
     }
-    if (!known && !acl_words_add(&user->passwords, hash + 1, HASH_LEN)) {
+    if (!known && !acl_strings_add(&user->passwords, hash + 1, HASH_LEN)) {
         return acl_no_memory;
     }
     user->no_password = false;
     return NULL;
 }
 
-bool acl_user_fits(const struct acl_user *user, struct iovec password)
+bool acl_user_check_password(const struct acl_user *user, struct iovec password)
 {
     char given[PASSWORD_HASH_BYTES], known[PASSWORD_HASH_BYTES] = "#";
     bool fits = user->no_password;
@@ -151,7 +151,7 @@ static uint64_t mark_of_hash(const char *hash)
     return XXH3_64bits(hash, HASH_LEN) | 1;
 }
 
-uint64_t acl_password_mark(struct iovec password)
+uint64_t acl_password_fingerprint(struct iovec password)
 {
     char hash[PASSWORD_HASH_BYTES];
 
@@ -162,7 +162,7 @@ uint64_t acl_password_mark(struct iovec password)
     return mark_of_hash(hash + 1);
 }
 
-bool acl_user_fits_mark(const struct acl_user *user, uint64_t mark)
+bool acl_user_check_fingerprint(const struct acl_user *user, uint64_t mark)
 {
     bool fits = user->no_password;
 
@@ -197,7 +197,7 @@ static bool is_blank(char c)
 }
 
 /* Returns the next token, and moves `*text` past it. Empty: there is none. */
-static struct iovec next_word(struct iovec *text, bool (*separates)(char c))
+static struct iovec next_token(struct iovec *text, bool (*separates)(char c))
 {
     const char *at = text->iov_base, *end = at + text->iov_len;
 
@@ -220,7 +220,7 @@ static const char *apply_parentheses(struct acl_user *user, const struct command
     struct acl_selector *part = calloc(1, sizeof *part);
     const char *error = part != NULL ? NULL : acl_no_memory;
 
-    while (error == NULL && (word = next_word(&inside, is_blank)).iov_len > 0) {
+    while (error == NULL && (word = next_token(&inside, is_blank)).iov_len > 0) {
         error = apply_to_part(part, table, word, source);
     }
     if (error == NULL && !add_part(user, part)) {
@@ -234,7 +234,7 @@ static const char *apply_parentheses(struct acl_user *user, const struct command
 
 static void reset(struct acl_user *user)
 {
-    acl_words_clear(&user->passwords);
+    acl_strings_clear(&user->passwords);
     user->no_password = false;
     user->enabled = false;
     user->skips_sanitizing = false;
@@ -244,13 +244,13 @@ static void reset(struct acl_user *user)
 }
 
 /* Apply a keyword about the user itself, not about its permissions. False: the rule is no such keyword. */
-static bool apply_word(struct acl_user *user, struct iovec rule)
+static bool apply_token(struct acl_user *user, struct iovec rule)
 {
     if (arg_is(rule, "on") || arg_is(rule, "off")) {
         user->enabled = arg_is(rule, "on");
     } else if (arg_is(rule, "nopass") || arg_is(rule, "resetpass")) {
         user->no_password = arg_is(rule, "nopass");
-        acl_words_clear(&user->passwords);
+        acl_strings_clear(&user->passwords);
     } else if (arg_is(rule, "sanitize-payload") || arg_is(rule, "skip-sanitize-payload")) {
         user->skips_sanitizing = arg_is(rule, "skip-sanitize-payload");
     } else if (arg_is(rule, "clearselectors")) {
@@ -268,7 +268,7 @@ static const char *apply(struct acl_user *user, const struct command_table *tabl
 {
     const char *text = rule.iov_base;
 
-    if (rule.iov_len == 0 || apply_word(user, rule)) {
+    if (rule.iov_len == 0 || apply_token(user, rule)) {
         return NULL;
     }
     if (strchr("><#!", text[0]) != NULL && text[0] != '\0') {
@@ -307,7 +307,7 @@ static bool is_tab(char c)
 static uint64_t take_serial(struct iovec *text)
 {
     struct iovec rest = *text;
-    const struct iovec word = next_word(&rest, is_tab);
+    const struct iovec word = next_token(&rest, is_tab);
     char digits[SERIAL_DIGITS + 1] = "";
 
     if (word.iov_len != SERIAL_MARK_LEN + SERIAL_DIGITS || memcmp(word.iov_base, serial_mark, SERIAL_MARK_LEN) != 0) {
@@ -330,14 +330,14 @@ const char *acl_user_read(struct acl_user *user, const struct command_table *tab
 
     user->serial = take_serial(&text);
 
-    while (error == NULL && (word = next_word(&text, is_tab)).iov_len > 0) {
+    while (error == NULL && (word = next_token(&text, is_tab)).iov_len > 0) {
         error = apply(user, table, word, FROM_STORE);
     }
     update_allows_all(user);
     return error;
 }
 
-static void write_word(struct resp_buffer *to, const char *word, char separator)
+static void write_token(struct resp_buffer *to, const char *word, char separator)
 {
     resp_buffer_append(to, word, strlen(word));
     resp_buffer_append(to, &separator, 1);
@@ -349,18 +349,18 @@ void acl_user_write(const struct acl_user *user, struct resp_buffer *to, char se
 
     if (separator == '\t' && user->serial != 0) {
         (void)snprintf(serial, sizeof serial, "%s%016" PRIx64, serial_mark, user->serial);
-        write_word(to, serial, separator);
+        write_token(to, serial, separator);
     }
-    write_word(to, user->enabled ? "on" : "off", separator);
+    write_token(to, user->enabled ? "on" : "off", separator);
     if (user->no_password) {
-        write_word(to, "nopass", separator);
+        write_token(to, "nopass", separator);
     }
     if (user->skips_sanitizing) {
-        write_word(to, "skip-sanitize-payload", separator);
+        write_token(to, "skip-sanitize-payload", separator);
     }
     for (unsigned i = 0; i < user->passwords.n; i++) {
         resp_buffer_append(to, "#", 1);
-        write_word(to, user->passwords.at[i], separator);
+        write_token(to, user->passwords.at[i], separator);
     }
     acl_selector_write(user->parts[0], to, separator);
     for (unsigned i = 1; i < user->n_parts; i++) {

@@ -18,10 +18,10 @@ struct acl_user {
     uint64_t version;  /* like `revision`, but also kept in the file of users; or ACL_VERSION_UNKNOWN */
     uint64_t serial;   /* a random number: a user who was removed and created again has another one. 0: none */
     bool enabled;
-    bool no_password;            /* any password is accepted */
-    bool skips_sanitizing;       /* only shown: payloads of RESTORE are always checked */
-    struct acl_words passwords;  /* SHA-256 in hexadecimal */
-    struct acl_selector **parts; /* the first one has the rules outside of parentheses */
+    bool no_password;             /* any password is accepted */
+    bool skips_sanitizing;        /* only shown: payloads of RESTORE are always checked */
+    struct acl_strings passwords; /* SHA-256 in hexadecimal */
+    struct acl_selector **parts;  /* the first one has the rules outside of parentheses */
     unsigned n_parts;
     bool allows_all; /* every command, key and channel */
 };
@@ -43,10 +43,10 @@ const char *acl_user_read(struct acl_user *user, const struct command_table *tab
 void acl_user_write(const struct acl_user *user, struct resp_buffer *to, char separator);
 
 /* True if the user is enabled, and has this password. */
-bool acl_user_fits(const struct acl_user *user, struct iovec password);
+bool acl_user_check_password(const struct acl_user *user, struct iovec password);
 /* A fingerprint by which a password can be checked again later. 0: the password is too long for any user. */
-uint64_t acl_password_mark(struct iovec password);
-/* Like acl_user_fits, with the result of acl_password_mark. */
-bool acl_user_fits_mark(const struct acl_user *user, uint64_t mark);
+uint64_t acl_password_fingerprint(struct iovec password);
+/* Like acl_user_check_password, with the result of acl_password_fingerprint. */
+bool acl_user_check_fingerprint(const struct acl_user *user, uint64_t mark);
 
 #endif

@@ -36,7 +36,7 @@ static int compare(const struct acl_user *user, struct iovec name)
 }
 
 /* Returns the index at which the user is, or would be inserted. */
-static unsigned place_of(const struct acl_users *users, struct iovec name)
+static unsigned index_of(const struct acl_users *users, struct iovec name)
 {
     unsigned low = 0, high = users->n;
 
@@ -53,7 +53,7 @@ static unsigned place_of(const struct acl_users *users, struct iovec name)
 
 struct acl_user *acl_users_find(const struct acl_users *users, struct iovec name)
 {
-    const unsigned i = place_of(users, name);
+    const unsigned i = index_of(users, name);
 
     return i < users->n && compare(users->at[i], name) == 0 ? users->at[i] : NULL;
 }
@@ -107,7 +107,7 @@ struct acl_user *acl_users_copy(const struct acl_users *users, struct iovec name
 /* Insert a user into the table, which takes ownership of it. */
 static void insert(struct acl_users *users, struct acl_user *user)
 {
-    const unsigned place = place_of(users, arg_of(user->name));
+    const unsigned place = index_of(users, arg_of(user->name));
     struct acl_user **at = realloc(users->at, (users->n + 1) * sizeof(struct acl_user *));
 
     if (at == NULL) {
@@ -160,12 +160,12 @@ static struct acl_user *put(struct acl_users *users, struct iovec name, struct i
 
 void acl_users_set_password(struct acl_users *users, const char *hash)
 {
-    static const char rights[] = "~*\t&*\t+@all";
+    static const char permissions[] = "~*\t&*\t+@all";
     char text[PASSWORD_HASH_BYTES + 64];
 
     (void)snprintf(users->password, sizeof users->password, "%s", hash);
     if (users->standard == NULL || users->standard->revision == 0) {
-        (void)snprintf(text, sizeof text, "on\t%s\t%s", hash[0] != '\0' ? hash : "nopass", rights);
+        (void)snprintf(text, sizeof text, "on\t%s\t%s", hash[0] != '\0' ? hash : "nopass", permissions);
         users->standard = put(users, arg_of(ACL_DEFAULT_USER), arg_of(text), 0);
     }
 }

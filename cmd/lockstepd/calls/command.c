@@ -92,7 +92,7 @@ void reply_unknown_command(struct resp_buffer *out, const struct iovec *argv, un
     resp_write_error(out, text, call_format_unknown_command(text, argv, argc));
 }
 
-bool arg_is_word(struct iovec argument)
+bool arg_is_printable(struct iovec argument)
 {
     const char *bytes = argument.iov_base;
     for (size_t i = 0; i < argument.iov_len; i++) {
@@ -103,9 +103,9 @@ bool arg_is_word(struct iovec argument)
     return true;
 }
 
-bool call_takes_name(struct call *call, struct iovec name)
+bool call_check_client_name(struct call *call, struct iovec name)
 {
-    if (!arg_is_word(name)) {
+    if (!arg_is_printable(name)) {
         call_error(call, "ERR Client names cannot contain spaces, newlines or special characters.");
         return false;
     }

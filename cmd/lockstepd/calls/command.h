@@ -29,7 +29,7 @@ struct call {
     unsigned argc;
     struct group *group; /* that a LOCKSTEP command is about; NULL for other commands */
     bool in_exec;        /* the command runs inside EXEC, so it must answer without waiting */
-    bool is_last_try;    /* the command has waited until this node's copy was new enough (again.h) */
+    bool is_last_try;    /* the command has waited until this node's copy was new enough (rerun.h) */
 };
 
 /* Replies. An error begins with its code, as in "ERR no such user", and without "-". */
@@ -49,7 +49,7 @@ size_t call_format_wrong_arity(char text[CALL_ERROR_MAX], const char *name);
 size_t call_format_unknown_command(char text[CALL_ERROR_MAX], const struct iovec *argv, unsigned argc);
 
 /* Arguments: see also store/arg.h. */
-bool arg_is_word(struct iovec argument); /* only printable ASCII characters, and no blanks */
+bool arg_is_printable(struct iovec argument); /* only printable ASCII characters, and no blanks */
 /* A web page can make a browser send commands in the body of a request to any port. As in Redis, the first line or the
  * Host header of such a request ends the connection, before the body is looked at. */
 static inline bool arg_is_http(struct iovec name)
@@ -57,7 +57,7 @@ static inline bool arg_is_http(struct iovec name)
     return arg_is(name, "post") || arg_is(name, "host:");
 }
 /* True if `name` is a valid client name. Otherwise replies with an error. */
-bool call_takes_name(struct call *call, struct iovec name);
+bool call_check_client_name(struct call *call, struct iovec name);
 /* True if argv[i] is a password or an ACL rule, which must never be shown. */
 bool arg_is_secret(const struct iovec *argv, unsigned argc, unsigned i);
 /* Copies at least one argument, with its bytes, into one block: free(). NULL: out of memory. */

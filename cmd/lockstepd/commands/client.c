@@ -9,7 +9,7 @@ void run_client_id(struct call *call)
 
 void run_client_setname(struct call *call)
 {
-    if (call_takes_name(call, call->argv[2])) {
+    if (call_check_client_name(call, call->argv[2])) {
         session_set_text(&call->session->name, call->argv[2]);
         call_ok(call);
     }
@@ -31,7 +31,7 @@ void run_client_setinfo(struct call *call)
     (void)arg_text(call->argv[2], attribute, sizeof attribute);
     if (!is_name && !arg_is(call->argv[2], "lib-ver")) {
         call_error(call, "ERR Unrecognized option '%s'", attribute);
-    } else if (!arg_is_word(call->argv[3]) || call->argv[3].iov_len > SESSION_NAME_MAX) {
+    } else if (!arg_is_printable(call->argv[3]) || call->argv[3].iov_len > SESSION_NAME_MAX) {
         call_error(call, "ERR %s cannot contain spaces, newlines or special characters.",
                    is_name ? "lib-name" : "lib-ver");
     } else {
@@ -106,7 +106,7 @@ void run_client_reply(struct call *call)
     } else {
         call_syntax_error(call);
     }
-    session_update_slow(s);
+    session_update_conditions(s);
 }
 
 void run_client_unblock(struct call *call)

@@ -5,7 +5,7 @@
 
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/describe.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "store/arg.h"
 
@@ -122,7 +122,7 @@ static bool read_value(struct call *call, struct filter *filter)
     case BY_IDLE:
         return read_number(call, filter);
     case BY_USER:
-        filter->user = acl_users_find(&call->session->owner->rights->users, value);
+        filter->user = acl_users_find(&call->session->owner->permissions->users, value);
         if (filter->user == NULL) {
             call_error(call, "ERR No such user '%s'", text);
         }

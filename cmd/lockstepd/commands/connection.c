@@ -6,7 +6,7 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/primary.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 #include "store/levels.h"
@@ -64,11 +64,11 @@ static bool log_in(struct call *call, struct iovec user, struct iovec password)
     if (login_asks_leader(call, user, password)) {
         return false;
     }
-    if (rights_login(call->session, user, password)) {
+    if (permissions_login(call->session, user, password)) {
         return true;
     }
     if (!login_waits(call)) {
-        rights_note_refusal(call->session, user);
+        permissions_note_refusal(call->session, user);
         call_error(call, "WRONGPASS invalid username-password pair or user is disabled.");
     }
     return false;
@@ -79,7 +79,7 @@ void run_auth(struct call *call)
     const struct iovec user = call->argc == 3 ? call->argv[1] : (struct iovec){"default", 7};
     if (call->argc > 3) {
         call_syntax_error(call);
-    } else if (call->argc == 2 && call->session->owner->rights->users.standard->no_password) {
+    } else if (call->argc == 2 && call->session->owner->permissions->users.standard->no_password) {
         if (!login_waits(call)) {
             call_error(call, "ERR AUTH <password> called without any password configured for the default user. Are "
                              "you sure your configuration is correct?");
@@ -132,7 +132,7 @@ static bool hello_option(struct call *call, unsigned *at, struct hello_options *
     if (arg_is(*word, "setname") && more >= 1) {
         hello->name = &word[1];
         *at += 2;
-        return call_takes_name(call, word[1]);
+        return call_check_client_name(call, word[1]);
     }
     if (arg_is(*word, "readmode")) {
         const char *error;

@@ -14,7 +14,7 @@
 static const struct {
     unsigned flag;
     const char *word;
-} flag_words[] = {
+} flag_names[] = {
     {COMMAND_WRITE, "write"},
     {COMMAND_READ, "readonly"},
     {COMMAND_DENYOOM, "denyoom"},
@@ -31,7 +31,7 @@ static const struct {
     {COMMAND_ALLOW_BUSY, "allow_busy"},
     {COMMAND_ANY_KEYS, "no_mandatory_keys"},
 };
-#define FLAG_WORDS (sizeof flag_words / sizeof flag_words[0])
+#define FLAG_NAMES (sizeof flag_names / sizeof flag_names[0])
 
 static const struct command_table *call_table(const struct call *call)
 {
@@ -106,13 +106,13 @@ static void reply_flags(struct call *call, const struct store_command *row)
 {
     const unsigned flags = row->flags;
     size_t n = moves_keys(row) ? 1 : 0;
-    for (size_t i = 0; i < FLAG_WORDS; i++) {
-        n += (flags & flag_words[i].flag) != 0;
+    for (size_t i = 0; i < FLAG_NAMES; i++) {
+        n += (flags & flag_names[i].flag) != 0;
     }
     resp_write_set(call->out, call->proto, n);
-    for (size_t i = 0; i < FLAG_WORDS; i++) {
-        if ((flags & flag_words[i].flag) != 0) {
-            resp_write_status(call->out, flag_words[i].word);
+    for (size_t i = 0; i < FLAG_NAMES; i++) {
+        if ((flags & flag_names[i].flag) != 0) {
+            resp_write_status(call->out, flag_names[i].word);
         }
     }
     if (moves_keys(row)) {
@@ -143,7 +143,7 @@ static void reply_number(struct call *call, const char *name, int value)
 static void reply_find_keys(struct call *call, const struct store_key_range *range)
 {
     const bool counted = range->last == KEYS_COUNTED;
-    const bool streams = range->last == KEYS_BEHIND_STREAMS;
+    const bool streams = range->last == KEYS_AFTER_STREAMS;
     call_bulk_text(call, "find_keys");
     resp_write_map(call->out, call->proto, 2);
     call_bulk_text(call, "type");
@@ -195,8 +195,8 @@ static void reply_key_range(struct call *call, const struct store_key_range *ran
 static unsigned count_key_ranges(const struct store_command *row)
 {
     unsigned n = 0;
-    while (n < COMMAND_KEY_RANGES && row->keys[n].use != 0 && row->keys[n].last != KEYS_BEHIND_STORE &&
-           row->keys[n].last != KEYS_BEHIND_GUARDS && row->keys[n].last != KEYS_OF_CONDITIONS) {
+    while (n < COMMAND_KEY_RANGES && row->keys[n].use != 0 && row->keys[n].last != KEYS_AFTER_STORE &&
+           row->keys[n].last != KEYS_AFTER_GUARDS && row->keys[n].last != KEYS_OF_CONDITIONS) {
         n++;
     }
     return n;
@@ -223,10 +223,10 @@ static void reply_row(struct call *call, const struct store_command *row)
     resp_write_integer(call->out, fixed ? row->keys[0].step : 0);
     reply_bits(call, store_command_categories(row), store_category_names, "@");
     reply_tips(call, row->tips);
-    const bool stores_places = row->keys[1].last == KEYS_BEHIND_STORE && (row->categories & CATEGORY_GEO) != 0;
+    const bool stores_places = row->keys[1].last == KEYS_AFTER_STORE && (row->categories & CATEGORY_GEO) != 0;
     resp_write_set(call->out, call->proto, n_ranges + (stores_places ? 2 : 0));
     for (unsigned i = 0; i < n_ranges; i++) {
-        reply_key_range(call, &row->keys[i], row->keys[i].last == KEYS_BEHIND_STREAMS ? "STREAMS" : NULL);
+        reply_key_range(call, &row->keys[i], row->keys[i].last == KEYS_AFTER_STREAMS ? "STREAMS" : NULL);
     }
     if (stores_places) {
         struct store_key_range one = row->keys[1];
@@ -308,7 +308,7 @@ static void reply_text(struct call *call, const char *name, const char *text)
     call_bulk_text(call, text);
 }
 
-static void reply_word(struct call *call, const char *name, struct store_word word)
+static void reply_substring(struct call *call, const char *name, struct store_substring word)
 {
     call_bulk_text(call, name);
     resp_write_bulk(call->out, word.text, word.len);
@@ -340,16 +340,16 @@ static void reply_argument(struct call *call, const struct store_argument *a)
     }
     resp_write_map(call->out, call->proto,
                    2 + (size_t)(a->key_range >= 0) + (a->token.len > 0) + (a->since.len > 0) + flags + (a->inside > 0));
-    reply_word(call, "name", (struct store_word){name, len});
+    reply_substring(call, "name", (struct store_substring){name, len});
     reply_text(call, "type", store_argument_type_names[a->type]);
     if (a->key_range >= 0) {
         reply_number(call, "key_spec_index", a->key_range);
     }
     if (a->token.len > 0) {
-        reply_word(call, "token", a->token);
+        reply_substring(call, "token", a->token);
     }
     if (a->since.len > 0) {
-        reply_word(call, "since", a->since);
+        reply_substring(call, "since", a->since);
     }
     if (flags) {
         reply_argument_flags(call, a);

@@ -19,15 +19,15 @@
 
 #define CATCH_UP_MS_MAX 5000u
 #define STALL_MS_MAX 60000u /* meanwhile writes copy more and more of the child's pages */
-#define PIECE_BYTES 65536u
+#define CHUNK_BYTES 65536u
 #define BACKLOG_BYTES_MAX ((size_t)1024 * 1024)
 
 struct sync {
-    struct wait wait;  /* first */
-    uint64_t since_us; /* when the earlier requests had ended, on the scale of env */
-    uint64_t room_ms;  /* when the client's buffer last had space; by uv_now */
-    int pipe;          /* from the child; -1: there is none yet */
-    uv_poll_t poll;    /* of the pipe: only wakes the loop */
+    struct wait wait;     /* first */
+    uint64_t since_us;    /* when the earlier requests had ended, on the scale of env */
+    uint64_t writable_ms; /* when the client's buffer last had space; by uv_now */
+    int pipe;             /* from the child; -1: there is none yet */
+    uv_poll_t poll;       /* of the pipe: only wakes the loop */
 };
 
 /* --- The child ---------------------------------------------------------------------------------------------------- */
@@ -118,7 +118,7 @@ static int start_child(struct sync *sync)
     }
     sync->pipe = ends[0];
     sync->poll.data = sync;
-    sync->room_ms = uv_now(owner->loop);
+    sync->writable_ms = uv_now(owner->loop);
     return 0;
 }
 
@@ -138,7 +138,7 @@ static bool try_start(struct sync *sync)
     struct call call = wait_call(&sync->wait);
     if (error != 0) {
         call_error(&call, "ERR Can't start the process that writes the file: %s. Use lockstep export", strerror(error));
-    } else if (replica_reads_refused(replica) && !replica_lacks_content(replica)) {
+    } else if (replica_reads_refused(replica) && !replica_lacks_dataset(replica)) {
         call_error(&call, "ERR The data of this node differs from that of others: ask another node");
     } else {
         call_error(&call, ERROR_TRYAGAIN);
@@ -161,7 +161,7 @@ static bool answer_cb(struct wait *wait, bool late)
 {
     struct sync *sync = (struct sync *)wait;
     struct conn *conn = wait->session->conn;
-    char piece[PIECE_BYTES];
+    char piece[CHUNK_BYTES];
 
     (void)late;
     if (sync->pipe < 0 && try_start(sync)) {
@@ -172,12 +172,12 @@ static bool answer_cb(struct wait *wait, bool late)
     }
     if (conn_output_bytes(conn) >= BACKLOG_BYTES_MAX) {
         (void)uv_poll_stop(&sync->poll);
-        if (uv_now(sync->poll.loop) > sync->room_ms + STALL_MS_MAX) {
+        if (uv_now(sync->poll.loop) > sync->writable_ms + STALL_MS_MAX) {
             conn_close(conn, "the client does not read the RDB file");
         }
         return false;
     }
-    sync->room_ms = uv_now(sync->poll.loop);
+    sync->writable_ms = uv_now(sync->poll.loop);
     (void)uv_poll_start(&sync->poll, UV_READABLE, readable_cb);
     const ssize_t len = read(sync->pipe, piece, sizeof piece);
     if (len > 0) {

@@ -9,7 +9,7 @@ struct text {
     size_t len;
 };
 
-static void put(struct text *t, const char *before, struct store_word word, const char *after)
+static void put(struct text *t, const char *before, struct store_substring word, const char *after)
 {
     const int n =
         snprintf(t->at + t->len, USAGE_TEXT_MAX - t->len, "%s%.*s%s", before, (int)word.len, word.text, after);
@@ -20,7 +20,7 @@ static void put(struct text *t, const char *before, struct store_word word, cons
 
 static void put_text(struct text *t, const char *text)
 {
-    put(t, "", (struct store_word){"", 0}, text);
+    put(t, "", (struct store_substring){"", 0}, text);
 }
 
 /* A group of which something is still to be written. */

@@ -132,7 +132,7 @@ static bool config_set_text(struct config *config, const struct config_option *o
     return true;
 }
 
-const char *config_words(enum config_type type)
+const char *config_choices(enum config_type type)
 {
     switch (type) {
     case CONFIG_LEVEL:
@@ -140,7 +140,7 @@ const char *config_words(enum config_type type)
     case CONFIG_GRANTS:
         return "all, leader";
     case CONFIG_POLICY:
-        return STORE_POLICY_WORDS;
+        return STORE_POLICY_NAMES;
     case CONFIG_AUTH:
         return "no, optional, yes"; /* enum tls_auth */
     case CONFIG_ORDER:
@@ -152,7 +152,7 @@ const char *config_words(enum config_type type)
     }
 }
 
-static bool config_set_word(struct config *config, const struct config_option *option, const char *value, char *error)
+static bool config_set_choice(struct config *config, const struct config_option *option, const char *value, char *error)
 {
     if (option->type == CONFIG_LEVEL && (strcasecmp(value, "notice") == 0 || strcasecmp(value, "verbose") == 0)) {
         value = "info"; /* Redis's levels between warning and debug */
@@ -161,7 +161,7 @@ static bool config_set_word(struct config *config, const struct config_option *o
     }
     const size_t len = strlen(value);
     int number = 0;
-    for (const char *word = config_words(option->type); word != NULL; word = strchr(word, ',')) {
+    for (const char *word = config_choices(option->type); word != NULL; word = strchr(word, ',')) {
         word += strspn(word, ", ");
         if (strcspn(word, ",") == len && strncasecmp(word, value, len) == 0) {
             *(int *)config_field(config, option) = number;
@@ -170,13 +170,14 @@ static bool config_set_word(struct config *config, const struct config_option *o
         number++;
     }
     (void)snprintf(error, CONFIG_ERROR_MAX, "bad value '%.100s' for %s: allowed are %s", value, option->name,
-                   config_words(option->type));
+                   config_choices(option->type));
     return false;
 }
 
-static int config_get_word(const struct config *config, const struct config_option *option, char *text, size_t capacity)
+static int config_get_choice(const struct config *config, const struct config_option *option, char *text,
+                             size_t capacity)
 {
-    const char *word = config_words(option->type);
+    const char *word = config_choices(option->type);
     for (int number = *(const int *)config_field(config, option); number > 0; number--) {
         word = strchr(word, ' ') + 1;
     }
@@ -271,7 +272,7 @@ bool config_set(struct config *config, const struct config_option *option, const
     case CONFIG_AUTH:
     case CONFIG_ORDER:
     case CONFIG_BALANCE:
-        ok = config_set_word(config, option, value, error);
+        ok = config_set_choice(config, option, value, error);
         break;
     case CONFIG_PASSWORD:
         ok = strlen(value) <= PASSWORD_BYTES_MAX;
@@ -345,7 +346,7 @@ size_t config_get(const struct config *config, const struct config_option *optio
     case CONFIG_AUTH:
     case CONFIG_ORDER:
     case CONFIG_BALANCE:
-        n = config_get_word(config, option, text, capacity);
+        n = config_get_choice(config, option, text, capacity);
         break;
     case CONFIG_PASSWORD:
         n = snprintf(text, capacity, "%s", (const char *)field);

@@ -81,10 +81,10 @@ struct config {
     struct config_member members[REPLICA_SERVERS_MAX];  /* the first members of a new cluster */
     unsigned n_members;                                 /* 0: the node is a cluster of its own, or joins one */
     char *join;                                         /* HOST:PORT of a member of the cluster to join; NULL: none */
-    struct config_group joined[CONFIG_GROUPS_MAX];      /* set by node/join.c: the groups of that cluster */
+    struct config_group joined[CONFIG_GROUPS_MAX];      /* set by join/join.c: the groups of that cluster */
     unsigned n_joined;                                  /* 0: the node did not join */
-    unsigned char shard_cluster[CONFIG_GROUPS_MAX][16]; /* set by node/join.c: the uuid of each group at shard_of */
-    bool founds_shard;                                  /* the folder is new, and begins a shard of that cluster */
+    unsigned char shard_cluster[CONFIG_GROUPS_MAX][16]; /* set by join/join.c: the uuid of each group at shard_of */
+    bool bootstraps_shard;                              /* the folder is new, and begins a shard of that cluster */
     char *spare;                        /* the address at which this node can replace a member; NULL: it is no spare */
     struct config_member spare_address; /* the same, parsed by config_finish */
     uint32_t spare_after_s, spare_after_min_s;
@@ -211,7 +211,7 @@ enum config_type {
     CONFIG_GRANTS,   /* a word: all, leader */
     CONFIG_EVENTS,   /* letters: CONFIG_EVENT_LETTERS, and A for the first CONFIG_EVENT_ALL of them */
     CONFIG_PASSWORD, /* any text, which is not kept: only # and its SHA-256 in hexadecimal, which can also be given */
-    CONFIG_POLICY,   /* a word: STORE_POLICY_WORDS */
+    CONFIG_POLICY,   /* a word: STORE_POLICY_NAMES */
     CONFIG_AUTH,     /* a word: no, optional, yes */
     CONFIG_ORDER,    /* a word: connection, slot, batch */
     CONFIG_BALANCE,  /* a word: manual, auto */
@@ -260,7 +260,7 @@ void config_show(const struct config *config, const struct config_option *option
 /* Writes a size in the largest unit that divides it: "64mb". */
 void config_show_size(uint64_t bytes, char *text, size_t capacity);
 /* The choices that an option of this type allows, such as "all, leader". "": the type is no enumeration. */
-const char *config_words(enum config_type type);
+const char *config_choices(enum config_type type);
 /* True if the file or a flag gave this option. */
 bool config_is_given(const struct config *config, const struct config_option *option);
 
@@ -294,9 +294,9 @@ struct config_via {
 bool config_find_via(const struct config *config, uint64_t id, struct config_via *via);
 /* True if the two use the same port on the same host, for clients or for nodes. */
 bool config_members_clash(const struct config_member *a, const struct config_member *b);
-#define CONFIG_WORD_BYTES 256u
+#define CONFIG_TOKEN_BYTES 256u
 /* Copies the next token of a blank-separated list, and moves `*text` past it. False: there is none. */
-bool config_next_word(const char **text, char word[CONFIG_WORD_BYTES]);
+bool config_next_token(const char **text, char word[CONFIG_TOKEN_BYTES]);
 /* Parses digits with an optional unit, as Redis does. */
 bool config_parse_size(const char *text, uint64_t *size);
 

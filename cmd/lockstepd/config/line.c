@@ -99,7 +99,7 @@ static const char *read_plain(const char **at, const char *end, char *value, siz
     return NULL;
 }
 
-static const char *read_word(const char **at, const char *end, char *value, size_t *len)
+static const char *read_token(const char **at, const char *end, char *value, size_t *len)
 {
     if (**at != '"' && **at != '\'') {
         return read_plain(at, end, value, len);
@@ -122,7 +122,7 @@ static const char *read_value(const char *at, const char *end, char *value, cons
             value[len++] = ' ';
         }
         first = false;
-        const char *wrong = read_word(&at, end, value, &len);
+        const char *wrong = read_token(&at, end, value, &len);
         if (wrong != NULL) {
             return wrong;
         }
@@ -263,11 +263,11 @@ void config_write_value(FILE *out, const char *value)
     (void)fputc('"', out);
 }
 
-bool config_next_word(const char **text, char word[CONFIG_WORD_BYTES])
+bool config_next_token(const char **text, char word[CONFIG_TOKEN_BYTES])
 {
     *text += strspn(*text, " ");
     const size_t len = strcspn(*text, " ");
-    (void)snprintf(word, CONFIG_WORD_BYTES, "%.*s", (int)len, *text);
+    (void)snprintf(word, CONFIG_TOKEN_BYTES, "%.*s", (int)len, *text);
     *text += len;
     return len > 0;
 }

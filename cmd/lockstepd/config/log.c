@@ -95,7 +95,7 @@ void log_set_level(struct log *log, int level)
     log->level = level;
 }
 
-static size_t log_stamp(char *line, size_t capacity)
+static size_t log_timestamp(char *line, size_t capacity)
 {
     struct timespec now;
     struct tm parts;
@@ -121,7 +121,7 @@ void log_clean(char *text)
 static void write_line(const struct log *log, int level, uint64_t term, const char *text)
 {
     char line[LOG_LINE_MAX];
-    size_t len = log_stamp(line, sizeof line);
+    size_t len = log_timestamp(line, sizeof line);
     const int n = snprintf(line + len, sizeof line - len, " %s node=%" PRIu64 " term=%" PRIu64 " %s",
                            log_level_name(level), log->node_id, term, text);
 
@@ -167,7 +167,7 @@ void log_tick(struct log *log)
 {
     char text[LOG_LIMIT_TEXT_MAX];
 
-    while (log_limit_tells(&log->limit, now_ms(), text)) {
+    while (log_limit_summary(&log->limit, now_ms(), text)) {
         write_line(log, LOG_LEVEL_WARNING, 0, text);
     }
 }

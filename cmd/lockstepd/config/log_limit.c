@@ -20,7 +20,7 @@ static uint64_t hash_of(const char *text)
 }
 
 /* Returns the index of a kind. A new kind takes a free entry, or one that has expired and has nothing to report. */
-static unsigned place_of(struct log_limit *limit, uint64_t hash, uint64_t now_ms)
+static unsigned index_of(struct log_limit *limit, uint64_t hash, uint64_t now_ms)
 {
     unsigned place = limit->n;
 
@@ -45,7 +45,7 @@ static unsigned place_of(struct log_limit *limit, uint64_t hash, uint64_t now_ms
 
 bool log_limit_allows(struct log_limit *limit, const char *text, uint64_t now_ms)
 {
-    const unsigned place = place_of(limit, hash_of(text), now_ms);
+    const unsigned place = index_of(limit, hash_of(text), now_ms);
 
     if (now_ms - limit->kinds[place].since_ms >= LOG_LIMIT_MS && limit->kinds[place].left_out == 0) {
         limit->kinds[place].since_ms = now_ms;
@@ -61,7 +61,7 @@ bool log_limit_allows(struct log_limit *limit, const char *text, uint64_t now_ms
     return false;
 }
 
-bool log_limit_tells(struct log_limit *limit, uint64_t now_ms, char text[LOG_LIMIT_TEXT_MAX])
+bool log_limit_summary(struct log_limit *limit, uint64_t now_ms, char text[LOG_LIMIT_TEXT_MAX])
 {
     for (unsigned i = 0; i < limit->n; i++) {
         if (limit->kinds[i].left_out > 0 && now_ms - limit->kinds[i].since_ms >= LOG_LIMIT_MS) {

@@ -27,6 +27,6 @@ struct log_limit {
 /* True if this line may be written. */
 bool log_limit_allows(struct log_limit *limit, const char *text, uint64_t now_ms);
 /* Get a line that reports the dropped lines of a kind whose period has ended. False: there is nothing to report. */
-bool log_limit_tells(struct log_limit *limit, uint64_t now_ms, char text[LOG_LIMIT_TEXT_MAX]);
+bool log_limit_summary(struct log_limit *limit, uint64_t now_ms, char text[LOG_LIMIT_TEXT_MAX]);
 
 #endif

@@ -66,7 +66,7 @@ static const char *add_name(struct addresses *all, const char *name)
 
 /* One word of the option. A required numeric address is left to the listener, whose failure has another exit code: the
  * interface may be there when systemd tries again. */
-static const char *add_word(struct addresses *all, const char *word)
+static const char *add_token(struct addresses *all, const char *word)
 {
     const bool is_optional = word[0] == '-';
     const char *host = word + is_optional;
@@ -110,10 +110,10 @@ _Static_assert(sizeof((struct config *)0)->addresses >= sizeof((struct addresses
 bool config_resolve(struct config *config, char *error)
 {
     struct addresses all = {.n = 0};
-    char word[CONFIG_WORD_BYTES];
+    char word[CONFIG_TOKEN_BYTES];
 
-    for (const char *rest = config->bind; config_next_word(&rest, word);) {
-        const char *wrong = add_word(&all, word);
+    for (const char *rest = config->bind; config_next_token(&rest, word);) {
+        const char *wrong = add_token(&all, word);
         if (wrong != NULL) {
             (void)snprintf(error, CONFIG_ERROR_MAX, "bind %s: %s", word, wrong);
             return false;
@@ -162,11 +162,11 @@ static enum host_kind host_kind_of(const char *host)
 /* The option bind decides. If it fits every host, the node's member line does. */
 bool config_is_of_other_host(const struct config *config, char address[CONFIG_ERROR_MAX])
 {
-    char word[CONFIG_WORD_BYTES];
+    char word[CONFIG_TOKEN_BYTES];
     bool can_listen = false, lacks_required = false;
 
     address[0] = '\0';
-    for (const char *rest = config->bind; config_next_word(&rest, word);) {
+    for (const char *rest = config->bind; config_next_token(&rest, word);) {
         const bool is_optional = word[0] == '-';
         const enum host_kind kind = host_kind_of(word + is_optional);
         if (kind == HOST_THIS || kind == HOST_MALFORMED) {
@@ -230,10 +230,10 @@ bool config_check_machine(struct config *config, char *error)
                  {"pidfile", config->pidfile, S_IFREG},
                  {"unixsocket", config->unixsocket, S_IFSOCK}};
     struct config_errors errors = {.config = config, .first = error};
-    char word[CONFIG_WORD_BYTES];
+    char word[CONFIG_TOKEN_BYTES];
     const char *wrong;
 
-    for (const char *rest = config->addresses; config_next_word(&rest, word);) {
+    for (const char *rest = config->addresses; config_next_token(&rest, word);) {
         if ((wrong = socket_probe(word)) != NULL) {
             config_errors_add(&errors, "bind %s: %s", word, wrong);
         }

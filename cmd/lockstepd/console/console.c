@@ -10,7 +10,7 @@
 #include "cmd/lockstepd/console/logins.h"
 #include "cmd/lockstepd/console/page.h"
 #include "cmd/lockstepd/node/members.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "net/http/http_basic.h"
 
@@ -101,10 +101,10 @@ static bool is_own_name(const struct console *console, const char *host)
 static const struct acl_user *check(const struct console *console, const struct http_request *request,
                                     const struct acl_user *user)
 {
-    const struct rights *rights = console->sessions->rights;
+    const struct permissions *permissions = console->sessions->permissions;
 
     if (user != NULL && user->no_password &&
-        (!is_own_name(console, request->host) || !rights_trust_place(rights, request->peer))) {
+        (!is_own_name(console, request->host) || !permissions_trust_address(permissions, request->peer))) {
         return NULL;
     }
     return user;
@@ -116,7 +116,8 @@ static const struct acl_user *admit(struct console *console, const struct http_r
 {
     struct sessions *owner = console->sessions;
     const uint64_t now_ms = uv_now(owner->loop);
-    const struct acl_user *user = rights_admit(owner->rights, basic->name, basic->password, request->peer, "console");
+    const struct acl_user *user =
+        permissions_admit(owner->permissions, basic->name, basic->password, request->peer, "console");
 
     if (user == NULL) {
         attempts_note_failure(&console->attempts, request->peer, now_ms);
@@ -125,7 +126,7 @@ static const struct acl_user *admit(struct console *console, const struct http_r
     user = check(console, request, user);
     if (user != NULL &&
         (attempts_note_login(&console->attempts, request->peer, user->id, now_ms) || request->is_post)) {
-        audit_elsewhere(owner, basic->name, request->peer, "console", "login");
+        audit_sessionless(owner, basic->name, request->peer, "console", "login");
     }
     return user;
 }
@@ -133,15 +134,15 @@ static const struct acl_user *admit(struct console *console, const struct http_r
 /* The user of a request. NULL: the request is not authenticated. */
 static const struct acl_user *user_of(struct console *console, const struct http_request *request)
 {
-    struct rights *rights = console->sessions->rights;
+    struct permissions *permissions = console->sessions->permissions;
     struct http_basic basic;
 
     if (http_basic_read(request->authorization, &basic)) {
         return admit(console, request, &basic);
     }
     const struct acl_user *user =
-        logins_find(&console->logins, &rights->users, token_of(console, request), uv_now(console->sessions->loop));
-    return check(console, request, user != NULL ? user : rights_admit_stranger(rights, request->peer));
+        logins_find(&console->logins, &permissions->users, token_of(console, request), uv_now(console->sessions->loop));
+    return check(console, request, user != NULL ? user : permissions_admit_anonymous(permissions, request->peer));
 }
 
 /* --- Answers ------------------------------------------------------------------------------------------------------ */
@@ -166,9 +167,9 @@ static struct http_answer forbid(void)
     return say(403, "this user may not run LOCKSTEP STATUS, which the console needs\n");
 }
 
-static bool may_look(const struct console *console, const struct acl_user *user)
+static bool may_view(const struct console *console, const struct acl_user *user)
 {
-    return rights_permit(console->sessions->rights, user, "lockstep", "status");
+    return permissions_permit(console->sessions->permissions, user, "lockstep", "status");
 }
 
 /* Name and password are in the header Authorization. Another site's page can't send that without being asked first. */
@@ -183,7 +184,7 @@ static struct http_answer log_in(struct console *console, const struct http_requ
     if (user == NULL) {
         return refuse();
     }
-    if (!may_look(console, user)) {
+    if (!may_view(console, user)) {
         return forbid();
     }
     const char *token = logins_add(&console->logins, user, basic.password, uv_now(console->sessions->loop));
@@ -211,22 +212,22 @@ static struct http_answer log_out(struct console *console, const struct http_req
 
 static struct http_answer document(struct console *console, const struct http_request *request)
 {
-    const struct rights *all = console->sessions->rights;
+    const struct permissions *all = console->sessions->permissions;
     const struct acl_user *user = user_of(console, request);
     struct resp_buffer text;
 
     if (user == NULL) {
         return refuse();
     }
-    if (!may_look(console, user)) {
+    if (!may_view(console, user)) {
         return forbid();
     }
-    const struct document_rights rights = {.user = user->no_password ? NULL : user->name,
-                                           .slow_commands = rights_permit(all, user, "slowlog", "get"),
-                                           .hot_keys = rights_permit(all, user, "hotkeys", "get"),
-                                           .key_names = document_names_keys(user)};
+    const struct document_permissions permissions = {.user = user->no_password ? NULL : user->name,
+                                                     .slow_commands = permissions_permit(all, user, "slowlog", "get"),
+                                                     .hot_keys = permissions_permit(all, user, "hotkeys", "get"),
+                                                     .key_names = document_names_keys(user)};
     resp_buffer_init(&text);
-    document_write(&text, console->sessions, &rights);
+    document_write(&text, console->sessions, &permissions);
     if (text.failed) {
         resp_buffer_fini(&text);
         return say(503, "out of memory\n");

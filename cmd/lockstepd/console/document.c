@@ -38,7 +38,7 @@ static void name(struct resp_buffer *out, const char *member)
 static void number(struct resp_buffer *out, const char *member, uint64_t value)
 {
     name(out, member);
-    if (value == FIGURE_UNKNOWN) {
+    if (value == NODE_METRIC_UNKNOWN) {
         text(out, "null");
     } else {
         resp_buffer_append_number(out, value);
@@ -69,7 +69,7 @@ struct findings *findings_measure(struct sessions *owner)
     struct findings *found = malloc(sizeof *found);
 
     if (found != NULL) {
-        facts_measure(&found->facts, owner);
+        cluster_state_measure(&found->facts, owner);
         warnings_find(&found->facts, &found->warnings);
     }
     return found;
@@ -99,12 +99,12 @@ void document_write_warnings(struct resp_buffer *out, struct warnings *warnings,
         next(out, i, "{");
         string(out, "severity", warning_severities[w->severity]);
         string(out, "code", w->code);
-        number(out, "node", w->node != 0 ? w->node : FIGURE_UNKNOWN);
+        number(out, "node", w->node != 0 ? w->node : NODE_METRIC_UNKNOWN);
         string(out, "shard", w->shard);
         if (w->node != 0) {
-            string(out, "node_name", facts_name(w->node, w->shard).text);
+            string(out, "node_name", cluster_state_name(w->node, w->shard).text);
         } else {
-            number(out, "node_name", FIGURE_UNKNOWN);
+            number(out, "node_name", NODE_METRIC_UNKNOWN);
         }
         string(out, "title", w->title);
         flag(out, "hurts", w->hurts);
@@ -129,17 +129,17 @@ void document_write_warnings(struct resp_buffer *out, struct warnings *warnings,
 static const char *const survivals[] = {
     [SURVIVES_NOTHING] = "nothing", [SURVIVES_NODE] = "node", [SURVIVES_NODES] = "nodes", [SURVIVES_REGION] = "region"};
 
-static void write_group(struct resp_buffer *out, const struct facts *facts, const struct fact_group *g)
+static void write_group(struct resp_buffer *out, const struct cluster_state *facts, const struct state_group *g)
 {
-    const struct survival_of s = facts_survival(facts, g);
+    const struct survival_of s = cluster_state_survival(facts, g);
     unsigned n = 0;
 
     string(out, "name", g->name);
     string(out, "home", g->home);
-    number(out, "leader", g->leader != 0 ? g->leader : FIGURE_UNKNOWN);
+    number(out, "leader", g->leader != 0 ? g->leader : NODE_METRIC_UNKNOWN);
     number(out, "term", g->term);
     number(out, "feature_level", g->level);
-    number(out, "keys", g->is_copy ? FIGURE_UNKNOWN : g->keys);
+    number(out, "keys", g->is_copy ? NODE_METRIC_UNKNOWN : g->keys);
     if (g->is_copy) {
         flag(out, "copy", true);
     }
@@ -158,7 +158,7 @@ static void write_group(struct resp_buffer *out, const struct facts *facts, cons
     text(out, "]");
 }
 
-static void write_merge(struct resp_buffer *out, const struct fact_merge *merge)
+static void write_merge(struct resp_buffer *out, const struct state_merge *merge)
 {
     static const char *const rules[STORE_CONFLICTS] = {[STORE_CONFLICT_ASSIGNMENT] = "assignment",
                                                        [STORE_CONFLICT_DEADLINE] = "deadline",
@@ -187,22 +187,22 @@ static void write_merge(struct resp_buffer *out, const struct fact_merge *merge)
         next(out, i, "{");
         string(out, "group", merge->peers[i].name);
         number(out, "lag_ms", peer->lag_ms);
-        number(out, "percent", peer->is_compared ? peer->percent : FIGURE_UNKNOWN);
+        number(out, "percent", peer->is_compared ? peer->percent : NODE_METRIC_UNKNOWN);
         name(out, "skew_ms");
         buffer_printf(out, "%" PRId64 "}", peer->skew_ms);
     }
     text(out, "]}");
 }
 
-static void write_history(struct resp_buffer *out, const struct history *history)
+static void write_time_series(struct resp_buffer *out, const struct time_series *history)
 {
-    for (unsigned f = 0; f < HISTORY_FIGURES_N; f++) {
-        name(out, figure_names[history_figure(f)]);
+    for (unsigned f = 0; f < TIME_SERIES_METRICS_N; f++) {
+        name(out, node_metric_names[time_series_metric(f)]);
         text(out, "[");
         for (unsigned i = 0; i < history->n; i++) {
-            const uint64_t value = history_at(history, f, HISTORY_POINTS - history->n + i);
+            const uint64_t value = time_series_at(history, f, TIME_SERIES_POINTS - history->n + i);
             next(out, i, "");
-            if (value == FIGURE_UNKNOWN) {
+            if (value == NODE_METRIC_UNKNOWN) {
                 text(out, "null");
             } else {
                 resp_buffer_append_number(out, value);
@@ -212,7 +212,7 @@ static void write_history(struct resp_buffer *out, const struct history *history
     }
 }
 
-static void write_node(struct resp_buffer *out, const struct fact_node *node)
+static void write_node(struct resp_buffer *out, const struct state_node *node)
 {
     number(out, "id", node->id);
     string(out, "name", node->name.text);
@@ -221,18 +221,18 @@ static void write_node(struct resp_buffer *out, const struct fact_node *node)
     string(out, "region", node->region);
     flag(out, "up", node->is_up);
     number(out, "silent_s", node->silent_s);
-    if (node->has_figures) {
+    if (node->has_metrics) {
         name(out, "now");
         text(out, "{");
-        for (unsigned i = 0; i < FIGURES_N; i++) {
-            number(out, figure_names[i], node->figures[i]);
+        for (unsigned i = 0; i < NODE_METRICS_N; i++) {
+            number(out, node_metric_names[i], node->readings[i]);
         }
         text(out, "}");
     }
     if (node->history != NULL) {
         name(out, "history");
         text(out, "{");
-        write_history(out, node->history);
+        write_time_series(out, node->history);
         text(out, "}");
     }
 }
@@ -333,24 +333,24 @@ static void write_events(struct resp_buffer *out, struct sessions *owner)
 
 /* --- The document ------------------------------------------------------------------------------------------------- */
 
-static void write_head(struct resp_buffer *out, const struct sessions *owner, const struct facts *facts,
-                       const struct document_rights *rights)
+static void write_head(struct resp_buffer *out, const struct sessions *owner, const struct cluster_state *facts,
+                       const struct document_permissions *permissions)
 {
     string(out, "cluster", facts->cluster);
     number(out, "node", owner->config->id);
     string(out, "shard_name", facts->shard);
     number(out, "time_s", facts->now_s);
-    number(out, "point_s", HISTORY_POINT_S);
-    number(out, "backup_s", facts->backup_s != 0 ? facts->backup_s : FIGURE_UNKNOWN);
-    number(out, "restore_point_s", facts->restore_point_s != 0 ? facts->restore_point_s : FIGURE_UNKNOWN);
-    number(out, "rehearsal_s", facts->rehearsal_s != 0 ? facts->rehearsal_s : FIGURE_UNKNOWN);
-    if (rights->user != NULL) {
-        string(out, "user", rights->user);
+    number(out, "point_s", TIME_SERIES_POINT_S);
+    number(out, "backup_s", facts->backup_s != 0 ? facts->backup_s : NODE_METRIC_UNKNOWN);
+    number(out, "restore_point_s", facts->restore_point_s != 0 ? facts->restore_point_s : NODE_METRIC_UNKNOWN);
+    number(out, "rehearsal_s", facts->rehearsal_s != 0 ? facts->rehearsal_s : NODE_METRIC_UNKNOWN);
+    if (permissions->user != NULL) {
+        string(out, "user", permissions->user);
     }
 }
 
 /* Writes the view of this node's shard. */
-static void write_view(struct resp_buffer *out, struct sessions *owner, const struct facts *facts)
+static void write_view(struct resp_buffer *out, struct sessions *owner, const struct cluster_state *facts)
 {
     name(out, "groups");
     text(out, "[");
@@ -382,7 +382,7 @@ static void write_view(struct resp_buffer *out, struct sessions *owner, const st
 }
 
 /* Without the shard's own view, this node knows only its links. */
-static void write_other_shard(struct resp_buffer *out, const struct fact_shard *shard)
+static void write_other_shard(struct resp_buffer *out, const struct state_shard *shard)
 {
     const struct shard *listed = shard->listed;
 
@@ -396,7 +396,7 @@ static void write_other_shard(struct resp_buffer *out, const struct fact_shard *
     }
     text(out, "{\"groups\":[],\"spares\":[],\"events\":[],\"nodes\":[");
     for (unsigned i = 0; i < listed->n_members; i++) {
-        const struct fact_node node = facts_member(shard, i);
+        const struct state_node node = cluster_state_member(shard, i);
         next(out, i, "{");
         write_node(out, &node);
         text(out, "}");
@@ -404,8 +404,8 @@ static void write_other_shard(struct resp_buffer *out, const struct fact_shard *
     text(out, "]}");
 }
 
-static void write_all(struct resp_buffer *out, struct sessions *owner, const struct facts *facts,
-                      const struct document_rights *rights)
+static void write_all(struct resp_buffer *out, struct sessions *owner, const struct cluster_state *facts,
+                      const struct document_permissions *permissions)
 {
     write_view(out, owner, facts);
     name(out, "other_shards");
@@ -428,15 +428,15 @@ static void write_all(struct resp_buffer *out, struct sessions *owner, const str
     if (facts->merge.name != NULL) {
         write_merge(out, &facts->merge);
     }
-    if (rights->slow_commands) {
+    if (permissions->slow_commands) {
         write_slow(out, &owner->observer.logs[SLOWLOG_SLOW]);
     }
-    if (rights->hot_keys) {
-        write_hot(out, &owner->observer.pace.keys);
+    if (permissions->hot_keys) {
+        write_hot(out, &owner->observer.sampler.keys);
     }
 }
 
-void document_write(struct resp_buffer *out, struct sessions *owner, const struct document_rights *rights)
+void document_write(struct resp_buffer *out, struct sessions *owner, const struct document_permissions *permissions)
 {
     struct findings *found = findings_measure(owner);
 
@@ -445,12 +445,12 @@ void document_write(struct resp_buffer *out, struct sessions *owner, const struc
         return;
     }
     text(out, "{");
-    write_head(out, owner, &found->facts, rights);
+    write_head(out, owner, &found->facts, permissions);
     string(out, "health", warnings_health(&found->warnings));
     number(out, "warnings_total", found->warnings.counts[WARNING_CRITICAL] + found->warnings.counts[WARNING_NORMAL]);
     name(out, "warnings");
-    document_write_warnings(out, &found->warnings, rights->key_names);
-    write_all(out, owner, &found->facts, rights);
+    document_write_warnings(out, &found->warnings, permissions->key_names);
+    write_all(out, owner, &found->facts, permissions);
     text(out, "}\n");
     free(found);
 }
@@ -463,9 +463,9 @@ void document_write_report(void *sessions, struct resp_buffer *out, bool with_vi
         out->failed = true;
         return;
     }
-    facts_measure(&found->facts, sessions);
+    cluster_state_measure(&found->facts, sessions);
     warnings_find_in_shard(&found->facts, &found->warnings);
-    health_report_write(out, &found->warnings, facts_levels(&found->facts), found->facts.protection_of_shard,
+    health_report_write(out, &found->warnings, cluster_state_levels(&found->facts), found->facts.protection_of_shard,
                         found->facts.restore_point_s, found->facts.rehearsal_s);
     if (with_view) {
         text(out, "{");

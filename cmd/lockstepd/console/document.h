@@ -10,7 +10,7 @@ struct acl_user;
 struct sessions;
 
 /* What the reader may see beside the state of the cluster. */
-struct document_rights {
+struct document_permissions {
     const char *user;   /* the logged-in user; NULL: no login is required */
     bool slow_commands; /* SLOWLOG GET */
     bool hot_keys;      /* HOTKEYS GET */
@@ -20,15 +20,15 @@ struct document_rights {
 bool document_names_keys(const struct acl_user *user);
 
 /* The whole document. `out` has failed if memory is exhausted. */
-void document_write(struct resp_buffer *out, struct sessions *sessions, const struct document_rights *rights);
+void document_write(struct resp_buffer *out, struct sessions *sessions, const struct document_permissions *permissions);
 /* A health_poll_report_cb. */
 void document_write_report(void *sessions, struct resp_buffer *out, bool with_view);
 
 struct findings {
-    struct facts facts;
+    struct cluster_state facts;
     struct warnings warnings;
 };
-/* Runs facts_measure and warnings_find. The caller frees the result with free(). NULL: out of memory. */
+/* Runs cluster_state_measure and warnings_find. The caller frees the result with free(). NULL: out of memory. */
 struct findings *findings_measure(struct sessions *sessions);
 /* Writes the warnings as a JSON array. Unless `key_names` is set, first removes key names from `warnings`. */
 void document_write_warnings(struct resp_buffer *out, struct warnings *warnings, bool key_names);

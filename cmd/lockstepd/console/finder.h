@@ -18,15 +18,15 @@
 #define DAY_S 86400u
 
 struct finder {
-    const struct facts *facts;
+    const struct cluster_state *facts;
     struct warnings *found;
-    const struct fact_node *seed; /* a node that answers; NULL: none */
-    char addresses[200];          /* the command-line flags that address `seed` */
-    struct warning excess;        /* absorbs warnings when the list is full */
+    const struct state_node *seed; /* a node that answers; NULL: none */
+    char addresses[200];           /* the command-line flags that address `seed` */
+    struct warning excess;         /* absorbs warnings when the list is full */
 };
 
 /* Where to write one more warning. If the list is full, a critical warning replaces one that is not. */
-static inline struct warning *place_for(struct finder *f, enum warning_severity severity)
+static inline struct warning *next_warning(struct finder *f, enum warning_severity severity)
 {
     struct warnings *w = f->found;
 
@@ -44,7 +44,7 @@ static inline struct warning *place_for(struct finder *f, enum warning_severity 
 /* Never NULL. */
 static inline struct warning *add(struct finder *f, enum warning_severity severity, const char *code, uint64_t node)
 {
-    struct warning *warning = place_for(f, severity);
+    struct warning *warning = next_warning(f, severity);
     const struct warning_kind *kind = warning_kind_find(code);
 
     *warning = (struct warning){.severity = severity, .node = node};
@@ -106,7 +106,8 @@ static inline void service_step(const struct finder *f, struct warning *w, const
     }
 }
 
-static inline void start_step(const struct finder *f, struct warning *w, const char *text, const struct fact_node *node)
+static inline void start_step(const struct finder *f, struct warning *w, const char *text,
+                              const struct state_node *node)
 {
     char own[sizeof w->steps->text];
 
@@ -126,7 +127,7 @@ static inline void start_step(const struct finder *f, struct warning *w, const c
 struct of_group {
     char text[CONFIG_REGION_MAX + SHARD_NAME_MAX + 32];
 };
-static inline struct of_group of_group(const struct facts *facts, const struct fact_group *group)
+static inline struct of_group of_group(const struct cluster_state *facts, const struct state_group *group)
 {
     const char *name = group != NULL ? group->name : "";
     struct of_group of;
@@ -138,14 +139,14 @@ static inline struct of_group of_group(const struct facts *facts, const struct f
 
 /* With shards, a warning is also read at other nodes than the one that has found it. */
 struct this_node {
-    char text[sizeof(struct fact_name) + 8];
+    char text[sizeof(struct state_name) + 8];
 };
-static inline struct this_node this_node(const struct facts *facts)
+static inline struct this_node this_node(const struct cluster_state *facts)
 {
     struct this_node name = {"This node"};
 
     if (facts->shard[0] != '\0') {
-        (void)snprintf(name.text, sizeof name.text, "Node %s", facts_name(facts->id, facts->shard).text);
+        (void)snprintf(name.text, sizeof name.text, "Node %s", cluster_state_name(facts->id, facts->shard).text);
     }
     return name;
 }
@@ -178,15 +179,15 @@ static inline void recover_shard_step(struct warning *w)
 }
 
 /* Adds the steps that replace `node` by a new node. `text` says when the operator should do so. */
-void finder_replace_node(struct finder *f, const struct fact_node *node, struct warning *w, const char *text);
+void finder_replace_node(struct finder *f, const struct state_node *node, struct warning *w, const char *text);
 /* True if the group has no leader while a node has a vote floor. Any member may then have an entry's only copy. */
-bool finder_awaits_repair(const struct facts *facts, const struct fact_group *group);
+bool finder_awaits_repair(const struct cluster_state *facts, const struct state_group *group);
 /* True if finder_awaits_repair holds for some group. No advice may then remove a node. */
-bool finder_needs_all_nodes(const struct facts *facts);
+bool finder_needs_all_nodes(const struct cluster_state *facts);
 
-void finder_check_repair(struct finder *f, const struct fact_group *group);
+void finder_check_repair(struct finder *f, const struct state_group *group);
 /* `node` must have recent metrics. */
-void finder_check_damage(struct finder *f, const struct fact_node *node);
+void finder_check_damage(struct finder *f, const struct state_node *node);
 void finder_check_invariants(struct finder *f);
 void finder_check_exposure(struct finder *f);
 void finder_check_backups(struct finder *f);

@@ -186,7 +186,7 @@ static bool take_report(struct health_poll *poll, struct shard_peer from, uint64
     return ok || p->bytes.failed;
 }
 
-static void find_leaderless(const struct health_poll *poll, unsigned number, struct fact_shard *shard)
+static void find_leaderless(const struct health_poll *poll, unsigned number, struct state_shard *shard)
 {
     for (const struct shards *at = next_leaderless(poll->shards, number); at != NULL;
          at = next_leaderless(shards_next(at), number)) {
@@ -206,12 +206,12 @@ uint64_t health_poll_round_s(const struct health_poll *poll)
     return (poll->n_shards + HEALTH_POLL_SHARDS_PER_S - 1) / HEALTH_POLL_SHARDS_PER_S;
 }
 
-bool health_poll_get(const struct health_poll *poll, unsigned number, struct fact_shard *shard)
+bool health_poll_get(const struct health_poll *poll, unsigned number, struct state_shard *shard)
 {
     const struct polled *p = &poll->polled[number];
     const uint64_t now_ms = uv_now(poll->loop);
 
-    *shard = (struct fact_shard){.listed = other_shard(poll, number)};
+    *shard = (struct state_shard){.listed = other_shard(poll, number)};
     if (shard->listed == NULL) {
         return false;
     }

@@ -26,6 +26,6 @@ void health_poll_want_views(struct health_poll *poll);
 /* How long it takes to poll all other shards. */
 uint64_t health_poll_round_s(const struct health_poll *poll);
 /* `shard` borrows until the next loop event. False: there is no other shard with this number. */
-bool health_poll_get(const struct health_poll *poll, unsigned number, struct fact_shard *shard);
+bool health_poll_get(const struct health_poll *poll, unsigned number, struct state_shard *shard);
 
 #endif

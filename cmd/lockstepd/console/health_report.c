@@ -42,7 +42,7 @@ static void write_warning(struct resp_buffer *out, const struct warning *w)
     }
 }
 
-void health_report_write(struct resp_buffer *out, const struct warnings *warnings, struct fact_levels levels,
+void health_report_write(struct resp_buffer *out, const struct warnings *warnings, struct state_levels levels,
                          unsigned protection, uint64_t restore_point_s, uint64_t rehearsal_s)
 {
     const uint64_t minutes = rehearsal_s < restore_point_s ? restore_point_s / 60 - rehearsal_s / 60 : 0;

@@ -13,16 +13,16 @@
 struct health_report {
     unsigned counts[WARNING_SEVERITIES];
     bool is_checked; /* see warnings.is_checked */
-    struct fact_levels levels;
+    struct state_levels levels;
     unsigned protection;      /* facts.protection_of_shard; 0 from versions before 0.5.0 */
-    uint64_t restore_point_s; /* as in facts.h; 0 from versions before 0.5.0 */
+    uint64_t restore_point_s; /* as in cluster_state.h; 0 from versions before 0.5.0 */
     uint64_t rehearsal_s;     /* rounded down to a minute; 0 from versions before 0.6.0 */
     struct iovec warnings;    /* for health_report_next */
     struct iovec view;        /* groups, nodes and events, as a JSON object; may be empty */
 };
 
 /* Appends a report without a view. The caller may append one. */
-void health_report_write(struct resp_buffer *out, const struct warnings *warnings, struct fact_levels levels,
+void health_report_write(struct resp_buffer *out, const struct warnings *warnings, struct state_levels levels,
                          unsigned protection, uint64_t restore_point_s, uint64_t rehearsal_s);
 /* The report borrows the bytes. False: they are malformed. */
 bool health_report_read(struct health_report *report, struct iovec bytes);

@@ -19,7 +19,7 @@ const char *logins_add(struct logins *logins, const struct acl_user *user, struc
     }
     *place = (struct login){.user = user->id,
                             .serial = user->serial,
-                            .mark = acl_password_mark(password),
+                            .mark = acl_password_fingerprint(password),
                             .until_ms = now_ms + LOGIN_S * (uint64_t)1000};
     for (unsigned i = 0; i < RANDOM_BYTES; i++) {
         (void)snprintf(place->token + 2 * (size_t)i, 3, "%02x", random[i]);
@@ -58,7 +58,7 @@ const struct acl_user *logins_find(struct logins *logins, struct acl_users *user
     }
     const struct acl_user *user = acl_users_find_id(users, login->user);
     if (user == NULL || user->serial != login->serial || now_ms >= login->until_ms ||
-        !acl_user_fits_mark(user, login->mark)) {
+        !acl_user_check_fingerprint(user, login->mark)) {
         *login = (struct login){.token = ""};
         return NULL;
     }

@@ -11,7 +11,7 @@
 
 struct login {
     char token[LOGIN_TOKEN_BYTES]; /* "": this entry is free */
-    uint64_t user, serial, mark;   /* acl_user.id, acl_user.serial, acl_password_mark */
+    uint64_t user, serial, mark;   /* acl_user.id, acl_user.serial, acl_password_fingerprint */
     uint64_t until_ms;
 };
 

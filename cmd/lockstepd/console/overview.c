@@ -85,13 +85,13 @@ static uint64_t troubles_of(struct overview *o, const struct sample *s)
     }
     for (const struct merging_peer *peer = s->merge.peers; peer < s->merge.peers + s->merge.n_peers; peer++) {
         troubles |= peer->missing_bytes > 0 ? TROUBLE_MERGE_MEMORY : 0u;
-        troubles |= (peer->is_heard ? peer->lag_ms : s->uptime_ms) >= FACTS_MERGE_LAG_MS ? TROUBLE_MERGE_LAG : 0u;
+        troubles |= (peer->is_heard ? peer->lag_ms : s->uptime_ms) >= STATE_MERGE_LAG_MS ? TROUBLE_MERGE_LAG : 0u;
     }
     return troubles;
 }
 
 /* All metrics come from the table of metrics, except those that depend on the overview's own state. */
-static void measure(struct sessions *owner, uint64_t f[FIGURES_N])
+static void measure(struct sessions *owner, uint64_t f[NODE_METRICS_N])
 {
     struct overview *o = owner->services->overview;
     const struct metric *rows[VIEW_ROWS_MAX];
@@ -102,18 +102,18 @@ static void measure(struct sessions *owner, uint64_t f[FIGURES_N])
     sample_take(&s, owner);
     for (unsigned i = 0; i < n; i++) {
         const struct metric_value value = metric_read(rows[i], &s, NULL);
-        f[rows[i]->views[VIEW_CONSOLE].place - 1] = value.kind != METRIC_UNKNOWN ? value.number : FIGURE_UNKNOWN;
+        f[rows[i]->views[VIEW_CONSOLE].place - 1] = value.kind != METRIC_UNKNOWN ? value.number : NODE_METRIC_UNKNOWN;
     }
     if (o->disk_total == 0 && statvfs(owner->config->dir, &disk) == 0) {
         o->disk_total = (uint64_t)disk.f_blocks * disk.f_frsize;
     }
-    f[FIGURE_DISK_TOTAL] = o->disk_total;
-    f[FIGURE_BUSY] = take_busy(o, uv_now(owner->loop));
-    f[FIGURE_FAILED] = take_failures(o, owner);
-    f[FIGURE_BACKUP] = o->backup_s;
-    f[FIGURE_TROUBLES] = troubles_of(o, &s);
-    f[FIGURE_PROTECTION] = protection_measure(owner->config, owner->rights);
-    f[FIGURE_LEVEL_MAX] = s.groups->replica.feature_level_max;
+    f[NODE_METRIC_DISK_TOTAL] = o->disk_total;
+    f[NODE_METRIC_BUSY] = take_busy(o, uv_now(owner->loop));
+    f[NODE_METRIC_FAILED] = take_failures(o, owner);
+    f[NODE_METRIC_BACKUP] = o->backup_s;
+    f[NODE_METRIC_TROUBLES] = troubles_of(o, &s);
+    f[NODE_METRIC_PROTECTION] = protection_measure(owner->config, owner->permissions);
+    f[NODE_METRIC_LEVEL_MAX] = s.groups->replica.feature_level_max;
 }
 
 /* --- Events ------------------------------------------------------------------------------------------------------- */
@@ -171,15 +171,16 @@ static void follow_link(struct overview *o, struct overview_node *node, bool is_
 }
 
 /* `figures` are newer than those in `node`. */
-static void follow_handovers(struct overview *o, const struct overview_node *node, const uint64_t figures[FIGURES_N])
+static void follow_handovers(struct overview *o, const struct overview_node *node,
+                             const uint64_t readings[NODE_METRICS_N])
 {
-    const uint64_t n = figures[FIGURE_HANDOVERS];
+    const uint64_t n = readings[NODE_METRIC_HANDOVERS];
 
-    if (node->heard_ms != 0 && n != FIGURE_UNKNOWN && n > node->figures[FIGURE_HANDOVERS]) {
+    if (node->received_ms != 0 && n != NODE_METRIC_UNKNOWN && n > node->readings[NODE_METRIC_HANDOVERS]) {
         note(o, (struct overview_event){.kind = EVENT_HANDOVER,
                                         .node = node->id,
-                                        .to = figures[FIGURE_HANDOVER_TO],
-                                        .was_full = figures[FIGURE_HANDOVER_CAUSE] == HANDOVER_FULL});
+                                        .to = readings[NODE_METRIC_HANDOVER_TO],
+                                        .was_full = readings[NODE_METRIC_HANDOVER_CAUSE] == HANDOVER_FULL});
     }
 }
 
@@ -218,10 +219,11 @@ bool overview_is_caught_up(struct overview *o, uint64_t id, uint64_t now_ms)
 {
     const struct overview_node *node = overview_find(o, id);
 
-    return node != NULL && node->heard_ms >= node->up_ms && now_ms - node->heard_ms < CAUGHT_UP_MS &&
-           (node->figures[FIGURE_TROUBLES] & (TROUBLE_LOADING | TROUBLE_DISK_FULL)) == 0 &&
-           node->figures[FIGURE_AGE_MS] < CAUGHT_UP_MS &&
-           (node->figures[FIGURE_REPAIR] < REPAIR_FETCHING || node->figures[FIGURE_REPAIR] == FIGURE_UNKNOWN);
+    return node != NULL && node->received_ms >= node->up_ms && now_ms - node->received_ms < CAUGHT_UP_MS &&
+           (node->readings[NODE_METRIC_TROUBLES] & (TROUBLE_LOADING | TROUBLE_DISK_FULL)) == 0 &&
+           node->readings[NODE_METRIC_AGE_MS] < CAUGHT_UP_MS &&
+           (node->readings[NODE_METRIC_REPAIR] < REPAIR_FETCHING ||
+            node->readings[NODE_METRIC_REPAIR] == NODE_METRIC_UNKNOWN);
 }
 
 static bool is_member(const struct replica_info *info, uint64_t id)
@@ -259,17 +261,18 @@ static void end_points(struct overview *o)
 {
     for (unsigned i = 0; i < REPLICA_SERVERS_MAX; i++) {
         if (o->nodes[i].id != 0) {
-            history_end_point(&o->nodes[i].history);
+            time_series_end_point(&o->nodes[i].history);
         }
     }
 }
 
-static void take(struct overview *o, struct overview_node *node, const uint64_t figures[FIGURES_N], uint64_t now_ms)
+static void take(struct overview *o, struct overview_node *node, const uint64_t readings[NODE_METRICS_N],
+                 uint64_t now_ms)
 {
-    follow_handovers(o, node, figures);
-    memcpy(node->figures, figures, sizeof node->figures);
-    node->heard_ms = now_ms;
-    history_add(&node->history, figures);
+    follow_handovers(o, node, readings);
+    memcpy(node->readings, readings, sizeof node->readings);
+    node->received_ms = now_ms;
+    time_series_add(&node->history, readings);
 }
 
 /* A node with a wrong clock may report a backup in the future. That would silence the warning about old backups. */
@@ -281,12 +284,12 @@ static bool is_past(uint64_t time_s)
 /* A shard reports its own events, but can't report that it has fallen silent. */
 static void follow_shards(struct overview *o, struct notices *notices)
 {
-    struct fact_shard shard;
+    struct state_shard shard;
 
     health_poll_tick(o->poll);
     o->protection_of_others = 0;
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
-        const bool exists = health_poll_get(o->poll, number, &shard), is_down = shard.leaderless_s >= FACTS_DOWN_S;
+        const bool exists = health_poll_get(o->poll, number, &shard), is_down = shard.leaderless_s >= STATE_DOWN_S;
         if (exists && is_down != o->is_shard_down[number]) {
             struct overview_event event = {.kind = is_down ? EVENT_SHARD_DOWN : EVENT_SHARD_UP};
             memcpy(event.shard, shard.listed->name, sizeof event.shard);
@@ -305,16 +308,16 @@ static void follow_ledgers(struct sessions *owner, uint64_t now_ms)
 {
     for (unsigned i = 0; i < node_groups(owner->node) && i < CONFIG_GROUPS_MAX; i++) {
         struct group *group = node_group(owner->node, i);
-        struct ledgers_survey *survey = &owner->services->ledgers[i];
+        struct ledgers_scan *survey = &owner->services->ledgers[i];
         const struct ledgers_moment now = {.steady_ms = now_ms,
                                            .wall_ms = wall_clock_us() / 1000,
                                            .limit_bytes = owner->config->maxmemory_of_group[i],
                                            .policy = (enum store_policy)owner->config->maxmemory_policy};
-        if (replica_is_loading(group_replica(group)) || replica_lacks_content(group_replica(group)) ||
+        if (replica_is_loading(group_replica(group)) || replica_lacks_dataset(group_replica(group)) ||
             group_is_retired(group)) {
-            *survey = (struct ledgers_survey){0};
+            *survey = (struct ledgers_scan){0};
         } else {
-            ledgers_survey_step(survey, group_store(group), &now);
+            ledgers_scan_next(survey, group_store(group), &now);
         }
     }
 }
@@ -328,10 +331,10 @@ static void follow_owners(struct sessions *owner)
     }
 }
 
-static bool has_told_protection(const struct overview_node *node, uint64_t now_ms)
+static bool has_reported_protection(const struct overview_node *node, uint64_t now_ms)
 {
-    return node->heard_ms != 0 && now_ms - node->heard_ms < OVERVIEW_FRESH_MS &&
-           node->figures[FIGURE_PROTECTION] != FIGURE_UNKNOWN;
+    return node->received_ms != 0 && now_ms - node->received_ms < OVERVIEW_FRESH_MS &&
+           node->readings[NODE_METRIC_PROTECTION] != NODE_METRIC_UNKNOWN;
 }
 
 /* Nodes learn of a new password, and report it, at different moments. So the duration of a difference matters. */
@@ -341,27 +344,29 @@ static void follow_protection(struct overview *o, uint64_t now_ms)
 
     o->protection_of_shard = 0;
     for (const struct overview_node *node = o->nodes; node < end; node++) {
-        o->protection_of_shard |= has_told_protection(node, now_ms) ? (uint8_t)node->figures[FIGURE_PROTECTION] : 0u;
+        o->protection_of_shard |=
+            has_reported_protection(node, now_ms) ? (uint8_t)node->readings[NODE_METRIC_PROTECTION] : 0u;
     }
     o->protection_of_any = o->protection_of_shard | o->protection_of_others;
     for (struct overview_node *node = o->nodes; node < end; node++) {
-        const bool is_weaker = has_told_protection(node, now_ms) &&
-                               (o->protection_of_any & ~node->figures[FIGURE_PROTECTION] & PROTECTIONS_COMPARED) != 0;
+        const bool is_weaker =
+            has_reported_protection(node, now_ms) &&
+            (o->protection_of_any & ~node->readings[NODE_METRIC_PROTECTION] & PROTECTIONS_COMPARED) != 0;
         node->weaker_ms = !is_weaker ? 0 : node->weaker_ms != 0 ? node->weaker_ms : now_ms;
     }
 }
 
 static struct store_forecast sum_peer_forecasts(const struct overview *o, uint64_t own_id, uint64_t now_ms)
 {
-    _Static_assert(FIGURE_HITS_25 + STORE_FORECAST_SIZES - 1 == FIGURE_HITS_400, "one figure for each size");
+    _Static_assert(NODE_METRIC_HITS_25 + STORE_FORECAST_SIZES - 1 == NODE_METRIC_HITS_400, "one figure for each size");
     struct store_forecast sum = {0};
 
     for (const struct overview_node *node = o->nodes; node < o->nodes + REPLICA_SERVERS_MAX; node++) {
-        const bool is_fresh = node->id != 0 && node->heard_ms != 0 && now_ms - node->heard_ms < OVERVIEW_FRESH_MS;
-        if (is_fresh && node->id != own_id && node->figures[FIGURE_READS] != FIGURE_UNKNOWN) {
-            sum.reads += node->figures[FIGURE_READS];
+        const bool is_fresh = node->id != 0 && node->received_ms != 0 && now_ms - node->received_ms < OVERVIEW_FRESH_MS;
+        if (is_fresh && node->id != own_id && node->readings[NODE_METRIC_READS] != NODE_METRIC_UNKNOWN) {
+            sum.reads += node->readings[NODE_METRIC_READS];
             for (unsigned size = 0; size < STORE_FORECAST_SIZES; size++) {
-                sum.hits[size] += node->figures[FIGURE_HITS_25 + size];
+                sum.hits[size] += node->readings[NODE_METRIC_HITS_25 + size];
             }
         }
     }
@@ -372,10 +377,10 @@ void overview_tick(struct sessions *owner)
 {
     struct overview *o = owner->services->overview;
     const uint64_t now_ms = uv_now(owner->loop);
-    uint64_t figures[FIGURES_N] = {0};
-    uint8_t frame[FIGURES_FRAME_BYTES];
+    uint64_t readings[NODE_METRICS_N] = {0};
+    uint8_t frame[NODE_METRICS_FRAME_BYTES];
 
-    pace_tick(&owner->observer.pace, owner->services->ops_per_second);
+    sampler_tick(&owner->observer.sampler, owner->services->ops_per_second);
     follow_members(owner, now_ms);
     follow_leaders(owner, now_ms);
     follow_replacement(owner);
@@ -384,16 +389,16 @@ void overview_tick(struct sessions *owner)
     follow_ledgers(owner, now_ms);
     follow_owners(owner);
     o->backup_s = is_past(o->backup_s) ? o->backup_s : 0;
-    measure(owner, figures);
+    measure(owner, readings);
     struct overview_node *self = overview_find(o, owner->config->id);
     if (self != NULL) {
-        take(o, self, figures, now_ms);
+        take(o, self, readings, now_ms);
     }
     follow_protection(o, now_ms);
     owner->observer.peer_forecast = sum_peer_forecasts(o, owner->config->id, now_ms);
-    figures_encode(figures, frame);
-    node_tell(owner->node, frame, sizeof frame);
-    if (++o->seconds % HISTORY_POINT_S == 0) {
+    node_metrics_encode(readings, frame);
+    node_broadcast(owner->node, frame, sizeof frame);
+    if (++o->seconds % TIME_SERIES_POINT_S == 0) {
         end_points(o);
     }
 }
@@ -403,18 +408,18 @@ void overview_note_backup(struct overview *o)
     o->backup_s = (uint64_t)time(NULL);
 }
 
-bool overview_hear(struct sessions *owner, uint64_t id, const void *frame, size_t len)
+bool overview_receive(struct sessions *owner, uint64_t id, const void *frame, size_t len)
 {
     struct overview_node *node = id != 0 ? overview_find(owner->services->overview, id) : NULL;
-    uint64_t figures[FIGURES_N];
+    uint64_t readings[NODE_METRICS_N];
 
-    if (!figures_decode(frame, len, figures)) {
+    if (!node_metrics_decode(frame, len, readings)) {
         return false;
     }
     if (node != NULL) {
-        const uint64_t backup_s = figures[FIGURE_BACKUP], known_s = owner->services->overview->backup_s;
+        const uint64_t backup_s = readings[NODE_METRIC_BACKUP], known_s = owner->services->overview->backup_s;
         owner->services->overview->backup_s = backup_s > known_s && is_past(backup_s) ? backup_s : known_s;
-        take(owner->services->overview, node, figures, uv_now(owner->loop));
+        take(owner->services->overview, node, readings, uv_now(owner->loop));
     }
     return true;
 }

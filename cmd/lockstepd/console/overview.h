@@ -5,7 +5,7 @@
 
 #include "cmd/lockstepd/config/config.h"
 #include "cmd/lockstepd/console/ownership.h"
-#include "cmd/lockstepd/observe/history.h"
+#include "cmd/lockstepd/observe/time_series.h"
 #include "cmd/files/shard_text.h"
 #include "consensus/members/replacement.h"
 #include "store/slots.h"
@@ -18,13 +18,13 @@ struct sessions;
 
 struct overview_node {
     uint64_t id; /* 0: this entry is free */
-    uint64_t figures[FIGURES_N];
-    uint64_t heard_ms;  /* when the metrics arrived, by uv_now; 0: never */
-    uint64_t silent_ms; /* since when there is no link to it; 0: there is one */
-    uint64_t up_ms;     /* when that link came up */
-    uint64_t weaker_ms; /* since when it lacks a protection that another node has; 0: it lacks none */
-    bool was_up;        /* there was a link before */
-    struct history history;
+    uint64_t readings[NODE_METRICS_N];
+    uint64_t received_ms; /* when the metrics arrived, by uv_now; 0: never */
+    uint64_t silent_ms;   /* since when there is no link to it; 0: there is one */
+    uint64_t up_ms;       /* when that link came up */
+    uint64_t weaker_ms;   /* since when it lacks a protection that another node has; 0: it lacks none */
+    bool was_up;          /* there was a link before */
+    struct time_series history;
 };
 
 enum overview_event_kind {
@@ -63,7 +63,7 @@ struct overview {
     } groups[CONFIG_GROUPS_MAX];
     struct health_poll *poll; /* of the other shards; set by wiring.c */
     uint64_t backup_s;        /* when a client has last fetched a whole snapshot, in seconds since 1970; 0: not known */
-    unsigned protection_of_shard, protection_of_any; /* as in facts.h */
+    unsigned protection_of_shard, protection_of_any; /* as in cluster_state.h */
     /* private */
     uint64_t seconds, disk_total, cpu_us, cpu_ms, failures;
     struct overview_snapshots {
@@ -78,8 +78,8 @@ struct overview {
 
 /* Call it every second. */
 void overview_tick(struct sessions *sessions);
-/* Handles a frame of FIGURES_CHANNEL from a member. False: it is malformed. */
-bool overview_hear(struct sessions *sessions, uint64_t id, const void *frame, size_t len);
+/* Handles a frame of NODE_METRICS_CHANNEL from a member. False: it is malformed. */
+bool overview_receive(struct sessions *sessions, uint64_t id, const void *frame, size_t len);
 /* Records that a client has fetched a whole snapshot. The shard remembers the time while any of its nodes runs. */
 void overview_note_backup(struct overview *overview);
 /* NULL: nothing is known of this node. */

@@ -1,21 +1,21 @@
 #include "cmd/lockstepd/console/protection.h"
 
 #include "cmd/lockstepd/node/address.h"
-#include "cmd/lockstepd/node/admission/profile.h"
-#include "cmd/lockstepd/observe/figures.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/node/join/profile.h"
+#include "cmd/lockstepd/observe/node_metrics.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 
-static bool is_open(const struct config *config, const struct rights *rights)
+static bool is_open(const struct config *config, const struct permissions *permissions)
 {
     const char *rest = config->addresses;
-    char address[CONFIG_WORD_BYTES];
+    char address[CONFIG_TOKEN_BYTES];
     bool is_public = false;
 
-    while (!is_public && config_next_word(&rest, address)) {
+    while (!is_public && config_next_token(&rest, address)) {
         is_public = address_is_public(address);
     }
-    return is_public && config_client_port(config) != 0 && rights_admit_stranger(rights, address) != NULL;
+    return is_public && config_client_port(config) != 0 && permissions_admit_anonymous(permissions, address) != NULL;
 }
 
 static unsigned protection_of_tls(const struct config *config)
@@ -28,13 +28,13 @@ static unsigned protection_of_tls(const struct config *config)
            (config->tls_cert_file != NULL && config->peer_auth == TLS_AUTH_OPTIONAL ? PROTECTION_TLS_ROLLOUT : 0u);
 }
 
-uint64_t protection_measure(const struct config *config, const struct rights *rights)
+uint64_t protection_measure(const struct config *config, const struct permissions *permissions)
 {
-    const struct acl_user *standard = rights->users.standard;
+    const struct acl_user *standard = permissions->users.standard;
 
-    if (rights->is_ignorant) {
-        return FIGURE_UNKNOWN;
+    if (permissions->users_unknown) {
+        return NODE_METRIC_UNKNOWN;
     }
     return (standard->enabled && standard->no_password ? 0u : PROTECTION_PASSWORD) | protection_of_tls(config) |
-           (is_open(config, rights) ? PROTECTION_OPEN : 0u);
+           (is_open(config, permissions) ? PROTECTION_OPEN : 0u);
 }

@@ -19,8 +19,9 @@ enum protection {
 #define PROTECTIONS_COMPARED (PROTECTION_PASSWORD | PROTECTIONS_OF_TLS)
 
 struct config;
-struct rights;
-/* Returns bits of enum protection, or FIGURE_UNKNOWN while the node has not loaded the ACL and refuses all logins. */
-uint64_t protection_measure(const struct config *config, const struct rights *rights);
+struct permissions;
+/* Returns bits of enum protection, or NODE_METRIC_UNKNOWN while the node has not loaded the ACL and refuses all logins.
+ */
+uint64_t protection_measure(const struct config *config, const struct permissions *permissions);
 
 #endif

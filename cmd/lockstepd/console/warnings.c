@@ -22,7 +22,7 @@ const char *const warning_severities[WARNING_SEVERITIES] = {"critical", "warning
 struct address_of {
     char text[140];
 };
-static struct address_of address_of(const struct fact_node *node)
+static struct address_of address_of(const struct state_node *node)
 {
     struct address_of address;
 
@@ -35,7 +35,7 @@ static struct address_of address_of(const struct fact_node *node)
 struct flags_for {
     char text[160];
 };
-static struct flags_for flags_for(const struct facts *facts, const struct fact_node *node)
+static struct flags_for flags_for(const struct cluster_state *facts, const struct state_node *node)
 {
     struct flags_for flags;
 
@@ -47,10 +47,10 @@ static struct flags_for flags_for(const struct facts *facts, const struct fact_n
 /* The step that starts a new node with these `options`. */
 static void join_step(const struct finder *f, struct warning *w, const char *text, const char *options)
 {
-    char dir[sizeof(struct fact_name) + 8] = "/var/lib/lockstep", both[sizeof w->steps->text];
+    char dir[sizeof(struct state_name) + 8] = "/var/lib/lockstep", both[sizeof w->steps->text];
 
     if (f->facts->launcher != LAUNCHER_SYSTEMD) {
-        (void)snprintf(dir, sizeof dir, "node-%s", facts_name(f->facts->next_id, f->facts->shard).text);
+        (void)snprintf(dir, sizeof dir, "node-%s", cluster_state_name(f->facts->next_id, f->facts->shard).text);
     }
     (void)snprintf(both, sizeof both, "%s%s%s", text, text[0] != '\0' && f->facts->is_secured ? " " : "",
                    f->facts->is_secured ? "Add the options for TLS and the password that the other nodes have." : "");
@@ -61,7 +61,7 @@ static void join_step(const struct finder *f, struct warning *w, const char *tex
 /* The steps that start a node and make it a voter. With a region, it gets its vote by itself. */
 static void add_node(struct finder *f, struct warning *w, const char *text, unsigned port, const char *region)
 {
-    const struct fact_name name = facts_name(f->facts->next_id, f->facts->shard);
+    const struct state_name name = cluster_state_name(f->facts->next_id, f->facts->shard);
     char options[48];
 
     (void)snprintf(options, sizeof options, "--id %" PRIu64 " --port %u", f->facts->next_id, port);
@@ -75,14 +75,14 @@ static void add_node(struct finder *f, struct warning *w, const char *text, unsi
 
 static unsigned percent(uint64_t part, uint64_t whole)
 {
-    return whole > 0 && part != FIGURE_UNKNOWN ? (unsigned)((double)part * 100 / (double)whole) : 0;
+    return whole > 0 && part != NODE_METRIC_UNKNOWN ? (unsigned)((double)part * 100 / (double)whole) : 0;
 }
 
 /* --- This node ---------------------------------------------------------------------------------------------------- */
 
-static void look_at_self(struct finder *f)
+static void check_self(struct finder *f)
 {
-    const struct facts *facts = f->facts;
+    const struct cluster_state *facts = f->facts;
     struct warning *w;
 
     if (facts->is_removed) {
@@ -111,7 +111,7 @@ static void look_at_self(struct finder *f)
 
 /* --- Groups ------------------------------------------------------------------------------------------------------- */
 
-static bool has_leaders(const struct facts *facts)
+static bool has_leaders(const struct cluster_state *facts)
 {
     bool all = true;
 
@@ -122,12 +122,12 @@ static bool has_leaders(const struct facts *facts)
 }
 
 /* One step for each voter that is down. */
-static void start_voters(const struct finder *f, const struct fact_group *group, struct warning *w)
+static void start_voters(const struct finder *f, const struct state_group *group, struct warning *w)
 {
-    const struct facts *facts = f->facts;
+    const struct cluster_state *facts = f->facts;
 
     for (unsigned i = 0; i < facts->n_nodes; i++) {
-        const struct fact_node *node = &facts->nodes[i];
+        const struct state_node *node = &facts->nodes[i];
         if (group->votes[i] && !node->is_up && node->lost_data == LOST_DATA_NONE) {
             char text[120];
             (void)snprintf(text, sizeof text, "Start node %s, or repair its network.", node->name.text);
@@ -136,9 +136,9 @@ static void start_voters(const struct finder *f, const struct fact_group *group,
     }
 }
 
-static void look_for_leader(struct finder *f, const struct fact_group *group)
+static void check_leader(struct finder *f, const struct state_group *group)
 {
-    const struct survival_of s = facts_survival(f->facts, group);
+    const struct survival_of s = cluster_state_survival(f->facts, group);
 
     if (group->leader != 0 || group->leaderless_s < LEADERLESS_S || f->facts->is_removed || s.voters == 0) {
         return;
@@ -177,9 +177,9 @@ static void look_for_leader(struct finder *f, const struct fact_group *group)
 
 /* Warns if the group would lose its quorum with one failure, although all voters are up. Down nodes get their own
  * warning. */
-static void look_for_spare(struct finder *f, const struct fact_group *group)
+static void check_fault_tolerance(struct finder *f, const struct state_group *group)
 {
-    const struct survival_of s = facts_survival(f->facts, group);
+    const struct survival_of s = cluster_state_survival(f->facts, group);
 
     if (s.up < s.voters || s.next != SURVIVES_NOTHING || s.voters != 2 || f->facts->replaced_id != 0) {
         return;
@@ -193,7 +193,7 @@ static void look_for_spare(struct finder *f, const struct fact_group *group)
     }
 }
 
-static void look_at_memory(struct finder *f, const struct fact_group *group)
+static void check_memory(struct finder *f, const struct state_group *group)
 {
     const unsigned used = percent(group->memory, group->memory_max);
 
@@ -215,7 +215,7 @@ static void look_at_memory(struct finder *f, const struct fact_group *group)
          "lockstep cli %s CONFIG SET maxmemory-policy allkeys-lru", f->addresses);
 }
 
-static void look_for_dispute(struct finder *f, const struct fact_group *group)
+static void check_dispute(struct finder *f, const struct state_group *group)
 {
     if (!group->is_disputed) {
         return;
@@ -227,7 +227,7 @@ static void look_for_dispute(struct finder *f, const struct fact_group *group)
     step(w, "See which nodes differ.", NULL, "lockstep check %s", f->addresses);
 }
 
-static void check_recovery(struct finder *f, const struct fact_group *group)
+static void check_recovery(struct finder *f, const struct state_group *group)
 {
     if (!group->is_recovering) {
         return;
@@ -239,9 +239,9 @@ static void check_recovery(struct finder *f, const struct fact_group *group)
     step(w, "See which shard is down, and start or recover that one.", NULL, "lockstep status %s", f->addresses);
 }
 
-static void check_locks(struct finder *f, const struct fact_group *group)
+static void check_locks(struct finder *f, const struct state_group *group)
 {
-    if (group->locked_slots == 0 || group->locked_s < FACTS_DOWN_S || group->is_recovering) {
+    if (group->locked_slots == 0 || group->locked_s < STATE_DOWN_S || group->is_recovering) {
         return;
     }
     struct warning *w = add(f, WARNING_CRITICAL, "slots-locked", 0);
@@ -257,7 +257,7 @@ static void check_locks(struct finder *f, const struct fact_group *group)
 
 /* --- Merge prefixes ----------------------------------------------------------------------------------------------- */
 
-static void look_at_merge_peer(struct finder *f, const struct fact_merge_peer *peer)
+static void check_merge_peer(struct finder *f, const struct state_merge_peer *peer)
 {
     const char *own = f->facts->merge.name;
     struct warning *w;
@@ -268,7 +268,7 @@ static void look_at_merge_peer(struct finder *f, const struct fact_merge_peer *p
         explain(w, "No write is lost, and the regions converge when there is room. Delete keys of merge prefixes in "
                    "each region, or raise maxmemory if the nodes have the memory.");
         step(w, "See the lag of all regions.", NULL, "lockstep region status %s", f->addresses);
-    } else if (peer->state.lag_ms >= FACTS_MERGE_LAG_MS) {
+    } else if (peer->state.lag_ms >= STATE_MERGE_LAG_MS) {
         w = add(f, WARNING_NORMAL, "merge-lag", 0);
         title(w, "%s lacks the writes of %s of the last %s.", own, peer->name, span_of(peer->state.lag_ms / 1000).text);
         if (peer->state.is_compared) {
@@ -288,12 +288,12 @@ static void look_at_merge_peer(struct finder *f, const struct fact_merge_peer *p
     }
 }
 
-static void look_at_merge(struct finder *f)
+static void check_merge(struct finder *f)
 {
-    const struct fact_merge *merge = &f->facts->merge;
+    const struct state_merge *merge = &f->facts->merge;
 
     for (unsigned i = 0; i < merge->n_peers; i++) {
-        look_at_merge_peer(f, &merge->peers[i]);
+        check_merge_peer(f, &merge->peers[i]);
     }
     if (merge->frozen_units > 0) {
         struct warning *w = add(f, WARNING_NORMAL, "frozen-shares", 0);
@@ -307,14 +307,14 @@ static void look_at_merge(struct finder *f)
 /* --- Nodes -------------------------------------------------------------------------------------------------------- */
 
 /* What the loss of this node means: for the group that suffers most. */
-static void explain_loss(const struct facts *facts, unsigned i, struct warning *w)
+static void explain_loss(const struct cluster_state *facts, unsigned i, struct warning *w)
 {
     const uint64_t silent_s = facts->nodes[i].silent_s;
-    const struct fact_group *worst = NULL;
+    const struct state_group *worst = NULL;
 
     for (unsigned g = 0; g < facts->n_groups; g++) {
-        const struct fact_group *group = &facts->groups[g];
-        if (group->votes[i] && facts_survival(facts, group).next == SURVIVES_NOTHING) {
+        const struct state_group *group = &facts->groups[g];
+        if (group->votes[i] && cluster_state_survival(facts, group).next == SURVIVES_NOTHING) {
             worst = group;
         }
     }
@@ -327,19 +327,19 @@ static void explain_loss(const struct facts *facts, unsigned i, struct warning *
 }
 
 /* True if the warning about a missing leader has named this node. Without a leader, it can't be replaced anyway. */
-static bool is_named(const struct facts *facts, unsigned i)
+static bool is_named(const struct cluster_state *facts, unsigned i)
 {
     bool named = false;
 
     for (unsigned g = 0; g < facts->n_groups; g++) {
-        const struct fact_group *group = &facts->groups[g];
+        const struct state_group *group = &facts->groups[g];
         named =
             named || (!group->is_copy && group->votes[i] && group->leader == 0 && group->leaderless_s >= LEADERLESS_S);
     }
     return named;
 }
 
-static bool has_spare(const struct facts *facts, const char *region)
+static bool has_spare(const struct cluster_state *facts, const char *region)
 {
     for (unsigned i = 0; i < facts->n_spares; i++) {
         if (strcmp(facts->spares[i].region, region) == 0) {
@@ -349,7 +349,7 @@ static bool has_spare(const struct facts *facts, const char *region)
     return false;
 }
 
-void finder_replace_node(struct finder *f, const struct fact_node *node, struct warning *w, const char *text)
+void finder_replace_node(struct finder *f, const struct state_node *node, struct warning *w, const char *text)
 {
     char options[48];
 
@@ -386,8 +386,8 @@ static void check_spares(struct finder *f)
 
 static void check_replacement(struct finder *f)
 {
-    const struct facts *facts = f->facts;
-    const struct fact_name name = facts_name(facts->replaced_id, facts->shard);
+    const struct cluster_state *facts = f->facts;
+    const struct state_name name = cluster_state_name(facts->replaced_id, facts->shard);
 
     if (facts->replaced_id == 0) {
         return;
@@ -402,15 +402,15 @@ static void check_replacement(struct finder *f)
 
 /* One of two nodes has come back without its data, and the other one refuses it. This node knows only its own links: if
  * there is no leader, or this node is the one without data, the other one may have the last copy. */
-static void look_for_lost_data(struct finder *f, const struct fact_node *node)
+static void check_lost_data(struct finder *f, const struct state_node *node)
 {
-    const struct fact_node *self = f->facts->self;
+    const struct state_node *self = f->facts->self;
     const bool is_here = node->lost_data == LOST_DATA_HERE;
 
     if (node->lost_data == LOST_DATA_NONE || self == NULL) {
         return;
     }
-    const struct fact_node *lost = is_here ? self : node, *has = is_here ? node : self;
+    const struct state_node *lost = is_here ? self : node, *has = is_here ? node : self;
     const bool is_served = !is_here && f->facts->groups[0].leader != 0;
     struct warning *w = add(f, is_served ? WARNING_NORMAL : WARNING_CRITICAL, "data-lost", lost->id);
     title(w, "Node %s has come back without its data. Node %s refuses it.", lost->name.text, has->name.text);
@@ -435,11 +435,11 @@ static void look_for_lost_data(struct finder *f, const struct fact_node *node)
          address_of(has).text, has->region[0] != '\0' ? "/" : "", has->region);
 }
 
-static void look_for_down(struct finder *f, unsigned i)
+static void check_down(struct finder *f, unsigned i)
 {
-    const struct fact_node *node = &f->facts->nodes[i];
+    const struct state_node *node = &f->facts->nodes[i];
 
-    if (node->is_up || node->silent_s < FACTS_DOWN_S || node->lost_data != LOST_DATA_NONE || is_named(f->facts, i)) {
+    if (node->is_up || node->silent_s < STATE_DOWN_S || node->lost_data != LOST_DATA_NONE || is_named(f->facts, i)) {
         return;
     }
     struct warning *w = add(f, WARNING_NORMAL, "node-down", node->id);
@@ -449,7 +449,7 @@ static void look_for_down(struct finder *f, unsigned i)
     finder_replace_node(f, node, w, "If the host or its disk is lost, replace the node.");
 }
 
-static void look_at_data(struct finder *f, const struct fact_node *node, uint64_t troubles)
+static void check_data(struct finder *f, const struct state_node *node, uint64_t troubles)
 {
     if (!node->differs && (troubles & TROUBLE_QUARANTINED) == 0) {
         return;
@@ -463,7 +463,7 @@ static void look_at_data(struct finder *f, const struct fact_node *node, uint64_
          flags_for(f->facts, node).text);
 }
 
-static void check_mismatches(struct finder *f, const struct fact_node *node, uint64_t troubles)
+static void check_mismatches(struct finder *f, const struct state_node *node, uint64_t troubles)
 {
     if ((troubles & TROUBLE_MISMATCH) == 0) {
         return;
@@ -475,12 +475,12 @@ static void check_mismatches(struct finder *f, const struct fact_node *node, uin
     step(w, "Then clear this warning.", NULL, "lockstep cli %s CONFIG RESETSTAT", flags_for(f->facts, node).text);
 }
 
-static void look_at_disk(struct finder *f, const struct fact_node *node, uint64_t troubles)
+static void check_disk(struct finder *f, const struct state_node *node, uint64_t troubles)
 {
-    const uint64_t free_bytes = node->figures[FIGURE_DISK_FREE], total = node->figures[FIGURE_DISK_TOTAL];
+    const uint64_t free_bytes = node->readings[NODE_METRIC_DISK_FREE], total = node->readings[NODE_METRIC_DISK_TOTAL];
     const bool is_full = (troubles & TROUBLE_DISK_FULL) != 0;
     /* A large disk may be rather full, as long as there is room for some snapshots. */
-    const uint64_t needed = 4 * node->figures[FIGURE_MEMORY] + (1u << 30);
+    const uint64_t needed = 4 * node->readings[NODE_METRIC_MEMORY] + (1u << 30);
 
     if (!is_full && (free_bytes >= needed || percent(free_bytes, total) >= 100 - FULL_PERCENT)) {
         return;
@@ -496,7 +496,7 @@ static void look_at_disk(struct finder *f, const struct fact_node *node, uint64_
          "df -h; du -xh / 2>/dev/null | sort -h | tail");
 }
 
-static void look_at_clock(struct finder *f, const struct fact_node *node, uint64_t troubles)
+static void check_clock(struct finder *f, const struct state_node *node, uint64_t troubles)
 {
     if ((troubles & TROUBLE_CLOCK) == 0) {
         return;
@@ -507,12 +507,12 @@ static void look_at_clock(struct finder *f, const struct fact_node *node, uint64
     step(w, "Check on each host that the clock is synchronised.", "each host", "timedatectl timesync-status");
 }
 
-static void look_at_certificate(struct finder *f, const struct fact_node *node)
+static void check_certificate(struct finder *f, const struct state_node *node)
 {
-    const uint64_t end_s = node->figures[FIGURE_CERTIFICATE_END], now_s = f->facts->now_s;
+    const uint64_t end_s = node->readings[NODE_METRIC_CERTIFICATE_END], now_s = f->facts->now_s;
     const bool is_over = end_s <= now_s;
 
-    if (end_s == 0 || end_s == FIGURE_UNKNOWN || end_s > now_s + CERTIFICATE_DAYS * (uint64_t)DAY_S) {
+    if (end_s == 0 || end_s == NODE_METRIC_UNKNOWN || end_s > now_s + CERTIFICATE_DAYS * (uint64_t)DAY_S) {
         return;
     }
     struct warning *w = add(f, is_over ? WARNING_CRITICAL : WARNING_NORMAL, "certificate", node->id);
@@ -528,7 +528,7 @@ static void look_at_certificate(struct finder *f, const struct fact_node *node)
     service_step(f, w, "The node reads it without a restart.", node->host, "systemctl reload lockstepd");
 }
 
-static void look_at_snapshots(struct finder *f, const struct fact_node *node, uint64_t troubles)
+static void check_snapshots(struct finder *f, const struct state_node *node, uint64_t troubles)
 {
     if ((troubles & TROUBLE_SNAPSHOTS) == 0) {
         return;
@@ -539,7 +539,7 @@ static void look_at_snapshots(struct finder *f, const struct fact_node *node, ui
     service_step(f, w, "Its log says why.", node->host, "journalctl -u lockstepd | grep 'no snapshot' | tail -n 3");
 }
 
-static void look_at_audit(struct finder *f, const struct fact_node *node, uint64_t troubles)
+static void check_audit(struct finder *f, const struct state_node *node, uint64_t troubles)
 {
     if ((troubles & TROUBLE_AUDIT) == 0) {
         return;
@@ -550,11 +550,12 @@ static void look_at_audit(struct finder *f, const struct fact_node *node, uint64
     service_step(f, w, "Its log says why.", node->host, "journalctl -u lockstepd | grep 'audit log' | tail -n 3");
 }
 
-static void look_for_lag(struct finder *f, const struct fact_node *node, uint64_t troubles)
+static void check_lag(struct finder *f, const struct state_node *node, uint64_t troubles)
 {
-    const uint64_t age_ms = node->figures[FIGURE_AGE_MS];
+    const uint64_t age_ms = node->readings[NODE_METRIC_AGE_MS];
 
-    if (!has_leaders(f->facts) || age_ms == FIGURE_UNKNOWN || age_ms < BEHIND_MS || (troubles & TROUBLE_LOADING) != 0) {
+    if (!has_leaders(f->facts) || age_ms == NODE_METRIC_UNKNOWN || age_ms < BEHIND_MS ||
+        (troubles & TROUBLE_LOADING) != 0) {
         return;
     }
     struct warning *w = add(f, WARNING_NORMAL, "behind", node->id);
@@ -564,7 +565,7 @@ static void look_for_lag(struct finder *f, const struct fact_node *node, uint64_
     step(w, "See what keeps the host busy.", node->host, "top -b -n 1 | head -n 15");
 }
 
-static void check_reporting(struct finder *f, const struct fact_node *node)
+static void check_reporting(struct finder *f, const struct state_node *node)
 {
     if (!node->is_up || node->unreported_s < UNREPORTED_S) {
         return;
@@ -576,7 +577,7 @@ static void check_reporting(struct finder *f, const struct fact_node *node)
 }
 
 /* Only the nodes of a region know how it merges. One warning of a kind is enough. */
-static void check_merging(struct finder *f, const struct fact_node *node, uint64_t troubles)
+static void check_merging(struct finder *f, const struct state_node *node, uint64_t troubles)
 {
     const bool lacks_memory = (troubles & TROUBLE_MERGE_MEMORY) != 0;
     const char *code = lacks_memory ? "merge-memory" : "merge-lag";
@@ -594,26 +595,27 @@ static void check_merging(struct finder *f, const struct fact_node *node, uint64
     }
 }
 
-static void look_at_node(struct finder *f, unsigned i)
+static void check_node(struct finder *f, unsigned i)
 {
-    const struct fact_node *node = &f->facts->nodes[i];
+    const struct state_node *node = &f->facts->nodes[i];
 
-    look_for_lost_data(f, node);
-    look_for_down(f, i);
-    if (!node->has_figures) {
+    check_lost_data(f, node);
+    check_down(f, i);
+    if (!node->has_metrics) {
         check_reporting(f, node);
         return;
     }
-    const uint64_t troubles = node->figures[FIGURE_TROUBLES] != FIGURE_UNKNOWN ? node->figures[FIGURE_TROUBLES] : 0;
-    look_at_data(f, node, troubles);
+    const uint64_t troubles =
+        node->readings[NODE_METRIC_TROUBLES] != NODE_METRIC_UNKNOWN ? node->readings[NODE_METRIC_TROUBLES] : 0;
+    check_data(f, node, troubles);
     check_mismatches(f, node, troubles);
-    look_at_disk(f, node, troubles);
+    check_disk(f, node, troubles);
     finder_check_damage(f, node);
-    look_at_certificate(f, node);
-    look_at_clock(f, node, troubles);
-    look_at_snapshots(f, node, troubles);
-    look_at_audit(f, node, troubles);
-    look_for_lag(f, node, troubles);
+    check_certificate(f, node);
+    check_clock(f, node, troubles);
+    check_snapshots(f, node, troubles);
+    check_audit(f, node, troubles);
+    check_lag(f, node, troubles);
     check_merging(f, node, troubles);
 }
 
@@ -624,7 +626,7 @@ static void look_at_node(struct finder *f, unsigned i)
 static void ledger_step(const struct finder *f, struct warning *w, const char *text, const struct ledger_name *ledger,
                         const char *const words[2])
 {
-    char database[16] = "", command[3 * LEDGERS_WORD_BYTES];
+    char database[16] = "", command[3 * LEDGERS_NAME_BYTES];
 
     if (ledger->database != 0) {
         (void)snprintf(database, sizeof database, "-n %u ", ledger->database);
@@ -657,7 +659,7 @@ static void ledger_cure_steps(const struct finder *f, struct warning *w, const s
 
 /* A journal that is being trimmed grows and shrinks with the load, so its growth predicts only the near future. A burst
  * in a small ledger predicts nothing. */
-static bool ledgers_are_filling(const struct fact_group *group)
+static bool ledgers_are_filling(const struct state_group *group)
 {
     const struct ledgers_report *r = &group->ledgers;
     const bool is_trimmed = r->largest_keeps && r->n_unarchived == 0 && r->lag_ms < CONSUMER_LAG_MS;
@@ -668,7 +670,7 @@ static bool ledgers_are_filling(const struct fact_group *group)
     return r->full_s < (is_trimmed ? HOUR_S : DAY_S) || (!is_trimmed && group->evicts && r->bytes >= r->room_bytes);
 }
 
-static void look_at_ledger_memory(struct finder *f, const struct fact_group *group)
+static void check_ledger_memory(struct finder *f, const struct state_group *group)
 {
     const struct ledgers_report *r = &group->ledgers;
     struct warning *w;
@@ -690,7 +692,7 @@ static void look_at_ledger_memory(struct finder *f, const struct fact_group *gro
     ledger_cure_steps(f, w, r);
 }
 
-static void look_at_ledger_consumers(struct finder *f, const struct ledgers_report *r)
+static void check_ledger_consumers(struct finder *f, const struct ledgers_report *r)
 {
     struct warning *w;
 
@@ -741,13 +743,13 @@ void warnings_hide_keys(struct warnings *warnings)
 /* --- Clients ------------------------------------------------------------------------------------------------------ */
 
 /* Without a leader there is a warning already. */
-static void look_for_failures(struct finder *f)
+static void check_failures(struct finder *f)
 {
-    const struct fact_node *worst = NULL;
+    const struct state_node *worst = NULL;
     uint64_t failed = 0, requests = 0;
 
     for (unsigned i = 0; i < f->facts->n_nodes; i++) {
-        const struct fact_node *node = &f->facts->nodes[i];
+        const struct state_node *node = &f->facts->nodes[i];
         failed += node->failed;
         requests += node->requests;
         worst = worst == NULL || node->failed > worst->failed ? node : worst;
@@ -764,7 +766,7 @@ static void look_for_failures(struct finder *f)
 
 /* --- Everything --------------------------------------------------------------------------------------------------- */
 
-static void check_admission(struct finder *f)
+static void check_joining(struct finder *f)
 {
     const char *name = f->facts->shard;
 
@@ -784,19 +786,19 @@ static void check_admission(struct finder *f)
     }
 }
 
-static bool is_checked(const struct facts *facts)
+static bool is_checked(const struct cluster_state *facts)
 {
     bool all = facts->self != NULL && has_leaders(facts);
 
     for (unsigned i = 0; i < facts->n_nodes && all; i++) {
-        all = facts->nodes[i].has_figures && (facts->nodes[i].figures[FIGURE_TROUBLES] & TROUBLE_LOADING) == 0;
+        all = facts->nodes[i].has_metrics && (facts->nodes[i].readings[NODE_METRIC_TROUBLES] & TROUBLE_LOADING) == 0;
     }
     return all;
 }
 
 static void find_address(struct finder *f)
 {
-    const struct fact_node *node = f->facts->self;
+    const struct state_node *node = f->facts->self;
 
     for (unsigned i = 0; i < f->facts->n_nodes && node == NULL; i++) {
         node = f->facts->nodes[i].is_up ? &f->facts->nodes[i] : NULL;
@@ -819,7 +821,7 @@ static void sort(struct warnings *w)
     }
 }
 
-static void find(const struct facts *facts, struct warnings *found, bool in_all_shards)
+static void find(const struct cluster_state *facts, struct warnings *found, bool in_all_shards)
 {
     struct finder f = {.facts = facts, .found = found};
 
@@ -829,32 +831,32 @@ static void find(const struct facts *facts, struct warnings *found, bool in_all_
     memset(found->kind_counts, 0, sizeof found->kind_counts);
     find_address(&f);
     finder_check_invariants(&f);
-    look_at_self(&f);
+    check_self(&f);
     for (unsigned i = 0; i < facts->n_groups; i++) {
         finder_check_repair(&f, &facts->groups[i]);
-        look_for_leader(&f, &facts->groups[i]);
-        look_for_dispute(&f, &facts->groups[i]);
+        check_leader(&f, &facts->groups[i]);
+        check_dispute(&f, &facts->groups[i]);
         if (facts->groups[i].is_copy) {
             continue; /* this region's merge group has the same data */
         }
         check_recovery(&f, &facts->groups[i]);
         check_locks(&f, &facts->groups[i]);
-        look_at_ledger_memory(&f, &facts->groups[i]);
-        look_at_ledger_consumers(&f, &facts->groups[i].ledgers);
-        look_at_memory(&f, &facts->groups[i]);
-        look_for_spare(&f, &facts->groups[i]);
+        check_ledger_memory(&f, &facts->groups[i]);
+        check_ledger_consumers(&f, &facts->groups[i].ledgers);
+        check_memory(&f, &facts->groups[i]);
+        check_fault_tolerance(&f, &facts->groups[i]);
     }
-    look_at_merge(&f);
-    check_admission(&f);
+    check_merge(&f);
+    check_joining(&f);
     if (in_all_shards) {
         finder_check_shards(&f);
     }
-    look_for_failures(&f);
+    check_failures(&f);
     check_replacement(&f);
     finder_check_jobs(&f);
     check_spares(&f);
     for (unsigned i = 0; i < facts->n_nodes; i++) {
-        look_at_node(&f, i);
+        check_node(&f, i);
     }
     finder_check_exposure(&f);
     finder_check_backups(&f);
@@ -864,12 +866,12 @@ static void find(const struct facts *facts, struct warnings *found, bool in_all_
     sort(found);
 }
 
-void warnings_find(const struct facts *facts, struct warnings *found)
+void warnings_find(const struct cluster_state *facts, struct warnings *found)
 {
     find(facts, found, true);
 }
 
-void warnings_find_in_shard(const struct facts *facts, struct warnings *found)
+void warnings_find_in_shard(const struct cluster_state *facts, struct warnings *found)
 {
     find(facts, found, false);
 }

@@ -1,9 +1,9 @@
 /* What an operator has to know and do: one list, which the console, LOCKSTEP WARNINGS, `lockstep status` and /metrics
- * show. A pure function of the cluster's state (facts.h). */
+ * show. A pure function of the cluster's state (cluster_state.h). */
 #ifndef LOCKSTEP_LOCKSTEPD_CONSOLE_WARNINGS_H
 #define LOCKSTEP_LOCKSTEPD_CONSOLE_WARNINGS_H
 
-#include "cmd/lockstepd/console/facts.h"
+#include "cmd/lockstepd/console/cluster_state.h"
 
 #define WARNINGS_MAX 24u
 #define WARNING_STEPS_MAX 5u
@@ -54,9 +54,9 @@ struct warnings {
 };
 
 /* Finds the warnings of the whole cluster. */
-void warnings_find(const struct facts *facts, struct warnings *warnings);
+void warnings_find(const struct cluster_state *facts, struct warnings *warnings);
 /* Finds the warnings of this node's shard alone. */
-void warnings_find_in_shard(const struct facts *facts, struct warnings *warnings);
+void warnings_find_in_shard(const struct cluster_state *facts, struct warnings *warnings);
 /* Removes key names from the warnings. It recognizes them by their codes, so it covers those of other shards, too. */
 void warnings_hide_keys(struct warnings *warnings);
 /* "fail": clients get errors. "degraded": something else is wrong. "unknown": not all was checked. Otherwise "ok". */

@@ -4,38 +4,38 @@
 #define REPAIRS_OF_BAD_DISK 2u
 
 /* What a node reports of the group whose repair is the most serious. */
-static struct fact_repair repair_of(const struct fact_node *node)
+static struct state_repair repair_of(const struct state_node *node)
 {
-    if (!node->has_figures || node->figures[FIGURE_REPAIR] > REPAIR_STUCK) {
-        return (struct fact_repair){.state = REPAIR_NONE};
+    if (!node->has_metrics || node->readings[NODE_METRIC_REPAIR] > REPAIR_STUCK) {
+        return (struct state_repair){.state = REPAIR_NONE};
     }
-    return (struct fact_repair){.state = (enum replica_repair_state)node->figures[FIGURE_REPAIR],
-                                .missing_first = node->figures[FIGURE_MISSING_FIRST],
-                                .missing_last = node->figures[FIGURE_MISSING_LAST]};
+    return (struct state_repair){.state = (enum replica_repair_state)node->readings[NODE_METRIC_REPAIR],
+                                 .missing_first = node->readings[NODE_METRIC_MISSING_FIRST],
+                                 .missing_last = node->readings[NODE_METRIC_MISSING_LAST]};
 }
 
-static struct fact_repair repair_in(const struct fact_group *group, const struct fact_node *node)
+static struct state_repair repair_in(const struct state_group *group, const struct state_node *node)
 {
     if (node->is_self) {
         return group->repair;
     }
-    return node->has_figures && node->figures[FIGURE_REPAIR_GROUP] == figures_group_code(group->name)
+    return node->has_metrics && node->readings[NODE_METRIC_REPAIR_GROUP] == node_metrics_group_code(group->name)
                ? repair_of(node)
-               : (struct fact_repair){.state = REPAIR_NONE};
+               : (struct state_repair){.state = REPAIR_NONE};
 }
 
 /* Another node reports only one of its groups, so its vote floor may be in this one, too. */
-bool finder_awaits_repair(const struct facts *facts, const struct fact_group *group)
+bool finder_awaits_repair(const struct cluster_state *facts, const struct state_group *group)
 {
     bool has_floor = group->repair.state >= REPAIR_FETCHING;
 
-    for (const struct fact_node *node = facts->nodes; node < facts->nodes + facts->n_nodes; node++) {
+    for (const struct state_node *node = facts->nodes; node < facts->nodes + facts->n_nodes; node++) {
         has_floor = has_floor || (!node->is_self && repair_of(node).state >= REPAIR_FETCHING);
     }
     return has_floor && group->leader == 0 && !group->is_retired;
 }
 
-bool finder_needs_all_nodes(const struct facts *facts)
+bool finder_needs_all_nodes(const struct cluster_state *facts)
 {
     bool needs = false;
 
@@ -49,7 +49,7 @@ bool finder_needs_all_nodes(const struct facts *facts)
 struct missing {
     char text[64];
 };
-static struct missing missing_of(struct fact_repair repair)
+static struct missing missing_of(struct state_repair repair)
 {
     struct missing missing;
 
@@ -64,9 +64,9 @@ static struct missing missing_of(struct fact_repair repair)
     return missing;
 }
 
-static const struct fact_node *first_absent(const struct facts *facts)
+static const struct state_node *first_absent(const struct cluster_state *facts)
 {
-    for (const struct fact_node *node = facts->nodes; node < facts->nodes + facts->n_nodes; node++) {
+    for (const struct state_node *node = facts->nodes; node < facts->nodes + facts->n_nodes; node++) {
         if (!node->is_up && node->lost_data == LOST_DATA_NONE) {
             return node;
         }
@@ -74,10 +74,10 @@ static const struct fact_node *first_absent(const struct facts *facts)
     return NULL;
 }
 
-static void warn_of_waiting(struct finder *f, const struct fact_group *group, struct fact_repair repair)
+static void warn_of_waiting(struct finder *f, const struct state_group *group, struct state_repair repair)
 {
-    const struct facts *facts = f->facts;
-    const struct fact_node *absent = first_absent(facts);
+    const struct cluster_state *facts = f->facts;
+    const struct state_node *absent = first_absent(facts);
     const struct missing missing = missing_of(repair);
     struct warning *w = add(f, WARNING_CRITICAL, "repair-waits", absent != NULL ? absent->id : 0);
     char text[sizeof w->steps->text];
@@ -96,7 +96,7 @@ static void warn_of_waiting(struct finder *f, const struct fact_group *group, st
           of_group(facts, group).text);
     explain(w, "A damaged node may have acknowledged writes that no running node has. The cluster waits, so that they "
                "are not lost. Don't replace or remove a node, and keep all data directories.");
-    for (const struct fact_node *node = absent; node < facts->nodes + facts->n_nodes; node++) {
+    for (const struct state_node *node = absent; node < facts->nodes + facts->n_nodes; node++) {
         if (!node->is_up && node->lost_data == LOST_DATA_NONE) {
             (void)snprintf(text, sizeof text, "Start node %s, or repair its network.", node->name.text);
             start_step(f, w, text, node);
@@ -104,7 +104,7 @@ static void warn_of_waiting(struct finder *f, const struct fact_group *group, st
     }
 }
 
-static bool has_led_group(const struct facts *facts)
+static bool has_led_group(const struct cluster_state *facts)
 {
     bool is_led = false;
 
@@ -114,10 +114,10 @@ static bool has_led_group(const struct facts *facts)
     return is_led;
 }
 
-static void warn_of_loss(struct finder *f, const struct fact_group *group, const struct fact_node *longest)
+static void warn_of_loss(struct finder *f, const struct state_group *group, const struct state_node *longest)
 {
-    const struct facts *facts = f->facts;
-    const struct fact_repair repair = repair_in(group, longest);
+    const struct cluster_state *facts = f->facts;
+    const struct state_repair repair = repair_in(group, longest);
     struct warning *w = add(f, WARNING_CRITICAL, "entries-lost", longest->id);
     char text[sizeof w->steps->text];
 
@@ -153,17 +153,17 @@ static void warn_of_loss(struct finder *f, const struct fact_group *group, const
 }
 
 /* A node is stuck only if its log is as long as any. */
-void finder_check_repair(struct finder *f, const struct fact_group *group)
+void finder_check_repair(struct finder *f, const struct state_group *group)
 {
-    const struct facts *facts = f->facts;
-    struct fact_repair worst = group->repair;
-    const struct fact_node *longest = facts->self;
+    const struct cluster_state *facts = f->facts;
+    struct state_repair worst = group->repair;
+    const struct state_node *longest = facts->self;
 
     if (!finder_awaits_repair(facts, group)) {
         return;
     }
-    for (const struct fact_node *node = facts->nodes; node < facts->nodes + facts->n_nodes; node++) {
-        const struct fact_repair repair = repair_in(group, node);
+    for (const struct state_node *node = facts->nodes; node < facts->nodes + facts->n_nodes; node++) {
+        const struct state_repair repair = repair_in(group, node);
         if (repair.state != worst.state ? repair.state > worst.state : repair.missing_first > worst.missing_first) {
             worst = repair;
             longest = node;
@@ -176,7 +176,7 @@ void finder_check_repair(struct finder *f, const struct fact_group *group)
     }
 }
 
-static void check_progress(struct finder *f, const struct fact_node *node)
+static void check_progress(struct finder *f, const struct state_node *node)
 {
     const enum replica_repair_state state = repair_of(node).state;
 
@@ -192,11 +192,11 @@ static void check_progress(struct finder *f, const struct fact_node *node)
     step(w, "Restart no node until this shows no repair.", NULL, "lockstep status %s", f->addresses);
 }
 
-static void check_disk(struct finder *f, const struct fact_node *node)
+static void check_disk(struct finder *f, const struct state_node *node)
 {
-    const uint64_t repairs = node->figures[FIGURE_RECENT_REPAIRS];
+    const uint64_t repairs = node->readings[NODE_METRIC_RECENT_REPAIRS];
 
-    if (repairs == FIGURE_UNKNOWN || repairs < REPAIRS_OF_BAD_DISK) {
+    if (repairs == NODE_METRIC_UNKNOWN || repairs < REPAIRS_OF_BAD_DISK) {
         return;
     }
     struct warning *w = add(f, WARNING_NORMAL, "disk-failing", node->id);
@@ -206,7 +206,7 @@ static void check_disk(struct finder *f, const struct fact_node *node)
     finder_replace_node(f, node, w, "When all other nodes are healthy, replace the node.");
 }
 
-void finder_check_damage(struct finder *f, const struct fact_node *node)
+void finder_check_damage(struct finder *f, const struct state_node *node)
 {
     check_progress(f, node);
     check_disk(f, node);

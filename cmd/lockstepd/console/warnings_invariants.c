@@ -21,7 +21,7 @@ const struct warning_kind *warning_kind_find(const char *code)
 
 /* --- Histories ---------------------------------------------------------------------------------------------------- */
 
-static void check_history(struct finder *f)
+static void check_history_id(struct finder *f)
 {
     if (!f->facts->has_met_other_history) {
         return;
@@ -37,7 +37,7 @@ static void check_history(struct finder *f)
 
 static void check_founding(struct finder *f)
 {
-    const struct facts *facts = f->facts;
+    const struct cluster_state *facts = f->facts;
 
     if (!facts->awaits_init) {
         return;
@@ -87,7 +87,7 @@ static void check_rollback(struct finder *f)
             "stop these. The node's log says which.");
 }
 
-static void check_owners(struct finder *f, const struct fact_group *group)
+static void check_owners(struct finder *f, const struct state_group *group)
 {
     struct warning *w;
 
@@ -119,13 +119,13 @@ static const struct {
      "Give it a certificate and peer-auth yes, and restart it."}};
 
 /* TLS is introduced by a rolling restart, which must be able to go on. */
-static void check_protection(struct finder *f, const struct fact_node *node)
+static void check_protection(struct finder *f, const struct state_node *node)
 {
-    const uint64_t lacks = f->facts->protection_of_any & ~node->figures[FIGURE_PROTECTION] & PROTECTIONS_COMPARED;
+    const uint64_t lacks = f->facts->protection_of_any & ~node->readings[NODE_METRIC_PROTECTION] & PROTECTIONS_COMPARED;
     const bool is_rollout =
         (lacks & PROTECTION_PASSWORD) == 0 && (f->facts->protection_of_any & PROTECTION_TLS_ROLLOUT) != 0;
 
-    if (lacks == 0 || node->weaker_s < FACTS_DOWN_S + f->facts->poll_round_s) {
+    if (lacks == 0 || node->weaker_s < STATE_DOWN_S + f->facts->poll_round_s) {
         return;
     }
     struct warning *w = is_rollout ? add(f, WARNING_NORMAL, "tls-rollout", node->id)
@@ -143,19 +143,20 @@ static void check_protection(struct finder *f, const struct fact_node *node)
             is_rollout ? "The introduction of TLS is not finished: a node has peer-auth optional. " : "");
 }
 
-static bool has_protection_figure(const struct fact_node *node)
+static bool has_protection_metric(const struct state_node *node)
 {
-    return node->has_figures && node->figures[FIGURE_PROTECTION] != FIGURE_UNKNOWN;
+    return node->has_metrics && node->readings[NODE_METRIC_PROTECTION] != NODE_METRIC_UNKNOWN;
 }
 
 /* Nodes have the same configuration as a rule, so one warning stands for all. */
 void finder_check_exposure(struct finder *f)
 {
-    const struct fact_node *first = NULL;
+    const struct state_node *first = NULL;
     unsigned n = 0;
 
-    for (const struct fact_node *node = f->facts->nodes; node < f->facts->nodes + f->facts->n_nodes; node++) {
-        if (has_protection_figure(node) && (node->figures[FIGURE_PROTECTION] & PROTECTION_OPEN) != 0 && n++ == 0) {
+    for (const struct state_node *node = f->facts->nodes; node < f->facts->nodes + f->facts->n_nodes; node++) {
+        if (has_protection_metric(node) && (node->readings[NODE_METRIC_PROTECTION] & PROTECTION_OPEN) != 0 &&
+            n++ == 0) {
             first = node;
         }
     }
@@ -177,9 +178,9 @@ void finder_check_exposure(struct finder *f)
 
 void finder_check_invariants(struct finder *f)
 {
-    const struct facts *facts = f->facts;
+    const struct cluster_state *facts = f->facts;
 
-    check_history(f);
+    check_history_id(f);
     check_founding(f);
     check_confirmation(f);
     check_rollback(f);
@@ -187,7 +188,7 @@ void finder_check_invariants(struct finder *f)
         check_owners(f, &facts->groups[i]);
     }
     for (unsigned i = 0; i < facts->n_nodes; i++) {
-        if (has_protection_figure(&facts->nodes[i])) {
+        if (has_protection_metric(&facts->nodes[i])) {
             check_protection(f, &facts->nodes[i]);
         }
     }

@@ -2,7 +2,7 @@
 #include "cmd/lockstepd/console/finder.h"
 #include "cmd/lockstepd/console/health_report.h"
 
-static struct warning *add_for(struct finder *f, const struct fact_shard *shard, enum warning_severity severity,
+static struct warning *add_for(struct finder *f, const struct state_shard *shard, enum warning_severity severity,
                                const char *code)
 {
     struct warning *w = add(f, severity, code, 0);
@@ -16,16 +16,16 @@ static void status_step(const struct finder *f, struct warning *w)
     step(w, "Ask the nodes directly.", NULL, "lockstep status %s", f->addresses);
 }
 
-static void start_member_step(const struct finder *f, struct warning *w, const struct fact_shard *shard, unsigned i)
+static void start_member_step(const struct finder *f, struct warning *w, const struct state_shard *shard, unsigned i)
 {
-    const struct fact_node node = facts_member(shard, i);
+    const struct state_node node = cluster_state_member(shard, i);
     char text[120];
 
     (void)snprintf(text, sizeof text, "Start node %s, or repair its network.", node.name.text);
     start_step(f, w, text, &node);
 }
 
-static void warn_of_no_leader(struct finder *f, const struct fact_shard *shard)
+static void warn_of_no_leader(struct finder *f, const struct state_shard *shard)
 {
     const struct shard *listed = shard->listed;
     const char *group = shard->leaderless_group;
@@ -49,17 +49,17 @@ static void warn_of_no_leader(struct finder *f, const struct fact_shard *shard)
     }
 }
 
-static bool reports_node(const struct fact_shard *shard, uint64_t id)
+static bool reports_node(const struct state_shard *shard, uint64_t id)
 {
     return health_report_has(shard->report, "node-down", id) || health_report_has(shard->report, "data-lost", id);
 }
 
 /* The shard may send no reports, or still reach a node that this one does not. */
-static void check_links(struct finder *f, const struct fact_shard *shard)
+static void check_links(struct finder *f, const struct state_shard *shard)
 {
     for (unsigned i = 0; i < shard->listed->n_members; i++) {
-        const struct fact_node node = facts_member(shard, i);
-        if (node.silent_s >= FACTS_DOWN_S && !reports_node(shard, node.id)) {
+        const struct state_node node = cluster_state_member(shard, i);
+        if (node.silent_s >= STATE_DOWN_S && !reports_node(shard, node.id)) {
             struct warning *w = add_for(f, shard, WARNING_NORMAL, "node-down");
             w->node = node.id;
             title(w, "Node %s does not answer.", node.name.text);
@@ -69,9 +69,9 @@ static void check_links(struct finder *f, const struct fact_shard *shard)
     }
 }
 
-static void check_shard(struct finder *f, const struct fact_shard *shard)
+static void check_shard(struct finder *f, const struct state_shard *shard)
 {
-    if (shard->leaderless_s >= FACTS_DOWN_S) {
+    if (shard->leaderless_s >= STATE_DOWN_S) {
         warn_of_no_leader(f, shard);
         return;
     }
@@ -86,7 +86,7 @@ static void check_shard(struct finder *f, const struct fact_shard *shard)
 }
 
 /* No client misses the leader of a shard without slots. */
-static void copy_report(struct finder *f, const struct fact_shard *shard)
+static void copy_report(struct finder *f, const struct state_shard *shard)
 {
     const bool is_unused = shard->leaderless_group != NULL && shard->slots == 0;
     struct health_report left = *shard->report;
@@ -104,7 +104,7 @@ static void copy_report(struct finder *f, const struct fact_shard *shard)
     }
 }
 
-static bool is_checked(const struct fact_shard *shard)
+static bool is_checked(const struct state_shard *shard)
 {
     bool all = shard->report != NULL && shard->report->is_checked && shard->leaderless_group == NULL;
 
@@ -116,7 +116,7 @@ static bool is_checked(const struct fact_shard *shard)
 
 void finder_check_shards(struct finder *f)
 {
-    const struct fact_shard *shards = f->facts->shards;
+    const struct state_shard *shards = f->facts->shards;
 
     for (unsigned i = 0; i < f->facts->n_shards; i++) {
         check_shard(f, &shards[i]);
@@ -131,11 +131,11 @@ void finder_check_shards(struct finder *f)
 
 void finder_check_levels(struct finder *f)
 {
-    struct fact_levels all = facts_levels(f->facts);
+    struct state_levels all = cluster_state_levels(f->facts);
 
     for (unsigned i = 0; i < f->facts->n_shards; i++) {
         const struct health_report *report = f->facts->shards[i].report;
-        const struct fact_levels levels = report != NULL ? report->levels : (struct fact_levels){0};
+        const struct state_levels levels = report != NULL ? report->levels : (struct state_levels){0};
         all.used = levels.used < all.used ? levels.used : all.used;
         all.known = levels.known < all.known ? levels.known : all.known;
     }

@@ -10,7 +10,7 @@
 #include "cmd/lockstepd/control/prefixes/conversion.h"
 #include "cmd/lockstepd/control/prefixes/prefix_copy.h"
 #include "cmd/lockstepd/control/reconcile.h"
-#include "cmd/lockstepd/control/regions/heirs.h"
+#include "cmd/lockstepd/control/regions/share_recipient.h"
 #include "cmd/lockstepd/control/regions/renewal.h"
 
 static void tick_cb(void *ctx)
@@ -19,12 +19,12 @@ static void tick_cb(void *ctx)
 
     naming_tick(&control->naming, control->node);
     openings_tick(&control->openings);
-    heirs_tick(control->node);
+    share_recipient_tick(control->node);
 }
 
-void control_turn_end(struct control *control)
+void control_iteration_end(struct control *control)
 {
-    openings_turn_end(&control->openings);
+    openings_iteration_end(&control->openings);
 }
 
 void control_follow_new_groups(struct sessions *sessions)

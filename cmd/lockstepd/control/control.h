@@ -22,7 +22,7 @@ struct control {
 /* The node's shards stop and free all parts. NULL: out of memory. */
 struct control *control_attach(struct sessions *sessions);
 /* At the end of each loop iteration, before the groups merge and propose. */
-void control_turn_end(struct control *control);
+void control_iteration_end(struct control *control);
 /* Call every second. If this node's region was lost, restarts the node so that it replicates the new groups. */
 void control_follow_new_groups(struct sessions *sessions);
 

@@ -31,7 +31,7 @@
 #define RETRY_TICKS 10u /* after a round that has written to logs */
 #define WARN_TICKS 50u
 
-enum reconcile_step { IDLE, ROLL_CALL, SHARED, FENCE_OWN, FENCE, SETTLE, RESUME };
+enum reconcile_step { IDLE, ROLL_CALL, SHARED, FENCE_OWN, FENCE, RESOLVE, RESUME };
 
 struct reconciler {
     struct shards *shards;
@@ -43,9 +43,9 @@ struct reconciler {
     /* Of the round */
     uint64_t list_version;
     uint64_t shared_version; /* the highest of the other shards */
-    struct store_verdict_round round;
-    struct store_verdict *verdict;
-    struct store_verdict_summary summary;
+    struct store_recovery_round round;
+    struct store_recovery_plan *verdict;
+    struct store_recovery_summary summary;
     char failure[200]; /* "": none so far */
 };
 
@@ -145,7 +145,7 @@ static const char *hear(struct reconciler *r, unsigned number, const struct repl
         return reply->kind != REPLY_ARRAY ? NULL : "its users, options and functions are being copied";
     case FENCE_OWN:
     case FENCE:
-        return reply->kind == REPLY_BULK && store_verdict_hear(r->verdict, number, reply->text)
+        return reply->kind == REPLY_BULK && store_recovery_plan_add_report(r->verdict, number, reply->text)
                    ? NULL
                    : "it was lost or recovered meanwhile";
     default:
@@ -180,23 +180,23 @@ static void format_lost(uint64_t lost, char text[3 * STORE_SHARDS_MAX])
 
 static void call(struct reconciler *r, unsigned number)
 {
-    static_assert(STORE_VERDICT_WORDS <= MOVE_WORDS_MAX, "the words fit");
+    static_assert(STORE_RECOVERY_PLAN_ARGS <= MOVE_ARGS_MAX, "the words fit");
     char lost[3 * STORE_SHARDS_MAX];
-    struct move_words words;
+    struct move_args words;
 
     if (r->step == ROLL_CALL) {
-        move_words_init(&words, ROLL_CALL_SERVICE, NULL);
+        move_args_init(&words, ROLL_CALL_SERVICE, NULL);
     } else if (r->step == SHARED) {
-        move_words_init(&words, SHARED_SERVICE, NULL);
-        move_words_add_number(&words, own_shared_version(r));
-        move_words_add_number(&words, 0);
+        move_args_init(&words, SHARED_SERVICE, NULL);
+        move_args_add_number(&words, own_shared_version(r));
+        move_args_add_number(&words, 0);
     } else if (r->step == FENCE_OWN || r->step == FENCE) {
         format_lost(r->round.lost, lost);
-        move_words_init(&words, STORE_SLOTS_COMMAND, "fence");
-        move_words_add_number(&words, r->round.ballot);
-        move_words_add(&words, arg_of(lost));
+        move_args_init(&words, STORE_SLOTS_COMMAND, "fence");
+        move_args_add_number(&words, r->round.ballot);
+        move_args_add(&words, arg_of(lost));
     } else {
-        words.argc = store_verdict_command(r->verdict, number, words.argv);
+        words.argc = store_recovery_plan_command(r->verdict, number, words.argv);
     }
     struct shards *via = r->step == SHARED ? r->shards->first : r->shards;
     if (fanout_send(&r->calls, via, fanout_bit(number), words.argv, words.argc) == 0) {
@@ -218,15 +218,15 @@ static uint64_t callees_of(const struct reconciler *r)
 /* A living shard has every confirmed change. The copy may only seem newer, by writes that were never committed. */
 static void yield_shared_state(struct reconciler *r)
 {
-    struct move_words words;
+    struct move_args words;
 
     if (r->round.lost == r->round.listed || r->shared_version == 0 || own_shared_version(r) <= r->shared_version) {
         return;
     }
-    move_words_init(&words, STORE_SETTINGS_COMMAND, "always");
-    move_words_add(&words, arg_of(STORE_SHARED_VERSION_SETTING));
-    move_words_add(&words, arg_of("number"));
-    move_words_add_number(&words, r->shared_version - 1);
+    move_args_init(&words, STORE_SETTINGS_COMMAND, "always");
+    move_args_add(&words, arg_of(STORE_SHARED_VERSION_SETTING));
+    move_args_add(&words, arg_of("number"));
+    move_args_add_number(&words, r->shared_version - 1);
     (void)executor_command(group_executor(shards_group(r->shards)), words.argv, words.argc, EXECUTOR_DROP);
     fail(r, 0, arg_of("it takes the users, options and functions of the others"));
 }
@@ -234,15 +234,15 @@ static void yield_shared_state(struct reconciler *r)
 static void begin_step(struct reconciler *r, enum reconcile_step step)
 {
     r->step = step;
-    if (step == FENCE_OWN && (r->verdict = store_verdict_new(&r->round)) == NULL) {
+    if (step == FENCE_OWN && (r->verdict = store_recovery_plan_new(&r->round)) == NULL) {
         fail(r, r->round.shard, arg_of("out of memory"));
         return;
     }
     if (step == SHARED && is_source(r)) {
         yield_shared_state(r);
     }
-    if (step == SETTLE) {
-        r->summary = store_verdict_decide(r->verdict);
+    if (step == RESOLVE) {
+        r->summary = store_recovery_plan_decide(r->verdict);
     }
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
         if ((callees_of(r) >> number & 1) != 0) {
@@ -280,7 +280,7 @@ static void begin_round(struct reconciler *r)
     r->failure[0] = '\0';
     r->shared_version = 0;
     r->list_version = r->shards->directory->list.version;
-    r->round = (struct store_verdict_round){.ballot = env->ops->random(env) >> 8 | 1, .shard = own};
+    r->round = (struct store_recovery_round){.ballot = env->ops->random(env) >> 8 | 1, .shard = own};
     r->round.lost = fanout_bit(own);
     r->round.listed = fanout_bit(own) | fanout_listed(r->shards);
     promote_members(r);
@@ -362,7 +362,7 @@ bool reconcile_attach(struct shards *shards)
         return false;
     }
     r->shards = shards;
-    r->module = (struct shards_module){.ctx = r, .turn_end = advance_cb, .tick = tick_cb, .free = free_cb};
+    r->module = (struct shards_module){.ctx = r, .iteration_end = advance_cb, .tick = tick_cb, .free = free_cb};
     r->service = (struct shard_service){.name = ROLL_CALL_SERVICE, .ctx = r, .serve = serve_cb};
     r->calls = (struct fanout){.ended = replied_cb, .ctx = r};
     shards_attach(shards, &r->module);

@@ -8,16 +8,16 @@
 
 struct services {
     struct control *control;
-    struct gate *gate;                     /* admission/gate.h. NULL: there is no peer port, as in the simulator */
+    struct gate *gate;                     /* join/gate.h. NULL: there is no peer port, as in the simulator */
     struct notices *notices;               /* from backup services: node/backups/notices.h */
     struct overview *overview;             /* of all nodes: console/overview.h */
-    struct snapshot_holds *snapshot_holds; /* snapshots that are pinned while clients read them */
-    struct collection *collection;         /* of HOTKEYS. NULL: there is none */
+    struct snapshot_pins *snapshot_pins;   /* snapshots that are pinned while clients read them */
+    struct hotkeys_collection *collection; /* of HOTKEYS. NULL: there is none */
     bool is_syncing;                       /* SYNC is sending an RDB file to a client */
     bool rewriting;                        /* CONFIG REWRITE is writing the configuration file */
     uint64_t ops_per_second, ops_sampled, ops_sampled_ms;
     uint64_t memory_peak;
-    struct ledgers_survey ledgers[CONFIG_GROUPS_MAX];
+    struct ledgers_scan ledgers[CONFIG_GROUPS_MAX];
 };
 
 #endif

@@ -9,7 +9,7 @@
 
 #include "store/cross.h"
 #include "store/merge.h"
-#include "store/once.h"
+#include "store/idmp.h"
 #include "store/settings.h"
 
 /* Each text is a constant, ERROR_TRYAGAIN for example. Some are formats for call_error. */

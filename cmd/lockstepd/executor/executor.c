@@ -45,7 +45,7 @@ static void timer_cb(struct env_timer *timer)
     ex->writes.tick_ms = 0;
 }
 
-void executor_turn_at(struct executor *ex, uint64_t at_us)
+void executor_schedule_at(struct executor *ex, uint64_t at_us)
 {
     if (at_us < ex->timer_us && !ex->stopping) {
         ex->timer_us = at_us;
@@ -53,33 +53,33 @@ void executor_turn_at(struct executor *ex, uint64_t at_us)
     }
 }
 
-void executor_turn_again(struct executor *ex)
+void executor_schedule(struct executor *ex)
 {
-    executor_turn_at(ex, 0);
+    executor_schedule_at(ex, 0);
 }
 
-void executor_turn_end(struct executor *ex)
+void executor_iteration_end(struct executor *ex)
 {
     if (PLANT(PLANT_WRITES_STARVE) && transactions_are_on(ex)) {
-        transactions_turn(ex);
+        transactions_poll(ex);
     }
-    indexes_turn(ex);
-    admission_turn(&ex->writes.admission);
-    route_turn(ex);
-    recovery_turn_end(ex);
+    indexes_poll(ex);
+    admission_poll(&ex->writes.admission);
+    route_poll(ex);
+    recovery_iteration_end(ex);
     local_reads_ask_for_newest(ex);
     do {
-        route_settle(ex);
+        route_advance(ex);
         reads_answer(ex);
         reads_confirm(ex);
         if (!list_empty(&ex->reclaims.keys)) {
-            reclaims_turn(ex);
+            reclaims_poll(ex);
         }
         if (transactions_are_on(ex)) {
-            transactions_turn(ex);
+            transactions_poll(ex);
         }
         writes_propose(ex);
-        forward_turn_end(ex);
+        forward_iteration_end(ex);
     } while (!list_empty(&ex->queues.due));
     proxies_flush(ex);
     eviction_report_uses(ex);
@@ -89,19 +89,19 @@ void executor_turn_end(struct executor *ex)
 void executor_flush(struct executor *ex)
 {
     if (timing_is_busy(&ex->timing) || ex->scripts.batch != NULL) {
-        timing_turn_end(ex);
+        timing_iteration_end(ex);
     }
     reads_answer(ex);
-    forward_turn_end(ex);
+    forward_iteration_end(ex);
     proxies_flush(ex);
 }
 
-void executor_check_room(struct executor *ex)
+void executor_check_buffers(struct executor *ex)
 {
     const bool has_more =
-        !list_empty(&ex->queues.due) || reads_are_due(ex) || stops_are_due(ex) || proxies_have_room(ex);
+        !list_empty(&ex->queues.due) || reads_are_due(ex) || stops_are_due(ex) || proxies_can_send(ex);
 
-    executor_turn_at(ex, has_more ? 0 : ex->queues.wake_us);
+    executor_schedule_at(ex, has_more ? 0 : ex->queues.wake_us);
 }
 
 /* --- Events ------------------------------------------------------------------------------------------------------- */
@@ -128,22 +128,22 @@ void executor_on_settings(struct executor *ex, void (*changed)(void *ctx), void 
 void executor_set_users_old(struct executor *ex, bool are_old)
 {
     if (ex->users_are_old && !are_old) {
-        executor_turn_again(ex);
+        executor_schedule(ex);
     }
     ex->users_are_old = are_old;
 }
 
-void exec_content_changed(struct executor *ex)
+void exec_dataset_changed(struct executor *ex)
 {
     const uint64_t settings = store_settings_digest(ex->config.store);
 
     ownership_applied(ex);
-    reclaims_content_changed(ex);
+    reclaims_dataset_changed(ex);
     if (ex->ownership.is_sharded) {
         lock_age_update(ex);
     }
     if (transactions_are_on(ex)) {
-        participant_content_changed(ex);
+        participant_dataset_changed(ex);
     }
     if (settings != ex->settings && ex->settings_changed != NULL) {
         ex->settings = settings;
@@ -170,7 +170,7 @@ bool executor_receive(struct executor *ex, uint64_t from, const void *frame, siz
     }
     switch (reader.type) {
     case WIRE_REQUEST:
-    case WIRE_JUDGED:
+    case WIRE_WITH_PREFIXES:
     case WIRE_NUMBERED:
         return proxies_receive_requests(ex, from, &reader);
     case WIRE_REPLY:
@@ -251,7 +251,7 @@ struct executor *executor_new(const struct executor_config *config)
     list_init(&ex->proxies.holding);
     stops_init(ex);
     recovery_init(ex);
-    settlement_init(ex);
+    in_doubt_init(ex);
     forward_init(ex);
     if (env->ops->timer_init(env, &ex->timer) != ENV_OK) {
         free(ex);
@@ -293,7 +293,7 @@ uint64_t executor_outstanding(const struct executor *ex)
 
 void executor_stop(struct executor *ex)
 {
-    work_hurry(ex);
+    work_stop_pausing(ex);
     ex->stopping = true;
     exec_update_reads_wait(ex);
     writes_route_again(ex);
@@ -301,19 +301,19 @@ void executor_stop(struct executor *ex)
     reads_give_back(ex, EXEC_READ, EXEC_NOT_LEADER);
     reads_give_back(ex, EXEC_LOCAL, EXEC_REFUSED);
     queues_wake(&ex->queues);
-    route_settle(ex);
+    route_advance(ex);
 }
 
 void executor_free(struct executor *ex)
 {
     if (ex->stopping) { /* end the requests that were behind those of the replica */
-        route_settle(ex);
+        route_advance(ex);
     }
     proxies_fini(ex);
     timing_fini(&ex->timing);
     forward_fini(ex);
     recovery_fini(ex);
-    settlement_fini(ex);
+    in_doubt_fini(ex);
     stops_fini(ex);
     transactions_free(ex);
     scripts_fini(ex);
@@ -324,7 +324,7 @@ void executor_free(struct executor *ex)
     route_fini(ex);
     ex->config.env->ops->timer_fini(ex->config.env, &ex->timer);
     store_request_reader_fini(&ex->reader);
-    spares_fini(&ex->small_records);
+    block_pool_fini(&ex->small_records);
     free(ex);
 }
 
@@ -350,7 +350,7 @@ void executor_stats(const struct executor *ex, struct executor_stats *stats)
 {
     *stats = ex->stats;
     stats->request_bytes = ex->writes.queue_bytes + ex->queues.parked_bytes + ex->queues.remote_bytes;
-    stats->reply_bytes = proxies_reply_bytes(ex) + ex->settlement.bytes;
+    stats->reply_bytes = proxies_reply_bytes(ex) + ex->in_doubt.bytes;
 }
 
 void executor_stats_reset(struct executor *ex)

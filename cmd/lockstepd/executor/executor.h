@@ -11,7 +11,7 @@
 struct store_script_node;
 
 /* Where a key belongs, as far as a node with several groups knows. */
-enum executor_place {
+enum executor_key_location {
     EXECUTOR_ELSEWHERE, /* in another group */
     EXECUTOR_HERE,
     EXECUTOR_NOWHERE /* in a group that the node does not have */
@@ -55,7 +55,7 @@ struct executor_config {
     void (*relieved)(void *ctx); /* the congestion that executor_congested reported is over */
     /* Finds a key's group. If it returns EXECUTOR_HERE while this group's own prefixes disagree (store/prefixes.h), the
      * prefix is migrating to this group, which will open it soon. NULL: the node has one group. */
-    enum executor_place (*find_key)(void *ctx, struct iovec key);
+    enum executor_key_location (*find_key)(void *ctx, struct iovec key);
     const struct store_script_node *script_node; /* borrowed; NULL: scripts reach only the store */
     struct meter *meter;                         /* borrowed; NULL: nobody counts and times commands */
     /* Checks that a request's user (exec_session.user) may call this command from a script. Returns NULL or an error
@@ -77,7 +77,7 @@ struct executor_stats {
     uint64_t reads_diverted;                /* forwarded, because that is quicker than waiting for an entry */
     uint64_t reads_confirmed;               /* confirmed by a round of heartbeats */
     uint64_t reads_riding;                  /* executed together with a log entry */
-    uint64_t early_trials, early_conflicts; /* writes/early.h */
+    uint64_t early_trials, early_conflicts; /* writes/pipelining.h */
     uint64_t forwarded_out, forwarded_in;
     uint64_t writes_retried;    /* lost with a leader or a link before they were executed, and routed again */
     uint64_t unknown, tryagain; /* -UNKNOWN and -TRYAGAIN replies to clients */
@@ -126,21 +126,21 @@ bool executor_awaits_leader(const struct executor *executor);
 /* How long this node has been without a leader; 0 if it has one. */
 uint64_t executor_leaderless_us(const struct executor *executor);
 
-/* Call these two at the end of each loop iteration, before and after replica_turn_end: first the executor proposes what
- * was submitted, then it sends the replies to reads that the replica has confirmed. */
-void executor_turn_end(struct executor *executor);
+/* Call these two at the end of each loop iteration, before and after replica_iteration_end: first the executor proposes
+ * what was submitted, then it sends the replies to reads that the replica has confirmed. */
+void executor_iteration_end(struct executor *executor);
 void executor_flush(struct executor *executor);
 
 /* Resume paused entries and reads for a few milliseconds. Call it last in a loop iteration, after frames were sent. */
 void executor_work(struct executor *executor);
 /* Call when output buffers of clients or links have drained. Schedules a loop iteration if requests waited for that. */
-void executor_check_room(struct executor *executor);
+void executor_check_buffers(struct executor *executor);
 /* Set how long the store may work in one loop iteration before it pauses; 0: 5 ms. */
-void executor_set_turn_us(struct executor *executor, uint64_t turn_us);
+void executor_set_time_slice_us(struct executor *executor, uint64_t turn_us);
 /* Schedule another loop iteration at once: the event loop must not sleep after this one. */
-void executor_turn_again(struct executor *executor);
+void executor_schedule(struct executor *executor);
 /* Wake the event loop at or before `at_us`. This is valid for one wake-up, so ask again in each loop iteration. */
-void executor_turn_at(struct executor *executor, uint64_t at_us);
+void executor_schedule_at(struct executor *executor, uint64_t at_us);
 
 /* --- Commands of the node itself ---------------------------------------------------------------------------------- */
 
@@ -161,10 +161,10 @@ typedef void executor_prefix_cb(void *ctx, const struct reply_element *reply);
  * requests of clients wait. False: this node is stopping, or out of memory. */
 bool executor_change_prefixes(struct executor *executor, const struct iovec *argv, unsigned argc,
                               executor_prefix_cb *done, void *ctx);
-/* Like executor_change_prefixes, for the idempotency records that migrate with a prefix (store_prefix_receipts).
+/* Like executor_change_prefixes, for the idempotency records that migrate with a prefix (store_prefix_idmp_records).
  * Clients don't wait, since no prefix changes. */
-bool executor_take_receipts(struct executor *executor, const struct iovec *argv, unsigned argc,
-                            executor_prefix_cb *done, void *ctx);
+bool executor_import_idmp_records(struct executor *executor, const struct iovec *argv, unsigned argc,
+                                  executor_prefix_cb *done, void *ctx);
 /* Likewise for any store command. `reply` is the first element of its reply. Clients wait only if the command
  * changes the state of slots (store/slots.h). If this node does not lead, the reply is an error. */
 bool executor_call(struct executor *executor, const struct iovec *argv, unsigned argc, executor_prefix_cb *done,
@@ -176,7 +176,7 @@ bool executor_call(struct executor *executor, const struct iovec *argv, unsigned
 void executor_await_origin(struct executor *executor, uint32_t origin);
 /* True if the merger may submit commands now. Scripts run only after the merges before them are applied. So while
  * scripts wait for in-flight entries, merges wait too, and both then go into one entry. */
-bool executor_takes_merges(const struct executor *executor);
+bool executor_accepts_merges(const struct executor *executor);
 
 /* --- Shards ------------------------------------------------------------------------------------------------------- */
 
@@ -188,7 +188,7 @@ struct slot_set;
 void executor_slow_slots(struct executor *executor, const struct slot_set *slots);
 
 /* Pause proposals for `ms` from now; 0 ends the pause. Commands wait in their batches. */
-void executor_hold_writes(struct executor *executor, uint32_t ms);
+void executor_pause_writes(struct executor *executor, uint32_t ms);
 
 /* --- Stopping ----------------------------------------------------------------------------------------------------- */
 

@@ -27,20 +27,20 @@
 #include "cmd/lockstepd/executor/reads/local_read.h"
 #include "cmd/lockstepd/executor/remote/proxy.h"
 #include "cmd/lockstepd/executor/remote/recovery.h"
-#include "cmd/lockstepd/executor/remote/settlement.h"
+#include "cmd/lockstepd/executor/remote/in_doubt.h"
 #include "cmd/lockstepd/executor/remote/stops.h"
 #include "cmd/lockstepd/executor/routing/ownership.h"
 #include "cmd/lockstepd/executor/reads/read.h"
 #include "cmd/lockstepd/executor/routing/route.h"
 #include "cmd/lockstepd/executor/routing/sharding.h"
 #include "cmd/lockstepd/executor/timing.h"
-#include "cmd/lockstepd/executor/writes/early.h"
+#include "cmd/lockstepd/executor/writes/pipelining.h"
 #include "cmd/lockstepd/executor/writes/reclaim.h"
 #include "cmd/lockstepd/executor/writes/scripts.h"
 #include "cmd/lockstepd/executor/work/work.h"
 #include "cmd/lockstepd/executor/writes/write.h"
 #include "cmd/lockstepd/observe/meter.h"
-#include "cmd/lockstepd/util/spares.h"
+#include "cmd/lockstepd/util/block_pool.h"
 #include "cmd/lockstepd/util/work_limits.h"
 #include "consensus/env.h"
 #include "store/levels.h"
@@ -77,7 +77,7 @@ struct executor {
     bool reads_wait;    /* executor_read_local answers nothing: see exec_update_reads_wait */
     uint32_t origin;    /* executor_await_origin; 0: this is no merge group */
     uint64_t next_session_id;
-    struct spares small_records;
+    struct block_pool small_records;
     struct store_request_reader reader; /* scratch for reads that are executed from their copies */
     executor_added_cb *added;           /* NULL: nobody wants to know */
     void *added_ctx;
@@ -85,11 +85,11 @@ struct executor {
     void *settings_ctx;
     uint64_t settings; /* digest of the cluster's settings at the last notification */
     struct executor_stats stats;
-    struct settlement settlement;
+    struct in_doubt in_doubt;
     struct reclaims reclaims;
     struct timing timing;
     struct transactions *transactions; /* NULL until transactions_open */
-    struct early early;
+    struct pipelining pipelining;
 };
 
 /* --- Metrics ------------------------------------------------------------------------------------------------------ */
@@ -97,7 +97,7 @@ struct executor {
 /* True if the request counts in the command statistics. The node's own requests don't. */
 static inline bool exec_is_metered(const struct executor *ex, const struct exec_request *request)
 {
-    return ex->config.meter != NULL && !request->is_look && request->session != &ex->own;
+    return ex->config.meter != NULL && !request->is_internal_read && request->session != &ex->own;
 }
 
 /* Call before a client's command is executed, and exec_meter_end after it. `reply` may be NULL. */
@@ -169,7 +169,7 @@ static inline void exec_update_reads_wait(struct executor *ex)
 /* True if the feature level allows writes to be numbered in a node session (remote/recovery.h). */
 static inline bool recovery_is_on(const struct executor *ex)
 {
-    return replica_feature_level(ex->replica) >= STORE_LEVEL_STAMPS;
+    return replica_feature_level(ex->replica) >= STORE_LEVEL_REQUEST_IDS;
 }
 
 static inline uint64_t exec_now_us(const struct executor *ex)
@@ -178,7 +178,7 @@ static inline uint64_t exec_now_us(const struct executor *ex)
 }
 
 /* Call after an entry was applied or a snapshot installed. */
-void exec_content_changed(struct executor *ex);
+void exec_dataset_changed(struct executor *ex);
 /* Give the request a record of this length, whose bytes the caller fills. False: out of memory. */
 bool exec_new_record(struct exec_request *request, size_t len);
 /* Copy the submitted command into `request->record`, unless it is there already. False: out of memory. */
@@ -190,7 +190,7 @@ bool exec_is_permitted(struct exec_request *request, const struct store_request 
 static inline void exec_drop_record(struct exec_request *request)
 {
     if (request->record != NULL && request->record->len <= EXEC_SMALL_RECORD_BYTES) {
-        spares_put(&request->session->executor->small_records, request->record);
+        block_pool_put(&request->session->executor->small_records, request->record);
     } else if (request->record != NULL) {
         free(request->record);
     }

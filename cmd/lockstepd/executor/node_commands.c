@@ -80,8 +80,8 @@ bool executor_change_prefixes(struct executor *ex, const struct iovec *argv, uns
                   &(struct node_command){.done = done, .ctx = ctx, .changes_prefixes = true});
 }
 
-bool executor_take_receipts(struct executor *ex, const struct iovec *argv, unsigned argc, executor_prefix_cb *done,
-                            void *ctx)
+bool executor_import_idmp_records(struct executor *ex, const struct iovec *argv, unsigned argc,
+                                  executor_prefix_cb *done, void *ctx)
 {
     return executor_call(ex, argv, argc, done, ctx);
 }

@@ -12,7 +12,7 @@ enum { AT_CLIENT = 1u << 0, AT_LEADER = 1u << 1 };
 static const struct rule {
     const char *error;
     unsigned parks;
-    enum exec_patience patience;
+    enum exec_timeout timeout;
 } rules[] = {
     [EXEC_NOT_KNOWN] = {ERROR_UNKNOWN, 0, EXEC_NO_DEADLINE},
     [EXEC_REFUSED] = {ERROR_TRYAGAIN, 0, EXEC_NO_DEADLINE},
@@ -22,7 +22,7 @@ static const struct rule {
     [EXEC_SEVERAL_SLOTS] = {ERROR_CROSS_SLOTS, 0, EXEC_NO_DEADLINE},
     [EXEC_OTHER_SHARD] = {ERROR_SLOT_MOVING, 0, EXEC_NO_DEADLINE},
     [EXEC_OTHER_GROUP] = {ERROR_MOVING, 0, EXEC_NO_DEADLINE},
-    [EXEC_FENCED] = {"FENCED the tunnel was given up", 0, EXEC_NO_DEADLINE},
+    [EXEC_TUNNEL_CLOSED] = {"FENCED the tunnel was given up", 0, EXEC_NO_DEADLINE},
     [EXEC_ONE_SHARD] = {ERROR_TRYAGAIN, 0, EXEC_NO_DEADLINE},
     [EXEC_SEVERAL_SHARDS] = {ERROR_CROSS_SLOTS, 0, EXEC_NO_DEADLINE},
     [EXEC_BEHIND] = {ERROR_TRYAGAIN, AT_CLIENT | AT_LEADER, EXEC_NO_DEADLINE},
@@ -52,7 +52,7 @@ static const struct rule *rule_of(enum exec_outcome outcome)
     return &rules[outcome];
 }
 
-bool exec_outcome_parks(enum exec_outcome outcome, const struct exec_facts *facts)
+bool exec_outcome_parks(enum exec_outcome outcome, const struct exec_attempt *facts)
 {
     if (facts->is_abandoned || facts->is_late || (facts->only_here && outcome != EXEC_BEHIND)) {
         return false;
@@ -65,9 +65,9 @@ bool exec_outcome_declines(enum exec_outcome outcome)
     return outcome > EXEC_EXECUTED && rule_of(outcome)->parks == AT_CLIENT;
 }
 
-enum exec_patience exec_outcome_patience(enum exec_outcome outcome)
+enum exec_timeout exec_outcome_timeout(enum exec_outcome outcome)
 {
-    return rule_of(outcome)->patience;
+    return rule_of(outcome)->timeout;
 }
 
 const char *exec_outcome_error(enum exec_outcome outcome)

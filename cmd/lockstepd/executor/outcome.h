@@ -16,7 +16,7 @@ enum exec_outcome {
     EXEC_SEVERAL_SLOTS,  /* the cluster is sharded, and the keys don't share a slot */
     EXEC_OTHER_SHARD,    /* the slot belongs to another shard */
     EXEC_OTHER_GROUP,    /* the keys belong to another group */
-    EXEC_FENCED,         /* a write from an abandoned tunnel (exec_request.tag). No client sees its error */
+    EXEC_TUNNEL_CLOSED,  /* a write from an abandoned tunnel (exec_request.tag). No client sees its error */
     EXEC_ONE_SHARD,      /* it concerns all keys, and arrived before this node knew of other shards */
     EXEC_SEVERAL_SHARDS, /* a script needs keys of other shards: submit it with EXEC_REACH_CLUSTER */
     /* Not executed, for a transient reason: */
@@ -41,7 +41,7 @@ enum exec_outcome {
 };
 
 /* For how long a request may be parked. */
-enum exec_patience {
+enum exec_timeout {
     EXEC_NO_DEADLINE, /* the reason ends with other requests, or with this node's leadership */
     EXEC_UNTIL_LEADERLESS_TIMEOUT,
     EXEC_ONE_ELECTION_TIMEOUT,
@@ -49,7 +49,7 @@ enum exec_patience {
 };
 
 /* What is known about a request that was not executed. */
-struct exec_facts {
+struct exec_attempt {
     bool is_forwarded; /* another node has the client */
     bool only_here;    /* exec_request.only_here */
     bool is_abandoned; /* its client is gone, or this node stops */
@@ -57,10 +57,10 @@ struct exec_facts {
 };
 
 /* True: the request is parked, and routed again later. False: it fails. */
-bool exec_outcome_parks(enum exec_outcome outcome, const struct exec_facts *facts);
+bool exec_outcome_parks(enum exec_outcome outcome, const struct exec_attempt *facts);
 /* True if the leader returns a forwarded request with this outcome to the client's node. */
 bool exec_outcome_declines(enum exec_outcome outcome);
-enum exec_patience exec_outcome_patience(enum exec_outcome outcome);
+enum exec_timeout exec_outcome_timeout(enum exec_outcome outcome);
 /* The error reply of a request that fails. */
 const char *exec_outcome_error(enum exec_outcome outcome);
 

@@ -7,7 +7,7 @@
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "consensus/plant.h"
 #include "store/conversion.h"
-#include "store/once.h"
+#include "store/idmp.h"
 #include "store/reply_record.h"
 #include "store/search.h"
 
@@ -58,7 +58,7 @@ struct exec_request *queue_unfinished_before(const struct exec_request *request)
 /* --- States ------------------------------------------------------------------------------------------------------- */
 
 #define TO(state) (1u << (state))
-#define ROUTED (TO(EXEC_WRITE) | TO(EXEC_RIDER) | TO(EXEC_READ) | TO(EXEC_LOCAL) | TO(EXEC_REMOTE))
+#define ROUTED (TO(EXEC_WRITE) | TO(EXEC_PIGGYBACKED) | TO(EXEC_READ) | TO(EXEC_LOCAL) | TO(EXEC_REMOTE))
 #define REPORTED (TO(EXEC_PARKED) | TO(EXEC_DONE))
 
 static const uint8_t transitions[EXEC_STATES] = {
@@ -66,10 +66,10 @@ static const uint8_t transitions[EXEC_STATES] = {
     [EXEC_PARKED] = ROUTED | REPORTED,
     [EXEC_DONE] = TO(EXEC_PARKED),                              /* a read that overtook a parked request */
     [EXEC_WRITE] = REPORTED | TO(EXEC_WRITE) | TO(EXEC_REMOTE), /* a batch is split; leadership is lost */
-    [EXEC_RIDER] = REPORTED,
-    [EXEC_READ] = REPORTED | TO(EXEC_RIDER),
+    [EXEC_PIGGYBACKED] = REPORTED,
+    [EXEC_READ] = REPORTED | TO(EXEC_PIGGYBACKED),
     [EXEC_LOCAL] = REPORTED,
-    [EXEC_REMOTE] = REPORTED | TO(EXEC_WRITE) | TO(EXEC_RIDER), /* found in this node's log */
+    [EXEC_REMOTE] = REPORTED | TO(EXEC_WRITE) | TO(EXEC_PIGGYBACKED), /* found in this node's log */
 };
 
 /* `sign` is 1 for the state that a request enters, and -1 for the one that it leaves. */
@@ -328,7 +328,7 @@ void queue_replace_reply(struct exec_request *request, const char *error)
     request->error = error;
 }
 
-void queue_answered_at_once(struct exec_request *request)
+void queue_answered_immediately(struct exec_request *request)
 {
     set_done(request, EXEC_REFUSED); /* the log will not have it */
     if (queue_before(request) == NULL) {
@@ -381,7 +381,7 @@ void queue_redirect(struct exec_request *request, const char *error)
         return;
     }
     reply->ops->error(reply, error, strlen(error));
-    queue_answered_at_once(request);
+    queue_answered_immediately(request);
     request->outcome = EXEC_OTHER_SHARD;
     count_rejected(request->session->executor, request);
 }
@@ -402,11 +402,11 @@ static uint64_t shard_wait_began_us(struct exec_request *request, uint64_t now_u
     }
     const struct exec_request *before = queue_before(request);
     if (before != NULL && before->state == EXEC_DONE && awaits_shard((enum exec_outcome)before->outcome)) {
-        request->patience_us = before->patience_us;
-    } else if (request->patience_us == 0) {
-        request->patience_us = now_us + timeout_us;
+        request->parked_until_us = before->parked_until_us;
+    } else if (request->parked_until_us == 0) {
+        request->parked_until_us = now_us + timeout_us;
     }
-    return request->patience_us > timeout_us ? request->patience_us - timeout_us : 0;
+    return request->parked_until_us > timeout_us ? request->parked_until_us - timeout_us : 0;
 }
 
 /* The deadline of a request that waits for another shard. Time in an open cross-shard speculation does not count. */
@@ -418,7 +418,7 @@ static uint64_t deadline_for_shard(struct exec_request *request, uint64_t now_us
     const uint64_t open_us = ex->transactions != NULL ? ex->transactions->busy_us : 0;
 
     return (began_us > open_us ? began_us : open_us) +
-           (request->is_impatient ? txn_timeout_us(ex) / 2 : route_patience_us(ex));
+           (request->is_impatient ? txn_timeout_us(ex) / 2 : route_timeout_us(ex));
 }
 
 /* The time until which the request may be parked. One that waits for a slot move is also routed again after an election
@@ -426,24 +426,24 @@ static uint64_t deadline_for_shard(struct exec_request *request, uint64_t now_us
 static uint64_t deadline_of(const struct executor *ex, struct exec_request *request, enum exec_outcome outcome,
                             uint64_t now_us)
 {
-    const enum exec_patience patience = exec_outcome_patience(outcome);
+    const enum exec_timeout timeout = exec_outcome_timeout(outcome);
 
-    switch (patience) {
+    switch (timeout) {
     case EXEC_UNTIL_LEADERLESS_TIMEOUT:
         if (outcome == EXEC_BACKLOG) {
-            return ex->reclaims.progress_us + route_patience_us(ex);
+            return ex->reclaims.progress_us + route_timeout_us(ex);
         }
         return outcome == EXEC_NO_LEADER ? route_leaderless_deadline_us(ex) : deadline_for_shard(request, now_us);
     case EXEC_ONE_ELECTION_TIMEOUT:
     case EXEC_UNTIL_MOVE_TIMEOUT:
-        if (request->patience_us == 0) {
-            request->patience_us = now_us + (uint64_t)ex->config.election_timeout_ms * 1000;
+        if (request->parked_until_us == 0) {
+            request->parked_until_us = now_us + (uint64_t)ex->config.election_timeout_ms * 1000;
         }
-        if (now_us >= request->patience_us &&
-            ((patience == EXEC_UNTIL_MOVE_TIMEOUT && ownership_is_by_slots(ex)) || awaits_conversion(ex, outcome))) {
-            return request->patience_us + (uint64_t)ex->config.forward_timeout_ms * 1000 * MOVE_TIMEOUTS;
+        if (now_us >= request->parked_until_us &&
+            ((timeout == EXEC_UNTIL_MOVE_TIMEOUT && ownership_is_by_slots(ex)) || awaits_conversion(ex, outcome))) {
+            return request->parked_until_us + (uint64_t)ex->config.forward_timeout_ms * 1000 * MOVE_TIMEOUTS;
         }
-        return request->patience_us;
+        return request->parked_until_us;
     case EXEC_NO_DEADLINE:
         break;
     }
@@ -461,10 +461,10 @@ void queue_report(struct exec_request *request, enum exec_outcome outcome)
         request->lost_term = (uint8_t)s->route.term;
         request->losses++;
     }
-    const struct exec_facts facts = {.is_forwarded = s->is_proxy,
-                                     .only_here = request->only_here,
-                                     .is_abandoned = s->detached || ex->stopping,
-                                     .is_late = request->losses >= LOSSES_MAX || now_us >= deadline_us};
+    const struct exec_attempt facts = {.is_forwarded = s->is_proxy,
+                                       .only_here = request->only_here,
+                                       .is_abandoned = s->detached || ex->stopping,
+                                       .is_late = request->losses >= LOSSES_MAX || now_us >= deadline_us};
 
     if (!exec_outcome_parks(outcome, &facts)) {
         fail_for(request, outcome);

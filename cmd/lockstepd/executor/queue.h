@@ -21,13 +21,13 @@
 /* In parentheses: the list that the `link` of the request is in. */
 enum exec_state {
     EXEC_NEW,
-    EXEC_PARKED, /* `outcome` is the reason */
-    EXEC_DONE,   /* waits for earlier requests, with an error or with its reply */
-    EXEC_WRITE,  /* has a record in a log entry (batch.requests) */
-    EXEC_RIDER,  /* a read between the records of an entry (batch.requests) */
-    EXEC_READ,   /* waits for confirmation (session.reads) */
-    EXEC_LOCAL,  /* waits for this node's copy (session.reads) */
-    EXEC_REMOTE, /* another node has it, or the log will show what became of it */
+    EXEC_PARKED,      /* `outcome` is the reason */
+    EXEC_DONE,        /* waits for earlier requests, with an error or with its reply */
+    EXEC_WRITE,       /* has a record in a log entry (batch.requests) */
+    EXEC_PIGGYBACKED, /* a read between the records of an entry (batch.requests) */
+    EXEC_READ,        /* waits for confirmation (session.reads) */
+    EXEC_LOCAL,       /* waits for this node's copy (session.reads) */
+    EXEC_REMOTE,      /* another node has it, or the log will show what became of it */
     EXEC_STATES
 };
 
@@ -86,7 +86,7 @@ void queue_reply_rendered(struct exec_request *request, const void *bytes, size_
  * requests at the head of the queue, after which the owner may have freed the session. */
 void queue_answered(struct exec_request *request, enum exec_outcome outcome);
 /* Like queue_answered, during routing and after queue_keep_reply. The request has changed nothing, and ends later. */
-void queue_answered_at_once(struct exec_request *request);
+void queue_answered_immediately(struct exec_request *request);
 /* Call before queue_answered to replace the reply with a static error. The reply must not have been sent yet. */
 void queue_replace_reply(struct exec_request *request, const char *error);
 
@@ -95,7 +95,7 @@ void queue_replace_reply(struct exec_request *request, const char *error);
 void queue_restore_order(struct exec_session *s);
 /* End the requests at the head that are done. False: none is left, and the owner may have freed the session. */
 bool queue_deliver(struct exec_session *s);
-/* Schedule the session for route_settle at the end of this loop iteration. */
+/* Schedule the session for route_advance at the end of this loop iteration. */
 void queue_make_due(struct exec_session *s);
 
 #endif

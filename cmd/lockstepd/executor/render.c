@@ -106,7 +106,7 @@ static void render_bulk_begin(struct store_reply *r, size_t len)
     }
 }
 
-static void render_bulk_piece(struct store_reply *r, const void *data, size_t len)
+static void render_bulk_chunk(struct store_reply *r, const void *data, size_t len)
 {
     struct render *render = render_of(r);
     assert(len <= render->bulk_left);
@@ -136,7 +136,7 @@ const struct store_reply_ops render_ops = {
     .null = render_null,
     .null_array = render_null_array,
     .bulk_begin = render_bulk_begin,
-    .bulk_piece = render_bulk_piece,
+    .bulk_chunk = render_bulk_chunk,
     .aggregate = render_aggregate,
     .open = render_open,
     .close = render_close,
@@ -162,7 +162,7 @@ size_t render_written(const struct render *render)
 void render_take_back(struct render *render)
 {
     if (!render->out->failed) {
-        resp_buffer_cut(render->out, render->begin - render->moved);
+        resp_buffer_truncate(render->out, render->begin - render->moved);
     }
     render->n_open = 0;
 }

@@ -29,10 +29,10 @@ void exec_session_detach(struct executor *ex, struct exec_session *s)
 
 bool exec_new_record(struct exec_request *request, size_t len)
 {
-    struct spares *small = &request->session->executor->small_records;
+    struct block_pool *small = &request->session->executor->small_records;
 
     request->record = len <= EXEC_SMALL_RECORD_BYTES
-                          ? spares_get(small, sizeof *request->record + EXEC_SMALL_RECORD_BYTES)
+                          ? block_pool_get(small, sizeof *request->record + EXEC_SMALL_RECORD_BYTES)
                           : store_record_copy(NULL, len);
     if (request->record != NULL) {
         request->record->len = (uint32_t)len;

@@ -148,15 +148,15 @@ struct exec_request {
     /* public: set after exec_request_init */
     const struct exec_request_ops *ops;
     void *data;
-    const struct store_tag *tag; /* of a write that came through a tunnel (remote/settlement.h); borrowed. NULL: none */
+    const struct store_tag *tag; /* of a write that came through a tunnel (remote/in_doubt.h); borrowed. NULL: none */
     struct trace *trace;         /* of a sampled request (observe/trace.h); borrowed. NULL: none */
     /* The owner inspects the reply, so it is always given to the sink of `begin`. Otherwise another node that
      * executes the request renders the reply, for `raw`: that costs less. */
     bool reads_reply;
-    int proto;         /* 2 or 3: the version of RESP for `raw` */
-    bool only_here;    /* if this node does not lead, the request ends without being executed */
-    bool is_look;      /* an internal read, which is not counted as a client's command */
-    bool has_waited;   /* the client sent the command long ago, and can't be expected back soon (writes/gather.h) */
+    int proto;             /* 2 or 3: the version of RESP for `raw` */
+    bool only_here;        /* if this node does not lead, the request ends without being executed */
+    bool is_internal_read; /* an internal read, which is not counted as a client's command */
+    bool has_waited; /* the client sent the command long ago, and can't be expected back soon (writes/group_commit.h) */
     bool is_impatient; /* the owner has a deadline, and retries: the request waits only briefly for another shard */
     uint8_t reach;     /* enum exec_reach */
     uint8_t clears; /* read only, when it ends: what scripts of the request have called, as bits of enum exec_clears */
@@ -174,7 +174,7 @@ struct exec_request {
     bool is_counted;                     /* a remote request needs no count when its reply comes (remote/calls.h) */
     bool has_slot;                       /* `slot` is valid */
     uint16_t slot;                       /* hash slot, cached by routing/sharding.c */
-    uint16_t awaited;                    /* the slot or shard that it waits for (transactions/obstacles.c); 0: none */
+    uint16_t awaited; /* the slot or shard that it waits for (transactions/blocked_writes.c); 0: none */
     struct list queue_link;
     struct list link;            /* in the list that belongs to the state */
     struct store_record *record; /* a copy of the submitted command, NULL while none is needed */
@@ -184,16 +184,16 @@ struct exec_request {
     /* Depends on the state: the request's number in a node session or in frames; the confirmation round or log index
      * that a read waits for; or the index of its record in another leader's entry. */
     uint64_t number;
-    uint64_t deadline_us;   /* of a local read, or a remote request */
-    uint64_t patience_us;   /* until when it may be parked for prefixes or users; 0: it never was */
-    uint64_t expires_us;    /* with IDMP: not executed after this, as an earlier try may be forgotten. 0: none */
-    uint64_t overdue_ms;    /* a read waits for the holds that are due by this cluster time; 0: it has met none */
-    uint64_t since;         /* of a query: see store_search_prepare */
-    uint32_t checksum;      /* with is_answered, at the leader: store_trial_checksum */
-    uint32_t calls_counted; /* calls of its scripts that are counted already; a rerun skips them */
-    bool has_met_backlog;   /* its last speculation met overdue expiry work (writes/reclaim.h) */
-    uint64_t stale_max_us;  /* as `mode` */
-    struct exec_user user;  /* as `mode` */
+    uint64_t deadline_us;     /* of a local read, or a remote request */
+    uint64_t parked_until_us; /* until when it may be parked for prefixes or users; 0: it never was */
+    uint64_t expires_us;      /* with IDMP: not executed after this, as an earlier try may be forgotten. 0: none */
+    uint64_t overdue_ms;      /* a read waits for the holds that are due by this cluster time; 0: it has met none */
+    uint64_t since;           /* of a query: see store_search_prepare */
+    uint32_t checksum;        /* with is_answered, at the leader: store_speculation_checksum */
+    uint32_t calls_counted;   /* calls of its scripts that are counted already; a rerun skips them */
+    bool has_met_backlog;     /* its last speculation met overdue expiry work (writes/reclaim.h) */
+    uint64_t stale_max_us;    /* as `mode` */
+    struct exec_user user;    /* as `mode` */
 };
 
 /* `ops` is borrowed. The private part is set when the request is submitted. */
@@ -204,7 +204,8 @@ static inline void exec_request_init(struct exec_request *request, const struct 
     request->tag = NULL;
     request->trace = NULL;
     request->proto = proto;
-    request->reads_reply = request->only_here = request->is_look = request->has_waited = request->is_impatient = false;
+    request->reads_reply = request->only_here = request->is_internal_read = request->has_waited =
+        request->is_impatient = false;
     request->reach = EXEC_REACH_SLOT;
 }
 
@@ -239,8 +240,9 @@ static inline void exec_session_saw(struct exec_session *session, uint64_t revis
 bool executor_read_local(struct executor *executor, struct exec_session *session, const struct store_command *command,
                          const struct iovec *argv, unsigned argc, struct store_reply *reply);
 /* Like executor_read_local, for an internal read, which is not counted in the command statistics. */
-bool executor_look(struct executor *executor, struct exec_session *session, const struct store_command *command,
-                   const struct iovec *argv, unsigned argc, struct store_reply *reply);
+bool executor_read_internal(struct executor *executor, struct exec_session *session,
+                            const struct store_command *command, const struct iovec *argv, unsigned argc,
+                            struct store_reply *reply);
 /* These keys may be needed soon: fetch them into the CPU's cache. */
 void executor_prefetch(struct executor *executor, unsigned database, const struct iovec *keys, unsigned n);
 /* Submit one command of the store, whose arity the caller has checked. Arguments are copied as needed. */

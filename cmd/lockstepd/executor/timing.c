@@ -60,7 +60,7 @@ void timing_set_state(const struct exec_request *request, enum exec_state state)
     struct executor *ex = request->session->executor;
     struct trace *trace = request->trace;
 
-    if ((state == EXEC_WRITE || state == EXEC_RIDER) && request->state != EXEC_REMOTE) {
+    if ((state == EXEC_WRITE || state == EXEC_PIGGYBACKED) && request->state != EXEC_REMOTE) {
         trace_enlist(trace, &ex->timing.unproposed, 0);
         trace_switch(trace, ex->timing.unproposed_phase);
         return;
@@ -164,7 +164,7 @@ static void set_unproposed_phase(struct timing *t, enum phase phase)
     }
 }
 
-void timing_turn_end(struct executor *ex)
+void timing_iteration_end(struct executor *ex)
 {
     struct timing *t = &ex->timing;
     const enum phase phase = ex->scripts.batch != NULL && ex->scripts.batch->is_shared ? PHASE_LOCKS : PHASE_QUEUE;

@@ -27,7 +27,8 @@ struct timing {
 void timing_init(struct timing *timing);
 void timing_fini(struct timing *timing);
 
-/* False: timing_committed has nothing to do, nor has timing_turn_end unless a speculation is open. Saves their calls.
+/* False: timing_committed has nothing to do, nor has timing_iteration_end unless a speculation is open. Saves their
+ * calls.
  */
 static inline bool timing_is_busy(const struct timing *timing)
 {
@@ -41,6 +42,6 @@ void timing_proposed(struct executor *ex, const struct exec_batch *batch);
 /* Call when the entries up to `index` are committed. */
 void timing_committed(struct executor *ex, uint64_t index);
 /* Call in each loop iteration, after the replica has started its disk writes. */
-void timing_turn_end(struct executor *ex);
+void timing_iteration_end(struct executor *ex);
 
 #endif

@@ -38,7 +38,7 @@ static_assert(sizeof(struct event) == 32, "part of the format");
 
 /* --- Writing ------------------------------------------------------------------------------------------------------ */
 
-static void write_words(struct resp_buffer *to, const struct iovec *words, unsigned n)
+static void write_args(struct resp_buffer *to, const struct iovec *words, unsigned n)
 {
     for (unsigned i = 0; i < n; i++) {
         resp_write_bulk(to, words[i].iov_base, words[i].iov_len);
@@ -67,8 +67,8 @@ static char *begin(struct resp_buffer *to, const struct event *event, const char
 static void write_command(struct resp_buffer *to, size_t begun, const struct store_effect *effect)
 {
     resp_write_array(to, (size_t)effect->n_head + effect->n_tail);
-    write_words(to, effect->head, effect->n_head);
-    write_words(to, effect->tail, effect->n_tail);
+    write_args(to, effect->head, effect->n_head);
+    write_args(to, effect->tail, effect->n_tail);
     if (!to->failed) {
         const uint32_t bytes = (uint32_t)(to->len - begun);
         memcpy(to->data + begun + offsetof(struct event, bytes), &bytes, sizeof bytes);
@@ -201,7 +201,7 @@ struct view {
     struct iovec word, name, payload;
 };
 
-static size_t look(const uint8_t *at, struct view *view)
+static size_t parse_event(const uint8_t *at, struct view *view)
 {
     struct event *e = &view->event;
 
@@ -280,7 +280,7 @@ static void write_payload(struct resp_buffer *to, const struct view *view)
     } else if ((flags & EVENT_REMOVED) != 0) {
         resp_buffer_init(&command);
         resp_write_array(&command, 2);
-        write_words(&command, del, 2);
+        write_args(&command, del, 2);
         resp_write_text(to, "cmd");
         resp_write_bulk(to, command.data, command.len);
         to->failed = to->failed || command.failed;
@@ -364,7 +364,7 @@ static struct transaction measure(const struct feed_search *search, const uint8_
     struct view view;
 
     do {
-        t.bytes += look(at + t.bytes, &view);
+        t.bytes += parse_event(at + t.bytes, &view);
         if (is_wanted(search, &view)) {
             t.n++;
             t.wanted_bytes += view.event.bytes;
@@ -380,7 +380,7 @@ static void take(struct feed_search *search, const uint8_t *at, const struct tra
     struct view view;
 
     for (size_t i = 0; i < t->bytes && left > 0;) {
-        i += look(at + i, &view);
+        i += parse_event(at + i, &view);
         if (!is_wanted(search, &view)) {
             continue;
         }

@@ -8,14 +8,14 @@
 #include "store/settings.h"
 #include "store/slots_effect.h"
 
-#define BLOCK_ROOM ((size_t)64 * 1024)
+#define BLOCK_CAPACITY ((size_t)64 * 1024)
 #define BLOCK_BYTES ((size_t)60 * 1024) /* a block of this size counts as full */
 /* A larger transaction is delivered as several. */
 #define TRANSACTION_BYTES_MAX ((size_t)1024 * 1024)
 /* The position before the event `join` (docs/internals/FORMATS.md, section Change feed). */
 #define FEED_SHARD_BEGIN 1u
 /* How many bytes of events are searched in one loop iteration. */
-#define TURN_BYTES ((size_t)1024 * 1024)
+#define ITERATION_BYTES ((size_t)1024 * 1024)
 
 struct feed {
     struct store *store;
@@ -133,7 +133,7 @@ static void changed_cb(void *ctx, const struct store_change *change)
         hand_over_part(feed);
     }
     if (feed->events.data == NULL) {
-        (void)resp_buffer_reserve(&feed->events, BLOCK_ROOM);
+        (void)resp_buffer_reserve(&feed->events, BLOCK_CAPACITY);
     }
     if (change->revision > feed->last + 1) {
         note_inner(feed, change->revision - 1);
@@ -146,7 +146,7 @@ static void changed_cb(void *ctx, const struct store_change *change)
     }
 }
 
-static void settled_cb(void *ctx)
+static void transaction_end_cb(void *ctx)
 {
     struct feed *feed = ctx;
     const uint64_t revision = store_revision(feed->store);
@@ -259,25 +259,25 @@ void feed_listen(struct feed *feed, struct feed_listener *listener)
     list_push(&feed->listeners, &listener->link);
 }
 
-void feed_figures(const struct feed *feed, struct feed_figures *figures)
+void feed_status(const struct feed *feed, struct feed_status *figures)
 {
     if (feed == NULL) {
-        *figures = (struct feed_figures){.is_on = false};
+        *figures = (struct feed_status){.is_on = false};
         return;
     }
-    *figures = (struct feed_figures){.is_on = feed->is_on,
-                                     .begin = feed_ring_begin(feed->ring),
-                                     .end = feed->is_on ? feed->shown : 0,
-                                     .is_behind = store_revision(feed->store) < feed->found,
-                                     .bytes = feed_ring_bytes(feed->ring)};
+    *figures = (struct feed_status){.is_on = feed->is_on,
+                                    .begin = feed_ring_begin(feed->ring),
+                                    .end = feed->is_on ? feed->shown : 0,
+                                    .is_behind = store_revision(feed->store) < feed->found,
+                                    .bytes = feed_ring_bytes(feed->ring)};
 }
 
 /* Find the blocks with events after this position that clients may see. */
-static unsigned find(const struct feed *feed, const struct feed_position *position, struct feed_place *places)
+static unsigned find(const struct feed *feed, const struct feed_position *position, struct feed_location *places)
 {
     const bool in_part = position->part != FEED_ALL_PARTS && position->revision > 0;
 
-    unsigned n = feed_ring_find(feed->ring, position->revision - in_part, places, FEED_PLACES);
+    unsigned n = feed_ring_find(feed->ring, position->revision - in_part, places, FEED_LOCATIONS);
 
     while (n > 0 && places[n - 1].end > feed->shown) {
         n--;
@@ -285,8 +285,8 @@ static unsigned find(const struct feed *feed, const struct feed_position *positi
     return n;
 }
 
-enum feed_outcome feed_search(struct feed *feed, struct feed_search *search, struct feed_place places[FEED_PLACES],
-                              unsigned *n)
+enum feed_outcome feed_search(struct feed *feed, struct feed_search *search,
+                              struct feed_location places[FEED_LOCATIONS], unsigned *n)
 {
     size_t bytes = 0;
 
@@ -304,7 +304,7 @@ enum feed_outcome feed_search(struct feed *feed, struct feed_search *search, str
             }
             search->position = (struct feed_position){places[i].end, FEED_ALL_PARTS};
             bytes += places[i].len;
-            if (bytes >= TURN_BYTES) {
+            if (bytes >= ITERATION_BYTES) {
                 return FEED_MORE;
             }
         }
@@ -320,7 +320,7 @@ enum feed_outcome feed_search(struct feed *feed, struct feed_search *search, str
     return FEED_AT_END;
 }
 
-void feed_damaged(struct feed *feed, const struct feed_place *place)
+void feed_damaged(struct feed *feed, const struct feed_location *place)
 {
     if (feed->is_on) {
         feed_ring_drop(feed->ring, place);
@@ -338,7 +338,7 @@ struct feed *feed_new(const struct feed_config *config)
     }
     feed->store = config->store;
     feed->bytes_max = config->bytes_max;
-    feed->observer = (struct store_observer){.changed = changed_cb, .settled = settled_cb, .ctx = feed};
+    feed->observer = (struct store_observer){.changed = changed_cb, .settled = transaction_end_cb, .ctx = feed};
     list_init(&feed->listeners);
     resp_buffer_init(&feed->events);
     feed->ring = feed_ring_open(config->loop, config->dir, config->group, config->bytes_max, config->log);

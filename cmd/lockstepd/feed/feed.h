@@ -39,14 +39,14 @@ void feed_resize(struct feed *feed, uint64_t bytes_max);
  * all nodes begin with the same change. */
 void feed_follow(struct feed *feed);
 
-struct feed_figures {
+struct feed_status {
     bool is_on;
     uint64_t begin, end; /* it has all changes above `begin`, up to `end` */
     uint64_t bytes;      /* of its files */
     bool is_behind;      /* after a start, the node has not yet applied all changes that the feed had recorded */
 };
 /* `feed` may be NULL, for a group without a feed in tests. */
-void feed_figures(const struct feed *feed, struct feed_figures *figures);
+void feed_status(const struct feed *feed, struct feed_status *figures);
 
 /* Start a sync, for a snapshot of the current dataset. Before the log is compacted, feed_is_durable must be true for
  * the snapshot's revision. */
@@ -65,13 +65,13 @@ enum feed_outcome {
     FEED_AT_END,   /* there are no further events yet */
     FEED_MORE,     /* not done: call it again later, so that others need not wait */
     FEED_IN_FILES, /* read these blocks on another thread (feed_ring_read), search them, and go on */
-    FEED_GONE      /* the ring no longer has this position: see feed_figures */
+    FEED_GONE      /* the ring no longer has this position: see feed_status */
 };
-#define FEED_PLACES 16u
+#define FEED_LOCATIONS 16u
 /* Search in memory from search->position on. */
-enum feed_outcome feed_search(struct feed *feed, struct feed_search *search, struct feed_place places[FEED_PLACES],
-                              unsigned *n);
+enum feed_outcome feed_search(struct feed *feed, struct feed_search *search,
+                              struct feed_location places[FEED_LOCATIONS], unsigned *n);
 /* Report that this block could not be read. Does nothing if the ring has dropped the block meanwhile. */
-void feed_damaged(struct feed *feed, const struct feed_place *place);
+void feed_damaged(struct feed *feed, const struct feed_location *place);
 
 #endif

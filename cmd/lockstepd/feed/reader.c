@@ -11,7 +11,7 @@ static void work_cb(uv_work_t *work)
 
     resp_buffer_init(&events);
     for (r->n_read = 0; r->n_read < r->n_places && !r->enough; r->n_read++) {
-        const struct feed_place *place = &r->places[r->n_read];
+        const struct feed_location *place = &r->places[r->n_read];
         if (place->events != NULL || !feed_ring_read(r->dir, place, &events) ||
             !feed_events_are_valid(events.data, events.len)) {
             break;

@@ -18,7 +18,7 @@ struct feed_reader {
     bool is_busy;
     bool enough; /* the other thread has found what is wanted */
     char *dir;
-    struct feed_place places[FEED_PLACES];
+    struct feed_location places[FEED_LOCATIONS];
     unsigned n_places, n_read;
 };
 

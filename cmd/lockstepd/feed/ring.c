@@ -18,7 +18,7 @@
 enum block_state { BLOCK_WAITS, BLOCK_IS_WRITTEN_NOW, BLOCK_WRITTEN };
 
 struct block {
-    struct feed_place place;
+    struct feed_location location;
     char *events; /* NULL: only in the file */
     enum block_state state;
     bool dropped; /* the block was dropped while it was being written */
@@ -100,7 +100,7 @@ static bool push(struct feed_ring *ring, struct block *block)
         ring->capacity = capacity;
     }
     ring->blocks[ring->first + ring->n++] = block;
-    ring->bytes += block->place.len;
+    ring->bytes += block->location.len;
     return true;
 }
 
@@ -111,12 +111,12 @@ static void drop_oldest(struct feed_ring *ring)
     ring->first++;
     ring->n--;
     ring->n_cold -= ring->n_cold > 0;
-    ring->begin = block->place.end;
-    ring->bytes -= block->place.len;
+    ring->begin = block->location.end;
+    ring->bytes -= block->location.len;
     if (block->state == BLOCK_WRITTEN) {
-        ring->kept -= block->events != NULL ? block->place.len : 0;
+        ring->kept -= block->events != NULL ? block->location.len : 0;
     } else {
-        ring->waiting -= block->place.len;
+        ring->waiting -= block->location.len;
     }
     if (block->state == BLOCK_IS_WRITTEN_NOW) {
         block->dropped = true; /* done_cb frees it */
@@ -129,7 +129,7 @@ static void drop_oldest(struct feed_ring *ring)
 static void shrink(struct feed_ring *ring)
 {
     while (ring->bytes > ring->bytes_max && ring->oldest < ring->newest) {
-        while (ring->n > 0 && block_at(ring, 0)->place.file == ring->oldest) {
+        while (ring->n > 0 && block_at(ring, 0)->location.file == ring->oldest) {
             drop_oldest(ring);
         }
         ring->oldest++;
@@ -142,7 +142,7 @@ static void cool(struct feed_ring *ring)
     while (ring->kept > KEPT_BYTES_MAX && ring->n_cold < ring->n) {
         struct block *block = block_at(ring, ring->n_cold);
         assert(block->state == BLOCK_WRITTEN);
-        ring->kept -= block->place.len;
+        ring->kept -= block->location.len;
         free(block->events);
         block->events = NULL;
         ring->n_cold++;
@@ -173,21 +173,21 @@ static void give_up(struct feed_ring *ring, const char *why, int error)
     feed_ring_reset(ring, ring->end);
 }
 
-static void place(struct feed_ring *ring, struct feed_place *place)
+static void location(struct feed_ring *ring, struct feed_location *location)
 {
     const uint64_t share = ring->bytes_max / FILES;
     const uint64_t file_bytes = share < FILE_BYTES_MIN   ? FILE_BYTES_MIN
                                 : share < FILE_BYTES_MAX ? share
                                                          : FILE_BYTES_MAX;
 
-    if (ring->newest_len > 0 && ring->newest_len + place->len > file_bytes) {
+    if (ring->newest_len > 0 && ring->newest_len + location->len > file_bytes) {
         ring->newest++;
         ring->newest_len = 0;
     }
     ring->newest_len = ring->newest_len == 0 ? RING_FILE_HEAD_BYTES : ring->newest_len;
-    place->file = ring->newest;
-    place->at = ring->newest_len;
-    ring->newest_len += RING_BLOCK_HEAD_BYTES + place->len;
+    location->file = ring->newest;
+    location->at = ring->newest_len;
+    ring->newest_len += RING_BLOCK_HEAD_BYTES + location->len;
 }
 
 void feed_ring_add(struct feed_ring *ring, uint64_t end, struct resp_buffer *events)
@@ -203,14 +203,14 @@ void feed_ring_add(struct feed_ring *ring, uint64_t end, struct resp_buffer *eve
         resp_buffer_init(events);
         return;
     }
-    block->place = (struct feed_place){.begin = ring->end, .end = end, .len = (uint32_t)events->len};
+    block->location = (struct feed_location){.begin = ring->end, .end = end, .len = (uint32_t)events->len};
     block->events = events->data;
     resp_buffer_init(events);
-    place(ring, &block->place);
+    location(ring, &block->location);
     ring->end = end;
-    ring->waiting += block->place.len;
+    ring->waiting += block->location.len;
     if (!push(ring, block)) {
-        ring->waiting -= block->place.len;
+        ring->waiting -= block->location.len;
         block_free(block);
         give_up(ring, "out of memory", 0);
         return;
@@ -229,14 +229,14 @@ static void work_cb(uv_work_t *work)
         ring_files_remove(job->ring->dir, job->remove_below);
     }
     for (unsigned i = 0; i < job->n && job->error == 0; i++) {
-        job->error = ring_file_write(&job->file, &job->blocks[i]->place, job->blocks[i]->events);
+        job->error = ring_file_write(&job->file, &job->blocks[i]->location, job->blocks[i]->events);
     }
     if (job->syncs && job->error == 0) {
         job->error = ring_file_sync(&job->file);
     }
 }
 
-static void settle_blocks(struct feed_ring *ring)
+static void mark_blocks_written(struct feed_ring *ring)
 {
     for (unsigned i = 0; i < ring->job.n; i++) {
         struct block *block = ring->job.blocks[i];
@@ -245,9 +245,9 @@ static void settle_blocks(struct feed_ring *ring)
             continue;
         }
         block->state = BLOCK_WRITTEN;
-        ring->waiting -= block->place.len;
-        ring->kept += block->place.len;
-        ring->written = block->place.end;
+        ring->waiting -= block->location.len;
+        ring->kept += block->location.len;
+        ring->written = block->location.end;
     }
 }
 
@@ -260,7 +260,7 @@ static void done_cb(uv_work_t *work, int status)
 
     (void)status;
     ring->is_busy = false;
-    settle_blocks(ring);
+    mark_blocks_written(ring);
     if (ring->closed != NULL) {
         finish(ring);
         return;
@@ -318,38 +318,38 @@ void feed_ring_sync(struct feed_ring *ring)
 
 /* --- Reading ------------------------------------------------------------------------------------------------------ */
 
-unsigned feed_ring_find(const struct feed_ring *ring, uint64_t revision, struct feed_place *places, unsigned max)
+unsigned feed_ring_find(const struct feed_ring *ring, uint64_t revision, struct feed_location *places, unsigned max)
 {
     size_t low = 0, high = ring->n;
     unsigned n = 0;
 
     while (low < high) {
         const size_t middle = low + (high - low) / 2;
-        if (block_at(ring, middle)->place.end <= revision) {
+        if (block_at(ring, middle)->location.end <= revision) {
             low = middle + 1;
         } else {
             high = middle;
         }
     }
     for (; low < ring->n && n < max; low++) {
-        places[n] = block_at(ring, low)->place;
+        places[n] = block_at(ring, low)->location;
         places[n++].events = block_at(ring, low)->events;
     }
     return n;
 }
 
-bool feed_ring_read(const char *dir, const struct feed_place *place, struct resp_buffer *events)
+bool feed_ring_read(const char *dir, const struct feed_location *location, struct resp_buffer *events)
 {
-    return ring_file_read(dir, place, events);
+    return ring_file_read(dir, location, events);
 }
 
-void feed_ring_drop(struct feed_ring *ring, const struct feed_place *place)
+void feed_ring_drop(struct feed_ring *ring, const struct feed_location *location)
 {
-    if (place->begin < ring->begin) {
+    if (location->begin < ring->begin) {
         return;
     }
     say(ring, LOG_LEVEL_WARNING, "a file is damaged: older changes are lost", 0);
-    while (ring->n > 0 && block_at(ring, 0)->place.begin <= place->begin) {
+    while (ring->n > 0 && block_at(ring, 0)->location.begin <= location->begin) {
         drop_oldest(ring);
     }
 }
@@ -377,7 +377,7 @@ uint64_t feed_ring_synced(const struct feed_ring *ring)
 /* --- Begin and end ------------------------------------------------------------------------------------------------ */
 
 /* Add a block found in a file. If there is a gap before it, all earlier blocks are dropped. */
-static bool found_cb(void *ctx, const struct feed_place *found)
+static bool found_cb(void *ctx, const struct feed_location *found)
 {
     struct feed_ring *ring = ctx;
     struct block *block = calloc(1, sizeof *block);
@@ -388,7 +388,7 @@ static bool found_cb(void *ctx, const struct feed_place *found)
     while (ring->n > 0 && found->begin != ring->end) {
         drop_oldest(ring);
     }
-    *block = (struct block){.place = *found, .state = BLOCK_WRITTEN};
+    *block = (struct block){.location = *found, .state = BLOCK_WRITTEN};
     if (!push(ring, block)) {
         free(block);
         return false;
@@ -413,7 +413,7 @@ struct feed_ring *feed_ring_open(uv_loop_t *loop, const char *dir, const uint8_t
     ring->job.ring = ring;
     ring->job.work.data = &ring->job;
     ring_file_init(&ring->job.file, ring->dir, group);
-    if (ring->dir == NULL || !ring_files_look(&files, ring->dir, group)) {
+    if (ring->dir == NULL || !ring_files_scan(&files, ring->dir, group)) {
         feed_ring_close(ring, NULL, NULL);
         return NULL;
     }

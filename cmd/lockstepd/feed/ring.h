@@ -39,17 +39,17 @@ void feed_ring_sync(struct feed_ring *ring);
 uint64_t feed_ring_synced(const struct feed_ring *ring);
 
 /* The location of a block, in memory or in a file. */
-struct feed_place {
+struct feed_location {
     uint64_t begin, end; /* revisions, as above */
     uint64_t file;
     uint32_t at, len;
     const char *events; /* if in memory; valid for this loop iteration. NULL: use feed_ring_read */
 };
 /* The first blocks with events above `revision`, at most `max`. Returns their number. */
-unsigned feed_ring_find(const struct feed_ring *ring, uint64_t revision, struct feed_place *places, unsigned max);
+unsigned feed_ring_find(const struct feed_ring *ring, uint64_t revision, struct feed_location *places, unsigned max);
 /* Read the block into `events`. Any thread: needs no ring. False: it is gone or damaged. */
-bool feed_ring_read(const char *dir, const struct feed_place *place, struct resp_buffer *events);
+bool feed_ring_read(const char *dir, const struct feed_location *place, struct resp_buffer *events);
 /* Drop a block that was damaged (and not just overwritten), and all blocks before it. */
-void feed_ring_drop(struct feed_ring *ring, const struct feed_place *place);
+void feed_ring_drop(struct feed_ring *ring, const struct feed_location *place);
 
 #endif

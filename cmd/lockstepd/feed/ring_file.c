@@ -104,7 +104,7 @@ static int begin_file(struct ring_file *file, uint64_t number)
     return write_all(file->fd, &piece, 1, 0);
 }
 
-int ring_file_write(struct ring_file *file, const struct feed_place *place, const char *events)
+int ring_file_write(struct ring_file *file, const struct feed_location *place, const char *events)
 {
     struct block_head head = {.magic = BLOCK_MAGIC, .len = place->len, .begin = place->begin, .end = place->end};
     struct iovec pieces[] = {{&head, sizeof head}, {(void *)(uintptr_t)events, place->len}};
@@ -178,7 +178,7 @@ static int open_to_read(const char *dir, uint64_t number, uint64_t *bytes)
     return fd;
 }
 
-bool ring_file_read(const char *dir, const struct feed_place *place, struct resp_buffer *events)
+bool ring_file_read(const char *dir, const struct feed_location *place, struct resp_buffer *events)
 {
     struct block_head head;
     uint64_t bytes;
@@ -197,9 +197,9 @@ bool ring_file_read(const char *dir, const struct feed_place *place, struct resp
 
 /* Only the last file may be torn, and is read as a whole. The others became durable before the next one began. A
  * damaged block is found when somebody reads it. `*whole_bytes` is where the whole blocks end. False: out of memory. */
-static bool look_into(struct ring_files *files, int fd, uint64_t number, uint64_t bytes, uint64_t *whole_bytes)
+static bool scan_blocks(struct ring_files *files, int fd, uint64_t number, uint64_t bytes, uint64_t *whole_bytes)
 {
-    struct feed_place place = {.file = number, .at = RING_FILE_HEAD_BYTES};
+    struct feed_location place = {.file = number, .at = RING_FILE_HEAD_BYTES};
     struct block_head head;
     struct resp_buffer events;
     bool ok = true;
@@ -225,7 +225,7 @@ static bool look_into(struct ring_files *files, int fd, uint64_t number, uint64_
 }
 
 /* Seal a file that is no longer written. A torn tail must be truncated, since later starts assume the file is whole. */
-static void settle_file(const char *dir, uint64_t number, uint64_t bytes, uint64_t whole_bytes)
+static void seal_file(const char *dir, uint64_t number, uint64_t bytes, uint64_t whole_bytes)
 {
     char path[PATH_MAX_BYTES];
 
@@ -239,8 +239,8 @@ static void settle_file(const char *dir, uint64_t number, uint64_t bytes, uint64
     }
 }
 
-static bool look_at(struct ring_files *files, const char *dir, uint64_t number,
-                    const uint8_t group[FEED_RING_UUID_BYTES])
+static bool scan_file(struct ring_files *files, const char *dir, uint64_t number,
+                      const uint8_t group[FEED_RING_UUID_BYTES])
 {
     struct file_head head;
     uint64_t bytes, whole_bytes;
@@ -253,9 +253,9 @@ static bool look_at(struct ring_files *files, const char *dir, uint64_t number,
     if (bytes >= sizeof head && bytes <= UINT32_MAX && read_all(fd, &head, sizeof head, 0) &&
         memcmp(head.magic, file_magic, sizeof head.magic) == 0 && memcmp(head.group, group, sizeof head.group) == 0 &&
         head.number == number) {
-        ok = look_into(files, fd, number, bytes, &whole_bytes);
+        ok = scan_blocks(files, fd, number, bytes, &whole_bytes);
         if (number == files->last) {
-            settle_file(dir, number, bytes, whole_bytes);
+            seal_file(dir, number, bytes, whole_bytes);
         }
     }
     (void)close(fd);
@@ -292,7 +292,7 @@ void ring_files_remove(const char *dir, uint64_t below)
     free(entries);
 }
 
-bool ring_files_look(struct ring_files *files, const char *dir, const uint8_t group[FEED_RING_UUID_BYTES])
+bool ring_files_scan(struct ring_files *files, const char *dir, const uint8_t group[FEED_RING_UUID_BYTES])
 {
     struct dirent **entries = NULL;
     const int n = scandir(dir, &entries, is_ours, alphasort); /* the names are equally long */
@@ -300,7 +300,7 @@ bool ring_files_look(struct ring_files *files, const char *dir, const uint8_t gr
 
     files->last = n > 0 ? number_of(entries[n - 1]) : 0;
     for (int i = 0; i < n; i++) {
-        ok = ok && look_at(files, dir, number_of(entries[i]), group);
+        ok = ok && scan_file(files, dir, number_of(entries[i]), group);
         free(entries[i]);
     }
     free(entries);

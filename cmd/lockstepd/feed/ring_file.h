@@ -20,22 +20,22 @@ void ring_file_init(struct ring_file *file, const char *dir, const uint8_t group
 void ring_file_fini(struct ring_file *file);
 /* Write a block where `place` says. Begins another file if the block is the first one there; then the last one becomes
  * durable. Returns 0, or the errno. */
-int ring_file_write(struct ring_file *file, const struct feed_place *place, const char *events);
+int ring_file_write(struct ring_file *file, const struct feed_location *place, const char *events);
 int ring_file_sync(struct ring_file *file);
 /* Remove the files whose numbers are below this one. */
 void ring_files_remove(const char *dir, uint64_t below);
 
-bool ring_file_read(const char *dir, const struct feed_place *place, struct resp_buffer *events);
+bool ring_file_read(const char *dir, const struct feed_location *place, struct resp_buffer *events);
 
 /* A scan of the files that an earlier process has left. */
 struct ring_files {
     /* public: called for each whole block, the oldest first. False: out of memory */
-    bool (*found)(void *ctx, const struct feed_place *place);
+    bool (*found)(void *ctx, const struct feed_location *place);
     void *ctx;
     /* public, read only */
     uint64_t last; /* number of a file; 0: there is none */
 };
 /* Scan the files in `dir`, and call `found` for each block. False: out of memory. */
-bool ring_files_look(struct ring_files *files, const char *dir, const uint8_t group[FEED_RING_UUID_BYTES]);
+bool ring_files_scan(struct ring_files *files, const char *dir, const uint8_t group[FEED_RING_UUID_BYTES]);
 
 #endif

@@ -7,7 +7,7 @@
 
 #include "cmd/lockstepd/console/console.h"
 #include "cmd/lockstepd/health/prometheus.h"
-#include "cmd/lockstepd/health/steady.h"
+#include "cmd/lockstepd/health/readiness.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/groups/group_list.h"
 #include "cmd/lockstepd/node/merge/autonomy.h"
@@ -24,7 +24,7 @@
 
 /* One way to use the keys of a group: on the leader, or in this node's copy. */
 struct service {
-    struct steady steady;
+    struct readiness steady;
     const char *trouble; /* why it does not work now; NULL: it does */
 };
 
@@ -54,7 +54,7 @@ static const char *trouble_of_node(struct node *node, struct group *group)
     if (replica_is_loading(group_replica(group))) {
         return "this node loads its data";
     }
-    if (founding_needs_init(node_founding(node))) {
+    if (bootstrap_needs_init(node_bootstrap(node))) {
         return "this node has no data, and waits for lockstep init";
     }
     if (confirmation_is_overdue(node_shards(node))) {
@@ -89,7 +89,7 @@ static const char *trouble_of_lag(struct group *group)
 static const char *trouble_of_copy(struct group *group)
 {
     if (replica_reads_refused(group_replica(group))) {
-        return replica_lacks_content(group_replica(group)) ? "this node loads its data"
+        return replica_lacks_dataset(group_replica(group)) ? "this node loads its data"
                                                            : "this node's data may have diverged";
     }
     return is_older(group, COPY_AGE_MS_MAX) ? "this node's copy is old" : NULL;
@@ -98,7 +98,7 @@ static const char *trouble_of_copy(struct group *group)
 static void observe_service(struct service *service, const char *trouble, uint64_t now_ms)
 {
     service->trouble = trouble;
-    steady_observe(&service->steady, trouble == NULL, now_ms);
+    readiness_observe(&service->steady, trouble == NULL, now_ms);
 }
 
 /* Without regions, every group is at home everywhere. */
@@ -138,11 +138,11 @@ static void follow_certificate(struct health *h)
 
 /* A partitioned region stays ready for its merge keys. So a group without a leader is ignored until it is ready again:
  * otherwise all nodes of the region would fail the check together when the partition heals. */
-static void excuse_if_cut_off(struct health *h, unsigned i, uint64_t now_ms)
+static void ignore_if_partitioned(struct health *h, unsigned i, uint64_t now_ms)
 {
     struct group *group = node_group(h->node, i), *own = autonomy_group(h->node);
     const bool is_cut_off = !executor_has_leader(group_executor(group)) &&
-                            (h->groups[i].has_caught_up || now_ms - h->groups[i].progress_ms >= STEADY_DOWN_MS);
+                            (h->groups[i].has_caught_up || now_ms - h->groups[i].progress_ms >= READINESS_DOWN_MS);
 
     if (own == NULL || own == group || (h->groups[i].member.trouble == NULL && h->groups[i].member.steady.ready)) {
         h->groups[i].is_excused = false;
@@ -172,7 +172,7 @@ static void timer_cb(uv_timer_t *timer)
         }
         h->groups[i].is_home =
             group_merges(group) ? !merge_group_is_foreign(h->node, group) : is_home(node_config(h->node), group);
-        excuse_if_cut_off(h, i, now_ms);
+        ignore_if_partitioned(h, i, now_ms);
     }
 }
 
@@ -206,9 +206,9 @@ static struct http_answer service_page(const struct health *h, unsigned i, const
         return service->trouble == NULL ? answer(200, "ready\n")
                                         : answer(200, "ready, but for %llu s %s%s%s\n", s, service->trouble, of, name);
     }
-    return service->trouble == NULL
-               ? answer(503, "not ready: serves clients again for %llu s, ready after %u s\n", s, STEADY_UP_MS / 1000)
-               : answer(503, "not ready: for %llu s %s%s%s\n", s, service->trouble, of, name);
+    return service->trouble == NULL ? answer(503, "not ready: serves clients again for %llu s, ready after %u s\n", s,
+                                             READINESS_UP_MS / 1000)
+                                    : answer(503, "not ready: for %llu s %s%s%s\n", s, service->trouble, of, name);
 }
 
 /* A rolling restart stops the next node once this one is ready. So after a start, the groups of other regions count too
@@ -220,7 +220,8 @@ static bool awaits_catching_up(const struct health *h, unsigned i)
     const bool needs_vote = replica_is_loading(replica) || replica_is_repairing(replica) || replica_is_voter(replica);
 
     return !h->groups[i].has_caught_up && !h->groups[i].is_excused && needs_vote && !group_is_retired(group) &&
-           !merge_group_is_foreign(h->node, group) && uv_now(h->timer.loop) - h->groups[i].progress_ms < STEADY_DOWN_MS;
+           !merge_group_is_foreign(h->node, group) &&
+           uv_now(h->timer.loop) - h->groups[i].progress_ms < READINESS_DOWN_MS;
 }
 
 /* A node is ready if all groups work whose home is its region. If that is the home of none, the first group counts. */
@@ -282,7 +283,7 @@ static struct http_answer answer_cb(void *ctx, const struct http_request *reques
         return page;
     }
     for (unsigned i = 0; i < request->n_query; i++) {
-        const struct http_word *word = &request->query[i];
+        const struct http_param *word = &request->query[i];
         if (strcmp(word->name, "prefix") == 0) {
             prefix = word->value;
         } else if (strcmp(word->name, "write") == 0) {

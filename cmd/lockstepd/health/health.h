@@ -1,6 +1,6 @@
 /* HTTP health checks for load balancers on the port `health-port`: whether this process is alive, and whether this node
  * serves clients. Also serves metrics to Prometheus. Answers come from memory, and don't change during an election
- * (steady.h). docs/guides/balance.md describes the pages. Loop thread only. */
+ * (readiness.h). docs/guides/balance.md describes the pages. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_HEALTH_HEALTH_H
 #define LOCKSTEP_LOCKSTEPD_HEALTH_HEALTH_H
 

@@ -135,11 +135,11 @@ static void write_percentiles(struct resp_buffer *out, const struct sessions *ow
     }
 }
 
-static uint64_t count_of(const struct pace_histogram *histogram)
+static uint64_t count_of(const struct sampler_histogram *histogram)
 {
     uint64_t n = 0;
 
-    for (unsigned i = 0; i < PACE_BUCKETS; i++) {
+    for (unsigned i = 0; i < SAMPLER_BUCKETS; i++) {
         n += histogram->counts[i];
     }
     return n;
@@ -147,13 +147,13 @@ static uint64_t count_of(const struct pace_histogram *histogram)
 
 /* Those of the `n` requests that the histogram lacks took no time. */
 static void write_histogram(struct resp_buffer *out, const char *name, const char *labels,
-                            const struct pace_histogram *histogram, uint64_t n)
+                            const struct sampler_histogram *histogram, uint64_t n)
 {
     uint64_t below = n - count_of(histogram);
 
-    for (unsigned i = 0; i < PACE_BUCKETS - 1; i++) {
+    for (unsigned i = 0; i < SAMPLER_BUCKETS - 1; i++) {
         below += histogram->counts[i];
-        buffer_printf(out, "%s_bucket{%s,le=\"%g\"} %" PRIu64 "\n", name, labels, (double)pace_bounds_ns[i] / 1e9,
+        buffer_printf(out, "%s_bucket{%s,le=\"%g\"} %" PRIu64 "\n", name, labels, (double)sampler_bounds_ns[i] / 1e9,
                       below);
     }
     buffer_printf(out, "%s_bucket{%s,le=\"+Inf\"} %" PRIu64 "\n", name, labels, n);
@@ -161,7 +161,7 @@ static void write_histogram(struct resp_buffer *out, const char *name, const cha
     buffer_printf(out, "%s_count{%s} %" PRIu64 "\n", name, labels, n);
 }
 
-static void write_latencies(struct resp_buffer *out, const struct pace *pace)
+static void write_latencies(struct resp_buffer *out, const struct latency_sampler *sampler)
 {
     static const char latency[] = "lockstep_request_duration_seconds", phase[] = "lockstep_request_phase_seconds";
     static const char *const kinds[] = {"kind=\"read\"", "kind=\"write\""};
@@ -169,13 +169,13 @@ static void write_latencies(struct resp_buffer *out, const struct pace *pace)
 
     write_head(out, latency, "histogram", "Latency of the requests of this node's clients, estimated from samples.");
     for (unsigned k = 0; k < 2; k++) {
-        write_histogram(out, latency, kinds[k], &pace->kinds[k].latency, count_of(&pace->kinds[k].latency));
+        write_histogram(out, latency, kinds[k], &sampler->kinds[k].latency, count_of(&sampler->kinds[k].latency));
     }
     write_head(out, phase, "histogram", "The part of that latency in each phase.");
     for (unsigned k = 0; k < 2; k++) {
         for (unsigned i = 0; i < PHASES; i++) {
             (void)snprintf(labels, sizeof labels, "%s,phase=\"%s\"", kinds[k], phase_names[i]);
-            write_histogram(out, phase, labels, &pace->kinds[k].phases[i], count_of(&pace->kinds[k].latency));
+            write_histogram(out, phase, labels, &sampler->kinds[k].phases[i], count_of(&sampler->kinds[k].latency));
         }
     }
 }
@@ -225,7 +225,7 @@ static void write_warnings(struct resp_buffer *out, struct sessions *sessions)
     write_head(out, "lockstep_shards_unchecked", "gauge",
                "Other shards of which this node has no recent health report.");
     if (found != NULL) {
-        buffer_printf(out, "lockstep_shards_unchecked %u\n", facts_count_unchecked(&found->facts));
+        buffer_printf(out, "lockstep_shards_unchecked %u\n", cluster_state_count_unchecked(&found->facts));
     }
     free(found);
 }
@@ -244,5 +244,5 @@ void prometheus_write(struct sessions *sessions, struct resp_buffer *out)
     }
     write_percentiles(out, sessions);
     write_errors(out, sessions);
-    write_latencies(out, &sessions->observer.pace);
+    write_latencies(out, &sessions->observer.sampler);
 }

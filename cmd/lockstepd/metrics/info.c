@@ -23,7 +23,7 @@ void info_slaves_write(struct resp_buffer *out, struct sample *s, const struct g
         if (m->self || !m->connected) {
             continue;
         }
-        const uint64_t lag_s = m->echo_age_us == UINT64_MAX ? 0 : m->echo_age_us / 1000000;
+        const uint64_t lag_s = m->ack_age_us == UINT64_MAX ? 0 : m->ack_age_us / 1000000;
         buffer_printf(out, "slave%u:ip=%s,port=%u,state=online,offset=%" PRIu64 ",lag=%" PRIu64 "\r\n", number++,
                       m->host, m->port, m->match, lag_s);
     }
@@ -120,8 +120,8 @@ void info_peers_write(struct resp_buffer *out, struct sample *s, const struct gr
                           m->applied, m->rtt_us);
             buffer_printf(out, ",grant_left_us=%" PRIu64 ",content=%s", m->grant_left_us,
                           m->differs ? "differs" : "ok");
-            if (m->echo_age_us != UINT64_MAX) {
-                buffer_printf(out, ",echo_age_us=%" PRIu64, m->echo_age_us);
+            if (m->ack_age_us != UINT64_MAX) {
+                buffer_printf(out, ",echo_age_us=%" PRIu64, m->ack_age_us);
             }
         }
         buffer_printf(out, "\r\n");

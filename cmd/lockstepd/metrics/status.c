@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/calls/command.h"
-#include "cmd/lockstepd/admission/offers.h"
+#include "cmd/lockstepd/join/offers.h"
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/groups/lost/successors.h"
@@ -100,8 +100,8 @@ static void member_write(struct resp_buffer *out, const struct replica_info *inf
         buffer_printf(out, ",\"match\":%" PRIu64 ",\"lag\":%" PRIu64 ",\"applied\":%" PRIu64, m->match, lag,
                       m->applied);
     }
-    if (!m->self && info->role == REPLICA_LEADER && m->echo_age_us != UINT64_MAX) {
-        buffer_printf(out, ",\"echo_age_us\":%" PRIu64 ",\"rtt_us\":%" PRIu64, m->echo_age_us, m->rtt_us);
+    if (!m->self && info->role == REPLICA_LEADER && m->ack_age_us != UINT64_MAX) {
+        buffer_printf(out, ",\"echo_age_us\":%" PRIu64 ",\"rtt_us\":%" PRIu64, m->ack_age_us, m->rtt_us);
     }
     if (!m->self && info->role == REPLICA_LEADER) {
         buffer_printf(out, ",\"differs\":%s,\"grant_left_us\":%" PRIu64, m->differs ? "true" : "false",
@@ -121,7 +121,7 @@ void status_members_write(struct resp_buffer *out, struct sample *s, const struc
 }
 
 /* Begins the object of a node that need not be a member. */
-static void place_write(struct resp_buffer *out, const char *address)
+static void location_write(struct resp_buffer *out, const char *address)
 {
     struct config_member m = {0};
 
@@ -139,7 +139,7 @@ void status_spares_write(struct resp_buffer *out, struct sample *s, const struct
     replacement_status(group_replica(g->group), &status);
     for (unsigned i = 0; i < status.n_spares; i++) {
         buffer_printf(out, i > 0 ? "," : "[");
-        place_write(out, status.spares[i]);
+        location_write(out, status.spares[i]);
         buffer_printf(out, i + 1 < status.n_spares ? "}" : "}]");
     }
 }
@@ -168,7 +168,7 @@ void status_replacement_write(struct resp_buffer *out, struct sample *s, const s
     (void)s;
     replacement_status(group_replica(g->group), &status);
     if (status.last.stage != REPLACEMENT_NONE) {
-        place_write(out, status.last.address);
+        location_write(out, status.last.address);
         buffer_printf(out,
                       ",\"state\":\"%s\",\"old\":%" PRIu64 ",\"new\":%" PRIu64 ",\"waits\":", stages[status.last.stage],
                       status.last.old_id, status.last.new_id);
@@ -180,13 +180,13 @@ void status_replacement_write(struct resp_buffer *out, struct sample *s, const s
 void status_founding_write(struct resp_buffer *out, struct sample *s, const struct group_sample *g)
 {
     const struct config *config = s->owner->config;
-    char text[FOUNDING_TEXT_BYTES];
-    const enum founding_stage stage = node_founding_stage(s->owner->node, text);
+    char text[BOOTSTRAP_TEXT_BYTES];
+    const enum bootstrap_stage stage = node_bootstrap_stage(s->owner->node, text);
 
-    if (node_founding(s->owner->node)->has_data || group_is_joined(g->group)) {
+    if (node_bootstrap(s->owner->node)->has_data || group_is_joined(g->group)) {
         return;
     }
-    buffer_printf(out, "{\"stage\":\"%s\",\"why\":", founding_stage_name(stage));
+    buffer_printf(out, "{\"stage\":\"%s\",\"why\":", bootstrap_stage_name(stage));
     json_text(out, text);
     buffer_printf(out, ",\"founders\":[");
     for (unsigned i = 0; i < config->n_members; i++) {
@@ -199,7 +199,7 @@ void status_founding_write(struct resp_buffer *out, struct sample *s, const stru
 
 void status_history_write(struct resp_buffer *out, struct sample *s, const struct group_sample *g)
 {
-    const struct group_history *history = group_history(g->group);
+    const struct history_id *history = group_history_id(g->group);
     char id[HISTORY_TEXT_BYTES], parent[HISTORY_TEXT_BYTES];
 
     (void)s;
@@ -267,11 +267,11 @@ static unsigned copy_of(struct group *group, const struct replica_info *info, ui
 }
 
 /* True if this node, the group's leader, was recently in contact with the member. */
-static bool is_heard(const struct replica_info *info, unsigned i)
+static bool has_recent_contact(const struct replica_info *info, unsigned i)
 {
     const uint64_t silence_us = 2000 * (uint64_t)info->election_timeout_ms;
 
-    return info->role == REPLICA_LEADER && (info->servers[i].id == info->id || info->peers[i].echo_age_us < silence_us);
+    return info->role == REPLICA_LEADER && (info->servers[i].id == info->id || info->peers[i].ack_age_us < silence_us);
 }
 
 void status_group_members_write(struct resp_buffer *out, struct sample *s, const struct group_sample *g)
@@ -288,7 +288,7 @@ void status_group_members_write(struct resp_buffer *out, struct sample *s, const
             buffer_printf(out, ",\"restarting\":true");
         }
         buffer_printf(out, ",\"rtt_us\":%" PRIu64 ",\"heard\":%s}", info->peers[i].rtt_min_us,
-                      !group_is_retired(g->group) && is_heard(info, i) ? "true" : "false");
+                      !group_is_retired(g->group) && has_recent_contact(info, i) ? "true" : "false");
     }
     buffer_printf(out, "]");
 }

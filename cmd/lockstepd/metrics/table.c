@@ -23,9 +23,9 @@
 #include "cmd/lockstepd/node/primary.h"
 #include "cmd/lockstepd/node/shards/confirmation.h"
 #include "cmd/lockstepd/control/move/move.h"
-#include "cmd/lockstepd/observe/figures.h"
+#include "cmd/lockstepd/observe/node_metrics.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/topology/report/node_damage.h"
 
@@ -181,11 +181,11 @@ static struct audit_stats audit(const struct config *config)
     return stats;
 }
 
-static struct feed_figures feed(const struct group_sample *g)
+static struct feed_status feed(const struct group_sample *g)
 {
-    struct feed_figures figures = {0};
+    struct feed_status figures = {0};
 
-    feed_figures(group_feed(g->group), &figures);
+    feed_status(group_feed(g->group), &figures);
     return figures;
 }
 
@@ -271,7 +271,7 @@ static const char *node_role(const struct sample *s, const struct group_sample *
     if (g->is_loading && !g->loading.replaying) {
         return "loading";
     }
-    return founding_needs_init(node_founding(s->owner->node)) && strcmp(role, "refused") != 0 ? "waiting" : role;
+    return bootstrap_needs_init(node_bootstrap(s->owner->node)) && strcmp(role, "refused") != 0 ? "waiting" : role;
 }
 
 /* The nodes of `lockstep dev` have no configuration to which the option could be added. */

@@ -7,7 +7,7 @@
 
 #include "cmd/lockstepd/config/log.h"
 
-#define LOOK_MS 60000u
+#define POLL_MS 60000u
 #define DAY_MS (24u * 60 * 60 * 1000)
 #define WARN_DAYS 14
 
@@ -167,7 +167,7 @@ void certificates_tick(struct certificates *s, uint64_t now_ms)
     if (s->look_ms != 0 && (tls_keys_are_old(s->clients) || (s->nodes != NULL && tls_keys_are_old(s->nodes)))) {
         certificates_reload(s);
     }
-    s->look_ms = now_ms + LOOK_MS;
+    s->look_ms = now_ms + POLL_MS;
     if (now_ms >= s->warn_ms) {
         warn_of_expiry(s);
         s->warn_ms = now_ms + DAY_MS;

@@ -89,7 +89,7 @@ bool cluster_options_are_shared(struct group *group)
            store_command_find(STORE_SETTINGS_COMMAND, sizeof STORE_SETTINGS_COMMAND - 1)->level;
 }
 
-void cluster_option_words(const struct config_option *option, const char *value, struct iovec words[3])
+void cluster_option_args(const struct config_option *option, const char *value, struct iovec words[3])
 {
     const bool number = option->type == CONFIG_NUMBER32 || option->type == CONFIG_NUMBER64 ||
                         option->type == CONFIG_SIZE32 || option->type == CONFIG_SIZE64;
@@ -122,7 +122,7 @@ static void give_first_values(const struct cluster_options *o, struct group *gro
         if (!store_setting_find(group_store(group), option->name, &setting) && !is_dormant(o, group, option)) {
             assert(n < CLUSTER_OPTIONS_MAX);
             (void)config_get(o->config, option, values[n], CLUSTER_OPTION_VALUE_MAX);
-            cluster_option_words(option, values[n], argv + 2 + (size_t)3 * n);
+            cluster_option_args(option, values[n], argv + 2 + (size_t)3 * n);
             n++;
         }
     }
@@ -149,7 +149,7 @@ static void give_unshared_values(const struct cluster_options *o, struct group *
         *unshared = !store_setting_find(group_store(group), option->name, &known) || known.value.iov_len != len ||
                     memcmp(known.value.iov_base, value, len) != 0;
         if (*unshared) { /* proposed again until the cluster's settings have the value */
-            cluster_option_words(option, value, argv + 2);
+            cluster_option_args(option, value, argv + 2);
             (void)executor_command(group_executor(group), argv, 5, EXECUTOR_FOLLOW);
         }
     }
@@ -197,7 +197,7 @@ void cluster_options_copy(struct group *first, struct group *group)
             assert(n < CLUSTER_OPTIONS_MAX);
             (void)snprintf(values[n], sizeof values[n], "%.*s", (int)wanted.value.iov_len,
                            (const char *)wanted.value.iov_base);
-            cluster_option_words(option, values[n], argv + 2 + (size_t)3 * n);
+            cluster_option_args(option, values[n], argv + 2 + (size_t)3 * n);
             n++;
         }
     }

@@ -46,6 +46,6 @@ bool cluster_options_are_in(struct group *first, struct group *group);
 /* True if the values are replicated. False while the cluster still has nodes of feature level 1. */
 bool cluster_options_are_shared(struct group *group);
 /* Name, type and value of an option, as the arguments of STORE_SETTINGS_COMMAND. `value` is borrowed. */
-void cluster_option_words(const struct config_option *option, const char *value, struct iovec words[3]);
+void cluster_option_args(const struct config_option *option, const char *value, struct iovec words[3]);
 
 #endif

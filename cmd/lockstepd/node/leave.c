@@ -113,10 +113,10 @@ static bool advance(struct leave *l, uint64_t now_ms)
 
 static void timer_cb(uv_timer_t *timer)
 {
-    (void)timer; /* turn_cb follows */
+    (void)timer; /* prepare_cb follows */
 }
 
-static void turn_cb(uv_prepare_t *turn)
+static void prepare_cb(uv_prepare_t *turn)
 {
     struct leave *l = turn->data;
     const uint64_t now_ms = uv_now(turn->loop);
@@ -139,5 +139,5 @@ void leave_begin(struct leave *l, uv_loop_t *loop, struct node *node, void (*lef
     (void)uv_timer_init(loop, &l->timer);
     (void)uv_prepare_init(loop, &l->turn);
     l->turn.data = l;
-    (void)uv_prepare_start(&l->turn, turn_cb);
+    (void)uv_prepare_start(&l->turn, prepare_cb);
 }

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 /* The kernel's statistics take a system call, so they are read only after this much work, not in each iteration. */
-#define LOOK_US 1000u
+#define SAMPLE_US 1000u
 
 uint64_t loop_watch_cpu_us(void)
 {
@@ -61,7 +61,7 @@ static void raise_to(uint64_t *max, uint64_t value)
     }
 }
 
-void loop_figures_add(struct loop_figures *f, uint64_t busy, uint64_t cpu, uint64_t waited)
+void loop_metrics_add(struct loop_metrics *f, uint64_t busy, uint64_t cpu, uint64_t waited)
 {
     const uint64_t off_cpu = busy > cpu ? busy - cpu : 0;
     const uint64_t own = busy - (waited < off_cpu ? waited : off_cpu);
@@ -76,12 +76,12 @@ void loop_figures_add(struct loop_figures *f, uint64_t busy, uint64_t cpu, uint6
 }
 
 /* The CPU time of the iteration that has just ended. Short iterations count as if they had run all the time, so the
- * result for a long one that follows may be too low by up to LOOK_US. */
-static uint64_t turn_cpu_us(struct loop_watch *watch, uint64_t busy)
+ * result for a long one that follows may be too low by up to SAMPLE_US. */
+static uint64_t iteration_cpu_us(struct loop_watch *watch, uint64_t busy)
 {
     const uint64_t before = watch->cpu_us + watch->unread_us;
 
-    if (watch->unread_us + busy <= LOOK_US) {
+    if (watch->unread_us + busy <= SAMPLE_US) {
         watch->unread_us += busy;
         return busy;
     }
@@ -91,7 +91,7 @@ static uint64_t turn_cpu_us(struct loop_watch *watch, uint64_t busy)
     return cpu < busy ? cpu : busy;
 }
 
-void loop_watch_turn(struct loop_watch *watch, struct loop_figures *also)
+void loop_watch_iteration(struct loop_watch *watch, struct loop_metrics *also)
 {
     const uint64_t at_us = uv_hrtime() / 1000;
     const uint64_t idle_us = uv_metrics_idle_time(watch->loop) / 1000;
@@ -100,11 +100,11 @@ void loop_watch_turn(struct loop_watch *watch, struct loop_figures *also)
         const uint64_t elapsed = at_us - watch->at_us;
         const uint64_t idle = idle_us - watch->idle_us;
         const uint64_t busy = elapsed > idle ? elapsed - idle : 0;
-        const uint64_t waited = busy > LOOK_US ? core_wait_us(watch) : 0;
-        const uint64_t cpu = turn_cpu_us(watch, busy);
-        loop_figures_add(&watch->figures, busy, cpu, waited);
+        const uint64_t waited = busy > SAMPLE_US ? core_wait_us(watch) : 0;
+        const uint64_t cpu = iteration_cpu_us(watch, busy);
+        loop_metrics_add(&watch->figures, busy, cpu, waited);
         if (also != NULL) {
-            loop_figures_add(also, busy, cpu, waited);
+            loop_metrics_add(also, busy, cpu, waited);
         }
     } else {
         watch->cpu_us = loop_watch_cpu_us();
@@ -131,5 +131,5 @@ uint64_t loop_watch_mean_wait_us(struct loop_watch *watch)
 void loop_watch_reset(struct loop_watch *watch)
 {
     (void)core_wait_us(watch);
-    watch->figures = (struct loop_figures){0};
+    watch->figures = (struct loop_metrics){0};
 }

@@ -16,7 +16,7 @@
  *   max_own   the part of that time in which the thread ran or was blocked, but did not wait for a processor core
  *
  * On an overloaded machine `max` says more about the machine than about this program. */
-struct loop_figures {
+struct loop_metrics {
     uint64_t last, last_cpu, max, max_cpu, max_own;
     uint64_t over_10ms, own_over_10ms; /* iterations above LOOP_STALL_US, by `max` and by `max_own` */
     uint64_t core_wait;                /* sum of the times in which the thread was ready to run and had no core */
@@ -30,7 +30,7 @@ struct loop_watch {
     uint64_t waited_us;                   /* time spent waiting for a core, as last read */
     uint64_t slices;                      /* how often the thread got a core, as last read */
     uint64_t mean_waited_us, mean_slices; /* both values at the last loop_watch_mean_wait_us */
-    struct loop_figures figures;
+    struct loop_metrics figures;
 };
 
 /* Call it in the loop's thread, before the first iteration. */
@@ -38,7 +38,7 @@ void loop_watch_init(struct loop_watch *watch, uv_loop_t *loop);
 void loop_watch_fini(struct loop_watch *watch);
 /* Call it at the end of each iteration, before the loop may sleep. The iteration also counts in `also`, unless that is
  * NULL. Makes no system call in most short iterations. */
-void loop_watch_turn(struct loop_watch *watch, struct loop_figures *also);
+void loop_watch_iteration(struct loop_watch *watch, struct loop_metrics *also);
 /* Call it every 100 ms or so: reads the kernel's statistics, so that old waits don't count in a later iteration. */
 void loop_watch_tick(struct loop_watch *watch);
 void loop_watch_reset(struct loop_watch *watch);
@@ -50,6 +50,6 @@ uint64_t loop_watch_cpu_us(void);
 
 /* Count one iteration. `busy` is the time from its first event to its end, `cpu` the part in which the thread ran, and
  * `waited` the time without a core, in the iteration or shortly before it. */
-void loop_figures_add(struct loop_figures *figures, uint64_t busy, uint64_t cpu, uint64_t waited);
+void loop_metrics_add(struct loop_metrics *figures, uint64_t busy, uint64_t cpu, uint64_t waited);
 
 #endif

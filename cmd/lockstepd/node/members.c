@@ -62,7 +62,7 @@ unsigned members_get_in(struct node *node, struct group *group, struct replica_i
             .match = peer->match,
             .applied = peer->applied,
             .rtt_us = peer->rtt_us,
-            .echo_age_us = peer->echo_age_us,
+            .ack_age_us = peer->ack_age_us,
             .grant_left_us = peer->grant_left_us,
             .differs = peer->differs,
         };

@@ -20,7 +20,7 @@ struct member {
     uint64_t match;   /* newest entry stored there. The leader knows it of all members, others only of themselves */
     uint64_t applied; /* newest entry applied there; known to the same nodes as `match` */
     uint64_t rtt_us;
-    uint64_t echo_age_us; /* since its last answer to a heartbeat; UINT64_MAX: there was none */
+    uint64_t ack_age_us; /* since its last answer to a heartbeat; UINT64_MAX: there was none */
     /* The next two are known to the leader alone. */
     bool differs;           /* its dataset differs from that of a majority */
     uint64_t grant_left_us; /* it may answer linearizable reads from memory for at most this long */

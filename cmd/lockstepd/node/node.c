@@ -47,9 +47,9 @@ struct node {
     struct shard_links *shard_links;
     bool groups_are_closed;
     struct server *server;
-    uv_prepare_t turn_end;
+    uv_prepare_t iteration_end;
     uv_timer_t cron;  /* wakes the loop every 100 ms: clocks, disk space */
-    unsigned handles; /* how many of turn_end and cron are open */
+    unsigned handles; /* how many of iteration_end and cron are open */
     bool stopping;
     uint64_t last_leaders[CONFIG_GROUPS_MAX];
     uint64_t leaderless_ms; /* since when no leader is known; 0: one is, or there was none yet */
@@ -62,7 +62,7 @@ struct node {
     struct cluster_options cluster_options;
     struct loop_watch watch;
     uint64_t core_wait_ms; /* when the thread's wait for a core was last reported to the groups */
-    struct loop_figures snapshot_turns;
+    struct loop_metrics snapshot_turns;
 };
 
 void node_log(struct node *node, int level, const char *format, ...)
@@ -123,7 +123,7 @@ static enum executor_rules compare_user_cb(void *ctx, uint64_t user, uint16_t ma
     return node->sessions.compare_user(node->sessions.ctx, user, mark, since_us);
 }
 
-static bool figures_cb(void *ctx, uint64_t peer, const void *frame, size_t len)
+static bool metrics_cb(void *ctx, uint64_t peer, const void *frame, size_t len)
 {
     const struct node *node = ctx;
 
@@ -151,9 +151,9 @@ static size_t query_cb(void *ctx, const void *frame, size_t len, const struct tl
     return node->sessions.query != NULL ? node->sessions.query(node->sessions.ctx, frame, len, tls, answer) : 0;
 }
 
-static enum executor_place find_key_cb(void *ctx, const struct group *group, struct iovec key)
+static enum executor_key_location find_key_cb(void *ctx, const struct group *group, struct iovec key)
 {
-    return routing_place(ctx, group, key);
+    return routing_locate(ctx, group, key);
 }
 
 /* --- The loop ----------------------------------------------------------------------------------------------------- */
@@ -227,23 +227,23 @@ static void note_region(struct node *node)
     }
 }
 
-static void turn_end_cb(uv_prepare_t *handle)
+static void iteration_end_cb(uv_prepare_t *handle)
 {
     struct node *node = handle->data;
     const bool takes_snapshot = groups_take_snapshot(node->groups);
 
-    loop_watch_turn(&node->watch, takes_snapshot ? &node->snapshot_turns : NULL);
+    loop_watch_iteration(&node->watch, takes_snapshot ? &node->snapshot_turns : NULL);
     if (node->watch.figures.last >= LOOP_NOTED_US) {
         note_latency(node, takes_snapshot ? LATENCY_SNAPSHOT : LATENCY_TURN, node->watch.figures.last);
     }
-    node_memory_turn_end(&node->memory);
+    node_memory_iteration_end(&node->memory);
     if (node_memory_inherit(&node->memory)) {
         node_config_changed(node);
     }
-    node->sessions.turn_end(node->sessions.ctx);
-    merging_turn_end(node->merging);
-    shards_turn_end(node->shards);
-    groups_turn_end(node->groups, node->watch.figures.last_cpu);
+    node->sessions.iteration_end(node->sessions.ctx);
+    merging_iteration_end(node->merging);
+    shards_iteration_end(node->shards);
+    groups_iteration_end(node->groups, node->watch.figures.last_cpu);
     shard_links_flush(node->shard_links);
     shards_check(node->shards);
     merging_check(node->merging);
@@ -261,7 +261,7 @@ static void turn_end_cb(uv_prepare_t *handle)
 }
 
 /* The leader compares how long members wait for a processor (consensus/election/delays.h). */
-static void tell_core_wait(struct node *node)
+static void report_core_wait(struct node *node)
 {
     const uint64_t now_ms = uv_now(node->loop);
 
@@ -292,7 +292,7 @@ static void cron_cb(uv_timer_t *handle)
     node_memory_resize(&node->memory, uv_now(node->loop));
     node_memory_tick(&node->memory, uv_now(node->loop));
     loop_watch_tick(&node->watch);
-    tell_core_wait(node);
+    report_core_wait(node);
     certificates_tick(node->config->certificates, uv_now(node->loop));
     for (unsigned i = 0; i < node_groups(node); i++) {
         clock_lag_tick(node_group(node, i));
@@ -350,7 +350,7 @@ static enum start_error open_groups(struct node *node, const struct node_dir *di
                                      .relieved = relieved_cb,
                                      .check_user = check_user_cb,
                                      .compare_user = compare_user_cb,
-                                     .figures = figures_cb,
+                                     .figures = metrics_cb,
                                      .waiter = waiter_cb,
                                      .linked = linked_cb,
                                      .query = query_cb,
@@ -421,7 +421,7 @@ static void flushed_cb(void *ctx)
     struct node *node = ctx;
 
     for (unsigned i = 0; node->groups != NULL && i < node_groups(node); i++) {
-        executor_check_room(group_executor(node_group(node, i)));
+        executor_check_buffers(group_executor(node_group(node, i)));
     }
 }
 
@@ -441,7 +441,7 @@ static enum start_error open_server(struct node *node)
                                                 .inline_bytes_max = 64 * 1024,
                                                 .query_bytes_max = c->client_query_bytes},
                                      .clients_max = c->maxclients,
-                                     .requests_per_turn = 64,
+                                     .requests_per_iteration = 64,
                                      .output_bytes_max = c->client_output_bytes,
                                      .output_bytes_pause = 1024 * 1024,
                                      .tcp_keepalive_s = c->tcp_keepalive_s,
@@ -477,10 +477,10 @@ static enum start_error open_server(struct node *node)
 
 static void open_handles(struct node *node)
 {
-    (void)uv_prepare_init(node->loop, &node->turn_end);
-    node->turn_end.data = node;
-    (void)uv_prepare_start(&node->turn_end, turn_end_cb);
-    uv_unref((uv_handle_t *)&node->turn_end);
+    (void)uv_prepare_init(node->loop, &node->iteration_end);
+    node->iteration_end.data = node;
+    (void)uv_prepare_start(&node->iteration_end, iteration_end_cb);
+    uv_unref((uv_handle_t *)&node->iteration_end);
     (void)uv_timer_init(node->loop, &node->cron);
     node->cron.data = node;
     (void)uv_timer_start(&node->cron, cron_cb, 100, 100);
@@ -498,10 +498,10 @@ static void warn_if_public(struct node *node)
     const struct config *c = node->config;
     const bool checks_nodes = certificates_for_nodes(c->certificates) != NULL && c->peer_auth == TLS_AUTH_YES;
     const char *rest = c->addresses;
-    char address[CONFIG_WORD_BYTES];
+    char address[CONFIG_TOKEN_BYTES];
 
     do {
-        if (!config_next_word(&rest, address)) {
+        if (!config_next_token(&rest, address)) {
             return;
         }
     } while (!address_is_public(address));
@@ -555,7 +555,7 @@ static void say_if_alone(struct node *node)
             "the others reach it",
             (unsigned long long)node->config->id, config_client_port(node->config), node->config->peer_port);
     }
-    if (node->config->founds_shard) {
+    if (node->config->bootstraps_shard) {
         node_log(node, 2,
                  "a new shard, which serves no clients yet: add it with `lockstep shard --addr ANY-NODE add NAME "
                  "HOST:%u`, HOST being how the others reach this node",
@@ -585,7 +585,7 @@ enum start_error node_start(uv_loop_t *loop, struct config *config, const struct
     cluster_options_init(&node->cluster_options, config);
     loop_watch_init(&node->watch, loop);
     node_memory_init(&node->memory, node, node_dir_groups(dir));
-    node_memory_tell(&node->memory);
+    node_memory_log_limit(&node->memory);
     node->shards = shards_new(node);
     error = node->shards != NULL ? open_groups(node, dir) : START_IO;
     if (error == START_OK) {
@@ -643,7 +643,7 @@ void node_stop(struct node *node)
         shard_links_close(node->shard_links);
     }
     if (node->handles > 0) {
-        uv_close((uv_handle_t *)&node->turn_end, handle_closed_cb);
+        uv_close((uv_handle_t *)&node->iteration_end, handle_closed_cb);
         uv_close((uv_handle_t *)&node->cron, handle_closed_cb);
     }
     if (node->server != NULL) {
@@ -716,9 +716,9 @@ unsigned node_sentinel_port(struct node *node, uint64_t id)
                                   : node_links_sentinel_port(groups_links(node->groups, 0), id);
 }
 
-void node_tell(struct node *node, const void *frame, size_t len)
+void node_broadcast(struct node *node, const void *frame, size_t len)
 {
-    node_links_tell(groups_links(node->groups, 0), frame, len);
+    node_links_broadcast(groups_links(node->groups, 0), frame, len);
 }
 
 bool node_send_waiter(struct node *node, const struct group *group, uint64_t peer, struct iovec frame)
@@ -766,7 +766,7 @@ void node_config_changed(struct node *node)
     if (node->server != NULL) {
         server_set_threads_always(node->server, node->config->io_threads_always);
     }
-    node_memory_tell(&node->memory);
+    node_memory_log_limit(&node->memory);
 }
 
 void node_announce_restart(struct node *node)
@@ -781,14 +781,14 @@ enum lost_data node_lost_data(struct node *node, uint64_t member)
     return node_links_lost_data(groups_links(node->groups, 0), member);
 }
 
-struct founding *node_founding(struct node *node)
+struct bootstrap_state *node_bootstrap(struct node *node)
 {
-    return groups_founding(node->groups);
+    return groups_bootstrap(node->groups);
 }
 
-enum founding_stage node_founding_stage(struct node *node, char text[FOUNDING_TEXT_BYTES])
+enum bootstrap_stage node_bootstrap_stage(struct node *node, char text[BOOTSTRAP_TEXT_BYTES])
 {
-    return groups_founding_stage(node->groups, text);
+    return groups_bootstrap_stage(node->groups, text);
 }
 
 bool node_is_twin(const struct node *node)
@@ -813,5 +813,5 @@ void node_stats_reset(struct node *node)
 {
     groups_stats_reset(node->groups);
     loop_watch_reset(&node->watch);
-    node->snapshot_turns = (struct loop_figures){0};
+    node->snapshot_turns = (struct loop_metrics){0};
 }

@@ -7,7 +7,7 @@
 #include <uv.h>
 
 #include "cmd/lockstepd/config/config.h"
-#include "cmd/lockstepd/node/founding/founding.h"
+#include "cmd/lockstepd/node/bootstrap/bootstrap.h"
 #include "cmd/lockstepd/node/groups/group.h"
 #include "cmd/lockstepd/node/links/hello.h"
 #include "cmd/lockstepd/node/links/linked.h"
@@ -43,10 +43,10 @@ struct node_sessions {
     const char *(*check_user)(void *ctx, uint64_t user, const struct iovec *argv, unsigned argc);
     /* executor_config.compare_user */
     enum executor_rules (*compare_user)(void *ctx, uint64_t user, uint16_t mark, uint64_t since_us);
-    /* Receives a member's metrics (observe/figures.h) or repositories (backups/notices.h). False: malformed. */
+    /* Receives a member's metrics (observe/node_metrics.h) or repositories (backups/notices.h). False: malformed. */
     bool (*figures)(void *ctx, uint64_t peer, const void *frame, size_t len);
-    /* Receives a member's frame about blocked clients (links/waiter_message.h) or subscribers (census.h). Returns false
-     * if the frame is malformed. */
+    /* Receives a member's frame about blocked clients (links/waiter_message.h) or subscribers (subscriber_counts.h).
+     * Returns false if the frame is malformed. */
     bool (*waiter)(void *ctx, struct group *group, uint64_t peer, const void *frame, size_t len);
     /* The group's link to a node came up or went down. */
     void (*linked)(void *ctx, struct group *group, uint64_t peer, bool connected);
@@ -55,7 +55,7 @@ struct node_sessions {
     /* The leader or the term of some group may have changed. */
     void (*leaders_changed)(void *ctx);
     /* A loop iteration ends. The groups merge and propose afterwards. */
-    void (*turn_end)(void *ctx);
+    void (*iteration_end)(void *ctx);
     void *ctx;
 };
 
@@ -112,7 +112,7 @@ uint64_t node_last_leader(struct node *node, const struct group *group);
 unsigned node_sentinel_port(struct node *node, uint64_t id);
 
 /* Send node metrics or the known repositories to all members whose version understands them. */
-void node_tell(struct node *node, const void *frame, size_t len);
+void node_broadcast(struct node *node, const void *frame, size_t len);
 /* As node_links_send_waiter, on the links of this group. */
 bool node_send_waiter(struct node *node, const struct group *group, uint64_t peer, struct iovec frame);
 
@@ -124,15 +124,15 @@ void node_config_changed(struct node *node);
 /* Returns which end of this node's link to `member`, if any, has lost its data. */
 enum lost_data node_lost_data(struct node *node, uint64_t member);
 
-struct founding *node_founding(struct node *node);
-/* As groups_founding_stage and groups_are_twin. */
-enum founding_stage node_founding_stage(struct node *node, char text[FOUNDING_TEXT_BYTES]);
+struct bootstrap_state *node_bootstrap(struct node *node);
+/* As groups_bootstrap_stage and groups_are_twin. */
+enum bootstrap_stage node_bootstrap_stage(struct node *node, char text[BOOTSTRAP_TEXT_BYTES]);
 bool node_is_twin(const struct node *node);
 
 struct node_stats {
     uint64_t start_ms; /* uv_now scale */
-    struct loop_figures loop;
-    struct loop_figures snapshot_turns; /* loop iterations in which a snapshot was being taken */
+    struct loop_metrics loop;
+    struct loop_metrics snapshot_turns; /* loop iterations in which a snapshot was being taken */
     /* The loop's CPU time for groups in which this node has no vote: the total, and the most in one iteration. */
     uint64_t followed_us, followed_us_max;
     uint64_t refused_by; /* members that refuse this node's connections, and what one of them says */

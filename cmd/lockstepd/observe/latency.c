@@ -10,7 +10,7 @@ const char *const latency_event_names[LATENCY_EVENTS_N] = {
 
 void latency_add(struct latency *latency, enum latency_event event, uint64_t time_s, uint64_t us)
 {
-    struct latency_history *h = &latency->events[event];
+    struct latency_series *h = &latency->events[event];
     const uint64_t ms = us / 1000;
 
     if (latency->threshold_ms == 0 || ms < latency->threshold_ms) {
@@ -27,7 +27,7 @@ void latency_add(struct latency *latency, enum latency_event event, uint64_t tim
     h->n += h->n < LATENCY_SAMPLES;
 }
 
-const struct latency_sample *latency_at(const struct latency_history *h, unsigned i)
+const struct latency_sample *latency_at(const struct latency_series *h, unsigned i)
 {
     assert(i < h->n);
     return &h->samples[(h->next + LATENCY_SAMPLES - h->n + i) % LATENCY_SAMPLES];

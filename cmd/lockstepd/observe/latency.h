@@ -37,7 +37,7 @@ struct latency_sample {
     uint64_t time_s, ms; /* the longest of that second */
 };
 
-struct latency_history {
+struct latency_series {
     struct latency_sample samples[LATENCY_SAMPLES]; /* a ring */
     unsigned n, next;
     uint64_t max_ms; /* since the last reset */
@@ -46,11 +46,11 @@ struct latency_history {
 /* All zero: nothing has happened. */
 struct latency {
     uint64_t threshold_ms; /* public: shorter samples are not kept. 0: none are */
-    struct latency_history events[LATENCY_EVENTS_N];
+    struct latency_series events[LATENCY_EVENTS_N];
 };
 
 void latency_add(struct latency *latency, enum latency_event event, uint64_t time_s, uint64_t us);
 /* The i-th sample, from the oldest on; i < history->n. */
-const struct latency_sample *latency_at(const struct latency_history *history, unsigned i);
+const struct latency_sample *latency_at(const struct latency_series *history, unsigned i);
 
 #endif

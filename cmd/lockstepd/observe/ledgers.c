@@ -5,9 +5,9 @@
 
 #include "store/ledger.h"
 #include "store/ledger_search.h"
-#include "store/once.h"
+#include "store/idmp.h"
 
-#define STEP_KEYS 4096u
+#define BATCH_KEYS 4096u
 #define WINDOW_MS 300000u
 /* Writes are refused a little below the limit, since admission counts the most that they may add. */
 #define FULL_PART 50u
@@ -22,10 +22,10 @@ static bool needs_escape(unsigned char c)
     return c < ' ' || c > '~' || c == '\'' || c == '\\';
 }
 
-static void quote(char word[LEDGERS_WORD_BYTES], struct iovec name)
+static void quote(char word[LEDGERS_NAME_BYTES], struct iovec name)
 {
     const unsigned char *bytes = name.iov_base;
-    char text[LEDGERS_WORD_BYTES - sizeof "$''(...)"] = "";
+    char text[LEDGERS_NAME_BYTES - sizeof "$''(...)"] = "";
     bool quotes = name.iov_len == 0, escapes = false;
     size_t i = 0;
 
@@ -34,7 +34,7 @@ static void quote(char word[LEDGERS_WORD_BYTES], struct iovec name)
         escapes = escapes || needs_escape(bytes[i]);
         n += (size_t)snprintf(text + n, sizeof text - n, needs_escape(bytes[i]) ? "\\x%02x" : "%c", bytes[i]);
     }
-    (void)snprintf(word, LEDGERS_WORD_BYTES, "%s%s%s%s%s", escapes ? "$" : "", quotes ? "'" : "", text,
+    (void)snprintf(word, LEDGERS_NAME_BYTES, "%s%s%s%s%s", escapes ? "$" : "", quotes ? "'" : "", text,
                    quotes ? "'" : "", i < name.iov_len ? "(...)" : "");
 }
 
@@ -87,7 +87,7 @@ static void count_ledger(void *ctx, unsigned database, struct iovec key)
 }
 
 /* After a large trim, the earlier growth predicts nothing. */
-static uint64_t measure_growth(struct ledgers_survey *s, struct ledgers_size now)
+static uint64_t measure_growth(struct ledgers_scan *s, struct ledgers_size now)
 {
     if (s->older.ms == 0 || s->report.count == 0 || now.bytes < s->report.bytes - s->report.bytes / 8) {
         s->older = s->newer = now;
@@ -101,7 +101,7 @@ static uint64_t measure_growth(struct ledgers_survey *s, struct ledgers_size now
 /* For the volatile policies an estimate: keys with a deadline are taken to be of average size. Ledgers can have one. */
 static uint64_t evictable_bytes(const struct ledgers_report *r, struct store *store, enum store_policy policy)
 {
-    const uint64_t bytes = minus(store_memory(store), r->bytes + store_receipt_bytes(store));
+    const uint64_t bytes = minus(store_memory(store), r->bytes + store_idmp_record_bytes(store));
     const uint64_t keys = minus(store_keys(store), r->count);
 
     if (policy == STORE_NOEVICTION || keys == 0) {
@@ -122,12 +122,12 @@ static void forecast(struct ledgers_report *r, struct store *store, const struct
     r->full_s = r->is_full ? 0 : limit != 0 && r->growth > 0 ? r->room_bytes / r->growth : LEDGERS_NEVER;
 }
 
-void ledgers_survey_step(struct ledgers_survey *survey, struct store *store, const struct ledgers_moment *now)
+void ledgers_scan_next(struct ledgers_scan *survey, struct store *store, const struct ledgers_moment *now)
 {
     struct tally tally = {.report = &survey->next, .store = store, .wall_ms = now->wall_ms};
     struct store_ledger_search search = {.each = count_ledger, .ctx = &tally, .cursor = survey->cursor};
 
-    if (store_ledger_search(store, &search, STEP_KEYS)) {
+    if (store_ledger_search(store, &search, BATCH_KEYS)) {
         survey->next.growth = measure_growth(survey, (struct ledgers_size){now->steady_ms, survey->next.bytes});
         forecast(&survey->next, store, now);
         survey->report = survey->next;

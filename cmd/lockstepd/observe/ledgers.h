@@ -5,13 +5,13 @@
 
 #include "store/eviction.h"
 
-#define LEDGERS_WORD_BYTES 72u
+#define LEDGERS_NAME_BYTES 72u
 #define LEDGERS_NEVER UINT64_MAX
 
 /* Names are quoted for a shell, in printable ASCII. One that does not fit, or has a NUL, ends with "(...)", which a
  * shell refuses. */
 struct ledger_name {
-    char key[LEDGERS_WORD_BYTES];
+    char key[LEDGERS_NAME_BYTES];
     unsigned database;
 };
 
@@ -25,7 +25,7 @@ struct ledgers_report {
     struct ledger_name unarchived;
     uint64_t lag_ms, lag_entries; /* of the consumer with the oldest entry that is not acknowledged */
     struct ledger_name lagging;
-    char consumer[LEDGERS_WORD_BYTES];
+    char consumer[LEDGERS_NAME_BYTES];
     uint64_t growth;     /* bytes per second, over the last 5 to 10 minutes */
     uint64_t room_bytes; /* free, or of keys that can be evicted */
     uint64_t full_s;     /* seconds until room_bytes is used up, or LEDGERS_NEVER */
@@ -33,7 +33,7 @@ struct ledgers_report {
 };
 
 /* Begins as zeros. */
-struct ledgers_survey {
+struct ledgers_scan {
     /* public, read only */
     struct ledgers_report report;
     /* private */
@@ -51,6 +51,6 @@ struct ledgers_moment {
 };
 
 /* Call it every second. Each call scans about a thousand ledgers. */
-void ledgers_survey_step(struct ledgers_survey *survey, struct store *store, const struct ledgers_moment *now);
+void ledgers_scan_next(struct ledgers_scan *survey, struct store *store, const struct ledgers_moment *now);
 
 #endif

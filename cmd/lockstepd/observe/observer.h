@@ -7,7 +7,7 @@
 #include "cmd/lockstepd/observe/hotkeys.h"
 #include "cmd/lockstepd/observe/latency.h"
 #include "cmd/lockstepd/observe/meter.h"
-#include "cmd/lockstepd/observe/pace.h"
+#include "cmd/lockstepd/observe/latency_sampler.h"
 #include "cmd/lockstepd/observe/recent.h"
 #include "cmd/lockstepd/observe/slowlog.h"
 #include "store/forecast.h"
@@ -16,7 +16,7 @@ struct observer {
     struct meter meter;
     struct slowlog logs[SLOWLOG_KINDS];
     struct latency latency;
-    struct pace pace;
+    struct latency_sampler sampler;
     struct crossing_window crossing;
     struct crossing_lock locks[CROSSING_GROUPS_MAX];
     struct recent pipeline_waits, pipeline_wait_us; /* of struct router_stats */

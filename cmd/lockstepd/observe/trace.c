@@ -84,7 +84,7 @@ void trace_end(struct trace *t)
     }
 }
 
-void trace_end_at_once(struct trace *t)
+void trace_end_immediate(struct trace *t)
 {
     t->phase = PHASE_EXECUTION;
     trace_end(t);

@@ -1,5 +1,6 @@
 /* The stopwatch of one sampled request. The request is always in exactly one phase, so the phases add up to its
- * latency. Knows nothing of who samples (pace.h), nor of what the states of a request mean. Loop thread only.
+ * latency. Knows nothing of who samples (latency_sampler.h), nor of what the states of a request mean. Loop thread
+ * only.
  *
  * While another node has the request, its phase is PHASE_FORWARDING. That node runs a trace of its own and *reports*
  * its phases, which then replace as much of the forwarding time. Only durations travel, so clocks need not agree.
@@ -46,7 +47,7 @@ void trace_start(struct trace *trace, struct list *lingering, void (*done)(struc
 /* The request has its reply. Calls `done`, now or later. */
 void trace_end(struct trace *trace);
 /* Like trace_end, for a request that did not wait for anything. */
-void trace_end_at_once(struct trace *trace);
+void trace_end_immediate(struct trace *trace);
 
 void trace_switch(struct trace *trace, enum phase phase);
 /* Like trace_switch, at an instant in the past. An instant before `since_ns` counts as `since_ns`. */

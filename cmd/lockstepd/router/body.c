@@ -1,15 +1,14 @@
 /* The copy of a request that the router keeps while it may have to send it. */
 #include "cmd/lockstepd/router/internal.h"
 
-const char *routed_keep(struct routed *r, const struct store_request *in)
+const char *routed_copy_body(struct routed *r, const struct store_request *in)
 {
     struct forward_head *head = &r->input.head;
 
     if (r->body != NULL || head->kind == FORWARD_PING) {
         return NULL;
     }
-    const size_t len =
-        head->kind == FORWARD_COMMAND ? forward_words_bytes(in->argv, in->argc) : store_request_bytes(in);
+    const size_t len = head->kind == FORWARD_COMMAND ? forward_args_bytes(in->argv, in->argc) : store_request_bytes(in);
     if (len == 0 || len > FORWARD_MESSAGE_BYTES_MAX) {
         return ERROR_TOO_BIG;
     }
@@ -20,7 +19,7 @@ const char *routed_keep(struct routed *r, const struct store_request *in)
     head->len = (uint32_t)len;
     head->n_words = head->kind == FORWARD_COMMAND ? in->argc : 0;
     if (head->kind == FORWARD_COMMAND) {
-        forward_words_write(r->body, in->argv, in->argc);
+        forward_args_write(r->body, in->argv, in->argc);
     } else {
         store_request_write(r->body, in, len);
     }
@@ -55,5 +54,5 @@ bool routed_read(const struct routed *r, struct store_request *in, struct iovec 
     *words = malloc(head->n_words * sizeof **words);
     *in = (struct store_request){
         .command = r->request->command, .argv = *words, .argc = head->n_words, .database = head->database};
-    return *words != NULL && forward_words_read((struct iovec){r->body, head->len}, *words, head->n_words);
+    return *words != NULL && forward_args_read((struct iovec){r->body, head->len}, *words, head->n_words);
 }

@@ -5,13 +5,13 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/router/legacy.h"
 #include "cmd/lockstepd/router/queue.h"
-#include "cmd/lockstepd/util/spares.h"
+#include "cmd/lockstepd/util/block_pool.h"
 #include "consensus/plant.h"
 
 #define ROUTER_TICK_MS 100u
 #define ROUTER_TIMEOUT_MS_MIN 2000u
 
-/* The health of one node in one group, as the probes of choice.c show it. */
+/* The health of one node in one group, as the probes of node_choice.c show it. */
 struct node_health {
     uint64_t id;
     uint64_t progress; /* the value in its last answer to a probe */
@@ -41,10 +41,10 @@ struct router {
     struct router_map *maps;                /* by node_number_of; NULL: shards never were on */
     uint64_t version;                       /* rises when any slot changes its owner; starts at 1 */
     uint64_t unlinked_ms[STORE_SHARDS_MAX]; /* for how long no node of the shard could be used */
-    uint64_t last_fenced;                   /* the highest store_tag.opened that a shard has reported as fenced */
+    uint64_t last_closed;                   /* the highest store_tag.opened that a shard has reported as fenced */
     uint64_t ticks;
     struct router_stats stats;
-    struct spares spare;
+    struct block_pool spare;
     struct routed *reserved;
     struct store_request_reader reader;
     bool is_sharded, is_leaving, has_left;
@@ -73,15 +73,15 @@ struct routed {
     uint64_t sent_us; /* when a write was put into a tunnel */
     bool is_streamed; /* the executor gives the reply straight to the owner */
     /* In doubt */
-    const struct routed *fence;
+    const struct routed *barrier;
     /* Done, or declined */
     enum exec_outcome outcome;
     const char *error; /* static; instead of `reply` */
     struct resp_buffer reply;
     /* The command that argv[0] names, if a read-only variant runs instead (store_command_as_read); or NULL. */
     const struct store_command *named;
-    bool is_settled;           /* resolved by a barrier, so no remote session tracks its reads */
-    struct exec_request local; /* must be last: router_submit does not zero it */
+    bool is_resolved_by_barrier; /* resolved by a barrier, so no remote session tracks its reads */
+    struct exec_request local;   /* must be last: router_submit does not zero it */
 };
 
 /* The opener's end of a tunnel. A queue has at most one for each shard. */
@@ -181,12 +181,13 @@ void reach_widen(struct routed *r);
 /* --- body.c ------------------------------------------------------------------------------------------------------- */
 
 /* Copy the request into `body`. Returns NULL, or an error. */
-const char *routed_keep(struct routed *r, const struct store_request *in);
+const char *routed_copy_body(struct routed *r, const struct store_request *in);
 void routed_drop_body(struct routed *r);
 /* Decodes the request; `*in` is borrowed until the next call. Gives `*words`, for free(). False: out of memory. */
 bool routed_read(const struct routed *r, struct store_request *in, struct iovec **words);
 
-/* --- local.c, upstream.c, fence.c --------------------------------------------------------------------------------- */
+/* --- local.c, upstream.c, barrier.c ---------------------------------------------------------------------------------
+ */
 
 /* Both send a queued request, or return an error. An unfit upstream leaves it queued. */
 const char *local_send(struct routed *r);
@@ -198,25 +199,26 @@ struct upstream *upstream_open(struct router_queue *q, struct group *group, stru
 /* Gives up the queue's tunnels to nodes that have stalled. */
 void upstreams_tick(struct router_queue *q);
 /* Takes back the requests of a tunnel that ended after `sent` bytes: each is retried, is in doubt, or fails. */
-void fence_take_back(struct upstream *u, uint64_t sent, enum tunnel_reason reason);
-void fence_replied(struct routed *fence, struct iovec reply);
+void barrier_take_back(struct upstream *u, uint64_t sent, enum tunnel_reason reason);
+void barrier_replied(struct routed *barrier, struct iovec reply);
 /* The next request after `r` that waits for this barrier. NULL: there is none. */
-struct routed *fence_next(const struct routed *fence, const struct routed *r);
+struct routed *barrier_next_in_doubt(const struct routed *barrier, const struct routed *r);
 
-/* --- choice.c ----------------------------------------------------------------------------------------------------- */
+/* --- node_choice.c
+ * ----------------------------------------------------------------------------------------------------- */
 
 /* The best node of a shard: this one, else one in this node's region, else any, else one that is stalled or avoided.
  * Followers come before the leader. `spread` chooses among equals. False: none is linked. */
-bool choice_make(struct router *router, const struct destination *to, uint64_t spread, struct shard_peer *peer);
+bool node_choice_make(struct router *router, const struct destination *to, uint64_t spread, struct shard_peer *peer);
 /* True if a reply with this outcome suggests that another node of the shard would do better. */
-bool choice_blames_node(enum exec_outcome outcome);
+bool node_choice_blames_node(enum exec_outcome outcome);
 /* Prefer other nodes for a second. */
-void choice_avoid(struct router *router, struct group *group, struct shard_peer peer);
+void node_choice_avoid(struct router *router, struct group *group, struct shard_peer peer);
 /* Call at each tick while a request waits for `peer`. True: it has stalled, and another node of its shard has not. */
-bool choice_await(struct router *router, struct group *group, struct shard_peer peer);
-void choice_tick(struct router *router, struct group *group);
+bool node_choice_await(struct router *router, struct group *group, struct shard_peer peer);
+void node_choice_tick(struct router *router, struct group *group);
 /* Handles a health probe or its answer (tunnel_frame.probe). False: the frame is malformed. */
-bool choice_receive(struct router *router, struct group *group, struct shard_peer from, const uint8_t *frame,
-                    size_t len);
+bool node_choice_receive(struct router *router, struct group *group, struct shard_peer from, const uint8_t *frame,
+                         size_t len);
 
 #endif

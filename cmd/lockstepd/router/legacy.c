@@ -34,7 +34,7 @@ static bool is_error(struct iovec resp, const char *beginning)
 
 enum exec_outcome legacy_refusal_outcome(struct iovec resp)
 {
-    return is_error(resp, exec_outcome_error(EXEC_FENCED)) ? EXEC_FENCED : EXEC_REFUSED;
+    return is_error(resp, exec_outcome_error(EXEC_TUNNEL_CLOSED)) ? EXEC_TUNNEL_CLOSED : EXEC_REFUSED;
 }
 
 enum exec_outcome legacy_error_outcome(enum exec_outcome outcome, struct iovec error)
@@ -74,8 +74,8 @@ enum forward_parsed legacy_reply_read(struct resp_scan *reader, struct iovec inp
         reply->outcome = EXEC_NOT_KNOWN;
     } else if (is_error(reply->resp, "CLUSTERDOWN ")) {
         reply->outcome = EXEC_NO_LEADER;
-    } else if (legacy_refusal_outcome(reply->resp) == EXEC_FENCED) {
-        reply->outcome = EXEC_FENCED;
+    } else if (legacy_refusal_outcome(reply->resp) == EXEC_TUNNEL_CLOSED) {
+        reply->outcome = EXEC_TUNNEL_CLOSED;
     }
     return FORWARD_WHOLE;
 }

@@ -77,7 +77,7 @@ static void keep_as_sent(struct routed *r, const struct store_request *in)
         sent.argv = memcpy(words, in->argv, in->argc * sizeof *words);
         words[0] = arg_of(r->named->name);
     }
-    (void)routed_keep(r, &sent);
+    (void)routed_copy_body(r, &sent);
     free(words);
 }
 
@@ -98,8 +98,8 @@ static void note_outcome(const struct routed *r, enum exec_outcome outcome)
 
     q->is_broken = q->is_broken || (outcome == EXEC_NOT_KNOWN && r->may_change && !PLANT(PLANT_UNKNOWN_OVERTAKES));
     q->has_overflowed = q->has_overflowed || r->reply.full;
-    if (choice_blames_node(outcome)) {
-        choice_avoid(q->router, r->input.to.group, router_self(q->router));
+    if (node_choice_blames_node(outcome)) {
+        node_choice_avoid(q->router, r->input.to.group, router_self(q->router));
     }
 }
 
@@ -166,7 +166,7 @@ static const char *submit(struct routed *r, struct exec_session *exec, const str
     exec_request_init(&r->local, &ops, r->request->proto);
     r->local.reads_reply = r->request->reads_reply;
     r->local.reach = reach_of(r);
-    r->local.is_look = r->request->is_look;
+    r->local.is_internal_read = r->request->is_internal_read;
     r->local.trace = r->request->trace;
     r->local.has_waited = r->request->has_waited;
     r->local.is_impatient = r->request->is_impatient || (r->input.head.options & FORWARD_IMPATIENT) != 0;
@@ -177,7 +177,7 @@ static const char *submit(struct routed *r, struct exec_session *exec, const str
     r->local.expires_us = r->expires_us; /* a resubmitted request keeps its expiry */
     routed_drop_body(r);
     if (r->queue->is_replying) { /* the reply may be another group's, and this executor may be done for the iteration */
-        executor_turn_again(group_executor(r->input.to.group));
+        executor_schedule(group_executor(r->input.to.group));
     }
     return NULL;
 }
@@ -204,7 +204,7 @@ void router_resubmit(struct exec_request *local, const struct router_input *inpu
     r->input = *input;
     r->input.in = NULL;
     routed_set_state(r, ROUTED_QUEUED);
-    const char *error = routed_keep(r, input->in);
+    const char *error = routed_copy_body(r, input->in);
     if (error != NULL) {
         routed_finish(r, EXEC_REFUSED, error);
     }

@@ -16,7 +16,7 @@ struct subrequest {
 /* Freed when both the queue and the operation have ended. */
 struct detached {
     struct router_queue queue; /* first */
-    struct step close;
+    struct deferred_call close;
     unsigned n_users;
     struct exec_session sessions[]; /* by node_number_of */
 };
@@ -79,16 +79,16 @@ bool router_operation_add(struct router_operation *operation, const struct route
 {
     static const struct exec_request_ops ops = {begin_cb, raw_cb, pause_cb, go_on_cb, end_cb, NULL};
     struct router_queue *q = operation->queue;
-    const bool has_room =
+    const bool has_capacity =
         !q->is_closed && operation->n_pending < ROUTER_SUBREQUESTS_MAX && q->request_bytes < ROUTER_ROUND_BYTES_MAX;
-    struct subrequest *sub = has_room && router_reserve(q->router) ? calloc(1, sizeof *sub) : NULL;
+    struct subrequest *sub = has_capacity && router_reserve(q->router) ? calloc(1, sizeof *sub) : NULL;
     struct router_input parallel = *input;
 
     if (sub == NULL) {
         return false;
     }
     exec_request_init(&sub->request, &ops, input->head.proto);
-    sub->request.is_look = !is_counted || q->ops->describe == NULL;
+    sub->request.is_internal_read = !is_counted || q->ops->describe == NULL;
     sub->request.trace = traces_share(&operation->traces);
     sub->operation = operation;
     list_push(&operation->subrequests, &sub->link);
@@ -124,13 +124,13 @@ static void release(struct router_queue *q)
 {
     struct detached *d = (struct detached *)q;
 
-    step_cancel(&d->close);
+    deferred_cancel(&d->close);
     if (--d->n_users == 0) {
         free(d);
     }
 }
 
-static void close_cb(struct step *step)
+static void close_cb(struct deferred_call *step)
 {
     struct detached *d = LIST_OWNER(step, struct detached, close);
     struct node *node = d->queue.router->config.node;
@@ -155,7 +155,7 @@ bool router_operation_detach(struct router_operation *operation, struct router *
     d->queue.id = router_now_us(router);
     d->n_users = 2;
     d->close.run = close_cb;
-    step_init(&d->close);
+    deferred_init(&d->close);
     for (unsigned i = 0; i < node_groups(node); i++) {
         exec_session_init(group_executor(node_group(node, i)), &d->sessions[i]);
     }
@@ -182,6 +182,6 @@ void router_operation_end(struct router_operation *operation)
         release(q);
     } else { /* this may be inside a callback of the queue */
         ((struct detached *)q)->n_users--;
-        step_schedule(q->router->config.steps, &((struct detached *)q)->close);
+        deferred_schedule(q->router->config.steps, &((struct detached *)q)->close);
     }
 }

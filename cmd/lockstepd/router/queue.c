@@ -12,8 +12,8 @@
 
 void router_wake(struct router_queue *q)
 {
-    if (!q->is_closed && !step_is_scheduled(&q->step)) {
-        step_schedule(q->router->config.steps, &q->step);
+    if (!q->is_closed && !deferred_is_scheduled(&q->step)) {
+        deferred_schedule(q->router->config.steps, &q->step);
     }
 }
 
@@ -77,7 +77,7 @@ static void set_done(struct routed *r, enum exec_outcome outcome, const char *er
 void routed_finish(struct routed *r, enum exec_outcome outcome, const char *error)
 {
     set_done(r, outcome, error);
-    for (struct routed *d = r; r->request == NULL && (d = fence_next(r, d)) != NULL;) {
+    for (struct routed *d = r; r->request == NULL && (d = barrier_next_in_doubt(r, d)) != NULL;) {
         r->queue->is_broken = true;
         set_done(d, d->may_change ? EXEC_NOT_KNOWN : EXEC_REFUSED,
                  d->may_change ? ERROR_REMOTE_LOST : ERROR_AFTER_LOST);
@@ -110,7 +110,7 @@ void routed_retry(struct routed *r, const char *error)
 /* --- Replies ------------------------------------------------------------------------------------------------------ */
 
 /* Passes the reply of the oldest request, which is done, to its owner. A closed queue may outlive the router. */
-static void give(struct routed *r, struct iovec reply)
+static void deliver_oldest(struct routed *r, struct iovec reply)
 {
     struct router_queue *q = r->queue;
     struct exec_request *request = r->request;
@@ -133,7 +133,7 @@ static void give(struct routed *r, struct iovec reply)
     if (r->script != 0 && r->outcome == EXEC_EXECUTED) {
         crossings_executed(&q->crossings, r->script, is_coordinated(r));
     }
-    if (r->is_settled && !q->is_closed && q->ops->invalidate != NULL) {
+    if (r->is_resolved_by_barrier && !q->is_closed && q->ops->invalidate != NULL) {
         q->ops->invalidate(q, (struct iovec){.iov_len = 0});
     }
     resp_buffer_fini(&r->reply);
@@ -141,7 +141,7 @@ static void give(struct routed *r, struct iovec reply)
         free(r);
     } else {
         q->router->stats.coordinated += is_coordinated(r) && r->outcome == EXEC_EXECUTED;
-        spares_put(&q->router->spare, r);
+        block_pool_put(&q->router->spare, r);
     }
 }
 
@@ -156,7 +156,7 @@ void router_deliver(struct router_queue *q)
         }
         const int len = r->error != NULL ? snprintf(text, sizeof text, "-%.250s\r\n", r->error) : 0;
         next = l->next;
-        give(r, len > 0 ? (struct iovec){text, (size_t)len} : (struct iovec){r->reply.data, r->reply.len});
+        deliver_oldest(r, len > 0 ? (struct iovec){text, (size_t)len} : (struct iovec){r->reply.data, r->reply.len});
     }
 }
 
@@ -184,7 +184,7 @@ void lane_reply(struct router_lane *lane, const struct forward_reply *reply)
     }
     set_done(r, reply->outcome, r->error);
     if (is_due) {
-        give(r, reply->resp);
+        deliver_oldest(r, reply->resp);
     }
     router_deliver(q);
 }
@@ -325,7 +325,7 @@ static const char *send_to_shard(struct routed *r)
     if (u != NULL && (!is_own || !lane_is_empty(&u->lane))) {
         return upstream_send(u, r);
     }
-    const bool has_node = choice_make(router, to, q->id, &peer);
+    const bool has_node = node_choice_make(router, to, q->id, &peer);
     if (has_node && (r->input.flags & ROUTER_NEEDS_SESSION) == 0 && router_is_self(router, peer) &&
         router->config.is_fit(router->config.ctx, to->group)) {
         return q->poll_ms == 0 ? local_send(r) : NULL; /* the local transport has no window for backpressure */
@@ -396,7 +396,7 @@ void router_advance(struct router_queue *q)
 bool router_reserve(struct router *router)
 {
     router->reserved =
-        router->reserved != NULL ? router->reserved : spares_get(&router->spare, sizeof *router->reserved);
+        router->reserved != NULL ? router->reserved : block_pool_get(&router->spare, sizeof *router->reserved);
     return router->reserved != NULL;
 }
 
@@ -430,7 +430,7 @@ void router_submit(struct router_queue *q, struct exec_request *request, const s
         q->next = &r->link;
         send_queued(q);
     }
-    const char *error = r->state == ROUTED_QUEUED ? routed_keep(r, in) : NULL;
+    const char *error = r->state == ROUTED_QUEUED ? routed_copy_body(r, in) : NULL;
     r->input.in = NULL;
     if (error != NULL) {
         routed_finish(r, EXEC_REFUSED, error);
@@ -439,7 +439,7 @@ void router_submit(struct router_queue *q, struct exec_request *request, const s
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
 
-static void step_cb(struct step *step)
+static void step_cb(struct deferred_call *step)
 {
     router_advance(LIST_OWNER(step, struct router_queue, step));
 }
@@ -456,7 +456,7 @@ void router_queue_init(struct router_queue *q, struct router *router, const stru
 {
     *q = (struct router_queue){
         .ops = ops, .router = router, .next = &q->requests, .step.run = step_cb, .retry.fired = retry_cb};
-    step_init(&q->step);
+    deferred_init(&q->step);
     list_init(&q->requests);
     list_init(&q->upstreams);
     list_init(&q->local.sent);
@@ -471,7 +471,7 @@ void router_queue_close(struct router_queue *q)
     assert(!q->is_replying);
     q->is_closed = true;
     list_remove(&q->link);
-    step_cancel(&q->step);
+    deferred_cancel(&q->step);
     timeout_clear(q->router->config.timeouts, &q->retry);
     for (struct list *l = q->requests.next; l != &q->requests; l = l->next) {
         struct routed *r = LIST_OWNER(l, struct routed, link);

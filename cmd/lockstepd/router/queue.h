@@ -96,7 +96,7 @@ struct router_queue {
     struct list upstreams;
     struct router_lane local;
     struct render render; /* of a local reply that must wait for earlier ones */
-    struct step step;
+    struct deferred_call step;
     struct timeout retry;
     uint64_t retry_ms;       /* 0: `retry` is not set */
     unsigned n_sent;         /* requests in flight */

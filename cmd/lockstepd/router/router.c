@@ -115,7 +115,7 @@ static bool is_linked_cb(void *ctx, struct shard_peer peer)
     return is_linked && !router_is_retired(router);
 }
 
-static bool has_room_cb(void *router, struct shard_peer peer)
+static bool has_capacity_cb(void *router, struct shard_peer peer)
 {
     return shards_link_bytes(((struct router *)router)->shards, peer) <= LINK_BYTES_MAX;
 }
@@ -125,7 +125,7 @@ static bool send_cb(void *router, struct shard_peer to, struct iovec frame)
     return shards_send(((struct router *)router)->shards, to, &frame, 1);
 }
 
-static void introduce(struct router *router, struct shard_peer to)
+static void announce_state(struct router *router, struct shard_peer to)
 {
     struct tunnel_frame frame = TUNNEL_FRAME;
 
@@ -146,7 +146,7 @@ static bool frame_cb(void *ctx, struct shard_peer from, const uint8_t *frame, si
 
     if (m != m->router->modules ||
         (len >= sizeof(struct tunnel_frame) && frame[offsetof(struct tunnel_frame, probe)] != 0)) {
-        return choice_receive(m->router, m->group, from, frame, len);
+        return node_choice_receive(m->router, m->group, from, frame, len);
     }
     const bool is_taken = tunnels_receive(m->router->tunnels, from, frame, len);
     if (!is_taken && router_is_self(m->router, from)) { /* a tunnel to this node has no link to close */
@@ -158,14 +158,14 @@ static bool frame_cb(void *ctx, struct shard_peer from, const uint8_t *frame, si
 static void linked_cb(void *ctx, struct shard_peer peer, bool connected)
 {
     if (connected) {
-        introduce(router_of(ctx), peer);
+        announce_state(router_of(ctx), peer);
         wake_retries(router_of(ctx));
     } else {
         tunnels_unlinked(router_of(ctx)->tunnels, peer);
     }
 }
 
-static void turn_end_cb(void *ctx)
+static void iteration_end_cb(void *ctx)
 {
     struct router *router = router_of(ctx);
 
@@ -177,7 +177,7 @@ static void turn_end_cb(void *ctx)
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
         const struct shard *shard = shards_get(router->shards, number);
         for (unsigned i = 0; shard != NULL && i < shard->n_members; i++) {
-            introduce(router, (struct shard_peer){number, shard->members[i].id});
+            announce_state(router, (struct shard_peer){number, shard->members[i].id});
         }
     }
 }
@@ -190,18 +190,18 @@ static void tick_cb(void *ctx)
 
     tunnels_tick(router->tunnels);
     if (router->is_leaving) {
-        turn_end_cb(ctx); /* shards may be off by now */
+        iteration_end_cb(ctx); /* shards may be off by now */
     }
     if (router->maps == NULL) {
         return;
     }
     router->ticks++;
     for (struct destination to = {.group = router->modules[0].group}; to.shard < STORE_SHARDS_MAX; to.shard++) {
-        const bool is_unlinked = (used >> to.shard & 1) != 0 && !choice_make(router, &to, 0, &peer);
+        const bool is_unlinked = (used >> to.shard & 1) != 0 && !node_choice_make(router, &to, 0, &peer);
         router->unlinked_ms[to.shard] = is_unlinked ? router->unlinked_ms[to.shard] + ROUTER_TICK_MS : 0;
     }
     for (unsigned i = 0; i < node_groups(router->config.node); i++) {
-        choice_tick(router, node_group(router->config.node, i));
+        node_choice_tick(router, node_group(router->config.node, i));
     }
     for (struct list *l = router->queues.next; l != &router->queues; l = l->next) {
         upstreams_tick(LIST_OWNER(l, struct router_queue, link));
@@ -242,7 +242,7 @@ static void free_cb(void *ctx)
     assert(list_empty(&router->queues));
     tunnels_free(router->tunnels);
     store_request_reader_fini(&router->reader);
-    spares_fini(&router->spare);
+    block_pool_fini(&router->spare);
     free(router->reserved);
     free(router->maps);
     free(router);
@@ -251,8 +251,8 @@ static void free_cb(void *ctx)
 struct router *router_attach(const struct router_config *config)
 {
     struct router *router = calloc(1, sizeof *router);
-    const struct tunnels_config links = {config->loop, config->steps, config->timeouts, accept_cb,
-                                         is_linked_cb, has_room_cb,   send_cb,          router};
+    const struct tunnels_config links = {config->loop, config->steps,   config->timeouts, accept_cb,
+                                         is_linked_cb, has_capacity_cb, send_cb,          router};
     struct tunnels *tunnels = router != NULL ? tunnels_new(&links) : NULL;
 
     if (tunnels == NULL) {
@@ -266,7 +266,7 @@ struct router *router_attach(const struct router_config *config)
     list_init(&router->queues);
     struct router_module *m = router->modules;
     m->module = (struct shards_module){.linked = linked_cb,
-                                       .turn_end = turn_end_cb,
+                                       .iteration_end = iteration_end_cb,
                                        .tick = tick_cb,
                                        .is_busy = is_busy_cb,
                                        .stop = stop_cb,

@@ -22,7 +22,7 @@ struct router;
 struct router_config {
     struct node *node;
     uv_loop_t *loop;
-    struct steps *steps;
+    struct deferred_queue *steps;
     struct timeouts *timeouts;
     bool (*accept)(void *ctx, struct tunnel *tunnel); /* as in tunnels_config */
     bool (*is_fit)(void *ctx, struct group *group);   /* true if this node can serve the group now */

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #define WINDOW_BYTES ((uint64_t)512 * 1024)
-#define PIECE_BYTES_MAX ((size_t)64 * 1024) /* of one tunnel, before the next one may send */
+#define CHUNK_BYTES_MAX ((size_t)64 * 1024) /* of one tunnel, before the next one may send */
 #define FRAME_BYTES ((size_t)256 * 1024)    /* a frame ends with the chunk that exceeds this */
 #define ROUNDS_MAX 4u                       /* in one loop iteration */
 
@@ -29,7 +29,7 @@ struct tunnel_peer {
     struct list tunnels;
     struct list ready;        /* tunnels that have something to send */
     struct resp_buffer frame; /* that the link has not taken yet */
-    struct tunnel_frame heard;
+    struct tunnel_frame announced;
 };
 
 struct tunnels {
@@ -38,7 +38,7 @@ struct tunnels {
     struct list peers;
     struct list woken; /* tunnels */
     struct list due;   /* peers that have something to send */
-    struct step step;
+    struct deferred_call step;
     struct timeout retry; /* a link was full */
     size_t n_accepted;
     bool is_leaving, is_stopped;
@@ -79,19 +79,19 @@ static struct tunnel_peer *peer_get(struct tunnels *all, struct shard_peer name)
     return peer;
 }
 
-struct tunnel_frame tunnels_heard(const struct tunnels *all, struct shard_peer name)
+struct tunnel_frame tunnels_peer_state(const struct tunnels *all, struct shard_peer name)
 {
     const struct tunnel_peer *peer = peer_find(all, name);
 
-    return peer != NULL ? peer->heard : (struct tunnel_frame){0};
+    return peer != NULL ? peer->announced : (struct tunnel_frame){0};
 }
 
 /* --- Tunnels ------------------------------------------------------------------------------------------------------ */
 
 static void schedule(struct tunnels *all)
 {
-    if (!all->is_stopped && !step_is_scheduled(&all->step)) {
-        step_schedule(all->config.steps, &all->step);
+    if (!all->is_stopped && !deferred_is_scheduled(&all->step)) {
+        deferred_schedule(all->config.steps, &all->step);
     }
 }
 
@@ -171,7 +171,7 @@ void tunnel_close(struct tunnel *t, struct tunnel_end end)
     tunnel_wake(t);
 }
 
-static void tell_end(struct tunnel *t, const struct tunnel_end *end)
+static void notify_end(struct tunnel *t, const struct tunnel_end *end)
 {
     if (t->ops != NULL) {
         t->ops->ended(t->owner, end);
@@ -188,7 +188,7 @@ static void end_all(struct tunnel_peer *peer, bool opened_only, enum tunnel_reas
         struct tunnel *t = LIST_OWNER(old.next, struct tunnel, link);
         list_move(&peer->tunnels, &t->link);
         if (t->is_opener || !opened_only) {
-            tell_end(t, &(struct tunnel_end){.reason = (uint8_t)reason});
+            notify_end(t, &(struct tunnel_end){.reason = (uint8_t)reason});
             tunnel_free(t);
         }
     }
@@ -196,7 +196,7 @@ static void end_all(struct tunnel_peer *peer, bool opened_only, enum tunnel_reas
 
 static void peer_lose(struct tunnels *all, struct tunnel_peer *peer)
 {
-    peer->heard.is_leaving = true; /* so that it is not chosen while its tunnels end */
+    peer->announced.is_leaving = true; /* so that it is not chosen while its tunnels end */
     end_all(peer, false, TUNNEL_LOST);
     assert(list_empty(&peer->tunnels));
     buckets_remove(&all->by_name, &peer->by_name);
@@ -249,7 +249,7 @@ static bool take_close(struct tunnel *t, const struct wire_item *item, const uin
         return false;
     }
     end.reason = t->in.failed ? TUNNEL_LOST : end.reason;
-    tell_end(t, &end);
+    notify_end(t, &end);
     tunnel_free(t);
     return true;
 }
@@ -312,7 +312,7 @@ bool tunnels_receive(struct tunnels *all, struct shard_peer from, const uint8_t 
         }
     }
     if (head.is_leaving) {
-        peer->heard.is_leaving = true;
+        peer->announced.is_leaving = true;
         end_all(peer, true, TUNNEL_UNFIT);
     }
     return true;
@@ -347,7 +347,7 @@ static void put_item(struct tunnel *t, enum item_kind kind, uint64_t offset, str
 /* Adds a tunnel's pending items to the frame, which has space reserved for them. May free the tunnel. */
 static void put_tunnel(struct tunnel *t)
 {
-    const size_t len = sendable(t) < PIECE_BYTES_MAX ? sendable(t) : PIECE_BYTES_MAX;
+    const size_t len = sendable(t) < CHUNK_BYTES_MAX ? sendable(t) : CHUNK_BYTES_MAX;
 
     list_remove(&t->ready);
     if (owes_window(t)) {
@@ -360,7 +360,7 @@ static void put_tunnel(struct tunnel *t)
         t->out_at += len;
         compact(&t->out, &t->out_at);
     }
-    if (len == PIECE_BYTES_MAX) {
+    if (len == CHUNK_BYTES_MAX) {
         tunnel_wake(t);
     }
     if (t->ops == NULL && tunnel_unsent(t) == 0) {
@@ -379,7 +379,7 @@ static bool make_frame(struct tunnel_peer *peer)
 
     while (!list_empty(&peer->ready) && frame->len < FRAME_BYTES) {
         struct tunnel *t = LIST_OWNER(peer->ready.next, struct tunnel, ready);
-        const size_t data = sendable(t) < PIECE_BYTES_MAX ? sendable(t) : PIECE_BYTES_MAX;
+        const size_t data = sendable(t) < CHUNK_BYTES_MAX ? sendable(t) : CHUNK_BYTES_MAX;
         if (resp_buffer_reserve(frame, sizeof head + 3 * sizeof(struct wire_item) + sizeof t->end + data) == NULL) {
             frame->failed = false; /* the items already in it are complete */
             break;
@@ -402,7 +402,7 @@ static bool flush(struct tunnels *all, struct tunnel_peer *peer)
         return true;
     }
     while (peer->frame.len > 0 || !list_empty(&peer->ready)) {
-        if (!links->has_room(links->ctx, peer->name) || !make_frame(peer) ||
+        if (!links->has_capacity(links->ctx, peer->name) || !make_frame(peer) ||
             !links->send(links->ctx, peer->name, (struct iovec){peer->frame.data, peer->frame.len})) {
             return false;
         }
@@ -420,7 +420,7 @@ static void work(struct tunnel *t)
     list_remove(&t->woken);
     if (t->ops != NULL && (t->in.failed || t->out.failed)) {
         const struct tunnel_end lost = {.reason = TUNNEL_LOST};
-        tell_end(t, &lost);
+        notify_end(t, &lost);
         tunnel_close(t, lost);
     }
     compact(&t->in, &t->in_at);
@@ -448,7 +448,7 @@ static void flush_all(struct tunnels *all)
     }
 }
 
-static void step_cb(struct step *step)
+static void step_cb(struct deferred_call *step)
 {
     struct tunnels *all = LIST_OWNER(step, struct tunnels, step);
     unsigned rounds = 0;
@@ -462,7 +462,7 @@ static void step_cb(struct step *step)
         flush_all(all);
     } while (!list_empty(&all->woken) && ++rounds < ROUNDS_MAX);
     if (list_empty(&all->woken)) {
-        step_cancel(step);
+        deferred_cancel(step);
     }
 }
 
@@ -513,7 +513,7 @@ struct tunnels *tunnels_new(const struct tunnels_config *config)
         list_init(&all->peers);
         list_init(&all->woken);
         list_init(&all->due);
-        step_init(&all->step);
+        deferred_init(&all->step);
     }
     return all;
 }
@@ -521,7 +521,7 @@ struct tunnels *tunnels_new(const struct tunnels_config *config)
 void tunnels_stop(struct tunnels *all)
 {
     all->is_stopped = true;
-    step_cancel(&all->step);
+    deferred_cancel(&all->step);
     timeout_clear(all->config.timeouts, &all->retry);
     for (struct list *l = all->peers.next, *next; l != &all->peers; l = next) {
         next = l->next;

@@ -8,7 +8,7 @@
 #include "cmd/lockstepd/node/shards/shards.h"
 #include "cmd/lockstepd/router/wire.h"
 #include "cmd/lockstepd/util/buckets.h"
-#include "cmd/lockstepd/util/steps.h"
+#include "cmd/lockstepd/util/deferred.h"
 #include "cmd/lockstepd/util/timeout.h"
 #include "net/resp.h"
 
@@ -19,7 +19,7 @@ struct tunnels;
 /* Begins each frame. Nodes exchange an empty one when their link comes up, and so learn `is_leaving`. */
 struct tunnel_frame {
     uint8_t channel, version, is_leaving, protocol;
-    uint8_t probe; /* not 0: the frame is for choice.c */
+    uint8_t probe; /* not 0: the frame is for node_choice.c */
     uint8_t unused[3];
 };
 #define TUNNEL_FRAME                                                                                                   \
@@ -72,12 +72,12 @@ struct tunnel {
 
 struct tunnels_config {
     uv_loop_t *loop;
-    struct steps *steps;
+    struct deferred_queue *steps;
     struct timeouts *timeouts;
     /* A node has opened a tunnel: set `ops` and `owner`. False refuses it, with TUNNEL_UNFIT. */
     bool (*accept)(void *ctx, struct tunnel *tunnel);
     bool (*is_linked)(void *ctx, struct shard_peer peer);
-    bool (*has_room)(void *ctx, struct shard_peer peer);
+    bool (*has_capacity)(void *ctx, struct shard_peer peer);
     bool (*send)(void *ctx, struct shard_peer to, struct iovec frame); /* as shards_send */
     void *ctx;
 };
@@ -95,7 +95,7 @@ void tunnels_tick(struct tunnels *tunnels);
  * with `is_leaving` then proves to a peer that nothing was read from its other tunnels, even if the link fails. */
 bool tunnels_leave(struct tunnels *tunnels);
 /* What the peer has announced about itself (`is_leaving`) since its link came up; zeros: nothing. */
-struct tunnel_frame tunnels_heard(const struct tunnels *tunnels, struct shard_peer peer);
+struct tunnel_frame tunnels_peer_state(const struct tunnels *tunnels, struct shard_peer peer);
 
 /* The caller sets `ops` and `owner`. No earlier process of this node has used the id. NULL: out of memory, or the node
  * stops. */

@@ -21,15 +21,15 @@ static void account_for(const struct upstream *u, const struct routed *r, const 
     struct exec_session *exec = q->ops->local(q, r->input.to.group);
     struct store_request in = {.command = r->request->command};
     struct iovec *words = NULL;
-    const bool counts = exec != NULL && in.command != NULL && !r->request->is_look;
+    const bool counts = exec != NULL && in.command != NULL && !r->request->is_internal_read;
     const bool needs_words =
-        u->tracks || (counts && calls_need_words(exec, in.command, r->input.head.len, reply->resp.iov_len));
+        u->tracks || (counts && calls_need_args(exec, in.command, r->input.head.len, reply->resp.iov_len));
 
     if (!needs_words || routed_read(r, &in, &words)) {
         if (counts) {
             calls_take_reply(exec, &in, reply->outcome, reply->resp);
         }
-        if (u->tracks && !r->request->is_look) {
+        if (u->tracks && !r->request->is_internal_read) {
             q->ops->tracked(q, &in, (r->input.head.flags & FORWARD_TRACKS) != 0);
         }
     }
@@ -42,15 +42,15 @@ static bool take_reply(struct upstream *u, const struct forward_reply *reply)
 {
     struct routed *r = LIST_OWNER(u->lane.sent.next, struct routed, lane_link);
 
-    if (r->may_change &&
-        (reply->outcome == EXEC_FENCED || (reply->outcome == EXEC_NOT_KNOWN && !PLANT(PLANT_UNKNOWN_OVERTAKES)))) {
+    if (r->may_change && (reply->outcome == EXEC_TUNNEL_CLOSED ||
+                          (reply->outcome == EXEC_NOT_KNOWN && !PLANT(PLANT_UNKNOWN_OVERTAKES)))) {
         r->outcome = reply->outcome;
         return false;
     }
-    u->is_unfit = u->is_unfit || choice_blames_node(reply->outcome);
+    u->is_unfit = u->is_unfit || node_choice_blames_node(reply->outcome);
     u->tag.answered = r->may_change && reply->kind == FORWARD_REPLY ? r->input.head.tag.number : u->tag.answered;
     if (r->request == NULL) {
-        fence_replied(r, reply->resp);
+        barrier_replied(r, reply->resp);
         return true;
     }
     if (u->reports && reply->kind == FORWARD_REPLY && r->input.head.kind != FORWARD_PING) {
@@ -116,7 +116,7 @@ static void end(struct upstream *u, enum tunnel_reason reason)
 {
     struct router_queue *q = u->queue;
 
-    fence_take_back(u, u->tunnel->sent, reason);
+    barrier_take_back(u, u->tunnel->sent, reason);
     q->has_overflowed = q->has_overflowed || reason == TUNNEL_OVERFLOW;
     if (u->tracks && !PLANT(PLANT_TRACKING_UNTOLD)) {
         q->ops->invalidate(q, (struct iovec){.iov_len = 0});
@@ -127,7 +127,7 @@ static void end(struct upstream *u, enum tunnel_reason reason)
 
 static void give_up(struct upstream *u)
 {
-    choice_avoid(u->queue->router, u->group, u->peer);
+    node_choice_avoid(u->queue->router, u->group, u->peer);
     tunnel_close(u->tunnel, (struct tunnel_end){.reason = TUNNEL_UNFIT});
     end(u, TUNNEL_LOST);
 }
@@ -157,7 +157,7 @@ static void ended_cb(void *ctx, const struct tunnel_end *how)
         router_learn(router, u->group, how);
     }
     if (how->reason == TUNNEL_UNFIT) {
-        choice_avoid(router, u->group, u->peer);
+        node_choice_avoid(router, u->group, u->peer);
     }
     end(u, is_whole || how->reason < TUNNEL_CLOSED ? (enum tunnel_reason)how->reason : TUNNEL_LOST);
 }
@@ -172,7 +172,7 @@ static void upstream_tick(struct upstream *u)
 
     u->silent_ms = !is_idle && is_silent && !u->tunnel->is_stalled ? u->silent_ms + ROUTER_TICK_MS : 0;
     u->received = u->tunnel->received;
-    if ((is_idle && !u->tracks) || !choice_await(q->router, u->group, u->peer)) {
+    if ((is_idle && !u->tracks) || !node_choice_await(q->router, u->group, u->peer)) {
         return;
     }
     u->is_unfit = true;
@@ -186,7 +186,7 @@ static void upstream_tick(struct upstream *u)
 void upstreams_tick(struct router_queue *q)
 {
     if (!lane_is_empty(&q->local) && q->version != 0) {
-        (void)choice_await(q->router, q->last.group, router_self(q->router)); /* for later requests */
+        (void)node_choice_await(q->router, q->last.group, router_self(q->router)); /* for later requests */
     }
     for (struct list *l = q->upstreams.next, *next; l != &q->upstreams; l = next) {
         next = l->next;
@@ -222,7 +222,7 @@ void router_signal(struct router_queue *q, enum forward_kind kind, uint8_t flags
 
 const char *upstream_send(struct upstream *u, struct routed *r)
 {
-    const char *error = routed_keep(r, r->input.in);
+    const char *error = routed_copy_body(r, r->input.in);
 
     if (error != NULL || u->is_unfit) { /* the request waits for the next tunnel */
         return error;
@@ -262,8 +262,8 @@ static void send_open(struct upstream *u, bool is_first)
     const struct router_client client =
         q->ops->describe != NULL ? q->ops->describe(q) : (struct router_client){.address = ""};
     const struct iovec address = arg_of(client.address);
-    const size_t address_bytes = forward_words_bytes(&address, 1);
-    const size_t len = address_bytes + forward_words_bytes(client.prefixes, client.n_prefixes);
+    const size_t address_bytes = forward_args_bytes(&address, 1);
+    const size_t len = address_bytes + forward_args_bytes(client.prefixes, client.n_prefixes);
     const bool has_missed = (client.flags & FORWARD_BCAST) != 0 && !is_first;
 
     u->tracks = (client.flags & FORWARD_TRACKS) != 0;
@@ -273,8 +273,8 @@ static void send_open(struct upstream *u, bool is_first)
                                        .flags = (uint8_t)(client.flags | (has_missed ? FORWARD_INVALIDATES : 0))});
     uint8_t *body = (uint8_t *)resp_buffer_reserve(&u->tunnel->out, len);
     if (body != NULL) {
-        forward_words_write(body, &address, 1);
-        forward_words_write(body + address_bytes, client.prefixes, client.n_prefixes);
+        forward_args_write(body, &address, 1);
+        forward_args_write(body + address_bytes, client.prefixes, client.n_prefixes);
         u->tunnel->out.len += len;
     }
 }
@@ -302,12 +302,12 @@ struct upstream *upstream_find(const struct router_queue *q, unsigned shard)
     return NULL;
 }
 
-/* A shard refuses tunnels opened before the last barrier that it has forgotten. So `opened` exceeds `last_fenced`. */
+/* A shard refuses tunnels opened before the last barrier that it has forgotten. So `opened` exceeds `last_closed`. */
 static struct store_tag new_tag(const struct router *router)
 {
     struct env *env = group_env(router->modules[0].group);
     const uint64_t now = env->ops->wall_ms(env) << OPENED_RANDOM_BITS, random = env->ops->random(env);
-    const uint64_t after = now > router->last_fenced ? now : router->last_fenced;
+    const uint64_t after = now > router->last_closed ? now : router->last_closed;
 
     return (struct store_tag){.tunnel = random | 1, .opened = after + 1 + (random >> (64 - OPENED_RANDOM_BITS))};
 }
@@ -346,7 +346,7 @@ bool router_open_tunnels(struct router_queue *q, bool is_first)
 
     for (struct destination to = {.group = q->router->modules[0].group}; to.shard < STORE_SHARDS_MAX; to.shard++) {
         if ((used >> to.shard & 1) != 0 && upstream_find(q, to.shard) == NULL) {
-            are_open = choice_make(q->router, &to, q->id, &peer) &&
+            are_open = node_choice_make(q->router, &to, q->id, &peer) &&
                        upstream_open(q, to.group, peer, is_first) != NULL && are_open;
         }
     }

@@ -17,12 +17,12 @@ struct wire_reply_head {
 static_assert(sizeof(struct wire_reply_head) == 8, "wire format");
 
 /* The outcomes by their numbers on the wire. Any other outcome is sent as the first one. */
-static const enum exec_outcome outcomes[] = {EXEC_REFUSED,     EXEC_EXECUTED,    EXEC_UNDECIDED,     EXEC_NOT_KNOWN,
-                                             EXEC_FENCED,      EXEC_NO_LEADER,   EXEC_DISPUTED,      EXEC_NO_GROUP,
-                                             EXEC_OTHER_SHARD, EXEC_OTHER_GROUP, EXEC_SEVERAL_SHARDS};
+static const enum exec_outcome outcomes[] = {EXEC_REFUSED,       EXEC_EXECUTED,    EXEC_UNDECIDED,     EXEC_NOT_KNOWN,
+                                             EXEC_TUNNEL_CLOSED, EXEC_NO_LEADER,   EXEC_DISPUTED,      EXEC_NO_GROUP,
+                                             EXEC_OTHER_SHARD,   EXEC_OTHER_GROUP, EXEC_SEVERAL_SHARDS};
 #define OUTCOMES (sizeof outcomes / sizeof outcomes[0])
 
-size_t forward_words_bytes(const struct iovec *words, unsigned n)
+size_t forward_args_bytes(const struct iovec *words, unsigned n)
 {
     size_t bytes = 0;
 
@@ -32,7 +32,7 @@ size_t forward_words_bytes(const struct iovec *words, unsigned n)
     return bytes;
 }
 
-void forward_words_write(uint8_t *to, const struct iovec *words, unsigned n)
+void forward_args_write(uint8_t *to, const struct iovec *words, unsigned n)
 {
     for (unsigned i = 0; i < n; i++) {
         const uint32_t len = (uint32_t)words[i].iov_len;
@@ -66,7 +66,7 @@ enum forward_parsed forward_head_read(struct iovec input, struct forward_head *h
     return input.iov_len >= forward_head_bytes(head) + head->len ? FORWARD_WHOLE : FORWARD_PARTIAL;
 }
 
-bool forward_words_read(struct iovec body, struct iovec *words, unsigned n)
+bool forward_args_read(struct iovec body, struct iovec *words, unsigned n)
 {
     char *at = body.iov_base;
     size_t left = body.iov_len;

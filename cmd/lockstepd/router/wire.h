@@ -6,7 +6,7 @@
 #include "cmd/lockstepd/executor/outcome.h"
 #include "cmd/lockstepd/observe/trace.h"
 #include "net/resp.h"
-#include "store/stamps.h"
+#include "store/request_ids.h"
 
 #define FORWARD_MESSAGE_BYTES_MAX ((size_t)128 * 1024 * 1024)
 #define FORWARD_PROTOCOL 1u /* 0 is that of Lockstep 0.3.0: legacy.h */
@@ -23,15 +23,15 @@ enum forward_kind {
 };
 
 enum forward_flags {
-    FORWARD_TRACKS = 1u << 0,      /* open: with CLIENT TRACKING. A request: its keys are tracked */
-    FORWARD_BCAST = 1u << 1,       /* open: CLIENT TRACKING with BCAST */
-    FORWARD_LOOK = 1u << 1,        /* a record: exec_request.is_look */
-    FORWARD_NOLOOP = 1u << 2,      /* open: CLIENT TRACKING with NOLOOP */
-    FORWARD_INVALIDATES = 1u << 3, /* open: changes were missed, so begin with an invalidation of all keys */
-    FORWARD_MODE_CHOSEN = 1u << 4, /* a request: session.read_mode_is_chosen */
-    FORWARD_WITH_ERROR = 1u << 5,  /* unblock: CLIENT UNBLOCK ... ERROR */
-    FORWARD_DOUBTFUL = 1u << 6,    /* a request: session.is_doubtful, with its password_mark */
-    FORWARD_NO_EVICT = 1u << 7     /* a request: CLIENT NO-EVICT */
+    FORWARD_TRACKS = 1u << 0,        /* open: with CLIENT TRACKING. A request: its keys are tracked */
+    FORWARD_BCAST = 1u << 1,         /* open: CLIENT TRACKING with BCAST */
+    FORWARD_INTERNAL_READ = 1u << 1, /* a record: exec_request.is_internal_read */
+    FORWARD_NOLOOP = 1u << 2,        /* open: CLIENT TRACKING with NOLOOP */
+    FORWARD_INVALIDATES = 1u << 3,   /* open: changes were missed, so begin with an invalidation of all keys */
+    FORWARD_MODE_CHOSEN = 1u << 4,   /* a request: session.read_mode_is_chosen */
+    FORWARD_WITH_ERROR = 1u << 5,    /* unblock: CLIENT UNBLOCK ... ERROR */
+    FORWARD_PROVISIONAL = 1u << 6,   /* a request: session.is_provisional, with its password_mark */
+    FORWARD_NO_EVICT = 1u << 7       /* a request: CLIENT NO-EVICT */
 };
 
 /* The bits of forward_head.options, for a request in protocol 1. */
@@ -68,12 +68,12 @@ static inline size_t forward_head_bytes(const struct forward_head *head)
 
 enum forward_parsed { FORWARD_WHOLE, FORWARD_PARTIAL, FORWARD_MALFORMED };
 
-size_t forward_words_bytes(const struct iovec *words, unsigned n);
-void forward_words_write(uint8_t *to, const struct iovec *words, unsigned n);
+size_t forward_args_bytes(const struct iovec *words, unsigned n);
+void forward_args_write(uint8_t *to, const struct iovec *words, unsigned n);
 /* Reads and validates the header, and says whether the input has the whole message. */
 enum forward_parsed forward_head_read(struct iovec input, struct forward_head *head);
 /* Splits the body into arguments, which point into it. False: it does not consist of `n` arguments. */
-bool forward_words_read(struct iovec body, struct iovec *words, unsigned n);
+bool forward_args_read(struct iovec body, struct iovec *words, unsigned n);
 
 enum forward_reply_kind {
     FORWARD_REPLY = 1,

@@ -7,7 +7,7 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/sentinel/internal.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 
 static const struct iovec default_user = {(void *)"default", 7};
@@ -37,7 +37,7 @@ static bool log_in(struct sentinel_client *c, struct call *call, struct iovec na
     const char *from = conn_peer_name(c->conn);
     const bool knows_password = is_sentinel_password(sessions->config, name, password);
     const struct acl_user *user =
-        knows_password ? NULL : rights_admit(sessions->rights, name, password, from, "sentinel");
+        knows_password ? NULL : permissions_admit(sessions->permissions, name, password, from, "sentinel");
 
     /* A `nopass` user accepts any password, but must not get into a port that has a password. */
     if (!knows_password && (user == NULL || (user->no_password && sessions->config->sentinel_password[0] != '\0'))) {
@@ -47,7 +47,7 @@ static bool log_in(struct sentinel_client *c, struct call *call, struct iovec na
     c->knows_password = knows_password;
     c->user_serial = user != NULL ? user->serial : 0;
     session_set_text(&c->user, user != NULL ? name : (struct iovec){0});
-    audit_elsewhere(sessions, name, from, "sentinel", "login");
+    audit_sessionless(sessions, name, from, "sentinel", "login");
     return true;
 }
 
@@ -55,18 +55,19 @@ bool sentinel_may_fail_over(const struct sentinel_client *c)
 {
     const struct sessions *sessions = c->sentinel->sessions;
     const struct config *config = sessions->config;
-    const struct rights *rights = sessions->rights;
+    const struct permissions *permissions = sessions->permissions;
     const struct acl_user *user =
-        acl_users_find(&rights->users, c->user != NULL ? (struct iovec){c->user, strlen(c->user)} : default_user);
+        acl_users_find(&permissions->users, c->user != NULL ? (struct iovec){c->user, strlen(c->user)} : default_user);
     const bool has_certificate = config->sentinel_tls && config->tls_auth_clients == TLS_AUTH_YES;
 
     if (c->knows_password) {
         return true;
     }
-    if (user == NULL || !user->enabled || rights->is_ignorant || !rights_permit(rights, user, "lockstep", "transfer")) {
+    if (user == NULL || !user->enabled || permissions->users_unknown ||
+        !permissions_permit(permissions, user, "lockstep", "transfer")) {
         return false;
     }
-    return user->no_password ? has_certificate || rights_trust_place(rights, conn_peer_name(c->conn))
+    return user->no_password ? has_certificate || permissions_trust_address(permissions, conn_peer_name(c->conn))
                              : c->user != NULL && c->user_serial == user->serial;
 }
 
@@ -97,7 +98,7 @@ static bool hello_options(struct sentinel_client *c, struct call *call, const st
             return false;
         }
     }
-    return *name == NULL || call_takes_name(call, **name);
+    return *name == NULL || call_check_client_name(call, **name);
 }
 
 static void run_hello(struct sentinel_client *c, struct call *call)
@@ -171,7 +172,7 @@ static void run_client_id(struct sentinel_client *c, struct call *call)
 
 static void run_client_setname(struct sentinel_client *c, struct call *call)
 {
-    if (call_takes_name(call, call->argv[2])) {
+    if (call_check_client_name(call, call->argv[2])) {
         session_set_text(&c->name, call->argv[2]);
         call_ok(call);
     }

@@ -305,8 +305,8 @@ void sentinel_run_failover(struct sentinel_client *c, struct call *call)
         return;
     }
     node_log(sessions->node, 2, "SENTINEL FAILOVER by %s", conn_peer_name(c->conn));
-    audit_elsewhere(sessions, (struct iovec){(void *)(uintptr_t)user, strlen(user)}, conn_peer_name(c->conn),
-                    "sentinel", "failover");
+    audit_sessionless(sessions, (struct iovec){(void *)(uintptr_t)user, strlen(user)}, conn_peer_name(c->conn),
+                      "sentinel", "failover");
     call_ok(call);
 }
 

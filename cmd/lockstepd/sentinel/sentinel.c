@@ -150,7 +150,7 @@ static struct server *new_server(struct sentinel *s, const struct sessions *sess
                                                          .inline_bytes_max = REQUEST_BYTES_MAX,
                                                          .query_bytes_max = REQUEST_BYTES_MAX},
                                               .clients_max = sessions->config->sentinel_clients_max,
-                                              .requests_per_turn = 16,
+                                              .requests_per_iteration = 16,
                                               .output_bytes_pause = OUTPUT_BYTES_MAX / 8,
                                               .output_bytes_max = OUTPUT_BYTES_MAX,
                                               .tcp_keepalive_s = sessions->config->tcp_keepalive_s,

@@ -10,7 +10,7 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/util/wall_clock.h"
 
-#define WORDS_MAX 64u /* arguments or keys of a line; of further ones only the number is written */
+#define LINE_ARGS_MAX 64u /* arguments or keys of a line; of further ones only the number is written */
 
 /* A change that has not been answered yet. */
 struct audit_note {
@@ -44,7 +44,7 @@ static void begin_line(struct resp_buffer *line, const struct sessions *owner, c
 }
 
 /* If lines were lost, write their number to the audit file. */
-static void tell_lost(struct sessions *owner)
+static void report_lost(struct sessions *owner)
 {
     struct audit_stats stats;
     struct resp_buffer line;
@@ -65,7 +65,7 @@ static void tell_lost(struct sessions *owner)
 static void end_line(struct sessions *owner, struct resp_buffer *line)
 {
     audit_line_end(line);
-    tell_lost(owner);
+    report_lost(owner);
     if (line->failed || !audit_file_add(owner->config->audit, line->data, line->len)) {
         audit_file_lose(owner->config->audit);
     }
@@ -85,17 +85,17 @@ static void put_command(struct resp_buffer *line, const char *name)
 /* --- Logins and refusals ------------------------------------------------------------------------------------------ */
 
 /* Half of the buffer is reserved for events that unauthorized clients can't cause. */
-static bool has_room_for_refusal(const struct sessions *owner)
+static bool has_space_for_refusal(const struct sessions *owner)
 {
     return audit_file_waiting(owner->config->audit) < AUDIT_WAITING_MAX / 2;
 }
 
 /* Count a failed login or a refusal. False: it gets no line. */
-static bool takes_refusal(struct sessions *owner)
+static bool should_log_refusal(struct sessions *owner)
 {
     struct audit *audit = &owner->audit;
 
-    if (audit->refusals == AUDIT_REFUSALS_MAX || !has_room_for_refusal(owner)) {
+    if (audit->refusals == AUDIT_REFUSALS_MAX || !has_space_for_refusal(owner)) {
         audit->left_out++;
         return false;
     }
@@ -103,13 +103,13 @@ static bool takes_refusal(struct sessions *owner)
     return true;
 }
 
-static void tell_left_out(struct sessions *owner)
+static void report_left_out(struct sessions *owner)
 {
     struct audit *audit = &owner->audit;
     struct resp_buffer line;
 
     audit->refusals = 0;
-    if (audit->left_out > 0 && has_room_for_refusal(owner)) {
+    if (audit->left_out > 0 && has_space_for_refusal(owner)) {
         begin_line(&line, owner, NULL, (struct iovec){.iov_len = 0}, "left-out");
         audit_line_number(&line, "lines", audit->left_out);
         end_line(owner, &line);
@@ -121,17 +121,17 @@ void audit_login(struct session *s, struct iovec user, bool ok)
 {
     struct resp_buffer line;
 
-    if (is_on(s->owner) && (ok || takes_refusal(s->owner))) {
+    if (is_on(s->owner) && (ok || should_log_refusal(s->owner))) {
         begin_line(&line, s->owner, address_of(s), user, ok ? "login" : "login-failed");
         end_line(s->owner, &line);
     }
 }
 
-void audit_elsewhere(struct sessions *owner, struct iovec user, const char *from, const char *at, const char *event)
+void audit_sessionless(struct sessions *owner, struct iovec user, const char *from, const char *at, const char *event)
 {
     struct resp_buffer line;
 
-    if (is_on(owner) && (event != NULL || takes_refusal(owner))) {
+    if (is_on(owner) && (event != NULL || should_log_refusal(owner))) {
         begin_line(&line, owner, from, user, event != NULL ? event : "login-failed");
         audit_line_text(&line, "at", arg_of(at));
         end_line(owner, &line);
@@ -146,7 +146,7 @@ void audit_refusal(struct sessions *owner, const struct session *s, const char *
     struct resp_buffer line;
 
     if (!is_on(owner) || decision->verdict == ACL_WRONG_PASSWORD || /* audit_login has a line for these */
-        !takes_refusal(owner)) {
+        !should_log_refusal(owner)) {
         return;
     }
     begin_line(&line, owner, address_of(s), arg_of(user), "refused");
@@ -165,7 +165,7 @@ void audit_refusal(struct sessions *owner, const struct session *s, const char *
 /* All of them have COMMAND_ADMIN. */
 static const struct {
     const char *command, *event;
-    const char *looks; /* the first argument with which it changes nothing */
+    const char *read_only_arg; /* the first argument with which it changes nothing */
 } changes[] = {
     {"acl|setuser", "users", NULL},          {"acl|deluser", "users", NULL},
     {"config|set", "config", NULL},          {"config|rewrite", "config", NULL},
@@ -194,8 +194,9 @@ static const char *event_of(const struct command_entry *entry, const struct iove
     }
     for (size_t i = 0; i < sizeof changes / sizeof changes[0]; i++) {
         if (strcmp(entry->name, changes[i].command) == 0) {
-            const bool looks = changes[i].looks != NULL && argc > 2 && arg_is(argv[2], changes[i].looks);
-            return looks ? NULL : changes[i].event;
+            const bool read_only_arg =
+                changes[i].read_only_arg != NULL && argc > 2 && arg_is(argv[2], changes[i].read_only_arg);
+            return read_only_arg ? NULL : changes[i].event;
         }
     }
     return NULL;
@@ -268,12 +269,12 @@ static void put_arguments(struct resp_buffer *line, const struct command_entry *
     const unsigned first = strchr(entry->name, '|') != NULL ? 2 : 1;
 
     audit_line_list_begin(line, "arguments");
-    for (unsigned i = first; i < argc && i < first + WORDS_MAX; i++) {
+    for (unsigned i = first; i < argc && i < first + LINE_ARGS_MAX; i++) {
         audit_line_list_add(line, is_shown(entry, argv, i) ? argv[i] : arg_of("(redacted)"));
     }
     audit_line_list_end(line);
-    if (argc > first + WORDS_MAX) {
-        audit_line_number(line, "more_arguments", argc - first - WORDS_MAX);
+    if (argc > first + LINE_ARGS_MAX) {
+        audit_line_number(line, "more_arguments", argc - first - LINE_ARGS_MAX);
     }
 }
 
@@ -361,7 +362,7 @@ void audit_admission(struct sessions *owner, struct session *s, const struct aud
 
     if (s != NULL && s->audited != NULL) {
         put_admission(&s->audited->line, a);
-    } else if (s == NULL && is_on(owner) && (a->refusal == NULL || takes_refusal(owner))) {
+    } else if (s == NULL && is_on(owner) && (a->refusal == NULL || should_log_refusal(owner))) {
         begin_line(&line, owner, NULL, (struct iovec){.iov_len = 0}, a->refusal == NULL ? "cluster" : "refused");
         put_admission(&line, a);
         audit_line_text(&line, "result", arg_of(a->refusal == NULL ? "ok" : a->refusal));
@@ -395,7 +396,7 @@ void audit_users_changed(struct sessions *owner)
 {
     for (struct session *s = sessions_first(owner); s != NULL; s = sessions_next(s)) {
         audit_update_session(s);
-        session_update_slow(s);
+        session_update_conditions(s);
     }
 }
 
@@ -409,7 +410,7 @@ static void put_key(void *ctx, struct iovec key, unsigned use)
     struct key_list *list = ctx;
 
     (void)use;
-    if (list->n++ < WORDS_MAX) {
+    if (list->n++ < LINE_ARGS_MAX) {
         audit_line_list_add(list->line, key);
     }
 }
@@ -422,7 +423,7 @@ void audit_command(struct session *s, const struct command_entry *entry, const s
     if (!is_on(s->owner) || event_of(leaf, argv, argc) != NULL) {
         return; /* changes have lines of their own */
     }
-    const bool clears = audit_is_always_told(leaf->row);
+    const bool clears = audit_is_always_logged(leaf->row);
     begin_line(&line, s->owner, address_of(s), arg_of(s->user->name), clears ? "data" : "command");
     put_command(&line, leaf->name);
     if (clears) {
@@ -433,8 +434,8 @@ void audit_command(struct session *s, const struct command_entry *entry, const s
         audit_line_list_begin(&line, "keys");
         (void)store_command_keys(entry->row, argv, argc, put_key, &list);
         audit_line_list_end(&line);
-        if (list.n > WORDS_MAX) {
-            audit_line_number(&line, "more_keys", list.n - WORDS_MAX);
+        if (list.n > LINE_ARGS_MAX) {
+            audit_line_number(&line, "more_keys", list.n - LINE_ARGS_MAX);
         }
     }
     end_line(s->owner, &line);
@@ -465,7 +466,7 @@ void audit_tick(struct sessions *owner)
     if (!is_on(owner)) {
         return;
     }
-    tell_left_out(owner);
+    report_left_out(owner);
     audit_file_tick(owner->config->audit);
     audit_file_stats(owner->config->audit, &stats);
     if (stats.error != NULL && !audit->fails) {

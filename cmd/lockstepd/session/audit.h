@@ -33,8 +33,9 @@ struct audit {
 
 /* Log the result of AUTH or HELLO. */
 void audit_login(struct session *session, struct iovec user, bool ok);
-/* Log an event, such as "login", of a client without a session (rights_admit). `event` NULL: a failed login. */
-void audit_elsewhere(struct sessions *sessions, struct iovec user, const char *from, const char *at, const char *event);
+/* Log an event, such as "login", of a client without a session (permissions_admit). `event` NULL: a failed login. */
+void audit_sessionless(struct sessions *sessions, struct iovec user, const char *from, const char *at,
+                       const char *event);
 /* `session` is NULL for a command of a script. */
 void audit_refusal(struct sessions *sessions, const struct session *session, const char *user,
                    const struct acl_decision *decision);
@@ -43,13 +44,13 @@ void audit_refusal(struct sessions *sessions, const struct session *session, con
 void audit_update_session(struct session *session);
 void audit_users_changed(struct sessions *sessions);
 /* True if the command is logged for every user, because it empties or swaps databases. */
-static inline bool audit_is_always_told(const struct store_command *command)
+static inline bool audit_is_always_logged(const struct store_command *command)
 {
     const uint32_t all = COMMAND_WRITE | COMMAND_ALL_KEYS;
 
     return (command->flags & all) == all;
 }
-/* Log a command of a session with `is_audited`, or one for which audit_is_always_told is true. */
+/* Log a command of a session with `is_audited`, or one for which audit_is_always_logged is true. */
 void audit_command(struct session *session, const struct command_entry *entry, const struct iovec *argv, unsigned argc);
 
 /* Log that a request's scripts have emptied or swapped databases (bits of enum exec_clears). `by_user`: the session's
@@ -63,7 +64,7 @@ void audit_change_end(const struct call *call, size_t reply_begin);
 #define AUDIT_NO_REPLY ((struct iovec){(void *)(uintptr_t) "+", 1}) /* the command has none */
 void audit_change_answered(struct session *session, struct iovec reply);
 
-/* A decision on a node that is to join (admission/gate.h). */
+/* A decision on a node that is to join (join/gate.h). */
 struct audit_admission {
     const char *address;
     const char *credential; /* NULL: it has none */

@@ -4,10 +4,10 @@
 #include <stdio.h>
 
 #include "cmd/lockstepd/errors/errors.h"
-#include "cmd/lockstepd/session/gather/gather.h"
+#include "cmd/lockstepd/session/scatter_gather/scatter_gather.h"
 #include "cmd/lockstepd/session/groups/keys.h"
 #include "cmd/lockstepd/session/multi.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "cmd/lockstepd/session/shards/outside.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
@@ -105,13 +105,13 @@ static const char *auth_error(const struct session *s, const struct client_reque
 {
     const struct store_command *leaf = leaf_of(r);
     const bool needs_no_login = (leaf->flags & COMMAND_NO_AUTH) != 0;
-    const char *error = s->owner->rights->is_ignorant ? ERROR_LOADING : ERROR_NOAUTH;
+    const char *error = s->owner->permissions->users_unknown ? ERROR_LOADING : ERROR_NOAUTH;
 
     if (!s->is_trusted && s->in_multi) { /* the client may leave its transaction, but not add to it */
         return (leaf->traits & TRAIT_DISCARD) != 0 || (needs_no_login && (leaf->flags & COMMAND_IN_MULTI) != 0) ? NULL
                                                                                                                 : error;
     }
-    if (s->owner->rights->is_ignorant) {
+    if (s->owner->permissions->users_unknown) {
         return (leaf->traits & TRAIT_BEFORE_USERS) != 0 ? NULL : error;
     }
     return s->is_trusted || needs_no_login ? NULL : error;
@@ -119,7 +119,7 @@ static const char *auth_error(const struct session *s, const struct client_reque
 
 static bool users_are_known_cb(const struct wait *wait)
 {
-    return !wait->session->owner->rights->is_ignorant;
+    return !wait->session->owner->permissions->users_unknown;
 }
 
 static void users_waited_cb(struct wait *wait)
@@ -138,13 +138,13 @@ static enum check_result await_users(struct session *s, struct client_request *r
     const bool is_login = (leaf->flags & COMMAND_NO_AUTH) != 0;
 
     (void)refusal;
-    if (!s->owner->rights->is_ignorant || s->in_multi || (leaf->traits & TRAIT_SETS_STATE) == 0 ||
+    if (!s->owner->permissions->users_unknown || s->in_multi || (leaf->traits & TRAIT_SETS_STATE) == 0 ||
         auth_error(s, r) == NULL || (is_login && !executor_has_leader(s->owner->executor)) ||
         !dispatch_later(s, r, users_waited_cb)) {
         return CHECK_PASS;
     }
     s->wait->is_ready = users_are_known_cb;
-    s->wait->looks = true; /* the client is not blocked */
+    s->wait->is_not_yet_blocked = true; /* the client is not blocked */
     s->wait->deadline_ms = uv_now(s->owner->loop) + (is_login ? USERS_LOGIN_WAIT_MS : USERS_WAIT_MS);
     return CHECK_DEFER;
 }
@@ -154,12 +154,12 @@ static enum check_result check_auth(struct session *s, struct client_request *r,
     return refuse_if(refusal, auth_error(s, r));
 }
 
-/* The audit log gets the commands that pass. rights_check logs those that don't. */
+/* The audit log gets the commands that pass. permissions_check logs those that don't. */
 static enum check_result check_permission(struct session *s, struct client_request *r, struct check_refusal *refusal)
 {
-    const char *error = rights_check(s, r->entry, r->argv, r->argc);
+    const char *error = permissions_check(s, r->entry, r->argv, r->argc);
 
-    if (error == NULL && s->remote == NULL && (s->is_audited || audit_is_always_told(r->entry->row))) {
+    if (error == NULL && s->remote == NULL && (s->is_audited || audit_is_always_logged(r->entry->row))) {
         audit_command(s, r->entry, r->argv, r->argc);
     }
     return refuse_if(refusal, error);
@@ -171,7 +171,7 @@ bool checks_would_permit(const struct session *s, const struct command_entry *en
     const struct client_request r = {.entry = entry, .argv = argv, .argc = argc};
 
     return entry != NULL && store_command_arity_ok(entry->row, argc) && !has_too_many_args(&r) &&
-           auth_error(s, &r) == NULL && rights_allow(s, entry, argv, argc);
+           auth_error(s, &r) == NULL && permissions_allow(s, entry, argv, argc);
 }
 
 /* --- The state of the connection ---------------------------------------------------------------------------------- */
@@ -225,7 +225,7 @@ static bool must_be_loaded(const struct session *s, const struct client_request 
     const struct command_entry *entry = r->entry;
 
     if (!replica_is_loading(group_replica(s->at->group)) ||
-        (entry->run == NULL && gather_spans_groups(s, entry->row))) {
+        (entry->run == NULL && scatter_gather_spans_groups(s, entry->row))) {
         return false; /* a command over all groups checks each of them */
     }
     if (entry->is_container && r->argc > 1) { /* HELP and unknown subcommands get their usual replies */
@@ -243,14 +243,14 @@ static enum check_result check_loaded(struct session *s, struct client_request *
 static enum check_result await_unpause(struct session *s, struct client_request *r, struct check_refusal *refusal)
 {
     (void)refusal;
-    return defer_if(s->remote == NULL && client_pause_takes(s, r));
+    return defer_if(s->remote == NULL && client_pause_defers(s, r));
 }
 
 static enum check_result await_membership(struct session *s, struct client_request *r, struct check_refusal *refusal)
 {
     (void)refusal;
     return defer_if(s->remote == NULL && r->refusal == NULL && auth_error(s, r) == NULL && !must_be_loaded(s, r) &&
-                    outside_takes(s, r));
+                    outside_defers(s, r));
 }
 
 static enum check_result check_membership(struct session *s, struct client_request *r, struct check_refusal *refusal)
@@ -269,7 +269,7 @@ static enum check_result check_groups(struct session *s, struct client_request *
 {
     const struct store_request request = store_request_of(r);
 
-    return refuse_if(refusal, gather_misses_group(s, &request) ? ERROR_NO_GROUP : NULL);
+    return refuse_if(refusal, scatter_gather_misses_group(s, &request) ? ERROR_NO_GROUP : NULL);
 }
 
 static enum check_result check_busy(struct session *s, struct client_request *r, struct check_refusal *refusal)
@@ -298,13 +298,13 @@ static enum check_result await_destination(struct session *s, struct client_requ
 static enum check_result await_catch_up(struct session *s, struct client_request *r, struct check_refusal *refusal)
 {
     (void)refusal;
-    return defer_if(r->refusal == NULL && catch_up_takes(s, r));
+    return defer_if(r->refusal == NULL && catch_up_defers(s, r));
 }
 
 static enum check_result await_barrier(struct session *s, struct client_request *r, struct check_refusal *refusal)
 {
     (void)refusal;
-    return defer_if(confirm_takes(s, r));
+    return defer_if(confirm_defers(s, r));
 }
 
 /* The checks that defer may find a reason to refuse. It comes after Redis's own reasons, such as -NOAUTH. */

@@ -63,7 +63,7 @@ static void note_result(struct session *s, bool has_failed)
         state->failed_watch = UINT64_MAX;
     }
     state->running = 0;
-    session_update_slow(s);
+    session_update_conditions(s);
 }
 
 void client_state_end(struct session *s, struct iovec error)
@@ -87,6 +87,6 @@ void client_state_end_queued(struct session *s, const struct client_request *r, 
 
     if (bits != 0 && !is_as_in_redis(s, error)) {
         s->state.failed |= bits;
-        session_update_slow(s);
+        session_update_conditions(s);
     }
 }

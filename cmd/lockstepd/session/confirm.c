@@ -141,7 +141,7 @@ static bool wait_for(struct session *s, struct client_request *r, const struct b
     w->wait.begin = begin_cb;
     w->wait.is_ready = is_ready_cb;
     w->wait.run = run_cb;
-    w->wait.looks = true; /* the client is not blocked */
+    w->wait.is_not_yet_blocked = true; /* the client is not blocked */
     session_wait(s, &w->wait);
     return true;
 }
@@ -171,7 +171,7 @@ static const char *find_refusal(const struct session *s, unsigned flags)
     return (flags & CONFIRM_READ) != 0 && s->owner->is_outside ? ERROR_OUTSIDE : NULL;
 }
 
-bool confirm_takes(struct session *s, struct client_request *r)
+bool confirm_defers(struct session *s, struct client_request *r)
 {
     const unsigned flags = r->entry->is_container ? command_confirm_flags(r->entry, r->argv, r->argc) : 0;
     const bool has_waited = s->confirmation.has_waited;

@@ -19,7 +19,7 @@ struct confirmation {
 
 /* Call after all other reasons to defer a request. True: the request waits for a read barrier, and is routed again
  * later. False: it goes on now, possibly with request->refusal set. */
-bool confirm_takes(struct session *session, struct client_request *request);
+bool confirm_defers(struct session *session, struct client_request *request);
 /* For a command that may run unconfirmed: true if this node's replica of `group` (NULL: of any group) may be stale. */
 bool confirm_has_failed(const struct call *call, const struct group *group);
 

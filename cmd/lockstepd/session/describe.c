@@ -6,7 +6,7 @@
 
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/multi.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/watch.h"
 

@@ -12,7 +12,7 @@
 #include "cmd/lockstepd/session/waiting/block.h"
 #include "cmd/lockstepd/session/waiting/fill.h"
 #include "cmd/lockstepd/session/waiting/follow.h"
-#include "cmd/lockstepd/session/waiting/spend.h"
+#include "cmd/lockstepd/session/waiting/bounded_decrement.h"
 #include "cmd/lockstepd/session/multi.h"
 #include "cmd/lockstepd/session/groups/reload.h"
 #include "cmd/lockstepd/session/sample.h"
@@ -20,7 +20,7 @@
 #include "cmd/lockstepd/session/sent_scripts.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
-#include "cmd/lockstepd/session/gather/gather.h"
+#include "cmd/lockstepd/session/scatter_gather/scatter_gather.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 
@@ -58,12 +58,12 @@ static bool read_at_once(struct session *s, const struct store_command *command,
 
 static void submit(struct session *s, const struct store_command *command, const struct iovec *argv, unsigned argc)
 {
-    struct pace *pace = &s->owner->observer.pace;
+    struct latency_sampler *sampler = &s->owner->observer.sampler;
 
     command = store_command_as_read(command, argv, argc);
     session_sample(s, command, argv, argc);
     if (read_at_once(s, command, argv, argc)) {
-        pace_routed(pace);
+        sampler_routed(sampler);
         return;
     }
     struct exec_request *request = replies_expect(s, NULL);
@@ -77,7 +77,7 @@ static void submit(struct session *s, const struct store_command *command, const
 
 bool dispatch_is_for_own_shard(const struct session *s, const struct client_request *r)
 {
-    return !r->is_forwarded || (r->slot == STORE_NO_SLOT && !gather_spans_shards(r->entry->row)) ||
+    return !r->is_forwarded || (r->slot == STORE_NO_SLOT && !scatter_gather_spans_shards(r->entry->row)) ||
            router_owns(s->owner->forwarding->router, s->at->group, r->slot);
 }
 
@@ -86,7 +86,7 @@ static bool forward(struct session *s, const struct client_request *r, bool need
 {
     const struct store_command *command = store_command_as_read(r->entry->row, r->argv, r->argc);
     const bool is_simple = !needs_session && r->slot != STORE_NO_SLOT;
-    struct pace *pace = &s->owner->observer.pace;
+    struct latency_sampler *sampler = &s->owner->observer.sampler;
 
     router_stats(s->owner->forwarding->router)->requests++;
     if (!needs_session) {
@@ -101,7 +101,7 @@ static bool forward(struct session *s, const struct client_request *r, bool need
     if (adapted) {
         parts_update(s);
     }
-    pace_routed(pace);
+    sampler_routed(sampler);
     return !is_read;
 }
 
@@ -165,7 +165,8 @@ static bool execute(struct session *s, const struct client_request *r, struct re
 {
     const struct command_entry *entry = r->entry;
 
-    if (s->owner->has_merge_groups && (entry->row->flags & COMMAND_SCRIPT) != 0 && reload_answers(s, r, out)) {
+    if (s->owner->has_merge_groups && (entry->row->flags & COMMAND_SCRIPT) != 0 &&
+        reload_answer_if_redundant(s, r, out)) {
         return true;
     }
     if (s->owner->is_sharded && s->remote == NULL && s->owner->takes_shared != NULL &&
@@ -180,11 +181,11 @@ static bool execute(struct session *s, const struct client_request *r, struct re
     }
     if (entry->run != NULL && !is_plain(entry, r->argv, r->argc)) {
         run_here(s, entry, r->argv, r->argc, out);
-    } else if (gather_spans_groups(s, entry->row)) {
+    } else if (scatter_gather_spans_groups(s, entry->row)) {
         session_sample(s, entry->row, r->argv, r->argc);
-        gather_start(s, r, out);
-        pace_routed(&s->owner->observer.pace);
-    } else if (!redirect_refuses(s, entry->row, r->argv, r->argc, out) && !spend_takes(s, r)) {
+        scatter_gather_start(s, r, out);
+        sampler_routed(&s->owner->observer.sampler);
+    } else if (!redirect_refuses(s, entry->row, r->argv, r->argc, out) && !bounded_decrement_takes_over(s, r)) {
         const bool adapted = parts_adapt_read_mode(s, entry->row, r->argv, r->argc);
         submit(s, entry->row, r->argv, r->argc);
         if (adapted) {
@@ -198,7 +199,7 @@ static bool execute(struct session *s, const struct client_request *r, struct re
 /* As `execute`. */
 static bool queue_or_execute(struct session *s, struct client_request r, struct resp_buffer *out)
 {
-    if (search_may_concern(r.entry->row) && search_takes(s, &r, out)) {
+    if (search_may_concern(r.entry->row) && search_takes_over(s, &r, out)) {
         return true;
     }
     struct iovec *with_text = sent_scripts_concern(r.entry->row) ? sent_scripts_supply(s, &r) : NULL;
@@ -270,7 +271,7 @@ static void answer(struct session *s, const struct client_request *r, const stru
 /* Answer a request while replies are off (CLIENT REPLY OFF or SKIP). */
 static void answer_muted(struct session *s, const struct client_request *r, const struct check_refusal *refusal)
 {
-    const struct reply_place place = replies_place(s);
+    const struct reply_position position = replies_reserve(s);
     struct resp_buffer *scratch = &s->owner->scratch;
 
     if (s->reply_mode == SESSION_REPLY_SKIP) {
@@ -278,11 +279,11 @@ static void answer_muted(struct session *s, const struct client_request *r, cons
     }
     answer(s, r, refusal, scratch);
     if (s->reply_mode == SESSION_REPLY_ON) { /* the command that turns replies on is answered */
-        resp_buffer_append(place.out, scratch->data, scratch->len);
-        replies_written(s, &place);
+        resp_buffer_append(position.out, scratch->data, scratch->len);
+        replies_written(s, &position);
     } else if (s->reply_mode == SESSION_REPLY_SKIPPED) {
         s->reply_mode = SESSION_REPLY_ON;
-        session_update_slow(s);
+        session_update_conditions(s);
     }
     resp_buffer_clear(scratch);
 }
@@ -316,9 +317,9 @@ static void check_and_answer(struct session *s, const struct command_entry *entr
     } else if (s->reply_mode != SESSION_REPLY_ON) {
         answer_muted(s, &r, refusal);
     } else {
-        const struct reply_place place = replies_place(s);
-        answer(s, &r, refusal, place.out);
-        replies_written(s, &place);
+        const struct reply_position position = replies_reserve(s);
+        answer(s, &r, refusal, position.out);
+        replies_written(s, &position);
     }
     tracking_routed(s, entry);
     if (refusal != NULL && refusal->closes) {

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cmd/lockstepd/node/admission/records.h"
+#include "cmd/lockstepd/node/join/records.h"
 #include "cmd/lockstepd/util/small_file.h"
 
 static const char file_name[] = "password";

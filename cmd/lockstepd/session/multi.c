@@ -9,17 +9,17 @@
 #include "cmd/lockstepd/util/array.h"
 #include "cmd/lockstepd/session/dispatch.h"
 #include "cmd/lockstepd/session/groups/keys.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "cmd/lockstepd/session/submit.h"
-#include "cmd/lockstepd/session/gather/gather.h"
+#include "cmd/lockstepd/session/scatter_gather/scatter_gather.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 #include "cmd/lockstepd/session/watch.h"
 #include "store/libraries.h"
 
 #define COMMANDS_MAX 65536u
-#define TURN_US 5000u        /* how long the node runs its own commands of one EXEC before it yields */
+#define TIME_SLICE_US 5000u  /* how long the node runs its own commands of one EXEC before it yields */
 #define COUNTED_PER_CHECK 8u /* commands whose receivers are counted between two checks of that time */
 
 struct queued {
@@ -118,7 +118,7 @@ static void multi_abort(struct session *s)
 void multi_discard(struct session *s)
 {
     s->in_multi = false;
-    session_update_slow(s);
+    session_update_conditions(s);
     if (s->multi != NULL) {
         clear(s->multi);
     }
@@ -175,7 +175,7 @@ static const char *append(struct session *s, const struct command_entry *entry, 
     if (bytes > bytes_max || m->bytes > bytes_max - bytes) {
         return "ERR Transaction too large: its commands exceed max-entry-size";
     }
-    struct queued *commands = array_with_room(m->commands, m->n, &m->capacity, sizeof *commands);
+    struct queued *commands = array_reserve(m->commands, m->n, &m->capacity, sizeof *commands);
     m->commands = commands != NULL ? commands : m->commands;
     struct iovec *copy = commands != NULL ? args_copy(argv, argc) : NULL;
     if (copy == NULL) {
@@ -221,7 +221,8 @@ static const char *check_group(struct session *s, const struct command_entry *en
         return NULL;
     }
     if ((entry->row->flags & COMMAND_ALL_KEYS) != 0 && session_forwards(s)) {
-        return gather_shards_refusal(s, &(struct store_request){.command = entry->row, .argv = argv, .argc = argc});
+        return scatter_gather_shards_refusal(
+            s, &(struct store_request){.command = entry->row, .argv = argv, .argc = argc});
     }
     if (node_groups(s->owner->node) == 1) {
         return NULL;
@@ -383,7 +384,7 @@ static void write_reply(struct session *s, const struct queued *q)
 static bool write_replies(struct session *s)
 {
     struct multi *m = s->multi;
-    const uint64_t end_us = group_now_us(s->first.group) + TURN_US;
+    const uint64_t end_us = group_now_us(s->first.group) + TIME_SLICE_US;
 
     if (m->out.len == 0) {
         m->out.max = s->owner->config->client_output_bytes;
@@ -434,7 +435,7 @@ static void begin_cb(struct wait *wait)
 static void release_cb(struct wait *wait)
 {
     forget_replies(wait->session->multi);
-    replies_go_on(wait->session);
+    replies_resume(wait->session);
 }
 
 void run_multi(struct call *call)
@@ -454,7 +455,7 @@ void run_multi(struct call *call)
     }
     s->in_multi = true;
     s->multi->database = s->database;
-    session_update_slow(s);
+    session_update_conditions(s);
     call_ok(call);
 }
 
@@ -509,7 +510,7 @@ struct receivers {
 static bool count_receivers(const struct session *s, struct receivers **counts)
 {
     const struct multi *m = s->multi;
-    const uint64_t end_us = group_now_us(s->first.group) + TURN_US;
+    const uint64_t end_us = group_now_us(s->first.group) + TIME_SLICE_US;
 
     for (unsigned i = 0; i < m->n; i++) {
         const unsigned n = receivers_of(s, &m->commands[i]);
@@ -574,7 +575,7 @@ static bool submit(struct session *s, const struct store_queued *conditions, boo
     }
     all.n_commands += list_stored(m, stored + all.n_commands);
     all.watches = watch_keys(s, &all.n_watches);
-    if (pace_is_due(&s->owner->observer.pace)) {
+    if (sampler_is_due(&s->owner->observer.sampler)) {
         session_sample_now(s, &all);
     }
     const bool is_taken = submit_record(s, &all, reader, counts);
@@ -607,7 +608,7 @@ static const char *check_again(struct session *s)
 
     for (unsigned i = 0; i < m->n && !s->user->allows_all; i++) {
         struct queued *q = &m->commands[i];
-        q->refusal = rights_check_again(s, q->entry, q->words.argv, q->words.argc);
+        q->refusal = permissions_check_again(s, q->entry, q->words.argv, q->words.argc);
         if (q->refusal != NULL && (q->entry->row->flags & COMMAND_GUARD) != 0) {
             return q->refusal;
         }
@@ -624,13 +625,13 @@ static bool ask_for_transfers(struct session *s)
 {
     const struct multi *m = s->multi;
     struct store_queued *stored = m->is_once ? malloc(m->n_stored * sizeof *stored) : NULL;
-    struct store_recall recall;
+    struct store_idmp_lookup recall;
 
     if (stored == NULL) {
         return false;
     }
     const struct store_request refused = {.commands = stored, .n_commands = list_stored(m, stored)};
-    const bool can_ask = store_recall_init(&recall, &refused, aborted_error);
+    const bool can_ask = store_idmp_lookup_init(&recall, &refused, aborted_error);
     recall.request.database = s->database;
     const bool asks = can_ask && submit_record(s, &recall.request, NULL, NULL);
     free(stored);
@@ -654,10 +655,11 @@ static void execute(struct call *call, const struct store_queued *conditions)
         call_error(call, "EXECABORT Transaction discarded because of: DB index is out of range");
     } else if (m->n_stored == 0 && watch_group(s) == NULL && conditions->argc == 0) {
         s->in_multi = false;
-        session_update_slow(s);
+        session_update_conditions(s);
         /* Behind earlier requests nothing runs yet: what the commands subscribe to would overtake the reply. */
         if (s->replies.n_pending > 0 || !write_replies(s)) {
-            m->wait = (struct wait){.begin = begin_cb, .run = go_on_cb, .release = release_cb, .looks = true};
+            m->wait =
+                (struct wait){.begin = begin_cb, .run = go_on_cb, .release = release_cb, .is_not_yet_blocked = true};
             session_wait(s, &m->wait);
             return;
         }
@@ -666,7 +668,7 @@ static void execute(struct call *call, const struct store_queued *conditions)
         call_error(call, ERROR_NO_MEMORY);
     } else if (waits) {
         s->in_multi = false;
-        session_update_slow(s);
+        session_update_conditions(s);
         watch_clear(s);
         m->wait = (struct wait){.release = release_cb};
         session_wait(s, &m->wait); /* later requests must see what the node's own commands change */

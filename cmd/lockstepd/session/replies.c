@@ -9,7 +9,7 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/forward/remote.h"
 #include "cmd/lockstepd/session/submit.h"
-#include "store/stamps.h"
+#include "store/request_ids.h"
 
 /* One command or transaction that the executor has. */
 struct pending {
@@ -82,7 +82,7 @@ static void pause_cb(struct exec_request *request)
     if (p->reader != NULL) {
         s->replies.record.max = s->owner->config->client_output_bytes;
     } else if (s->conn != NULL && !p->mute) {
-        conn_hold(s->conn);
+        conn_cork(s->conn);
         s->replies.held = true;
     }
 }
@@ -100,7 +100,7 @@ static bool has_after(const struct pending *p)
     return p->after.capacity > 0 || p->after.failed;
 }
 
-static inline void pending_free(struct spares *spare, struct pending *p)
+static inline void pending_free(struct block_pool *spare, struct pending *p)
 {
     if (has_after(p)) {
         resp_buffer_fini(&p->after);
@@ -108,7 +108,7 @@ static inline void pending_free(struct spares *spare, struct pending *p)
     if (p->owns_data) {
         free(p->request.data);
     }
-    spares_put(spare, p);
+    block_pool_put(spare, p);
 }
 
 void replies_closed(struct session *s)
@@ -173,7 +173,7 @@ void replies_wait(struct session *s, struct resp_buffer *behind)
 }
 
 /* A request has ended, and the session is paused because of others. */
-static void look_at_pause(struct session *s)
+static void unpause_if_drained(struct session *s)
 {
     const struct replies *r = &s->replies;
 
@@ -183,7 +183,7 @@ static void look_at_pause(struct session *s)
     }
 }
 
-void replies_go_on(struct session *s)
+void replies_resume(struct session *s)
 {
     struct resp_buffer *behind = s->replies.behind;
 
@@ -191,7 +191,7 @@ void replies_go_on(struct session *s)
         s->replies.behind = NULL;
         write_waiting(s, behind);
         resp_buffer_fini(behind);
-        look_at_pause(s);
+        unpause_if_drained(s);
     }
 }
 
@@ -223,7 +223,7 @@ static void end_cb(struct exec_request *request)
     }
     if (r->held) {
         r->held = false;
-        conn_let_go(s->conn);
+        conn_uncork(s->conn);
     }
     if (s->remote != NULL) {
         remote_request_ended(s->remote, (enum exec_outcome)request->outcome);
@@ -239,7 +239,7 @@ static void end_cb(struct exec_request *request)
     }
     pending_free(&s->owner->spare, p);
     if ((s->paused & SESSION_PAUSE_REPLIES) != 0) {
-        look_at_pause(s);
+        unpause_if_drained(s);
     }
     if (r->n_pending == 0) {
         session_answered(s);
@@ -252,10 +252,10 @@ struct exec_request *replies_expect(struct session *s, replies_reader *reader)
 {
     static const struct exec_request_ops ops = {begin_cb, raw_cb, pause_cb, go_on_cb, end_cb, NULL};
     struct replies *r = &s->replies;
-    struct pending *p = s->conditions == 0 || submit_reserve(s) ? spares_get(&s->owner->spare, sizeof *p) : NULL;
+    struct pending *p = s->conditions == 0 || submit_reserve(s) ? block_pool_get(&s->owner->spare, sizeof *p) : NULL;
 
     if (p == NULL) {
-        pace_routed(&s->owner->observer.pace);
+        sampler_routed(&s->owner->observer.sampler);
         return NULL;
     }
     exec_request_init(&p->request, &ops, s->proto);
@@ -265,7 +265,7 @@ struct exec_request *replies_expect(struct session *s, replies_reader *reader)
     p->session = s;
     p->owns_data = false;
     p->reader = reader;
-    p->request.trace = pace_take(&s->owner->observer.pace);
+    p->request.trace = sampler_take(&s->owner->observer.sampler);
     p->logins = s->logins;
     p->mute = s->reply_mode != SESSION_REPLY_ON;
     if (s->remote != NULL && remote_tag(s->remote)->tunnel != 0) {
@@ -285,23 +285,23 @@ void replies_give_data(struct exec_request *request, void *data)
     ((struct pending *)request)->owns_data = true;
 }
 
-struct reply_place replies_next(struct session *s)
+struct reply_position replies_next(struct session *s)
 {
     struct resp_buffer *waiting = s->replies.youngest != NULL ? &s->replies.youngest->after : s->replies.behind;
     struct resp_buffer *out = waiting != NULL ? waiting : conn_output(s->conn);
 
-    return (struct reply_place){.out = out, .begin = out->len, .waits = waiting != NULL};
+    return (struct reply_position){.out = out, .begin = out->len, .waits = waiting != NULL};
 }
 
-struct reply_place replies_place(struct session *s)
+struct reply_position replies_reserve(struct session *s)
 {
-    return s->remote != NULL ? (struct reply_place){.out = remote_place(s->remote)} : replies_next(s);
+    return s->remote != NULL ? (struct reply_position){.out = remote_reply_buffer(s->remote)} : replies_next(s);
 }
 
-void replies_written(struct session *s, const struct reply_place *place)
+void replies_written(struct session *s, const struct reply_position *position)
 {
-    if (place->waits) {
-        s->replies.waiting_bytes += place->out->len - place->begin;
+    if (position->waits) {
+        s->replies.waiting_bytes += position->out->len - position->begin;
         if (s->replies.waiting_bytes > REPLIES_WAITING_BYTES_MAX) {
             session_pause(s, SESSION_PAUSE_REPLIES);
         }
@@ -315,10 +315,10 @@ void replies_written(struct session *s, const struct reply_place *place)
 
 void replies_error(struct session *s, const char *text)
 {
-    const struct reply_place place = replies_place(s);
+    const struct reply_position position = replies_reserve(s);
 
     if (s->reply_mode == SESSION_REPLY_ON) {
-        resp_write_error(place.out, text, strlen(text));
-        replies_written(s, &place);
+        resp_write_error(position.out, text, strlen(text));
+        replies_written(s, &position);
     }
 }

@@ -49,26 +49,26 @@ void replies_give_data(struct exec_request *request, void *data);
 /* The connection closes. */
 void replies_closed(struct session *session);
 
-/* Call when writing a finished request's reply takes several loop iterations. Until replies_go_on, later output is
+/* Call when writing a finished request's reply takes several loop iterations. Until replies_resume, later output is
  * buffered in `behind`, which must be empty and is borrowed. */
 void replies_wait(struct session *session, struct resp_buffer *behind);
 /* The reply has been written, or the connection closes. Frees what `behind` holds. */
-void replies_go_on(struct session *session);
+void replies_resume(struct session *session);
 
 /* --- Replies of the node itself ----------------------------------------------------------------------------------- */
 
 /* Where a reply of the node itself goes. */
-struct reply_place {
+struct reply_position {
     struct resp_buffer *out;
     bool waits; /* behind a request; else `out` is the connection's */
     /* private */
     size_t begin; /* of the reply in `out` */
 };
 /* Reserve the next position in the order of replies. Call replies_written after writing the reply. */
-struct reply_place replies_place(struct session *session);
-void replies_written(struct session *session, const struct reply_place *place);
-/* The same as replies_place, for a remote session that adds the header by itself. */
-struct reply_place replies_next(struct session *session);
+struct reply_position replies_reserve(struct session *session);
+void replies_written(struct session *session, const struct reply_position *position);
+/* The same as replies_reserve, for a remote session that adds the header by itself. */
+struct reply_position replies_next(struct session *session);
 /* Write an error as the next reply, unless replies are off. */
 void replies_error(struct session *session, const char *text);
 

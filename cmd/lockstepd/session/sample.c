@@ -4,6 +4,6 @@
 
 void session_sample_now(struct session *s, const struct store_request *in)
 {
-    pace_begin(&s->owner->observer.pace, in, exec_is_write(in->command),
-               s->remote == NULL ? conn_peer_name(s->conn) : NULL);
+    sampler_begin(&s->owner->observer.sampler, in, exec_is_write(in->command),
+                  s->remote == NULL ? conn_peer_name(s->conn) : NULL);
 }

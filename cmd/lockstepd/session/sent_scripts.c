@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "cmd/lockstepd/session/multi.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/util/name_hash.h"
-#include "store/once.h"
+#include "store/idmp.h"
 #include "store/script_cache.h"
 
 /* The limits of a store's cache. */
@@ -214,7 +214,7 @@ static bool may_be_missing(const struct session *s, const struct sent_script *sc
 static bool has_id(const struct session *s, const struct client_request *r)
 {
     bool has =
-        store_request_is_once(&(struct store_request){.command = r->entry->row, .argv = r->argv, .argc = r->argc});
+        store_request_has_idmp(&(struct store_request){.command = r->entry->row, .argv = r->argv, .argc = r->argc});
 
     for (unsigned i = 0; s->in_multi && i < multi_count(s) && !has; i++) {
         const struct store_queued queued = multi_command(s, i);
@@ -222,7 +222,7 @@ static bool has_id(const struct session *s, const struct client_request *r)
         if (command != NULL && (command->flags & COMMAND_GUARD) == 0) {
             break; /* guards come first */
         }
-        has = command != NULL && store_request_is_once(&(struct store_request){.commands = &queued, .n_commands = 1});
+        has = command != NULL && store_request_has_idmp(&(struct store_request){.commands = &queued, .n_commands = 1});
     }
     return has;
 }
@@ -244,7 +244,7 @@ struct iovec *sent_scripts_supply(const struct session *s, struct client_request
     argv[at] = arg_of(arg_is(argv[at], "evalsha") ? "EVAL" : "EVAL_RO");
     argv[at + 1] = script->text;
     const struct command_entry *entry = command_table_find(s->owner->commands, argv[0].iov_base, argv[0].iov_len);
-    if (!rights_allow(s, entry, argv, r->argc)) { /* the destination would refuse it */
+    if (!permissions_allow(s, entry, argv, r->argc)) { /* the destination would refuse it */
         free(argv);
         return NULL;
     }

@@ -7,7 +7,7 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/checks.h"
 #include "cmd/lockstepd/session/multi.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
@@ -58,7 +58,7 @@ void session_finish(struct session *s)
 
 /* --- Settings ----------------------------------------------------------------------------------------------------- */
 
-void session_update_slow(struct session *s)
+void session_update_conditions(struct session *s)
 {
     if (s->conn != NULL) {
         conn_set_strict(s->conn, !s->is_trusted);
@@ -88,10 +88,10 @@ void session_reset(struct session *s)
     s->no_touch = false;
     s->readonly = false;
     s->pipeline_order_is_chosen = false;
-    rights_begin(s);
+    permissions_begin(s);
     s->read_mode_is_chosen = false;
     (void)parts_set_read_mode(s, &s->owner->config->read_mode_parsed); /* it has no token, so it needs no memory */
-    session_update_slow(s);
+    session_update_conditions(s);
 }
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
@@ -116,7 +116,7 @@ struct session *session_new(struct sessions *owner, struct conn *conn)
     buckets_add(&owner->by_id, &s->by_id, conn_id(conn));
     parts_init(s);
     (void)parts_set_read_mode(s, &owner->config->read_mode_parsed);
-    rights_begin(s);
+    permissions_begin(s);
     return s;
 }
 
@@ -129,8 +129,8 @@ void *session_accepted(void *ctx, struct conn *conn)
         for (struct session_part *part = &s->first; part != NULL; part = part->next) {
             part->exec.wants_all_shards = !s->is_routed;
         }
-        session_update_slow(s);
-        rights_protect(s);
+        session_update_conditions(s);
+        permissions_protect(s);
     }
     return s;
 }
@@ -204,6 +204,6 @@ void session_malformed(void *data, struct conn *conn, const char *text)
 
     (void)conn;
     /* Until a new node knows the users, it limits all requests as before a login. This one may be valid later. */
-    replies_error(s, s->owner->rights->is_ignorant ? ERROR_LOADING : text);
+    replies_error(s, s->owner->permissions->users_unknown ? ERROR_LOADING : text);
     session_finish(s);
 }

@@ -4,7 +4,7 @@
  *   dispatch.c      the entry point: sends a request to the executor, to a command of the node, or into a transaction
  *   checks.c        the ordered checks that may first defer or refuse it; skipped on the fast path
  *   client_state.h  remembers a failed SELECT, AUTH or WATCH, so that the checks refuse what depends on it
- *   rights.h        whether the user may execute a command
+ *   permissions.h        whether the user may execute a command
  *   submit.h        hands requests to the executor or the router
  *   replies.h       keeps replies in the order of their requests
  *   multi.h         transactions; watch.h has the keys on which they depend
@@ -75,7 +75,7 @@ struct session {
     struct remote *remote;  /* the client of any node that this session proxies (shards/remote.h), or NULL */
     struct acl_user *user;  /* whom the client has logged in as, or `default` */
     uint32_t logins;        /* how often the user changed */
-    uint64_t password_mark; /* acl_password_mark of a provisional login; 0: none */
+    uint64_t password_mark; /* acl_password_fingerprint of a provisional login; 0: none */
     /* Settings */
     int proto;         /* 2 or 3 */
     unsigned database; /* see parts_update */
@@ -87,7 +87,7 @@ struct session {
     unsigned conditions; /* the session's bits of enum condition (checks.h); 0: requests can take the fast path */
     struct client_state state;
     bool is_trusted;            /* authenticated: by password, or none was needed when the client connected */
-    bool is_doubtful;           /* authenticated while this node's users may have been stale (rights.h) */
+    bool is_provisional;        /* authenticated while this node's users may have been stale (permissions.h) */
     bool is_of_job;             /* it runs one command of a job, whose submitter was checked instead */
     bool is_audited;            /* the audit log has all commands of its user */
     struct audit_read read;     /* the backup read that was logged last: its further chunks need no line */
@@ -128,7 +128,7 @@ void session_finish(struct session *session);
 void session_reset(struct session *session);
 void session_set_text(char **field, struct iovec value); /* an empty value gives NULL */
 /* Call it after any change on which session.conditions depends. */
-void session_update_slow(struct session *session);
+void session_update_conditions(struct session *session);
 
 /* A session for this connection, as the user `default`. session_closed ends it. NULL: out of memory. */
 struct session *session_new(struct sessions *sessions, struct conn *conn);

@@ -5,21 +5,21 @@
 #include <time.h>
 
 #include "cmd/lockstepd/calls/table.h"
-#include "cmd/lockstepd/node/census.h"
+#include "cmd/lockstepd/node/subscriber_counts.h"
 #include "cmd/lockstepd/node/links/deliver.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/waiting/block.h"
 #include "cmd/lockstepd/session/waiting/remote_waiters.h"
 #include "cmd/lockstepd/session/waiting/fill.h"
-#include "cmd/lockstepd/session/crowd.h"
+#include "cmd/lockstepd/session/client_memory.h"
 #include "cmd/lockstepd/session/dispatch.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/script_calls.h"
 #include "cmd/lockstepd/session/sent_scripts.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "cmd/lockstepd/session/slow_calls.h"
-#include "cmd/lockstepd/session/messages/cut_off.h"
+#include "cmd/lockstepd/session/messages/missed_changes.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
 
 #define CRON_MS 1000u
@@ -65,7 +65,7 @@ void sessions_follow_shards(struct sessions *sessions, bool is_sharded, bool is_
     sessions->is_sharded = is_sharded;
     sessions->is_outside = is_outside;
     for (struct session *s = sessions_first(sessions); s != NULL; s = sessions_next(s)) {
-        session_update_slow(s);
+        session_update_conditions(s);
     }
 }
 
@@ -127,15 +127,15 @@ static void cron_cb(uv_timer_t *timer)
 
     close_idle(owner, uv_now(owner->loop));
     close_gone(owner);
-    cut_off_tick(owner);
+    missed_changes_tick(owner);
     subscriptions_tick(owner->subscriptions);
     trackings_trim(owner->trackings);
-    rights_tick(owner->rights);
+    permissions_tick(owner->permissions);
     audit_tick(owner);
     owner->hooks.tick(owner);
 }
 
-static bool figures_cb(void *ctx, uint64_t peer, const void *frame, size_t len)
+static bool metrics_cb(void *ctx, uint64_t peer, const void *frame, size_t len)
 {
     struct sessions *owner = ctx;
 
@@ -149,8 +149,9 @@ static bool waiter_cb(void *ctx, struct group *group, uint64_t peer, const void 
     if (*(const uint8_t *)frame == JOBS_CHANNEL) {
         return owner->hooks.job_frame(owner, group, peer, (struct iovec){(void *)(uintptr_t)frame, len});
     }
-    return *(const uint8_t *)frame == CENSUS_CHANNEL ? subscriptions_receive(owner->subscriptions, peer, frame, len)
-                                                     : remote_waiters_receive(owner->blocks, group, peer, frame, len);
+    return *(const uint8_t *)frame == SUBSCRIBERS_CHANNEL
+               ? subscriptions_receive(owner->subscriptions, peer, frame, len)
+               : remote_waiters_receive(owner->blocks, group, peer, frame, len);
 }
 
 static void note_change(const struct sessions *owner)
@@ -188,17 +189,17 @@ struct sessions *sessions_new(const struct sessions_hooks *hooks)
     list_init(&owner->all);
     list_init(&owner->monitors);
     list_init(&owner->congested);
-    pace_init(&owner->observer.pace);
+    sampler_init(&owner->observer.sampler);
     owner->commands = command_table_new(hooks->commands);
     owner->blocks = blocks_new(owner);
     owner->fillers = fillers_new(owner);
     owner->sent_scripts = sent_scripts_new();
     owner->subscriptions = subscriptions_new(owner);
     owner->trackings = trackings_new(owner);
-    owner->rights = rights_new(owner);
+    owner->permissions = permissions_new(owner);
     if (!meter_init(&owner->observer.meter, hooks->commands->n_rows) || owner->commands == NULL ||
         owner->blocks == NULL || owner->fillers == NULL || owner->subscriptions == NULL || owner->trackings == NULL ||
-        owner->sent_scripts == NULL || owner->rights == NULL) {
+        owner->sent_scripts == NULL || owner->permissions == NULL) {
         sessions_free(owner);
         return NULL;
     }
@@ -217,17 +218,17 @@ void sessions_callbacks(struct sessions *sessions, struct node_sessions *callbac
         .malformed = session_malformed,
         .paused = paused_cb,
         .tls_failed = tls_failed_cb,
-        .memory = crowd_memory,
-        .crowded = crowd_disperse,
+        .memory = client_memory_bytes,
+        .crowded = client_memory_evict,
         .relieved = relieved_cb,
         .script_node = &sessions->script_node,
         .observer = &sessions->observer,
-        .check_user = rights_check_script,
-        .compare_user = rights_compare_user,
-        .figures = figures_cb,
+        .check_user = permissions_check_script,
+        .compare_user = permissions_compare_user,
+        .figures = metrics_cb,
         .waiter = waiter_cb,
         .linked = linked_cb,
-        .turn_end = sessions->hooks.turn_end,
+        .iteration_end = sessions->hooks.iteration_end,
         .leaders_changed = leaders_changed_cb,
         .ctx = sessions,
     };
@@ -249,12 +250,12 @@ bool sessions_attach(struct sessions *sessions, struct node *node, uv_loop_t *lo
     slow_calls_configure(sessions);
     sessions->saves.start_s = (uint64_t)time(NULL);
     timeouts_init(&sessions->timeouts, loop);
-    steps_init(&sessions->steps, loop);
+    deferred_queue_init(&sessions->steps, loop);
     watchers_init(&sessions->watchers, loop, &sessions->steps);
     (void)uv_timer_init(loop, &sessions->cron);
     sessions->cron.data = sessions;
     (void)uv_timer_start(&sessions->cron, cron_cb, CRON_MS, CRON_MS);
-    rights_attach(sessions->rights);
+    permissions_attach(sessions->permissions);
     return sessions->hooks.attach(sessions);
 }
 
@@ -264,26 +265,26 @@ void sessions_stop(struct sessions *sessions)
         return;
     }
     shards_stop(sessions->shards);
-    rights_detach(sessions->rights);
+    permissions_detach(sessions->permissions);
     remote_waiters_stop(sessions->blocks);
     audit_tick(sessions);
     uv_close((uv_handle_t *)&sessions->cron, NULL);
     timeouts_close(&sessions->timeouts);
     watchers_close(&sessions->watchers);
-    steps_close(&sessions->steps);
+    deferred_queue_close(&sessions->steps);
 }
 
 void sessions_free(struct sessions *sessions)
 {
     assert(list_empty(&sessions->all));
-    spares_fini(&sessions->spare);
+    block_pool_fini(&sessions->spare);
     resp_buffer_fini(&sessions->scratch);
     meter_fini(&sessions->observer.meter);
-    pace_fini(&sessions->observer.pace);
+    sampler_fini(&sessions->observer.sampler);
     for (unsigned i = 0; i < SLOWLOG_KINDS; i++) {
         slowlog_trim(&sessions->observer.logs[i], 0);
     }
-    rights_free(sessions->rights);
+    permissions_free(sessions->permissions);
     command_table_free(sessions->commands);
     blocks_free(sessions->blocks);
     sent_scripts_free(sessions->sent_scripts);

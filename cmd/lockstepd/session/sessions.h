@@ -10,16 +10,16 @@
 #include "cmd/lockstepd/util/buckets.h"
 #include "cmd/lockstepd/session/waiting/client_pause.h"
 #include "cmd/lockstepd/session/replies.h"
-#include "cmd/lockstepd/util/steps.h"
+#include "cmd/lockstepd/util/deferred.h"
 #include "cmd/lockstepd/util/watchers.h"
 #include "cmd/lockstepd/util/timeout.h"
-#include "cmd/lockstepd/util/spares.h"
+#include "cmd/lockstepd/util/block_pool.h"
 #include "net/list.h"
 #include "store/script.h"
 
 struct client_request;
 struct own_commands;
-struct rights;
+struct permissions;
 struct services;
 struct session;
 struct sessions;
@@ -29,7 +29,7 @@ struct sessions_hooks {
     const struct own_commands *commands;       /* borrowed */
     bool (*attach)(struct sessions *sessions); /* called by sessions_attach. False: out of memory */
     void (*tick)(struct sessions *sessions);   /* every second */
-    void (*turn_end)(void *sessions);          /* as in node_sessions */
+    void (*iteration_end)(void *sessions);     /* as in node_sessions */
     bool (*figures)(struct sessions *sessions, uint64_t peer, const void *frame, size_t len); /* as in node_sessions */
     /* A frame of JOBS_CHANNEL. False: it is malformed. */
     bool (*job_frame)(struct sessions *sessions, struct group *group, uint64_t peer, struct iovec frame);
@@ -56,14 +56,14 @@ struct sessions {
     struct list congested; /* sessions that are paused because their executor is congested */
     struct timeouts timeouts;
     struct client_pause pause;
-    struct steps steps;
+    struct deferred_queue steps;
     struct watchers watchers;
     struct blocks *blocks;   /* clients that wait for keys */
     struct fillers *fillers; /* clients that wait for the values of missing keys */
     struct sent_scripts *sent_scripts;
     struct subscriptions *subscriptions;
-    struct rights *rights;       /* ACL users and their permissions */
-    struct trackings *trackings; /* clients that get invalidations for client-side caching */
+    struct permissions *permissions; /* ACL users and their permissions */
+    struct trackings *trackings;     /* clients that get invalidations for client-side caching */
     /* Cached by sessions_follow_shards: shards_are_on for any group, and shards_is_outside for the first */
     bool is_sharded, is_outside;
     bool has_merge_groups;
@@ -74,7 +74,7 @@ struct sessions {
     struct redirects *redirects;   /* shards/redirect.h */
     struct forwarding *forwarding; /* shards/forward.h */
 
-    struct spares spare;        /* request structs for reuse: replies.c */
+    struct block_pool spare;    /* request structs for reuse: replies.c */
     struct resp_buffer scratch; /* for replies that nobody wants (CLIENT REPLY OFF) */
     struct resp_buffer nowhere; /* takes the rest of a reply whose client has gone */
     uv_timer_t cron;

@@ -4,14 +4,14 @@
 
 #include "cmd/lockstepd/acl/user.h"
 #include "cmd/lockstepd/executor/remote/calls.h"
-#include "cmd/lockstepd/session/gather/gather.h"
+#include "cmd/lockstepd/session/scatter_gather/scatter_gather.h"
 #include "cmd/lockstepd/session/groups/keys.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/messages/tracking_options.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "cmd/lockstepd/session/watch.h"
-#include "store/once.h"
+#include "store/idmp.h"
 
 /* Of one client. Above it the connection is read no further, until half is left. */
 #define REQUEST_BYTES_MAX ((size_t)1024 * 1024)
@@ -73,7 +73,7 @@ static void blocked_cb(struct router_queue *queue)
     struct wait *wait = session_of(queue)->wait;
 
     if (wait != NULL) {
-        wait->looks = false;
+        wait->is_not_yet_blocked = false;
     }
 }
 
@@ -132,7 +132,7 @@ struct router_queue *submit_queue(struct session *s)
         s->routing->session = s;
         staging_init(&s->routing->staging, s);
         list_init(&s->routing->link);
-        session_update_slow(s);
+        session_update_conditions(s);
     }
     if (session_forwards(s) && list_empty(&s->routing->link)) {
         list_push(&s->owner->forwarding->clients, &s->routing->link);
@@ -162,15 +162,16 @@ struct router_input submit_input(const struct session *s, enum forward_kind kind
                                  unsigned slot)
 {
     const bool watches = watch_group(s) != NULL;
-    const unsigned flags = (tracking_takes_next(s) ? FORWARD_TRACKS : 0u) | (s->is_doubtful ? FORWARD_DOUBTFUL : 0u) |
-                           (s->no_evict ? FORWARD_NO_EVICT : 0u) |
+    const unsigned flags = (tracking_covers_request(s) ? FORWARD_TRACKS : 0u) |
+                           (s->is_provisional ? FORWARD_PROVISIONAL : 0u) | (s->no_evict ? FORWARD_NO_EVICT : 0u) |
                            (s->read_mode_is_chosen || watches ? FORWARD_MODE_CHOSEN : 0u);
 
     return (struct router_input){.in = in,
                                  .to = {.group = s->at->group, .slot = slot, .shard = shards_own(s->owner->shards)},
-                                 .flags = (session_pipeline_order(s) == PIPELINE_ORDER_SLOT ? ROUTER_SLOT_ORDER : 0u) |
-                                          (s->tracking != NULL ? ROUTER_NEEDS_SESSION : 0u) |
-                                          (in != NULL && gather_needs_coordinator(in) ? ROUTER_COORDINATED : 0u),
+                                 .flags =
+                                     (session_pipeline_order(s) == PIPELINE_ORDER_SLOT ? ROUTER_SLOT_ORDER : 0u) |
+                                     (s->tracking != NULL ? ROUTER_NEEDS_SESSION : 0u) |
+                                     (in != NULL && scatter_gather_needs_coordinator(in) ? ROUTER_COORDINATED : 0u),
                                  .head = {.kind = (uint8_t)kind,
                                           .flags = (uint8_t)flags,
                                           .proto = (uint8_t)s->proto,
@@ -178,7 +179,7 @@ struct router_input submit_input(const struct session *s, enum forward_kind kind
                                           .read_mode = (uint8_t)(watches ? EXEC_LINEARIZABLE : s->read_mode),
                                           .options = (uint8_t)(in != NULL ? calls_wanted(&s->at->exec, in) : 0),
                                           .user = s->user->id,
-                                          .password_mark = s->is_doubtful ? s->password_mark : 0,
+                                          .password_mark = s->is_provisional ? s->password_mark : 0,
                                           .stale_max_us = s->stale_max_us},
                                  .user = s->at->exec.user,
                                  .mode = watches ? EXEC_LINEARIZABLE : s->at->exec.mode,
@@ -187,7 +188,7 @@ struct router_input submit_input(const struct session *s, enum forward_kind kind
 
 void submit_routed(struct session *s, struct exec_request *request, const struct router_input *input)
 {
-    if (!staging_takes(&s->routing->staging, request, input)) {
+    if (!staging_takes_over(&s->routing->staging, request, input)) {
         router_submit(&s->routing->queue, request, input);
     }
     submit_apply_backpressure(s);
@@ -220,7 +221,7 @@ static bool needs_slot_0(const struct session *s, const struct store_request *in
     struct store_request unwatched = *in;
 
     unwatched.n_watches = 0;
-    return in->n_watches > 0 && store_request_is_once(in) && forward_spans(s) && forward_slot_of(s, &unwatched) == 0;
+    return in->n_watches > 0 && store_request_has_idmp(in) && forward_spans(s) && forward_slot_of(s, &unwatched) == 0;
 }
 
 bool submit_record(struct session *s, const struct store_request *in, replies_reader *reader, void *data)

@@ -22,8 +22,8 @@ static const char revision_command[] = "lockstep.revision";
 
 /* The memory of store_watch.key. */
 struct watched {
-    struct hashed place; /* in watch.by_name */
-    unsigned number;     /* in watch.keys */
+    struct hashed by_name_link; /* in watch.by_name */
+    unsigned number;            /* in watch.keys */
     char name[];
 };
 
@@ -69,12 +69,12 @@ size_t watch_bytes(const struct session *s)
 }
 
 /* Keep only the first `n` keys. */
-static void cut(struct watch *w, unsigned n)
+static void keep_first(struct watch *w, unsigned n)
 {
     for (unsigned i = n; i < w->n; i++) {
         struct watched *watched = LIST_OWNER(w->keys[i].key.iov_base, struct watched, name);
         w->bytes -= w->keys[i].key.iov_len;
-        buckets_remove(&w->by_name, &watched->place);
+        buckets_remove(&w->by_name, &watched->by_name_link);
         free(watched);
     }
     w->n = n;
@@ -91,10 +91,10 @@ void watch_clear(struct session *s)
 {
     if (s->state.failed_watch != 0) {
         s->state.failed_watch = 0;
-        session_update_slow(s);
+        session_update_conditions(s);
     }
     if (s->watch != NULL && s->watch->n > 0) {
-        cut(s->watch, 0);
+        keep_first(s->watch, 0);
         parts_update(s);
     }
 }
@@ -102,7 +102,7 @@ void watch_clear(struct session *s)
 void watch_free(struct watch *w)
 {
     if (w != NULL) {
-        cut(w, 0);
+        keep_first(w, 0);
         free(w);
     }
 }
@@ -112,7 +112,7 @@ void watch_free(struct watch *w)
 static bool is_watched(const struct watch *w, unsigned database, struct iovec key, uint64_t hash)
 {
     for (struct hashed *at = buckets_first(&w->by_name, hash); at != NULL; at = buckets_next(&w->by_name, at)) {
-        const struct store_watch *other = &w->keys[LIST_OWNER(at, struct watched, place)->number];
+        const struct store_watch *other = &w->keys[LIST_OWNER(at, struct watched, by_name_link)->number];
         if (other->database == database && arg_equal(other->key, key)) {
             return true;
         }
@@ -131,7 +131,7 @@ static const char *add(struct watch *w, unsigned database, struct iovec key, siz
     if (w->n == WATCHES_MAX || key.iov_len > bytes_max || w->bytes > bytes_max - key.iov_len) {
         return "ERR Too many watched keys";
     }
-    struct store_watch *keys = array_with_room(w->keys, w->n, &w->capacity, sizeof *keys);
+    struct store_watch *keys = array_reserve(w->keys, w->n, &w->capacity, sizeof *keys);
     if (keys == NULL) {
         return ERROR_NO_MEMORY;
     }
@@ -144,7 +144,7 @@ static const char *add(struct watch *w, unsigned database, struct iovec key, siz
         memcpy(watched->name, key.iov_base, key.iov_len);
     }
     watched->number = w->n;
-    buckets_add(&w->by_name, &watched->place, hash);
+    buckets_add(&w->by_name, &watched->by_name_link, hash);
     w->keys[w->n++] = (struct store_watch){.key = {watched->name, key.iov_len}, .database = database};
     w->bytes += key.iov_len;
     return NULL;
@@ -262,7 +262,7 @@ static void release_cb(struct wait *wait)
 
     router_operation_end(&w->operation);
     if (w->n_read < w->n) {
-        cut(w, w->n_read);
+        keep_first(w, w->n_read);
     }
     parts_update(wait->session);
 }
@@ -285,7 +285,8 @@ static bool submit(struct session *s, const struct store_command *command)
     const bool is_spread = forward_spans(s) && forward_slot_of(s, &in) == STORE_SEVERAL_SLOTS;
     const bool is_sent = is_spread || submit_record(s, &in, read_reply, NULL);
     if (is_sent) {
-        w->wait = (struct wait){.run = is_spread ? ask_each_cb : NULL, .release = release_cb, .looks = is_spread};
+        w->wait = (struct wait){
+            .run = is_spread ? ask_each_cb : NULL, .release = release_cb, .is_not_yet_blocked = is_spread};
         session_wait(s, &w->wait);
     }
     free(argv);
@@ -323,7 +324,7 @@ void run_watch(struct call *call)
     if (error == NULL && s->watch->n == s->watch->n_read) {
         call_ok(call); /* all were watched before */
     } else if (error != NULL || !submit(s, command)) {
-        cut(s->watch, s->watch->n_read);
+        keep_first(s->watch, s->watch->n_read);
         client_state_fail(s);
         call_error(call, "%s", error != NULL ? error : ERROR_NO_MEMORY);
     }

@@ -8,7 +8,7 @@
 
 /* Returns the array of `n` elements with capacity for one more; it may have moved. The capacity doubles when the array
  * is full. NULL: memory is exhausted, and the array is as before. */
-static inline void *array_with_room(void *array, unsigned n, unsigned *capacity, size_t element_bytes)
+static inline void *array_reserve(void *array, unsigned n, unsigned *capacity, size_t element_bytes)
 {
     if (n < *capacity) {
         return array;

@@ -121,7 +121,7 @@ bool mirror_drop_all(const char *dir)
 
 /* --- Checking ----------------------------------------------------------------------------------------------------- */
 
-struct content {
+struct file_bytes {
     int error;   /* 0, or the errno of the read */
     char *bytes; /* followed by a NUL */
     size_t len;
@@ -129,7 +129,7 @@ struct content {
 };
 
 struct comparison {
-    struct content file, mirror;
+    struct file_bytes file, mirror;
     const char *text; /* in the mirror, if that is intact */
     size_t len;
 };
@@ -155,7 +155,7 @@ void mirror_evict(const char *dir, const char *name)
     }
 }
 
-static int read_all(int fd, struct content *c)
+static int read_all(int fd, struct file_bytes *c)
 {
     struct stat status;
     ssize_t n = 1;
@@ -178,10 +178,10 @@ static int read_all(int fd, struct content *c)
     return n < 0 ? errno : 0;
 }
 
-static struct content read_content(const char *dir, const char *name)
+static struct file_bytes read_file_bytes(const char *dir, const char *name)
 {
     const int fd = open_uncached(dir, name);
-    struct content c = {.error = errno};
+    struct file_bytes c = {.error = errno};
 
     if (fd >= 0) {
         c.error = read_all(fd, &c);
@@ -191,7 +191,7 @@ static struct content read_content(const char *dir, const char *name)
 }
 
 /* Other errors, such as a lack of permissions or descriptors, say nothing about the file's bytes. */
-static bool is_known(const struct content *c)
+static bool is_known(const struct file_bytes *c)
 {
     return c->error == 0 || c->error == ENOENT || c->error == EIO || c->error == EBADMSG || c->error == EUCLEAN ||
            c->error == EFBIG;
@@ -199,7 +199,7 @@ static bool is_known(const struct content *c)
 
 static enum mirror_finding decode(const struct pair *p, struct comparison *c)
 {
-    const struct content *m = &c->mirror;
+    const struct file_bytes *m = &c->mirror;
     const size_t head_len = strlen(p->head);
     char sum[MIRROR_SUM_BYTES + 1];
 
@@ -225,8 +225,8 @@ static bool is_later(struct timespec a, struct timespec b)
 
 static enum mirror_finding compare(const struct pair *p, const struct mirror_rules *rules, struct comparison *c)
 {
-    *c = (struct comparison){.file = read_content(p->dir, p->file->name),
-                             .mirror = read_content(p->dir, p->mirror_name)};
+    *c = (struct comparison){.file = read_file_bytes(p->dir, p->file->name),
+                             .mirror = read_file_bytes(p->dir, p->mirror_name)};
     if (!is_known(&c->file) || !is_known(&c->mirror)) {
         has_left_gap = true;
         return MIRROR_NO_FINDING;

@@ -1,13 +1,13 @@
 #include "cmd/lockstepd/util/watchers.h"
 
-static void again_cb(struct step *step)
+static void again_cb(struct deferred_call *step)
 {
     (void)step; /* the prepare phase follows */
 }
 
 void watchers_again(struct watchers *w)
 {
-    step_schedule(w->steps, &w->again);
+    deferred_schedule(w->steps, &w->again);
 }
 
 static void prepare_cb(uv_prepare_t *prepare)
@@ -17,7 +17,7 @@ static void prepare_cb(uv_prepare_t *prepare)
     if (list_empty(&w->unchecked)) {
         list_take(&w->unchecked, &w->checked);
     }
-    for (unsigned i = 0; i < WATCHERS_PER_TURN && !list_empty(&w->unchecked); i++) {
+    for (unsigned i = 0; i < WATCHERS_PER_ITERATION && !list_empty(&w->unchecked); i++) {
         struct watcher *watcher = LIST_OWNER(w->unchecked.next, struct watcher, link);
         list_remove(&watcher->link);
         list_push(&w->checked, &watcher->link);
@@ -38,13 +38,13 @@ void watchers_add(struct watchers *w, struct watcher *watcher)
     }
 }
 
-void watchers_init(struct watchers *w, uv_loop_t *loop, struct steps *steps)
+void watchers_init(struct watchers *w, uv_loop_t *loop, struct deferred_queue *steps)
 {
     (void)uv_prepare_init(loop, &w->prepare);
     w->prepare.data = w;
     w->steps = steps;
     w->again.run = again_cb;
-    step_init(&w->again);
+    deferred_init(&w->again);
     list_init(&w->unchecked);
     list_init(&w->checked);
 }

@@ -4,10 +4,10 @@
 #ifndef LOCKSTEP_LOCKSTEPD_UTIL_WATCHERS_H
 #define LOCKSTEP_LOCKSTEPD_UTIL_WATCHERS_H
 
-#include "cmd/lockstepd/util/steps.h"
+#include "cmd/lockstepd/util/deferred.h"
 
 /* The most watchers checked in one loop iteration. The loop does not sleep before it has checked the rest. */
-#define WATCHERS_PER_TURN 64u
+#define WATCHERS_PER_ITERATION 64u
 
 /* Embedded by its owner, with an initialised link. */
 struct watcher {
@@ -19,12 +19,12 @@ struct watcher {
 struct watchers {
     /* private */
     uv_prepare_t prepare; /* runs while there are any */
-    struct steps *steps;
-    struct step again;
+    struct deferred_queue *steps;
+    struct deferred_call again;
     struct list unchecked, checked; /* in this round */
 };
 
-void watchers_init(struct watchers *watchers, uv_loop_t *loop, struct steps *steps);
+void watchers_init(struct watchers *watchers, uv_loop_t *loop, struct deferred_queue *steps);
 /* No watcher is checked after this. The loop must run one more iteration before the memory is released. */
 void watchers_close(struct watchers *watchers);
 /* Does nothing if the watcher was added before. list_remove on its link removes it. */

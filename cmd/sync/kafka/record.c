@@ -105,27 +105,27 @@ static enum sync_status map(struct mapping *mapping, const struct members *befor
                        after != NULL ? &(struct row){after->columns, after->n} : NULL, batch);
 }
 
-enum content { CONTENT_OBJECT, CONTENT_OTHER, CONTENT_NOT_JSON };
+enum body_kind { BODY_OBJECT, BODY_OTHER, BODY_NOT_JSON };
 
 /* Reads a key or a value into `outer`, or into `other` if it is no object. Drops Kafka Connect's schema around it.
  * `room` takes a copy of the text. */
-static enum content unwrap(struct members *outer, char *room, struct iovec text, struct column *other)
+static enum body_kind unwrap(struct members *outer, char *room, struct iovec text, struct column *other)
 {
     const struct iovec copy = {memcpy(room, text.iov_base, text.iov_len), text.iov_len};
 
     if (!members_from_json(outer, copy)) {
         memcpy(room, text.iov_base, text.iov_len);
-        return column_from_json(other, copy) && !is_object(other) ? CONTENT_OTHER : CONTENT_NOT_JSON;
+        return column_from_json(other, copy) && !is_object(other) ? BODY_OTHER : BODY_NOT_JSON;
     }
     const struct column *payload = members_find(outer, "payload");
     if (outer->n != 2 || payload == NULL || members_find(outer, "schema") == NULL) {
-        return CONTENT_OBJECT;
+        return BODY_OBJECT;
     }
     *other = *payload;
     if (!is_object(other)) {
-        return CONTENT_OTHER;
+        return BODY_OTHER;
     }
-    return members_from_json(outer, other->value) ? CONTENT_OBJECT : CONTENT_NOT_JSON;
+    return members_from_json(outer, other->value) ? BODY_OBJECT : BODY_NOT_JSON;
 }
 
 /* Not so the keys of Avro, or of a serializer of numbers. */
@@ -156,7 +156,7 @@ static const char *unknown_column(const struct record_reader *reader, const stru
 static void check_old_row(struct record_reader *reader, const struct mapping *mapping, struct iovec key,
                           const struct members *old)
 {
-    if (key.iov_base == NULL || unwrap(&reader->key, reader->copy, key, &(struct column){0}) != CONTENT_OBJECT) {
+    if (key.iov_base == NULL || unwrap(&reader->key, reader->copy, key, &(struct column){0}) != BODY_OBJECT) {
         return;
     }
     const char *name = unknown_column(reader, mapping, old);
@@ -190,11 +190,11 @@ static enum sync_status delete_by_key(struct record_reader *reader, struct mappi
     if (key.iov_base == NULL) {
         return sync_fail(reader->sync, SYNC_STOP, "it deletes, but has no key");
     }
-    const enum content content = unwrap(&reader->key, reader->copy, key, &column);
-    if (content == CONTENT_OBJECT && unknown_column(reader, mapping, NULL) == NULL) {
+    const enum body_kind content = unwrap(&reader->key, reader->copy, key, &column);
+    if (content == BODY_OBJECT && unknown_column(reader, mapping, NULL) == NULL) {
         return map(mapping, &reader->key, NULL, batch);
     }
-    if (content == CONTENT_OBJECT) {
+    if (content == BODY_OBJECT) {
         const uint64_t hash = XXH3_64bits(key.iov_base, key.iov_len);
         if (reader->deleted[hash % RECORD_DELETES_MAX] != hash) {
             check_old_row(reader, mapping, key, NULL);
@@ -202,14 +202,14 @@ static enum sync_status delete_by_key(struct record_reader *reader, struct mappi
         return SYNC_OK;
     }
     const char *name = mapping_column(mapping, 0);
-    if (name == NULL || mapping_column(mapping, 1) != NULL || (content == CONTENT_NOT_JSON && !is_text(key))) {
+    if (name == NULL || mapping_column(mapping, 1) != NULL || (content == BODY_NOT_JSON && !is_text(key))) {
         return sync_fail(reader->sync, SYNC_STOP,
                          "it deletes, so its key must be a JSON object, or text if the template has one column");
     }
-    if (content == CONTENT_NOT_JSON) {
+    if (content == BODY_NOT_JSON) {
         column = (struct column){.value = key, .type = COLUMN_TEXT};
     }
-    column.name = request_word(name);
+    column.name = request_arg(name);
     return mapping_row(mapping, &(struct row){&column, 1}, NULL, batch);
 }
 
@@ -272,12 +272,12 @@ enum sync_status record_read(struct record_reader *reader, struct mapping *mappi
         reader->copy = allocated(malloc(bytes));
         reader->capacity = bytes;
     }
-    const enum content content =
-        value.iov_base != NULL ? unwrap(&reader->outer, reader->copy + key.iov_len, value, &other) : CONTENT_OTHER;
-    if (content == CONTENT_OTHER && other.type == COLUMN_NULL) {
+    const enum body_kind content =
+        value.iov_base != NULL ? unwrap(&reader->outer, reader->copy + key.iov_len, value, &other) : BODY_OTHER;
+    if (content == BODY_OTHER && other.type == COLUMN_NULL) {
         return delete_by_key(reader, mapping, key, batch);
     }
-    if (content != CONTENT_OBJECT) {
+    if (content != BODY_OBJECT) {
         return sync_fail(reader->sync, SYNC_STOP, "its value is not a JSON object (of at most %u members)",
                          MEMBERS_MAX);
     }

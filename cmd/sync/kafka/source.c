@@ -378,7 +378,7 @@ static enum sync_status convert(struct source *source, const struct topic *topic
     if (status != SYNC_STOP) {
         return status;
     }
-    batch_cut(batch, n);
+    batch_truncate(batch, n);
     (void)snprintf(place, sizeof place, "%s:%" PRId32 ":%" PRId64, topic->name, record->partition, record->offset);
     if (sync->settings->skip != NULL && strcmp(sync->settings->skip, place) == 0) {
         sync_log("skipping the record %s: %s", place, sync->error);
@@ -446,7 +446,7 @@ static enum sync_status take_held(struct source *source, struct batch *batch, si
         const enum sync_status status = convert(source, topic, record, batch);
         if (n > 0 &&
             (status != SYNC_OK || batch->bytes > bytes_max || batch->changes[batch->n - 1].kind == CHANGE_CLEAR)) {
-            batch_cut(batch, n);
+            batch_truncate(batch, n);
             return SYNC_OK;
         }
         if (status != SYNC_OK) {

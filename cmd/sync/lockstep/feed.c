@@ -52,7 +52,7 @@ static enum sync_status check_cluster(struct feed *f)
 }
 
 /* SYNC_OK: the reader may be called again. */
-static enum sync_status judge(struct feed *f, enum feed_outcome outcome)
+static enum sync_status check_outcome(struct feed *f, enum feed_outcome outcome)
 {
     const struct feed_reader *reader = &f->reader;
     const bool is_off = reader->failure == FEED_FAILURE_OFF;
@@ -78,7 +78,7 @@ static enum sync_status judge(struct feed *f, enum feed_outcome outcome)
         return sync_fail(
             f->sync, SYNC_STOP,
             "no node has the changes after %s any more (%s). Raise feed-size, and start once with --reset: %s",
-            reader->places.at[reader->shard].position, reader->error,
+            reader->positions.at[reader->shard].position, reader->error,
             f->mirrors ? "that empties the table, and copies the keys again" : "those changes are not sent");
     case FEED_FAILURE_FOREIGN:
         return sync_fail(f->sync, SYNC_STOP, "%s", reader->error);
@@ -101,7 +101,7 @@ static enum sync_status begin(struct feed *f)
 {
     while (!sync_is_stopping()) {
         const enum feed_outcome outcome = feed_reader_begin(&f->reader);
-        const enum sync_status status = judge(f, outcome);
+        const enum sync_status status = check_outcome(f, outcome);
         if (status != SYNC_OK || outcome == FEED_SOME) {
             return status;
         }
@@ -137,7 +137,7 @@ static enum sync_status parse_position(struct feed *f, const char *position)
         char *lines = allocated(strndup(position, len));
         translate(lines, ",;", " \n");
         FILE *file = allocated(fmemopen(lines, len, "r"));
-        f->reader.has_begun = feed_places_read(&f->reader.places, file);
+        f->reader.has_begun = feed_positions_read(&f->reader.positions, file);
         (void)fclose(file);
         free(lines);
         (void)snprintf(f->cluster, sizeof f->cluster, "%s", position + len + 1);
@@ -154,7 +154,7 @@ static void set_position(const struct feed *f, struct batch *batch)
     size_t len = 0;
     FILE *out = allocated(open_memstream(&position, &len));
     const bool ok = fputs(f->stage == STAGE_FOLLOW ? "" : COPYING, out) >= 0 &&
-                    feed_places_write(&f->reader.places, out) && fputs(f->cluster, out) >= 0;
+                    feed_positions_write(&f->reader.positions, out) && fputs(f->cluster, out) >= 0;
 
     (void)allocated(fclose(out) == 0 && ok ? position : NULL);
     position[len - strlen(f->cluster) - 1] = '@'; /* the last line break */
@@ -187,7 +187,7 @@ static enum sync_status feed_open(struct sync *sync, const char *position, void 
     f->reader.timeout_ms = sync->settings->timeout_ms;
     f->reader.once = sync->settings->is_once;
     f->reader.is_connector = true;
-    feed_places_init(&f->reader.places, FEED_NOW);
+    feed_positions_init(&f->reader.positions, FEED_NOW);
     f->reader.remedy =
         "Check --addr, --name and --region. If the cluster was restored or created again, start once with --reset";
     f->reader.warns = warn_cb;
@@ -250,10 +250,10 @@ static bool is_change(const struct feed *f, const struct stream_item *item)
 
 static void add_clear(const struct feed *f, struct iovec slots, struct iovec together, struct batch *batch)
 {
-    const struct change_field field = {request_word("together"), together};
+    const struct change_field field = {request_arg("together"), together};
 
     batch_add(batch, &(struct change){.kind = CHANGE_CLEAR,
-                                      .key = request_word(f->prefix),
+                                      .key = request_arg(f->prefix),
                                       .value = slots,
                                       .fields = &field,
                                       .n_fields = together.iov_len > 0});
@@ -266,9 +266,9 @@ static enum sync_status take(struct feed *f, struct stream_item *item, struct ba
     if (!f->mirrors) {
         const char *shard = f->reader.at[f->reader.shard].source.shard;
         if (shard[0] != '\0' && item->n_fields < STREAM_FIELDS_MAX) {
-            item->fields[item->n_fields++] = (struct change_field){request_word("shard"), request_word(shard)};
+            item->fields[item->n_fields++] = (struct change_field){request_arg("shard"), request_arg(shard)};
         }
-        stream_item_add(item, key.iov_base != NULL ? key : request_word(f->prefix), batch);
+        stream_item_add(item, key.iov_base != NULL ? key : request_arg(f->prefix), batch);
     } else if (text_is(op, "flush")) {
         sync_log("the keys were flushed: deleting their rows");
         add_clear(f, stream_item_field(item, "slots"), stream_item_field(item, "together"), batch);
@@ -343,7 +343,7 @@ static enum sync_status feed_read(void *source, struct batch *batch, size_t byte
     if (f->reader.n_entries == 0 && !f->has_moved) { /* the first position is stored at once */
         const enum feed_outcome outcome = feed_reader_poll(&f->reader, wait_ms);
         f->has_moved = outcome == FEED_SOME;
-        status = judge(f, outcome);
+        status = check_outcome(f, outcome);
     }
     if (status == SYNC_OK) {
         status = take_entries(f, batch, bytes_max);

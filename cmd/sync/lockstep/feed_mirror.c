@@ -99,7 +99,7 @@ enum sync_status mirror_read(struct mirror *m, struct batch *batch)
     enum sync_status status = SYNC_OK;
 
     for (size_t i = 0; i < 3 * m->unread.n; i++) {
-        const struct iovec argv[] = {request_word(commands[i % 3]), m->unread.changes[i / 3].key};
+        const struct iovec argv[] = {request_arg(commands[i % 3]), m->unread.changes[i / 3].key};
         (void)allocated(requests_add(&requests, argv, 2) ? requests.data : NULL);
     }
     if (requests.len > 0 && !connection_write(m->link.connection, requests.data, requests.len)) {
@@ -131,7 +131,7 @@ static enum sync_status read_later(struct mirror *m, struct iovec key, struct ba
 enum sync_status mirror_scan(struct mirror *m, struct batch *batch, bool *is_done)
 {
     struct batch page = {0};
-    const enum sync_status status = link_scan(&m->link, request_word(m->prefix), SCAN_COUNT, m->cursor, &page);
+    const enum sync_status status = link_scan(&m->link, request_arg(m->prefix), SCAN_COUNT, m->cursor, &page);
 
     *is_done = status == SYNC_OK && strcmp(m->cursor, "0") == 0;
     for (size_t i = 0; i < page.n; i++) {
@@ -173,7 +173,7 @@ enum sync_status mirror_take(struct mirror *m, const struct stream_item *item, s
     if (is_command(&name, "del")) {
         const bool has_expired = text_is(op, "expired") || text_is(op, "hexpired");
         change.kind = CHANGE_DELETE;
-        change.value = has_expired ? request_word("expired") : text_is(op, "evicted") ? op : (struct iovec){0};
+        change.value = has_expired ? request_arg("expired") : text_is(op, "evicted") ? op : (struct iovec){0};
         batch_add(batch, &change);
         return SYNC_OK;
     }

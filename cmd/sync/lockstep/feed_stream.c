@@ -64,7 +64,7 @@ void stream_item_add(const struct stream_item *item, struct iovec key, struct ba
 {
     batch_add(batch, &(struct change){.kind = CHANGE_EVENT,
                                       .key = key,
-                                      .value = request_word(item->id),
+                                      .value = request_arg(item->id),
                                       .fields = item->fields,
                                       .n_fields = item->n_fields});
 }

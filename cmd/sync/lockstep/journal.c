@@ -179,7 +179,7 @@ static enum sync_status journal_open(struct sync *sync, const char *position, vo
 /* Takes whole transfers from the `count` entries of the reply. */
 static enum sync_status take(struct journal *j, int64_t count, struct batch *batch, size_t bytes_max)
 {
-    const struct iovec key = request_word(j->sync->settings->ledger);
+    const struct iovec key = request_arg(j->sync->settings->ledger);
     uint64_t n = j->n;
     size_t whole = 0;
 
@@ -199,7 +199,7 @@ static enum sync_status take(struct journal *j, int64_t count, struct batch *bat
             memcpy(j->id, item.id, sizeof j->id);
         }
     }
-    batch_cut(batch, whole);
+    batch_truncate(batch, whole);
     if (whole > 0) {
         batch->source_ms = strtoull(j->id, NULL, 10);
     }

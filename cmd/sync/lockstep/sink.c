@@ -20,7 +20,7 @@
 #include "cmd/sync/text.h"
 
 #define ENTRY_BYTES_DEFAULT ((size_t)16 * 1024 * 1024) /* max-entry-size */
-#define WORD_BYTES 16u                                 /* more than a word costs in an entry, beside its bytes */
+#define ARG_OVERHEAD_BYTES 16u                         /* more than a word costs in an entry, beside its bytes */
 #define SCAN_COUNT "1000"
 #define SHOWN_BYTES_MAX 100u
 #define NUMBER_BYTES sizeof "18446744073709551615"
@@ -49,25 +49,25 @@ struct sink {
 
 /* --- Commands ----------------------------------------------------------------------------------------------------- */
 
-static void word(struct sink *sink, struct iovec bytes)
+static void add_arg(struct sink *sink, struct iovec bytes)
 {
     if (sink->n_words == sink->words_capacity) {
         sink->words_capacity = 2 * sink->n_words + 64;
         sink->words = allocated(realloc(sink->words, sink->words_capacity * sizeof *sink->words));
     }
-    sink->words[sink->n_words++] = bytes.iov_len > 0 ? bytes : request_word("");
+    sink->words[sink->n_words++] = bytes.iov_len > 0 ? bytes : request_arg("");
 }
 
 static void text(struct sink *sink, const char *string)
 {
-    word(sink, request_word(string));
+    add_arg(sink, request_arg(string));
 }
 
 static void begin(struct sink *sink, const char *command, struct iovec key)
 {
     sink->n_words = 0;
     text(sink, command);
-    word(sink, key);
+    add_arg(sink, key);
 }
 
 static void end(struct sink *sink)
@@ -126,7 +126,7 @@ static enum sync_status commit(struct sink *sink, struct reply_item *first)
     enum sync_status status = link_call(&sink->link, 1, (const char *[]){"MULTI"}, NULL, &replies);
 
     sink->refusal = REFUSAL_OTHER;
-    begin(sink, "EXEC", request_word("FENCE"));
+    begin(sink, "EXEC", request_arg("FENCE"));
     text(sink, sink->sync->lease_key);
     text(sink, sink->token);
     end(sink);
@@ -148,7 +148,7 @@ static enum sync_status commit(struct sink *sink, struct reply_item *first)
 
 static void add_position(struct sink *sink, const char *position, bool only_if_absent)
 {
-    begin(sink, "SET", request_word(sink->sync->position_key));
+    begin(sink, "SET", request_arg(sink->sync->position_key));
     text(sink, position);
     if (only_if_absent) {
         text(sink, "NX");
@@ -191,7 +191,7 @@ static bool is_too_large(const struct sink *sink, const struct change *change)
     size_t bytes = change->value.iov_len;
 
     for (unsigned i = 0; i < change->n_fields; i++) {
-        bytes += change->fields[i].name.iov_len + change->fields[i].value.iov_len + (size_t)2 * WORD_BYTES;
+        bytes += change->fields[i].name.iov_len + change->fields[i].value.iov_len + (size_t)2 * ARG_OVERHEAD_BYTES;
     }
     if (bytes > sink->entry_bytes / 2) {
         sync_skip(sink->sync,
@@ -263,8 +263,8 @@ static void add_fields(struct sink *sink, const struct change *change)
     }
     for (unsigned i = 0; i < change->n_fields; i++) {
         if (change->fields[i].value.iov_base != NULL) {
-            word(sink, change->fields[i].name);
-            word(sink, change->fields[i].value);
+            add_arg(sink, change->fields[i].name);
+            add_arg(sink, change->fields[i].value);
         }
     }
     if (n_values > 0) {
@@ -273,7 +273,7 @@ static void add_fields(struct sink *sink, const struct change *change)
     begin(sink, "HDEL", change->key);
     for (unsigned i = 0; i < change->n_fields; i++) {
         if (change->fields[i].value.iov_base == NULL) {
-            word(sink, change->fields[i].name);
+            add_arg(sink, change->fields[i].name);
         }
     }
     if (n_values < change->n_fields) {
@@ -285,7 +285,7 @@ static void add_write(struct sink *sink, const struct change *change)
 {
     if (change->kind == CHANGE_STRING) {
         begin(sink, "SET", change->key);
-        word(sink, change->value);
+        add_arg(sink, change->value);
         end(sink);
     } else {
         add_fields(sink, change);
@@ -301,10 +301,10 @@ static enum sync_status write_steps(struct sink *sink, const struct step *steps,
 {
     if (!sink->is_spread) {
         add_position(sink, "", true);
-        begin(sink, "DEL", request_word(sink->sync->position_key));
+        begin(sink, "DEL", request_arg(sink->sync->position_key));
         for (size_t i = 0; i < n; i++) {
             if (steps[i].deletes) {
-                word(sink, steps[i].change->key);
+                add_arg(sink, steps[i].change->key);
             }
         }
         end(sink);
@@ -353,7 +353,7 @@ static enum sync_status delete_page(struct sink *sink, const struct batch *page)
         for (size_t bytes = 0; i < page->n && bytes < sink->entry_bytes / 8; i++) {
             begin(sink, "DEL", page->changes[i].key);
             end(sink);
-            bytes += page->changes[i].key.iov_len + (size_t)2 * WORD_BYTES;
+            bytes += page->changes[i].key.iov_len + (size_t)2 * ARG_OVERHEAD_BYTES;
         }
         const bool is_fenced = !sink->is_spread;
         status = is_fenced ? commit(sink, NULL) : exchange(sink, &(struct reply_item){0});
@@ -439,7 +439,7 @@ static enum sync_status read_position(struct sink *sink, char **position)
 {
     struct reply_item stored = {0};
 
-    begin(sink, "GET", request_word(sink->sync->position_key));
+    begin(sink, "GET", request_arg(sink->sync->position_key));
     end(sink);
     const enum sync_status status = commit(sink, &stored);
     const bool exists = status == SYNC_OK && !stored.is_null && stored.len > 0;

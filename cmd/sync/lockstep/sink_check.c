@@ -7,7 +7,7 @@
 #include "cmd/sync/mapping.h"
 #include "cmd/sync/text.h"
 
-#define PROBE_WORDS_MAX 7
+#define PROBE_ARGS_MAX 7
 #define KEY "" /* in a probe: a key of a template */
 
 #define ALL_FORMS (1u << FORM_INVALIDATE | 1u << FORM_HASH | 1u << FORM_JSON)
@@ -15,7 +15,7 @@
 /* The commands of the sink and the lease. They are only queued, which is when permissions are checked. */
 static const struct {
     unsigned forms;
-    const char *words[PROBE_WORDS_MAX];
+    const char *words[PROBE_ARGS_MAX];
 } PROBES[] = {
     {ALL_FORMS, {"lock", KEY, "PX", "1"}},
     {ALL_FORMS, {"check", "XX", KEY}},
@@ -71,7 +71,7 @@ static struct iovec hashed_part(const char *key)
     char *open = strchr(key, '{');
     const char *close = open != NULL ? strchr(open, '}') : NULL;
 
-    return close != NULL && close > open + 1 ? (struct iovec){open + 1, (size_t)(close - open - 1)} : request_word(key);
+    return close != NULL && close > open + 1 ? (struct iovec){open + 1, (size_t)(close - open - 1)} : request_arg(key);
 }
 
 /* Without the permission for INFO, the cluster counts as having one shard. That only costs time. */
@@ -131,7 +131,7 @@ struct findings {
 static enum sync_status probe(struct link *link, const char *key, struct findings *found)
 {
     for (size_t i = 0; i < N_PROBES; i++) {
-        const char *words[PROBE_WORDS_MAX];
+        const char *words[PROBE_ARGS_MAX];
         struct reply_item reply;
         int n = 0;
         if ((PROBES[i].forms & 1u << link->sync->settings->form) == 0) {
@@ -177,7 +177,7 @@ static enum sync_status probe_all(struct link *link, struct findings *found)
 
 static void print_pattern(const struct sync *sync, const char *prefix)
 {
-    char *pattern = link_pattern(request_word(prefix));
+    char *pattern = link_pattern(request_arg(prefix));
 
     sync_print(sync, " '~%s'", pattern);
     free(pattern);

@@ -29,7 +29,7 @@ static void sink_close(void *sink)
 }
 
 /* Quotes the names, and looks for the tables. */
-static enum sync_status look(struct sink *s)
+static enum sync_status find_tables(struct sink *s)
 {
     PGresult *result;
     const enum sync_status status =
@@ -59,7 +59,7 @@ static enum sync_status connect_to(struct sync *sync, struct sink **sink)
     s->table.session = &s->session;
     s->layout = sync->settings->ledger != NULL ? &pg_journal_layout : &pg_keys_layout;
     const enum sync_status status = pg_open(&s->session, sync, PG_WRITING);
-    return status == SYNC_OK ? look(s) : status;
+    return status == SYNC_OK ? find_tables(s) : status;
 }
 
 static enum sync_status create(struct sink *s, const char *name, const struct pg_layout *layout)

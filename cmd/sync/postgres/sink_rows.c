@@ -104,8 +104,8 @@ static void fold(struct pg_arrays arrays[STATEMENTS], const struct change *chang
         pg_array_add(&columns[2], none);
     }
     pg_array_add(&columns[3], gone);
-    pg_array_add(&columns[4], changes[first].kind == CHANGE_PATCH ? request_word("") : none);
-    pg_array_add(&columns[5], is_stale ? request_word("") : none);
+    pg_array_add(&columns[4], changes[first].kind == CHANGE_PATCH ? request_arg("") : none);
+    pg_array_add(&columns[5], is_stale ? request_arg("") : none);
 }
 
 static void format_statement(char sql[PG_SQL_BYTES], enum statement statement, const char *table)
@@ -140,7 +140,7 @@ static enum sync_status clear_step(const struct pg_table *table, const PGresult 
 
     pg_arrays_init(&doomed, 1);
     for (int i = 0; i < PQntuples(keys); i++) {
-        struct iovec key = request_word(PQgetvalue(keys, i, 0));
+        struct iovec key = request_arg(PQgetvalue(keys, i, 0));
         void *decoded = NULL;
         if (strncmp(key.iov_base, "\\x", 2) == 0) {
             key.iov_base = decoded = allocated(PQunescapeBytea(key.iov_base, &key.iov_len));

@@ -29,7 +29,7 @@ enum stage {
     STAGE_ANNOUNCE, /* gives PG_POSITION_COPYING until the sink has stored it */
     STAGE_PREPARE,  /* provides the publication, drops the slot, and asks for a new one */
     STAGE_CREATE,   /* PostgreSQL waits for running transactions */
-    STAGE_SETTLE,   /* until all sessions see the commits that are before the slot, and so not in the stream */
+    STAGE_AWAIT,    /* until all sessions see the commits that are before the slot, and so not in the stream */
     STAGE_CHOOSE,   /* clears the next table that must be copied, or starts the stream */
     STAGE_COPY,
     STAGE_FLUSH, /* until the commits that the copy shows are durable */
@@ -130,13 +130,13 @@ static enum sync_status await_slot(struct source *source, unsigned wait_ms)
     if (status == SYNC_OK) {
         source->position.lsn = lsn_parse(PQgetvalue(slot, 0, 1));
         source->next_xid = horizon.next;
-        source->stage = STAGE_SETTLE;
+        source->stage = STAGE_AWAIT;
     }
     PQclear(slot);
     return status;
 }
 
-static enum sync_status settle(struct source *source)
+static enum sync_status await_old_transactions(struct source *source)
 {
     struct horizon horizon;
     const enum sync_status status = slot_horizon(&source->tables, &horizon);
@@ -394,7 +394,7 @@ static enum sync_status source_read(void *state, struct batch *batch, size_t byt
     struct source *source = state;
 
     /* These stages can take hours, and a table whose updates fail must be withdrawn meanwhile. */
-    if (source->stage != STAGE_CREATE && source->stage != STAGE_SETTLE && source->stage != STAGE_COPY) {
+    if (source->stage != STAGE_CREATE && source->stage != STAGE_AWAIT && source->stage != STAGE_COPY) {
         source->review_ms = now_ms() + REVIEW_MS;
     } else if (now_ms() >= source->review_ms) {
         const enum sync_status status = setup_review(&source->tables);
@@ -409,8 +409,8 @@ static enum sync_status source_read(void *state, struct batch *batch, size_t byt
         return prepare(source);
     case STAGE_CREATE:
         return await_slot(source, wait_ms);
-    case STAGE_SETTLE:
-        return settle(source);
+    case STAGE_AWAIT:
+        return await_old_transactions(source);
     case STAGE_CHOOSE:
         return choose(source, batch);
     case STAGE_COPY:

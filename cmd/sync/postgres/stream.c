@@ -24,7 +24,7 @@ struct relation {
     unsigned table;
     bool belongs; /* says the catalog */
     bool fits;    /* it has the table's columns, and the key's in its identity */
-    struct place {
+    struct column_position {
         unsigned cell;
         bool is_identity;
     } * places; /* of the table's columns: a partition may have them in another order */
@@ -226,17 +226,17 @@ static unsigned find_cell(const struct pgoutput_tuple *names, struct iovec name)
 }
 
 /* False: the relation has other columns than the table, or its old rows would lack a column of the key. */
-static bool place_columns(const struct table *table, const struct pgoutput_tuple *names, struct place *places)
+static bool map_columns(const struct table *table, const struct pgoutput_tuple *names, struct column_position *places)
 {
     for (unsigned i = 0; i < table->n_columns; i++) {
         const unsigned cell = find_cell(names, table->columns[i].name);
         if (cell == names->n) {
             return false;
         }
-        places[i] = (struct place){cell, names->cells[cell].is_identity};
+        places[i] = (struct column_position){cell, names->cells[cell].is_identity};
     }
     for (unsigned i = 0; mapping_column(table->mapping, i) != NULL; i++) {
-        const unsigned cell = find_cell(names, request_word(mapping_column(table->mapping, i)));
+        const unsigned cell = find_cell(names, request_arg(mapping_column(table->mapping, i)));
         if (cell == names->n || !names->cells[cell].is_identity) {
             return false;
         }
@@ -252,7 +252,7 @@ static struct relation *relation_of(struct pg_stream *stream, uint32_t oid, unsi
         }
     }
     stream->relations = allocated(realloc(stream->relations, (stream->n_relations + 1) * sizeof *stream->relations));
-    struct place *places = allocated(calloc(stream->tables->all[table].n_columns, sizeof *places));
+    struct column_position *places = allocated(calloc(stream->tables->all[table].n_columns, sizeof *places));
     stream->relations[stream->n_relations] = (struct relation){.oid = oid, .table = table, .places = places};
     return &stream->relations[stream->n_relations++];
 }
@@ -286,7 +286,7 @@ static enum sync_status take_relation(struct pg_stream *stream)
         const bool belongs = table_has(table, message->relation);
         if (belongs || (may_be_former && table->is_partitioned)) {
             struct relation *relation = relation_of(stream, message->relation, t);
-            relation->fits = place_columns(table, &message->after, relation->places);
+            relation->fits = map_columns(table, &message->after, relation->places);
             relation->belongs = belongs;
         }
     }
@@ -310,7 +310,7 @@ static enum sync_status map_row(struct pg_stream *stream, const struct relation 
         return malformed(stream);
     }
     for (unsigned i = 0; i < table->n_columns; i++) {
-        const struct place place = relation->places[i];
+        const struct column_position place = relation->places[i];
         const bool has_old = old->is_present && place.is_identity && !old->cells[place.cell].is_unchanged;
         if (has_old) {
             stream->before[before.n++] = table_column(table, i, old->cells[place.cell].text);
@@ -494,7 +494,7 @@ static void move_changes(struct batch *from, size_t first, struct batch *to)
     for (size_t i = first; i < from->n; i++) {
         batch_add(to, &from->changes[i]);
     }
-    batch_cut(from, first);
+    batch_truncate(from, first);
 }
 
 /* Decides about the changes of the incomplete transaction. */

@@ -41,7 +41,7 @@ static struct wanted wanted_by(const struct plan *p)
 /* What node `i` says of a new group; NULL: it has none, or one that was replaced. */
 static const struct node_group *find_group(const struct plan *p, unsigned i, const char *name)
 {
-    const struct node_group *group = plan_said(p, i, name);
+    const struct node_group *group = plan_group_report(p, i, name);
 
     return group != NULL && group->successor.uuid[0] == '\0' ? group : NULL;
 }
@@ -89,7 +89,7 @@ static bool is_awaited_cb(const struct plan *p, const struct node_group *said)
 }
 
 /* The group begins on a node at home. */
-static enum verdict record(struct plan *p, const struct added_group *added)
+static enum plan_result record(struct plan *p, const struct added_group *added)
 {
     const struct node_set *without = &p->job.without;
     const uint64_t lost = without->n > 0 ? without->ids[0] : 0;
@@ -103,9 +103,10 @@ static enum verdict record(struct plan *p, const struct added_group *added)
         if (node->up && strcmp(node_group_region(p->regions.groups[0].state, node->member.id), added->home) == 0) {
             const struct node_name_text last = node_name_format(lost, NULL); /* older versions don't take it */
             (void)plan_wait(p, JOB_AWAITS_STEP, "a node in %s begins the group", added->home);
-            return plan_await(p, plan_ask(p, p->regions.groups[0].leader,
-                                          WORDS("RECOVER", "ADD", added->name, uuid, added->home,
-                                                DIGITS(node->member.id), plan_is_without(p, lost) ? last.text : NULL)));
+            return plan_await(
+                p, plan_ask(p, p->regions.groups[0].leader,
+                            PLAN_ARGS("RECOVER", "ADD", added->name, uuid, added->home, DIGITS(node->member.id),
+                                      plan_is_without(p, lost) ? last.text : NULL)));
         }
     }
     if (p->job.is_committed && regions_find(&p->regions, added->home) < p->regions.n) {
@@ -129,7 +130,7 @@ static void renew(struct plan *p, const struct wanted *w, bool begins)
             is_due = is_due || lacks(p, i, added);
         }
         const struct answer *answer =
-            is_due ? restart_ask(p, p->view->nodes[i].member.id, WORDS("RECOVER", "RENEW")) : NULL;
+            is_due ? restart_ask(p, p->view->nodes[i].member.id, PLAN_ARGS("RECOVER", "RENEW")) : NULL;
         if (answer != NULL && answer_is_refusal(answer)) {
             (void)plan_refuse(p, "node %s: %s", NAMED(p, p->view->nodes[i].member.id), answer->text);
             return;
@@ -141,9 +142,9 @@ static void renew(struct plan *p, const struct wanted *w, bool begins)
 }
 
 /* All new groups have leaders. */
-static enum verdict follow(struct plan *p, const struct wanted *w)
+static enum plan_result follow(struct plan *p, const struct wanted *w)
 {
-    enum verdict verdict = DONE;
+    enum plan_result verdict = DONE;
 
     for (const struct added_group *added = w->at; added < w->at + w->n && verdict != REFUSED; added++) {
         unsigned i = 0;
@@ -154,7 +155,7 @@ static enum verdict follow(struct plan *p, const struct wanted *w)
             (void)plan_wait(p, JOB_AWAITS_STEP, "node %s learns of %s", NAMED(p, p->view->nodes[i].member.id),
                             added->name);
             verdict = plan_await(p, plan_ask(p, p->regions.groups[0].leader,
-                                             WORDS("RECOVER", "FOLLOW", newest_group(p, added->name)->cluster)));
+                                             PLAN_ARGS("RECOVER", "FOLLOW", newest_group(p, added->name)->cluster)));
         }
     }
     if (verdict == WAITS) {
@@ -164,9 +165,9 @@ static enum verdict follow(struct plan *p, const struct wanted *w)
 }
 
 /* DONE: all new groups have leaders. */
-static enum verdict begin(struct plan *p, const struct wanted *w)
+static enum plan_result begin(struct plan *p, const struct wanted *w)
 {
-    enum verdict verdict = DONE;
+    enum plan_result verdict = DONE;
 
     for (const struct added_group *added = w->at; added < w->at + w->n; added++) {
         if (newest_group(p, added->name) != NULL && !is_led(p, added->name)) {
@@ -186,7 +187,7 @@ static enum verdict begin(struct plan *p, const struct wanted *w)
 }
 
 /* Older nodes forward no request to a node that has more groups than they have. */
-enum verdict addition_check(struct plan *p)
+enum plan_result addition_check(struct plan *p)
 {
     if (p->view->leader == NULL) {
         return p->regions.n > 0 ? DONE : WAITS;
@@ -198,7 +199,7 @@ enum verdict addition_check(struct plan *p)
     return p->regions.n > 0 ? DONE : plan_refuse(p, "this cluster has no regions");
 }
 
-enum verdict addition_plan(struct plan *p)
+enum plan_result addition_plan(struct plan *p)
 {
     const struct wanted w = wanted_by(p);
 
@@ -213,7 +214,7 @@ enum verdict addition_plan(struct plan *p)
             return plan_wait(p, JOB_AWAITS_NODE, "no node of %s answers", p->regions.list[i].name);
         }
     }
-    enum verdict verdict = begin(p, &w);
+    enum plan_result verdict = begin(p, &w);
     verdict = verdict == DONE ? follow(p, &w) : verdict;
     if (verdict == DONE) {
         origins_note(&p->job.origins, &p->regions);

@@ -25,7 +25,7 @@ const struct region *ending_living_region(const struct regions *regions, const c
     return NULL;
 }
 
-bool ending_has_heir(const struct cluster_view *view, const struct regions *regions, const char *name)
+bool ending_has_recipient(const struct cluster_view *view, const struct regions *regions, const char *name)
 {
     for (unsigned g = 0; g < regions->n_groups; g++) {
         const char *other = regions->groups[g].state->name;
@@ -56,7 +56,7 @@ bool ending_has_begun(const struct cluster_view *view, const char *name, char uu
 enum answer_kind ending_ask(struct plan *p, const struct lost_group *e, const struct region_group *into, uint64_t node)
 {
     const enum answer_kind kind =
-        plan_query(p, node, WORDS("RECOVER", "MERGED", e->name, "GROUP", into->state->name))->kind;
+        plan_query(p, node, PLAN_ARGS("RECOVER", "MERGED", e->name, "GROUP", into->state->name))->kind;
 
     if (kind == ANSWER_OTHER_SLOTS) {
         (void)plan_wait(p, JOB_AWAITS_STEP, "slots of %s move to where %s has them: see `lockstep shard status`",
@@ -67,23 +67,23 @@ enum answer_kind ending_ask(struct plan *p, const struct lost_group *e, const st
     return kind;
 }
 
-static enum verdict record(struct plan *p, const struct lost_group *e, const struct region_group *heir)
+static enum plan_result record(struct plan *p, const struct lost_group *e, const struct region_group *heir)
 {
     char tombstone[NODE_GROUP_UUID_BYTES], home[NODE_GROUP_NAME_MAX];
 
     (void)snprintf(tombstone, sizeof tombstone, MERGE_TOMBSTONE_TEXT "%.8s", e->uuid + SHARED_DIGITS);
     if (heir != NULL) {
-        (void)snprintf(home, sizeof home, MERGE_TOMBSTONE_HEIR "%.8s", heir->state->cluster + SHARED_DIGITS);
+        (void)snprintf(home, sizeof home, MERGE_TOMBSTONE_RECIPIENT "%.8s", heir->state->cluster + SHARED_DIGITS);
     } else {
         (void)snprintf(home, sizeof home, "%.*s", (int)strlen(e->name) - 1, e->name);
     }
-    return plan_record(p, e->name, WORDS("CLOSE", e->uuid, tombstone, home));
+    return plan_record(p, e->name, PLAN_ARGS("CLOSE", e->uuid, tombstone, home));
 }
 
-enum verdict ending_close(struct plan *p, const struct lost_group *e, const struct region_group *heir)
+enum plan_result ending_close(struct plan *p, const struct lost_group *e, const struct region_group *heir)
 {
     for (unsigned i = 0; i < p->view->n; i++) {
-        const struct node_group *said = plan_said(p, i, e->name);
+        const struct node_group *said = plan_group_report(p, i, e->name);
         if (said != NULL && strcmp(said->cluster, e->uuid) == 0 && !has_ended(said)) {
             return record(p, e, heir);
         }
@@ -98,21 +98,21 @@ static bool serves_cb(const struct plan *p, const struct node_group *said)
     return said->successor.uuid[0] == '\0' && group != NULL && group->is_served;
 }
 
-enum verdict ending_drop_copies(struct plan *p, const struct lost_group *e)
+enum plan_result ending_drop_copies(struct plan *p, const struct lost_group *e)
 {
     unsigned i = 0;
 
     if (!restart_is_calm(p, serves_cb)) {
         return WAITS;
     }
-    while (i < p->view->n && !has_ended(plan_said(p, i, e->name))) {
+    while (i < p->view->n && !has_ended(plan_group_report(p, i, e->name))) {
         i++;
     }
     if (i == p->view->n) {
         return DONE;
     }
     const uint64_t id = p->view->nodes[i].member.id;
-    const struct answer *answer = restart_ask(p, id, WORDS("RECOVER", "RENEW"));
+    const struct answer *answer = restart_ask(p, id, PLAN_ARGS("RECOVER", "RENEW"));
     if (answer == NULL || p->job.restarting != 0) {
         return WAITS;
     }
@@ -120,7 +120,7 @@ enum verdict ending_drop_copies(struct plan *p, const struct lost_group *e)
         return plan_refuse(p, "node %s: %s", NAMED(p, id), answer->text);
     }
     /* A group that was lost at the same time lacks the record. If it is the first one, the node waits for that. */
-    return plan_said(p, i, e->name)->successor.is_agreed
+    return plan_group_report(p, i, e->name)->successor.is_agreed
                ? plan_wait(p, JOB_AWAITS_STEP, "node %s prepares to drop %s", NAMED(p, id), e->name)
                : record(p, e, NULL);
 }

@@ -11,7 +11,7 @@
 /* The region of the merge group of this name; NULL: none of its nodes answers. */
 const struct region *ending_living_region(const struct regions *regions, const char *name);
 /* True if another merge group is serving, and so would keep the keys. */
-bool ending_has_heir(const struct cluster_view *view, const struct regions *regions, const char *name);
+bool ending_has_recipient(const struct cluster_view *view, const struct regions *regions, const char *name);
 
 /* True if a node reports a copy of an ended group of this name. Then `uuid`, unless it is NULL, gets that group's
  * uuid. */
@@ -23,8 +23,8 @@ enum answer_kind ending_ask(struct plan *plan, const struct lost_group *ending, 
                             uint64_t node);
 /* `heir` gets the shares of bounded counters; NULL: sales may be lost, so they freeze. DONE: all nodes that answer have
  * retired their copies. */
-enum verdict ending_close(struct plan *plan, const struct lost_group *ending, const struct region_group *heir);
+enum plan_result ending_close(struct plan *plan, const struct lost_group *ending, const struct region_group *heir);
 /* Restarts the nodes without their retired copies. DONE: all have dropped them, and have caught up again. */
-enum verdict ending_drop_copies(struct plan *plan, const struct lost_group *ending);
+enum plan_result ending_drop_copies(struct plan *plan, const struct lost_group *ending);
 
 #endif

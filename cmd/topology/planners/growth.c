@@ -10,7 +10,7 @@
 #define MERGE_LAG_MS_MAX 3000u
 
 /* DONE: the shard has regions, and a leader. */
-static enum verdict check_leader(struct plan *p)
+static enum plan_result check_leader(struct plan *p)
 {
     if (p->view->leader == NULL) {
         return plan_wait(p, JOB_AWAITS_LEADER, "no leader is known");
@@ -53,9 +53,9 @@ static const struct node_spare *choose_spare(struct plan *p)
     return n >= count_missing(p) ? chosen : NULL;
 }
 
-enum verdict growth_check(struct plan *p)
+enum plan_result growth_check(struct plan *p)
 {
-    const enum verdict result = check_leader(p);
+    const enum plan_result result = check_leader(p);
     char merge_group[REGION_NAME_MAX + 1];
 
     if (result != DONE) {
@@ -75,7 +75,7 @@ enum verdict growth_check(struct plan *p)
 }
 
 /* Only the leader knows the ids of removed nodes. If one of those is chosen, it names the next free one. */
-static enum verdict admit(struct plan *p, const struct node_spare *spare)
+static enum plan_result admit(struct plan *p, const struct node_spare *spare)
 {
     uint64_t id = p->job.visit.next_id;
 
@@ -83,8 +83,8 @@ static enum verdict admit(struct plan *p, const struct node_spare *spare)
         id = p->view->nodes[i].member.id >= id ? p->view->nodes[i].member.id + 1 : id;
     }
     (void)plan_wait(p, JOB_AWAITS_STEP, "%s becomes a member", spare->address);
-    const struct answer *answer = plan_ask(p, p->view->leader->member.id,
-                                           WORDS("MEMBER", "ADD", DIGITS(id), spare->address, p->job.request.region));
+    const struct answer *answer = plan_ask(
+        p, p->view->leader->member.id, PLAN_ARGS("MEMBER", "ADD", DIGITS(id), spare->address, p->job.request.region));
     if (answer->kind == ANSWER_ID_USED) {
         p->job.visit.next_id = answer->node;
         return WAITS;
@@ -93,9 +93,9 @@ static enum verdict admit(struct plan *p, const struct node_spare *spare)
 }
 
 /* Adding the group waits until they have caught up. */
-enum verdict growth_join(struct plan *p)
+enum plan_result growth_join(struct plan *p)
 {
-    const enum verdict result = check_leader(p);
+    const enum plan_result result = check_leader(p);
 
     if (result != DONE) {
         return result;
@@ -124,7 +124,7 @@ static bool has_merged(const struct node_status *status)
 }
 
 /* Until then the region's clients would miss keys of merge prefixes. */
-enum verdict growth_merge(struct plan *p)
+enum plan_result growth_merge(struct plan *p)
 {
     if (!p->job.has_merge_groups) {
         return DONE;

@@ -17,7 +17,7 @@ bool losses_is_awaited(const struct plan *p, const struct region_group *group)
     bool is_loading = group == NULL;
 
     for (unsigned i = 0; i < p->view->n && !is_loading; i++) {
-        const struct node_group *said = plan_said(p, i, group->state->name);
+        const struct node_group *said = plan_group_report(p, i, group->state->name);
         is_loading = said != NULL && node_group_is_loading(said);
     }
     return !is_loading && group->n_voters == 0 && !copy_any_is_retired(p->view, group) && !is_deserted(p, group);
@@ -31,9 +31,9 @@ static bool is_lost(const struct plan *p, const struct region_group *group)
 
 /* Most of the voters don't answer this command, but node `i` is in contact with a leader. Either the group was lost a
  * moment ago, or it is only unreachable from here. */
-static bool is_heard(struct plan *p, const struct region_group *group, unsigned i)
+static bool is_in_contact(struct plan *p, const struct region_group *group, unsigned i)
 {
-    const struct node_group *said = plan_said(p, i, group->state->name);
+    const struct node_group *said = plan_group_report(p, i, group->state->name);
 
     if (said == NULL || said->leader == 0) {
         return false;
@@ -48,7 +48,7 @@ static bool is_heard(struct plan *p, const struct region_group *group, unsigned 
 /* Which copy of a lost group is the newest can only be said when all are loaded. */
 static bool is_loading(struct plan *p, const struct region_group *group, unsigned i)
 {
-    const struct node_group *said = plan_said(p, i, group->state->name);
+    const struct node_group *said = plan_group_report(p, i, group->state->name);
     const uint64_t id = p->view->nodes[i].member.id;
 
     if (said == NULL || !node_group_is_loading(said) || plan_is_without(p, id)) {
@@ -77,7 +77,7 @@ bool losses_are_unclear(struct plan *p)
             return true;
         }
         for (unsigned i = 0; i < p->view->n; i++) {
-            if (is_heard(p, group, i) || is_loading(p, group, i)) {
+            if (is_in_contact(p, group, i) || is_loading(p, group, i)) {
                 return true;
             }
         }
@@ -89,7 +89,7 @@ bool losses_are_unclear(struct plan *p)
 static bool awaits_copy(const struct plan *p, const struct region_group *group)
 {
     for (unsigned i = 0; i < p->view->n; i++) {
-        const struct node_group *said = plan_said(p, i, group->state->name);
+        const struct node_group *said = plan_group_report(p, i, group->state->name);
         for (unsigned k = 0; said != NULL && said->repair == REPAIR_WAITING && k < group->state->n_members; k++) {
             if (group->state->members[k].voter && group->state->members[k].id == p->view->nodes[i].member.id) {
                 return true;
@@ -148,7 +148,7 @@ unsigned losses_newest_copy(const struct plan *p, const char *name)
     unsigned at = p->view->n;
 
     for (unsigned i = 0; i < p->view->n; i++) {
-        const struct node_group *said = plan_said(p, i, name);
+        const struct node_group *said = plan_group_report(p, i, name);
         if (said != NULL && said->last > 0 && !plan_is_without(p, p->view->nodes[i].member.id) &&
             (best == NULL || copy_is_newer(said, best))) {
             best = said;
@@ -161,7 +161,7 @@ unsigned losses_newest_copy(const struct plan *p, const char *name)
 void losses_adopt_successor(const struct plan *p, struct lost_group *lost)
 {
     for (unsigned i = 0; i < p->view->n; i++) {
-        const struct node_group *said = plan_said(p, i, lost->name);
+        const struct node_group *said = plan_group_report(p, i, lost->name);
         if (said != NULL && said->successor.uuid[0] != '\0' &&
             !(lost->is_given_up && strcmp(said->successor.uuid, lost->uuid) == 0)) {
             memcpy(lost->successor, said->successor.uuid, sizeof lost->successor);
@@ -207,7 +207,7 @@ static void choose_home(const struct plan *p, char home[NODE_GROUP_NAME_MAX])
 static void give_up(const struct plan *p, struct lost_group *lost)
 {
     for (unsigned i = 0; i < p->view->n; i++) {
-        const struct node_group *said = plan_said(p, i, lost->name);
+        const struct node_group *said = plan_group_report(p, i, lost->name);
         if (copy_is_retired(said) && plan_is_without(p, said->successor.source) &&
             !regions_is_served_as(p->view, lost->name, said->successor.uuid)) {
             lost->is_given_up = true;
@@ -222,7 +222,7 @@ static void choose_fate(struct plan *p, const struct region_group *group, struct
 {
     const struct region *own = ending_living_region(&p->regions, lost->name);
     const bool has_successor = copy_any_is_retired(p->view, group) && !lost->is_given_up;
-    const bool has_others = ending_has_heir(p->view, &p->regions, lost->name);
+    const bool has_others = ending_has_recipient(p->view, &p->regions, lost->name);
 
     if (ending_has_begun(p->view, lost->name, lost->uuid) || (own == NULL && !has_successor && has_others)) {
         lost->ends = true;
@@ -285,7 +285,7 @@ static void add_silent(struct plan *p, uint64_t id)
 static void note_silent(struct plan *p, const char *name)
 {
     for (unsigned i = 0; i < p->view->n; i++) {
-        const struct node_group *said = plan_said(p, i, name);
+        const struct node_group *said = plan_group_report(p, i, name);
         for (unsigned k = 0; said != NULL && k < said->n_members; k++) {
             if (said->members[k].voter) {
                 add_silent(p, said->members[k].id);

@@ -9,36 +9,36 @@
 #include "cmd/topology/plan.h"
 
 /* DONE: the phase is complete in this shard. */
-enum verdict { WAITS, DONE, REFUSED };
+enum plan_result { WAITS, DONE, REFUSED };
 
-#define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
+#define PLAN_ARGS(...) ((const char *const[]){__VA_ARGS__, NULL})
 #define NAMED(plan, id) NODE_NAME(id, (plan)->view->shard)
 /* Lives until the end of the full expression. */
 #define DIGITS(number) NODE_NAME(number, NULL)
 
 /* Set the job's reason, and return WAITS or REFUSED. */
-enum verdict plan_wait(struct plan *plan, enum job_reason reason, const char *format, ...)
+enum plan_result plan_wait(struct plan *plan, enum job_reason reason, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-enum verdict plan_refuse(struct plan *plan, const char *format, ...) __attribute__((format(printf, 2, 3)));
+enum plan_result plan_refuse(struct plan *plan, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Sends a command that changes nothing. Node 0, or one that is down, gives ANSWER_RETRY. */
 const struct answer *plan_query(struct plan *plan, uint64_t node, const char *const *words);
 /* Sends a change, which is the job's commit point unless it surely had no effect. */
 const struct answer *plan_ask(struct plan *plan, uint64_t node, const char *const *words);
 /* Handles the answer to an action whose effect will show in the next status reports. Returns REFUSED or WAITS. */
-enum verdict plan_await(struct plan *plan, const struct answer *answer);
+enum plan_result plan_await(struct plan *plan, const struct answer *answer);
 /* Sends RECOVER `words` GROUP name to the leader of every group but `about`. Returns WAITS or REFUSED. */
-enum verdict plan_record(struct plan *plan, const char *about, const char *const *words);
+enum plan_result plan_record(struct plan *plan, const char *about, const char *const *words);
 
 /* What node `i` of the view says of a group. NULL: it does not answer, or lacks the group. */
-const struct node_group *plan_said(const struct plan *plan, unsigned i, const char *group);
+const struct node_group *plan_group_report(const struct plan *plan, unsigned i, const char *group);
 /* True if the operator has declared this node of the shard lost. */
 bool plan_is_without(const struct plan *plan, uint64_t node);
 /* The uuid for a new group of this name in this shard. */
 void plan_uuid(const struct plan *plan, const char *group, char uuid[NODE_GROUP_UUID_BYTES]);
 
 /* The phases; plan.c has their order. */
-typedef enum verdict planner(struct plan *plan);
+typedef enum plan_result planner(struct plan *plan);
 planner addition_check, addition_plan;
 planner repair_plan;
 planner growth_check, growth_join, growth_merge;

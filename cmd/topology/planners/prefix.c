@@ -8,7 +8,7 @@
 /* Any node names the one that decides. */
 static const struct answer *ask_owner(struct plan *p, const char *const *words)
 {
-    const struct answer *answer = plan_ask(p, cluster_view_speaker(p->view)->member.id, words);
+    const struct answer *answer = plan_ask(p, cluster_view_best_node(p->view)->member.id, words);
 
     for (unsigned i = 0; i < p->view->n && answer->kind == ANSWER_ELSEWHERE; i++) {
         const struct node_member *member = &p->view->nodes[i].member;
@@ -20,7 +20,7 @@ static const struct answer *ask_owner(struct plan *p, const char *const *words)
 }
 
 /* A refusal leaves the prefix where it is, and nothing half done. */
-static enum verdict judge(struct plan *p, const struct answer *answer)
+static enum plan_result check_answer(struct plan *p, const struct answer *answer)
 {
     if (answer->kind == ANSWER_OK || answer->kind == ANSWER_UNOPENED) {
         (void)plan_wait(p, JOB_NO_REASON, "%s", answer->text);
@@ -41,12 +41,12 @@ static const struct answer *ask_to_merge(struct plan *p)
 {
     const struct job_request *r = &p->job.request;
 
-    return ask_owner(p, WORDS("PREFIX", "MERGE", r->prefix, r->rules[0][0] != '\0' ? r->rules[0] : NULL,
-                              r->rules[1][0] != '\0' ? r->rules[1] : NULL));
+    return ask_owner(p, PLAN_ARGS("PREFIX", "MERGE", r->prefix, r->rules[0][0] != '\0' ? r->rules[0] : NULL,
+                                  r->rules[1][0] != '\0' ? r->rules[1] : NULL));
 }
 
 /* Checks all preconditions before any node restarts. Even if they hold, other nodes may lack a merge group. */
-enum verdict prefix_try_merge(struct plan *p)
+enum plan_result prefix_try_merge(struct plan *p)
 {
     const struct answer *answer = ask_to_merge(p);
 
@@ -56,40 +56,41 @@ enum verdict prefix_try_merge(struct plan *p)
                         "adding a merge group for each region: the nodes restart, one after the other");
         return DONE;
     }
-    const enum verdict verdict = judge(p, answer);
+    const enum plan_result verdict = check_answer(p, answer);
     p->job.is_committed = p->job.is_committed && verdict != DONE;
     return verdict;
 }
 
 /* The first shard learns of the other shards' new groups a moment after they have them. */
-enum verdict prefix_merge(struct plan *p)
+enum plan_result prefix_merge(struct plan *p)
 {
     const struct answer *answer = ask_to_merge(p);
 
     if (answer->kind == ANSWER_LACKS_MERGE_GROUP || answer->kind == ANSWER_UNOPENED) {
         return plan_wait(p, JOB_AWAITS_LEADER, "%s", answer->text);
     }
-    return judge(p, answer);
+    return check_answer(p, answer);
 }
 
-enum verdict prefix_give(struct plan *p)
+enum plan_result prefix_give(struct plan *p)
 {
-    return judge(p, ask_owner(p, WORDS("PREFIX", "GIVE", p->job.request.prefix, p->job.request.group, "WITHKEYS")));
+    return check_answer(
+        p, ask_owner(p, PLAN_ARGS("PREFIX", "GIVE", p->job.request.prefix, p->job.request.group, "WITHKEYS")));
 }
 
 /* Keys that have the prefix already stay where they are. */
-enum verdict prefix_give_to_region(struct plan *p)
+enum plan_result prefix_give_to_region(struct plan *p)
 {
     const char *region = p->job.request.region;
     char prefix[JOB_NAME_BYTES + 1];
 
     (void)snprintf(prefix, sizeof prefix, "%s:", region);
-    const struct answer *answer = ask_owner(p, WORDS("PREFIX", "GIVE", prefix, region));
+    const struct answer *answer = ask_owner(p, PLAN_ARGS("PREFIX", "GIVE", prefix, region));
     if (answer->kind == ANSWER_LACKS_GROUP) { /* news of it is on its way */
         return plan_wait(p, JOB_AWAITS_STEP, "%s", answer->text);
     }
     if (!answer_is_refusal(answer)) {
-        return judge(p, answer);
+        return check_answer(p, answer);
     }
     (void)plan_wait(p, JOB_NO_REASON,
                     "%s stays where it is: %s. To move its keys: lockstep prefix give %s %s --with-keys", prefix,

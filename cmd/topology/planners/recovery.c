@@ -15,10 +15,10 @@
 /* The ids of all nodes, each with a blank or a comma. */
 #define IDS_BYTES (NODE_STATUS_MEMBERS_MAX * sizeof(struct node_name_text) + 1)
 
-static enum verdict renew(struct plan *p, unsigned i, const struct lost_group *lost)
+static enum plan_result renew(struct plan *p, unsigned i, const struct lost_group *lost)
 {
     const uint64_t id = p->view->nodes[i].member.id;
-    const struct answer *answer = restart_ask(p, id, WORDS("RECOVER", "RENEW"));
+    const struct answer *answer = restart_ask(p, id, PLAN_ARGS("RECOVER", "RENEW"));
 
     if (answer == NULL || p->job.restarting != 0) {
         return WAITS;
@@ -34,17 +34,17 @@ static bool is_closed(const struct plan *p, struct lost_group *lost)
 
     losses_adopt_successor(p, lost);
     for (unsigned i = 0; i < p->view->n; i++) {
-        const struct node_group *said = plan_said(p, i, lost->name);
+        const struct node_group *said = plan_group_report(p, i, lost->name);
         all = all && (said == NULL || strcmp(said->cluster, lost->successor) == 0 ||
                       (copy_is_retired(said) && strcmp(said->successor.uuid, lost->successor) == 0));
     }
     return all;
 }
 
-static enum verdict close_group(struct plan *p, const struct lost_group *lost)
+static enum plan_result close_group(struct plan *p, const struct lost_group *lost)
 {
     return plan_record(p, lost->name,
-                       WORDS(lost->is_alive ? "REPLACE" : "CLOSE", lost->uuid, lost->successor, lost->home));
+                       PLAN_ARGS(lost->is_alive ? "REPLACE" : "CLOSE", lost->uuid, lost->successor, lost->home));
 }
 
 /* True if every other group has recorded all that was decided. Groups that were lost, too, record it when they have
@@ -54,15 +54,15 @@ static bool is_agreed(const struct plan *p, const struct lost_group *lost)
     bool all = true;
 
     for (unsigned i = 0; i < p->view->n; i++) {
-        const struct node_group *said = plan_said(p, i, lost->name);
+        const struct node_group *said = plan_group_report(p, i, lost->name);
         all = all && (!copy_is_retired(said) || said->successor.is_agreed);
     }
     return all;
 }
 
-static enum verdict record_source(struct plan *p, const struct lost_group *lost, uint64_t source)
+static enum plan_result record_source(struct plan *p, const struct lost_group *lost, uint64_t source)
 {
-    return plan_record(p, lost->name, WORDS("SOURCE", lost->successor, DIGITS(source)));
+    return plan_record(p, lost->name, PLAN_ARGS("SOURCE", lost->successor, DIGITS(source)));
 }
 
 /* Any node may have the newest copy. So all must answer, except those that the operator has given up: the lost voters
@@ -77,7 +77,7 @@ static bool all_answer(struct plan *p)
         all_len += (size_t)snprintf(all + all_len, sizeof all - all_len, "%s,", NAMED(p, p->job.without.ids[i]));
     }
     for (unsigned i = 0; i < p->view->n; i++) {
-        const uint64_t id = p->view->nodes[i].member.id, witness = regions_who_hears(p->view, id);
+        const uint64_t id = p->view->nodes[i].member.id, witness = regions_leader_in_contact(p->view, id);
         if (p->view->nodes[i].up || plan_is_without(p, id)) {
             continue;
         }
@@ -124,7 +124,7 @@ static bool knows_all_groups(struct plan *p, const struct cluster_node *source, 
     return true;
 }
 
-static enum verdict choose_source(struct plan *p, const struct lost_group *lost)
+static enum plan_result choose_source(struct plan *p, const struct lost_group *lost)
 {
     const unsigned newest = losses_newest_copy(p, lost->name);
 
@@ -157,12 +157,12 @@ static bool has_leader(const struct plan *p, const struct lost_group *lost)
 }
 
 /* The source makes the new group. */
-static enum verdict renew_source(struct plan *p, struct lost_group *lost, const struct group_successor *s)
+static enum plan_result renew_source(struct plan *p, struct lost_group *lost, const struct group_successor *s)
 {
     const uint64_t source = s->source;
 
     for (unsigned i = 0; i < p->view->n; i++) {
-        const struct node_group *said = plan_said(p, i, lost->name);
+        const struct node_group *said = plan_group_report(p, i, lost->name);
         if (p->view->nodes[i].member.id != source || (said != NULL && strcmp(said->cluster, lost->successor) == 0)) {
             continue;
         }
@@ -180,17 +180,17 @@ static enum verdict renew_source(struct plan *p, struct lost_group *lost, const 
         if (is_agreed(p, lost)) {
             return renew(p, i, lost);
         }
-        const enum verdict result = close_group(p, lost);
+        const enum plan_result result = close_group(p, lost);
         return result == WAITS ? record_source(p, lost, source) : result;
     }
     return DONE;
 }
 
 /* The source first, then one node after the other. */
-static enum verdict renew_nodes(struct plan *p, struct lost_group *lost, const struct group_successor *s)
+static enum plan_result renew_nodes(struct plan *p, struct lost_group *lost, const struct group_successor *s)
 {
     const struct region_group *group = regions_group(&p->regions, lost->name);
-    const enum verdict source = renew_source(p, lost, s);
+    const enum plan_result source = renew_source(p, lost, s);
 
     if (source != DONE) {
         return source;
@@ -199,20 +199,20 @@ static enum verdict renew_nodes(struct plan *p, struct lost_group *lost, const s
         return WAITS;
     }
     if (!s->runs) {
-        return plan_record(p, lost->name, WORDS("FOLLOW", lost->successor));
+        return plan_record(p, lost->name, PLAN_ARGS("FOLLOW", lost->successor));
     }
     for (unsigned i = 0; i < p->view->n; i++) {
-        if (copy_is_retired(plan_said(p, i, lost->name))) {
+        if (copy_is_retired(plan_group_report(p, i, lost->name))) {
             return renew(p, i, lost);
         }
     }
     return WAITS;
 }
 
-static enum verdict recover_group(struct plan *p, struct lost_group *lost)
+static enum plan_result recover_group(struct plan *p, struct lost_group *lost)
 {
     for (unsigned i = 0; i < p->view->n; i++) {
-        const struct node_group *said = plan_said(p, i, lost->name);
+        const struct node_group *said = plan_group_report(p, i, lost->name);
         if (said != NULL && copy_is_uninformed(said) && strcmp(said->cluster, lost->successor) != 0) {
             return plan_wait(p, JOB_AWAITS_CATCH_UP, "node %s learns of the new group %s",
                              NAMED(p, p->view->nodes[i].member.id), lost->name);
@@ -233,7 +233,7 @@ static bool is_repair_due(struct plan *p)
 {
     for (unsigned g = 0; g < p->regions.n_groups; g++) {
         const char *name = p->regions.groups[g].state->name;
-        const uint64_t id = regions_stand_in(p->view, &p->regions.groups[g]);
+        const uint64_t id = regions_placeholder_node(p->view, &p->regions.groups[g]);
         if (id != 0 && losses_find(p, name) == NULL) {
             (void)plan_wait(p, JOB_AWAITS_OPERATOR,
                             "node %s can't use its copy of %s: first run `lockstep group repair %s %s`", NAMED(p, id),
@@ -245,7 +245,7 @@ static bool is_repair_due(struct plan *p)
 }
 
 /* First each merge group that serves takes what its leader's copy has. */
-static enum verdict close_for_good(struct plan *p, struct lost_group *lost)
+static enum plan_result close_for_good(struct plan *p, struct lost_group *lost)
 {
     lost->has_ended = lost->has_ended || ending_has_begun(p->view, lost->name, NULL);
     for (unsigned g = 0; g < p->regions.n_groups && !lost->has_ended; g++) {
@@ -264,7 +264,7 @@ static bool has_returned(const struct plan *p, const struct lost_group *lost)
     bool is_led = false;
 
     for (unsigned i = 0; i < p->view->n; i++) {
-        const struct node_group *said = plan_said(p, i, lost->name);
+        const struct node_group *said = plan_group_report(p, i, lost->name);
         if (said != NULL && said->successor.uuid[0] != '\0' && strcmp(said->successor.uuid, lost->uuid) != 0) {
             return false;
         }
@@ -298,7 +298,7 @@ static void forget_returned(struct plan *p)
     }
 }
 
-enum verdict recovery_plan(struct plan *p)
+enum plan_result recovery_plan(struct plan *p)
 {
     forget_returned(p);
     if (p->regions.n_groups == 0 || is_repair_due(p)) {
@@ -306,9 +306,9 @@ enum verdict recovery_plan(struct plan *p)
     }
     for (unsigned i = 0; i < p->job.visit.n_lost; i++) {
         struct lost_group *lost = &p->job.visit.lost[i];
-        const enum verdict result = lost->ends           ? close_for_good(p, lost)
-                                    : is_closed(p, lost) ? DONE
-                                                         : close_group(p, lost);
+        const enum plan_result result = lost->ends           ? close_for_good(p, lost)
+                                        : is_closed(p, lost) ? DONE
+                                                             : close_group(p, lost);
         if (result != DONE) {
             return result;
         }
@@ -316,7 +316,7 @@ enum verdict recovery_plan(struct plan *p)
     if (losses_await_addition(p)) {
         return WAITS;
     }
-    enum verdict result = DONE;
+    enum plan_result result = DONE;
     for (unsigned i = 0; i < p->job.visit.n_lost && result == DONE; i++) {
         result = p->job.visit.lost[i].ends ? DONE : recover_group(p, &p->job.visit.lost[i]);
     }

@@ -42,7 +42,7 @@ static bool is_outdated(struct plan *p, const struct region_group *own)
 }
 
 /* Waits for a group that is just electing a leader, and for a node that an interrupted removal has restarted. */
-static enum verdict await_leaders(struct plan *p, bool is_resumed)
+static enum plan_result await_leaders(struct plan *p, bool is_resumed)
 {
     for (unsigned i = 0; i < p->view->n && is_resumed; i++) {
         if (absence_is_restart(p->view, p->view->nodes[i].member.id)) {
@@ -60,7 +60,7 @@ static enum verdict await_leaders(struct plan *p, bool is_resumed)
 }
 
 /* Says what has to be done before, if anything. */
-static enum verdict check_groups(struct plan *p)
+static enum plan_result check_groups(struct plan *p)
 {
     if (is_outdated(p, find_merge_group(p, true))) {
         return REFUSED;
@@ -104,7 +104,7 @@ static enum verdict check_groups(struct plan *p)
 }
 
 /* No shard is changed unless all of them allow it. Some may lack the region, after an interrupted removal. */
-enum verdict removal_check(struct plan *p)
+enum plan_result removal_check(struct plan *p)
 {
     const struct region_group *own = find_merge_group(p, true);
     const bool is_there = own != NULL || regions_find(&p->regions, p->job.request.region) < p->regions.n;
@@ -134,10 +134,10 @@ static uint64_t find_member(const struct plan *p, const struct region_group *gro
     return 0;
 }
 
-static enum verdict remove_node(struct plan *p, const struct region_group *first, uint64_t id)
+static enum plan_result remove_node(struct plan *p, const struct region_group *first, uint64_t id)
 {
     const struct answer *answer =
-        plan_ask(p, first->state->change_pending ? 0 : first->leader, WORDS("MEMBER", "REMOVE", DIGITS(id)));
+        plan_ask(p, first->state->change_pending ? 0 : first->leader, PLAN_ARGS("MEMBER", "REMOVE", DIGITS(id)));
 
     if (!answer_is_refusal(answer) || answer->kind == ANSWER_LEADS || answer->kind == ANSWER_NO_MEMBER) {
         return plan_wait(p, JOB_AWAITS_STEP, "removing node %s", NAMED(p, id));
@@ -146,7 +146,7 @@ static enum verdict remove_node(struct plan *p, const struct region_group *first
 }
 
 /* DONE: the region has no voter of its merge group any more. */
-static enum verdict move_out(struct plan *p, const struct region_group *own)
+static enum plan_result move_out(struct plan *p, const struct region_group *own)
 {
     const struct region_group *other = find_merge_group(p, false);
     const unsigned region = regions_find(&p->regions, p->job.request.region);
@@ -158,7 +158,8 @@ static enum verdict move_out(struct plan *p, const struct region_group *own)
     (void)plan_wait(p, JOB_AWAITS_STEP, "%s moves out of %s%s%s", own->state->name, p->job.request.region,
                     own->state->move_waits[0] != '\0' ? ": " : "", own->state->move_waits);
     return is_home && other != NULL
-               ? plan_await(p, plan_ask(p, own->leader, WORDS("GROUP", own->state->name, "HOME", other->state->home)))
+               ? plan_await(p,
+                            plan_ask(p, own->leader, PLAN_ARGS("GROUP", own->state->name, "HOME", other->state->home)))
                : WAITS;
 }
 
@@ -167,7 +168,7 @@ static enum verdict move_out(struct plan *p, const struct region_group *own)
 static bool is_merged(struct plan *p, const struct region_group *own, const struct lost_group *ending)
 {
     const enum answer_kind confirmed =
-        plan_query(p, own->leader, WORDS("STATUS", "LINEARIZABLE", "GROUP", ending->name))->kind;
+        plan_query(p, own->leader, PLAN_ARGS("STATUS", "LINEARIZABLE", "GROUP", ending->name))->kind;
 
     if (confirmed != ANSWER_OK && confirmed != ANSWER_TOO_OLD) {
         (void)plan_wait(p, JOB_AWAITS_LEADER, "the group %s has no leader yet", ending->name);
@@ -193,12 +194,12 @@ static struct lost_group ending_of(const struct region_group *own)
 }
 
 /* Groups may have moved, or been lost, while the job has waited. */
-static enum verdict check_again(struct plan *p)
+static enum plan_result check_again(struct plan *p)
 {
     return await_leaders(p, true) == DONE ? check_groups(p) : WAITS;
 }
 
-enum verdict removal_leave(struct plan *p)
+enum plan_result removal_leave(struct plan *p)
 {
     const struct region_group *own = find_merge_group(p, true);
     const bool merges = own != NULL && !has_ended(p, own);
@@ -206,9 +207,9 @@ enum verdict removal_leave(struct plan *p)
     if (p->view->leader == NULL || is_outdated(p, own)) {
         return WAITS;
     }
-    const enum verdict allowed =
+    const enum plan_result allowed =
         regions_find(&p->regions, p->job.request.region) < p->regions.n ? check_again(p) : DONE;
-    const enum verdict moved = allowed == DONE && merges ? move_out(p, own) : allowed;
+    const enum plan_result moved = allowed == DONE && merges ? move_out(p, own) : allowed;
     if (moved != DONE) {
         return moved;
     }
@@ -228,7 +229,7 @@ enum verdict removal_leave(struct plan *p)
     return is_merged(p, own, &ending) ? DONE : WAITS;
 }
 
-enum verdict removal_end(struct plan *p)
+enum plan_result removal_end(struct plan *p)
 {
     const struct region_group *own = find_merge_group(p, true);
     struct lost_group *ending = p->job.visit.lost;
@@ -249,7 +250,7 @@ enum verdict removal_end(struct plan *p)
         return WAITS;
     }
     /* No sale of the region is lost, so another one may sell its shares. Once a group has the record, that counts. */
-    enum verdict verdict = ending_close(p, ending, has_begun ? NULL : find_merge_group(p, false));
+    enum plan_result verdict = ending_close(p, ending, has_begun ? NULL : find_merge_group(p, false));
     verdict = verdict == DONE ? ending_drop_copies(p, ending) : verdict;
     p->job.lacks_merge_group = p->job.lacks_merge_group || verdict == DONE;
     return verdict;

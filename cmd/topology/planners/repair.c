@@ -18,13 +18,13 @@ struct repair {
     const struct group_member *member; /* the node, as the leader sees it */
 };
 
-static enum verdict step(struct plan *p, const char *text)
+static enum plan_result step(struct plan *p, const char *text)
 {
     return plan_wait(p, JOB_AWAITS_STEP, "%s", text);
 }
 
 /* An election makes a refusal out of date, whoever has won. So it counts only if it is repeated in the same term. */
-static enum verdict judge(struct plan *p, const struct repair *r, const struct answer *answer)
+static enum plan_result check_answer(struct plan *p, const struct repair *r, const struct answer *answer)
 {
     const uint64_t before = p->job.visit.refused_term;
 
@@ -32,14 +32,14 @@ static enum verdict judge(struct plan *p, const struct repair *r, const struct a
     return answer != NULL && before == r->group->state->term ? plan_await(p, answer) : WAITS;
 }
 
-static enum verdict transfer(struct plan *p, const struct repair *r, const char *text)
+static enum plan_result transfer(struct plan *p, const struct repair *r, const char *text)
 {
     (void)step(p, text);
-    return judge(p, r, plan_ask(p, r->group->leader, WORDS("TRANSFER", "GROUP", r->name)));
+    return check_answer(p, r, plan_ask(p, r->group->leader, PLAN_ARGS("TRANSFER", "GROUP", r->name)));
 }
 
 /* The node still has its old copy. */
-static enum verdict replace_copy(struct plan *p, const struct repair *r)
+static enum plan_result replace_copy(struct plan *p, const struct repair *r)
 {
     if (r->group->leader == r->id) {
         return transfer(p, r, "the node hands leadership over");
@@ -50,20 +50,20 @@ static enum verdict replace_copy(struct plan *p, const struct repair *r)
         return WAITS;
     }
     if (!may_vote && strcmp(r->own->role, "retired") == 0) {
-        return judge(p, r,
-                     restart_ask(p, r->id, WORDS("RECOVER", "COPY", DIGITS(p->job.visit.copy), "GROUP", r->name)));
+        return check_answer(
+            p, r, restart_ask(p, r->id, PLAN_ARGS("RECOVER", "COPY", DIGITS(p->job.visit.copy), "GROUP", r->name)));
     }
     /* Without a vote, this keeps the leader from giving it one now. */
     const struct answer *answer =
-        plan_ask(p, r->group->leader, WORDS("RECOVER", "DEMOTE", DIGITS(r->id), "GROUP", r->name));
+        plan_ask(p, r->group->leader, PLAN_ARGS("RECOVER", "DEMOTE", DIGITS(r->id), "GROUP", r->name));
     if (!may_vote && answer->kind == ANSWER_OK) {
-        answer = plan_ask(p, r->id, WORDS("RECOVER", "RETIRE", "GROUP", r->name));
+        answer = plan_ask(p, r->id, PLAN_ARGS("RECOVER", "RETIRE", "GROUP", r->name));
     }
-    return judge(p, r, answer);
+    return check_answer(p, r, answer);
 }
 
 /* The node has its new copy. */
-static enum verdict complete_copy(struct plan *p, const struct repair *r)
+static enum plan_result complete_copy(struct plan *p, const struct repair *r)
 {
     const struct node_group *state = r->group->state;
     struct job_visit *v = &p->job.visit;
@@ -75,7 +75,8 @@ static enum verdict complete_copy(struct plan *p, const struct repair *r)
     if (state->term == v->term) {
         return r->group->n_voters > 1
                    ? transfer(p, r, "another node takes over the lead")
-                   : judge(p, r, restart_ask(p, r->group->leader, WORDS("RECOVER", "RESTART", "GROUP", r->name)));
+                   : check_answer(p, r,
+                                  restart_ask(p, r->group->leader, PLAN_ARGS("RECOVER", "RESTART", "GROUP", r->name)));
     }
     if (!regions_is_fresh(r->own)) {
         return plan_wait(p, JOB_AWAITS_CATCH_UP, "the node catches up");
@@ -101,7 +102,7 @@ static void choose_copy(struct plan *p, const struct repair *r)
     uint64_t newest = r->own->copy;
 
     for (unsigned i = 0; i < p->view->n; i++) {
-        const struct group_member *member = member_of(plan_said(p, i, r->name), r->id);
+        const struct group_member *member = member_of(plan_group_report(p, i, r->name), r->id);
         newest = member != NULL && member->copy > newest ? member->copy : newest;
     }
     p->job.visit.copy = r->own->copy == newest && newest > 1 && r->own->last == 0 ? newest : newest + 1;
@@ -109,7 +110,7 @@ static void choose_copy(struct plan *p, const struct repair *r)
     p->job.visit.had_vote = r->member->voter;
 }
 
-enum verdict repair_plan(struct plan *p)
+enum plan_result repair_plan(struct plan *p)
 {
     struct repair r = {.name = p->job.request.group, .id = p->job.request.number};
     const struct cluster_node *node = cluster_view_node(p->view, r.id);

@@ -13,7 +13,7 @@ static bool is_given_up(const struct plan *p, uint64_t id)
     return plan_is_without(p, id) || (p->view->leader != NULL && cluster_view_node(p->view, id) == NULL);
 }
 
-static enum verdict await_node(struct plan *p, enum job_reason reason, uint64_t id, const char *why)
+static enum plan_result await_node(struct plan *p, enum job_reason reason, uint64_t id, const char *why)
 {
     const bool takes_option = p->job.request.kind != JOB_GROUP_REPAIR && p->job.request.kind != JOB_REGION_REMOVE;
 

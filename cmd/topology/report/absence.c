@@ -56,7 +56,7 @@ const char *absence_explain(const struct cluster_view *view, uint64_t id, const 
     if (closing == NULL || !member_of(closing, id).voter || cluster_view_is_up(view, id)) {
         return NULL;
     }
-    if (regions_who_hears(view, id) != 0) {
+    if (regions_leader_in_contact(view, id) != 0) {
         return "does not answer here, but another node hears from it";
     }
     return has_chosen_source(view) ? "does not answer, and an earlier run may have restarted it" : NULL;

@@ -93,7 +93,7 @@ static bool group_read(const json_t *object, struct node_group *group)
     if (!number_read(object, "age_ms", &group->age_ms)) {
         group->age_ms = UINT64_MAX;
     }
-    group->history = node_history_read(object);
+    group->history = node_history_id_read(object);
     group->repair = node_repair_read(object);
     lineage_read(object, group);
     return members_read(json_object_get(object, "members"), group);

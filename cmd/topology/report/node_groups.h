@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #include "cmd/topology/report/node_damage.h"
-#include "consensus/members/history.h"
+#include "consensus/members/history_id.h"
 
 #define NODE_GROUPS_MAX 16u
 #define NODE_GROUP_MEMBERS_MAX 15u
@@ -30,7 +30,7 @@ struct node_group {
     uint64_t election_timeout_ms;        /* 0: an older version, which does not say */
     uint64_t election_timeout_next_ms;   /* the value that a pending change will set; else the current one */
     char cluster[NODE_GROUP_UUID_BYTES]; /* uuid of the group */
-    struct group_history history;
+    struct history_id history;
     enum replica_repair_state repair;
     uint64_t age_ms; /* of this node's copy, at most; UINT64_MAX: not known */
     struct group_member {

@@ -9,14 +9,14 @@ static const char *text_of(const json_t *object, const char *field)
     return value != NULL ? value : "";
 }
 
-struct group_history node_history_read(const json_t *object)
+struct history_id node_history_id_read(const json_t *object)
 {
     const json_t *history = json_object_get(object, "history");
 
-    return (struct group_history){.id = history_id_parse(text_of(history, "id")),
-                                  .parent = history_id_parse(text_of(history, "parent")),
-                                  .index = (uint64_t)json_integer_value(json_object_get(history, "index")),
-                                  .is_implicit = json_is_true(json_object_get(history, "implicit"))};
+    return (struct history_id){.id = history_id_parse(text_of(history, "id")),
+                               .parent = history_id_parse(text_of(history, "parent")),
+                               .index = (uint64_t)json_integer_value(json_object_get(history, "index")),
+                               .is_implicit = json_is_true(json_object_get(history, "implicit"))};
 }
 
 void node_founding_read(const json_t *status, struct node_founding *founding)

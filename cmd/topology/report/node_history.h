@@ -5,7 +5,7 @@
 #include <jansson.h>
 
 #include "cmd/topology/report/address.h"
-#include "consensus/members/history.h"
+#include "consensus/members/history_id.h"
 
 #define NODE_FOUNDERS_MAX 15u
 
@@ -23,7 +23,7 @@ struct node_founding {
 };
 
 /* `object` is the whole reply, or one of its groups. The id is 0 if the node does not name one. */
-struct group_history node_history_read(const json_t *object);
+struct history_id node_history_id_read(const json_t *object);
 void node_founding_read(const json_t *status, struct node_founding *founding);
 
 #endif

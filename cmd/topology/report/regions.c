@@ -56,7 +56,7 @@ bool regions_has_copy(const struct cluster_view *view, const char *group, uint64
     return cluster_view_is_up(view, id);
 }
 
-uint64_t regions_stand_in(const struct cluster_view *view, const struct region_group *group)
+uint64_t regions_placeholder_node(const struct cluster_view *view, const struct region_group *group)
 {
     uint64_t id = 0;
 
@@ -89,7 +89,7 @@ bool regions_is_served_as(const struct cluster_view *view, const char *group, co
     return false;
 }
 
-uint64_t regions_who_hears(const struct cluster_view *view, uint64_t id)
+uint64_t regions_leader_in_contact(const struct cluster_view *view, uint64_t id)
 {
     for (unsigned i = 0; i < view->n; i++) {
         for (unsigned g = 0; view->nodes[i].up && g < view->nodes[i].status.n_groups; g++) {
@@ -298,7 +298,7 @@ bool regions_lacks_merge_group(const struct regions *regions, const struct regio
     return lacks && region->up > 0;
 }
 
-unsigned regions_heir(const struct regions *regions, const struct region_group *group, unsigned lost)
+unsigned regions_failover_target(const struct regions *regions, const struct region_group *group, unsigned lost)
 {
     unsigned heir = regions->n, left = group->n_voters;
 
@@ -417,7 +417,7 @@ void regions_warn(const struct regions *regions, const struct region_group *grou
         return;
     }
     for (unsigned r = 0; r < regions->n && state->survives_region; r++) {
-        if (regions_heir(regions, group, r) == regions->n) {
+        if (regions_failover_target(regions, group, r) == regions->n) {
             (void)snprintf(text, REGION_WARNING_MAX,
                            "%s does not survive the loss of %s yet: %u of its %u voters are there. %s%s.", state->name,
                            regions->list[r].name, group->voters[r], group->n_voters,

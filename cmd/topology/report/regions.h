@@ -45,13 +45,13 @@ const struct address *regions_leader(const struct cluster_view *view, const stru
  * none. */
 bool regions_has_copy(const struct cluster_view *view, const char *group, uint64_t node);
 /* A node that answers, but can't use its copy of a group that has a leader; 0: there is none. */
-uint64_t regions_stand_in(const struct cluster_view *view, const struct region_group *group);
+uint64_t regions_placeholder_node(const struct cluster_view *view, const struct region_group *group);
 /* True if most of the voters that `state` names answer, and have a copy. */
 bool regions_is_served(const struct cluster_view *view, const struct node_group *state);
 /* Like regions_is_served, for the group of this name and uuid, by any node's copy of it. */
 bool regions_is_served_as(const struct cluster_view *view, const char *group, const char *uuid);
 /* Returns the leader of any group that is in contact with node `id`; 0: none is. */
-uint64_t regions_who_hears(const struct cluster_view *view, uint64_t id);
+uint64_t regions_leader_in_contact(const struct cluster_view *view, uint64_t id);
 /* A set of nodes. */
 struct node_set {
     uint64_t ids[NODE_STATUS_MEMBERS_MAX];
@@ -70,7 +70,7 @@ unsigned regions_find(const struct regions *regions, const char *name);
 bool regions_lacks_merge_group(const struct regions *regions, const struct region *region);
 
 /* The region that takes over if region `lost` is gone; regions->n: none, since the others have no majority. */
-unsigned regions_heir(const struct regions *regions, const struct region_group *group, unsigned lost);
+unsigned regions_failover_target(const struct regions *regions, const struct region_group *group, unsigned lost);
 /* The two regions of a group's voters that are farthest from each other, and the shortest election timeout that they
  * allow; 0: not known. */
 struct region_span {

@@ -110,7 +110,7 @@ static bool status_read(const json_t *root, struct node_status *status)
     node_merge_read(json_object_get(root, "merge"), &status->merge);
     status->damage = node_damage_read(root);
     node_spares_read(root, &status->spares);
-    status->history = node_history_read(root);
+    status->history = node_history_id_read(root);
     node_founding_read(root, &status->founding);
     handover_read(json_object_get(root, "handover"), &status->handover);
     (void)get_u64(root, "process", &status->process);

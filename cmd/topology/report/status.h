@@ -59,7 +59,7 @@ struct node_status {
     struct node_damage damage;
     struct node_merge merge;
     struct node_spares spares;
-    struct group_history history; /* of the only or first group; its `founders` are not sent */
+    struct history_id history; /* of the only or first group; its `founders` are not sent */
     struct node_founding founding;
     char prefix_read_modes[NODE_STATUS_WHY_MAX];            /* option of this node; a long text is cut */
     uint64_t election_timeout_ms, election_timeout_next_ms; /* of the only or first group, as in node_groups.h */

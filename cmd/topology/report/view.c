@@ -20,7 +20,7 @@ bool cluster_view_is_up(const struct cluster_view *view, uint64_t id)
     return node != NULL && node->up;
 }
 
-const struct cluster_node *cluster_view_speaker(const struct cluster_view *view)
+const struct cluster_node *cluster_view_best_node(const struct cluster_view *view)
 {
     return view->leader != NULL ? view->leader : cluster_view_follower(view);
 }
@@ -61,7 +61,7 @@ const struct cluster_node *cluster_view_follower(const struct cluster_view *view
     return best;
 }
 
-void cluster_view_settle(struct cluster_view *view)
+void cluster_view_derive(struct cluster_view *view)
 {
     view->leader = NULL;
     for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n; node++) {

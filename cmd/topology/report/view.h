@@ -24,7 +24,7 @@ struct cluster_view {
 /* NULL: there is no member with this id. */
 const struct cluster_node *cluster_view_node(const struct cluster_view *view, uint64_t id);
 /* The leader, or else a node that is up; NULL: none is. */
-const struct cluster_node *cluster_view_speaker(const struct cluster_view *view);
+const struct cluster_node *cluster_view_best_node(const struct cluster_view *view);
 /* "": the cluster has no regions, or no node is up. */
 const char *cluster_view_region(const struct cluster_view *view, uint64_t id);
 /* Entries that the leader has committed, and the node has not applied. */
@@ -36,7 +36,7 @@ bool cluster_view_is_up(const struct cluster_view *view, uint64_t id);
 /* The node to copy data from: a follower or learner that is up to date, otherwise the leader. NULL: no node is up. */
 const struct cluster_node *cluster_view_follower(const struct cluster_view *view);
 /* Takes the leader and the name of the shard from what the nodes have answered. */
-void cluster_view_settle(struct cluster_view *view);
+void cluster_view_derive(struct cluster_view *view);
 /* The name of the shard of these nodes, borrowed from the view. NULL: the cluster has only one. */
 const char *cluster_view_shard(const struct cluster_view *view);
 /* True if the cluster is sharded, also if no node can name its shard because its first group is lost and it

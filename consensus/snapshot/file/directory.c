@@ -111,7 +111,7 @@ static void use_begin(struct snapshot_dir *dir, struct snapshot_use *use, const 
     dir->uses = use;
 }
 
-bool snapshot_dir_hold(struct snapshot_dir *dir, struct snapshot_use *use, uint64_t index, uint64_t term)
+bool snapshot_dir_pin(struct snapshot_dir *dir, struct snapshot_use *use, uint64_t index, uint64_t term)
 {
     const struct snapshot_entry *entry = snapshot_entry_find(dir, index, term);
     if (entry == NULL || entry->removing || snapshot_is_used(dir, index, term, true)) {

@@ -12,8 +12,8 @@ struct names {
     bool no_memory;
 };
 
-static enum snapshot_status judge_open(struct env *env, const char *name, struct env_file *file, uint64_t size,
-                                       const char **what)
+static enum snapshot_status validate_open(struct env *env, const char *name, struct env_file *file, uint64_t size,
+                                          const char **what)
 {
     struct snapshot_meta meta;
     struct snapshot_trailer trailer;
@@ -38,7 +38,7 @@ static enum snapshot_status judge_open(struct env *env, const char *name, struct
         status = snapshot_status_of(env->ops->read_sync(env, file, 0, buf, len));
     }
     if (status == SNAPSHOT_OK) {
-        status = snapshot_judge_header(name, buf, len, &meta, &check, what);
+        status = snapshot_validate_header(name, buf, len, &meta, &check, what);
     }
     if (status == SNAPSHOT_OK) {
         /* the configuration in `meta` points into the buffer: from here on only the file id is used */
@@ -46,13 +46,13 @@ static enum snapshot_status judge_open(struct env *env, const char *name, struct
             env->ops->read_sync(env, file, size - SNAPSHOT_TRAILER_BYTES, buf, SNAPSHOT_TRAILER_BYTES));
     }
     if (status == SNAPSHOT_OK) {
-        status = snapshot_judge_trailer(buf, size, &meta, &trailer, what);
+        status = snapshot_validate_trailer(buf, size, &meta, &trailer, what);
     }
     free(buf);
     return status;
 }
 
-static enum snapshot_status judge(struct env *env, const char *name, const char **what)
+static enum snapshot_status validate_file(struct env *env, const char *name, const char **what)
 {
     struct env_file *file;
     uint64_t size;
@@ -61,7 +61,7 @@ static enum snapshot_status judge(struct env *env, const char *name, const char 
     if (status != ENV_OK) {
         return snapshot_status_of(status);
     }
-    enum snapshot_status result = judge_open(env, name, file, size, what);
+    enum snapshot_status result = validate_open(env, name, file, size, what);
     env->ops->close(env, file);
     return result;
 }
@@ -73,7 +73,7 @@ const char *snapshot_dir_error(const struct snapshot_dir *dir, uint64_t index, u
     const char *what;
     snapshot_name_format(name, index, term, "");
     const struct snapshot_entry *entry = snapshot_entry_find(dir, index, term);
-    if (judge(dir->env, name, &what) == SNAPSHOT_OK) {
+    if (validate_file(dir->env, name, &what) == SNAPSHOT_OK) {
         what = entry == NULL ? "it is not in use" : snapshot_status_text(entry->info.status);
     }
     snprintf(text, sizeof text, "%s: %s. %s", name, what, snapshot_advice);
@@ -107,7 +107,7 @@ static bool insert_found(struct snapshot_dir *dir, const char *name)
     if (!snapshot_name_parse(name, &info.index, &info.term)) {
         return true;
     }
-    info.status = judge(dir->env, name, &what);
+    info.status = validate_file(dir->env, name, &what);
     struct env_file *file;
     if (dir->env->ops->open(dir->env, name, &file, &info.file_bytes) == ENV_OK) {
         dir->env->ops->close(dir->env, file);

@@ -46,8 +46,8 @@ void snapshot_file_explain(struct snapshot_file *file, const char *format, ...)
     va_end(args);
 }
 
-enum snapshot_status snapshot_judge_header(const char *name, const uint8_t *header, size_t header_len,
-                                           struct snapshot_meta *meta, uint64_t *check, const char **what)
+enum snapshot_status snapshot_validate_header(const char *name, const uint8_t *header, size_t header_len,
+                                              struct snapshot_meta *meta, uint64_t *check, const char **what)
 {
     uint64_t index;
     uint64_t term;
@@ -63,8 +63,8 @@ enum snapshot_status snapshot_judge_header(const char *name, const uint8_t *head
     return status;
 }
 
-enum snapshot_status snapshot_judge_trailer(const uint8_t *last, uint64_t size, const struct snapshot_meta *meta,
-                                            struct snapshot_trailer *trailer, const char **what)
+enum snapshot_status snapshot_validate_trailer(const uint8_t *last, uint64_t size, const struct snapshot_meta *meta,
+                                               struct snapshot_trailer *trailer, const char **what)
 {
     *what = "its trailer is damaged, or it was shortened";
     if (!snapshot_trailer_decode(last, trailer) || trailer->end.file_bytes != size) {
@@ -130,7 +130,8 @@ static void trailer_read_cb(struct env_disk_req *req, enum env_status env_status
     if (!landed(file, env_status, "read its trailer")) {
         return;
     }
-    enum snapshot_status status = snapshot_judge_trailer(file->block, file->size, &file->meta, &file->trailer, &what);
+    enum snapshot_status status =
+        snapshot_validate_trailer(file->block, file->size, &file->meta, &file->trailer, &what);
     if (status != SNAPSHOT_OK) {
         snapshot_file_explain(file, "%s. %s", what, snapshot_advice);
     }
@@ -145,7 +146,7 @@ static void header_read_cb(struct env_disk_req *req, enum env_status env_status)
         return;
     }
     enum snapshot_status status =
-        snapshot_judge_header(file->name, file->header, file->header_len, &file->meta, &file->header_check, &what);
+        snapshot_validate_header(file->name, file->header, file->header_len, &file->meta, &file->header_check, &what);
     if (status != SNAPSHOT_OK) {
         snapshot_file_explain(file, "%s. %s", what, status == SNAPSHOT_DAMAGED ? snapshot_advice : "");
         finish(file, status);
@@ -200,8 +201,7 @@ enum snapshot_status snapshot_file_open(struct snapshot_file *file, struct env *
     uint64_t index;
     uint64_t term;
     assert(strlen(name) < sizeof file->name);
-    if (dir != NULL &&
-        (!snapshot_name_parse(name, &index, &term) || !snapshot_dir_hold(dir, &file->use, index, term))) {
+    if (dir != NULL && (!snapshot_name_parse(name, &index, &term) || !snapshot_dir_pin(dir, &file->use, index, term))) {
         return SNAPSHOT_NOT_FOUND;
     }
     file->env = env;

@@ -51,9 +51,9 @@ struct snapshot_position snapshot_file_start(const struct snapshot_file *file);
 
 /* Check the header, or the trailer, on its own. `header` has `header_len` bytes, `last` ENV_BLOCK. On an error `what`
  * says what is wrong. */
-enum snapshot_status snapshot_judge_header(const char *name, const uint8_t *header, size_t header_len,
-                                           struct snapshot_meta *meta, uint64_t *check, const char **what);
-enum snapshot_status snapshot_judge_trailer(const uint8_t *last, uint64_t size, const struct snapshot_meta *meta,
-                                            struct snapshot_trailer *trailer, const char **what);
+enum snapshot_status snapshot_validate_header(const char *name, const uint8_t *header, size_t header_len,
+                                              struct snapshot_meta *meta, uint64_t *check, const char **what);
+enum snapshot_status snapshot_validate_trailer(const uint8_t *last, uint64_t size, const struct snapshot_meta *meta,
+                                               struct snapshot_trailer *trailer, const char **what);
 
 #endif

@@ -194,7 +194,7 @@ static void walk(struct snapshot_reader *reader, struct span *span)
     }
     /* As much as was used of this read; twice as much if all of it was used. */
     size_t used = at - span->skip;
-    size_t next = used + SNAPSHOT_PIECE_BYTES_MAX + ENV_BLOCK >= span->in_len ? reader->in_len * 2 : used * 2;
+    size_t next = used + SNAPSHOT_CHUNK_BYTES_MAX + ENV_BLOCK >= span->in_len ? reader->in_len * 2 : used * 2;
     next = next < IN_BYTES_MIN ? IN_BYTES_MIN : next > IN_BYTES ? IN_BYTES : next;
     reader->in_len = next / ENV_BLOCK * ENV_BLOCK;
 }

@@ -335,10 +335,10 @@ enum snapshot_status snapshot_receiver_put(struct snapshot_receiver *receiver, c
     return status;
 }
 
-size_t snapshot_receiver_room(struct snapshot_receiver *receiver, size_t wanted)
+size_t snapshot_receiver_capacity(struct snapshot_receiver *receiver, size_t wanted)
 {
     const size_t left = BUF_BYTES - receiver->fill_len;
-    const size_t room = left > SNAPSHOT_PIECE_BYTES_MAX ? left - SNAPSHOT_PIECE_BYTES_MAX : 0;
+    const size_t room = left > SNAPSHOT_CHUNK_BYTES_MAX ? left - SNAPSHOT_CHUNK_BYTES_MAX : 0;
     if (room >= wanted) {
         return wanted;
     }
@@ -483,7 +483,7 @@ static void tick(struct snapshot_receiver *receiver)
         control(receiver, ENV_DISK_SYNC, sync_done_cb);
         return;
     }
-    if (receiver->starving && receiver->fill_len + SNAPSHOT_PIECE_BYTES_MAX < BUF_BYTES) {
+    if (receiver->starving && receiver->fill_len + SNAPSHOT_CHUNK_BYTES_MAX < BUF_BYTES) {
         receiver->starving = false;
         receiver->events.ready(receiver->events.ctx); /* the callback may close the receiver: touch nothing after it */
     }

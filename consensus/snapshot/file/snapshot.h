@@ -24,7 +24,7 @@
 #define SNAPSHOT_CONFIGURATION_BYTES_MAX (64u << 10)
 /* Largest chunks that travel between nodes. */
 #define SNAPSHOT_HEADER_BYTES_MAX (SNAPSHOT_CONFIGURATION_BYTES_MAX + ENV_BLOCK)
-#define SNAPSHOT_PIECE_BYTES_MAX (SNAPSHOT_BLOCK_BYTES_MAX + 64u)
+#define SNAPSHOT_CHUNK_BYTES_MAX (SNAPSHOT_BLOCK_BYTES_MAX + 64u)
 /* Of a file's name with its NUL, and with .tmp or .part. */
 #define SNAPSHOT_NAME_BYTES 56u
 #define SNAPSHOT_ERROR_BYTES 320u
@@ -113,7 +113,7 @@ enum snapshot_status snapshot_writer_open(struct env *env, struct snapshot_dir *
  * called at once. */
 size_t snapshot_writer_append(struct snapshot_writer *writer, const void *data, size_t len);
 /* Bytes that append would take now. */
-size_t snapshot_writer_room(const struct snapshot_writer *writer);
+size_t snapshot_writer_capacity(const struct snapshot_writer *writer);
 /* There is no more payload. `done` follows. */
 void snapshot_writer_finish(struct snapshot_writer *writer, uint64_t digest);
 /* Before `done`: abort, and remove the temporary file. */
@@ -213,7 +213,8 @@ struct snapshot_receiver_events {
     /* The temporary file is open. It is new, or from an earlier attempt, and then its blocks were checked. `next` is
      * needed first. */
     void (*opened)(void *ctx, const struct snapshot_meta *meta, const struct snapshot_position *next);
-    /* After SNAPSHOT_BUSY: `put` takes chunks again. Or there is more space than snapshot_receiver_room has said. */
+    /* After SNAPSHOT_BUSY: `put` takes chunks again. Or there is more space than snapshot_receiver_capacity has said.
+     */
     void (*ready)(void *ctx);
     /* Called once. SNAPSHOT_OK: the whole file was read back and checked; it is durable, and has its name. */
     void (*done)(void *ctx, enum snapshot_status status, const char *error, const struct snapshot_end *end);
@@ -243,7 +244,7 @@ enum snapshot_status snapshot_receiver_put(struct snapshot_receiver *receiver, c
 /* How far ahead chunks may be asked for: those that begin less than that many bytes after the next one are certainly
  * taken. 0 to `wanted`. If it is less than `wanted`, `ready` follows when the disk has caught up. After `opened`,
  * before `done`. */
-size_t snapshot_receiver_room(struct snapshot_receiver *receiver, size_t wanted);
+size_t snapshot_receiver_capacity(struct snapshot_receiver *receiver, size_t wanted);
 /* The chunk needed next. */
 struct snapshot_position snapshot_receiver_next(const struct snapshot_receiver *receiver);
 /* Before `done`: if `keep`, what was received stays on disk, and a later receiver continues with it; else it is
@@ -282,7 +283,7 @@ bool snapshot_dir_add(struct snapshot_dir *dir, uint64_t index, uint64_t term, u
 void snapshot_dir_mark_bad(struct snapshot_dir *dir, uint64_t index, uint64_t term, enum snapshot_status status);
 /* Pin a snapshot: it is neither removed nor replaced. It may have several pins. `use` must not be in use. False: there
  * is no such snapshot, or it is being removed or replaced. */
-bool snapshot_dir_hold(struct snapshot_dir *dir, struct snapshot_use *use, uint64_t index, uint64_t term);
+bool snapshot_dir_pin(struct snapshot_dir *dir, struct snapshot_use *use, uint64_t index, uint64_t term);
 /* Claim the name of this snapshot, for a file that is to be written. False: somebody uses it, or it is being removed.
  */
 bool snapshot_dir_claim(struct snapshot_dir *dir, struct snapshot_use *use, uint64_t index, uint64_t term);

@@ -346,7 +346,7 @@ static void tick(struct snapshot_writer *writer)
         control(writer, ENV_DISK_SYNC, sync_done_cb);
         return;
     }
-    if (writer->starving && !writer->finishing && snapshot_writer_room(writer) > 0) {
+    if (writer->starving && !writer->finishing && snapshot_writer_capacity(writer) > 0) {
         writer->starving = false;
         writer->events.ready(writer->events.ctx); /* the callback may close the writer: touch nothing after it */
     }
@@ -395,7 +395,7 @@ enum snapshot_status snapshot_writer_open(struct env *env, struct snapshot_dir *
     return SNAPSHOT_OK;
 }
 
-size_t snapshot_writer_room(const struct snapshot_writer *writer)
+size_t snapshot_writer_capacity(const struct snapshot_writer *writer)
 {
     size_t room = 0;
     if (writer->finishing || writer->status != SNAPSHOT_OK) {

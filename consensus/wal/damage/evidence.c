@@ -5,9 +5,9 @@
 
 static const struct log_position no_floor;
 
-enum wal_status wal_evidence_gather(struct env *env, const struct slots_state *state,
-                                    struct log_position damaged_snapshot, struct wal_config *config,
-                                    unsigned *checkpoints)
+enum wal_status wal_evidence_collect(struct env *env, const struct slots_state *state,
+                                     struct log_position damaged_snapshot, struct wal_config *config,
+                                     unsigned *checkpoints)
 {
     /* A snapshot from another node is acknowledged before the log says so. */
     const struct log_position least =
@@ -25,16 +25,16 @@ enum wal_status wal_evidence_gather(struct env *env, const struct slots_state *s
 }
 
 struct log_position wal_evidence_floor(const struct slots_state *state, const struct wal_config *config,
-                                       const struct wal_survey *survey)
+                                       const struct wal_last_entry *last_entry)
 {
     struct log_position floor = log_position_max(state->floor, config->reaches);
 
     if (state->starts == 0) {
         return floor; /* it has acknowledged nothing */
     }
-    floor = log_position_max(floor, survey->is_complete ? survey->last : no_floor);
+    floor = log_position_max(floor, last_entry->is_complete ? last_entry->last : no_floor);
     floor = log_position_max(floor, state->is_closed ? state->log.last : no_floor);
-    if ((!survey->is_complete && !state->is_closed) || floor.term == 0) {
+    if ((!last_entry->is_complete && !state->is_closed) || floor.term == 0) {
         floor = (struct log_position){state->term, UINT64_MAX};
     }
     return floor;

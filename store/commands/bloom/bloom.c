@@ -81,7 +81,7 @@ static size_t add_items(struct store_call *call, struct writing *w)
         } else {
             reply_error(call, "ERR the filter is full: it can't grow beyond 512 MiB or %u layers", BLOOM_LAYERS_MAX);
         }
-        (void)keyspace_goes_on(call->store, bloom_work(&w->header, call->argv[i]));
+        (void)keyspace_should_continue(call->store, bloom_work(&w->header, call->argv[i]));
     }
     end_writing(w, STORE_EVENT_BF_ADD);
     return i - w->insertion.first_item;
@@ -115,7 +115,7 @@ static bool is_admitted(struct store_call *call, struct writing *w)
     const uint32_t n_layers = w->header.n_layers, n = call->argc - w->insertion.first_item;
     const uint64_t bytes = bloom_bytes_bound(&w->header, w->header.items + n, n, value_bytes(&w->change.value));
     w->header.n_layers = n_layers;
-    if (!beneath_admits(call->store->beneath, bytes)) {
+    if (!overlay_base_admits(call->store->beneath, bytes)) {
         reply_error(call, "OOM the write would exceed maxmemory");
         return false;
     }
@@ -144,7 +144,8 @@ void cmd_bf_exists(struct store_call *call)
     bool goes_on = true;
     for (unsigned i = 2; i < call->argc && goes_on; i++) {
         reply_boolean(call, exists && bloom_contains(&value, &header, call->argv[i]));
-        goes_on = keyspace_goes_on(call->store, exists ? bloom_work(&header, call->argv[i]) : KEYSPACE_WORK_ELEMENT);
+        goes_on =
+            keyspace_should_continue(call->store, exists ? bloom_work(&header, call->argv[i]) : KEYSPACE_WORK_ELEMENT);
     }
 }
 
@@ -257,9 +258,9 @@ void cmd_bf_debug(struct store_call *call)
 static void reply_bits(struct store_call *call, const struct value *value, uint64_t offset, uint64_t len)
 {
     call->reply->ops->bulk_begin(call->reply, len);
-    for (uint64_t done = 0; done < len && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);) {
+    for (uint64_t done = 0; done < len && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);) {
         const struct iovec bits = bloom_bits(value, offset + done, len - done);
-        call->reply->ops->bulk_piece(call->reply, bits.iov_base, bits.iov_len);
+        call->reply->ops->bulk_chunk(call->reply, bits.iov_base, bits.iov_len);
         done += bits.iov_len;
     }
 }

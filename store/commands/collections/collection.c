@@ -81,13 +81,13 @@ static int compare_mark(const struct wanted *wanted, struct iovec element)
     return wanted->mark <= type->order.mark(element) ? -1 : 1;
 }
 
-static uint64_t cursor_at(const struct value *value, const struct place *place)
+static uint64_t scan_cursor_at(const struct value *value, const struct cursor *cursor)
 {
-    return value->type->order.mark(place->element) >> CURSOR_SHIFT;
+    return value->type->order.mark(cursor->element) >> CURSOR_SHIFT;
 }
 
 /* Redis gives values at once that it calls listpack or intset. */
-static bool at_once(const struct value *value)
+static bool scans_in_one_call(const struct value *value)
 {
     const char *encoding = value->count > 0 ? value->type->encoding(value) : "listpack";
     return value->large == NULL || encoding[0] == 'l' || encoding[0] == 'i';
@@ -95,24 +95,24 @@ static bool at_once(const struct value *value)
 
 /* Puts `place` on the first element for this SCAN cursor, and returns the SCAN cursor after about `count` elements; 0:
  * the end. Elements with the same SCAN cursor are never split between two calls. */
-static uint64_t scan_bounds(struct store *store, const struct value *value, uint64_t cursor, uint64_t count,
-                            struct place *first)
+static uint64_t scan_bounds(struct store *store, const struct value *value, uint64_t scan_cursor, uint64_t count,
+                            struct cursor *first)
 {
-    const struct wanted wanted = {.mark = cursor << CURSOR_SHIFT, .compare = compare_mark, .more = value->type};
-    if (at_once(value)) {
+    const struct wanted wanted = {.mark = scan_cursor << CURSOR_SHIFT, .compare = compare_mark, .more = value->type};
+    if (scans_in_one_call(value)) {
         (void)value_at(value, 0, first);
         return 0;
     }
     (void)value_find(value, &wanted, first);
-    struct place place = *first;
+    struct cursor cursor = *first;
     uint64_t last = 0;
-    for (uint64_t n = 0; place.element.iov_base != NULL; n++) {
-        const uint64_t at = cursor_at(value, &place);
+    for (uint64_t n = 0; cursor.element.iov_base != NULL; n++) {
+        const uint64_t at = scan_cursor_at(value, &cursor);
         if (n >= count && at != last) {
             return at;
         }
         last = at;
-        if (!place_next(&place) || !keyspace_goes_on(store, KEYSPACE_WORK_ELEMENT)) {
+        if (!cursor_next(&cursor) || !keyspace_should_continue(store, KEYSPACE_WORK_ELEMENT)) {
             break;
         }
     }
@@ -122,13 +122,13 @@ static uint64_t scan_bounds(struct store *store, const struct value *value, uint
 void collection_scan(struct store_call *call, const struct collection_scan *scan)
 {
     struct value value;
-    struct place place;
+    struct cursor cursor;
     struct scan_filter filter;
     char text[NUMBER_INTEGER_BYTES_MAX];
-    uint64_t cursor;
+    uint64_t scan_cursor;
     int64_t count;
     size_t n = 0;
-    if (!scan_cursor_parse(call, 2, &cursor) || !collection_read(call, call->argv[1], scan->type, &value)) {
+    if (!scan_cursor_parse(call, 2, &scan_cursor) || !collection_read(call, call->argv[1], scan->type, &value)) {
         return;
     }
     /* Redis doesn't parse the options if there is no such key. */
@@ -136,18 +136,18 @@ void collection_scan(struct store_call *call, const struct collection_scan *scan
     if (value.count > 0 && !scan_options_parse(call, 3, subject, &filter, &count)) {
         return;
     }
-    const uint64_t end = value.count > 0 ? scan_bounds(call->store, &value, cursor, (uint64_t)count, &place) : 0;
+    const uint64_t end = value.count > 0 ? scan_bounds(call->store, &value, scan_cursor, (uint64_t)count, &cursor) : 0;
     reply_array(call, 2);
     reply_bulk(call, (struct iovec){text, number_format_integer((int64_t)end, text)});
     reply_array_open(call);
-    for (bool more = value.count > 0 && place.element.iov_base != NULL; more; more = place_next(&place)) {
-        if (end != 0 && cursor_at(&value, &place) >= end) {
+    for (bool more = value.count > 0 && cursor.element.iov_base != NULL; more; more = cursor_next(&cursor)) {
+        if (end != 0 && scan_cursor_at(&value, &cursor) >= end) {
             break;
         }
-        if (scan_wants(call->store, &filter, scan->name(place.element))) {
-            n += scan->reply(call, place.element, filter.names_only);
+        if (scan_wants(call->store, &filter, scan->name(cursor.element))) {
+            n += scan->reply(call, cursor.element, filter.names_only);
         }
-        if (!keyspace_goes_on(call->store, KEYSPACE_WORK_ELEMENT)) {
+        if (!keyspace_should_continue(call->store, KEYSPACE_WORK_ELEMENT)) {
             break;
         }
     }
@@ -165,7 +165,7 @@ bool collection_first(struct store_call *call, enum keyspace_type type, unsigned
             *name = call->argv[i];
             return true;
         }
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     reply_null_array(call);
     return false;

@@ -26,11 +26,11 @@ static bool find_live(const struct store_call *call, const struct value *hash, s
                       struct hash_field *field)
 {
     struct wanted wanted;
-    struct place place;
-    if (!hash_find(hash, name, &wanted, &place)) {
+    struct cursor cursor;
+    if (!hash_find(hash, name, &wanted, &cursor)) {
         return false;
     }
-    hash_field_read(field, place.element);
+    hash_field_read(field, cursor.element);
     return is_live(call, field);
 }
 
@@ -92,7 +92,7 @@ void cmd_hmget(struct store_call *call)
         return;
     }
     reply_array(call, call->argc - 2);
-    for (unsigned i = 2; i < call->argc && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY); i++) {
+    for (unsigned i = 2; i < call->argc && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY); i++) {
         struct hash_field field;
         if (find_live(call, &hash, call->argv[i], &field)) {
             reply_bulk(call, field.value);
@@ -106,7 +106,7 @@ void cmd_hmget(struct store_call *call)
 static void reply_fields(struct store_call *call, bool names, bool values)
 {
     struct value hash;
-    struct place place;
+    struct cursor cursor;
     struct hash_field field;
     if (!collection_read(call, call->argv[1], KEYSPACE_HASH, &hash)) {
         return;
@@ -116,15 +116,15 @@ static void reply_fields(struct store_call *call, bool names, bool values)
     } else {
         reply_array(call, count_live(call, &hash));
     }
-    for (bool more = value_at(&hash, 0, &place); more; more = place_next(&place)) {
-        hash_field_read(&field, place.element);
+    for (bool more = value_at(&hash, 0, &cursor); more; more = cursor_next(&cursor)) {
+        hash_field_read(&field, cursor.element);
         if (names && is_live(call, &field)) {
             reply_bulk(call, field.name);
         }
         if (values && is_live(call, &field)) {
             reply_bulk(call, field.value);
         }
-        if (!keyspace_goes_on(call->store, KEYSPACE_WORK_ELEMENT)) {
+        if (!keyspace_should_continue(call->store, KEYSPACE_WORK_ELEMENT)) {
             return;
         }
     }
@@ -188,9 +188,9 @@ static void reply_field(struct store_call *call, const struct hash_field *field,
 
 static bool field_at(const struct store_call *call, const struct value *hash, uint64_t rank, struct hash_field *field)
 {
-    struct place place;
-    (void)value_at(hash, rank, &place);
-    hash_field_read(field, place.element);
+    struct cursor cursor;
+    (void)value_at(hash, rank, &cursor);
+    hash_field_read(field, cursor.element);
     return is_live(call, field);
 }
 
@@ -208,7 +208,7 @@ static void reply_drawn(struct store_call *call, const struct value *hash)
     uint64_t random = keyspace_read_random(call->store);
     struct hash_field field = {0};
     while (!field_at(call, hash, picks_draw(&random, hash->count), &field) &&
-           keyspace_goes_on(call->store, KEYSPACE_WORK_KEY)) {
+           keyspace_should_continue(call->store, KEYSPACE_WORK_KEY)) {
     }
     reply_field(call, &field, false);
 }
@@ -217,15 +217,15 @@ static void reply_drawn(struct store_call *call, const struct value *hash)
 static uint64_t *live_ranks(const struct store_call *call, const struct value *hash, uint64_t live)
 {
     uint64_t *ranks = malloc(live * sizeof *ranks);
-    struct place place;
-    bool more = ranks != NULL && value_at(hash, 0, &place);
+    struct cursor cursor;
+    bool more = ranks != NULL && value_at(hash, 0, &cursor);
     for (uint64_t rank = 0, n = 0; more && n < live; rank++) {
         struct hash_field field;
-        hash_field_read(&field, place.element);
+        hash_field_read(&field, cursor.element);
         if (is_live(call, &field)) {
             ranks[n++] = rank;
         }
-        more = place_next(&place) && keyspace_goes_on(call->store, KEYSPACE_WORK_ELEMENT);
+        more = cursor_next(&cursor) && keyspace_should_continue(call->store, KEYSPACE_WORK_ELEMENT);
     }
     return ranks;
 }
@@ -241,7 +241,7 @@ static void reply_repeated(struct store_call *call, const struct value *hash, ui
         return;
     }
     reply_picks_begin(call, count, values);
-    for (; count > 0 && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY); count--) {
+    for (; count > 0 && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY); count--) {
         const uint64_t drawn = picks_draw(&random, live);
         struct hash_field field;
         (void)field_at(call, hash, ranks != NULL ? ranks[drawn] : drawn, &field);
@@ -262,7 +262,7 @@ static void reply_picked(struct store_call *call, const struct value *hash, uint
         return;
     }
     reply_picks_begin(call, count, values);
-    while (count > 0 && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY)) {
+    while (count > 0 && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY)) {
         struct hash_field field;
         if (field_at(call, hash, picks_next(&picks), &field)) {
             reply_field(call, &field, values);
@@ -322,7 +322,7 @@ static bool set_fields(struct store_call *call, int64_t *added)
     for (unsigned i = 2; i < call->argc; i += 2) {
         const struct hash_field field = {call->argv[i], call->argv[i + 1], KEYSPACE_NO_DEADLINE};
         *added += hash_set(&hash, &field);
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     value_change_end(&hash, STORE_EVENT_HSET);
     return true;
@@ -348,11 +348,11 @@ void cmd_hsetnx(struct store_call *call)
 {
     struct value_change hash;
     struct wanted wanted;
-    struct place place;
+    struct cursor cursor;
     if (!collection_change(call, call->argv[1], KEYSPACE_HASH, &hash)) {
         return;
     }
-    const bool found = hash_find(&hash.value, call->argv[2], &wanted, &place);
+    const bool found = hash_find(&hash.value, call->argv[2], &wanted, &cursor);
     if (!found) {
         (void)hash_set(&hash, &(struct hash_field){call->argv[2], call->argv[3], KEYSPACE_NO_DEADLINE});
     }
@@ -369,7 +369,7 @@ void cmd_hdel(struct store_call *call)
     }
     for (unsigned i = 2; i < call->argc; i++) {
         removed += hash_remove(&hash, call->argv[i]);
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     value_change_end(&hash, STORE_EVENT_HDEL);
     reply_integer(call, removed);
@@ -379,13 +379,13 @@ void cmd_hdel(struct store_call *call)
 static bool change_field(struct store_call *call, struct value_change *hash, struct hash_field *field)
 {
     struct wanted wanted;
-    struct place place;
+    struct cursor cursor;
     *field = (struct hash_field){.deadline_ms = KEYSPACE_NO_DEADLINE};
     if (!collection_change(call, call->argv[1], KEYSPACE_HASH, hash)) {
         return false;
     }
-    if (hash_find(&hash->value, call->argv[2], &wanted, &place)) {
-        hash_field_read(field, place.element);
+    if (hash_find(&hash->value, call->argv[2], &wanted, &cursor)) {
+        hash_field_read(field, cursor.element);
     }
     return true;
 }

@@ -18,7 +18,7 @@ static bool refuse_number(struct store_call *call)
 }
 
 /* The index of "FIELDS", searched from argv[`from`] on; argc if it is missing. */
-static unsigned fields_word(const struct store_call *call, unsigned from)
+static unsigned fields_arg_index(const struct store_call *call, unsigned from)
 {
     while (from < call->argc && !arg_is(call->argv[from], "FIELDS")) {
         from++;
@@ -70,12 +70,12 @@ static int64_t deadline_from(const struct store_call *call, const struct value *
                              uint64_t origin_ms)
 {
     struct wanted wanted;
-    struct place place;
+    struct cursor cursor;
     struct hash_field field;
-    if (!hash_find(hash, name, &wanted, &place)) {
+    if (!hash_find(hash, name, &wanted, &cursor)) {
         return -2;
     }
-    hash_field_read(&field, place.element);
+    hash_field_read(&field, cursor.element);
     if (field.deadline_ms <= store_time_ms(call->store)) {
         return -2;
     }
@@ -99,7 +99,7 @@ static void reply_deadlines(struct store_call *call, bool relative, bool seconds
         return;
     }
     reply_array(call, fields.n);
-    for (unsigned i = 0; i < fields.n && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY); i++) {
+    for (unsigned i = 0; i < fields.n && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY); i++) {
         const int64_t ms = deadline_from(call, &hash, fields.at[i], origin_ms);
         reply_integer(call, seconds && ms >= 0 ? ms / 1000 + (ms % 1000 >= 500) : ms);
     }
@@ -128,14 +128,14 @@ void cmd_hpexpiretime(struct store_call *call)
 /* --- Setting deadlines -------------------------------------------------------------------------------------------- */
 
 /* Gives 2 if the field was removed, since the deadline has passed. */
-static int64_t set_deadline(const struct store_call *call, struct value_change *hash, const struct place *place,
+static int64_t set_deadline(const struct store_call *call, struct value_change *hash, const struct cursor *cursor,
                             int64_t deadline_ms)
 {
     if (expiry_passed(call->store, deadline_ms)) {
-        value_remove(hash, place);
+        value_remove(hash, cursor);
         return 2;
     }
-    hash_set_deadline(hash, place, (uint64_t)deadline_ms);
+    hash_set_deadline(hash, cursor, (uint64_t)deadline_ms);
     return 1;
 }
 
@@ -143,16 +143,16 @@ static int64_t expire_field(const struct store_call *call, struct value_change *
                             const struct expiry_conditions *conditions, int64_t deadline_ms)
 {
     struct wanted wanted;
-    struct place place;
+    struct cursor cursor;
     struct hash_field field;
-    if (!hash_find(&hash->value, name, &wanted, &place)) {
+    if (!hash_find(&hash->value, name, &wanted, &cursor)) {
         return -2;
     }
-    hash_field_read(&field, place.element);
-    if (!expiry_conditions_hold(conditions, field.deadline_ms, deadline_ms)) {
+    hash_field_read(&field, cursor.element);
+    if (!expiry_conditions_met(conditions, field.deadline_ms, deadline_ms)) {
         return 0;
     }
-    return set_deadline(call, hash, &place, deadline_ms);
+    return set_deadline(call, hash, &cursor, deadline_ms);
 }
 
 static void expire_fields(struct store_call *call, enum expiry_unit unit)
@@ -161,7 +161,7 @@ static void expire_fields(struct store_call *call, enum expiry_unit unit)
     struct value_change hash;
     struct fields fields;
     int64_t deadline_ms = 0;
-    const unsigned word = fields_word(call, 3);
+    const unsigned word = fields_arg_index(call, 3);
     if ((word < call->argc && !expiry_conditions_parse(call, 3, word, &conditions)) ||
         !fields_parse(call, word, 1, &fields) || !deadline_parse(call, call->argv[2], unit, &deadline_ms) ||
         !collection_change(call, call->argv[1], KEYSPACE_HASH, &hash)) {
@@ -170,7 +170,7 @@ static void expire_fields(struct store_call *call, enum expiry_unit unit)
     reply_array(call, fields.n);
     for (unsigned i = 0; i < fields.n; i++) {
         reply_integer(call, expire_field(call, &hash, fields.at[i], &conditions, deadline_ms));
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     value_change_end(&hash, STORE_EVENT_HEXPIRE);
 }
@@ -198,16 +198,16 @@ void cmd_hpexpireat(struct store_call *call)
 static int64_t persist_field(struct value_change *hash, struct iovec name)
 {
     struct wanted wanted;
-    struct place place;
+    struct cursor cursor;
     struct hash_field field;
-    if (!hash_find(&hash->value, name, &wanted, &place)) {
+    if (!hash_find(&hash->value, name, &wanted, &cursor)) {
         return -2;
     }
-    hash_field_read(&field, place.element);
+    hash_field_read(&field, cursor.element);
     if (field.deadline_ms == KEYSPACE_NO_DEADLINE) {
         return -1;
     }
-    hash_set_deadline(hash, &place, KEYSPACE_NO_DEADLINE);
+    hash_set_deadline(hash, &cursor, KEYSPACE_NO_DEADLINE);
     return 1;
 }
 
@@ -221,7 +221,7 @@ void cmd_hpersist(struct store_call *call)
     reply_array(call, fields.n);
     for (unsigned i = 0; i < fields.n; i++) {
         reply_integer(call, persist_field(&hash, fields.at[i]));
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     value_change_end(&hash, STORE_EVENT_HPERSIST);
 }
@@ -282,14 +282,14 @@ static bool options_parse(struct store_call *call, unsigned end, bool sets, stru
 
 /* Replies the value of a field, or null. True: there is such a field. */
 static bool reply_value(struct store_call *call, const struct value_change *hash, struct iovec name,
-                        struct wanted *wanted, struct place *place)
+                        struct wanted *wanted, struct cursor *cursor)
 {
     struct hash_field field;
-    if (!hash_find(&hash->value, name, wanted, place)) {
+    if (!hash_find(&hash->value, name, wanted, cursor)) {
         reply_null(call);
         return false;
     }
-    hash_field_read(&field, place->element);
+    hash_field_read(&field, cursor->element);
     reply_bulk(call, field.value);
     return true;
 }
@@ -299,16 +299,16 @@ void cmd_hgetdel(struct store_call *call)
     struct value_change hash;
     struct fields fields;
     struct wanted wanted;
-    struct place place;
+    struct cursor cursor;
     if (!fields_change(call, &fields, &hash)) {
         return;
     }
     reply_array(call, fields.n);
     for (unsigned i = 0; i < fields.n; i++) {
-        if (reply_value(call, &hash, fields.at[i], &wanted, &place)) {
-            value_remove(&hash, &place);
+        if (reply_value(call, &hash, fields.at[i], &wanted, &cursor)) {
+            value_remove(&hash, &cursor);
         }
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     value_change_end(&hash, STORE_EVENT_HDEL);
 }
@@ -319,9 +319,9 @@ void cmd_hgetex(struct store_call *call)
     struct options options = {0};
     struct fields fields;
     struct wanted wanted;
-    struct place place;
+    struct cursor cursor;
     int64_t deadline_ms = 0;
-    const unsigned word = fields_word(call, 2);
+    const unsigned word = fields_arg_index(call, 2);
     if ((word < call->argc && !options_parse(call, word, false, &options)) || !fields_parse(call, word, 1, &fields) ||
         !collection_change(call, call->argv[1], KEYSPACE_HASH, &hash) ||
         (options.unit != EXPIRY_NONE && !deadline_parse(call, options.time, options.unit, &deadline_ms))) {
@@ -329,14 +329,14 @@ void cmd_hgetex(struct store_call *call)
     }
     reply_array(call, fields.n);
     for (unsigned i = 0; i < fields.n; i++) {
-        if (reply_value(call, &hash, fields.at[i], &wanted, &place)) {
+        if (reply_value(call, &hash, fields.at[i], &wanted, &cursor)) {
             if (options.unit != EXPIRY_NONE) {
-                (void)set_deadline(call, &hash, &place, deadline_ms);
+                (void)set_deadline(call, &hash, &cursor, deadline_ms);
             } else if (options.persist) {
                 (void)persist_field(&hash, fields.at[i]);
             }
         }
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     value_change_end(&hash, options.persist ? STORE_EVENT_HPERSIST : STORE_EVENT_HEXPIRE);
 }
@@ -345,9 +345,9 @@ void cmd_hgetex(struct store_call *call)
 static bool fields_allow(const struct options *options, const struct value_change *hash, const struct fields *fields)
 {
     struct wanted wanted;
-    struct place place;
+    struct cursor cursor;
     for (unsigned i = 0; (options->fnx || options->fxx) && i < fields->n; i++) {
-        if (hash_find(&hash->value, fields->at[2 * i], &wanted, &place) != options->fxx) {
+        if (hash_find(&hash->value, fields->at[2 * i], &wanted, &cursor) != options->fxx) {
             return false;
         }
     }
@@ -360,15 +360,15 @@ static void set_field(const struct store_call *call, struct value_change *hash, 
     struct hash_field field = {pair[0], pair[1], KEYSPACE_NO_DEADLINE};
     struct hash_field old;
     struct wanted wanted;
-    struct place place;
+    struct cursor cursor;
     if (options->unit != EXPIRY_NONE && expiry_passed(call->store, deadline_ms)) {
         (void)hash_remove(hash, field.name);
         return;
     }
     if (options->unit != EXPIRY_NONE) {
         field.deadline_ms = (uint64_t)deadline_ms;
-    } else if (options->keep_ttl && hash_find(&hash->value, field.name, &wanted, &place)) {
-        hash_field_read(&old, place.element);
+    } else if (options->keep_ttl && hash_find(&hash->value, field.name, &wanted, &cursor)) {
+        hash_field_read(&old, cursor.element);
         field.deadline_ms = old.deadline_ms;
     }
     (void)hash_set(hash, &field);
@@ -380,7 +380,7 @@ void cmd_hsetex(struct store_call *call)
     struct options options = {0};
     struct fields fields;
     int64_t deadline_ms = 0;
-    const unsigned word = fields_word(call, 2);
+    const unsigned word = fields_arg_index(call, 2);
     if ((word < call->argc && !options_parse(call, word, true, &options)) || !fields_parse(call, word, 2, &fields) ||
         !collection_change(call, call->argv[1], KEYSPACE_HASH, &hash)) {
         return;
@@ -395,7 +395,7 @@ void cmd_hsetex(struct store_call *call)
     const bool sets = fields_allow(&options, &hash, &fields);
     for (unsigned i = 0; sets && i < fields.n; i++) {
         set_field(call, &hash, &fields.at[2 * i], &options, deadline_ms);
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     value_change_end(&hash, STORE_EVENT_HSET);
     reply_integer(call, sets);

@@ -19,14 +19,14 @@ void cmd_llen(struct store_call *call)
 static void push(struct store_call *call, bool head, bool only_if_it_exists)
 {
     struct value_change list;
-    struct place place;
+    struct cursor cursor;
     if (!collection_change(call, call->argv[1], KEYSPACE_LIST, &list)) {
         return;
     }
     for (unsigned i = 2; i < call->argc && (list.value.count > 0 || !only_if_it_exists); i++) {
-        (void)value_at(&list.value, head ? 0 : list.value.count, &place);
-        value_insert(&list, &place, (struct pieces){.at = &call->argv[i], .n = 1});
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)value_at(&list.value, head ? 0 : list.value.count, &cursor);
+        value_insert(&list, &cursor, (struct chunks){.at = &call->argv[i], .n = 1});
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     const int64_t count = (int64_t)list.value.count;
     value_change_end(&list, head ? STORE_EVENT_LPUSH : STORE_EVENT_RPUSH);
@@ -57,7 +57,7 @@ void cmd_linsert(struct store_call *call)
 {
     const bool after = arg_is(call->argv[2], "AFTER");
     struct value_change list;
-    struct place place;
+    struct cursor cursor;
     if (!after && !arg_is(call->argv[2], "BEFORE")) {
         reply_syntax_error(call);
         return;
@@ -69,11 +69,11 @@ void cmd_linsert(struct store_call *call)
         reply_integer(call, 0);
         return;
     }
-    for (bool more = value_at(&list.value, 0, &place); more; more = place_next(&place)) {
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_ELEMENT);
-        if (arg_equal(place.element, call->argv[3])) {
-            (void)value_at(&list.value, place_rank(&place) + after, &place);
-            value_insert(&list, &place, (struct pieces){.at = &call->argv[4], .n = 1});
+    for (bool more = value_at(&list.value, 0, &cursor); more; more = cursor_next(&cursor)) {
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_ELEMENT);
+        if (arg_equal(cursor.element, call->argv[3])) {
+            (void)value_at(&list.value, cursor_rank(&cursor) + after, &cursor);
+            value_insert(&list, &cursor, (struct chunks){.at = &call->argv[4], .n = 1});
             const int64_t count = (int64_t)list.value.count;
             value_change_end(&list, STORE_EVENT_LINSERT);
             reply_integer(call, count);
@@ -87,7 +87,7 @@ void cmd_linsert(struct store_call *call)
 
 /* Puts `place` on the element with the index argv[2]; a negative one counts from the end. False: there is none, or an
  * error has been replied and *failed is set. */
-static bool find_index(struct store_call *call, const struct value *list, struct place *place, bool *failed)
+static bool find_index(struct store_call *call, const struct value *list, struct cursor *cursor, bool *failed)
 {
     int64_t index;
     *failed = !arg_integer(call->argv[2], &index);
@@ -96,19 +96,19 @@ static bool find_index(struct store_call *call, const struct value *list, struct
         return false;
     }
     index += index < 0 ? (int64_t)list->count : 0;
-    return index >= 0 && value_at(list, (uint64_t)index, place);
+    return index >= 0 && value_at(list, (uint64_t)index, cursor);
 }
 
 void cmd_lindex(struct store_call *call)
 {
     struct value list;
-    struct place place;
+    struct cursor cursor;
     bool failed = false;
     if (!list_read(call, &list)) {
         return;
     }
-    if (list.count > 0 && find_index(call, &list, &place, &failed)) {
-        reply_bulk(call, place.element);
+    if (list.count > 0 && find_index(call, &list, &cursor, &failed)) {
+        reply_bulk(call, cursor.element);
     } else if (!failed) {
         reply_null(call);
     }
@@ -117,15 +117,15 @@ void cmd_lindex(struct store_call *call)
 void cmd_lset(struct store_call *call)
 {
     struct value_change list;
-    struct place place;
+    struct cursor cursor;
     bool failed;
     if (!collection_change(call, call->argv[1], KEYSPACE_LIST, &list)) {
         return;
     }
     if (list.value.count == 0) {
         reply_error(call, "ERR no such key");
-    } else if (find_index(call, &list.value, &place, &failed)) {
-        value_replace(&list, &place, (struct pieces){.at = &call->argv[3], .n = 1});
+    } else if (find_index(call, &list.value, &cursor, &failed)) {
+        value_replace(&list, &cursor, (struct chunks){.at = &call->argv[3], .n = 1});
         value_change_end(&list, STORE_EVENT_LSET);
         reply_ok(call);
     } else if (!failed) {
@@ -155,7 +155,7 @@ static bool parse_range(struct store_call *call, uint64_t *first, uint64_t *end,
 void cmd_lrange(struct store_call *call)
 {
     struct value list = {0};
-    struct place place;
+    struct cursor cursor;
     uint64_t first, end;
     /* Like Redis, validate the numbers before the key. */
     if (!parse_range(call, &first, &end, 0) || !list_read(call, &list) ||
@@ -163,10 +163,10 @@ void cmd_lrange(struct store_call *call)
         return;
     }
     reply_array(call, end - first);
-    for (bool more = first < end && value_at(&list, first, &place); more && first < end; more = place_next(&place)) {
-        reply_bulk(call, place.element);
+    for (bool more = first < end && value_at(&list, first, &cursor); more && first < end; more = cursor_next(&cursor)) {
+        reply_bulk(call, cursor.element);
         first++;
-        if (!keyspace_goes_on(call->store, KEYSPACE_WORK_ELEMENT)) {
+        if (!keyspace_should_continue(call->store, KEYSPACE_WORK_ELEMENT)) {
             return;
         }
     }
@@ -191,7 +191,7 @@ void cmd_ltrim(struct store_call *call)
 void cmd_lrem(struct store_call *call)
 {
     struct value_change list;
-    struct place place;
+    struct cursor cursor;
     int64_t count, removed = 0;
     if (!arg_integer(call->argv[2], &count)) {
         reply_not_integer(call);
@@ -205,16 +205,16 @@ void cmd_lrem(struct store_call *call)
     uint64_t rank = backward ? list.value.count : 0; /* backward: one above the next element's rank */
     bool more = list.value.count > 0;
     while (more && (uint64_t)removed < most && (backward ? rank > 0 : rank < list.value.count)) {
-        (void)value_at(&list.value, backward ? rank - 1 : rank, &place);
-        while (more && !arg_equal(place.element, call->argv[3])) {
-            more = backward ? place_previous(&place) : place_next(&place);
-            (void)keyspace_goes_on(call->store, KEYSPACE_WORK_ELEMENT);
+        (void)value_at(&list.value, backward ? rank - 1 : rank, &cursor);
+        while (more && !arg_equal(cursor.element, call->argv[3])) {
+            more = backward ? cursor_previous(&cursor) : cursor_next(&cursor);
+            (void)keyspace_should_continue(call->store, KEYSPACE_WORK_ELEMENT);
         }
         if (more) {
-            rank = place_rank(&place);
-            value_remove(&list, &place);
+            rank = cursor_rank(&cursor);
+            value_remove(&list, &cursor);
             removed++;
-            (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+            (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
         }
     }
     value_change_end(&list, STORE_EVENT_LREM);
@@ -261,7 +261,7 @@ void cmd_lpos(struct store_call *call)
 {
     struct positions wanted;
     struct value list;
-    struct place place;
+    struct cursor cursor;
     size_t found = 0;
     if (!parse_positions(call, &wanted) || !list_read(call, &list)) {
         return;
@@ -273,16 +273,16 @@ void cmd_lpos(struct store_call *call)
     if (!one) {
         reply_array_open(call);
     }
-    bool more = list.count > 0 && value_at(&list, backward ? list.count - 1 : 0, &place);
+    bool more = list.count > 0 && value_at(&list, backward ? list.count - 1 : 0, &cursor);
     while (more && left > 0 && found < most) {
-        if (arg_equal(place.element, call->argv[2]) && skip-- == 0) {
+        if (arg_equal(cursor.element, call->argv[2]) && skip-- == 0) {
             skip = 0;
             found++;
-            reply_integer(call, (int64_t)place_rank(&place));
+            reply_integer(call, (int64_t)cursor_rank(&cursor));
         }
         left--;
-        more = (backward ? place_previous(&place) : place_next(&place)) &&
-               keyspace_goes_on(call->store, KEYSPACE_WORK_ELEMENT);
+        more = (backward ? cursor_previous(&cursor) : cursor_next(&cursor)) &&
+               keyspace_should_continue(call->store, KEYSPACE_WORK_ELEMENT);
     }
     if (!one) {
         reply_array_close(call, found);

@@ -5,9 +5,9 @@
 #include "store/commands/collections/collection.h"
 #include "store/keyspace/shortage/exhausted.h"
 
-static void place_end(const struct value *list, bool head, struct place *place)
+static void seek_end(const struct value *list, bool head, struct cursor *cursor)
 {
-    (void)value_at(list, head ? 0 : list->count - 1, place);
+    (void)value_at(list, head ? 0 : list->count - 1, cursor);
 }
 
 static uint64_t smaller(uint64_t a, uint64_t b)
@@ -19,12 +19,12 @@ static uint64_t smaller(uint64_t a, uint64_t b)
 static void pop_elements(struct store_call *call, struct value_change *list, bool head, uint64_t count)
 {
     const uint64_t n = smaller(count, list->value.count);
-    struct place place;
-    place_end(&list->value, head, &place);
+    struct cursor cursor;
+    seek_end(&list->value, head, &cursor);
     for (uint64_t i = 0; i < n && call->reply != NULL; i++) {
-        reply_bulk(call, place.element);
-        (void)(head ? place_next(&place) : place_previous(&place));
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_ELEMENT);
+        reply_bulk(call, cursor.element);
+        (void)(head ? cursor_next(&cursor) : cursor_previous(&cursor));
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_ELEMENT);
     }
     value_remove_range(list, head ? 0 : list->value.count - n, n);
     value_change_end(list, head ? STORE_EVENT_LPOP : STORE_EVENT_RPOP);
@@ -93,7 +93,7 @@ static void move_element(struct store_call *call, bool from_head, bool to_head)
     const struct iovec from = call->argv[1], to = call->argv[2];
     struct value_change list;
     struct value target;
-    struct place place;
+    struct cursor cursor;
     if (!collection_change(call, from, KEYSPACE_LIST, &list)) {
         return;
     }
@@ -104,15 +104,15 @@ static void move_element(struct store_call *call, bool from_head, bool to_head)
     if (!collection_read(call, to, KEYSPACE_LIST, &target)) {
         return;
     }
-    place_end(&list.value, from_head, &place);
-    const struct iovec element = copy_of(place.element);
-    value_remove(&list, &place);
+    seek_end(&list.value, from_head, &cursor);
+    const struct iovec element = copy_of(cursor.element);
+    value_remove(&list, &cursor);
     if (!arg_equal(from, to)) {
         value_change_end(&list, from_head ? STORE_EVENT_LPOP : STORE_EVENT_RPOP);
         (void)collection_change(call, to, KEYSPACE_LIST, &list);
     }
-    (void)value_at(&list.value, to_head ? 0 : list.value.count, &place);
-    value_insert(&list, &place, (struct pieces){.at = &element, .n = 1});
+    (void)value_at(&list.value, to_head ? 0 : list.value.count, &cursor);
+    value_insert(&list, &cursor, (struct chunks){.at = &element, .n = 1});
     value_change_end(&list, to_head ? STORE_EVENT_LPUSH : STORE_EVENT_RPUSH);
     reply_bulk(call, element);
     free(element.iov_base);

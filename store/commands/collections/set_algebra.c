@@ -37,7 +37,7 @@ static struct value *open_sets(struct store_call *call, unsigned first, unsigned
     bool ok = repeats_ok(call, first, n);
     for (unsigned i = 0; i < n && ok; i++) {
         ok = collection_read(call, call->argv[first + i], KEYSPACE_SET, &sets[i]);
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     if (!ok) {
         free(sets);
@@ -67,7 +67,7 @@ static bool walk_wants(const struct algebra_walk *walk, unsigned at, struct iove
         if (i != at && set_has(&walk->sets[i], member) != (walk->algebra == INTERSECTION)) {
             return false;
         }
-        (void)keyspace_goes_on(walk->call->store, KEYSPACE_WORK_ELEMENT);
+        (void)keyspace_should_continue(walk->call->store, KEYSPACE_WORK_ELEMENT);
     }
     return true;
 }
@@ -77,16 +77,17 @@ static uint64_t walk_run(const struct algebra_walk *walk)
 {
     const unsigned base = base_of(walk), end = walk->algebra == UNION ? walk->n : base + 1;
     uint64_t found = 0;
-    struct place place;
+    struct cursor cursor;
     for (unsigned i = base; i < end; i++) {
-        for (bool more = value_at(&walk->sets[i], 0, &place); more && found < walk->limit; more = place_next(&place)) {
-            if (walk_wants(walk, i, place.element)) {
+        for (bool more = value_at(&walk->sets[i], 0, &cursor); more && found < walk->limit;
+             more = cursor_next(&cursor)) {
+            if (walk_wants(walk, i, cursor.element)) {
                 found++;
                 if (walk->each != NULL) {
-                    walk->each(walk->ctx, place.element);
+                    walk->each(walk->ctx, cursor.element);
                 }
             }
-            if (!keyspace_goes_on(walk->call->store, KEYSPACE_WORK_ELEMENT)) {
+            if (!keyspace_should_continue(walk->call->store, KEYSPACE_WORK_ELEMENT)) {
                 return found;
             }
         }
@@ -111,12 +112,12 @@ static bool for_members(const struct algebra_walk *walk, unsigned from, unsigned
                         void (*each)(void *ctx, struct iovec member))
 {
     const struct value_change *result = walk->ctx;
-    struct place place;
+    struct cursor cursor;
     for (unsigned i = from; i < to; i++) {
-        bool more = value_at(&walk->sets[i], 0, &place);
+        bool more = value_at(&walk->sets[i], 0, &cursor);
         while (more) {
-            each(walk->ctx, place.element);
-            more = place_next(&place) && keyspace_goes_on(walk->call->store, KEYSPACE_WORK_KEY);
+            each(walk->ctx, cursor.element);
+            more = cursor_next(&cursor) && keyspace_should_continue(walk->call->store, KEYSPACE_WORK_KEY);
             if (value_bytes(&result->value) > walk->bytes_max) {
                 return false;
             }
@@ -161,14 +162,14 @@ static void reply_made(struct algebra_walk *walk)
 {
     struct store_call *call = walk->call;
     struct value_change result;
-    struct place place;
+    struct cursor cursor;
     value_change_begin_new(&result, call->store, call->argv[0], KEYSPACE_SET);
     walk->ctx = &result;
     if (make_result(walk)) {
         reply_set(call, result.value.count);
-        for (bool more = value_at(&result.value, 0, &place); more; more = place_next(&place)) {
-            reply_bulk(call, place.element);
-            (void)keyspace_goes_on(call->store, KEYSPACE_WORK_ELEMENT);
+        for (bool more = value_at(&result.value, 0, &cursor); more; more = cursor_next(&cursor)) {
+            reply_bulk(call, cursor.element);
+            (void)keyspace_should_continue(call->store, KEYSPACE_WORK_ELEMENT);
         }
     } else {
         collection_reply_too_large(call);

@@ -31,18 +31,18 @@ void cmd_smismember(struct store_call *call)
         return;
     }
     reply_array(call, call->argc - 2);
-    for (unsigned i = 2; i < call->argc && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY); i++) {
+    for (unsigned i = 2; i < call->argc && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY); i++) {
         reply_integer(call, set_has(&set, call->argv[i]));
     }
 }
 
 static void reply_members(struct store_call *call, const struct value *set)
 {
-    struct place place;
+    struct cursor cursor;
     reply_set(call, set->count);
-    for (bool more = value_at(set, 0, &place); more; more = place_next(&place)) {
-        reply_bulk(call, place.element);
-        if (!keyspace_goes_on(call->store, KEYSPACE_WORK_ELEMENT)) {
+    for (bool more = value_at(set, 0, &cursor); more; more = cursor_next(&cursor)) {
+        reply_bulk(call, cursor.element);
+        if (!keyspace_should_continue(call->store, KEYSPACE_WORK_ELEMENT)) {
             return;
         }
     }
@@ -78,9 +78,9 @@ void cmd_sscan(struct store_call *call)
 
 static void reply_ranked(struct store_call *call, const struct value *set, uint64_t rank)
 {
-    struct place place;
-    (void)value_at(set, rank, &place);
-    reply_bulk(call, place.element);
+    struct cursor cursor;
+    (void)value_at(set, rank, &cursor);
+    reply_bulk(call, cursor.element);
 }
 
 /* `count` different members, or all. */
@@ -93,7 +93,7 @@ static void reply_picked(struct store_call *call, const struct value *set, uint6
         return;
     }
     reply_array(call, count);
-    for (; count > 0 && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY); count--) {
+    for (; count > 0 && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY); count--) {
         reply_ranked(call, set, picks_next(&picks));
     }
     picks_fini(&picks);
@@ -122,7 +122,7 @@ void cmd_srandmember(struct store_call *call)
         reply_picked(call, &set, (uint64_t)count);
     } else {
         reply_array(call, (size_t)-count);
-        for (; count < 0 && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY); count++) {
+        for (; count < 0 && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY); count++) {
             reply_ranked(call, &set, picks_draw(&random, set.count));
         }
     }
@@ -139,7 +139,7 @@ void cmd_sadd(struct store_call *call)
     }
     for (unsigned i = 2; i < call->argc; i++) {
         added += set_add(&set, call->argv[i]);
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     value_change_end(&set, STORE_EVENT_SADD);
     reply_integer(call, added);
@@ -154,7 +154,7 @@ void cmd_srem(struct store_call *call)
     }
     for (unsigned i = 2; i < call->argc; i++) {
         removed += set_remove(&set, call->argv[i]);
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     value_change_end(&set, STORE_EVENT_SREM);
     reply_integer(call, removed);
@@ -192,21 +192,21 @@ static uint64_t pop_random(const struct store_call *call)
 {
     const struct key *key = keyspace_find(call->store, call->argv[1]);
     const uint64_t sum = key != NULL && key_type(key) == KEYSPACE_SET ? value_sum(key) : 0;
-    const uint64_t place = STORE_PLANT(STORE_PLANT_PICK_BY_PLACE) ? (uintptr_t)key : 0;
+    const uint64_t cursor = STORE_PLANT(STORE_PLANT_PICK_BY_ADDRESS) ? (uintptr_t)key : 0;
     uint64_t name = 0;
     if (call->level >= STORE_LEVEL_PICKS) {
         name = set_mark(call->argv[1]) * (2 * (uint64_t)keyspace_selected(call->store) + 1);
     }
-    return store_time_ms(call->store) * UINT64_C(0x9e3779b97f4a7c15) ^ sum ^ name ^ place;
+    return store_time_ms(call->store) * UINT64_C(0x9e3779b97f4a7c15) ^ sum ^ name ^ cursor;
 }
 
 static void pop_one(struct store_call *call, struct value_change *set, uint64_t *random)
 {
-    struct place place;
-    (void)value_at(&set->value, picks_draw(random, set->value.count), &place);
-    reply_bulk(call, place.element);
-    popped_add(call->store, place.element);
-    value_remove(set, &place);
+    struct cursor cursor;
+    (void)value_at(&set->value, picks_draw(random, set->value.count), &cursor);
+    reply_bulk(call, cursor.element);
+    popped_add(call->store, cursor.element);
+    value_remove(set, &cursor);
 }
 
 void cmd_spop(struct store_call *call)
@@ -236,7 +236,7 @@ void cmd_spop(struct store_call *call)
     }
     for (; left > 0; left--) {
         pop_one(call, &set, &random);
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     value_change_end(&set, STORE_EVENT_SPOP);
 }

@@ -70,13 +70,13 @@ static struct iovec item_element(const struct sort_item *item)
 
 /* --- Elements ----------------------------------------------------------------------------------------------------- */
 
-static struct iovec element_of(const struct value *value, const struct place *place)
+static struct iovec element_of(const struct value *value, const struct cursor *cursor)
 {
     struct zset_member member;
     if (value->type->type != KEYSPACE_ZSET) {
-        return place->element;
+        return cursor->element;
     }
-    zset_member_read(&member, place->element);
+    zset_member_read(&member, cursor->element);
     return member.name;
 }
 
@@ -109,20 +109,20 @@ static bool load_items(struct sort *sort, const struct value *value)
 {
     const bool in_order = sort->options.in_order, backwards = in_order && sort->options.descending;
     const uint64_t first = in_order ? sort->from : 0;
-    struct place place;
+    struct cursor cursor;
     sort->n = in_order ? sort->to - sort->from : value->count;
     sort->items = take_memory(sort, (sort->n + 1) * sizeof *sort->items);
     if (sort->items == NULL) {
         return false;
     }
-    bool more = sort->n > 0 && value_at(value, backwards ? value->count - 1 - first : first, &place);
+    bool more = sort->n > 0 && value_at(value, backwards ? value->count - 1 - first : first, &cursor);
     for (uint64_t i = 0; i < sort->n && more; i++) {
-        const struct iovec element = element_of(value, &place);
+        const struct iovec element = element_of(value, &cursor);
         sort->items[i] = (struct sort_item){.element = element.iov_base, .element_len = (uint32_t)element.iov_len};
-        if (!keyspace_goes_on(sort->call->store, KEYSPACE_WORK_ELEMENT)) {
+        if (!keyspace_should_continue(sort->call->store, KEYSPACE_WORK_ELEMENT)) {
             return false;
         }
-        more = backwards ? place_previous(&place) : place_next(&place);
+        more = backwards ? cursor_previous(&cursor) : cursor_next(&cursor);
     }
     if (in_order) {
         sort->from = 0;
@@ -174,7 +174,7 @@ static bool load_weights(struct sort *sort)
                         (unsigned long long)WEIGHT_BYTES_MAX);
             return false;
         }
-        if (!keyspace_goes_on(sort->call->store, by ? KEYSPACE_WORK_KEY : KEYSPACE_WORK_ELEMENT)) {
+        if (!keyspace_should_continue(sort->call->store, by ? KEYSPACE_WORK_KEY : KEYSPACE_WORK_ELEMENT)) {
             return false;
         }
     }
@@ -188,7 +188,7 @@ static int compare_weights(const struct sort *sort, const struct sort_item *left
     if (a.copy != NULL || b.copy != NULL) {
         plain_close(&a);
         plain_close(&b);
-        (void)keyspace_goes_on(sort->call->store, 0);
+        (void)keyspace_should_continue(sort->call->store, 0);
     }
     return order;
 }
@@ -243,7 +243,7 @@ static void load_gets(struct sort *sort)
     while (n < sort->options.gets &&
            (kind = sort_options_pattern(call->argv, call->argc, &at, &pattern)) != SORT_NO_PATTERN) {
         if (kind == SORT_GET) {
-            sort->gets[n++] = pattern.iov_len == 1 || sort_pattern_leads(pattern) ? pattern : (struct iovec){0};
+            sort->gets[n++] = pattern.iov_len == 1 || sort_pattern_names_keys(pattern) ? pattern : (struct iovec){0};
         }
     }
     assert(n == sort->options.gets);
@@ -277,7 +277,7 @@ static void each_result(struct sort *sort, bool (*each)(void *ctx, struct iovec 
         for (unsigned k = 0; k < sort->options.gets; k++) {
             const bool found = sort_finder_value(&sort->finder, sort->gets[k], element, &value);
             if (!each(ctx, found ? value : (struct iovec){0}) ||
-                !keyspace_goes_on(sort->call->store, KEYSPACE_WORK_KEY + element.iov_len)) {
+                !keyspace_should_continue(sort->call->store, KEYSPACE_WORK_KEY + element.iov_len)) {
                 return;
             }
         }
@@ -292,7 +292,7 @@ static bool reply_cb(void *ctx, struct iovec value)
     } else {
         reply_null(call);
     }
-    return keyspace_goes_on(call->store, KEYSPACE_WORK_ELEMENT);
+    return keyspace_should_continue(call->store, KEYSPACE_WORK_ELEMENT);
 }
 
 static bool add_bytes_cb(void *ctx, struct iovec value)
@@ -305,12 +305,12 @@ static bool add_bytes_cb(void *ctx, struct iovec value)
 static bool append_cb(void *ctx, struct iovec value)
 {
     struct value_change *list = ctx;
-    struct place place;
+    struct cursor cursor;
     char none[1];
     value.iov_base = value.iov_base != NULL ? value.iov_base : none; /* a missing value is stored as an empty one */
-    (void)value_at(&list->value, list->value.count, &place);
-    value_insert(list, &place, (struct pieces){.at = &value, .n = 1});
-    return keyspace_goes_on(list->store, KEYSPACE_WORK_KEY);
+    (void)value_at(&list->value, list->value.count, &cursor);
+    value_insert(list, &cursor, (struct chunks){.at = &value, .n = 1});
+    return keyspace_should_continue(list->store, KEYSPACE_WORK_KEY);
 }
 
 static void store_results(struct sort *sort)
@@ -385,18 +385,18 @@ void cmd_sort(struct store_call *call)
 static void each_key(struct sort_finder *finder, struct iovec source, struct iovec pattern,
                      void (*each)(void *ctx, struct iovec key), void *ctx)
 {
-    struct place place;
+    struct cursor cursor;
     struct value value;
-    for (uint64_t rank = 0; keyspace_goes_on(finder->store, KEYSPACE_WORK_KEY); rank++) {
+    for (uint64_t rank = 0; keyspace_should_continue(finder->store, KEYSPACE_WORK_KEY); rank++) {
         const struct key *key = keyspace_find(finder->store, source);
         if (key == NULL || key_type(key) == KEYSPACE_STRING) {
             return;
         }
         value_open(&value, key, key_type(key));
-        if (!value_at(&value, rank, &place)) {
+        if (!value_at(&value, rank, &cursor)) {
             return;
         }
-        each(ctx, sort_finder_key(finder, pattern, element_of(&value, &place)));
+        each(ctx, sort_finder_key(finder, pattern, element_of(&value, &cursor)));
     }
 }
 
@@ -409,7 +409,7 @@ bool sort_reaches(struct store *store, const struct iovec *argv, unsigned argc,
     bool reaches = false;
     sort_finder_init(&finder, store);
     while (sort_options_pattern(argv, argc, &at, &pattern) != SORT_NO_PATTERN) {
-        if (sort_pattern_leads(pattern)) {
+        if (sort_pattern_names_keys(pattern)) {
             reaches = true;
             if (store == NULL) {
                 break;

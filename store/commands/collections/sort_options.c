@@ -11,7 +11,7 @@
 
 /* --- Options ------------------------------------------------------------------------------------------------------ */
 
-bool sort_pattern_leads(struct iovec pattern)
+bool sort_pattern_names_keys(struct iovec pattern)
 {
     return pattern.iov_len > 0 && memchr(pattern.iov_base, '*', pattern.iov_len) != NULL;
 }
@@ -82,13 +82,13 @@ static unsigned parse_long(struct store_call *call, unsigned at, struct sort_opt
         return 1;
     }
     if (arg_is(word, "by") && left >= 1) {
-        options->in_order = options->in_order || !sort_pattern_leads(more[0]);
+        options->in_order = options->in_order || !sort_pattern_names_keys(more[0]);
         options->by = options->in_order ? (struct iovec){0} : more[0];
-        return !sort_pattern_leads(more[0]) || pattern_ok(call, "BY", more[0]) ? 1 : 0;
+        return !sort_pattern_names_keys(more[0]) || pattern_ok(call, "BY", more[0]) ? 1 : 0;
     }
     if (arg_is(word, "get") && left >= 1) {
         options->gets++;
-        return !sort_pattern_leads(more[0]) || pattern_ok(call, "GET", more[0]) ? 1 : 0;
+        return !sort_pattern_names_keys(more[0]) || pattern_ok(call, "GET", more[0]) ? 1 : 0;
     }
     reply_syntax_error(call);
     return 0;
@@ -183,14 +183,14 @@ struct iovec sort_finder_key(struct sort_finder *finder, struct iovec pattern, s
 static bool field_value(struct store *store, const struct key *key, struct iovec name, struct iovec *value)
 {
     struct wanted wanted;
-    struct place place;
+    struct cursor cursor;
     struct value hash;
     struct hash_field field;
     value_open(&hash, key, KEYSPACE_HASH);
-    if (!hash_find(&hash, name, &wanted, &place)) {
+    if (!hash_find(&hash, name, &wanted, &cursor)) {
         return false;
     }
-    hash_field_read(&field, place.element);
+    hash_field_read(&field, cursor.element);
     *value = field.value;
     return field.deadline_ms > store_time_ms(store);
 }
@@ -202,7 +202,7 @@ bool sort_finder_value(struct sort_finder *finder, struct iovec pattern, struct 
         *value = element;
         return true;
     }
-    if (!sort_pattern_leads(pattern)) {
+    if (!sort_pattern_names_keys(pattern)) {
         return false;
     }
     const struct iovec field = take_field(&pattern);

@@ -47,7 +47,7 @@ struct sort_finder {
 void sort_finder_init(struct sort_finder *finder, struct store *store);
 void sort_finder_fini(struct sort_finder *finder);
 /* True if the pattern refers to other keys. */
-bool sort_pattern_leads(struct iovec pattern);
+bool sort_pattern_names_keys(struct iovec pattern);
 /* The key name that the pattern gives for this element, valid until the next call. */
 struct iovec sort_finder_key(struct sort_finder *finder, struct iovec pattern, struct iovec element);
 /* Looks up the pattern's value for this element, borrowed from the dataset or the element. False: there is none. */

@@ -175,7 +175,7 @@ static void get_expanded(struct json_request *r, const struct options *o)
         return;
     }
     reply_array(r->call, o->n_paths);
-    for (size_t offset = 0, n; offset < r->results.len && keyspace_goes_on(r->call->store, 1);) {
+    for (size_t offset = 0, n; offset < r->results.len && keyspace_should_continue(r->call->store, 1);) {
         memcpy(&n, r->results.data + offset, sizeof n);
         reply_array(r->call, n);
         for (offset += sizeof n; n > 0; n--) {

@@ -78,7 +78,7 @@ bool json_request_path(struct json_request *r, struct iovec text)
 {
     struct json_error error;
     json_path_fini(&r->path);
-    (void)keyspace_goes_on(r->call->store, KEYSPACE_WORK_ELEMENT * text.iov_len);
+    (void)keyspace_should_continue(r->call->store, KEYSPACE_WORK_ELEMENT * text.iov_len);
     return json_path_init(&r->path, text, r->call->level, &error) || fail_with(r, &error);
 }
 
@@ -131,7 +131,7 @@ bool json_request_ready(struct json_request *r)
     if (r->matches.n > 1 && json_bytes_bound(json_buffer_bytes(&r->plan.texts)) > JSON_BYTES_MAX) {
         (void)json_check(&r->document, JSON_TOO_LARGE);
     }
-    (void)json_needs_room_for(&r->document, json_buffer_bytes(&r->plan.texts));
+    (void)json_needs_memory_for(&r->document, json_buffer_bytes(&r->plan.texts));
     (void)json_plan_check(&r->plan);
     return json_request_ok(r);
 }

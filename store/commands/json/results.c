@@ -27,11 +27,11 @@ static void reply_string(struct store_call *call, const struct json_node *string
         (void)json_string_next(&at);
     }
     call->reply->ops->bulk_begin(call->reply, len);
-    for (at = string->text + 1; *at != '"' && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);) {
+    for (at = string->text + 1; *at != '"' && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);) {
         for (len = 0; len < sizeof piece && *at != '"'; len++) {
             piece[len] = json_string_next(&at);
         }
-        call->reply->ops->bulk_piece(call->reply, piece, len);
+        call->reply->ops->bulk_chunk(call->reply, piece, len);
     }
 }
 
@@ -100,7 +100,7 @@ size_t json_reply_result(const struct json_request *r, struct store_reply *to, s
     struct store_call call = {.store = r->call->store, .reply = to};
     const struct iovec text = arg_of(r->results.data + offset);
     const struct json_node node = json_node_of(text);
-    if (to == NULL || !keyspace_goes_on(call.store, KEYSPACE_WORK_ELEMENT + text.iov_len)) {
+    if (to == NULL || !keyspace_should_continue(call.store, KEYSPACE_WORK_ELEMENT + text.iov_len)) {
         return offset + text.iov_len + 1;
     }
     if (text.iov_len == 0) {

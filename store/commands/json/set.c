@@ -62,7 +62,7 @@ static enum outcome plan_matches(struct json_request *r, enum mode mode)
 
 static enum outcome plan_whole(struct json_request *r)
 {
-    return json_needs_room_for(&r->document, json_buffer_bytes(&r->values)) || json_request_ok(r) ? WHOLE : FAILED;
+    return json_needs_memory_for(&r->document, json_buffer_bytes(&r->values)) || json_request_ok(r) ? WHOLE : FAILED;
 }
 
 /* `words` are key, path and value. The document is open. */

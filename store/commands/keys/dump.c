@@ -7,16 +7,16 @@
 
 /* --- DUMP --------------------------------------------------------------------------------------------------------- */
 
-static void put_piece(void *ctx, const void *data, size_t len)
+static void put_chunk(void *ctx, const void *data, size_t len)
 {
     struct store_reply *reply = ctx;
-    reply->ops->bulk_piece(reply, data, len);
+    reply->ops->bulk_chunk(reply, data, len);
 }
 
 void cmd_dump(struct store_call *call)
 {
     const struct key *key = keyspace_find_read(call->store, call->argv[1]);
-    struct rdb_writer measure = {0}, writer = {.put = put_piece, .ctx = call->reply};
+    struct rdb_writer measure = {0}, writer = {.put = put_chunk, .ctx = call->reply};
     uint8_t footer[RDB_FOOTER_BYTES];
     if (key != NULL && !rdb_has_type(key_type(key))) {
         const char *name = keyspace_type_name(key_type(key));
@@ -34,7 +34,7 @@ void cmd_dump(struct store_call *call)
     if (rdb_save(call->store, key, &writer)) {
         rdb_write_end(&writer);
         rdb_footer(footer, writer.version, writer.crc);
-        put_piece(call->reply, footer, sizeof footer);
+        put_chunk(call->reply, footer, sizeof footer);
     }
 }
 
@@ -166,7 +166,7 @@ static bool parse(struct restore *restore)
 
 static void worked(void *ctx, uint64_t bytes)
 {
-    (void)keyspace_goes_on(ctx, bytes);
+    (void)keyspace_should_continue(ctx, bytes);
 }
 
 void cmd_restore(struct store_call *call)

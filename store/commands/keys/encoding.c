@@ -44,9 +44,10 @@ static size_t longest_part(enum keyspace_type type, struct iovec element)
 
 static bool has_longer(struct store *store, const struct value *value, uint64_t bytes)
 {
-    struct place place;
-    for (bool more = value_at(value, 0, &place); more; more = place_next(&place)) {
-        if (longest_part(value->type->type, place.element) > bytes || !keyspace_goes_on(store, KEYSPACE_WORK_ELEMENT)) {
+    struct cursor cursor;
+    for (bool more = value_at(value, 0, &cursor); more; more = cursor_next(&cursor)) {
+        if (longest_part(value->type->type, cursor.element) > bytes ||
+            !keyspace_should_continue(store, KEYSPACE_WORK_ELEMENT)) {
             return true;
         }
     }
@@ -54,7 +55,7 @@ static bool has_longer(struct store *store, const struct value *value, uint64_t 
 }
 
 /* A set of integers may be an intset, and any set a listpack from Redis 7.2 on. */
-static const char *set_word(struct store *store, const struct value *set)
+static const char *set_encoding_name(struct store *store, const struct value *set)
 {
     uint64_t elements, bytes;
     if (!store_setting_number(store, "set-max-intset-entries", &elements)) {
@@ -68,12 +69,12 @@ static const char *set_word(struct store *store, const struct value *set)
     return small ? "listpack" : "hashtable";
 }
 
-const char *encoding_word(struct store *store, const struct value *value)
+const char *encoding_name(struct store *store, const struct value *value)
 {
     const struct rule *rule = rule_of(value);
     uint64_t elements, bytes;
     if (value->type->type == KEYSPACE_SET) {
-        return set_word(store, value);
+        return set_encoding_name(store, value);
     }
     if (rule == NULL || !store_setting_number(store, rule->elements, &elements)) {
         return value->type->encoding(value);

@@ -5,6 +5,6 @@
 #include "store/value/value.h"
 
 /* The encoding that Redis would report for this value, given this cluster's settings. */
-const char *encoding_word(struct store *store, const struct value *value);
+const char *encoding_name(struct store *store, const struct value *value);
 
 #endif

@@ -16,7 +16,7 @@ static void expire(struct store_call *call, enum expiry_unit unit)
         reply_error(call, "ERR a ledger can't expire");
         return;
     }
-    const bool holds = key != NULL && expiry_conditions_hold(&conditions, key_deadline_ms(key), deadline_ms);
+    const bool holds = key != NULL && expiry_conditions_met(&conditions, key_deadline_ms(key), deadline_ms);
     if (holds) {
         expiry_set(call->store, key, deadline_ms);
     }

@@ -116,7 +116,7 @@ bool expiry_conditions_parse(struct store_call *call, unsigned from, unsigned to
     return true;
 }
 
-bool expiry_conditions_hold(const struct expiry_conditions *conditions, uint64_t current, int64_t wanted)
+bool expiry_conditions_met(const struct expiry_conditions *conditions, uint64_t current, int64_t wanted)
 {
     bool has_deadline = current != KEYSPACE_NO_DEADLINE;
     bool later = has_deadline && (wanted >= 0 && (uint64_t)wanted > current);

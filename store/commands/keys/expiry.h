@@ -28,6 +28,6 @@ struct expiry_conditions {
 bool expiry_conditions_parse(struct store_call *call, unsigned from, unsigned to, struct expiry_conditions *conditions);
 /* True if the conditions allow changing the deadline `current` to `wanted`, which may lie before the epoch. Having no
  * deadline counts as having the latest one. */
-bool expiry_conditions_hold(const struct expiry_conditions *conditions, uint64_t current, int64_t wanted);
+bool expiry_conditions_met(const struct expiry_conditions *conditions, uint64_t current, int64_t wanted);
 
 #endif

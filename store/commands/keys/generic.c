@@ -14,7 +14,7 @@ void cmd_del(struct store_call *call)
         struct key *key = keyspace_find(call->store, call->argv[i]);
         deleted += key != NULL;
         keyspace_remove(call->store, call->argv[i], key);
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     reply_integer(call, deleted);
 }
@@ -23,7 +23,7 @@ void cmd_del(struct store_call *call)
 void cmd_exists(struct store_call *call)
 {
     int64_t found = 0;
-    for (unsigned i = 1; i < call->argc && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY); i++) {
+    for (unsigned i = 1; i < call->argc && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY); i++) {
         found += keyspace_find_read(call->store, call->argv[i]) != NULL;
     }
     reply_integer(call, found);
@@ -276,7 +276,7 @@ void cmd_flushable(struct store_call *call)
 void cmd_types(struct store_call *call)
 {
     reply_array(call, call->argc - 1);
-    for (unsigned i = 1; i < call->argc && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY); i++) {
+    for (unsigned i = 1; i < call->argc && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY); i++) {
         const struct key *key = keyspace_peek(call->store, call->argv[i]);
         reply_status(call, key != NULL ? keyspace_type_name(key_type(key)) : "none");
     }
@@ -285,7 +285,7 @@ void cmd_types(struct store_call *call)
 void cmd_revision(struct store_call *call)
 {
     reply_array(call, call->argc - 1);
-    for (unsigned i = 1; i < call->argc && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY); i++) {
+    for (unsigned i = 1; i < call->argc && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY); i++) {
         reply_integer(call, (int64_t)store_watch_revision(call->store, call->argv[i]));
     }
 }

@@ -34,7 +34,7 @@ void object_encoding(struct store_call *call)
     if (key_type(key) != KEYSPACE_STRING) {
         struct value opened;
         value_open(&opened, key, key_type(key));
-        reply_text(call, encoding_word(call->store, &opened));
+        reply_text(call, encoding_name(call->store, &opened));
         return;
     }
     if (value_integer(key, &value)) {
@@ -84,7 +84,7 @@ void object_freq(struct store_call *call)
 void object_revision(struct store_call *call)
 {
     const struct key *key = find_or_null(call);
-    if (key != NULL && keyspace_is_tried(call->store, key)) {
+    if (key != NULL && keyspace_is_speculative(call->store, key)) {
         reply_error(call, "ERR the key has just changed, and its revision is not known yet: ask again");
     } else if (key != NULL) {
         reply_integer(call, (int64_t)key_revision(key));

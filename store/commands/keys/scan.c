@@ -40,8 +40,8 @@ static bool name_matches(struct store *store, struct iovec pattern, struct iovec
     enum glob_result result;
     glob_begin(&glob, pattern, name);
     do {
-        result = glob_go_on(&glob, MATCH_STEPS);
-    } while ((result == GLOB_MORE || glob.taken > MATCH_STEPS) && keyspace_goes_on(store, 8 * glob.taken) &&
+        result = glob_continue(&glob, MATCH_STEPS);
+    } while ((result == GLOB_MORE || glob.taken > MATCH_STEPS) && keyspace_should_continue(store, 8 * glob.taken) &&
              result == GLOB_MORE);
     return result == GLOB_YES;
 }
@@ -91,7 +91,7 @@ static uint64_t walk_run(struct walk *walk, uint64_t cursor, uint64_t buckets, u
         cursor = keyspace_scan(walk->call->store, cursor, walk_each, walk);
         buckets--;
     } while (cursor != 0 && buckets > 0 && walk->visited < count &&
-             keyspace_goes_on(walk->call->store, KEYSPACE_WORK_KEY));
+             keyspace_should_continue(walk->call->store, KEYSPACE_WORK_KEY));
     return cursor;
 }
 
@@ -99,7 +99,7 @@ static void walk_reply(const struct walk *walk)
 {
     struct store_call *call = walk->call;
     reply_array(call, walk->n_found);
-    for (size_t i = 0; i < walk->n_found && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY); i++) {
+    for (size_t i = 0; i < walk->n_found && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY); i++) {
         reply_bulk(call, key_name(walk->found[i]));
     }
 }

@@ -7,13 +7,13 @@
 #include "store/entry/format.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/watch/watch.h"
-#include "store/overdue/settle.h"
+#include "store/overdue/expire.h"
 
 static void reply_revisions(struct store_call *call, const struct iovec *keys, unsigned n)
 {
     uint8_t *revisions = calloc(n, sizeof(uint64_t));
 
-    for (unsigned i = 0; revisions != NULL && i < n && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY); i++) {
+    for (unsigned i = 0; revisions != NULL && i < n && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY); i++) {
         (void)entry_store64(revisions + i * sizeof(uint64_t), store_watch_revision(call->store, keys[i]));
     }
     if (revisions != NULL) {
@@ -46,7 +46,7 @@ void cmd_validate(struct store_call *call)
         /* A field that has become overdue has not changed the revision yet. */
         is_valid = !(key != NULL && overdue_in_key(key, time_ms)) &&
                    watch_is_unchanged(call->store, &watch, call->level) &&
-                   keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+                   keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     if (is_valid && wants_lifespan) {
         reply_bulk(call, (struct iovec){&span, sizeof span});

@@ -19,7 +19,7 @@ void cmd_ledger_balance(struct store_call *call)
         return;
     }
     reply_array(call, call->argc - 2);
-    for (unsigned i = 2; i < call->argc && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY); i++) {
+    for (unsigned i = 2; i < call->argc && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY); i++) {
         if (ledger_account_read(&ledger, call->argv[i], &account)) {
             reply_balance(call, ledger_flags(&ledger), &account);
         } else {
@@ -89,16 +89,16 @@ void cmd_ledger_account(struct store_call *call)
 #define CURSOR_SHIFT 12
 #define CURSOR_END (UINT64_C(1) << (LEDGER_MARK_BITS - CURSOR_SHIFT))
 
-static uint64_t rank_of_cursor(const struct value *ledger, uint64_t cursor)
+static uint64_t rank_of_cursor(const struct value *ledger, uint64_t scan_cursor)
 {
-    return ledger_rank_of_mark(ledger, (ELEMENT_ACCOUNT * CURSOR_END + (cursor < CURSOR_END ? cursor : CURSOR_END))
-                                           << CURSOR_SHIFT);
+    return ledger_rank_of_mark(
+        ledger, (ELEMENT_ACCOUNT * CURSOR_END + (scan_cursor < CURSOR_END ? scan_cursor : CURSOR_END)) << CURSOR_SHIFT);
 }
 
 /* The cursor after `count` accounts from `rank` on; CURSOR_END if no more follow. */
 static uint64_t cursor_after(const struct value *ledger, uint64_t rank, uint64_t count)
 {
-    struct place last;
+    struct cursor last;
     if (rank + count >= rank_of_cursor(ledger, CURSOR_END) || !value_at(ledger, rank + count - 1, &last)) {
         return CURSOR_END;
     }
@@ -109,23 +109,24 @@ void cmd_ledger_scan(struct store_call *call)
 {
     struct scan_filter filter;
     struct value ledger;
-    struct place place;
-    uint64_t cursor;
+    struct cursor cursor;
+    uint64_t scan_cursor;
     int64_t count;
     size_t n = 0;
-    if (!scan_cursor_parse(call, 2, &cursor) || !scan_options_parse(call, 3, SCAN_LEDGER, &filter, &count) ||
+    if (!scan_cursor_parse(call, 2, &scan_cursor) || !scan_options_parse(call, 3, SCAN_LEDGER, &filter, &count) ||
         !ledger_open_read(call, &ledger)) {
         return;
     }
-    uint64_t rank = rank_of_cursor(&ledger, cursor);
+    uint64_t rank = rank_of_cursor(&ledger, scan_cursor);
     const uint64_t next = cursor_after(&ledger, rank, (uint64_t)count), end = rank_of_cursor(&ledger, next);
     reply_array(call, 2);
     ledger_reply_digits(call, next % CURSOR_END);
     reply_array_open(call);
-    for (bool more = rank < end && value_at(&ledger, rank, &place);
-         more && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY); more = ++rank < end && place_next(&place)) {
+    for (bool more = rank < end && value_at(&ledger, rank, &cursor);
+         more && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
+         more = ++rank < end && cursor_next(&cursor)) {
         struct ledger_account account;
-        account_take(place.element, &account);
+        account_take(cursor.element, &account);
         if (!scan_wants(call->store, &filter, account.name)) {
             continue;
         }

@@ -6,7 +6,7 @@
 bool store_ledger_hash_entry(struct ledger_hash *hash, const struct iovec values[STORE_LEDGER_FIELDS_N])
 {
     enum { ENTRY, N, KIND, ID, FROM, TO, AMOUNT, FROM_BALANCE, TO_BALANCE, LEFT, DATA };
-    struct ledger_entry entry = {.kind = ledger_word_find(values[KIND], ledger_kind_names, LEDGER_ENTRY_KINDS),
+    struct ledger_entry entry = {.kind = ledger_keyword_find(values[KIND], ledger_kind_names, LEDGER_ENTRY_KINDS),
                                  .id = values[ID],
                                  .leg = {.from = values[FROM], .to = values[TO]},
                                  .data = values[DATA]};

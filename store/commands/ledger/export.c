@@ -268,13 +268,13 @@ static uint64_t export_range(struct exporter *x, uint64_t from, uint64_t end)
     for (const struct section *s = sections; s < sections + sizeof sections / sizeof sections[0]; s++) {
         const uint64_t count = ledger_count(&x->ledger, s->kind);
         uint64_t i = from > base ? (from - base + s->positions - 1) / s->positions : 0;
-        struct place place;
-        bool more = i < count && value_at(&x->ledger, ledger_rank(&x->ledger, s->kind) + i, &place);
+        struct cursor cursor;
+        bool more = i < count && value_at(&x->ledger, ledger_rank(&x->ledger, s->kind) + i, &cursor);
         for (; more && base + i * s->positions < end &&
-               keyspace_goes_on(x->call->store, 16 * s->positions * KEYSPACE_WORK_KEY);
+               keyspace_should_continue(x->call->store, 16 * s->positions * KEYSPACE_WORK_KEY);
              i++) {
-            s->put(x, place.element);
-            more = ledger_next(&place);
+            s->put(x, cursor.element);
+            more = ledger_next(&cursor);
         }
         base += count * s->positions;
     }
@@ -285,17 +285,17 @@ static uint64_t export_range(struct exporter *x, uint64_t from, uint64_t end)
 void cmd_ledger_export(struct store_call *call)
 {
     struct exporter x = {.call = call};
-    struct stream_id cursor;
+    struct stream_id scan_cursor;
     uint64_t count;
-    if (!stream_id_parse(call->argv[2], 0, &cursor, NULL) || cursor.ms > INT64_MAX) {
+    if (!stream_id_parse(call->argv[2], 0, &scan_cursor, NULL) || scan_cursor.ms > INT64_MAX) {
         reply_error(call, "ERR invalid cursor");
         return;
     }
     if (!ledger_count_parse(call, 3, &count) || !ledger_open_read(call, &x.ledger) || !ledger_exists(call, &x.ledger)) {
         return;
     }
-    const struct stream_id next = {cursor.ms + count, value_sum(keyspace_find(call->store, call->argv[1]))};
-    if (cursor.ms > 0 && cursor.seq != next.seq) {
+    const struct stream_id next = {scan_cursor.ms + count, value_sum(keyspace_find(call->store, call->argv[1]))};
+    if (scan_cursor.ms > 0 && scan_cursor.seq != next.seq) {
         reply_error(
             call,
             "ERR the ledger has changed since the last page: use `lockstep ledger export`, which reads a snapshot");
@@ -309,6 +309,6 @@ void cmd_ledger_export(struct store_call *call)
         reply_text(call, "0");
     }
     reply_array_open(call);
-    (void)export_range(&x, cursor.ms, next.ms);
+    (void)export_range(&x, scan_cursor.ms, next.ms);
     reply_array_close(call, x.records);
 }

@@ -11,7 +11,7 @@ static void reply_entries(struct store_call *call, struct ledger_walk *walk, uin
 {
     size_t n = 0;
     reply_array_open(call);
-    for (; n < count && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY) && ledger_walk_step(walk); n++) {
+    for (; n < count && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY) && ledger_walk_step(walk); n++) {
         ledger_reply_entry(call, &walk->entry);
     }
     reply_array_close(call, n);
@@ -19,14 +19,14 @@ static void reply_entries(struct store_call *call, struct ledger_walk *walk, uin
 
 /* --- LEDGER.HISTORY ----------------------------------------------------------------------------------------------- */
 
-struct history {
+struct history_options {
     struct stream_id before;
     uint64_t count;
 };
 
-static bool parse_history(struct store_call *call, struct history *history)
+static bool parse_history(struct store_call *call, struct history_options *history)
 {
-    *history = (struct history){.before = STREAM_ID_MAX, .count = UINT64_MAX};
+    *history = (struct history_options){.before = STREAM_ID_MAX, .count = UINT64_MAX};
     for (unsigned i = 3; i < call->argc; i += 2) {
         int64_t count;
         if (i + 1 < call->argc && arg_is(call->argv[i], "COUNT")) {
@@ -76,7 +76,7 @@ void cmd_ledger_history(struct store_call *call)
 {
     struct ledger_account account;
     struct ledger_walk walk;
-    struct history history;
+    struct history_options history;
     struct value ledger;
     if (!parse_history(call, &history) || !ledger_open_read(call, &ledger)) {
         return;
@@ -127,7 +127,8 @@ static bool page_sum(struct store_call *call, struct ledger_walk walk, struct pa
 {
     const struct ledger_entry *entry = &walk.entry;
     for (page->opening = walk.balance; ledger_walk_step(&walk); page->opening = walk.balance) {
-        if (stream_id_compare(entry->at, page->start) < 0 || !keyspace_goes_on(call->store, KEYSPACE_WORK_KEY)) {
+        if (stream_id_compare(entry->at, page->start) < 0 ||
+            !keyspace_should_continue(call->store, KEYSPACE_WORK_KEY)) {
             return true;
         }
         if (page->n == page->count) {
@@ -204,14 +205,15 @@ void cmd_ledger_balanceat(struct store_call *call)
         return;
     }
     stream_head_read(&ledger, &head);
-    for (unsigned i = 3; id.ms < head.deleted.ms && i < call->argc && keyspace_goes_on(call->store, WORK_SEARCH); i++) {
+    for (unsigned i = 3;
+         id.ms < head.deleted.ms && i < call->argc && keyspace_should_continue(call->store, WORK_SEARCH); i++) {
         if (walk_to(&walk, &ledger, call->argv[i], id) && is_trimmed_after(&walk, id)) {
             reply_trimmed(call, &ledger, &walk);
             return;
         }
     }
     reply_array(call, call->argc - 3);
-    for (unsigned i = 3; i < call->argc && keyspace_goes_on(call->store, WORK_SEARCH); i++) {
+    for (unsigned i = 3; i < call->argc && keyspace_should_continue(call->store, WORK_SEARCH); i++) {
         if (walk_to(&walk, &ledger, call->argv[i], id)) {
             ledger_reply_amount(call, ledger_flags(&ledger), walk.balance);
         } else {

@@ -6,7 +6,7 @@
 
 #define WORK_RECORD ((uint64_t)64 * KEYSPACE_WORK_KEY)
 
-struct step {
+struct import_call {
     struct store_call *call;
     struct value_change ledger;
     struct ledger_head head;
@@ -14,18 +14,18 @@ struct step {
     uint64_t token; /* 0: none was given */
 };
 
-static bool is_importing(const struct step *step)
+static bool is_importing(const struct import_call *step)
 {
     return (step->head.flags & LEDGER_IMPORTING) != 0;
 }
 
-static void succeed(struct step *step)
+static void succeed(struct import_call *step)
 {
     value_change_end(&step->ledger, STORE_EVENT_LEDGER);
     reply_ok(step->call);
 }
 
-static void discard(struct step *step)
+static void discard(struct import_call *step)
 {
     struct store *store = step->call->store;
     value_change_end(&step->ledger, STORE_EVENT_LEDGER);
@@ -37,7 +37,7 @@ static void reply_no_import(struct store_call *call)
     reply_error(call, "NOLEDGER no import into this key is under way");
 }
 
-static void begin(struct step *step)
+static void begin(struct import_call *step)
 {
     struct store_call *call = step->call;
     if (step->ledger.value.count == 0) {
@@ -55,7 +55,7 @@ static void begin(struct step *step)
     }
 }
 
-static void add_records(struct step *step)
+static void add_records(struct import_call *step)
 {
     struct store_call *call = step->call;
     char text[IMPORT_ERROR_BYTES];
@@ -73,13 +73,13 @@ static void add_records(struct step *step)
             return;
         }
         at += 2 * (unsigned)n;
-        (void)keyspace_goes_on(call->store, WORK_RECORD);
+        (void)keyspace_should_continue(call->store, WORK_RECORD);
     }
     import_end(&import);
     succeed(step);
 }
 
-static void add(struct step *step)
+static void add(struct import_call *step)
 {
     struct store_call *call = step->call;
     uint64_t sequence;
@@ -98,7 +98,7 @@ static void add(struct step *step)
     }
 }
 
-static void commit(struct step *step)
+static void commit(struct import_call *step)
 {
     struct store_call *call = step->call;
     struct iovec subject = {0};
@@ -116,7 +116,7 @@ static void commit(struct step *step)
     discard(step);
 }
 
-static void cancel(struct step *step)
+static void cancel(struct import_call *step)
 {
     if (is_importing(step)) {
         discard(step);
@@ -131,10 +131,10 @@ void cmd_ledger_import(struct store_call *call)
 {
     enum { BEGIN, ADD, COMMIT, ABORT, STEPS };
     static const char *const words[STEPS] = {"BEGIN", "ADD", "COMMIT", "ABORT"};
-    static void (*const steps[STEPS])(struct step * step) = {begin, add, commit, cancel};
+    static void (*const steps[STEPS])(struct import_call * step) = {begin, add, commit, cancel};
     const bool has_token = call->level >= STORE_LEVEL_CHAIN && call->argc > 4 && arg_is(call->argv[2], "TOKEN");
-    struct step step = {.call = call, .at = has_token ? 4 : 2};
-    const unsigned which = ledger_word_find(call->argv[step.at], words, STEPS);
+    struct import_call step = {.call = call, .at = has_token ? 4 : 2};
+    const unsigned which = ledger_keyword_find(call->argv[step.at], words, STEPS);
     const struct key *key = keyspace_find(call->store, call->argv[1]);
     if (has_token &&
         !ledger_number_parse(call, call->argv[3], (struct ledger_range){"TOKEN", 1, LEDGER_NEVER_MS}, &step.token)) {

@@ -119,9 +119,9 @@ static struct stream_id id_of(struct fields *f, const char *name)
     return id;
 }
 
-static unsigned word_of(struct fields *f, const char *name, const char *const *words, unsigned n)
+static unsigned keyword_of(struct fields *f, const char *name, const char *const *words, unsigned n)
 {
-    const unsigned i = ledger_word_find(value_of(f, name), words, n);
+    const unsigned i = ledger_keyword_find(value_of(f, name), words, n);
     return expect(f, name, i < n) ? i : 0;
 }
 
@@ -183,7 +183,7 @@ static const char *add_account(struct fields *f)
         floor != NULL && arg_is(*floor, "none") ? LEDGER_NO_FLOOR : optional_amount(f, "floor", AMOUNT_MIN, 0);
     account.last = optional_number(f, "archived", NUMBER_MAX);
     if (find(f, "state") != NULL) {
-        account.state = (uint8_t)word_of(f, "state", ledger_account_states, ACCOUNT_CLOSED + 1);
+        account.state = (uint8_t)keyword_of(f, "state", ledger_account_states, ACCOUNT_CLOSED + 1);
     }
     const struct iovec metadata = optional_text(f, "metadata", LEDGER_DATA_BYTES_MAX);
     return is_complete(f) ? import_account(f->import, &account, metadata) : f->error;
@@ -210,7 +210,7 @@ static const char *add_entry(struct fields *f)
 {
     struct ledger_entry entry = {.at = id_of(f, "entry")};
     entry.n = number_of(f, "n", 1, NUMBER_MAX);
-    entry.kind = word_of(f, "kind", ledger_kind_names, LEDGER_ENTRY_KINDS);
+    entry.kind = keyword_of(f, "kind", ledger_kind_names, LEDGER_ENTRY_KINDS);
     entry.id = optional_text(f, "id", LEDGER_NAME_BYTES_MAX);
     entry.leg.from = name_of(f, "from");
     entry.leg.to = name_of(f, "to");
@@ -225,7 +225,7 @@ static const char *add_entry(struct fields *f)
 /* Reads the fields that holds and tombstones have in common. The state is that of an ended hold, or `other`. */
 static void read_result(struct fields *f, enum record_state other, struct record *record)
 {
-    record->state = word_of(f, "state", ledger_record_states, RECORD_STATES);
+    record->state = keyword_of(f, "state", ledger_record_states, RECORD_STATES);
     record->arguments = number_of(f, "hash", 0, UINT64_MAX);
     record->first = id_of(f, "entry");
     (void)expect(f, "entry", record->first.ms > 0 || record->first.seq > 0);

@@ -16,10 +16,10 @@ static struct stream_id id_after(const struct value *ledger, const struct ledger
 static void reply_consumers(struct store_call *call, const struct value *ledger, const struct ledger_head *head)
 {
     struct ledger_consumer consumer;
-    struct place place;
+    struct cursor cursor;
     reply_array(call, ledger_count(ledger, ELEMENT_CONSUMER));
-    for (bool more = ledger_first(ledger, ELEMENT_CONSUMER, &place); more; more = ledger_next(&place)) {
-        (void)consumer_parse(place.element, &consumer);
+    for (bool more = ledger_first(ledger, ELEMENT_CONSUMER, &cursor); more; more = ledger_next(&cursor)) {
+        (void)consumer_parse(cursor.element, &consumer);
         reply_map(call, call->level >= STORE_LEVEL_CHAIN ? 6 : 5);
         reply_text(call, "name");
         reply_bulk(call, consumer.name);

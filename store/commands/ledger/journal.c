@@ -29,7 +29,7 @@ void journal_reply_entry(struct store_call *call, const struct value *journal, s
 
 void journal_head_read(const struct value *journal, struct stream_head *head)
 {
-    struct place last;
+    struct cursor last;
     stream_head_read(journal, head);
     if (journal_is_ledger(journal)) {
         ledger_journal_end(journal, head, &last);

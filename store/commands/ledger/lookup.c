@@ -7,7 +7,7 @@ static void reply_legs(struct store_call *call, const struct value *ledger, cons
     const unsigned flags = ledger_flags(ledger);
     struct ledger_entry first;
     struct ledger_legs legs;
-    struct place end;
+    struct cursor end;
     const bool has_legs = record_legs(ledger, record, &legs);
     if (ledger_reply_field(call, "legs", has_legs)) {
         reply_array(call, legs.n);
@@ -79,10 +79,10 @@ struct holds {
 
 static bool parse_holds(struct store_call *call, struct holds *holds)
 {
-    const struct iovec cursor = call->argv[2];
-    *holds = (struct holds){.count = LEDGER_COUNT_DEFAULT, .from = {holds->label, cursor.iov_len / 2}};
-    if (!arg_is(cursor, "0") && (holds->from.iov_len <= 8 || holds->from.iov_len > sizeof holds->label ||
-                                 !ledger_hex_parse(cursor, holds->from))) {
+    const struct iovec scan_cursor = call->argv[2];
+    *holds = (struct holds){.count = LEDGER_COUNT_DEFAULT, .from = {holds->label, scan_cursor.iov_len / 2}};
+    if (!arg_is(scan_cursor, "0") && (holds->from.iov_len <= 8 || holds->from.iov_len > sizeof holds->label ||
+                                      !ledger_hex_parse(scan_cursor, holds->from))) {
         reply_error(call, "ERR invalid cursor");
         return false;
     }
@@ -113,7 +113,7 @@ static bool involves(const struct value *ledger, const struct record *hold, stru
 
 void cmd_ledger_holds(struct store_call *call)
 {
-    struct place place = {0}, end;
+    struct cursor cursor = {0}, end;
     struct holds holds;
     struct value ledger;
     size_t n = 0;
@@ -121,20 +121,20 @@ void cmd_ledger_holds(struct store_call *call)
         return;
     }
     if (ledger.count > 0) {
-        (void)ledger_find(&ledger, ELEMENT_DUE, holds.from, &place);
+        (void)ledger_find(&ledger, ELEMENT_DUE, holds.from, &cursor);
     }
-    bool more = place_is(&place, ELEMENT_DUE);
+    bool more = cursor_is(&cursor, ELEMENT_DUE);
     reply_array(call, 2);
-    if (more && value_at(&ledger, place_rank(&place) + holds.count, &end) && place_is(&end, ELEMENT_DUE)) {
+    if (more && value_at(&ledger, cursor_rank(&cursor) + holds.count, &end) && cursor_is(&end, ELEMENT_DUE)) {
         ledger_reply_hex(call, ledger_label(end.element));
     } else {
         reply_text(call, "0");
     }
     reply_array_open(call);
-    for (; more && holds.count-- > 0 && keyspace_goes_on(call->store, 4 * KEYSPACE_WORK_KEY);
-         more = ledger_next(&place)) {
+    for (; more && holds.count-- > 0 && keyspace_should_continue(call->store, 4 * KEYSPACE_WORK_KEY);
+         more = ledger_next(&cursor)) {
         struct record record;
-        record_of_due(&ledger, place.element, &record);
+        record_of_due(&ledger, cursor.element, &record);
         if (record.state == STATE_PENDING && (holds.account == NULL || involves(&ledger, &record, *holds.account))) {
             reply_record(call, &ledger, &record);
             n++;

@@ -4,7 +4,7 @@
 #include "store/value/ledger/ledger_order.h"
 #include "store/value/ledger/ledger_refusal.h"
 
-enum { WORD_ID, WORD_HASH, WORD_DEADLINE, WORD_REASON, WORD_LEG, REFUSAL_WORDS };
+enum { ARG_ID, ARG_HASH, ARG_DEADLINE, ARG_REASON, ARG_LEG, REFUSAL_ARGS };
 
 /* --- LEDGER.REFUSALS ---------------------------------------------------------------------------------------------- */
 
@@ -19,13 +19,13 @@ struct scan {
 
 static bool parse_cursor(struct store_call *call, struct scan *s)
 {
-    const struct iovec cursor = call->argv[2];
-    if (arg_is(cursor, "0")) {
+    const struct iovec scan_cursor = call->argv[2];
+    if (arg_is(scan_cursor, "0")) {
         s->from = due_element(s->bytes, s->since_ms + LEDGER_REFUSED_MS, arg_of(""));
         return true;
     }
-    s->from = (struct iovec){s->bytes, cursor.iov_len / 2};
-    if (s->from.iov_len > 8 && s->from.iov_len <= sizeof s->bytes && ledger_hex_parse(cursor, s->from) &&
+    s->from = (struct iovec){s->bytes, scan_cursor.iov_len / 2};
+    if (s->from.iov_len > 8 && s->from.iov_len <= sizeof s->bytes && ledger_hex_parse(scan_cursor, s->from) &&
         (s->bytes[0] == ELEMENT_DUE || (s->bytes[0] == ELEMENT_REFUSAL && s->from.iov_len == 1 + STREAM_ID_BYTES))) {
         return true;
     }
@@ -53,13 +53,13 @@ static bool parse_scan(struct store_call *call, struct scan *s)
 }
 
 /* Moves a cursor that is past the recent refusals to the older ones, if the scan needs those. False: the scan ends. */
-static bool settle_place(const struct scan *s, struct place *place, bool is_recent)
+static bool advance_to_older(const struct scan *s, struct cursor *cursor, bool is_recent)
 {
     if (!is_recent) {
-        return place_is(place, ELEMENT_REFUSAL);
+        return cursor_is(cursor, ELEMENT_REFUSAL);
     }
-    return (place_is(place, ELEMENT_DUE) && due_ms_of(place->element) <= s->time_ms + LEDGER_REFUSED_MS) ||
-           (s->since_ms + LEDGER_REFUSED_MS <= s->time_ms && ledger_first(&s->ledger, ELEMENT_REFUSAL, place));
+    return (cursor_is(cursor, ELEMENT_DUE) && due_ms_of(cursor->element) <= s->time_ms + LEDGER_REFUSED_MS) ||
+           (s->since_ms + LEDGER_REFUSED_MS <= s->time_ms && ledger_first(&s->ledger, ELEMENT_REFUSAL, cursor));
 }
 
 /* False: the element is about a hold. */
@@ -78,7 +78,7 @@ static bool reply_refusal(struct store_call *call, const struct value *ledger, s
     if (record.state != STATE_REFUSED) {
         return false;
     }
-    reply_array(call, REFUSAL_WORDS);
+    reply_array(call, REFUSAL_ARGS);
     reply_bulk(call, record.id);
     ledger_reply_digits(call, record.arguments);
     ledger_reply_digits(call, record.due_ms);
@@ -89,30 +89,30 @@ static bool reply_refusal(struct store_call *call, const struct value *ledger, s
 
 void cmd_ledger_refusals(struct store_call *call)
 {
-    struct place place = {0};
+    struct cursor cursor = {0};
     struct scan s;
     size_t n = 0;
     if (!parse_scan(call, &s) || !ledger_open_read(call, &s.ledger) || !ledger_exists(call, &s.ledger)) {
         return;
     }
-    (void)ledger_find(&s.ledger, s.bytes[0], (struct iovec){s.bytes + 1, s.from.iov_len - 1}, &place);
-    bool more = settle_place(&s, &place, s.bytes[0] == ELEMENT_DUE);
+    (void)ledger_find(&s.ledger, s.bytes[0], (struct iovec){s.bytes + 1, s.from.iov_len - 1}, &cursor);
+    bool more = advance_to_older(&s, &cursor, s.bytes[0] == ELEMENT_DUE);
     reply_map(call, 3);
     ledger_reply_integer_field(call, "time", s.time_ms);
     reply_text(call, "refusals");
     reply_array_open(call);
-    for (; more && s.count > 0 && keyspace_goes_on(call->store, 4 * KEYSPACE_WORK_KEY); s.count--) {
-        const bool is_recent = place_is(&place, ELEMENT_DUE);
-        n += reply_refusal(call, &s.ledger, place.element);
-        if (!place_next(&place)) {
-            place = (struct place){0};
+    for (; more && s.count > 0 && keyspace_should_continue(call->store, 4 * KEYSPACE_WORK_KEY); s.count--) {
+        const bool is_recent = cursor_is(&cursor, ELEMENT_DUE);
+        n += reply_refusal(call, &s.ledger, cursor.element);
+        if (!cursor_next(&cursor)) {
+            cursor = (struct cursor){0};
         }
-        more = settle_place(&s, &place, is_recent);
+        more = advance_to_older(&s, &cursor, is_recent);
     }
     reply_array_close(call, n);
     reply_text(call, "cursor");
     if (more) {
-        ledger_reply_hex(call, (struct iovec){place.element.iov_base, 1 + ledger_label(place.element).iov_len});
+        ledger_reply_hex(call, (struct iovec){cursor.element.iov_base, 1 + ledger_label(cursor.element).iov_len});
     } else {
         reply_text(call, "0");
     }
@@ -125,19 +125,19 @@ void cmd_ledger_refusals(struct store_call *call)
 static bool parse_refusal(struct store_call *call, const struct iovec *words, struct record *refusal)
 {
     int128 hash;
-    *refusal = (struct record){.id = words[WORD_ID], .state = STATE_REFUSED};
-    if (!amount_parse(words[WORD_HASH], &hash) || hash < 0 || hash > UINT64_MAX) {
+    *refusal = (struct record){.id = words[ARG_ID], .state = STATE_REFUSED};
+    if (!amount_parse(words[ARG_HASH], &hash) || hash < 0 || hash > UINT64_MAX) {
         reply_error(call, "ERR the hash of a refusal must be a number of 64 bits, as LEDGER.REFUSALS replies it");
         return false;
     }
     refusal->arguments = (uint64_t)hash;
     return ledger_name_ok(call, refusal->id, "the id of a transfer") &&
-           ledger_number_parse(call, words[WORD_DEADLINE], (struct ledger_range){"a deadline", 0, LEDGER_NEVER_MS - 1},
+           ledger_number_parse(call, words[ARG_DEADLINE], (struct ledger_range){"a deadline", 0, LEDGER_NEVER_MS - 1},
                                &refusal->due_ms) &&
-           ledger_number_parse(call, words[WORD_REASON],
+           ledger_number_parse(call, words[ARG_REASON],
                                (struct ledger_range){"a reason", LEDGER_NO_ACCOUNT, LEDGER_FINAL_MAX},
                                &refusal->outcome) &&
-           ledger_number_parse(call, words[WORD_LEG], (struct ledger_range){"a leg", 0, LEDGER_LEGS_MAX - 1},
+           ledger_number_parse(call, words[ARG_LEG], (struct ledger_range){"a leg", 0, LEDGER_LEGS_MAX - 1},
                                &refusal->leg);
 }
 
@@ -148,22 +148,22 @@ void cmd_ledger_refuse(struct store_call *call)
     struct record refusal;
     uint64_t watermark_ms;
     int64_t n = 0;
-    if ((call->argc - FIRST_REFUSAL) % REFUSAL_WORDS != 0) {
+    if ((call->argc - FIRST_REFUSAL) % REFUSAL_ARGS != 0) {
         reply_syntax_error(call);
         return;
     }
     bool ok = ledger_number_parse(call, call->argv[2], past, &watermark_ms);
-    for (unsigned i = FIRST_REFUSAL; ok && i < call->argc; i += REFUSAL_WORDS) {
+    for (unsigned i = FIRST_REFUSAL; ok && i < call->argc; i += REFUSAL_ARGS) {
         ok = parse_refusal(call, call->argv + i, &refusal);
     }
     if (!ok || !ledger_open_change(call, call->argv[1], &ledger) || !ledger_exists(call, &ledger.value)) {
         return;
     }
     refusals_raise_watermark(&ledger, watermark_ms);
-    for (unsigned i = FIRST_REFUSAL; i < call->argc; i += REFUSAL_WORDS) {
+    for (unsigned i = FIRST_REFUSAL; i < call->argc; i += REFUSAL_ARGS) {
         (void)parse_refusal(call, call->argv + i, &refusal);
         n += refusal_restore(&ledger, &refusal);
-        (void)keyspace_goes_on(call->store, 64 * KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, 64 * KEYSPACE_WORK_KEY);
     }
     value_change_end(&ledger, STORE_EVENT_LEDGER);
     reply_integer(call, n);

@@ -5,14 +5,14 @@
 #include "store/value/ledger/ledger_rewind.h"
 
 /* The number of arguments before the replayed command. */
-#define PREFIX_WORDS 4u
+#define PREFIX_ARGS 4u
 
 /* Two halves of a payment are tried before either is made, as in LEDGER.SEND. */
-static void run_trial(struct store_call *call, const struct ledger_replay *replay)
+static void dry_run(struct store_call *call, const struct ledger_replay *replay)
 {
-    struct ledger_replay trial = *replay;
-    trial.is_trial = true;
-    ledger_run_transfer(call, &trial);
+    struct ledger_replay speculation = *replay;
+    speculation.is_dry_run = true;
+    ledger_run_transfer(call, &speculation);
 }
 
 static const struct change {
@@ -22,13 +22,13 @@ static const struct change {
 } changes[] = {{"OPEN", 3, UINT32_MAX, ledger_run_open},       {"STATE", 4, 4, ledger_run_state},
                {"LIMIT", 4, UINT32_MAX, ledger_run_limit},     {"TRANSFER", 6, UINT32_MAX, ledger_run_transfer},
                {"POST", 3, UINT32_MAX, ledger_run_post},       {"VOID", 3, UINT32_MAX, ledger_run_void},
-               {"TIMEOUT", 3, UINT32_MAX, ledger_run_timeout}, {"TRY", 6, UINT32_MAX, run_trial}};
+               {"TIMEOUT", 3, UINT32_MAX, ledger_run_timeout}, {"TRY", 6, UINT32_MAX, dry_run}};
 
 static const struct change *change_of(const struct store_call *call)
 {
     for (const struct change *c = changes; c < changes + sizeof changes / sizeof changes[0]; c++) {
         if (arg_is(call->argv[0], c->name) && call->argc >= c->argc_min && call->argc <= c->argc_max) {
-            return c->run != run_trial || call->level >= STORE_LEVEL_REPLAY ? c : NULL;
+            return c->run != dry_run || call->level >= STORE_LEVEL_REPLAY ? c : NULL;
         }
     }
     return NULL;
@@ -68,8 +68,8 @@ void cmd_ledger_replay(struct store_call *call)
     struct value_change ledger;
     struct stream_id previous;
     uint64_t n;
-    inner.argv += PREFIX_WORDS;
-    inner.argc -= PREFIX_WORDS;
+    inner.argv += PREFIX_ARGS;
+    inner.argc -= PREFIX_ARGS;
     const struct change *change = change_of(&inner);
     if (change == NULL || !stream_id_parse(call->argv[3], 0, &previous, NULL)) {
         reply_syntax_error(call);
@@ -87,5 +87,5 @@ void cmd_ledger_replay(struct store_call *call)
 
 uint64_t growth_ledger_replay(struct store_growth *growth, const struct iovec *argv, unsigned argc)
 {
-    return growth_ledger(growth, argv + PREFIX_WORDS, argc - PREFIX_WORDS);
+    return growth_ledger(growth, argv + PREFIX_ARGS, argc - PREFIX_ARGS);
 }

@@ -185,7 +185,7 @@ void cmd_ledger_drop(struct store_call *call)
     if (!is_forced) {
         ledger_release_overdue(call, &ledger);
     }
-    if (!is_forced && ledger_holds_money(&ledger.value)) {
+    if (!is_forced && ledger_has_money(&ledger.value)) {
         reply_error(call,
                     "INUSE the ledger holds money: settle all accounts first, or add FORCE to destroy their balances");
     } else {

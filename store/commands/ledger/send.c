@@ -149,7 +149,7 @@ void send_try_half(struct store_call *call)
 
 static bool lacks_only_clearing(const int64_t verdicts[SEND_SIDES], unsigned side)
 {
-    return (verdicts[side] & SEND_VERDICT_MASK) == (side == SEND_SOURCE ? SEND_LACKS_PAYEE : SEND_LACKS_PAYER);
+    return (verdicts[side] & SEND_RESULT_MASK) == (side == SEND_SOURCE ? SEND_LACKS_PAYEE : SEND_LACKS_PAYER);
 }
 
 /* Gives the error of a new payment, or NULL. A wrong unit opens no account. A refusal by a ledger without TIMEDIDS
@@ -168,15 +168,15 @@ static const char *find_mismatch(const struct send *send, const int64_t verdicts
 }
 
 /* False: an error has been replied, or the request has ended. */
-static bool judge(struct store_call *call, const struct send *send, const struct send_host *host,
-                  int64_t verdicts[SEND_SIDES])
+static bool check_halves(struct store_call *call, const struct send *send, const struct send_host *host,
+                         int64_t verdicts[SEND_SIDES])
 {
     bool has_opened = false;
     if (!host->try_halves(host->ctx, send, verdicts)) {
         return false;
     }
     for (unsigned i = 0; i < SEND_SIDES; i++) {
-        if ((verdicts[i] & SEND_VERDICT_MASK) == SEND_PAID || (verdicts[i] & SEND_VERDICT_MASK) == SEND_REFUSED) {
+        if ((verdicts[i] & SEND_RESULT_MASK) == SEND_PAID || (verdicts[i] & SEND_RESULT_MASK) == SEND_REFUSED) {
             return true; /* a retry opens nothing */
         }
     }
@@ -198,11 +198,11 @@ static bool judge(struct store_call *call, const struct send *send, const struct
 void send_run(struct store_call *call, const struct send *send, const struct send_host *host)
 {
     int64_t verdicts[SEND_SIDES];
-    if (!judge(call, send, host, verdicts)) {
+    if (!check_halves(call, send, host, verdicts)) {
         return;
     }
-    const int64_t source = verdicts[SEND_SOURCE] & SEND_VERDICT_MASK,
-                  destination = verdicts[SEND_DESTINATION] & SEND_VERDICT_MASK;
+    const int64_t source = verdicts[SEND_SOURCE] & SEND_RESULT_MASK,
+                  destination = verdicts[SEND_DESTINATION] & SEND_RESULT_MASK;
     if ((source == SEND_PAID) != (destination == SEND_PAID)) {
         reply_error(
             call,

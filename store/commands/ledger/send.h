@@ -23,7 +23,7 @@ struct send {
 bool send_parse(struct store_call *call, struct send *send);
 
 /* The result of a dry run of one half. Part of the format of operations. */
-enum send_verdict {
+enum send_result {
     SEND_PAYS,
     SEND_PAID,
     SEND_REFUSES,
@@ -32,11 +32,11 @@ enum send_verdict {
     SEND_LACKS_PAYEE,
     SEND_LACKS_BOTH
 };
-/* A result's low bits are its enum send_verdict. The rest must match in both ledgers: TIMEDIDS, and the unit's hash. */
-#define SEND_VERDICT_MASK 15
+/* A result's low bits are its enum send_result. The rest must match in both ledgers: TIMEDIDS, and the unit's hash. */
+#define SEND_RESULT_MASK 15
 #define SEND_TIMED_IDS 16
 #define SEND_UNIT_SHIFT 8
-/* Dry run of a half's command: replies its enum send_verdict, or an error that the ledger would not remember. */
+/* Dry run of a half's command: replies its enum send_result, or an error that the ledger would not remember. */
 void send_try_half(struct store_call *call);
 
 struct send_host {

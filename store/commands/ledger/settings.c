@@ -161,7 +161,7 @@ void cmd_ledger_open(struct store_call *call)
 void ledger_run_state(struct store_call *call, const struct ledger_replay *replay)
 {
     static const char *const words[] = {"ACTIVE", "NODEBIT", "FROZEN", "CLOSED"};
-    const unsigned state = ledger_word_find(call->argv[3], words, ACCOUNT_CLOSED + 1);
+    const unsigned state = ledger_keyword_find(call->argv[3], words, ACCOUNT_CLOSED + 1);
     struct ledger_account account;
     struct value_change ledger;
     if (state > ACCOUNT_CLOSED) {

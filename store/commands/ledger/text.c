@@ -51,12 +51,12 @@ bool ledger_open_change(struct store_call *call, struct iovec name, struct value
 
 void ledger_release_overdue(struct store_call *call, struct value_change *ledger)
 {
-    struct place place;
+    struct cursor cursor;
     if (call->level < STORE_LEVEL_RETENTION || (ledger_flags(&ledger->value) & LEDGER_IMPORTING) != 0) {
         return;
     }
-    while (ledger_first(&ledger->value, ELEMENT_DUE, &place) &&
-           due_ms_of(place.element) <= store_time_ms(call->store)) {
+    while (ledger_first(&ledger->value, ELEMENT_DUE, &cursor) &&
+           due_ms_of(cursor.element) <= store_time_ms(call->store)) {
         (void)collection_change(call, call->argv[1], KEYSPACE_LEDGER, ledger);
     }
 }
@@ -150,7 +150,7 @@ const char *ledger_field_name(char name[LEDGER_FIELD_BYTES], const char *stem, u
     return name;
 }
 
-unsigned ledger_word_find(struct iovec arg, const char *const *words, unsigned n)
+unsigned ledger_keyword_find(struct iovec arg, const char *const *words, unsigned n)
 {
     unsigned i = 0;
     while (i < n && (arg.iov_len == 0 || !arg_is(arg, words[i]))) {
@@ -208,7 +208,7 @@ void ledger_reply_id_field(struct store_call *call, const char *name, struct str
     }
 }
 
-static unsigned entry_words(const struct ledger_entry *entry)
+static unsigned entry_reply_length(const struct ledger_entry *entry)
 {
     return entry->data.iov_len > 0 ? 20 : 18;
 }
@@ -228,7 +228,7 @@ unsigned ledger_reply_entry_fields(struct store_call *call, const struct ledger_
         {arg_of("left"), amount_format(entry->left, texts[4])},
         {arg_of("data"), entry->data},
     };
-    const unsigned n = entry_words(entry);
+    const unsigned n = entry_reply_length(entry);
     for (unsigned i = 0; i < n; i++) {
         reply_bulk(call, fields[i / 2][i % 2]);
     }
@@ -239,6 +239,6 @@ void ledger_reply_entry(struct store_call *call, const struct ledger_entry *entr
 {
     reply_array(call, 2);
     stream_reply_id(call, entry->at);
-    reply_array(call, entry_words(entry));
+    reply_array(call, entry_reply_length(entry));
     (void)ledger_reply_entry_fields(call, entry);
 }

@@ -73,7 +73,7 @@ bool ledger_hex_parse(struct iovec arg, struct iovec bytes);
 #define LEDGER_FIELD_BYTES 24u
 const char *ledger_field_name(char name[LEDGER_FIELD_BYTES], const char *stem, unsigned i);
 /* Returns the index of `arg` in `words`, or `n` if it is not there. */
-unsigned ledger_word_find(struct iovec arg, const char *const *words, unsigned n);
+unsigned ledger_keyword_find(struct iovec arg, const char *const *words, unsigned n);
 
 /* --- Replies ------------------------------------------------------------------------------------------------------ */
 

@@ -64,17 +64,17 @@ static void reply_balances(struct store_call *call, const struct key *key, struc
     struct balances balances = {0};
     struct ledger_entry entry;
     struct value ledger;
-    struct place place;
+    struct cursor cursor;
     unsigned n = 0;
     value_open(&ledger, key, KEYSPACE_LEDGER);
-    if (!ledger_reply_field(call, "balances", stream_seek(&ledger, first, &place))) {
+    if (!ledger_reply_field(call, "balances", stream_seek(&ledger, first, &cursor))) {
         return;
     }
     do {
-        ledger_entry_read(&entry, place.element);
+        ledger_entry_read(&entry, cursor.element);
         balances_set(&balances, entry.leg.from, entry.from_balance);
         balances_set(&balances, entry.leg.to, entry.to_balance);
-    } while (entry.left > 0 && ++n < LEDGER_LEGS_MAX && place_next(&place));
+    } while (entry.left > 0 && ++n < LEDGER_LEGS_MAX && cursor_next(&cursor));
     reply_map(call, balances.n);
     for (unsigned i = 0; i < balances.n; i++) {
         reply_bulk(call, balances.accounts[i]);

@@ -4,7 +4,7 @@
 
 #include "store/commands/ledger/text.h"
 
-/* What a reply has beside the entry id. Part of the format of the log (recall.c). */
+/* What a reply has beside the entry id. Part of the format of the log (idmp_lookup.c). */
 enum ledger_detail { LEDGER_PLAIN, LEDGER_WITH_STATUS, LEDGER_WITH_BALANCES };
 
 /* The arguments of LEDGER.TRANSFER. False: they are wrong, and the error has been replied. */

@@ -62,7 +62,7 @@ static void append(struct buffer *aliases, struct iovec alias)
 {
     const size_t bytes = packed_length_bytes(alias.iov_len) + alias.iov_len;
 
-    (void)put_text(buffer_room(aliases, bytes), alias);
+    (void)put_text(buffer_tail_space(aliases, bytes), alias);
     aliases->len += bytes;
 }
 

@@ -14,10 +14,10 @@
 
 bool search_is_allowed(struct store_call *call)
 {
-    if (call->store->is_trial) {
+    if (call->store->is_speculative) {
         reply_error(call, "ERR search commands can't run in scripts, or in transactions with scripts or across shards");
     }
-    return !call->store->is_trial;
+    return !call->store->is_speculative;
 }
 
 void search_reply_outcome(struct store_call *call, const struct search_error *error)
@@ -45,7 +45,7 @@ static struct search_index *find_index(struct store_call *call, bool is_alone)
         reply_error(call, STORE_INDEX_UNKNOWN ": %.*s: no such index", SEARCH_QUOTED(call->argv[1]));
     } else if (index == NULL) {
         reply_error(call, STORE_INDEX_UNKNOWN);
-    } else if (is_alone && search_next_gift(call->store, &index->definition.about, &cursor, &group)) {
+    } else if (is_alone && search_next_assigned_group(call->store, &index->definition.about, &cursor, &group)) {
         reply_error(call, STORE_INDEX_LACKS_GROUP);
         return NULL;
     }
@@ -112,14 +112,14 @@ void search_delete_documents(struct store *store, const struct search_definition
 
     do {
         cursor = keyspace_scan(store, cursor, collect_cb, &documents);
-        (void)keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(store, KEYSPACE_WORK_KEY);
     } while (cursor != 0);
     const size_t n = documents.keys.len / sizeof(struct key *);
-    void *arrays[2] = {documents.keys.data, buffer_room(&spare, documents.keys.len)};
+    void *arrays[2] = {documents.keys.data, buffer_tail_space(&spare, documents.keys.len)};
     (void)merge_sort(store, arrays, n, &(struct merge_sort){.item_bytes = sizeof(struct key *), .compare = by_name});
     for (size_t i = 0; i < n; i++) {
         keyspace_delete(store, ((struct key **)arrays[0])[i], STORE_EVENT_DEL);
-        (void)keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(store, KEYSPACE_WORK_KEY);
     }
     buffer_fini(&spare);
     buffer_fini(&documents.keys);

@@ -99,7 +99,7 @@ static void reply_slots(struct store_call *call, const struct slot_set *slots, c
     static const struct slot_set none;
     slots = index != NULL && search_meets_copy(call->store, index) ? &none : slots;
     buffer_add(&bytes, term_span(slots, sizeof *slots));
-    for (unsigned cursor = 0; index != NULL && search_next_gift(call->store, index, &cursor, &group);) {
+    for (unsigned cursor = 0; index != NULL && search_next_assigned_group(call->store, index, &cursor, &group);) {
         buffer_add(&bytes, group);
         buffer_add(&bytes, term_span("", 1));
     }

@@ -1,14 +1,14 @@
 /* lockstep.settings: changes settings of the whole cluster (store/settings.h). All checks come before the first change:
  * a command that is refused has changed nothing. */
 #include "store/commands/call.h"
-#include "store/commands/settings/settings_room.h"
+#include "store/commands/settings/settings_space.h"
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/state.h"
 #include "store/prepared.h"
 #include "store/settings.h"
 
-#define FIRST 2u /* argument: the first name */
-#define WORDS 3u /* name, type, value */
+#define FIRST 2u         /* argument: the first name */
+#define ARGS_PER_ITEM 3u /* name, type, value */
 /* Below this feature level, the new values must fit beside the old ones. */
 #define REPLACES_FROM 3u
 
@@ -41,22 +41,22 @@ static bool is_wanted(const struct store_call *call, const struct store_setting 
 static bool check(struct store_call *call, enum when when, unsigned *wanted)
 {
     struct store_setting setting, known;
-    struct settings_room room = {.freed = 0};
+    struct settings_space space = {.freed = 0};
     *wanted = 0;
-    for (unsigned i = FIRST; i < call->argc; i += WORDS) {
+    for (unsigned i = FIRST; i < call->argc; i += ARGS_PER_ITEM) {
         if (!read_setting(call->argv + i, &setting)) {
             reply_error(call, "ERR not a valid setting");
             return false;
         }
         if (is_wanted(call, &setting, when)) {
-            settings_room_take(&room, &setting);
+            settings_space_add(&space, &setting);
             if (call->level >= REPLACES_FROM && settings_find(&call->store->settings, setting.name, &known)) {
-                settings_room_free(&room, &known, call->argv + FIRST, i - FIRST, WORDS);
+                settings_space_remove(&space, &known, call->argv + FIRST, i - FIRST, ARGS_PER_ITEM);
             }
             ++*wanted;
         }
     }
-    if (when != WHEN_REMOVE && !settings_room_is_enough(&room, &call->store->settings, 0)) {
+    if (when != WHEN_REMOVE && !settings_space_is_enough(&space, &call->store->settings, 0)) {
         reply_error(call, "ERR the settings of the cluster take too much room");
         return false;
     }
@@ -73,7 +73,7 @@ void cmd_settings(struct store_call *call)
                                                              : WHEN_ALWAYS;
     struct store_setting setting;
     unsigned wanted;
-    if ((when == WHEN_ALWAYS && !arg_is(call->argv[1], "always")) || (call->argc - FIRST) % WORDS != 0) {
+    if ((when == WHEN_ALWAYS && !arg_is(call->argv[1], "always")) || (call->argc - FIRST) % ARGS_PER_ITEM != 0) {
         reply_syntax_error(call);
         return;
     }
@@ -81,7 +81,7 @@ void cmd_settings(struct store_call *call)
         return;
     }
     const uint64_t revision = wanted > 0 ? mutation_table(call->store, STORE_EVENT_SETTINGS) : 0;
-    for (unsigned i = FIRST; i < call->argc; i += WORDS) {
+    for (unsigned i = FIRST; i < call->argc; i += ARGS_PER_ITEM) {
         if (!read_setting(call->argv + i, &setting) || !is_wanted(call, &setting, when)) {
             continue;
         }

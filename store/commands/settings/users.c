@@ -3,12 +3,12 @@
 #include <string.h>
 
 #include "store/commands/call.h"
-#include "store/commands/settings/settings_room.h"
+#include "store/commands/settings/settings_space.h"
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/state.h"
 
-#define FIRST 1u /* argument: the first name */
-#define WORDS 3u /* name, revision, rules */
+#define FIRST 1u         /* argument: the first name */
+#define ARGS_PER_ITEM 3u /* name, revision, rules */
 #define PREFIX_BYTES (sizeof STORE_USER_PREFIX - 1)
 /* Bytes of STORE_SETTINGS_BYTES_MAX that are reserved for options, however many users there are. */
 #define OTHERS_BYTES (64u * 1024)
@@ -32,11 +32,11 @@ static bool read_user(const struct iovec *words, char name[STORE_SETTING_NAME_MA
 static const char *check(const struct store_call *call)
 {
     const struct settings *settings = &call->store->settings;
-    struct settings_room room = {.freed = 0};
+    struct settings_space room = {.freed = 0};
     char name[STORE_SETTING_NAME_MAX];
     struct store_setting setting, known;
     int64_t revision;
-    for (unsigned i = FIRST; i < call->argc; i += WORDS) {
+    for (unsigned i = FIRST; i < call->argc; i += ARGS_PER_ITEM) {
         if (!read_user(call->argv + i, name, &setting) || !arg_integer(call->argv[i + 1], &revision)) {
             return "ERR the name or the rules of the user are too long";
         }
@@ -45,21 +45,21 @@ static const char *check(const struct store_call *call)
             return STORE_USER_CHANGED;
         }
         if (found) {
-            settings_room_free(&room, &known, call->argv + FIRST, i - FIRST, WORDS);
+            settings_space_remove(&room, &known, call->argv + FIRST, i - FIRST, ARGS_PER_ITEM);
         }
         if (setting.value.iov_len > 0) { /* the user is not removed */
-            settings_room_take(&room, &setting);
+            settings_space_add(&room, &setting);
         }
     }
-    return settings_room_is_enough(&room, settings, OTHERS_BYTES) ? NULL
-                                                                  : "ERR the users of the cluster take too much room";
+    return settings_space_is_enough(&room, settings, OTHERS_BYTES) ? NULL
+                                                                   : "ERR the users of the cluster take too much room";
 }
 
 void cmd_users(struct store_call *call)
 {
     char name[STORE_SETTING_NAME_MAX];
     struct store_setting setting;
-    if ((call->argc - FIRST) % WORDS != 0) {
+    if ((call->argc - FIRST) % ARGS_PER_ITEM != 0) {
         reply_syntax_error(call);
         return;
     }
@@ -69,7 +69,7 @@ void cmd_users(struct store_call *call)
         return;
     }
     const uint64_t revision = mutation_table(call->store, STORE_EVENT_SETTINGS);
-    for (unsigned i = FIRST; i < call->argc; i += WORDS) {
+    for (unsigned i = FIRST; i < call->argc; i += ARGS_PER_ITEM) {
         if (!read_user(call->argv + i, name, &setting)) {
             continue;
         }

@@ -47,7 +47,7 @@ bool found_add(struct found *found, const struct found_member *member)
         found->capacity = capacity;
     }
     found->members[found->n++] = *member;
-    return keyspace_goes_on(found->call->store, KEYSPACE_WORK_ELEMENT);
+    return keyspace_should_continue(found->call->store, KEYSPACE_WORK_ELEMENT);
 }
 
 static int compare_orders(void *ctx, const void *a, const void *b)
@@ -87,7 +87,7 @@ void found_store(struct found *found, struct iovec name, enum store_event event)
     value_change_begin_new(&zset, found->call->store, name, KEYSPACE_ZSET);
     for (size_t i = 0; i < found->n; i++) {
         zset_insert(&zset, found->members[i].name, found->members[i].score);
-        (void)keyspace_goes_on(found->call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(found->call->store, KEYSPACE_WORK_KEY);
     }
     zset_forget_signs(&zset);
     value_change_end(&zset, event);

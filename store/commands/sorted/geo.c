@@ -83,7 +83,7 @@ static void add_as_zadd(struct store_call *call, unsigned first)
         argv[first + 2 * i] = (struct iovec){text, number_format_integer((int64_t)geo_score(point), text)};
         argv[first + 2 * i + 1] = call->argv[first + 3 * i + 2];
         text += NUMBER_INTEGER_BYTES_MAX;
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_ELEMENT);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_ELEMENT);
     }
     zadd.command = store_command_find("zadd", 4);
     zadd.argv = argv;
@@ -116,12 +116,12 @@ void cmd_geoadd(struct store_call *call)
 
 static bool find_point(const struct value *zset, struct iovec name, struct geo_point *point)
 {
-    struct place place;
+    struct cursor cursor;
     struct zset_member member;
-    if (!zset_find(zset, name, &place)) {
+    if (!zset_find(zset, name, &cursor)) {
         return false;
     }
-    zset_member_read(&member, place.element);
+    zset_member_read(&member, cursor.element);
     *point = geo_point_of(member.score);
     return true;
 }
@@ -136,7 +136,7 @@ static void reply_points(struct store_call *call, void (*reply)(struct store_cal
         return;
     }
     reply_array(call, call->argc - 2);
-    for (unsigned i = 2; i < call->argc && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY); i++) {
+    for (unsigned i = 2; i < call->argc && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY); i++) {
         if (find_point(&zset, call->argv[i], &point)) {
             reply(call, point);
         } else {

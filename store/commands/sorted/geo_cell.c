@@ -19,7 +19,7 @@ static uint64_t spread(uint64_t value)
     return (value | value << 1) & UINT64_C(0x5555555555555555);
 }
 
-static uint32_t gather(uint64_t value)
+static uint32_t deinterleave(uint64_t value)
 {
     value &= UINT64_C(0x5555555555555555);
     value = (value | value >> 1) & UINT64_C(0x3333333333333333);
@@ -91,8 +91,8 @@ struct geo_point geo_point_of(double score)
 {
     /* Other members than GEOADD's have any score. */
     const uint64_t number = fabs(score) < 0x1p62 ? (uint64_t)(int64_t)score : 0;
-    const struct geo_box box =
-        geo_cell_box((struct geo_cell){.column = gather(number >> 1), .row = gather(number), .steps = GEO_STEPS_MAX});
+    const struct geo_box box = geo_cell_box(
+        (struct geo_cell){.column = deinterleave(number >> 1), .row = deinterleave(number), .steps = GEO_STEPS_MAX});
     return (struct geo_point){.longitude = middle(box.low.longitude, box.high.longitude, GEO_LONGITUDE_MAX),
                               .latitude = middle(box.low.latitude, box.high.latitude, GEO_LATITUDE_MAX)};
 }
@@ -136,7 +136,7 @@ static struct geo_box shape_box(const struct geo_shape *shape)
 }
 
 /* True if this cell and its neighbours cover the box. */
-static bool neighbours_hold(struct geo_cell cell, const struct geo_box *box)
+static bool neighbours_cover(struct geo_cell cell, const struct geo_box *box)
 {
     return geo_cell_box(geo_cell_move(cell, 0, 1)).high.latitude >= box->high.latitude &&
            geo_cell_box(geo_cell_move(cell, 0, -1)).low.latitude <= box->low.latitude &&
@@ -176,7 +176,7 @@ static void cells_around_center(const struct geo_shape *shape, struct geo_cell c
     const double w = shape->width / 2, h = shape->height / 2;
     unsigned steps = steps_for(shape->is_box ? sqrt(w * w + h * h) : shape->width, shape->center.latitude);
     struct geo_cell cell = geo_cell_at(shape->center, steps);
-    if (steps > 1 && !neighbours_hold(cell, &box)) {
+    if (steps > 1 && !neighbours_cover(cell, &box)) {
         cell = geo_cell_at(shape->center, --steps);
     }
     const struct geo_box own = geo_cell_box(cell);

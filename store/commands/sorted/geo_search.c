@@ -40,17 +40,17 @@ struct search {
 
 static bool parse_member(struct search *search, struct iovec name)
 {
-    struct place place;
+    struct cursor cursor;
     struct zset_member member;
     search->has_member = true;
     if (search->zset.count == 0) {
         return true; /* there is no such key: the other arguments come first */
     }
-    if (!zset_find(&search->zset, name, &place)) {
+    if (!zset_find(&search->zset, name, &cursor)) {
         reply_error(search->call, "ERR could not decode requested zset member");
         return false;
     }
-    zset_member_read(&member, place.element);
+    zset_member_read(&member, cursor.element);
     search->shape.center = geo_point_of(member.score);
     return true;
 }
@@ -128,7 +128,7 @@ static bool parse_polygon(struct search *search, const struct iovec *args, unsig
     }
     for (unsigned i = 0; i < shape->n_vertices; i++) {
         if (!geo_point_parse(search->call, &args[1 + 2 * i], &shape->vertices[i]) ||
-            !keyspace_goes_on(search->call->store, KEYSPACE_WORK_KEY)) {
+            !keyspace_should_continue(search->call->store, KEYSPACE_WORK_KEY)) {
             return false;
         }
         earth_sum_add(shape->level, &sum, shape->vertices[i]);
@@ -152,7 +152,7 @@ static bool parse_count(struct search *search, struct iovec arg)
 }
 
 /* Options without arguments. False: it is none. */
-static bool parse_word(struct search *search, struct iovec word)
+static bool parse_flag(struct search *search, struct iovec word)
 {
     search->shows |= arg_is(word, "WITHDIST") ? SHOW_DISTANCE : 0u;
     search->shows |= arg_is(word, "WITHHASH") ? SHOW_HASH : 0u;
@@ -223,7 +223,7 @@ static bool parse_options(struct search *search, unsigned at)
         if (at + 1 < call->argc && arg_is(call->argv[at], "COUNT")) {
             ok = parse_count(search, call->argv[at + 1]);
             words = 2;
-        } else if (!parse_word(search, call->argv[at])) {
+        } else if (!parse_flag(search, call->argv[at])) {
             words =
                 search->command == GEO_SEARCH ? parse_search_option(search, at, &ok) : parse_store_option(search, at);
         }
@@ -289,12 +289,12 @@ static bool search_cell(const struct search *search, struct geo_cell cell, uint6
 {
     const struct zset_border border = {.score = (double)geo_cell_score(cell, false)};
     const double end = (double)geo_cell_score(cell, true);
-    struct place place;
-    (void)zset_seek(&search->zset, &border, &place);
-    for (bool more = place.element.iov_base != NULL; more && found->n < limit; more = place_next(&place)) {
+    struct cursor cursor;
+    (void)zset_seek(&search->zset, &border, &cursor);
+    for (bool more = cursor.element.iov_base != NULL; more && found->n < limit; more = cursor_next(&cursor)) {
         struct zset_member member;
         double distance;
-        zset_member_read(&member, place.element);
+        zset_member_read(&member, cursor.element);
         if (member.score >= end) {
             break;
         }
@@ -306,8 +306,8 @@ static bool search_cell(const struct search *search, struct geo_cell cell, uint6
                               })) {
             return false;
         }
-        if (!keyspace_goes_on(search->call->store,
-                              KEYSPACE_WORK_KEY + search->shape.n_vertices * sizeof(struct geo_point))) {
+        if (!keyspace_should_continue(search->call->store,
+                                      KEYSPACE_WORK_KEY + search->shape.n_vertices * sizeof(struct geo_point))) {
             return false;
         }
     }
@@ -339,7 +339,7 @@ static void reply_found(const struct search *search, const struct found *found)
 {
     struct store_call *call = search->call;
     reply_array(call, found->n);
-    for (size_t i = 0; i < found->n && keyspace_goes_on(call->store, KEYSPACE_WORK_ELEMENT); i++) {
+    for (size_t i = 0; i < found->n && keyspace_should_continue(call->store, KEYSPACE_WORK_ELEMENT); i++) {
         const struct found_member *member = &found->members[i];
         if (search->shows != 0) {
             reply_array(call, 1 + (size_t)__builtin_popcount(search->shows));

@@ -73,22 +73,22 @@ static bool check_add(struct store_call *call, unsigned first, unsigned flags)
 static bool add_member(struct value_change *zset, struct iovec name, double score, struct added *added)
 {
     const unsigned flags = added->flags;
-    struct place place, index;
+    struct cursor cursor, index;
     struct zset_member member;
     added->done = false;
-    if (!zset_find_to_move(&zset->value, name, &place, &index)) {
+    if (!zset_find_to_move(&zset->value, name, &cursor, &index)) {
         if (!(flags & ADD_XX)) {
             added->score = score;
             added->done = true;
             added->n_new++;
-            zset_insert(zset, name, zset_kept(&zset->value, name, score));
+            zset_insert(zset, name, zset_stored_score(&zset->value, name, score));
         }
         return true;
     }
     if (flags & ADD_NX) {
         return true;
     }
-    zset_member_read(&member, place.element);
+    zset_member_read(&member, cursor.element);
     score += flags & ADD_INCR ? member.score : 0;
     if (isnan(score)) {
         return false;
@@ -100,7 +100,7 @@ static bool add_member(struct value_change *zset, struct iovec name, double scor
     added->done = true;
     if (score != member.score) {
         added->n_changed++;
-        zset_move(zset, &place, &index, name, zset_kept(&zset->value, name, score));
+        zset_move(zset, &cursor, &index, name, zset_stored_score(&zset->value, name, score));
     }
     return true;
 }
@@ -129,7 +129,7 @@ static void add(struct store_call *call, unsigned flags)
         double score = 0;
         (void)number_parse_double(call->argv[i], &score);
         numbers = add_member(&zset, call->argv[i + 1], score, &added);
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     value_change_end(&zset, flags & ADD_INCR ? STORE_EVENT_ZINCR : STORE_EVENT_ZADD);
     if (numbers) {
@@ -154,17 +154,17 @@ void cmd_zincrby(struct store_call *call)
 void cmd_zrem(struct store_call *call)
 {
     struct value_change zset;
-    struct place place;
+    struct cursor cursor;
     int64_t removed = 0;
     if (!collection_change(call, call->argv[1], KEYSPACE_ZSET, &zset)) {
         return;
     }
     for (unsigned i = 2; i < call->argc; i++) {
-        if (zset_find(&zset.value, call->argv[i], &place)) {
-            value_remove(&zset, &place);
+        if (zset_find(&zset.value, call->argv[i], &cursor)) {
+            value_remove(&zset, &cursor);
             removed++;
         }
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     value_change_end(&zset, STORE_EVENT_ZREM);
     reply_integer(call, removed);
@@ -182,10 +182,10 @@ void cmd_zcard(struct store_call *call)
 
 static void reply_score(struct store_call *call, const struct value *zset, struct iovec name)
 {
-    struct place place;
+    struct cursor cursor;
     struct zset_member member;
-    if (zset_find(zset, name, &place)) {
-        zset_member_read(&member, place.element);
+    if (zset_find(zset, name, &cursor)) {
+        zset_member_read(&member, cursor.element);
         reply_real(call, member.score);
     } else {
         reply_null(call);
@@ -207,7 +207,7 @@ void cmd_zmscore(struct store_call *call)
         return;
     }
     reply_array(call, call->argc - 2);
-    for (unsigned i = 2; i < call->argc && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY); i++) {
+    for (unsigned i = 2; i < call->argc && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY); i++) {
         reply_score(call, &zset, call->argv[i]);
     }
 }
@@ -215,7 +215,7 @@ void cmd_zmscore(struct store_call *call)
 static void rank(struct store_call *call, bool reversed)
 {
     struct value zset;
-    struct place place;
+    struct cursor cursor;
     struct zset_member member;
     const bool with_score = call->argc == 4;
     if (call->argc > 4) {
@@ -229,7 +229,7 @@ static void rank(struct store_call *call, bool reversed)
     if (!collection_read(call, call->argv[1], KEYSPACE_ZSET, &zset)) {
         return;
     }
-    if (!zset_find(&zset, call->argv[2], &place)) {
+    if (!zset_find(&zset, call->argv[2], &cursor)) {
         if (with_score) {
             reply_null_array(call);
         } else {
@@ -240,10 +240,10 @@ static void rank(struct store_call *call, bool reversed)
     if (with_score) {
         reply_array(call, 2);
     }
-    const uint64_t at = place_rank(&place);
+    const uint64_t at = cursor_rank(&cursor);
     reply_integer(call, (int64_t)(reversed ? zset.count - 1 - at : at));
     if (with_score) {
-        zset_member_read(&member, place.element);
+        zset_member_read(&member, cursor.element);
         reply_real(call, member.score);
     }
 }

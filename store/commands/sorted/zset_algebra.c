@@ -69,7 +69,7 @@ static bool open_source(struct store_call *call, struct iovec name, struct sourc
     value_open(&source->value, key, type);
     source->has_scores = type == KEYSPACE_ZSET;
     source->weight = 1;
-    (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+    (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     return true;
 }
 
@@ -180,16 +180,16 @@ static void source_read(const struct source *source, struct iovec element, struc
 
 static bool source_find(const struct source *source, struct iovec name, double *score)
 {
-    struct place place;
+    struct cursor cursor;
     struct zset_member member;
     *score = 1;
     if (!source->has_scores) {
         return set_has(&source->value, name);
     }
-    if (!zset_find(&source->value, name, &place)) {
+    if (!zset_find(&source->value, name, &cursor)) {
         return false;
     }
-    zset_member_read(&member, place.element);
+    zset_member_read(&member, cursor.element);
     *score = member.score;
     return true;
 }
@@ -219,15 +219,15 @@ typedef bool (*member_step)(struct algebra *algebra, const struct source *source
 
 static bool walk(struct algebra *algebra, const struct source *source, member_step step)
 {
-    struct place place;
-    bool more = value_at(&source->value, 0, &place);
+    struct cursor cursor;
+    bool more = value_at(&source->value, 0, &cursor);
     while (more) {
         struct zset_member member;
-        source_read(source, place.element, &member);
+        source_read(source, cursor.element, &member);
         if (!step(algebra, source, &member)) {
             return false;
         }
-        more = place_next(&place) && keyspace_goes_on(algebra->call->store, KEYSPACE_WORK_KEY);
+        more = cursor_next(&cursor) && keyspace_should_continue(algebra->call->store, KEYSPACE_WORK_KEY);
     }
     return true;
 }
@@ -246,15 +246,15 @@ static bool add(struct algebra *algebra, struct iovec name, double score)
 static bool step_union(struct algebra *algebra, const struct source *source, const struct zset_member *member)
 {
     const double weighted = no_nan(weigh(algebra, source, member->score));
-    struct place place;
+    struct cursor cursor;
     struct zset_member old;
-    if (!zset_find(&algebra->result.value, member->name, &place)) {
+    if (!zset_find(&algebra->result.value, member->name, &cursor)) {
         return add(algebra, member->name, weighted);
     }
-    zset_member_read(&old, place.element);
+    zset_member_read(&old, cursor.element);
     const double score = combine(algebra->aggregate, old.score, weighted);
     if (score != old.score || signbit(score) != signbit(old.score)) {
-        zset_move(&algebra->result, &place, NULL, member->name, score);
+        zset_move(&algebra->result, &cursor, NULL, member->name, score);
     }
     return true;
 }
@@ -269,7 +269,7 @@ static bool step_intersection(struct algebra *algebra, const struct source *sour
             return true;
         }
         result = combine(algebra->aggregate, result, weigh(algebra, other, score));
-        (void)keyspace_goes_on(algebra->call->store, KEYSPACE_WORK_ELEMENT);
+        (void)keyspace_should_continue(algebra->call->store, KEYSPACE_WORK_ELEMENT);
     }
     return add(algebra, member->name, result);
 }
@@ -282,7 +282,7 @@ static bool step_difference(struct algebra *algebra, const struct source *source
         if (source_find(&algebra->sources[i], member->name, &score)) {
             return true;
         }
-        (void)keyspace_goes_on(algebra->call->store, KEYSPACE_WORK_ELEMENT);
+        (void)keyspace_should_continue(algebra->call->store, KEYSPACE_WORK_ELEMENT);
     }
     return add(algebra, member->name, member->score);
 }
@@ -295,10 +295,10 @@ static bool step_add(struct algebra *algebra, const struct source *source, const
 
 static bool step_remove(struct algebra *algebra, const struct source *source, const struct zset_member *member)
 {
-    struct place place;
+    struct cursor cursor;
     (void)source;
-    if (zset_find(&algebra->result.value, member->name, &place)) {
-        value_remove(&algebra->result, &place);
+    if (zset_find(&algebra->result.value, member->name, &cursor)) {
+        value_remove(&algebra->result, &cursor);
     }
     return true;
 }
@@ -362,16 +362,16 @@ static void reply_members(const struct algebra *algebra)
 {
     struct store_call *call = algebra->call;
     const struct value *result = &algebra->result.value;
-    struct place place;
+    struct cursor cursor;
     if (algebra->with_scores) {
         reply_pairs(call, result->count);
     } else {
         reply_array(call, result->count);
     }
-    bool more = value_at(result, 0, &place);
+    bool more = value_at(result, 0, &cursor);
     while (more) {
         struct zset_member member;
-        zset_member_read(&member, place.element);
+        zset_member_read(&member, cursor.element);
         if (algebra->with_scores) {
             reply_pair(call);
         }
@@ -379,7 +379,7 @@ static void reply_members(const struct algebra *algebra)
         if (algebra->with_scores) {
             reply_real(call, member.score);
         }
-        more = place_next(&place) && keyspace_goes_on(call->store, KEYSPACE_WORK_ELEMENT);
+        more = cursor_next(&cursor) && keyspace_should_continue(call->store, KEYSPACE_WORK_ELEMENT);
     }
 }
 

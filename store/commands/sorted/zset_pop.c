@@ -37,14 +37,14 @@ static void pop_members(struct store_call *call, struct value_change *zset, uint
                         enum pop_form form)
 {
     const uint64_t count = zset->value.count;
-    struct place place;
-    bool more = n > 0 && call->reply != NULL && value_at(&zset->value, highest ? count - 1 : 0, &place);
+    struct cursor cursor;
+    bool more = n > 0 && call->reply != NULL && value_at(&zset->value, highest ? count - 1 : 0, &cursor);
     for (uint64_t i = 0; i < n && more; i++) {
         struct zset_member member;
-        zset_member_read(&member, place.element);
+        zset_member_read(&member, cursor.element);
         reply_popped(call, form, &member);
-        more = highest ? place_previous(&place) : place_next(&place);
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_ELEMENT);
+        more = highest ? cursor_previous(&cursor) : cursor_next(&cursor);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_ELEMENT);
     }
     value_remove_range(zset, highest ? count - n : 0, n);
     value_change_end(zset, highest ? STORE_EVENT_ZPOPMAX : STORE_EVENT_ZPOPMIN);
@@ -149,10 +149,10 @@ void cmd_bzpopmax(struct store_call *call)
 
 static void reply_ranked(struct store_call *call, const struct value *zset, uint64_t rank, bool with_score)
 {
-    struct place place;
+    struct cursor cursor;
     struct zset_member member;
-    (void)value_at(zset, rank, &place);
-    zset_member_read(&member, place.element);
+    (void)value_at(zset, rank, &cursor);
+    zset_member_read(&member, cursor.element);
     if (with_score) {
         reply_popped(call, POP_PAIRS, &member);
     } else {
@@ -177,7 +177,7 @@ static void reply_random(struct store_call *call, const struct value *zset, int6
     } else {
         reply_array(call, n);
     }
-    for (; n > 0 && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY); n--) {
+    for (; n > 0 && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY); n--) {
         reply_ranked(call, zset, different ? picks_next(&picks) : picks_draw(&random, zset->count), with_scores);
     }
     picks_fini(&picks);

@@ -152,10 +152,10 @@ static uint64_t name_rank(const struct value *zset, const struct border *border)
     uint64_t low = 0, high = zset->count;
     while (low < high) {
         const uint64_t middle = low + (high - low) / 2;
-        struct place place;
+        struct cursor cursor;
         struct zset_member member;
-        (void)value_at(zset, middle, &place);
-        zset_member_read(&member, place.element);
+        (void)value_at(zset, middle, &cursor);
+        zset_member_read(&member, cursor.element);
         if (comes_before(&member, border)) {
             low = middle + 1;
         } else {
@@ -167,8 +167,8 @@ static uint64_t name_rank(const struct value *zset, const struct border *border)
 
 static uint64_t border_rank(const struct value *zset, const struct border *border)
 {
-    struct place place;
-    return border->by_name ? name_rank(zset, border) : zset_seek(zset, &border->at, &place);
+    struct cursor cursor;
+    return border->by_name ? name_rank(zset, border) : zset_seek(zset, &border->at, &cursor);
 }
 
 static struct members members_of(const struct range *range, const struct value *zset)
@@ -204,7 +204,7 @@ static void reply_member(struct store_call *call, struct iovec element, bool wit
 static void reply_range(struct store_call *call, struct range range)
 {
     struct value zset;
-    struct place place;
+    struct cursor cursor;
     if (!parse_range(call, 2, false, &range) || !collection_read(call, call->argv[1], KEYSPACE_ZSET, &zset)) {
         return;
     }
@@ -214,10 +214,10 @@ static void reply_range(struct store_call *call, struct range range)
     } else {
         reply_array(call, members.n);
     }
-    (void)value_at(&zset, members.first, &place);
-    for (uint64_t i = 0; i < members.n && keyspace_goes_on(call->store, KEYSPACE_WORK_ELEMENT); i++) {
-        reply_member(call, place.element, range.with_scores);
-        (void)(range.direction == DOWNWARDS ? place_previous(&place) : place_next(&place));
+    (void)value_at(&zset, members.first, &cursor);
+    for (uint64_t i = 0; i < members.n && keyspace_should_continue(call->store, KEYSPACE_WORK_ELEMENT); i++) {
+        reply_member(call, cursor.element, range.with_scores);
+        (void)(range.direction == DOWNWARDS ? cursor_previous(&cursor) : cursor_next(&cursor));
     }
 }
 
@@ -256,19 +256,19 @@ void cmd_zrangestore(struct store_call *call)
     struct range range = {0};
     struct value_change result;
     struct value zset;
-    struct place place;
+    struct cursor cursor;
     if (!parse_range(call, 3, true, &range) || !collection_read(call, call->argv[2], KEYSPACE_ZSET, &zset)) {
         return;
     }
     const struct members members = members_of(&range, &zset);
     value_change_begin_new(&result, call->store, call->argv[1], KEYSPACE_ZSET);
-    (void)value_at(&zset, members.first, &place);
+    (void)value_at(&zset, members.first, &cursor);
     for (uint64_t i = 0; i < members.n; i++) {
         struct zset_member member;
-        zset_member_read(&member, place.element);
+        zset_member_read(&member, cursor.element);
         zset_insert(&result, member.name, member.score);
-        (void)(range.direction == DOWNWARDS ? place_previous(&place) : place_next(&place));
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)(range.direction == DOWNWARDS ? cursor_previous(&cursor) : cursor_next(&cursor));
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     zset_forget_signs(&result);
     value_change_end(&result, STORE_EVENT_ZRANGESTORE);

@@ -24,7 +24,7 @@ struct scan {
     struct value zset;
     struct scan_filter filter;
     uint64_t from, to; /* hashes of this step; `to` 0: all from `from` on */
-    bool looks_at_all;
+    bool scans_all;
     bool is_listpack;
     size_t n; /* replies so far */
 };
@@ -60,34 +60,33 @@ static void reply_wanted(struct scan *scan, const struct zset_member *member)
 
 static uint64_t members_of_score(const struct value *zset, double score)
 {
-    struct place place;
-    const uint64_t before = zset_seek(zset, &(struct zset_border){.score = score}, &place);
-    return zset_seek(zset, &(struct zset_border){.score = score, .after = true}, &place) - before;
+    struct cursor cursor;
+    const uint64_t before = zset_seek(zset, &(struct zset_border){.score = score}, &cursor);
+    return zset_seek(zset, &(struct zset_border){.score = score, .after = true}, &cursor) - before;
 }
 
 /* Sets `to` after about `count` members, never between equal hashes. False: two have one hash, or too many have one
  * score. */
 static bool find_end(struct scan *scan, uint64_t count)
 {
-    struct place place;
+    struct cursor cursor;
     uint64_t last = 0;
-    bool more = zset_hashed_seek(&scan->zset, scan->from, &place);
+    bool more = zset_hashed_seek(&scan->zset, scan->from, &cursor);
     scan->to = 0;
-    for (uint64_t n = 0; more && keyspace_goes_on(scan->call->store, KEYSPACE_WORK_ELEMENT); n++) {
+    for (uint64_t n = 0; more && keyspace_should_continue(scan->call->store, KEYSPACE_WORK_ELEMENT); n++) {
         uint64_t hash;
         double score;
-        zset_hashed_read(&place, &hash, &score);
+        zset_hashed_read(&cursor, &hash, &score);
         if (n >= count && hash != last) {
             scan->to = hash;
             return true;
         }
         /* Members with one hash may come in any order, and all replicas must reply alike. */
-        if (!scan->looks_at_all &&
-            ((n > 0 && hash == last) || members_of_score(&scan->zset, score) > SCORE_MEMBERS_MAX)) {
+        if (!scan->scans_all && ((n > 0 && hash == last) || members_of_score(&scan->zset, score) > SCORE_MEMBERS_MAX)) {
             return false;
         }
         last = hash;
-        more = place_next(&place);
+        more = cursor_next(&cursor);
     }
     return true;
 }
@@ -96,11 +95,11 @@ static bool find_end(struct scan *scan, uint64_t count)
 
 static void reply_hashed(struct scan *scan, uint64_t hash, double score)
 {
-    struct place place;
+    struct cursor cursor;
     struct zset_member member;
-    (void)zset_seek(&scan->zset, &(struct zset_border){.score = score}, &place);
-    for (bool more = true; more; more = place_next(&place)) {
-        zset_member_read(&member, place.element);
+    (void)zset_seek(&scan->zset, &(struct zset_border){.score = score}, &cursor);
+    for (bool more = true; more; more = cursor_next(&cursor)) {
+        zset_member_read(&member, cursor.element);
         if (member.score != score) {
             return;
         }
@@ -112,15 +111,15 @@ static void reply_hashed(struct scan *scan, uint64_t hash, double score)
 
 static void reply_each(struct scan *scan)
 {
-    struct place place;
+    struct cursor cursor;
     uint64_t last_hash = 0;
     double last_score = 0;
     bool first = true;
-    for (bool more = zset_hashed_seek(&scan->zset, scan->from, &place); more; more = place_next(&place)) {
+    for (bool more = zset_hashed_seek(&scan->zset, scan->from, &cursor); more; more = cursor_next(&cursor)) {
         uint64_t hash;
         double score;
-        zset_hashed_read(&place, &hash, &score);
-        if (!is_in_step(scan, hash) || !keyspace_goes_on(scan->call->store, KEYSPACE_WORK_KEY)) {
+        zset_hashed_read(&cursor, &hash, &score);
+        if (!is_in_step(scan, hash) || !keyspace_should_continue(scan->call->store, KEYSPACE_WORK_KEY)) {
             return;
         }
         /* Members with both in common were all replied the first time. */
@@ -135,14 +134,14 @@ static void reply_each(struct scan *scan)
 
 static void reply_all(struct scan *scan)
 {
-    struct place place;
+    struct cursor cursor;
     struct zset_member member;
-    for (bool more = value_at(&scan->zset, 0, &place); more; more = place_next(&place)) {
-        zset_member_read(&member, place.element);
+    for (bool more = value_at(&scan->zset, 0, &cursor); more; more = cursor_next(&cursor)) {
+        zset_member_read(&member, cursor.element);
         if (is_in_step(scan, zset_hash(&scan->zset, member.name))) {
             reply_wanted(scan, &member);
         }
-        if (!keyspace_goes_on(scan->call->store, KEYSPACE_WORK_ELEMENT)) {
+        if (!keyspace_should_continue(scan->call->store, KEYSPACE_WORK_ELEMENT)) {
             return;
         }
     }
@@ -150,7 +149,7 @@ static void reply_all(struct scan *scan)
 
 void cmd_zscan(struct store_call *call)
 {
-    struct scan scan = {.call = call, .looks_at_all = true};
+    struct scan scan = {.call = call, .scans_all = true};
     char text[NUMBER_INTEGER_BYTES_MAX];
     int64_t count = 0;
     if (!scan_cursor_parse(call, 2, &scan.from) || !collection_read(call, call->argv[1], KEYSPACE_ZSET, &scan.zset)) {
@@ -165,16 +164,16 @@ void cmd_zscan(struct store_call *call)
         scan.from = 0; /* small ones are given at once */
     } else {
         const uint64_t long_step = scan.zset.count / LONG_STEP_PART;
-        scan.looks_at_all =
+        scan.scans_all =
             (uint64_t)count >= (call->level >= LEVEL_LOOKUPS ? scan.zset.count / LOOKUP_MEMBERS : long_step);
         if (!find_end(&scan, (uint64_t)count)) {
-            scan.looks_at_all = true;
+            scan.scans_all = true;
             (void)find_end(&scan, (uint64_t)count > long_step ? (uint64_t)count : long_step);
         }
     }
     reply_array(call, 2);
     reply_bulk(call, (struct iovec){text, number_format_integer((int64_t)scan.to, text)});
     reply_array_open(call);
-    (scan.looks_at_all ? reply_all : reply_each)(&scan);
+    (scan.scans_all ? reply_all : reply_each)(&scan);
     reply_array_close(call, scan.n);
 }

@@ -256,7 +256,7 @@ void cmd_xidmprecord(struct store_call *call)
     struct stream_record record = {.producer = call->argv[2], .iid = call->argv[3]}, known = record;
     struct stream_producers producers;
     struct value_change stream;
-    struct place place;
+    struct cursor cursor;
     if (!stream_id_parse(call->argv[4], 0, &record.id, NULL)) {
         stream_reply_invalid_id(call);
         return;
@@ -268,7 +268,7 @@ void cmd_xidmprecord(struct store_call *call)
     if (!change_existing(call, &stream)) {
         return;
     }
-    if (!stream_seek(&stream.value, record.id, &place)) {
+    if (!stream_seek(&stream.value, record.id, &cursor)) {
         reply_error(call, "ERR No such message in stream");
         return;
     }

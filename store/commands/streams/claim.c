@@ -49,7 +49,7 @@ static bool is_idle(const struct store_call *call, const struct claim *claim, co
 
 /* `entry` is a cursor on the stream entry. */
 static void take(struct store_call *call, struct claim *claim, struct stream_pending *pending,
-                 const struct place *entry)
+                 const struct cursor *entry)
 {
     if (claim->only_ids) {
         stream_reply_id(call, pending->id);
@@ -123,7 +123,7 @@ static unsigned parse_claim_option(struct store_call *call, unsigned at, struct 
 static void claim_one(struct store_call *call, struct claim *claim, struct stream_id id)
 {
     struct stream_pending pending;
-    struct place entry;
+    struct cursor entry;
     const bool is_pending = stream_pending_find(&claim->visit.stream.value, claim->visit.group.number, id, &pending);
     if (!stream_seek(&claim->visit.stream.value, id, &entry)) {
         if (is_pending) { /* the entry was removed meanwhile */
@@ -166,7 +166,7 @@ void cmd_xclaim(struct store_call *call)
     for (unsigned i = 5; i < ids_end; i++) {
         (void)stream_id_parse(call->argv[i], 0, &id, NULL);
         claim_one(call, &claim, id);
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     reply_array_close(call, claim.n);
     visit_end(&claim.visit, STORE_EVENT_XCLAIM);
@@ -175,7 +175,7 @@ void cmd_xclaim(struct store_call *call)
 /* --- XAUTOCLAIM --------------------------------------------------------------------------------------------------- */
 
 /* XAUTOCLAIM examines at most this many pending entries for each one that COUNT asks for. */
-#define AUTOCLAIM_LOOKS 10u
+#define AUTOCLAIM_SCAN_FACTOR 10u
 
 /* Pending entries from one id up to another one. */
 struct range {
@@ -210,22 +210,22 @@ static bool parse_autoclaim(struct store_call *call, struct claim *claim, struct
 static void find_end(struct store_call *call, const struct claim *claim, uint64_t count, struct range *range)
 {
     const struct value *stream = &claim->visit.stream.value;
-    uint64_t looks = count * AUTOCLAIM_LOOKS;
+    uint64_t looks = count * AUTOCLAIM_SCAN_FACTOR;
     struct stream_pending pending;
-    struct place place, entry;
-    bool more = stream_pending_seek(stream, STREAM_PENDING, claim->visit.group.number, range->from, &place);
+    struct cursor cursor, entry;
+    bool more = stream_pending_seek(stream, STREAM_PENDING, claim->visit.group.number, range->from, &cursor);
     for (; more && count > 0 && looks > 0; looks--) {
-        stream_pending_read(place.element, &pending);
+        stream_pending_read(cursor.element, &pending);
         if (is_idle(call, claim, &pending) || !stream_seek(stream, pending.id, &entry)) {
             count--;
         }
-        more = stream_next(&place);
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        more = stream_next(&cursor);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     range->to_last = !more;
     range->end = (struct stream_id){0, 0};
     if (more) {
-        stream_pending_read(place.element, &pending);
+        stream_pending_read(cursor.element, &pending);
         range->end = pending.id;
     }
 }
@@ -236,11 +236,11 @@ static size_t walk_range(struct store_call *call, struct claim *claim, const str
     const struct value *stream = &claim->visit.stream.value;
     struct stream_id id = range->from;
     struct stream_pending pending;
-    struct place place, entry;
+    struct cursor cursor, entry;
     size_t removed = 0;
     bool more = true;
-    while (more && stream_pending_seek(stream, STREAM_PENDING, claim->visit.group.number, id, &place)) {
-        stream_pending_read(place.element, &pending);
+    while (more && stream_pending_seek(stream, STREAM_PENDING, claim->visit.group.number, id, &cursor)) {
+        stream_pending_read(cursor.element, &pending);
         id = pending.id;
         if (!range->to_last && stream_id_compare(id, range->end) >= 0) {
             break;
@@ -254,7 +254,7 @@ static size_t walk_range(struct store_call *call, struct claim *claim, const str
             removed++;
         }
         more = stream_id_next(&id);
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     return removed;
 }
@@ -357,7 +357,7 @@ static bool parse_release(struct store_call *call, struct release *release)
 static bool release_one(struct value_change *stream, const struct release *release, uint64_t group, struct stream_id id)
 {
     struct stream_pending pending;
-    struct place entry;
+    struct cursor entry;
     const bool is_pending = stream_pending_find(&stream->value, group, id, &pending);
     if (!is_pending && (!release->force || !stream_seek(&stream->value, id, &entry))) {
         return false;
@@ -371,7 +371,7 @@ static bool release_one(struct value_change *stream, const struct release *relea
     } else if (release->mode == RELEASE_SILENT && pending.deliveries > 0) {
         pending.deliveries--;
     }
-    pending.turn = stream_queue_turn(&stream->value, &pending);
+    pending.sequence = stream_queue_sequence(&stream->value, &pending);
     stream_pending_write(stream, &pending);
     return true;
 }
@@ -394,7 +394,7 @@ void cmd_xnack(struct store_call *call)
     }
     for (unsigned i = 0; i < release.ids.n; i++) {
         released += release_one(&stream, &release, group.number, stream_ids_at(release.ids, i));
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     value_change_end(&stream, STORE_EVENT_XNACK);
     reply_integer(call, released);

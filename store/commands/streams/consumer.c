@@ -21,9 +21,9 @@ bool visit_begin(struct store_call *call, struct iovec stream, struct iovec grou
     visit->consumer = (struct stream_consumer){.name = consumer};
     visit->delivered_ms = store_time_ms(call->store);
     visit->level = call->level;
-    visit->turn = 0;
+    visit->sequence = 0;
     visit->last = (struct stream_id){0, 0};
-    visit->is_active = visit->has_turn = false;
+    visit->is_active = visit->has_sequence = false;
     return true;
 }
 
@@ -42,11 +42,11 @@ void visit_see(struct visit *visit)
 struct stream_pending visit_queue_end(struct visit *visit)
 {
     struct stream_pending end = {.group = visit->group.number, .delivered_ms = visit->delivered_ms};
-    if (!visit->has_turn && visit->level >= STORE_LEVEL_STREAMS) {
-        visit->turn = stream_queue_turn(&visit->stream.value, &end);
-        visit->has_turn = true;
+    if (!visit->has_sequence && visit->level >= STORE_LEVEL_STREAMS) {
+        visit->sequence = stream_queue_sequence(&visit->stream.value, &end);
+        visit->has_sequence = true;
     }
-    end.turn = visit->turn;
+    end.sequence = visit->sequence;
     return end;
 }
 
@@ -58,9 +58,9 @@ void visit_deliver(struct visit *visit, struct stream_pending *pending)
     pending->delivered_ms = visit->delivered_ms;
     (void)visit_queue_end(visit);
     /* While the ids rise they order the deliveries, so the sequence number need not change. */
-    visit->turn += visit->has_turn && stream_id_compare(pending->id, visit->last) < 0;
+    visit->sequence += visit->has_sequence && stream_id_compare(pending->id, visit->last) < 0;
     visit->last = pending->id;
-    pending->turn = visit->turn;
+    pending->sequence = visit->sequence;
     stream_pending_write(&visit->stream, pending);
 }
 

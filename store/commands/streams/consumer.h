@@ -19,9 +19,9 @@ struct visit {
     bool is_active;                  /* the consumer got an entry, other than by rereading its pending ones */
     /* private */
     unsigned level;
-    uint64_t turn;         /* sequence number of the latest delivery */
+    uint64_t sequence;     /* sequence number of the latest delivery */
     struct stream_id last; /* id of the latest delivery */
-    bool has_turn;
+    bool has_sequence;
 };
 
 /* False: the error has been replied. The names are borrowed until visit_end, which must follow any change. */

@@ -55,7 +55,7 @@ static bool check_streams(struct store_call *call, const struct stream_reading *
         if (!parse_wanted(call, call->argv[i + reading->n], &wants_new, &id)) {
             return false;
         }
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     return true;
 }
@@ -74,7 +74,7 @@ static void reply_entry(struct store_call *call, struct delivery *d, struct iove
 
 /* From `pending` on, finds the first one before `end` that is idle for long enough, and whose entry still exists. */
 static bool find_idle(struct store_call *call, const struct delivery *d, const struct stream_pending *end,
-                      struct stream_pending *pending, struct place *entry)
+                      struct stream_pending *pending, struct cursor *entry)
 {
     const struct value *stream = &d->visit.stream.value;
     while (stream_queue_compare(pending, end) < 0 &&
@@ -85,20 +85,20 @@ static bool find_idle(struct store_call *call, const struct delivery *d, const s
         if (!stream_queue_next(stream, pending)) {
             break;
         }
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     return false;
 }
 
 /* Pending entries of any consumer, from the one that find_idle has found. */
 static void deliver_idle(struct store_call *call, struct delivery *d, const struct stream_pending *end,
-                         struct stream_pending *pending, struct place *entry)
+                         struct stream_pending *pending, struct cursor *entry)
 {
     do {
         struct stream_pending again = {.id = pending->id, .deliveries = visit_count(&d->visit, pending->deliveries)};
         reply_entry(call, d, entry->element, pending);
         visit_deliver(&d->visit, &again);
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     } while (d->n < d->most && stream_queue_next(&d->visit.stream.value, pending) &&
              find_idle(call, d, end, pending, entry));
     d->visit.is_active = true;
@@ -111,22 +111,22 @@ static void deliver_new(struct store_call *call, struct delivery *d)
     const uint64_t n_before = d->n;
     struct stream_extent extent;
     struct stream_id id = visit->group.last;
-    struct place place;
+    struct cursor cursor;
     const uint8_t *end;
     stream_extent_read(&visit->stream.value, call->level, &extent);
     while (d->n < d->most && stream_id_next(&id)) {
-        (void)stream_seek(&visit->stream.value, id, &place);
-        if (place.element.iov_base == NULL) {
+        (void)stream_seek(&visit->stream.value, id, &cursor);
+        if (cursor.element.iov_base == NULL) {
             break;
         }
-        (void)stream_entry_read(place.element, &id, &end);
-        reply_entry(call, d, place.element, NULL);
+        (void)stream_entry_read(cursor.element, &id, &end);
+        reply_entry(call, d, cursor.element, NULL);
         stream_group_pass(&visit->group, &extent, id);
         if (!d->reading->no_ack) {
             visit_deliver(visit, &(struct stream_pending){.id = id, .deliveries = 1});
             visit->is_active = true;
         }
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     if (d->n > n_before) {
         stream_group_write(&visit->stream, &visit->group);
@@ -138,14 +138,14 @@ static void deliver_again(struct store_call *call, struct delivery *d, struct st
 {
     const struct value *stream = &d->visit.stream.value;
     struct stream_pending pending;
-    struct place place;
+    struct cursor cursor;
     for (; d->n < d->most && stream_id_next(&id) &&
-           stream_pending_seek(stream, STREAM_TAKEN, d->visit.consumer.number, id, &place);
+           stream_pending_seek(stream, STREAM_TAKEN, d->visit.consumer.number, id, &cursor);
          d->n++) {
-        stream_pending_read(place.element, &pending);
+        stream_pending_read(cursor.element, &pending);
         id = pending.id;
-        if (stream_seek(stream, id, &place)) {
-            stream_reply_entry(call, place.element);
+        if (stream_seek(stream, id, &cursor)) {
+            stream_reply_entry(call, cursor.element);
             if (stream_pending_find(stream, d->visit.group.number, id, &pending)) {
                 pending.deliveries = visit_count(&d->visit, pending.deliveries);
                 visit_deliver(&d->visit, &pending);
@@ -155,7 +155,7 @@ static void deliver_again(struct store_call *call, struct delivery *d, struct st
             stream_reply_id(call, id);
             reply_null_array(call);
         }
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
 }
 
@@ -165,7 +165,7 @@ static bool deliver(struct store_call *call, struct stream_reading *reading, uns
     struct delivery d;
     struct stream_pending idle, end = {0};
     struct stream_id id = {0, 0};
-    struct place entry;
+    struct cursor entry;
     bool wants_new, has_idle = false;
     if (!visit_begin(call, call->argv[key], reading->group, reading->by, &d.visit) ||
         !parse_wanted(call, call->argv[key + reading->n], &wants_new, &id)) {
@@ -179,7 +179,7 @@ static bool deliver(struct store_call *call, struct stream_reading *reading, uns
         end = visit_queue_end(&d.visit);
         has_idle = find_idle(call, &d, &end, &idle, &entry);
     }
-    if (wants_new && !has_idle && !stream_has_behind(&d.visit.stream.value, d.visit.group.last)) {
+    if (wants_new && !has_idle && !stream_has_after(&d.visit.stream.value, d.visit.group.last)) {
         visit_end(&d.visit, STORE_EVENT_XREADGROUP);
         return false;
     }
@@ -219,7 +219,7 @@ void cmd_xreadgroup(struct store_call *call)
     }
     for (unsigned i = reading.keys; i < reading.keys + reading.n && reading.left > 0; i++) {
         served += deliver(call, &reading, i, served);
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     if (served > 0) {
         reply_table_close(call, served);

@@ -229,7 +229,7 @@ void cmd_xack(struct store_call *call)
             stream_pending_remove(&stream, &pending);
             acknowledged++;
         }
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     value_change_end(&stream, STORE_EVENT_XACK);
     reply_integer(call, acknowledged);

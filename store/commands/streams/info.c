@@ -28,7 +28,7 @@ static void reply_position(struct store_call *call, const char *name, struct str
 }
 
 /* False: there are no entries. */
-static bool find_edge(const struct value *stream, bool last, struct place *place, struct stream_id *id)
+static bool find_edge(const struct value *stream, bool last, struct cursor *cursor, struct stream_id *id)
 {
     const uint8_t *end;
     const uint64_t length = stream_length(stream);
@@ -36,18 +36,18 @@ static bool find_edge(const struct value *stream, bool last, struct place *place
     if (length == 0) {
         return false;
     }
-    (void)value_at(stream, last ? stream->count - 1 : stream->count - length, place);
-    (void)stream_entry_read(place->element, id, &end);
+    (void)value_at(stream, last ? stream->count - 1 : stream->count - length, cursor);
+    (void)stream_entry_read(cursor->element, id, &end);
     return true;
 }
 
 static void reply_edge(struct store_call *call, const char *name, const struct value *stream, bool last)
 {
-    struct place place;
+    struct cursor cursor;
     struct stream_id id;
     reply_name(call, name);
-    if (find_edge(stream, last, &place, &id)) {
-        journal_reply_entry(call, stream, place.element);
+    if (find_edge(stream, last, &cursor, &id)) {
+        journal_reply_entry(call, stream, cursor.element);
     } else {
         reply_null(call);
     }
@@ -64,16 +64,16 @@ static void reply_producers(struct store_call *call, const struct value *stream)
 {
     struct stream_producers producers;
     struct stream_producer producer;
-    struct place place, oldest;
+    struct cursor cursor, oldest;
     uint64_t n_producers = 0, n_records = 0;
-    bool more = stream_producers_read(stream, &producers) && stream_first(stream, STREAM_PRODUCER, 0, &place);
+    bool more = stream_producers_read(stream, &producers) && stream_first(stream, STREAM_PRODUCER, 0, &cursor);
     const uint64_t from_ms = stream_records_from_ms(&producers, keyspace_read_time_ms(call->store));
     while (more) {
-        stream_producer_read(place.element, &producer);
+        stream_producer_read(cursor.element, &producer);
         const uint64_t n = stream_producer_records(stream, producer.number, from_ms, &oldest);
         n_producers += n > 0;
         n_records += n;
-        more = stream_next(&place) && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        more = stream_next(&cursor) && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     reply_count(call, "idmp-duration", producers.duration_s);
     reply_count(call, "idmp-maxsize", producers.records_max);
@@ -91,9 +91,9 @@ static void reply_stream(struct store_call *call, const struct value *stream, si
     const uint64_t nodes = (length + NODE_ENTRIES - 1) / NODE_ENTRIES;
     struct stream_head head;
     struct stream_id first;
-    struct place place;
+    struct cursor cursor;
     journal_head_read(stream, &head);
-    (void)find_edge(stream, false, &place, &first);
+    (void)find_edge(stream, false, &cursor, &first);
     reply_map(call, (has_producers ? 13 : 7) + n_more);
     reply_count(call, "length", length);
     reply_count(call, "radix-tree-keys", nodes);
@@ -146,9 +146,9 @@ static void reply_pending(struct store_call *call, const struct value *stream, e
                           uint64_t group, uint64_t count)
 {
     struct stream_pending pending;
-    struct place place;
+    struct cursor cursor;
     const uint64_t n = stream_count(stream, kind, section);
-    bool more = stream_first(stream, kind, section, &place);
+    bool more = stream_first(stream, kind, section, &cursor);
     reply_count(call, "pel-count", n);
     if (kind == STREAM_PENDING && has_new_fields(call)) {
         reply_count(call, "nacked-count", stream_count(stream, STREAM_TAKEN, group));
@@ -156,7 +156,7 @@ static void reply_pending(struct store_call *call, const struct value *stream, e
     reply_name(call, "pending");
     reply_array(call, n < count ? n : count);
     for (; more && count > 0; count--) {
-        stream_pending_read(place.element, &pending);
+        stream_pending_read(cursor.element, &pending);
         if (kind == STREAM_TAKEN) {
             (void)stream_pending_find(stream, group, pending.id, &pending);
         }
@@ -167,7 +167,7 @@ static void reply_pending(struct store_call *call, const struct value *stream, e
         }
         reply_integer(call, (int64_t)pending.delivered_ms);
         reply_integer(call, (int64_t)pending.deliveries);
-        more = stream_next(&place) && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        more = stream_next(&cursor) && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
 }
 
@@ -176,7 +176,7 @@ static void reply_full_group(struct store_call *call, const struct value *stream
 {
     struct stream_extent extent;
     struct stream_consumer consumer;
-    struct place place;
+    struct cursor cursor;
     stream_extent_read(stream, call->level, &extent);
     reply_map(call, has_new_fields(call) ? 8 : 7);
     reply_name(call, "name");
@@ -186,9 +186,9 @@ static void reply_full_group(struct store_call *call, const struct value *stream
     reply_pending(call, stream, STREAM_PENDING, group->number, group->number, count);
     reply_name(call, "consumers");
     reply_array(call, stream_count(stream, STREAM_CONSUMER, group->number));
-    bool more = stream_first(stream, STREAM_CONSUMER, group->number, &place);
+    bool more = stream_first(stream, STREAM_CONSUMER, group->number, &cursor);
     while (more) {
-        stream_consumer_read(place.element, &consumer);
+        stream_consumer_read(cursor.element, &consumer);
         reply_map(call, has_new_fields(call) ? 5 : 4);
         reply_name(call, "name");
         reply_bulk(call, consumer.name);
@@ -197,7 +197,7 @@ static void reply_full_group(struct store_call *call, const struct value *stream
             reply_count(call, "active-time", stream_consumer_active_ms(stream, &consumer)); /* STREAM_NEVER is -1 */
         }
         reply_pending(call, stream, STREAM_TAKEN, consumer.number, group->number, count);
-        more = stream_next(&place) && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        more = stream_next(&cursor) && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
 }
 
@@ -206,15 +206,15 @@ void xinfo_groups(struct store_call *call)
     struct value stream;
     struct stream_extent extent;
     struct stream_group group;
-    struct place place;
+    struct cursor cursor;
     if (!find_stream(call, false, &stream)) {
         return;
     }
     stream_extent_read(&stream, call->level, &extent);
     reply_array(call, stream_count(&stream, STREAM_GROUP, 0));
-    bool more = stream_first(&stream, STREAM_GROUP, 0, &place);
+    bool more = stream_first(&stream, STREAM_GROUP, 0, &cursor);
     while (more) {
-        stream_group_read(place.element, &group);
+        stream_group_read(cursor.element, &group);
         reply_map(call, 6);
         reply_name(call, "name");
         reply_bulk(call, group.name);
@@ -222,7 +222,7 @@ void xinfo_groups(struct store_call *call)
         reply_count(call, "pending", stream_count(&stream, STREAM_PENDING, group.number));
         reply_position(call, "last-delivered-id", group.last);
         reply_progress(call, &group, &extent);
-        more = stream_next(&place) && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        more = stream_next(&cursor) && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
 }
 
@@ -232,7 +232,7 @@ void xinfo_consumers(struct store_call *call)
     struct value stream;
     struct stream_group group;
     struct stream_consumer consumer;
-    struct place place;
+    struct cursor cursor;
     if (!find_stream(call, false, &stream)) {
         return;
     }
@@ -243,9 +243,9 @@ void xinfo_consumers(struct store_call *call)
         return;
     }
     reply_array(call, stream_count(&stream, STREAM_CONSUMER, group.number));
-    bool more = stream_first(&stream, STREAM_CONSUMER, group.number, &place);
+    bool more = stream_first(&stream, STREAM_CONSUMER, group.number, &cursor);
     while (more) {
-        stream_consumer_read(place.element, &consumer);
+        stream_consumer_read(cursor.element, &consumer);
         reply_map(call, has_new_fields(call) ? 4 : 3);
         reply_name(call, "name");
         reply_bulk(call, consumer.name);
@@ -258,7 +258,7 @@ void xinfo_consumers(struct store_call *call)
                         : now > active_ms         ? now - active_ms
                                                   : 0);
         }
-        more = stream_next(&place) && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        more = stream_next(&cursor) && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
 }
 
@@ -275,17 +275,17 @@ static void reply_full(struct store_call *call, const struct value *stream, int6
     const struct stream_id border[2] = {{0, 0}, STREAM_ID_MAX};
     const uint64_t count = limit > 0 ? (uint64_t)limit : UINT64_MAX;
     struct stream_group group;
-    struct place place;
+    struct cursor cursor;
     reply_stream(call, stream, 2);
     reply_name(call, "entries");
     stream_reply_range(call, stream, border, false, count);
     reply_name(call, "groups");
     reply_array(call, count_groups(stream));
-    bool more = count_groups(stream) > 0 && stream_first(stream, STREAM_GROUP, 0, &place);
+    bool more = count_groups(stream) > 0 && stream_first(stream, STREAM_GROUP, 0, &cursor);
     while (more) {
-        stream_group_read(place.element, &group);
+        stream_group_read(cursor.element, &group);
         reply_full_group(call, stream, &group, count);
-        more = stream_next(&place) && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        more = stream_next(&cursor) && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
 }
 

@@ -15,16 +15,16 @@ struct filter {
 static void reply_edge(struct store_call *call, const struct value *stream, uint64_t group, bool last)
 {
     struct stream_pending pending;
-    struct place place;
+    struct cursor cursor;
     const uint64_t n = stream_count(stream, STREAM_PENDING, group);
-    if (!stream_first(stream, STREAM_PENDING, group, &place)) {
+    if (!stream_first(stream, STREAM_PENDING, group, &cursor)) {
         reply_null(call);
         return;
     }
     if (last) {
-        (void)value_at(stream, place_rank(&place) + n - 1, &place);
+        (void)value_at(stream, cursor_rank(&cursor) + n - 1, &cursor);
     }
-    stream_pending_read(place.element, &pending);
+    stream_pending_read(cursor.element, &pending);
     stream_reply_id(call, pending.id);
 }
 
@@ -32,11 +32,11 @@ static void reply_consumers(struct store_call *call, const struct value *stream,
 {
     char text[NUMBER_INTEGER_BYTES_MAX];
     struct stream_consumer consumer;
-    struct place place;
+    struct cursor cursor;
     size_t n = 0;
     reply_array_open(call);
-    for (bool more = stream_first(stream, STREAM_CONSUMER, group, &place); more; more = stream_next(&place)) {
-        stream_consumer_read(place.element, &consumer);
+    for (bool more = stream_first(stream, STREAM_CONSUMER, group, &cursor); more; more = stream_next(&cursor)) {
+        stream_consumer_read(cursor.element, &consumer);
         const uint64_t pending = stream_count(stream, STREAM_TAKEN, consumer.number);
         if (pending > 0) {
             reply_array(call, 2);
@@ -44,7 +44,7 @@ static void reply_consumers(struct store_call *call, const struct value *stream,
             reply_bulk(call, (struct iovec){text, number_format_integer((int64_t)pending, text)});
             n++;
         }
-        if (!keyspace_goes_on(call->store, KEYSPACE_WORK_KEY)) {
+        if (!keyspace_should_continue(call->store, KEYSPACE_WORK_KEY)) {
             return;
         }
     }
@@ -111,7 +111,7 @@ static void reply_filtered(struct store_call *call, const struct value *stream, 
     const uint64_t now = keyspace_read_time_ms(call->store);
     struct stream_consumer consumer = {.number = 0};
     struct stream_pending pending;
-    struct place place;
+    struct cursor cursor;
     size_t n = 0;
     if (filter->consumer != NULL && !stream_consumer_find(stream, group, *filter->consumer, &consumer)) {
         reply_array(call, 0);
@@ -120,9 +120,9 @@ static void reply_filtered(struct store_call *call, const struct value *stream, 
     const enum stream_kind kind = filter->consumer != NULL ? STREAM_TAKEN : STREAM_PENDING;
     const uint64_t section = filter->consumer != NULL ? consumer.number : group;
     reply_array_open(call);
-    bool more = stream_pending_seek(stream, kind, section, filter->border[0], &place);
-    for (; more && n < filter->count; more = stream_next(&place)) {
-        stream_pending_read(place.element, &pending);
+    bool more = stream_pending_seek(stream, kind, section, filter->border[0], &cursor);
+    for (; more && n < filter->count; more = stream_next(&cursor)) {
+        stream_pending_read(cursor.element, &pending);
         if (stream_id_compare(pending.id, filter->border[1]) > 0) {
             break;
         }
@@ -133,7 +133,7 @@ static void reply_filtered(struct store_call *call, const struct value *stream, 
                 n++;
             }
         }
-        if (!keyspace_goes_on(call->store, KEYSPACE_WORK_KEY)) {
+        if (!keyspace_should_continue(call->store, KEYSPACE_WORK_KEY)) {
             return;
         }
     }

@@ -191,7 +191,7 @@ static bool check_streams(struct store_call *call, const struct stream_reading *
     for (unsigned i = reading->keys; i < reading->keys + reading->n; i++) {
         if (!journal_read(call, call->argv[i], &stream) ||
             !parse_position(call, &stream, call->argv[i + reading->n], &id) ||
-            !keyspace_goes_on(call->store, KEYSPACE_WORK_KEY)) {
+            !keyspace_should_continue(call->store, KEYSPACE_WORK_KEY)) {
             return false;
         }
     }
@@ -199,11 +199,11 @@ static bool check_streams(struct store_call *call, const struct stream_reading *
 }
 
 /* Replies the entries after `id`. False: there are none, and nothing is replied. */
-static bool reply_behind(struct store_call *call, struct iovec name, const struct value *stream, struct stream_id id,
-                         struct stream_reading *reading)
+static bool reply_entries_after(struct store_call *call, struct iovec name, const struct value *stream,
+                                struct stream_id id, struct stream_reading *reading)
 {
     struct stream_id border[2] = {id, STREAM_ID_MAX};
-    if (!stream_has_behind(stream, id)) {
+    if (!stream_has_after(stream, id)) {
         return false;
     }
     if (reading->left == STREAM_READ_ENTRIES_MAX) { /* the first one */
@@ -229,8 +229,8 @@ void cmd_xread(struct store_call *call)
         const struct iovec name = call->argv[i];
         (void)journal_read(call, name, &stream);
         (void)parse_position(call, &stream, call->argv[i + reading.n], &id);
-        served += reply_behind(call, name, &stream, id, &reading);
-        if (!keyspace_goes_on(call->store, KEYSPACE_WORK_KEY)) {
+        served += reply_entries_after(call, name, &stream, id, &reading);
+        if (!keyspace_should_continue(call->store, KEYSPACE_WORK_KEY)) {
             return;
         }
     }

@@ -30,7 +30,7 @@ static bool parse_references(const struct store_call *call, struct iovec word, e
 }
 
 /* Does to the references of an entry what the option says. False: the entry must stay. */
-static bool settle_references(struct value_change *stream, enum stream_references references, struct stream_id id)
+static bool handle_references(struct value_change *stream, enum stream_references references, struct stream_id id)
 {
     if (references == REFERENCES_DELETE) {
         stream_unreference(stream, id);
@@ -38,8 +38,8 @@ static bool settle_references(struct value_change *stream, enum stream_reference
     return references != REFERENCES_ACKED || !stream_is_referenced(stream, id);
 }
 
-/* How many entries one call may take to settle_references. */
-static uint64_t settled_max(const struct value *stream, enum stream_references references)
+/* How many entries one call may take to handle_references. */
+static uint64_t handled_max(const struct value *stream, enum stream_references references)
 {
     const uint64_t groups = references >= REFERENCES_DELETE ? stream_count(stream, STREAM_GROUP, 0) : 0;
     return groups == 0 ? UINT64_MAX : groups < STREAM_LOOKUPS_MAX ? STREAM_LOOKUPS_MAX / groups : 1;
@@ -49,11 +49,11 @@ static uint64_t settled_max(const struct value *stream, enum stream_references r
 static bool remove_entry(struct value_change *stream, struct stream_id id)
 {
     char text[STREAM_ID_TEXT_BYTES];
-    struct place place;
-    if (!stream_seek(&stream->value, id, &place)) {
+    struct cursor cursor;
+    if (!stream_seek(&stream->value, id, &cursor)) {
         return false;
     }
-    value_remove(stream, &place);
+    value_remove(stream, &cursor);
     popped_add(stream->store, stream_id_format(id, text));
     return true;
 }
@@ -147,21 +147,21 @@ static uint64_t trim_singly(struct value_change *stream, enum stream_references 
 {
     const struct stream_id last = references == REFERENCES_ACKED ? stream_delivered_to_all(stream) : STREAM_ID_MAX;
     struct stream_id id = {0, 0};
-    struct place place;
+    struct cursor cursor;
     const uint8_t *fields_end;
     uint64_t removed = 0;
     bool has_kept = false, has_gap = false, more = true;
-    for (uint64_t left = settled_max(&stream->value, references); more && removed < n && left > 0; left--) {
-        (void)stream_seek(&stream->value, id, &place);
-        if (place.element.iov_base == NULL) {
+    for (uint64_t left = handled_max(&stream->value, references); more && removed < n && left > 0; left--) {
+        (void)stream_seek(&stream->value, id, &cursor);
+        if (cursor.element.iov_base == NULL) {
             break;
         }
-        (void)stream_entry_read(place.element, &id, &fields_end);
+        (void)stream_entry_read(cursor.element, &id, &fields_end);
         if ((end != NULL && stream_id_compare(id, *end) >= 0) || stream_id_compare(id, last) > 0) {
             break;
         }
         const uint64_t kept = references == REFERENCES_ACKED
-                                  ? stream_pending_run(stream, &place, stream->store->level >= LEVEL_SEARCHES_RUNS)
+                                  ? stream_pending_run(stream, &cursor, stream->store->level >= LEVEL_SEARCHES_RUNS)
                                   : 0;
         if (kept == 0) {
             if (references == REFERENCES_DELETE) {
@@ -170,13 +170,13 @@ static uint64_t trim_singly(struct value_change *stream, enum stream_references 
             removed += remove_entry(stream, id);
             has_gap = has_kept;
         } else {
-            (void)value_at(&stream->value, place_rank(&place) + kept - 1, &place);
-            (void)stream_entry_read(place.element, &id, &fields_end);
+            (void)value_at(&stream->value, cursor_rank(&cursor) + kept - 1, &cursor);
+            (void)stream_entry_read(cursor.element, &id, &fields_end);
             left -= (kept < left ? kept : left) - 1;
             has_kept = true;
         }
         more = stream_id_next(&id);
-        (void)keyspace_goes_on(stream->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(stream->store, KEYSPACE_WORK_KEY);
     }
     if (!has_gap) {
         popped_begin(stream->store); /* the new length implies which entries went */
@@ -188,19 +188,19 @@ uint64_t trim_stream(struct value_change *stream, const struct trim *trim)
 {
     const uint64_t length = trim->by != TRIM_NONE ? stream_length(&stream->value) : 0;
     uint64_t n = 0;
-    struct place place;
+    struct cursor cursor;
     if (length == 0) {
         return 0;
     }
     if (trim->by == TRIM_LENGTH) {
         n = length > trim->length ? length - trim->length : 0;
     } else {
-        (void)stream_seek(&stream->value, trim->id, &place);
-        n = place.element.iov_base != NULL ? place_rank(&place) - (stream->value.count - length) : length;
+        (void)stream_seek(&stream->value, trim->id, &cursor);
+        n = cursor.element.iov_base != NULL ? cursor_rank(&cursor) - (stream->value.count - length) : length;
     }
     n = trim->limited && trim->limit > 0 && trim->limit < n ? trim->limit : n;
     popped_begin(stream->store);
-    if (n > 0 && settled_max(&stream->value, trim->references) != UINT64_MAX) {
+    if (n > 0 && handled_max(&stream->value, trim->references) != UINT64_MAX) {
         return trim_singly(stream, trim->references, n, trim->by == TRIM_ID ? &trim->id : NULL);
     }
     if (n > 0) {
@@ -285,7 +285,7 @@ static bool deletion_begin(struct store_call *call, struct deletion *d)
 
 static enum outcome delete_entry(struct deletion *d, struct stream_id id)
 {
-    if (!settle_references(&d->stream, d->references, id)) {
+    if (!handle_references(&d->stream, d->references, id)) {
         return OUTCOME_REFERENCED;
     }
     if (!remove_entry(&d->stream, id)) {
@@ -319,7 +319,7 @@ void cmd_xdel(struct store_call *call)
     }
     for (unsigned i = 0; i < d.ids.n; i++) {
         (void)delete_entry(&d, stream_ids_at(d.ids, i));
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     deletion_end(&d);
     reply_integer(call, d.removed);
@@ -349,7 +349,7 @@ static bool parse_deletion(struct store_call *call, unsigned at, struct deletion
         d->ids = (struct stream_ids){call->argv + at + 2, (unsigned)n};
         at += 2 + d->ids.n;
     }
-    const uint64_t most = settled_max(&d->stream.value, d->references);
+    const uint64_t most = handled_max(&d->stream.value, d->references);
     if (d->ids.n == 0) {
         reply_error(call, "ERR IDS option is required");
     } else if (d->ids.n > most) {
@@ -386,7 +386,7 @@ static void delete_ids(struct store_call *call, bool acknowledges)
         reply_integer(call, !exists        ? OUTCOME_NO_ID
                             : acknowledges ? acknowledge_entry(&d, group.number, stream_ids_at(d.ids, i))
                                            : delete_entry(&d, stream_ids_at(d.ids, i)));
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     deletion_end(&d);
 }

@@ -69,7 +69,7 @@ bool stream_ids_check(struct store_call *call, struct stream_ids ids)
             stream_reply_invalid_id(call);
             return false;
         }
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_ELEMENT);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_ELEMENT);
     }
     return true;
 }
@@ -147,7 +147,7 @@ void stream_reply_entry_in(struct store_call *call, struct iovec element, size_t
     reply_array(call, array_length);
     stream_reply_id(call, id);
     reply_array(call, count_fields(at, end));
-    while (at < end && keyspace_goes_on(call->store, sizeof field)) {
+    while (at < end && keyspace_should_continue(call->store, sizeof field)) {
         at = packed_read(at, &field);
         reply_bulk(call, field);
     }
@@ -156,25 +156,25 @@ void stream_reply_entry_in(struct store_call *call, struct iovec element, size_t
 uint64_t stream_reply_range(struct store_call *call, const struct value *stream, const struct stream_id border[2],
                             bool backward, uint64_t count)
 {
-    struct place place;
+    struct cursor cursor;
     uint64_t from = 0, end = 0, n = 0;
     struct stream_id behind = border[1];
     if (stream->count > 0 && stream_id_compare(border[0], border[1]) <= 0) {
-        (void)stream_seek(stream, border[0], &place);
-        from = place.element.iov_base != NULL ? place_rank(&place) : stream->count;
+        (void)stream_seek(stream, border[0], &cursor);
+        from = cursor.element.iov_base != NULL ? cursor_rank(&cursor) : stream->count;
         const bool last = !stream_id_next(&behind);
-        (void)stream_seek(stream, behind, &place);
-        end = last || place.element.iov_base == NULL ? stream->count : place_rank(&place);
+        (void)stream_seek(stream, behind, &cursor);
+        end = last || cursor.element.iov_base == NULL ? stream->count : cursor_rank(&cursor);
     }
     const uint64_t all = end > from ? end - from : 0;
     const uint64_t wanted = all < count ? all : count;
     reply_array(call, wanted);
-    bool more = wanted > 0 && value_at(stream, backward ? end - 1 : from, &place);
+    bool more = wanted > 0 && value_at(stream, backward ? end - 1 : from, &cursor);
     while (more && n < wanted) {
-        journal_reply_entry(call, stream, place.element);
+        journal_reply_entry(call, stream, cursor.element);
         n++;
-        more = (backward ? place_previous(&place) : place_next(&place)) &&
-               keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        more = (backward ? cursor_previous(&cursor) : cursor_next(&cursor)) &&
+               keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     return n;
 }

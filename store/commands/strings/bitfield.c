@@ -129,31 +129,31 @@ struct field_bytes {
 
 static struct field_bytes field_load(const struct field *field, struct iovec value)
 {
-    struct field_bytes place = {.at = (size_t)(field->offset / 8)};
-    place.n = (size_t)((field->offset + field->width - 1) / 8) - place.at + 1;
-    for (size_t i = 0; i < place.n && place.at + i < value.iov_len; i++) {
-        place.bytes[i] = ((const uint8_t *)value.iov_base)[place.at + i];
+    struct field_bytes span = {.at = (size_t)(field->offset / 8)};
+    span.n = (size_t)((field->offset + field->width - 1) / 8) - span.at + 1;
+    for (size_t i = 0; i < span.n && span.at + i < value.iov_len; i++) {
+        span.bytes[i] = ((const uint8_t *)value.iov_base)[span.at + i];
     }
-    return place;
+    return span;
 }
 
-static wide field_read(const struct field *field, const struct field_bytes *place)
+static wide field_read(const struct field *field, const struct field_bytes *span)
 {
     uint64_t bits = 0;
     assert(field->width > 0);
     for (unsigned i = 0; i < field->width; i++) {
         const unsigned at = (unsigned)(field->offset % 8) + i;
-        bits = bits << 1 | (place->bytes[at / 8] >> (7 - at % 8) & 1);
+        bits = bits << 1 | (span->bytes[at / 8] >> (7 - at % 8) & 1);
     }
     return field->has_sign && bits >> (field->width - 1) & 1 ? (wide)bits - ((wide)1 << field->width) : (wide)bits;
 }
 
-static void field_write(const struct field *field, struct field_bytes *place, uint64_t bits)
+static void field_write(const struct field *field, struct field_bytes *span, uint64_t bits)
 {
     for (unsigned i = 0; i < field->width; i++) {
         const unsigned at = (unsigned)(field->offset % 8) + i, shift = 7 - at % 8;
         const unsigned bit = bits >> (field->width - 1 - i) & 1;
-        place->bytes[at / 8] = (uint8_t)((place->bytes[at / 8] & ~(1u << shift)) | bit << shift);
+        span->bytes[at / 8] = (uint8_t)((span->bytes[at / 8] & ~(1u << shift)) | bit << shift);
     }
 }
 
@@ -186,21 +186,21 @@ static struct iovec target_value(const struct target *target)
 }
 
 /* Each write takes its own revision, as in older versions, so that old and new nodes agree. */
-static void target_write(struct target *target, size_t at, struct iovec piece)
+static void target_write(struct target *target, size_t at, struct iovec chunk)
 {
     if (target->changes) {
         edit_next(&target->edit);
     } else {
         target->changes = true;
-        edit_begin(&target->edit, target->call->store, target->call->argv[1], target->key, at + piece.iov_len);
+        edit_begin(&target->edit, target->call->store, target->call->argv[1], target->key, at + chunk.iov_len);
     }
-    edit_write(&target->edit, at, piece);
+    edit_write(&target->edit, at, chunk);
 }
 
 static void field_change(struct target *target, const struct field *field)
 {
-    struct field_bytes place = field_load(field, target_value(target));
-    const wide old = field_read(field, &place);
+    struct field_bytes span = field_load(field, target_value(target));
+    const wide old = field_read(field, &span);
     /* Redis treats a negative value for an unsigned field as a large positive one. */
     wide new = field->has_sign ? (wide)field->value : (wide)(uint64_t)field->value;
     if (field->operation == FIELD_INCRBY) {
@@ -210,22 +210,22 @@ static void field_change(struct target *target, const struct field *field)
         reply_null(target->call);
         return;
     }
-    field_write(field, &place, (uint64_t) new);
-    const wide written = field_read(field, &place);
+    field_write(field, &span, (uint64_t) new);
+    const wide written = field_read(field, &span);
     if (written != old) {
-        target_write(target, place.at, (struct iovec){place.bytes, place.n});
+        target_write(target, span.at, (struct iovec){span.bytes, span.n});
     }
     reply_integer(target->call, (int64_t)(field->operation == FIELD_SET ? old : written));
 }
 
 static void field_get(const struct target *target, const struct field *field)
 {
-    const struct field_bytes place = field_load(field, target_value(target));
-    reply_integer(target->call, (int64_t)field_read(field, &place));
+    const struct field_bytes span = field_load(field, target_value(target));
+    reply_integer(target->call, (int64_t)field_read(field, &span));
 }
 
 /* Like Redis, extends the string to cover the highest field before any operation runs. */
-static void make_room(struct target *target, uint64_t bits)
+static void extend_string(struct target *target, uint64_t bits)
 {
     const size_t len = (size_t)((bits + 7) / 8);
     uint8_t zero = 0;
@@ -237,7 +237,7 @@ static void make_room(struct target *target, uint64_t bits)
 static void fields_execute(struct target *target, const struct field *fields, unsigned n)
 {
     reply_array(target->call, n);
-    for (unsigned i = 0; i < n && keyspace_goes_on(target->call->store, KEYSPACE_WORK_KEY); i++) {
+    for (unsigned i = 0; i < n && keyspace_should_continue(target->call->store, KEYSPACE_WORK_KEY); i++) {
         if (fields[i].operation == FIELD_GET) {
             field_get(target, &fields[i]);
         } else {
@@ -266,7 +266,7 @@ void cmd_bitfield(struct store_call *call)
     struct target target = {.call = call, .key = string_find(call, call->argv[1], &found_other)};
     if (!found_other) {
         target.before = plain_open(call->store, target.key);
-        make_room(&target, end);
+        extend_string(&target, end);
         fields_execute(&target, fields, n);
         plain_close(&target.before);
     }

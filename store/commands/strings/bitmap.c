@@ -8,8 +8,8 @@
 #include "store/value/vector.h"
 
 /* Bytes to process between two checks of whether to pause. */
-#define PIECE_BYTES ((uint64_t)64 * 1024)
-/* BITPOS skips blocks of this many equal bytes. It must divide PIECE_BYTES. */
+#define CHUNK_BYTES ((uint64_t)64 * 1024)
+/* BITPOS skips blocks of this many equal bytes. It must divide CHUNK_BYTES. */
 #define SKIP_BYTES 256u
 
 bool bits_offset_parse(struct iovec arg, unsigned width, bool multiples, uint64_t *offset)
@@ -143,10 +143,10 @@ static uint64_t count_bits(struct store_call *call, const uint8_t *bytes, struct
     const uint64_t last = (range.end - 1) / 8;
     uint64_t at = range.first / 8;
     count += (uint64_t)__builtin_popcount(byte_in(bytes, at, range, false));
-    for (at++; at < last; at += PIECE_BYTES) {
-        const uint64_t n = last - at < PIECE_BYTES ? last - at : PIECE_BYTES;
+    for (at++; at < last; at += CHUNK_BYTES) {
+        const uint64_t n = last - at < CHUNK_BYTES ? last - at : CHUNK_BYTES;
         count += vector_count_bits(bytes + at, n);
-        if (!keyspace_goes_on(call->store, n)) {
+        if (!keyspace_should_continue(call->store, n)) {
             return count;
         }
     }
@@ -195,7 +195,7 @@ static uint64_t find_bit(struct store_call *call, const uint8_t *bytes, struct b
         if (byte != skipped) {
             return at * 8 + (uint64_t)__builtin_clz((unsigned)(uint8_t)(byte ^ skipped) << 24);
         }
-        if (at % PIECE_BYTES == 0 && !keyspace_goes_on(call->store, PIECE_BYTES)) {
+        if (at % CHUNK_BYTES == 0 && !keyspace_should_continue(call->store, CHUNK_BYTES)) {
             break;
         }
         if (at % SKIP_BYTES == 0 && (at + SKIP_BYTES) * 8 < range.end && bytes[at] == skipped &&
@@ -317,7 +317,7 @@ static void combine(struct store_call *call, struct combination result, struct i
 {
     const size_t lanes_end = value.iov_len - value.iov_len % LANE_BYTES;
     for (size_t at = 0; at < lanes_end;) {
-        const size_t len = lanes_end - at < PIECE_BYTES ? lanes_end - at : PIECE_BYTES, end = at + len;
+        const size_t len = lanes_end - at < CHUNK_BYTES ? lanes_end - at : CHUNK_BYTES, end = at + len;
         for (; operation == BIT_OR && at < end; at += LANE_BYTES) {
             combine_lane(result, value.iov_base, at, LANE_BYTES, BIT_OR);
         }
@@ -327,7 +327,7 @@ static void combine(struct store_call *call, struct combination result, struct i
         for (; at < end; at += LANE_BYTES) {
             combine_lane(result, value.iov_base, at, LANE_BYTES, operation);
         }
-        (void)keyspace_goes_on(call->store, len);
+        (void)keyspace_should_continue(call->store, len);
     }
     if (lanes_end < value.iov_len) {
         combine_lane(result, value.iov_base, lanes_end, value.iov_len - lanes_end, operation);
@@ -346,7 +346,7 @@ static bool find_longest(struct store_call *call, size_t *longest)
         }
         const size_t len = key != NULL ? key_value_bytes(key) : 0;
         *longest = len > *longest ? len : *longest;
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     return true;
 }
@@ -373,7 +373,7 @@ static void store_combined(struct store_call *call, enum bit_operation operation
         }
         combine(call, result, value, unites ? BIT_OR : operation);
         plain_close(&plain);
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     memset(result.bytes + kept, 0, len - kept);
     keyspace_set_string(call->store, call->argv[2], (struct iovec){.iov_base = result.bytes, .iov_len = len},

@@ -8,7 +8,7 @@
 #include <xxhash.h>
 
 /* Bytes to hash between two checks of whether to pause. */
-#define PIECE ((size_t)256 * 1024)
+#define CHUNK_BYTES ((size_t)256 * 1024)
 
 /* Writes the digest of a string to `text` in hexadecimal. May pause. */
 static void digest_of(struct store *store, const struct key *key, char text[STRING_DIGEST_BYTES + 1])
@@ -18,10 +18,10 @@ static void digest_of(struct store *store, const struct key *key, char text[STRI
     XXH3_state_t state;
     (void)XXH3_64bits_reset(&state);
     for (size_t at = 0; at < value.iov_len;) {
-        const size_t piece = value.iov_len - at < PIECE ? value.iov_len - at : PIECE;
+        const size_t piece = value.iov_len - at < CHUNK_BYTES ? value.iov_len - at : CHUNK_BYTES;
         (void)XXH3_64bits_update(&state, (const char *)value.iov_base + at, piece);
         at += piece;
-        if (!keyspace_goes_on(store, piece)) {
+        if (!keyspace_should_continue(store, piece)) {
             break;
         }
     }
@@ -40,7 +40,8 @@ bool comparison_parse(struct iovec word, struct comparison *comparison)
     return true;
 }
 
-bool comparison_holds(struct store_call *call, const struct comparison *comparison, const struct key *key, bool *holds)
+bool comparison_evaluate(struct store_call *call, const struct comparison *comparison, const struct key *key,
+                         bool *holds)
 {
     if (key == NULL) {
         *holds = comparison->not_equal;
@@ -88,7 +89,7 @@ static bool delex_condition(struct store_call *call, const struct key *key, bool
         reply_error(call, "ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE");
     } else {
         comparison.with = call->argv[3];
-        *refused = !comparison_holds(call, &comparison, key, &holds);
+        *refused = !comparison_evaluate(call, &comparison, key, &holds);
     }
     return holds;
 }

@@ -21,6 +21,7 @@ struct comparison {
 bool comparison_parse(struct iovec word, struct comparison *comparison);
 /* Evaluates the condition for a string key, or for a missing one (NULL), and sets `*holds`. False: the error has been
  * replied. */
-bool comparison_holds(struct store_call *call, const struct comparison *comparison, const struct key *key, bool *holds);
+bool comparison_evaluate(struct store_call *call, const struct comparison *comparison, const struct key *key,
+                         bool *holds);
 
 #endif

@@ -67,7 +67,7 @@ void cmd_pfadd(struct store_call *call)
         return;
     }
     for (; string.iov_len > 0 && i < call->argc && hll_covers(string, call->argv[i]); i++) {
-        (void)keyspace_goes_on(call->store, call->argv[i].iov_len + search_work(string));
+        (void)keyspace_should_continue(call->store, call->argv[i].iov_len + search_work(string));
     }
     if (string.iov_len > 0 && i == call->argc) {
         reply_integer(call, 0);
@@ -83,7 +83,7 @@ void cmd_pfadd(struct store_call *call)
     struct hll *hll = hll_new(string);
     for (; i < call->argc; i++) {
         hll_add(hll, call->argv[i]);
-        (void)keyspace_goes_on(call->store, call->argv[i].iov_len + search_work(hll_string(hll)));
+        (void)keyspace_should_continue(call->store, call->argv[i].iov_len + search_work(hll_string(hll)));
     }
     hll_forget_count(hll);
     write_key(call, call->argv[1], hll, STORE_EVENT_PFADD);
@@ -107,7 +107,7 @@ static void count_one(struct store_call *call)
     const size_t hashed = string.iov_len <= HLL_BYTES_MAX ? string.iov_len : 0;
     const uint64_t hash = XXH3_64bits_withSeed(string.iov_base, hashed, call->store->nodes.secret_seed);
     struct known_count *known = &call->store->hll_counts[hash % STORE_HLL_COUNTS];
-    (void)keyspace_goes_on(call->store, hashed);
+    (void)keyspace_should_continue(call->store, hashed);
     if (known->hash != hash || hash == 0) {
         if (!check(call, string)) {
             return;
@@ -140,7 +140,7 @@ static bool unite_keys(struct store_call *call, struct hll_union *all)
             all->dense = all->dense || hll_is_dense(string);
             hll_unite(string, all->registers);
         }
-        if (!keyspace_goes_on(call->store, 4 * (uint64_t)HLL_REGISTERS)) {
+        if (!keyspace_should_continue(call->store, 4 * (uint64_t)HLL_REGISTERS)) {
             return true;
         }
     }
@@ -165,7 +165,7 @@ static void raise_sparse(struct store_call *call, struct hll *hll, const struct 
     for (unsigned at = 0; at < HLL_REGISTERS; at++) {
         if (all->registers[at] > own[at]) {
             hll_raise(hll, at, all->registers[at]);
-            (void)keyspace_goes_on(call->store, search_work(hll_string(hll)));
+            (void)keyspace_should_continue(call->store, search_work(hll_string(hll)));
         }
     }
 }

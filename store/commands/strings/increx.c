@@ -20,7 +20,7 @@ struct increx {
     long double number, numbers[2];
 };
 
-static const char *const bound_words[2] = {"LBOUND", "UBOUND"};
+static const char *const bound_names[2] = {"LBOUND", "UBOUND"};
 
 /* --- Options ------------------------------------------------------------------------------------------------------ */
 
@@ -71,7 +71,7 @@ static bool parse_value(struct iovec word, struct iovec value, struct increx *op
     static const char *const units[] = {
         [EXPIRY_EX] = "EX", [EXPIRY_PX] = "PX", [EXPIRY_EXAT] = "EXAT", [EXPIRY_PXAT] = "PXAT"};
     for (unsigned i = 0; i < 2; i++) {
-        if (arg_is(word, bound_words[i]) && options->bounds[i].iov_base == NULL) {
+        if (arg_is(word, bound_names[i]) && options->bounds[i].iov_base == NULL) {
             options->bounds[i] = value;
             return true;
         }
@@ -87,7 +87,7 @@ static bool parse_value(struct iovec word, struct iovec value, struct increx *op
 }
 
 /* False: the error has been replied. */
-static bool parse_words(struct store_call *call, struct increx *options)
+static bool parse_options(struct store_call *call, struct increx *options)
 {
     for (unsigned i = 2; i < call->argc; i++) {
         const struct iovec word = call->argv[i];
@@ -118,7 +118,7 @@ static bool parse_bounds(struct store_call *call, struct increx *options)
                                  : !arg_integer(arg, &options->integers[i])) {
             reply_error(call,
                         options->real ? "ERR %s is not a valid float" : "ERR %s is not an integer or out of range",
-                        bound_words[i]);
+                        bound_names[i]);
             return false;
         }
     }
@@ -132,7 +132,7 @@ static bool parse_bounds(struct store_call *call, struct increx *options)
 /* False: the error has been replied. */
 static bool parse(struct store_call *call, struct increx *options)
 {
-    if (!parse_words(call, options) || !parse_bounds(call, options)) {
+    if (!parse_options(call, options) || !parse_bounds(call, options)) {
         return false;
     }
     if (options->enx && options->unit == EXPIRY_NONE) {

@@ -68,7 +68,7 @@ static bool fill_table(struct lcs *lcs)
             carry = first || second;
             to[i] = sum | (above[i] & ~matches[i]);
         }
-        if (!keyspace_goes_on(lcs->call->store, 2 * lcs->words * sizeof *to)) {
+        if (!keyspace_should_continue(lcs->call->store, 2 * lcs->words * sizeof *to)) {
             return false;
         }
     }
@@ -131,7 +131,7 @@ static size_t walk_back(const struct lcs *lcs, uint64_t length)
             row--;
             here = above;
             above = row > 0 ? length_at(lcs, row - 1, column) : 0;
-            if (!keyspace_goes_on(lcs->call->store, lcs->words * sizeof *lcs->table)) {
+            if (!keyspace_should_continue(lcs->call->store, lcs->words * sizeof *lcs->table)) {
                 return ranges;
             }
         }

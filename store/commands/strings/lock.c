@@ -11,7 +11,7 @@
 
 /* Parses options that each take a number. `words` has their names, and ends with NULL; `given` gets their values.
  * False: an option is unknown or repeated, and the error has been replied. */
-static bool parse_words(struct store_call *call, const char *const *words, struct iovec *given)
+static bool parse_options(struct store_call *call, const char *const *words, struct iovec *given)
 {
     for (unsigned i = 2; i < call->argc; i += 2) {
         unsigned w = 0;
@@ -36,7 +36,7 @@ static bool parse_lock(struct store_call *call, int64_t *deadline_ms)
 {
     static const char *const words[] = {"PX", "BLOCK", NULL};
     struct iovec given[2] = {{0}};
-    return parse_words(call, words, given) && call_time_ok(call) &&
+    return parse_options(call, words, given) && call_time_ok(call) &&
            expiry_parse(call, given[0], EXPIRY_PX, deadline_ms);
 }
 
@@ -76,7 +76,7 @@ struct found {
 };
 
 /* Fills `found` with the state of the key and its fill lease at `now_ms`. False: the error has been replied. */
-static bool look(struct store_call *call, uint64_t now_ms, struct found *found)
+static bool probe_fill(struct store_call *call, uint64_t now_ms, struct found *found)
 {
     static const char *const words[] = {"PX", "EARLY", "BLOCK", NULL};
     struct iovec given[3] = {{0}};
@@ -84,7 +84,7 @@ static bool look(struct store_call *call, uint64_t now_ms, struct found *found)
     uint64_t token, until_ms = 0;
     bool found_other;
     *found = (struct found){0};
-    if (!parse_words(call, words, given) || !call_time_ok(call)) {
+    if (!parse_options(call, words, given) || !call_time_ok(call)) {
         return false;
     }
     if (!arg_integer(given[0], &found->lease_ms) ||
@@ -113,7 +113,7 @@ void cmd_getfill(struct store_call *call)
 {
     struct found found;
     const uint64_t now_ms = store_time_ms(call->store);
-    if (!look(call, now_ms, &found)) {
+    if (!probe_fill(call, now_ms, &found)) {
         return;
     }
     reply_array(call, 2);
@@ -123,10 +123,10 @@ void cmd_getfill(struct store_call *call)
                   fills ? (int64_t)keyspace_fill(call->store, call->argv[1], now_ms + (uint64_t)found.lease_ms) : 0);
 }
 
-void cmd_getfill_look(struct store_call *call)
+void cmd_getfill_probe(struct store_call *call)
 {
     struct found found;
-    if (look(call, keyspace_read_time_ms(call->store), &found)) {
+    if (probe_fill(call, keyspace_read_time_ms(call->store), &found)) {
         reply_array(call, 2);
         string_reply(call, found.key);
         reply_integer(call, !found.may_fill      ? STORE_FILL_NOT_NEEDED

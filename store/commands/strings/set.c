@@ -97,10 +97,11 @@ static bool parse_set(struct store_call *call, struct options *options, int64_t 
 }
 
 /* False: the error has been replied. */
-static bool condition_holds(struct store_call *call, const struct options *options, const struct key *old, bool *holds)
+static bool evaluate_condition(struct store_call *call, const struct options *options, const struct key *old,
+                               bool *holds)
 {
     if (options->comparison.wanted) {
-        return comparison_holds(call, &options->comparison, old, holds);
+        return comparison_evaluate(call, &options->comparison, old, holds);
     }
     if (options->token != 0) {
         uint64_t token = 0, until_ms;
@@ -130,7 +131,7 @@ void cmd_set(struct store_call *call)
         old = keyspace_find(call->store, name);
     }
     bool holds;
-    if (!condition_holds(call, &options, old, &holds)) {
+    if (!evaluate_condition(call, &options, old, &holds)) {
         return;
     }
     if (options.get) {
@@ -168,12 +169,12 @@ static bool parse_msetex(struct store_call *call, unsigned n, struct options *op
 }
 
 /* With NX none of the keys may exist, with XX all must. */
-static bool condition_holds_for_all(struct store_call *call, unsigned n, const struct options *options)
+static bool condition_met_by_all(struct store_call *call, unsigned n, const struct options *options)
 {
     bool holds = true;
     for (unsigned i = 0; (options->nx || options->xx) && i < n && holds; i++) {
         holds = (keyspace_find(call->store, call->argv[2 + 2 * i]) != NULL) == options->xx;
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     return holds;
 }
@@ -193,7 +194,7 @@ void cmd_msetex(struct store_call *call)
     if (!parse_msetex(call, (unsigned)n, &options, &deadline_ms)) {
         return;
     }
-    const bool sets = condition_holds_for_all(call, (unsigned)n, &options);
+    const bool sets = condition_met_by_all(call, (unsigned)n, &options);
     for (unsigned i = 2; sets && i < 2 + 2 * (unsigned)n; i += 2) {
         const struct iovec name = call->argv[i], value = call->argv[i + 1];
         if (options.unit != EXPIRY_NONE) {
@@ -203,7 +204,7 @@ void cmd_msetex(struct store_call *call)
             const uint64_t kept = old != NULL ? key_deadline_ms(old) : KEYSPACE_NO_DEADLINE;
             keyspace_set_string(call->store, name, value, kept, STORE_EVENT_SET);
         }
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     reply_integer(call, sets);
 }

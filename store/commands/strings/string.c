@@ -31,7 +31,7 @@ struct key *string_find_read(struct store_call *call, struct iovec name, bool *f
 __attribute__((noinline)) static void reply_expanded(struct store_call *call, const struct key *key)
 {
     const struct plain plain = plain_open(call->store, key);
-    reply_bulk_in_pieces(call, plain.bytes);
+    reply_bulk_in_chunks(call, plain.bytes);
     plain_close(&plain);
 }
 
@@ -87,7 +87,7 @@ void cmd_strlen(struct store_call *call)
 void cmd_mget(struct store_call *call)
 {
     reply_array(call, call->argc - 1);
-    for (unsigned i = 1; i < call->argc && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY); i++) {
+    for (unsigned i = 1; i < call->argc && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY); i++) {
         const struct key *key = keyspace_find_read(call->store, call->argv[i]);
         string_reply(call, key != NULL && key_type(key) == KEYSPACE_STRING ? key : NULL);
     }
@@ -128,7 +128,7 @@ void cmd_msetnx(struct store_call *call)
             reply_integer(call, 0);
             return;
         }
-        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     set_pairs(call);
     reply_integer(call, 1);

@@ -11,13 +11,13 @@
 #include "store/keyspace/databases/table.h"
 #include "store/store.h"
 
-/* The idempotency records are keys of a database of their own (store/guards/receipt.h), and so are the cells of merge
- * prefixes (store/merge/merged.h). */
-#define DATABASE_RECEIPTS STORE_DATABASES
+/* The idempotency records are keys of a database of their own (store/guards/idmp_record.h), and so are the cells of
+ * merge prefixes (store/merge/merged.h). */
+#define DATABASE_IDMP STORE_DATABASES
 #define DATABASE_CELLS (STORE_DATABASES + 1u)
 #define DATABASES_ALL (STORE_DATABASES + 2u)
 
-/* True for DATABASE_RECEIPTS and DATABASE_CELLS. Clients can't select them, observers are not notified of them, and
+/* True for DATABASE_IDMP and DATABASE_CELLS. Clients can't select them, observers are not notified of them, and
  * their keys are neither counted, evicted nor flushed like others. */
 static inline bool database_is_internal(unsigned number)
 {

@@ -372,14 +372,14 @@ void deadlines_add(struct deadlines *deadlines, struct key *key, uint64_t at_ms)
     if (place / SEATS == deadlines->tiers[0].n) {
         resize(deadlines, place / SEATS + 1);
     }
-    key_place_set(key, place);
+    key_queue_index_set(key, place);
     put(deadlines, place, (struct deadline){.at_ms = at_ms, .key = key}, MARGIN_UNKNOWN);
 }
 
 void deadlines_change(struct deadlines *deadlines, uint32_t place, struct key *key, uint64_t at_ms)
 {
     assert(place < deadlines->n);
-    key_place_set(key, place);
+    key_queue_index_set(key, place);
     put(deadlines, place, (struct deadline){.at_ms = at_ms, .key = key}, MARGIN_UNKNOWN);
 }
 
@@ -390,7 +390,7 @@ static void vacate(struct deadlines *deadlines, uint32_t place, uint32_t behind)
     const uint32_t last = deadlines->n - 1;
     const struct deadline moved = seat_at(deadlines, 0, last);
     if (place != last) {
-        key_place_set(moved.key, place);
+        key_queue_index_set(moved.key, place);
         put(deadlines, place, moved, behind);
     }
     put(deadlines, last, VACANT, MARGIN_LATER);
@@ -409,13 +409,13 @@ void deadlines_remove(struct deadlines *deadlines, uint32_t place)
 void deadlines_remove_first(struct deadlines *deadlines)
 {
     assert(deadlines->n > 0);
-    const uint32_t place = key_place_get(deadlines->first.key);
+    const uint32_t place = key_queue_index_get(deadlines->first.key);
     vacate(deadlines, place, play(deadlines->first, seat_at(deadlines, 0, deadlines->n - 1)).margin);
 }
 
 void deadlines_moved(struct deadlines *deadlines, struct key *key)
 {
-    uint32_t i = key_place_get(key);
+    uint32_t i = key_queue_index_get(key);
     assert(i < deadlines->n);
     const struct deadline seat = seat_at(deadlines, 0, i);
     const struct key *old = seat.key;
@@ -434,7 +434,7 @@ const struct key *deadlines_at(const struct deadlines *deadlines, uint32_t place
     return seat_at(deadlines, 0, place).key;
 }
 
-struct deadline deadlines_seat(const struct deadlines *deadlines, uint32_t place)
+struct deadline deadlines_entry_at(const struct deadlines *deadlines, uint32_t place)
 {
     return seat_at(deadlines, 0, place);
 }

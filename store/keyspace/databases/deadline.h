@@ -47,7 +47,7 @@ void deadlines_moved(struct deadlines *deadlines, struct key *key);
 /* The key at a queue index below `n`. */
 const struct key *deadlines_at(const struct deadlines *deadlines, uint32_t place);
 /* The key at a queue index, with the time by which it is queued. */
-struct deadline deadlines_seat(const struct deadlines *deadlines, uint32_t place);
+struct deadline deadlines_entry_at(const struct deadlines *deadlines, uint32_t place);
 /* The soonest, NULL if there is none. */
 const struct deadline *deadlines_first(const struct deadlines *deadlines);
 static inline bool deadlines_are_due(const struct deadlines *deadlines, uint64_t time_ms)

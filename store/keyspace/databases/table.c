@@ -166,7 +166,7 @@ void table_slots_moved(struct table *table, void *block)
  * can choose names whose hashes are equal, and each of them must be found without looking at the others. */
 
 /* The index `n` slots after `place`, wrapping around; n is below the capacity. */
-static unsigned place_behind(const struct segment *segment, unsigned place, unsigned n)
+static unsigned index_after(const struct segment *segment, unsigned place, unsigned n)
 {
     return place + n < segment->capacity ? place + n : place + n - segment->capacity;
 }
@@ -179,7 +179,7 @@ static unsigned segment_alike(const struct segment *segment, unsigned place)
     bool grows = true;
     while (step > 0) {
         const unsigned last = n + step - 1;
-        const uint64_t slot = last < segment->capacity ? segment->slots[place_behind(segment, place, last)] : 0;
+        const uint64_t slot = last < segment->capacity ? segment->slots[index_after(segment, place, last)] : 0;
         const bool alike = slot != 0 && slot_tag(slot) == tag;
         n += alike ? step : 0;
         grows = grows && alike;
@@ -210,7 +210,7 @@ static unsigned segment_before(const struct table *table, const struct segment *
     unsigned low = 0;
     while (low < n) {
         const unsigned middle = low + (n - low) / 2;
-        const bool before = slot_is_before(table, segment->slots[place_behind(segment, place, middle)], key);
+        const bool before = slot_is_before(table, segment->slots[index_after(segment, place, middle)], key);
         low = before ? middle + 1 : low;
         n = before ? n : middle;
     }
@@ -218,11 +218,11 @@ static unsigned segment_before(const struct table *table, const struct segment *
 }
 
 /* The index at which to insert a slot: after all smaller tags, and in order among the slots of its own tag. */
-static unsigned segment_place_for(const struct table *table, const struct segment *segment, uint64_t slot)
+static unsigned segment_index_for(const struct table *table, const struct segment *segment, uint64_t slot)
 {
     const unsigned tag = slot_tag(slot);
     unsigned place = home_of(tag, segment->capacity), distance = 0, step;
-    for (; segment->slots[place] != 0; distance += step, place = place_behind(segment, place, step)) {
+    for (; segment->slots[place] != 0; distance += step, place = index_after(segment, place, step)) {
         const unsigned other_tag = slot_tag(segment->slots[place]);
         const unsigned other = slot_distance(segment->slots[place], place, segment->capacity);
         if (other < distance || (other == distance && other_tag > tag)) {
@@ -235,7 +235,7 @@ static unsigned segment_place_for(const struct table *table, const struct segmen
             const unsigned alike = segment_alike(segment, place);
             step = segment_before(table, segment, place, alike, &key);
             if (step < alike) {
-                return place_behind(segment, place, step);
+                return index_after(segment, place, step);
             }
         }
     }
@@ -247,7 +247,7 @@ static void segment_put(const struct table *table, struct segment *segment, uint
 {
     unsigned capacity = segment->capacity;
     assert(segment->n < capacity);
-    unsigned place = segment_place_for(table, segment, slot);
+    unsigned place = segment_index_for(table, segment, slot);
     segment->n++;
     unsigned end = place;
     while (end < capacity && segment->slots[end] != 0) {
@@ -269,7 +269,7 @@ static void segment_put(const struct table *table, struct segment *segment, uint
     segment->slots[place] = slot;
 }
 
-static void segment_cut(struct segment *segment, unsigned place)
+static void segment_remove_at(struct segment *segment, unsigned place)
 {
     unsigned capacity = segment->capacity;
     segment->n--;
@@ -352,7 +352,7 @@ static void segment_add(struct table *table, uint32_t index, uint64_t slot)
 }
 
 /* The slot index of a key that is in the segment. */
-static unsigned segment_place(const struct segment *segment, unsigned tag, const struct key *key)
+static unsigned segment_index_of(const struct segment *segment, unsigned tag, const struct key *key)
 {
     unsigned place = home_of(tag, segment->capacity);
     uint64_t slot = slot_make(key, tag);
@@ -505,7 +505,7 @@ __attribute__((noinline)) static struct key *find_alike(const struct table *tabl
                                                         unsigned place, const struct named *key)
 {
     const unsigned n = segment_alike(segment, place), before = segment_before(table, segment, place, n, key);
-    struct key *found = slot_key(segment->slots[place_behind(segment, place, before < n ? before : 0)]);
+    struct key *found = slot_key(segment->slots[index_after(segment, place, before < n ? before : 0)]);
     return key_name_is(found, key->name.iov_base, key->name.iov_len) ? found : NULL;
 }
 
@@ -633,7 +633,7 @@ void table_replace(struct table *table, uint64_t hash, const struct key *old, st
     uint32_t i = segment_of(table, hash);
     struct segment *segment = segment_at(table, i);
     unsigned tag = tag_of(hash, segment_depth(table, i));
-    segment->slots[segment_place(segment, tag, old)] = slot_make(key, tag);
+    segment->slots[segment_index_of(segment, tag, old)] = slot_make(key, tag);
 }
 
 void table_remove(struct table *table, uint64_t hash, const struct key *key)
@@ -641,7 +641,7 @@ void table_remove(struct table *table, uint64_t hash, const struct key *key)
     uint32_t i = segment_of(table, hash);
     struct segment *segment = segment_at(table, i);
     unsigned tag = tag_of(hash, segment_depth(table, i));
-    segment_cut(segment, segment_place(segment, tag, key));
+    segment_remove_at(segment, segment_index_of(segment, tag, key));
     assert(table->n_keys > 0);
     table->n_keys--;
     const uint64_t filled = (uint64_t)segment->n * 256;
@@ -657,7 +657,7 @@ void table_remove(struct table *table, uint64_t hash, const struct key *key)
     }
 }
 
-bool table_holds(const struct table *table, uint64_t hash, const struct key *key)
+bool table_contains(const struct table *table, uint64_t hash, const struct key *key)
 {
     uint32_t i = segment_of(table, hash);
     const struct segment *segment = segment_at(table, i);

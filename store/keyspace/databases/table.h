@@ -55,7 +55,7 @@ void table_insert(struct table *table, uint64_t hash, struct key *key);
 void table_replace(struct table *table, uint64_t hash, const struct key *old, struct key *key);
 void table_remove(struct table *table, uint64_t hash, const struct key *key);
 /* True if this block is in the table. Dereferences no key. */
-bool table_holds(const struct table *table, uint64_t hash, const struct key *key);
+bool table_contains(const struct table *table, uint64_t hash, const struct key *key);
 
 /* The table that the block of slots belongs to. */
 uint32_t table_id_of_slots(const void *block);

@@ -1,7 +1,7 @@
 #include "store/keyspace/digest/digest.h"
 
 #include "store/keyspace/pause.h"
-#include "store/keyspace/digest/pieces.h"
+#include "store/keyspace/digest/chunks.h"
 #include "store/value/value.h"
 
 #define XXH_INLINE_ALL
@@ -50,8 +50,8 @@ uint64_t digest_key(const struct key *key)
         return digest_key_summed(key, value_sum(key));
     }
     key_view(key, &view);
-    if (key_in_pieces(key)) {
-        return digest_key_summed(key, pieces_sum(view.value, view.value_len, 0, view.value_len));
+    if (key_is_chunked(key)) {
+        return digest_key_summed(key, chunks_sum(view.value, view.value_len, 0, view.value_len));
     }
     return digest_parts(key, &view, XXH3_64bits(view.name, view.name_len + view.value_len));
 }
@@ -78,9 +78,9 @@ uint64_t digest_key_changing(struct store *store, const struct key *key)
     struct key_view view;
     key_view(key, &view);
     const size_t bytes = view.name_len + view.value_len;
-    if (key_in_pieces(key)) {
+    if (key_is_chunked(key)) {
         store->work += KEYSPACE_WORK_KEY;
-        return digest_key_summed(key, pieces_sum_changing(store, view.value, view.value_len, 0, view.value_len));
+        return digest_key_summed(key, chunks_sum_changing(store, view.value, view.value_len, 0, view.value_len));
     }
     store->work += KEYSPACE_WORK_KEY + bytes;
     if (!key_type_is_string(key_type_exact(key))) {
@@ -90,7 +90,7 @@ uint64_t digest_key_changing(struct store *store, const struct key *key)
         return digest_with_pauses(store, key);
     }
     return digest_parts(key, &view,
-                        bytes > XXH3_MIDSIZE_MAX ? pieces_hash(view.name, bytes) : XXH3_64bits(view.name, bytes));
+                        bytes > XXH3_MIDSIZE_MAX ? chunks_hash(view.name, bytes) : XXH3_64bits(view.name, bytes));
 }
 
 uint64_t digest_key_hashed(const struct key *key, uint64_t payload_hash)
@@ -104,8 +104,8 @@ uint64_t digest_checksum(struct store *store, const struct key *key, uint64_t di
 {
     struct key_view view;
     key_view(key, &view);
-    const bool is_summed = key_type(key) != KEYSPACE_STRING || key_in_pieces(key);
-    const bool is_short = !is_summed && view.value_len <= PIECES_ABOVE;
+    const bool is_summed = key_type(key) != KEYSPACE_STRING || key_is_chunked(key);
+    const bool is_short = !is_summed && view.value_len <= DIGEST_CHUNKS_ABOVE;
     const uint64_t hash = XXH3_64bits(view.name, view.name_len + (is_short ? view.value_len : 0));
     const uint64_t words[3] = {hash, (uint64_t)view.name_len << 8 | key_type_exact(key), key_deadline_get(key)};
     uint64_t of_sum = 0;
@@ -113,8 +113,8 @@ uint64_t digest_checksum(struct store *store, const struct key *key, uint64_t di
         of_sum = digest - digest_parts(key, &view, hash);
     } else if (!is_short) {
         const size_t len = view.value_len;
-        of_sum = sum_in_digest(hash, store != NULL ? pieces_sum_changing(store, view.value, len, 0, len)
-                                                   : pieces_sum(view.value, len, 0, len));
+        of_sum = sum_in_digest(hash, store != NULL ? chunks_sum_changing(store, view.value, len, 0, len)
+                                                   : chunks_sum(view.value, len, 0, len));
     }
     return XXH3_64bits(words, sizeof words) + of_sum;
 }
@@ -143,7 +143,7 @@ uint64_t digest_script(const struct script_text *text)
     return XXH3_64bits(words, sizeof words);
 }
 
-uint64_t digest_content(uint64_t digests, uint64_t n_keys, uint64_t revision, uint64_t time_ms)
+uint64_t digest_dataset(uint64_t digests, uint64_t n_keys, uint64_t revision, uint64_t time_ms)
 {
     uint64_t words[4] = {digests, n_keys, revision, time_ms};
     return XXH3_64bits(words, sizeof words);

@@ -15,7 +15,7 @@ uint64_t digest_key(const struct key *key);
 uint64_t digest_key_changing(struct store *store, const struct key *key);
 /* As digest_key, for a string whose XXH3 of name and value, concatenated, is already known. */
 uint64_t digest_key_hashed(const struct key *key, uint64_t payload_hash);
-/* As digest_key, if the sum over a collection's elements (store/value/tree/sum.h) or a long string's chunks (pieces.h)
+/* As digest_key, if the sum over a collection's elements (store/value/tree/sum.h) or a long string's chunks (chunks.h)
  * is already known. */
 uint64_t digest_key_summed(const struct key *key, uint64_t sum);
 /* The checksum of a key for its slot (store/slots.h): a digest without the revision, which is the same however a long
@@ -27,6 +27,6 @@ uint64_t digest_setting(const struct store_setting *setting);
 uint64_t digest_prefix(const struct store_prefix *row);
 uint64_t digest_script(const struct script_text *text);
 /* `digests`: the sum over all keys, settings, prefixes and scripts. */
-uint64_t digest_content(uint64_t digests, uint64_t n_keys, uint64_t revision, uint64_t time_ms);
+uint64_t digest_dataset(uint64_t digests, uint64_t n_keys, uint64_t revision, uint64_t time_ms);
 
 #endif

@@ -88,7 +88,7 @@ static void leave(struct tokens *t, struct fill *fill)
 }
 
 /* A free place, or that of the fill whose lease ends first. */
-static struct fill *make_place(struct tokens *t, const uint64_t hash[2])
+static struct fill *claim_entry(struct tokens *t, const uint64_t hash[2])
 {
     struct fill *bucket = bucket_of(t, hash), *first = bucket;
     for (unsigned i = 0; i < FILLS_PER_BUCKET; i++) {
@@ -139,7 +139,7 @@ void fill_begin(struct tokens *t, unsigned database, struct iovec name, uint64_t
     (void)fill_end(t, database, name);
     allocate(t);
     hash_name(database, name, fill.hash);
-    enter(t, make_place(t, fill.hash), &fill);
+    enter(t, claim_entry(t, fill.hash), &fill);
     tokens_set(t, t->last, forget_ms > t->forget_ms ? forget_ms : t->forget_ms);
 }
 
@@ -190,7 +190,7 @@ bool fill_add(struct tokens *t, const struct fill *fill)
     if (i == FILLS_PER_BUCKET) {
         return false;
     }
-    enter(t, make_place(t, fill->hash), fill);
+    enter(t, claim_entry(t, fill->hash), fill);
     return true;
 }
 

@@ -37,7 +37,7 @@ uint64_t store_mapped_holes(const struct store *store)
 void store_plan_compaction(struct store *store, bool is_short)
 {
     struct compaction *c = &store->compaction;
-    const size_t used = total(store, memory_used), scattered = total(store, memory_scattered);
+    const size_t used = total(store, memory_used), scattered = total(store, memory_fragmented);
     const bool shrinks = used + used / SHRINKING_PART < c->used_bytes;
 
     c->used_bytes = used;
@@ -61,7 +61,7 @@ static void move_large(void *ctx, enum memory_kind kind, void *to, void *from, s
 }
 
 /* Compact a large collection. False: the budget ran out before its end. */
-static bool gather_collection(struct store *store, struct key *key, unsigned *budget)
+static bool compact_collection(struct store *store, struct key *key, unsigned *budget)
 {
     struct compaction *c = &store->compaction;
     struct large *large = key_large(key);
@@ -69,11 +69,11 @@ static bool gather_collection(struct store *store, struct key *key, unsigned *bu
     if (large != NULL && large->owners == 1) {
         struct node **const roots[] = {&large->tree.root, &large->index.root, &large->map.root.node};
         for (; c->tree < sizeof roots / sizeof roots[0]; c->tree++) {
-            if (!nodes_gather(&store->nodes, roots[c->tree], &c->walk, budget)) {
+            if (!nodes_compact(&store->nodes, roots[c->tree], &c->walk, budget)) {
                 return false;
             }
         }
-        (void)memory_gather(store->memory, MEMORY_FIXED, (struct iovec){large, sizeof *large}, move_large, key);
+        (void)memory_defrag_block(store->memory, MEMORY_FIXED, (struct iovec){large, sizeof *large}, move_large, key);
     }
     c->tree = 0;
     return true;
@@ -86,20 +86,20 @@ struct visit {
     uint64_t n; /* met so far */
 };
 
-static void gather_key(void *ctx, struct key *key)
+static void compact_key(void *ctx, struct key *key)
 {
     struct visit *v = ctx;
     struct compaction *c = &v->store->compaction;
     struct key_view view;
 
-    if (v->n++ != c->key || v->budget == 0 || !gather_collection(v->store, key, &v->budget)) {
+    if (v->n++ != c->key || v->budget == 0 || !compact_collection(v->store, key, &v->budget)) {
         return;
     }
     key_view(key, &view);
-    const bool is_pinned = v->store->cut != NULL && cut_pins(v->store->cut, key);
+    const bool is_pinned = v->store->cut != NULL && view_pins(v->store->cut, key);
     const unsigned cost = is_pinned ? 1
-                                    : memory_gather(v->store->memory, MEMORY_KEY, (struct iovec){key, view.bytes},
-                                                    keyspace_move_block, v->store);
+                                    : memory_defrag_block(v->store->memory, MEMORY_KEY, (struct iovec){key, view.bytes},
+                                                          keyspace_move_block, v->store);
     c->key++;
     v->budget -= cost < v->budget ? cost : v->budget;
 }
@@ -107,7 +107,7 @@ static void gather_key(void *ctx, struct key *key)
 static void end_pass(struct store *store)
 {
     struct compaction *c = &store->compaction;
-    const size_t scattered = total(store, memory_scattered);
+    const size_t scattered = total(store, memory_fragmented);
 
     *c = (struct compaction){.used_bytes = c->used_bytes,
                              .slack_bytes = c->slack_bytes,
@@ -122,14 +122,14 @@ bool compaction_step(struct store *store)
     while (c->is_running && v.budget > 0) {
         if (c->database >= store->n_databases) {
             c->database = DATABASES_ALL; /* a new one waits for the next pass */
-            if (search_gather(store, v.budget)) {
+            if (search_compact(store, v.budget)) {
                 end_pass(store);
             }
             break;
         }
         v.n = 0;
         database_select(store, c->database);
-        const uint64_t next = store->table.n_keys > 0 ? table_scan(&store->table, c->cursor, gather_key, &v) : 0;
+        const uint64_t next = store->table.n_keys > 0 ? table_scan(&store->table, c->cursor, compact_key, &v) : 0;
         database_select(store, 0);
         if (c->key >= v.n) {
             c->key = 0;
@@ -152,7 +152,7 @@ static void pay_for_holes(struct store *store, size_t bytes)
     const size_t goal = total(store, memory_visited) + bytes * VISITS_PER_HOLE;
 
     c->added_bytes += c->is_running ? bytes : 0;
-    while (nodes_step(&store->nodes, STORE_GIVE_BACK_NODES)) {
+    while (nodes_free_dead(&store->nodes, STORE_GIVE_BACK_NODES)) {
         (void)pause_after(store, PAUSE_EVERY / 4);
     }
     /* A pass that was running has missed some of the holes. */
@@ -177,7 +177,7 @@ __attribute__((noinline)) static void bound_holes(struct store *store)
         c->slack_bytes += added;
     }
     const uint64_t freed =
-        store->cut != NULL ? cut_limit_deleted(store->cut, memory_limit(store->memory) / SNAPSHOT_PART) : 0;
+        store->cut != NULL ? view_limit_deleted(store->cut, memory_limit(store->memory) / SNAPSHOT_PART) : 0;
     if (freed > 0) {
         pay_for_holes(store, freed);
     }
@@ -185,9 +185,9 @@ __attribute__((noinline)) static void bound_holes(struct store *store)
 
 void compaction_end_entry(struct store *store)
 {
-    (void)memory_step(store->memory, STORE_GIVE_BACK_BYTES);
+    (void)memory_give_back(store->memory, STORE_GIVE_BACK_BYTES);
     if (store->nodes.dead != NULL) {
-        (void)nodes_step(&store->nodes, STORE_GIVE_BACK_NODES);
+        (void)nodes_free_dead(&store->nodes, STORE_GIVE_BACK_NODES);
     }
     if (memory_limit(store->memory) != 0) {
         bound_holes(store);

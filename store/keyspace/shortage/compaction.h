@@ -10,7 +10,7 @@ struct store;
 
 /* Starts as zeros. */
 struct compaction {
-    /* private, and for search_gather */
+    /* private, and for search_compact */
     bool is_running;
     unsigned database, index;
     uint64_t cursor;

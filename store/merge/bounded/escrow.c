@@ -4,7 +4,7 @@
 #include "store/keyspace/state.h"
 #include "store/merge/bounded/escrow_plan.h"
 #include "store/merge/bounded/lots.h"
-#include "store/merge/step.h"
+#include "store/merge/crdt_delta.h"
 #include "store/plant.h"
 #include "store/shares.h"
 
@@ -73,7 +73,7 @@ static struct version *demand_of(const struct cell *head, uint32_t origin)
 /* Only the origin of a demand can know its age. */
 static bool is_older(const struct merge *merge, const struct version *demand, uint64_t ms)
 {
-    return (demand->dot.stamp >> STORE_MERGE_STAMP_SHIFT) + ms <= merge->store->time_ms;
+    return (demand->dot.timestamp >> STORE_MERGE_TIMESTAMP_SHIFT) + ms <= merge->store->time_ms;
 }
 
 static bool is_ended_demand(const struct merge *merge, const struct version *v)
@@ -108,11 +108,11 @@ static void demand(struct merge *merge, struct cell *head, int128 units)
 {
     const struct version *old = demand_of(head, merge->origin);
     const uint64_t since =
-        own_demand(merge, head) != NULL ? old->number : merge->store->time_ms << STORE_MERGE_STAMP_SHIFT;
+        own_demand(merge, head) != NULL ? old->number : merge->store->time_ms << STORE_MERGE_TIMESTAMP_SHIFT;
     if (old != NULL) {
         cell_remove(head, (unsigned)(old - head->at));
     }
-    struct version *v = cell_put(head, step_dot(merge), VERSION_DEMAND, 0);
+    struct version *v = cell_put(head, crdt_delta_dot(merge), VERSION_DEMAND, 0);
     v->number = since;
     v->amount.integer = units;
 }
@@ -152,7 +152,7 @@ void escrow_add(struct merge *merge, struct cell *head, int64_t by)
     if (served != NULL && served->amount.integer <= -(int128)by) {
         cell_remove(head, (unsigned)(served - head->at));
     }
-    lots_begin(head, step_dot(merge), int128_add(units_of(head, merge->origin), by), merge->store->level);
+    lots_begin(head, crdt_delta_dot(merge), int128_add(units_of(head, merge->origin), by), merge->store->level);
 }
 
 /* --- Heirs -------------------------------------------------------------------------------------------------------- */
@@ -196,13 +196,13 @@ bool escrow_inherit(struct merge *merge, struct cell *head)
     for (unsigned i = head->n; i-- > 0;) {
         const enum fate fate = fate_of(merge, &head->at[i]);
         if (goes(fate)) { /* a write-off leaves an empty share: the key stays */
-            lots_take(head, step_dot(merge), i, fate == FATE_INHERITED ? head->at[i].amount.integer : 0);
+            lots_take(head, crdt_delta_dot(merge), i, fate == FATE_INHERITED ? head->at[i].amount.integer : 0);
             has_changed = true;
             i = head->n;
         }
     }
     if (has_changed) {
-        lots_fold(head, step_dot(merge));
+        lots_fold(head, crdt_delta_dot(merge));
     }
     return has_changed;
 }
@@ -280,12 +280,12 @@ bool escrow_tidy(struct merge *merge, struct cell *head)
         }
     }
     if (folds) {
-        lots_fold(head, step_dot(merge));
+        lots_fold(head, crdt_delta_dot(merge));
     }
     const bool gives = make_plan(merge, head, &plan);
     for (unsigned i = 0; gives && i < plan.n; i++) {
         if (plan.regions[i].gift > 0) {
-            lots_give(head, step_dot(merge), plan.regions[i].origin, plan.regions[i].gift);
+            lots_give(head, crdt_delta_dot(merge), plan.regions[i].origin, plan.regions[i].gift);
         }
     }
     return clears || folds || gives;
@@ -312,7 +312,7 @@ struct store_shares store_shares_of(const struct store *store, unsigned database
     return shares;
 }
 
-struct census {
+struct unit_totals {
     struct store *store;
     struct cell head;
     uint64_t units[STORE_MERGE_ORIGINS_MAX]; /* of `merge->origins` */
@@ -320,7 +320,7 @@ struct census {
 
 static void count_cb(void *ctx, const struct key *key)
 {
-    struct census *census = ctx;
+    struct unit_totals *census = ctx;
     const struct merge *merge = census->store->merge;
     (void)cell_decode(&census->head, key_value(key));
     for (unsigned i = 0; i < merge->n_origins; i++) {
@@ -335,10 +335,10 @@ static void count_cb(void *ctx, const struct key *key)
 void cmd_frozen(struct store_call *call)
 {
     struct store *store = call->store;
-    struct census census = {.store = store};
+    struct unit_totals census = {.store = store};
     unsigned n = 0;
     for (uint64_t position = 0;
-         store->merge != NULL && position < TABLE_CURSOR_END && keyspace_goes_on(store, KEYSPACE_WORK_KEY);) {
+         store->merge != NULL && position < TABLE_CURSOR_END && keyspace_should_continue(store, KEYSPACE_WORK_KEY);) {
         position = hidden_walk(store, position, count_cb, &census);
     }
     cell_fini(&census.head);

@@ -8,7 +8,7 @@
 /* Never 0. Stamps of one origin give different lots, and those of two origins collide with a chance of 2^-62. */
 uint64_t lots_name(struct dot dot)
 {
-    return 1 + (dot.stamp + dot.origin * UINT64_C(0x9e3779b97f4a7c15)) % (UINT64_C(1) << 62);
+    return 1 + (dot.timestamp + dot.origin * UINT64_C(0x9e3779b97f4a7c15)) % (UINT64_C(1) << 62);
 }
 
 /* The anchor of a lot, or NULL if the lot was deleted. */
@@ -87,7 +87,8 @@ static uint64_t newest_lot(const struct cell *head, uint32_t owner, uint64_t lot
     for (unsigned i = 0; newest != NULL && i < head->n; i++) {
         const struct version *v = &head->at[i];
         const struct version *anchor = lots_owner(v) == owner && v->number != 0 ? anchor_of(head, v->number) : NULL;
-        if (anchor != NULL && anchor->dot.origin == newest->dot.origin && anchor->dot.stamp > newest->dot.stamp) {
+        if (anchor != NULL && anchor->dot.origin == newest->dot.origin &&
+            anchor->dot.timestamp > newest->dot.timestamp) {
             newest = anchor;
         }
     }
@@ -106,7 +107,7 @@ void lots_fold(struct cell *head, struct dot dot)
             continue;
         }
         const uint64_t lot = n_owned > OWNED_MAX ? newest_lot(head, dot.origin, v.number) : v.number;
-        if (v.kind != VERSION_SHARE || v.dot.stamp != dot.stamp || v.number != lot) {
+        if (v.kind != VERSION_SHARE || v.dot.timestamp != dot.timestamp || v.number != lot) {
             cell_remove(head, i);
             add(head, dot, 0, lot, v.amount.integer);
             i = head->n; /* the others have moved */

@@ -36,8 +36,8 @@ static int compare(const struct version *a, const struct version *b)
     if (a->dot.origin != b->dot.origin) {
         return a->dot.origin < b->dot.origin ? -1 : 1;
     }
-    if (a->dot.stamp != b->dot.stamp) {
-        return a->dot.stamp < b->dot.stamp ? -1 : 1;
+    if (a->dot.timestamp != b->dot.timestamp) {
+        return a->dot.timestamp < b->dot.timestamp ? -1 : 1;
     }
     if (a->kind != b->kind) {
         return a->kind < b->kind ? -1 : 1;
@@ -101,14 +101,14 @@ void cell_encode(const struct cell *cell, struct buffer *to)
 {
     for (unsigned i = 0; i < cell->n; i++) {
         const struct version *v = &cell->at[i];
-        const bool same_dot = i > 0 && v[-1].dot.origin == v->dot.origin && v[-1].dot.stamp == v->dot.stamp;
+        const bool same_dot = i > 0 && v[-1].dot.origin == v->dot.origin && v[-1].dot.timestamp == v->dot.timestamp;
         const unsigned first = v->kind | (same_dot ? SAME_DOT : 0u) | (v->number != 0 ? HAS_NUMBER : 0u) |
                                (v->amount.integer != 0 ? HAS_INTEGER : 0u) | (v->amount.real != 0 ? HAS_REAL : 0u) |
                                (v->has_bytes ? HAS_BYTES : 0u);
         buffer_add_fixed(to, first, 1);
         if (!same_dot) {
             buffer_add_fixed(to, v->dot.origin, ORIGIN_BYTES);
-            buffer_add_fixed(to, v->dot.stamp, STAMP_BYTES);
+            buffer_add_fixed(to, v->dot.timestamp, TIMESTAMP_BYTES);
         }
         if (has_about(v->kind)) {
             buffer_add_fixed(to, v->about, ORIGIN_BYTES);
@@ -137,7 +137,7 @@ static void version_read(struct reader *r, struct version *v, const struct versi
         v->dot = previous->dot;
     } else {
         v->dot.origin = take_origin(r);
-        v->dot.stamp = take_fixed(r, STAMP_BYTES);
+        v->dot.timestamp = take_fixed(r, TIMESTAMP_BYTES);
     }
     v->about = has_about(v->kind) ? take_origin(r) : 0;
     v->number = first & HAS_NUMBER ? take_number(r) : 0;
@@ -145,7 +145,7 @@ static void version_read(struct reader *r, struct version *v, const struct versi
     v->amount.real = first & HAS_REAL ? real_read(r) : 0;
     v->has_bytes = (first & HAS_BYTES) != 0;
     v->bytes = v->has_bytes ? take_text(r, STORE_VALUE_BYTES_MAX) : (struct iovec){0};
-    r->ok = r->ok && v->dot.stamp > 0 && v->number <= INT64_MAX &&
+    r->ok = r->ok && v->dot.timestamp > 0 && v->number <= INT64_MAX &&
             (previous != NULL ? compare(previous, v) < 0 : (first & SAME_DOT) == 0);
 }
 
@@ -219,7 +219,7 @@ bool cell_clear(struct cell *cell, unsigned kinds, struct dot dot)
         if (removed.kind == VERSION_TOTAL && removed.dot.origin != dot.origin &&
             !STORE_PLANT(STORE_PLANT_MERGE_NO_MARKER)) {
             struct version *marker = cell_put(cell, dot, VERSION_MARKER, removed.dot.origin);
-            marker->number = removed.dot.stamp;
+            marker->number = removed.dot.timestamp;
             marker->amount = removed.amount;
             i = cell->n; /* the others have moved */
         }
@@ -268,7 +268,7 @@ const struct version *cell_marker_of(const struct cell *cell, const struct versi
 {
     const struct version *marker = newest_marker(cell, total->dot.origin);
     /* Otherwise the origin has begun another total since. */
-    return marker != NULL && total->dot.stamp <= marker->number + total->number ? marker : NULL;
+    return marker != NULL && total->dot.timestamp <= marker->number + total->number ? marker : NULL;
 }
 
 static bool marker_is_needed(const struct cell *cell, const struct version *marker, uint32_t own,

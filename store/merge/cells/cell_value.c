@@ -41,7 +41,7 @@ static bool wins(const struct version *a, const struct version *b, uint64_t orde
     if (a->amount.integer != b->amount.integer) {
         return a->amount.integer < b->amount.integer;
     }
-    return a->dot.stamp >= b->dot.stamp;
+    return a->dot.timestamp >= b->dot.timestamp;
 }
 
 /* The winning assignment, or NULL if the cell has no assignment. */
@@ -185,7 +185,7 @@ static uint64_t hash_of_others(const struct cell *cell, const struct version *to
     for (unsigned i = 0; i < cell->n; i++) {
         const struct version *v = &cell->at[i];
         const struct version *marker = v->kind == VERSION_TOTAL ? cell_marker_of(cell, v) : NULL;
-        const uint64_t words[4] = {hash, (uint64_t)v->kind << 32 | v->dot.origin, v != total ? v->dot.stamp : 0,
+        const uint64_t words[4] = {hash, (uint64_t)v->kind << 32 | v->dot.origin, v != total ? v->dot.timestamp : 0,
                                    marker != NULL ? marker->number : 0};
         hash = (KIND(v->kind) & KINDS_LIVE) != 0 ? XXH3_64bits(words, sizeof words) : hash;
     }
@@ -255,7 +255,7 @@ void cell_add(struct cell *cell, const struct cell_increment *increment, struct 
     }
     cell_resolve(cell, increment->old);
     struct version *total = cell_put(cell, dot, VERSION_TOTAL, 0);
-    total->number = own.number + (dot.stamp - own.dot.stamp);
+    total->number = own.number + (dot.timestamp - own.dot.timestamp);
     total->amount = own.amount;
     if (!arg_equal(cell_show(cell, increment->type, hint), increment->new)) {
         const uint64_t hash = hash_of_others(cell, total);
@@ -268,9 +268,9 @@ void cell_add(struct cell *cell, const struct cell_increment *increment, struct 
 
 /* --- Values that outlive an expiry -------------------------------------------------------------------------------- */
 
-static uint64_t first_stamp(const struct version *total)
+static uint64_t first_timestamp(const struct version *total)
 {
-    return total->dot.stamp - total->number;
+    return total->dot.timestamp - total->number;
 }
 
 /* The total, or what it has grown to. NULL: the cell has neither. */
@@ -278,7 +278,8 @@ static const struct version *find_total(const struct cell *cell, const struct ve
 {
     for (unsigned i = 0; i < cell->n; i++) {
         const struct version *v = &cell->at[i];
-        if (v->kind == VERSION_TOTAL && v->dot.origin == total->dot.origin && first_stamp(v) == first_stamp(total)) {
+        if (v->kind == VERSION_TOTAL && v->dot.origin == total->dot.origin &&
+            first_timestamp(v) == first_timestamp(total)) {
             return v;
         }
     }
@@ -291,7 +292,7 @@ static bool add_lost(const struct cell *cell, const struct cell_loss *loss, stru
     bool has_lost = false;
     for (unsigned i = 0; i < loss->before->n; i++) {
         const struct version *v = &loss->before->at[i];
-        if (v->kind != VERSION_TOTAL || first_stamp(v) >= loss->stamp) {
+        if (v->kind != VERSION_TOTAL || first_timestamp(v) >= loss->timestamp) {
             continue;
         }
         const struct version *left = find_total(cell, v);
@@ -308,8 +309,9 @@ static bool is_assigned(const struct cell *cell, const struct version *old)
 {
     for (unsigned i = 0; i < cell->n; i++) {
         const struct version *v = &cell->at[i];
-        if (v->kind == VERSION_VALUE && (old == NULL || v->number == ORDER_LAST || v->number != old->number ||
-                                         (v->dot.origin == old->dot.origin && v->dot.stamp == old->dot.stamp))) {
+        if (v->kind == VERSION_VALUE &&
+            (old == NULL || v->number == ORDER_LAST || v->number != old->number ||
+             (v->dot.origin == old->dot.origin && v->dot.timestamp == old->dot.timestamp))) {
             return true;
         }
     }
@@ -321,7 +323,7 @@ bool cell_keep(struct cell *cell, const struct cell_loss *loss, struct dot dot, 
     struct amount sum = {0};
     cell_resolve(loss->before, loss->body);
     const struct version *winner = winner_of(loss->before);
-    if (is_assigned(cell, winner) || (winner != NULL && winner->dot.stamp >= loss->stamp)) {
+    if (is_assigned(cell, winner) || (winner != NULL && winner->dot.timestamp >= loss->timestamp)) {
         return false;
     }
     const bool counts = (winner == NULL || amount_parse(winner->bytes, loss->type, &sum)) && add_lost(cell, loss, &sum);

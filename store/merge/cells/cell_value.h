@@ -42,7 +42,7 @@ struct cell_loss {
     struct cell *before; /* this group's cell before the join; cell_keep resolves it */
     struct iovec body;   /* the value of `before` */
     enum keyspace_type type;
-    uint64_t stamp; /* of the removal: later versions were removed for another reason */
+    uint64_t timestamp; /* of the removal: later versions were removed for another reason */
 };
 /* Assigns what the joined cell has lost, unless it has an assignment. Increments that it still has count on top, and
  * any client's concurrent assignment wins. The cell may borrow from `text`. True: it has changed, which is a write. */

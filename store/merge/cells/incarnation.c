@@ -3,25 +3,27 @@
 #include "store/merge.h"
 
 /* A deadline's amount holds two differences of timestamps. They wrap around, since clocks differ. */
-#define STAMP_BITS (8 * STAMP_BYTES)
+#define TIMESTAMP_BITS (8 * TIMESTAMP_BYTES)
 
-static uint64_t stamp_less(uint64_t stamp, uint64_t taken)
+static uint64_t timestamp_less(uint64_t timestamp, uint64_t taken)
 {
-    return (stamp - taken) & STORE_MERGE_SEALED;
+    return (timestamp - taken) & STORE_MERGE_SEALED;
 }
 
 static struct incarnation incarnation_read(const struct version *deadline)
 {
     const uint128 bits = (uint128)deadline->amount.integer;
-    const uint64_t birth = stamp_less(deadline->dot.stamp, (uint64_t)bits), span = (uint64_t)(bits >> STAMP_BITS);
-    return (struct incarnation){.birth = birth, .expired = span != 0 ? stamp_less(birth, span) : 0};
+    const uint64_t birth = timestamp_less(deadline->dot.timestamp, (uint64_t)bits),
+                   span = (uint64_t)(bits >> TIMESTAMP_BITS);
+    return (struct incarnation){.birth = birth, .expired = span != 0 ? timestamp_less(birth, span) : 0};
 }
 
 void incarnation_record(struct version *deadline, struct incarnation incarnation)
 {
-    const uint64_t birth = incarnation.birth != 0 ? incarnation.birth : deadline->dot.stamp;
-    const uint64_t span = incarnation.expired != 0 ? stamp_less(birth, incarnation.expired) : 0;
-    deadline->amount.integer = (int128)((uint128)span << STAMP_BITS | stamp_less(deadline->dot.stamp, birth));
+    const uint64_t birth = incarnation.birth != 0 ? incarnation.birth : deadline->dot.timestamp;
+    const uint64_t span = incarnation.expired != 0 ? timestamp_less(birth, incarnation.expired) : 0;
+    deadline->amount.integer =
+        (int128)((uint128)span << TIMESTAMP_BITS | timestamp_less(deadline->dot.timestamp, birth));
 }
 
 /* Only the creator passes `expired` on. So the origin of such a deadline and its birth are the dot of the creation. */
@@ -43,7 +45,7 @@ static bool has_extended(const struct cell *head, uint32_t own, struct incarnati
     for (unsigned i = 0; i < head->n; i++) {
         const struct version *v = &head->at[i];
         if (v->kind == VERSION_DEADLINE && v->dot.origin == own && incarnation_read(v).birth == successor.expired) {
-            return v->number == 0 || v->number > successor.birth >> STORE_MERGE_STAMP_SHIFT;
+            return v->number == 0 || v->number > successor.birth >> STORE_MERGE_TIMESTAMP_SHIFT;
         }
     }
     return false;

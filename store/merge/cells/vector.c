@@ -4,7 +4,7 @@ bool vector_covers(const struct vector *vector, const struct vector *other)
 {
     for (unsigned i = 0; i < other->n; i++) {
         const bool is_aligned = i < vector->n && vector->at[i].origin == other->at[i].origin; /* the common case */
-        if (is_aligned ? vector->at[i].stamp < other->at[i].stamp : !vector_has_seen(vector, other->at[i])) {
+        if (is_aligned ? vector->at[i].timestamp < other->at[i].timestamp : !vector_has_seen(vector, other->at[i])) {
             return false;
         }
     }
@@ -18,7 +18,7 @@ bool vector_raise(struct vector *vector, struct dot dot)
         i++;
     }
     if (i < vector->n && vector->at[i].origin == dot.origin) {
-        vector->at[i].stamp = dot.stamp > vector->at[i].stamp ? dot.stamp : vector->at[i].stamp;
+        vector->at[i].timestamp = dot.timestamp > vector->at[i].timestamp ? dot.timestamp : vector->at[i].timestamp;
         return true;
     }
     if (vector->n == STORE_MERGE_ORIGINS_MAX) {
@@ -35,8 +35,9 @@ bool vector_join(struct vector *vector, const struct vector *other)
     bool fits = true;
     for (unsigned i = 0; i < other->n; i++) {
         if (i < vector->n && vector->at[i].origin == other->at[i].origin) { /* the common case */
-            vector->at[i].stamp = other->at[i].stamp > vector->at[i].stamp ? other->at[i].stamp : vector->at[i].stamp;
-        } else if (other->at[i].stamp != 0) {
+            vector->at[i].timestamp =
+                other->at[i].timestamp > vector->at[i].timestamp ? other->at[i].timestamp : vector->at[i].timestamp;
+        } else if (other->at[i].timestamp != 0) {
             fits = vector_raise(vector, other->at[i]) && fits;
         }
     }
@@ -50,7 +51,7 @@ void vector_write(struct buffer *to, const struct vector *vector, const struct v
     for (unsigned i = 0; i < vector->n; i++) {
         if (base == NULL || !vector_has_seen(base, vector->at[i])) {
             buffer_add_fixed(to, vector->at[i].origin, ORIGIN_BYTES);
-            buffer_add_fixed(to, vector->at[i].stamp, STAMP_BYTES);
+            buffer_add_fixed(to, vector->at[i].timestamp, TIMESTAMP_BYTES);
             to->data[count_at]++;
         }
     }
@@ -65,9 +66,9 @@ void vector_read(struct reader *r, struct vector *vector)
     from.ok = from.ok && n <= STORE_MERGE_ORIGINS_MAX;
     for (uint32_t previous = 0; from.ok && i < n; i++) {
         const uint32_t origin = (uint32_t)take_fixed(&from, ORIGIN_BYTES);
-        const uint64_t stamp = take_fixed(&from, STAMP_BYTES);
-        from.ok = from.ok && stamp > 0 && origin > previous;
-        vector->at[i] = (struct dot){origin, stamp};
+        const uint64_t timestamp = take_fixed(&from, TIMESTAMP_BYTES);
+        from.ok = from.ok && timestamp > 0 && origin > previous;
+        vector->at[i] = (struct dot){origin, timestamp};
         previous = origin;
     }
     vector->n = i;

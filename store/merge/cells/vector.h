@@ -7,7 +7,7 @@
 
 struct dot {
     uint32_t origin;
-    uint64_t stamp;
+    uint64_t timestamp;
 };
 
 /* The highest timestamp that was seen of each origin, in the order of origins. No timestamp is 0. Only the first `n`
@@ -22,7 +22,7 @@ static inline uint64_t vector_get(const struct vector *vector, uint32_t origin)
 {
     for (unsigned i = 0; i < vector->n; i++) {
         if (vector->at[i].origin == origin) {
-            return vector->at[i].stamp;
+            return vector->at[i].timestamp;
         }
     }
     return 0;
@@ -30,7 +30,7 @@ static inline uint64_t vector_get(const struct vector *vector, uint32_t origin)
 
 static inline bool vector_has_seen(const struct vector *vector, struct dot dot)
 {
-    return vector_get(vector, dot.origin) >= dot.stamp;
+    return vector_get(vector, dot.origin) >= dot.timestamp;
 }
 
 static inline void vector_copy(struct vector *to, const struct vector *from)

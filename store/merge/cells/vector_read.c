@@ -20,6 +20,6 @@ void cmd_vector(struct store_call *call)
     reply_integer(call, (int64_t)(sums.checksum & INT64_MAX));
     for (unsigned i = 0; i < info.n_origins; i++) {
         reply_integer(call, info.origins[i].origin);
-        reply_integer(call, (int64_t)info.origins[i].stamp);
+        reply_integer(call, (int64_t)info.origins[i].timestamp);
     }
 }

@@ -57,7 +57,7 @@ static bool elements_are_equal(const struct key *a, const struct key *b)
 }
 
 /* Sets `their_seen` for the key whose head has this name and position. */
-static void look_at(struct comparison *c, struct iovec name, uint64_t position)
+static void load_source_vector(struct comparison *c, struct iovec name, uint64_t position)
 {
     const struct merge *source = c->source->store->merge;
     vector_copy(&c->their_seen, &source->vector);
@@ -81,7 +81,7 @@ static bool cell_differs(struct comparison *c, struct iovec own, struct iovec th
 static bool elements_differ(struct comparison *c, const struct key *own_key, const struct key *their_key)
 {
     struct value own, theirs;
-    struct place place;
+    struct cursor cursor;
     struct hash_field field;
     if (elements_are_equal(own_key, their_key)) {
         return false;
@@ -89,12 +89,12 @@ static bool elements_differ(struct comparison *c, const struct key *own_key, con
     value_open(&own, own_key, KEYSPACE_HASH);
     value_open(&theirs, their_key, KEYSPACE_HASH);
     bool differs = own.large != NULL || theirs.large != NULL;
-    for (bool more = value_at(&theirs, 0, &place); more && !differs; more = place_next(&place), c->work++) {
-        hash_field_read(&field, place.element);
+    for (bool more = value_at(&theirs, 0, &cursor); more && !differs; more = cursor_next(&cursor), c->work++) {
+        hash_field_read(&field, cursor.element);
         differs = cell_differs(c, elements_find(&own, field.name), field.value);
     }
-    for (bool more = value_at(&own, 0, &place); more && !differs; more = place_next(&place), c->work++) {
-        hash_field_read(&field, place.element);
+    for (bool more = value_at(&own, 0, &cursor); more && !differs; more = cursor_next(&cursor), c->work++) {
+        hash_field_read(&field, cursor.element);
         differs = cell_differs(c, field.value, elements_find(&theirs, field.name));
     }
     return differs;
@@ -107,7 +107,7 @@ static bool key_differs(struct store_merger *merger, struct iovec name, uint64_t
     const struct store *own = merger->config.own, *source = c->source->store;
     const struct key *own_head = hidden_find(own, name), *their_head = hidden_find(source, name);
     struct buffer *elements = &merger->encoded;
-    look_at(c, name, position);
+    load_source_vector(c, name, position);
     if (cell_differs(c, own_head != NULL ? key_value(own_head) : (struct iovec){0},
                      their_head != NULL ? key_value(their_head) : (struct iovec){0})) {
         return true;
@@ -200,12 +200,12 @@ static size_t work_of(size_t bytes)
 /* Adds the source's differing cells to the record. False: the next call has to continue. */
 static bool write_their_cells(struct comparison *c, struct sides *sides)
 {
-    struct place place;
-    bool more = value_at(&sides->theirs, c->rank, &place);
-    for (; more && c->work < MERGER_WORK_MAX; more = place_next(&place), c->rank++) {
+    struct cursor cursor;
+    bool more = value_at(&sides->theirs, c->rank, &cursor);
+    for (; more && c->work < MERGER_WORK_MAX; more = cursor_next(&cursor), c->rank++) {
         struct hash_field field;
         const size_t len = c->batch.len;
-        hash_field_read(&field, place.element);
+        hash_field_read(&field, cursor.element);
         if (cell_differs(c, elements_find(&sides->own, field.name), field.value)) {
             take_cell(c, field.name, field.value);
         }
@@ -219,15 +219,15 @@ static bool write_own_cells(struct comparison *c, struct sides *sides)
 {
     const bool is_large = sides->own.large != NULL;
     struct wanted wanted;
-    struct place place;
+    struct cursor cursor;
     if (is_large && c->label.len > 0) {
-        (void)hash_find(&sides->own, buffer_bytes(&c->label), &wanted, &place);
+        (void)hash_find(&sides->own, buffer_bytes(&c->label), &wanted, &cursor);
     } else {
-        (void)value_at(&sides->own, 0, &place);
+        (void)value_at(&sides->own, 0, &cursor);
     }
-    for (bool more = place.element.iov_base != NULL; more; more = place_next(&place), c->work++) {
+    for (bool more = cursor.element.iov_base != NULL; more; more = cursor_next(&cursor), c->work++) {
         struct hash_field field;
-        hash_field_read(&field, place.element);
+        hash_field_read(&field, cursor.element);
         if (is_large && c->work >= MERGER_WORK_MAX) {
             buffer_clear(&c->label);
             buffer_add(&c->label, field.name);
@@ -251,7 +251,7 @@ static bool open_key(struct store_merger *merger, struct sides *sides)
     const struct key *own = hidden_find(merger->config.own, merged_name(&merger->their_key, HIDDEN_ELEMENTS));
     value_open(&sides->theirs, theirs, KEYSPACE_HASH);
     value_open(&sides->own, own, KEYSPACE_HASH);
-    look_at(c, name, difference.position);
+    load_source_vector(c, name, difference.position);
     if (c->key_stage != KEY_UNBEGUN) {
         return false;
     }
@@ -309,7 +309,7 @@ static void measure_peak(struct store_merger *merger)
 {
     struct comparison *c = &merger->comparison;
     const int64_t staged =
-        c->batch_growth + (int64_t)room_for_staging(merger, c->batch_bytes, c->growth - c->batch_growth);
+        c->batch_growth + (int64_t)memory_budget_for_staging(merger, c->batch_bytes, c->growth - c->batch_growth);
     const int64_t peak = staged > c->growth ? staged : c->growth;
     c->peak_growth = peak > c->peak_growth ? peak : c->peak_growth;
     if (c->batch_bytes >= batch_bytes(merger)) {
@@ -346,7 +346,7 @@ static void batch_begin(struct comparison *c)
     vector_write(&c->batch, &c->seen, NULL);
     vector_write(&c->batch, &source->vector, NULL);
     contexts_write(&c->batch, &source->contexts);
-    buffer_add_fixed(&c->batch, 0, STAMP_BYTES); /* where it ends */
+    buffer_add_fixed(&c->batch, 0, TIMESTAMP_BYTES); /* where it ends */
     c->records_at = c->batch.len;
 }
 
@@ -354,7 +354,7 @@ static enum store_merger_next batch_end(struct store_merger *merger, uint64_t to
 {
     struct comparison *c = &merger->comparison;
     const struct buffer unused = merger->payload;
-    memcpy(c->batch.data + c->records_at - STAMP_BYTES, &to, STAMP_BYTES);
+    memcpy(c->batch.data + c->records_at - TIMESTAMP_BYTES, &to, TIMESTAMP_BYTES);
     merger->payload = c->batch;
     c->batch = unused;
     buffer_clear(&c->batch);
@@ -427,7 +427,7 @@ static enum store_merger_next walk_admitted(struct store_merger *merger)
 static enum store_merger_next measure(struct store_merger *merger)
 {
     struct comparison *c = &merger->comparison;
-    if (room_is_ample(c->source)) {
+    if (memory_budget_is_ample(c->source)) {
         c->growth = (int64_t)store_memory(c->source->store);
         return walk_admitted(merger);
     }
@@ -436,7 +436,7 @@ static enum store_merger_next measure(struct store_merger *merger)
             measure_key(merger);
         } else if (c->listed_to < TABLE_CURSOR_END) {
             list_differences(merger);
-        } else if (room_admit_comparison(merger)) {
+        } else if (memory_budget_admit_comparison(merger)) {
             return walk_admitted(merger);
         } else {
             comparison_fini(c); /* the gaps stay open, so that the other copies are served too */
@@ -457,7 +457,7 @@ enum store_merger_next comparison_job(struct store_merger *merger)
         merger->stats.comparisons++;
         if (c->source->store->revision == c->source_revision) {
             /* Its deltas are merged now. A move may have lowered its vector below theirs, and they would hold it. */
-            step_queue_fini(&c->source->queue);
+            delta_queue_fini(&c->source->queue);
         }
         c->source->compared_retired = c->source->origin == c->origin ? c->n_retired : 0;
         return finish(merger);

@@ -2,7 +2,7 @@
 
 #include "store/merge/record.h"
 #include "store/merge/slots/scope.h"
-#include "store/merge/step.h"
+#include "store/merge/crdt_delta.h"
 
 /* The lengths that a collection stores with an element, in the body and among the cells. */
 #define ELEMENT_BYTES 6u
@@ -89,14 +89,14 @@ int64_t estimate_cell(struct estimate *e, struct iovec label, struct iovec their
 }
 
 /* The elements that a delete removes without listing them are left out: there may be millions. */
-int64_t estimate_step(struct estimate *e, const struct merge *own, struct iovec step)
+int64_t estimate_delta(struct estimate *e, const struct merge *own, struct iovec step)
 {
     struct reader r = reader_of(step);
-    struct step_header header;
+    struct crdt_delta_header header;
     struct record record;
     struct iovec label, cell;
     int64_t growth = 0;
-    step_header_read(&r, &header);
+    crdt_delta_header_read(&r, &header);
     while (reader_has_more(&r)) {
         record_read(&r, &record);
         if (!scope_has(own->store, record.name)) {

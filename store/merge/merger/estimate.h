@@ -28,6 +28,6 @@ void estimate_open(struct estimate *estimate, const struct merge *own, unsigned 
 /* The growth in bytes from joining `theirs` into the cell with this label. An empty label means the head. */
 int64_t estimate_cell(struct estimate *estimate, struct iovec label, struct iovec theirs,
                       struct estimate_source source);
-int64_t estimate_step(struct estimate *estimate, const struct merge *own, struct iovec step);
+int64_t estimate_delta(struct estimate *estimate, const struct merge *own, struct iovec step);
 
 #endif

@@ -13,12 +13,12 @@
 /* A copy that never catches up is compared when its gap has lasted for so many heartbeats. */
 #define CATCH_UP_BEATS_MAX 5u
 /* The most bytes that a command has besides its payload. */
-#define WORDS_BYTES 64u
+#define ARGS_BYTES 64u
 
 struct store_merger *store_merger_new(const struct store_merger_config *config)
 {
     assert(config->n_copies <= STORE_MERGER_COPIES_MAX);
-    assert(config->command_bytes_max > WORDS_BYTES);
+    assert(config->command_bytes_max > ARGS_BYTES);
     struct store_merger *merger = calloc(1, sizeof *merger);
     if (merger == NULL) {
         return NULL;
@@ -33,7 +33,7 @@ struct store_merger *store_merger_new(const struct store_merger_config *config)
     for (unsigned i = 0; i < config->n_copies; i++) {
         merger->copies[i].merger = merger;
         merger->copies[i].store = config->copies[i];
-        steps_listen(&merger->copies[i]);
+        deltas_listen(&merger->copies[i]);
     }
     scopes_init(merger);
     return merger;
@@ -49,7 +49,7 @@ void store_merger_free(struct store_merger *merger)
         if (copy->store->merge_sink == &copy->sink) {
             copy->store->merge_sink = NULL;
         }
-        step_queue_fini(&copy->queue);
+        delta_queue_fini(&copy->queue);
     }
     comparison_fini(&merger->comparison);
     estimate_fini(&merger->estimate);
@@ -72,7 +72,7 @@ bool merger_copy_is_source(const struct merger_copy *copy)
 
 size_t merger_payload_max(const struct store_merger *merger)
 {
-    return merger->config.command_bytes_max - WORDS_BYTES;
+    return merger->config.command_bytes_max - ARGS_BYTES;
 }
 
 struct buffer *merger_payload(struct store_merger *merger, enum payload_kind kind)
@@ -82,7 +82,7 @@ struct buffer *merger_payload(struct store_merger *merger, enum payload_kind kin
     return &merger->payload;
 }
 
-static struct iovec word_of(struct store_merger *merger, unsigned i, uint64_t number)
+static struct iovec number_arg(struct store_merger *merger, unsigned i, uint64_t number)
 {
     (void)snprintf(merger->numbers[i], sizeof merger->numbers[i], "%" PRIu64, number);
     return arg_of(merger->numbers[i]);
@@ -109,7 +109,7 @@ static enum store_merger_next propose_in_scope(struct store_merger *merger, cons
     if (merger->scope_digest == 0) {
         return propose(merger, form, 3, command);
     }
-    merger->argv[3] = word_of(merger, 1, merger->scope_digest);
+    merger->argv[3] = number_arg(merger, 1, merger->scope_digest);
     return propose(merger, form, 4, command);
 }
 
@@ -122,14 +122,14 @@ static enum store_merger_next propose_payload(struct store_merger *merger, struc
         merger->argv[2] = payload;
         return propose_in_scope(merger, "apply", command);
     }
-    merger->n_pieces = merger->is_staging ? merger->n_pieces : 0;
-    const size_t at = merger->n_pieces * max;
+    merger->n_chunks = merger->is_staging ? merger->n_chunks : 0;
+    const size_t at = merger->n_chunks * max;
     merger->is_staging = at < payload.iov_len;
     if (!merger->is_staging) {
-        merger->argv[2] = word_of(merger, 0, payload_checksum(payload));
+        merger->argv[2] = number_arg(merger, 0, payload_checksum(payload));
         return propose_in_scope(merger, "staged", command);
     }
-    merger->argv[2] = word_of(merger, 0, merger->n_pieces++);
+    merger->argv[2] = number_arg(merger, 0, merger->n_chunks++);
     merger->argv[3] =
         (struct iovec){merger->payload.data + at, payload.iov_len - at < max ? payload.iov_len - at : max};
     return propose(merger, "stage", 4, command);
@@ -142,7 +142,7 @@ static bool propose_retirements(struct store_merger *merger, struct store_merger
     const size_t fit = merger_payload_max(merger) / 16, due = retirement_due(merger, origins);
     const unsigned n = (unsigned)(due < fit ? due : fit);
     for (unsigned i = 0; i < n; i++) {
-        merger->argv[2 + i] = word_of(merger, i, origins[i]);
+        merger->argv[2 + i] = number_arg(merger, i, origins[i]);
     }
     return n > 0 && propose(merger, "retire", 2 + n, command) == STORE_MERGER_PROPOSE;
 }
@@ -194,7 +194,7 @@ static bool take_view(struct store_merger *merger, const struct store_merger_vie
     for (unsigned i = 0; i < merger->config.n_copies; i++) {
         merger->copies[i].state = view->copies[i];
         merger->copies[i].has_backlog = view->has_backlog[i];
-        is_trimmed = steps_trim(&merger->copies[i]) && is_trimmed;
+        is_trimmed = deltas_trim(&merger->copies[i]) && is_trimmed;
         if (!view->is_replaying[i]) {
             reserve_follow(&merger->copies[i]);
         }
@@ -209,7 +209,7 @@ static void plan(struct store_merger *merger)
         merger->is_unsure = false;
         merger->planned.n = 0;
         for (unsigned i = 0; i < merger->config.n_copies; i++) {
-            step_queue_rewind(&merger->copies[i].queue);
+            delta_queue_rewind(&merger->copies[i].queue);
         }
     }
     (void)vector_join(&merger->planned, &merger_own(merger)->vector);
@@ -221,7 +221,7 @@ static struct merger_copy *copy_to_compare(struct store_merger *merger, bool for
     struct merger_copy *due = NULL;
     for (unsigned i = 0; i < merger->config.n_copies; i++) {
         struct merger_copy *copy = &merger->copies[(merger->next_copy + i) % merger->config.n_copies];
-        const bool wants = steps_have_gap(copy) || (for_seal && retirement_wants_comparison(copy));
+        const bool wants = deltas_have_gap(copy) || (for_seal && retirement_wants_comparison(copy));
         due = due == NULL && wants && merger->now_ms >= copy->shortage.retry_ms && comparison_is_possible(copy) ? copy
                                                                                                                 : due;
     }
@@ -239,9 +239,9 @@ static bool catches_up(const struct merger_copy *copy)
 }
 
 /* These jobs run round-robin, so that none starves while the log is the bottleneck. */
-static enum store_merger_next run_in_turn(struct store_merger *merger)
+static enum store_merger_next run_round_robin(struct store_merger *merger)
 {
-    static enum store_merger_next (*const jobs[])(struct store_merger * merger) = {steps_job, purge_job, sweep_job};
+    static enum store_merger_next (*const jobs[])(struct store_merger * merger) = {deltas_job, purge_job, sweep_job};
     const unsigned n = sizeof jobs / sizeof *jobs;
     bool has_more = false;
     for (unsigned i = 0; i < n; i++) {
@@ -259,14 +259,14 @@ static enum store_merger_next run_jobs(struct store_merger *merger, bool does_ch
 {
     if (merger->comparison.stage != COMPARISON_NONE) {
         const bool merges =
-            STORE_PLANT(STORE_PLANT_MERGE_STEPS_IN_COMPARISON) && steps_job(merger) == STORE_MERGER_PROPOSE;
+            STORE_PLANT(STORE_PLANT_MERGE_DELTAS_IN_COMPARISON) && deltas_job(merger) == STORE_MERGER_PROPOSE;
         return merges ? STORE_MERGER_PROPOSE : comparison_job(merger);
     }
     if (does_chores && seal_job(merger) == STORE_MERGER_PROPOSE) {
         return STORE_MERGER_PROPOSE;
     }
     struct merger_copy *source = copy_to_compare(merger, does_chores);
-    return source != NULL && !catches_up(source) ? comparison_begin(source) : run_in_turn(merger);
+    return source != NULL && !catches_up(source) ? comparison_begin(source) : run_round_robin(merger);
 }
 
 static enum store_merger_next lead(struct store_merger *merger, struct store_merger_command *command)
@@ -281,7 +281,7 @@ static enum store_merger_next lead(struct store_merger *merger, struct store_mer
     }
     if (merger->now_ms >= merger->beat_ms) {
         merger->beat_ms = merger->now_ms + beat_ms;
-        (void)merger_payload(merger, PAYLOAD_BEAT);
+        (void)merger_payload(merger, PAYLOAD_HEARTBEAT);
         return propose_payload(merger, command);
     }
     if (merger->is_undecided || store_prepared(merger->config.own) != NULL) {
@@ -317,10 +317,10 @@ static bool is_compared(const struct store_merger *merger, unsigned i)
 
 /* A copy whose changes don't fit into memory is not pinned: its next entries may be the deletes that make them fit. Nor
  * is a copy that lacks some of this group's slots. */
-bool store_merger_holds(const struct store_merger *merger, unsigned i)
+bool store_merger_pins_copy(const struct store_merger *merger, unsigned i)
 {
     const struct merger_copy *copy = &merger->copies[i];
-    const bool is_full = step_queue_bytes(&copy->queue) >= merger->config.queue_bytes_max;
+    const bool is_full = delta_queue_bytes(&copy->queue) >= merger->config.queue_bytes_max;
     return merger->leads != 0 && merger_own(merger) != NULL &&
            (is_compared(merger, i) ||
             (is_full && copy->has_own_slots && copy->shortage.missing_bytes == 0 && !catches_up(copy)));
@@ -330,7 +330,7 @@ void store_merger_stats(const struct store_merger *merger, struct store_merger_s
 {
     *stats = merger->stats;
     for (unsigned i = 0; i < merger->config.n_copies; i++) {
-        stats->copies[i].queue_bytes = step_queue_bytes(&merger->copies[i].queue);
+        stats->copies[i].queue_bytes = delta_queue_bytes(&merger->copies[i].queue);
         stats->copies[i].missing_bytes = merger->copies[i].shortage.missing_bytes;
         stats->copies[i].is_compared = is_compared(merger, i);
         stats->copies[i].percent =

@@ -18,17 +18,17 @@ struct horizon {
     unsigned n;
 };
 
-static uint64_t last_step_ms(const struct merge *merge, uint32_t origin)
+static uint64_t last_delta_ms(const struct merge *merge, uint32_t origin)
 {
-    return vector_get(&merge->vector, origin) >> STORE_MERGE_STAMP_SHIFT;
+    return vector_get(&merge->vector, origin) >> STORE_MERGE_TIMESTAMP_SHIFT;
 }
 
 /* The time of the region's last delta that waits for memory, or 0 if there is none. */
 static uint64_t last_waiting_ms(const struct merger_copy *copy)
 {
-    const bool waits = copy->shortage.step_bytes != 0 || copy->shortage.missing_bytes != 0;
+    const bool waits = copy->shortage.delta_bytes != 0 || copy->shortage.missing_bytes != 0;
     return waits && copy->has_own_slots && copy->state == STORE_COPY_READY && copy->store->merge != NULL
-               ? last_step_ms(copy->store->merge, copy->origin)
+               ? last_delta_ms(copy->store->merge, copy->origin)
                : 0;
 }
 
@@ -46,7 +46,7 @@ static void horizon_init(struct horizon *horizon, const struct store_merger *mer
         /* Its successor may have extensions that no other region has got. */
         const bool is_lost = copy->state == STORE_COPY_LOST || (known != NULL && known->is_retired);
         const uint64_t heard_ms = known != NULL && known->heard_ms != 0 ? known->heard_ms : merger->leads_since_ms;
-        const uint64_t merged_ms = is_lost ? 0 : last_step_ms(own, copy->origin);
+        const uint64_t merged_ms = is_lost ? 0 : last_delta_ms(own, copy->origin);
         const uint64_t waiting_ms = is_lost ? 0 : last_waiting_ms(copy);
         const uint64_t passed_ms = waiting_ms > merged_ms ? waiting_ms : merged_ms;
         const bool is_silent = merger->now_ms > heard_ms + merger->config.silence_ms;
@@ -67,7 +67,7 @@ static bool may_have(struct store_merger *merger, const struct merger_copy *copy
     return merged_has_life(&merger->their_key);
 }
 
-static bool stands_in(const struct horizon *horizon, unsigned i)
+static bool uses_copy_progress(const struct horizon *horizon, unsigned i)
 {
     return horizon->regions[i].passed_ms > horizon->regions[i].merged_ms;
 }
@@ -77,7 +77,7 @@ static uint64_t extended_ms(struct store_merger *merger, const struct horizon *h
                             uint64_t deadline_ms)
 {
     for (unsigned i = 0; i < horizon->n; i++) {
-        if (stands_in(horizon, i) && may_have(merger, horizon->regions[i].copy, key)) {
+        if (uses_copy_progress(horizon, i) && may_have(merger, horizon->regions[i].copy, key)) {
             const struct merged *theirs = &merger->their_key;
             uint32_t setter = 0;
             const uint64_t their_ms = merged_is_hidden(theirs) ? cell_deadline_ms(&theirs->head, &setter) : UINT64_MAX;
@@ -99,7 +99,7 @@ static bool is_ours(struct store_merger *merger, const struct horizon *horizon, 
     for (unsigned i = 0; i < horizon->n; i++) {
         const struct merger_copy *copy = horizon->regions[i].copy;
         if (horizon->regions[i].is_silent ? horizon->regions[i].passed_ms < deadline_ms && may_have(merger, copy, key)
-                                          : copy->origin == setter && !stands_in(horizon, i)) {
+                                          : copy->origin == setter && !uses_copy_progress(horizon, i)) {
             return false;
         }
     }
@@ -130,9 +130,9 @@ enum store_merger_next purge_job(struct store_merger *merger)
     const struct buffer *payload = merger_payload(merger, PAYLOAD_PURGE);
     for (unsigned n = 0; n < MERGER_WORK_MAX && merger->purge.left > 0 && payload->len < merger_payload_max(merger) / 2;
          n++) {
-        const struct deadline seat = deadlines_seat(shelf, --merger->purge.left);
-        const bool is_due =
-            seat.at_ms - SHELF_MS <= horizon.passed_ms && scope_has(store, without_tag(key_name(seat.key)));
+        const struct deadline seat = deadlines_entry_at(shelf, --merger->purge.left);
+        const bool is_due = seat.at_ms - EXPIRED_BODY_OFFSET_MS <= horizon.passed_ms &&
+                            scope_has(store, without_tag(key_name(seat.key)));
         if (is_due) {
             const struct iovec name = key_name(seat.key);
             merged_open(&merger->own_key, store, hidden_database_of(name), without_tag(name));

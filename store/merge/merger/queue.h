@@ -6,22 +6,22 @@
 #include "store/merge/buffer.h"
 
 /* All zero: empty. */
-struct step_queue {
+struct delta_queue {
     /* private */
     struct buffer bytes;
     size_t first, unplanned; /* offsets */
 };
 
-void step_queue_fini(struct step_queue *queue);
-size_t step_queue_bytes(const struct step_queue *queue);
-void step_queue_push(struct step_queue *queue, struct iovec step);
+void delta_queue_fini(struct delta_queue *queue);
+size_t delta_queue_bytes(const struct delta_queue *queue);
+void delta_queue_push(struct delta_queue *queue, struct iovec step);
 /* Peeks at the oldest delta, which is borrowed until the next push or pop. False: the queue is empty. */
-bool step_queue_first(const struct step_queue *queue, struct iovec *step);
-void step_queue_pop(struct step_queue *queue);
-/* As step_queue_first, for the first delta that is not planned. */
-bool step_queue_next(const struct step_queue *queue, struct iovec *step);
-void step_queue_plan(struct step_queue *queue);
+bool delta_queue_first(const struct delta_queue *queue, struct iovec *step);
+void delta_queue_pop(struct delta_queue *queue);
+/* As delta_queue_first, for the first delta that is not planned. */
+bool delta_queue_next(const struct delta_queue *queue, struct iovec *step);
+void delta_queue_plan(struct delta_queue *queue);
 /* Marks all deltas as not planned. */
-void step_queue_rewind(struct step_queue *queue);
+void delta_queue_rewind(struct delta_queue *queue);
 
 #endif

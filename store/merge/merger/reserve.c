@@ -33,8 +33,8 @@ static void follow_link(struct merger_copy *copy, const struct merge *own, const
     const struct store_merger *merger = copy->merger;
     struct merger_link *link = &copy->link;
     const uint64_t acked = vector_get(&theirs->vector, own->origin);
-    link->acked_ms = acked != link->acked_stamp ? merger->now_ms : link->acked_ms;
-    link->acked_stamp = acked;
+    link->acked_ms = acked != link->acked_timestamp ? merger->now_ms : link->acked_ms;
+    link->acked_timestamp = acked;
     if (!link->round.is_returning && vector_covers(&theirs->vector, &link->round.wanted)) {
         link->round.is_returning = true;
         vector_copy(&link->round.wanted, &theirs->vector);
@@ -55,8 +55,8 @@ void reserve_follow(struct merger_copy *copy)
     if (copy->state == STORE_COPY_ABSENT) {
         return;
     }
-    if (copy->merged_bytes == 0 || steps_are_connected(copy)) {
-        copy->merged_bytes = 1 + less(store_memory(copy->store), step_queue_bytes(&copy->queue));
+    if (copy->merged_bytes == 0 || deltas_are_connected(copy)) {
+        copy->merged_bytes = 1 + less(store_memory(copy->store), delta_queue_bytes(&copy->queue));
     }
     if (own != NULL && theirs != NULL) {
         follow_link(copy, own, theirs);

@@ -55,7 +55,7 @@ static unsigned count_sealed(const struct merge *merge)
 {
     unsigned n = 0;
     for (unsigned i = 0; i < merge->vector.n; i++) {
-        n += merge->vector.at[i].stamp == STORE_MERGE_SEALED;
+        n += merge->vector.at[i].timestamp == STORE_MERGE_SEALED;
     }
     return n;
 }
@@ -109,12 +109,12 @@ static bool elements_need_tidy(struct store_merger *merger, const struct key *fo
 {
     const struct merge *own = merger_own(merger);
     struct value elements;
-    struct place place;
+    struct cursor cursor;
     bool needs = found != NULL && key_large(found) != NULL;
     value_open(&elements, found, KEYSPACE_HASH);
-    for (bool more = value_at(&elements, 0, &place); more && !needs; more = place_next(&place)) {
+    for (bool more = value_at(&elements, 0, &cursor); more && !needs; more = cursor_next(&cursor)) {
         struct hash_field field;
-        hash_field_read(&field, place.element);
+        hash_field_read(&field, cursor.element);
         needs = cell_decode(&merger->cell, field.value) && cell_tidy(&merger->cell, own->origin, &own->vector);
     }
     return needs;
@@ -194,18 +194,18 @@ enum store_merger_next sweep_job(struct store_merger *merger)
         return STORE_MERGER_IDLE;
     }
     struct buffer *payload = merger_payload(merger, PAYLOAD_TIDY);
-    buffer_add_fixed(payload, 0, STAMP_BYTES);
+    buffer_add_fixed(payload, 0, TIMESTAMP_BYTES);
     while (merger->sweep.position < TABLE_CURSOR_END && sweeping.work++ < MERGER_WORK_MAX &&
            payload->len < merger_payload_max(merger) / 2) {
         merger->sweep.position = hidden_walk(own->store, merger->sweep.position, sweep_cb, &sweeping);
     }
     if (merger->sweep.position < TABLE_CURSOR_END) {
-        return payload->len > 1 + STAMP_BYTES ? STORE_MERGER_PROPOSE : STORE_MERGER_AGAIN;
+        return payload->len > 1 + TIMESTAMP_BYTES ? STORE_MERGER_PROPOSE : STORE_MERGER_AGAIN;
     }
     merger->sweep.is_running = false;
     merger->sweep.again_ms =
         merger->now_ms + SWEEP_PAUSE_MS + SWEEP_PAUSE_TIMES * (merger->now_ms - merger->sweep.began_ms);
     merger->stats.frozen_units = merger->sweep.frozen_units;
-    memcpy(payload->data + 1, &merger->sweep.id, STAMP_BYTES);
-    return payload->len > 1 + STAMP_BYTES || merger->sweep.id != 0 ? STORE_MERGER_PROPOSE : STORE_MERGER_IDLE;
+    memcpy(payload->data + 1, &merger->sweep.id, TIMESTAMP_BYTES);
+    return payload->len > 1 + TIMESTAMP_BYTES || merger->sweep.id != 0 ? STORE_MERGER_PROPOSE : STORE_MERGER_IDLE;
 }

@@ -2,7 +2,7 @@
 #include "store/merge/merger/state.h"
 #include "store/plant.h"
 
-static void judge(struct merger_copy *copy)
+static void update_has_own_slots(struct merger_copy *copy)
 {
     copy->has_own_slots =
         scope_includes(&copy->scope, &copy->merger->scope) || STORE_PLANT(STORE_PLANT_MERGE_ANY_SLOTS);
@@ -15,7 +15,7 @@ void scopes_init(struct store_merger *merger)
     for (struct merger_copy *copy = merger->copies; copy < merger->copies + merger->config.n_copies; copy++) {
         copy->scope_digest = scope_digest(copy->store);
         scope_of(copy->store, &copy->scope);
-        judge(copy);
+        update_has_own_slots(copy);
     }
 }
 
@@ -27,11 +27,11 @@ void scopes_follow_copy(struct merger_copy *copy)
     const struct scope before = copy->scope;
     copy->scope_digest = scope_digest(copy->store);
     scope_of(copy->store, &copy->scope);
-    if (!scope_includes(&before, &copy->scope) && !STORE_PLANT(STORE_PLANT_MERGE_OLD_STEPS)) {
-        step_queue_fini(&copy->queue); /* they lack the writes to its new slots */
-        copy->shortage.step_bytes = 0;
+    if (!scope_includes(&before, &copy->scope) && !STORE_PLANT(STORE_PLANT_MERGE_OLD_DELTAS)) {
+        delta_queue_fini(&copy->queue); /* they lack the writes to its new slots */
+        copy->shortage.delta_bytes = 0;
     }
-    judge(copy);
+    update_has_own_slots(copy);
 }
 
 bool scopes_follow_own(struct store_merger *merger)
@@ -45,7 +45,7 @@ bool scopes_follow_own(struct store_merger *merger)
     scope_of(own, &merger->scope);
     for (struct merger_copy *copy = merger->copies; copy < merger->copies + merger->config.n_copies; copy++) {
         copy->compared_retired = 0;
-        judge(copy);
+        update_has_own_slots(copy);
     }
     return true;
 }

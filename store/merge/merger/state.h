@@ -10,7 +10,7 @@
 #include "store/merge/payload.h"
 #include "store/merge/record.h"
 #include "store/merge/slots/scope.h"
-#include "store/merge/step.h"
+#include "store/merge/crdt_delta.h"
 #include "store/merger.h"
 
 /* The most keys, cells or deltas that a job examines in one call. */
@@ -24,12 +24,12 @@ struct gap {
     struct vector wanted;
     uint64_t distance; /* of the planned vector from `wanted` */
     uint64_t since_ms; /* when `distance` last shrank */
-    bool is_due;       /* the last result of steps_have_gap */
+    bool is_due;       /* the last result of deltas_have_gap */
 };
 
 /* State while a copy's next changes don't fit into memory. All zero if they fit. */
 struct shortage {
-    uint64_t step_bytes; /* the memory that the copy's next delta would add */
+    uint64_t delta_bytes; /* the memory that the copy's next delta would add */
     /* Set if a comparison would not fit either: */
     uint64_t missing_bytes;
     uint64_t write_limit; /* for clients and evictions until the next try; 0: none */
@@ -39,10 +39,10 @@ struct shortage {
 /* How the own group and a copy keep up with each other. In a *round* the copy merges all that the own group had at its
  * beginning, and then the own group merges all that the copy had by that time. */
 struct merger_link {
-    uint64_t acked_stamp, acked_ms; /* our last delta that the copy has merged, and when this node saw that */
-    uint64_t acked_bytes;           /* `bytes` of the last complete round */
-    bool is_awaited;                /* the window was full at the last store_merger_reserve */
-    bool is_up;                     /* false: the region counts as cut off */
+    uint64_t acked_timestamp, acked_ms; /* our last delta that the copy has merged, and when this node saw that */
+    uint64_t acked_bytes;               /* `bytes` of the last complete round */
+    bool is_awaited;                    /* the window was full at the last store_merger_reserve */
+    bool is_up;                         /* false: the region counts as cut off */
     struct {
         uint64_t began_ms, bytes; /* this group's store_memory at `began_ms` */
         bool is_returning;        /* the round is in its second half */
@@ -57,7 +57,7 @@ struct merger_copy {
     bool has_backlog;            /* at the last store_merger_next */
     uint32_t origin;             /* the copy's last known origin; 0: none so far */
     struct merge_sink sink;
-    struct step_queue queue; /* deltas of `origin` */
+    struct delta_queue queue; /* deltas of `origin` */
     struct gap gap;
     struct shortage shortage;
     struct merger_link link;
@@ -140,7 +140,7 @@ struct store_merger {
     /* The command that is proposed */
     struct buffer payload;
     bool is_staging;
-    size_t n_pieces; /* chunks proposed so far */
+    size_t n_chunks; /* chunks proposed so far */
     struct iovec argv[2 + STORE_MERGE_ORIGINS_MAX];
     char numbers[STORE_MERGE_ORIGINS_MAX][24];
 
@@ -176,15 +176,15 @@ size_t merger_payload_max(const struct store_merger *merger);
 /* Begins the payload. */
 struct buffer *merger_payload(struct store_merger *merger, enum payload_kind kind);
 
-/* steps.c */
-void steps_listen(struct merger_copy *copy);
+/* deltas.c */
+void deltas_listen(struct merger_copy *copy);
 /* Called on every node. Drops queued deltas that this group's vector covers. False: there are more to drop. */
-bool steps_trim(struct merger_copy *copy);
+bool deltas_trim(struct merger_copy *copy);
 /* True if the queued deltas continue from this group's vector without a gap. */
-bool steps_are_connected(const struct merger_copy *copy);
+bool deltas_are_connected(const struct merger_copy *copy);
 /* True if deltas can't close the copy's gap, so that a full comparison is due. */
-bool steps_have_gap(struct merger_copy *copy);
-enum store_merger_next steps_job(struct store_merger *merger);
+bool deltas_have_gap(struct merger_copy *copy);
+enum store_merger_next deltas_job(struct store_merger *merger);
 
 /* comparison.c */
 bool comparison_is_possible(const struct merger_copy *copy);
@@ -207,15 +207,15 @@ void reserve_follow(struct merger_copy *copy);
 /* On every node: see store/merge_eviction.h. */
 void victims_follow(struct store_merger *merger, const struct store_merger_view *view);
 
-/* room.c */
+/* memory_budget.c */
 /* The free memory needed to assemble a large payload in the store, if applying it adds `growth` bytes. */
-uint64_t room_for_staging(const struct store_merger *merger, uint64_t payload_bytes, int64_t growth);
+uint64_t memory_budget_for_staging(const struct store_merger *merger, uint64_t payload_bytes, int64_t growth);
 /* True if the copy's next delta fits into memory. Its growth is then counted as part of the payload's. */
-bool room_admit_step(struct merger_copy *copy, struct iovec step);
+bool memory_budget_admit_delta(struct merger_copy *copy, struct iovec step);
 /* True if a comparison with the copy fits into memory whatever the keys are, so that it need not be measured. */
-bool room_is_ample(const struct merger_copy *copy);
+bool memory_budget_is_ample(const struct merger_copy *copy);
 /* True if the measured comparison fits into memory. Otherwise records a shortage for its source. */
-bool room_admit_comparison(struct store_merger *merger);
+bool memory_budget_admit_comparison(struct store_merger *merger);
 
 /* retirement.c */
 /* Fills `origins` with those that the own group has yet to retire. Returns how many there are. */

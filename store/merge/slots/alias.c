@@ -28,7 +28,7 @@ static uint64_t rename_lot(const struct store_merge_aliases *aliases, const stru
 {
     for (const struct version *v = head->at; v < head->at + head->n; v++) {
         if (lots_is_anchor(v) && lots_name(v->dot) == lot) {
-            return lots_name((struct dot){alias_of(aliases, v->dot.origin), v->dot.stamp});
+            return lots_name((struct dot){alias_of(aliases, v->dot.origin), v->dot.timestamp});
         }
     }
     return lot;
@@ -57,15 +57,15 @@ static void rename_elements(struct merge *merge, const struct store_merge_aliase
     struct cell *cell = &merge->cells[1];
     struct value_change elements;
     struct value all;
-    struct place place;
+    struct cursor cursor;
 
     if (!change_elements_anew(merge, &elements, &all)) {
         return;
     }
-    for (bool more = value_at(&all, 0, &place); more; more = place_next(&place)) {
+    for (bool more = value_at(&all, 0, &cursor); more; more = cursor_next(&cursor)) {
         struct hash_field field;
         struct body_value old;
-        hash_field_read(&field, place.element);
+        hash_field_read(&field, cursor.element);
         rename_cell(merge, aliases, field.value, cell);
         if (label_is_valid(field.name) && cell_is_live(cell) &&
             body_find(body, label_type(field.name), without_tag(field.name), &old)) {
@@ -116,11 +116,11 @@ static void note_head_cb(void *ctx, struct key *key)
 static void rename_keys(struct store *store, const struct store_merge_aliases *aliases)
 {
     struct buffer names = {0};
-    uint64_t cursor = 0;
+    uint64_t scan_cursor = 0;
 
     do {
         buffer_clear(&names);
-        cursor = table_scan(database_table(store, DATABASE_CELLS), cursor, note_head_cb, &names);
+        scan_cursor = table_scan(database_table(store, DATABASE_CELLS), scan_cursor, note_head_cb, &names);
         for (struct reader r = reader_of(buffer_bytes(&names)); reader_has_more(&r);) {
             const struct iovec name = take_text(&r, SIZE_MAX);
             assert(name.iov_len > 0);
@@ -128,7 +128,7 @@ static void rename_keys(struct store *store, const struct store_merge_aliases *a
                 rename_key(store->merge, aliases, name);
             }
         }
-    } while (cursor != 0);
+    } while (scan_cursor != 0);
     buffer_fini(&names);
 }
 
@@ -141,7 +141,7 @@ static void rename_vector(const struct store_merge_aliases *aliases, struct vect
     vector_copy(&old, vector);
     vector->n = 0;
     for (unsigned i = 0; i < old.n; i++) {
-        (void)vector_raise(vector, (struct dot){alias_of(aliases, old.at[i].origin), old.at[i].stamp});
+        (void)vector_raise(vector, (struct dot){alias_of(aliases, old.at[i].origin), old.at[i].timestamp});
     }
 }
 

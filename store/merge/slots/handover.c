@@ -5,7 +5,7 @@
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/merge/hooks.h"
 #include "store/merge/slots/scope.h"
-#include "store/merge/step.h"
+#include "store/merge/crdt_delta.h"
 #include "store/plant.h"
 #include "store/value/hash.h"
 
@@ -86,13 +86,13 @@ static void find_common(const struct merge *merge, const struct handover *h, str
     for (unsigned i = 0; i < theirs->n; i++) {
         struct dot dot = theirs->at[i];
         if (keeps_some && !(h->continues_origin && dot.origin == own.origin) && !vector_has_seen(mine, dot)) {
-            dot.stamp = vector_get(mine, dot.origin);
+            dot.timestamp = vector_get(mine, dot.origin);
         }
-        if (dot.stamp != 0) {
+        if (dot.timestamp != 0) {
             (void)vector_raise(common, dot);
         }
     }
-    if (h->continues_origin && own.stamp != 0) {
+    if (h->continues_origin && own.timestamp != 0) {
         (void)vector_raise(common, own);
     }
     if (STORE_PLANT(STORE_PLANT_MERGE_VECTOR_STAYS)) {
@@ -141,11 +141,11 @@ static const char *take_over(struct merge *merge, struct handover *h)
 
 /* --- Moves, recoveries and restores ------------------------------------------------------------------------------- */
 
-void handover_end_step(struct store *store)
+void handover_end_delta(struct store *store)
 {
     if (store->merge != NULL) {
-        step_end(store->merge, NULL);
-        step_flush(store->merge);
+        crdt_delta_end(store->merge, NULL);
+        crdt_delta_flush(store->merge);
     }
 }
 
@@ -166,9 +166,9 @@ const char *handover_arrive(struct store *store, struct iovec state)
 
 uint64_t handover_time_ms(const struct store *store)
 {
-    const struct merge *merge = STORE_PLANT(STORE_PLANT_MERGE_STAMPS_REPEAT) ? NULL : store->merge;
+    const struct merge *merge = STORE_PLANT(STORE_PLANT_MERGE_TIMESTAMPS_REPEAT) ? NULL : store->merge;
     const uint64_t next_ms =
-        merge != NULL ? (vector_get(&merge->vector, merge->origin) >> STORE_MERGE_STAMP_SHIFT) + 1 : 0;
+        merge != NULL ? (vector_get(&merge->vector, merge->origin) >> STORE_MERGE_TIMESTAMP_SHIFT) + 1 : 0;
 
     return next_ms > store->time_ms ? next_ms : store->time_ms;
 }
@@ -230,13 +230,13 @@ void handover_count_field(struct store *store, struct iovec element, uint64_t by
 
     hash_field_read(&field, element);
     count_cell(store->merge, field.value, by);
-    (void)keyspace_goes_on(store, KEYSPACE_WORK_ELEMENT);
+    (void)keyspace_should_continue(store, KEYSPACE_WORK_ELEMENT);
 }
 
 void handover_count_key(struct store *store, const struct key *key, uint64_t by)
 {
     struct value elements;
-    struct place place;
+    struct cursor cursor;
 
     if (key == NULL || store->selected != DATABASE_CELLS) {
         return;
@@ -245,8 +245,8 @@ void handover_count_key(struct store *store, const struct key *key, uint64_t by)
         count_cell(store->merge, key_value(key), by);
     } else if (hidden_kind_of(key_name(key)) == HIDDEN_ELEMENTS && key_type(key) == KEYSPACE_HASH) {
         value_open(&elements, key, KEYSPACE_HASH);
-        for (bool more = value_at(&elements, 0, &place); more; more = place_next(&place)) {
-            handover_count_field(store, place.element, by);
+        for (bool more = value_at(&elements, 0, &cursor); more; more = cursor_next(&cursor)) {
+            handover_count_field(store, cursor.element, by);
         }
     }
 }

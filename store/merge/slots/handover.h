@@ -10,7 +10,7 @@
 struct key;
 
 /* Ends the current delta. Call before the table of slots changes, so that no delta spans two scopes. */
-void handover_end_step(struct store *store);
+void handover_end_delta(struct store *store);
 /* The target of a move becomes ready. `state` is the source's store_merge_state. */
 const char *handover_arrive(struct store *store, struct iovec state);
 /* Call at `give`. Returns the cluster time from which the target's timestamps are above all of the source's. */

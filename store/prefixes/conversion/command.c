@@ -95,7 +95,7 @@ static const char *set_complete(struct store *store, const struct store_marker *
 
 static const char *execute(const struct store_call *outer, const struct store_command *command, struct staged *s)
 {
-    char scores[STAGED_WORDS_MAX / 2][NUMBER_DOUBLE_BYTES_MAX];
+    char scores[STAGED_ARGS_MAX / 2][NUMBER_DOUBLE_BYTES_MAX];
     struct store *store = outer->store;
     const struct iovec name = s->argv[1];
     struct store_call call = {
@@ -137,7 +137,7 @@ static const char *run_batch(struct store_call *call, bool only_deletes)
     while (error == NULL && staged_read(&r, &staged)) {
         const struct store_command *command = command_of(&staged, only_deletes);
         error = command != NULL ? execute(call, command, &staged) : SYNTAX;
-        (void)keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(store, KEYSPACE_WORK_KEY);
     }
     database_select(store, selected);
     return r.ok ? error : SYNTAX;
@@ -147,7 +147,7 @@ static const char *check_record_cb(const void *ctx, struct batch_record *r)
 {
     const struct store_call *call = ctx;
 
-    if (r->database == DATABASE_RECEIPTS && r->kind == BATCH_KEY) {
+    if (r->database == DATABASE_IDMP && r->kind == BATCH_KEY) {
         r->deadline_ms += r->deadline_ms < INT64_MAX - RECORD_MARGIN_MS ? RECORD_MARGIN_MS : 0;
         return NULL;
     }

@@ -65,7 +65,7 @@ uint64_t store_marker_attempt(const struct store *store, struct iovec prefix)
     return marker_find(store, prefix, &marker) ? marker.attempt : 0;
 }
 
-unsigned store_settled_prefixes(const struct store *store)
+unsigned store_count_unfrozen_prefixes(const struct store *store)
 {
     struct store_prefix row;
     unsigned n = store->prefixes.n;

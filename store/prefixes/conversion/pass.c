@@ -64,7 +64,7 @@ static void fail(struct store_pass *p, const char *error)
 
 /* --- Keys that can't be merged ------------------------------------------------------------------------------------ */
 
-static void note_obstacle(struct store_pass *p, unsigned database, struct iovec name, const char *why)
+static void note_unmergeable(struct store_pass *p, unsigned database, struct iovec name, const char *why)
 {
     char shown[NAMED_BYTES + sizeof "\\xff"] = "", place[sizeof ", db 4294967295"] = "";
     const uint8_t *bytes = name.iov_base;
@@ -89,7 +89,7 @@ static void note_obstacle(struct store_pass *p, unsigned database, struct iovec 
     }
 }
 
-static void report_obstacles(struct store_pass *p)
+static void report_unmergeable(struct store_pass *p)
 {
     char more[32] = "";
 
@@ -117,7 +117,7 @@ static bool queue_delta(struct store_pass *p, const struct store_change *change)
     delta.database = change->database;
     delta.flags = STAGED_DELTA;
     delta.argc = effect.n_head + effect.n_tail;
-    const bool is_short = effect.kind == STORE_EFFECT_COMMAND && delta.argc <= STAGED_WORDS_MAX &&
+    const bool is_short = effect.kind == STORE_EFFECT_COMMAND && delta.argc <= STAGED_ARGS_MAX &&
                           !(effect.n_head > 0 && arg_is(effect.head[0], "restore"));
     if (is_short) {
         for (unsigned i = 0; i < delta.argc; i++) {
@@ -175,10 +175,10 @@ static void take_large(struct store_pass *p, unsigned database, const struct key
 
 static void take_key(struct store_pass *p, unsigned database, const struct key *key)
 {
-    const char *obstacle = staged_obstacle(key, p->config.rules, p->config.entry_bytes_max);
+    const char *obstacle = staged_unmergeable_reason(key, p->config.rules, p->config.entry_bytes_max);
 
     if (obstacle != NULL) {
-        note_obstacle(p, database, key_name(key), obstacle);
+        note_unmergeable(p, database, key_name(key), obstacle);
     } else if (is_large(key)) {
         take_large(p, database, key);
     } else if (p->config.kind == STORE_PASS_COPY) {
@@ -187,12 +187,12 @@ static void take_key(struct store_pass *p, unsigned database, const struct key *
 }
 
 /* Continues staging a large collection. True: none is left, and the queue can take further keys. */
-static bool make_room(struct store_pass *p)
+static bool drain_large_collection(struct store_pass *p)
 {
     while (p->bulk.large != NULL && queued_bytes(p) < batch_bytes(p)) {
         const enum staged_part part = staged_bulk_next(&p->bulk, &p->queue, p->config.entry_bytes_max);
         if (part == STAGED_TOO_LONG) {
-            note_obstacle(p, p->bulk.database, buffer_bytes(&p->bulk.name), "too large");
+            note_unmergeable(p, p->bulk.database, buffer_bytes(&p->bulk.name), "too large");
         }
         if (part != STAGED_MORE) {
             staged_bulk_end(&p->bulk, p->config.store);
@@ -224,7 +224,8 @@ static void visit_cb(void *ctx, struct key *key)
 
 static void walk(struct store_pass *p)
 {
-    for (p->visits = 0; make_room(p) && p->database < STORE_DATABASES && p->visits < VISITS_MAX; p->visits++) {
+    for (p->visits = 0; drain_large_collection(p) && p->database < STORE_DATABASES && p->visits < VISITS_MAX;
+         p->visits++) {
         const struct table *table = database_table(p->config.store, p->database);
         p->cursor = table->n_keys > 0 ? table_scan(table, p->cursor, visit_cb, p) : 0;
         p->database += p->cursor == 0;
@@ -241,7 +242,7 @@ static void repeat_changed(struct store_pass *p)
         p->round_at = 0;
         p->rounds += queued_bytes(p) < batch_bytes(p);
     }
-    for (; make_room(p) && p->round_at < p->round.n; p->round_at++) {
+    for (; drain_large_collection(p) && p->round_at < p->round.n; p->round_at++) {
         const unsigned database = p->round.at[p->round_at].group;
         const struct iovec name = name_set_at(&p->round, p->round_at);
         const struct key *key = keyspace_find_in(p->config.store, database, name);
@@ -256,7 +257,7 @@ static void repeat_changed(struct store_pass *p)
 /* --- Batches ------------------------------------------------------------------------------------------------------ */
 
 /* Moves whole commands from the queue to the batch: at least one. */
-static void cut_batch(struct store_pass *p)
+static void fill_batch(struct store_pass *p)
 {
     const struct iovec rest = {p->queue.data + p->queue_at, queued_bytes(p)};
     struct reader r = reader_of(rest);
@@ -294,9 +295,9 @@ static void next_commands(struct store_pass *p)
         buffer_clear(&p->queue);
     }
     if (p->obstacles > 0 && (p->config.kind == STORE_PASS_COPY || is_drained(p))) {
-        report_obstacles(p);
+        report_unmergeable(p);
     } else if (queued_bytes(p) > 0) {
-        cut_batch(p);
+        fill_batch(p);
     }
     p->has_caught_up = p->has_caught_up || is_drained(p) || p->rounds > ROUNDS_MAX;
 }

@@ -1,6 +1,6 @@
 #include "store/prefixes/conversion/records.h"
 
-#include "store/guards/receipt.h"
+#include "store/guards/idmp_record.h"
 #include "store/keyspace/state.h"
 #include "store/migration/arrive.h"
 #include "store/migration/send.h"
@@ -29,8 +29,8 @@ static bool wants_cb(const void *ctx, unsigned database, const struct key *key)
 {
     const struct store_pass_config *config = ctx;
 
-    if (database == DATABASE_RECEIPTS) {
-        return store_is_sharded(config->store) && pass_has_name(config, receipt_subject(key));
+    if (database == DATABASE_IDMP) {
+        return store_is_sharded(config->store) && pass_has_name(config, idmp_record_subject(key));
     }
     return config->rules == 0 && pass_has_key(config, key_name(key));
 }
@@ -45,8 +45,8 @@ bool records_init(struct records *records, const struct store_pass_config *confi
     }
     const struct migration_choice choice = {.wants = wants_cb,
                                             .ctx = config,
-                                            .first_database = config->rules != 0 ? DATABASE_RECEIPTS : 0,
-                                            .collection_piece_bytes =
+                                            .first_database = config->rules != 0 ? DATABASE_IDMP : 0,
+                                            .collection_chunk_bytes =
                                                 config->entry_bytes_max - 2 * records->batch_bytes};
     records->migration = migration_begin_for(config->store, &choice);
     return records->migration != NULL;
@@ -77,11 +77,11 @@ void records_next(struct records *records, struct buffer *to)
 /* An idempotency record that has only the beginning of its key goes to all shards. */
 static struct iovec key_of(const struct batch_record *record)
 {
-    if (record->database != DATABASE_RECEIPTS) {
+    if (record->database != DATABASE_IDMP) {
         return record->name;
     }
-    const struct iovec subject = receipt_subject_of(record->body);
-    return subject.iov_len < RECEIPT_SUBJECT_MAX ? subject : (struct iovec){0};
+    const struct iovec subject = idmp_record_subject_of(record->body);
+    return subject.iov_len < IDMP_RECORD_SUBJECT_MAX ? subject : (struct iovec){0};
 }
 
 void records_select(struct iovec batch, bool (*wants)(void *ctx, struct iovec key), void *ctx, struct buffer *to)

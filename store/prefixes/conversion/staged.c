@@ -23,7 +23,7 @@
 void staged_write(struct buffer *out, const struct staged *command)
 {
     assert(command->argc >= 2);
-    assert(command->argc <= STAGED_WORDS_MAX);
+    assert(command->argc <= STAGED_ARGS_MAX);
     buffer_add_fixed(out, command->database, 1);
     buffer_add_fixed(out, command->flags, 1);
     buffer_add_fixed(out, command->argc, 2);
@@ -41,7 +41,7 @@ bool staged_read(struct reader *r, struct staged *command)
     command->flags = (unsigned)take_fixed(r, 1);
     command->argc = (unsigned)take_fixed(r, 2);
     r->ok = r->ok && command->database < STORE_DATABASES && command->flags <= STAGED_SCORES && command->argc >= 2 &&
-            command->argc <= STAGED_WORDS_MAX;
+            command->argc <= STAGED_ARGS_MAX;
     for (unsigned i = 0; r->ok && i < command->argc; i++) {
         command->argv[i] = take_text(r, i == 1 ? MERGED_NAME_BYTES_MAX : STORE_VALUE_BYTES_MAX);
         const bool is_score = command->flags == STAGED_SCORES && i >= 2 && i % 2 == 0;
@@ -60,7 +60,7 @@ static bool fits(const struct key *key, size_t entry_bytes_max)
            OVERHEAD_BYTES + name_bytes + (key_large(key) != NULL ? 0 : key_value_bytes(key)) <= entry_bytes_max;
 }
 
-const char *staged_obstacle(const struct key *key, unsigned rules, size_t entry_bytes_max)
+const char *staged_unmergeable_reason(const struct key *key, unsigned rules, size_t entry_bytes_max)
 {
     const bool is_string = key_type(key) == KEYSPACE_STRING, is_bounded = (rules & STORE_MERGE_BOUNDED) != 0;
     int64_t units;
@@ -133,16 +133,16 @@ static void write_elements(struct buffer *out, unsigned database, struct iovec n
                            uint64_t *rank)
 {
     const enum keyspace_type type = value->type->type;
-    double scores[STAGED_WORDS_MAX / 2];
+    double scores[STAGED_ARGS_MAX / 2];
     struct staged command;
-    struct place place;
-    bool more = value_at(value, *rank, &place);
+    struct cursor cursor;
+    bool more = value_at(value, *rank, &cursor);
 
     begin(&command, type == KEYSPACE_HASH ? "hset" : type == KEYSPACE_ZSET ? "zadd" : "sadd", database, name);
-    for (size_t bytes = 0; more && bytes < CHUNK_BYTES && command.argc < STAGED_WORDS_MAX; ++*rank) {
-        add_element(&command, type, place.element, &scores[command.argc / 2]);
-        bytes += place.element.iov_len;
-        more = place_next(&place);
+    for (size_t bytes = 0; more && bytes < CHUNK_BYTES && command.argc < STAGED_ARGS_MAX; ++*rank) {
+        add_element(&command, type, cursor.element, &scores[command.argc / 2]);
+        bytes += cursor.element.iov_len;
+        more = cursor_next(&cursor);
     }
     staged_write(out, &command);
 }

@@ -7,7 +7,7 @@
 #include "store/merge/buffer.h"
 #include "store/value/value.h"
 
-#define STAGED_WORDS_MAX 258u
+#define STAGED_ARGS_MAX 258u
 
 enum staged_flag {
     STAGED_DELTA = 1u << 0, /* it repeats a client's command, which is only right if the key exists */
@@ -17,7 +17,7 @@ enum staged_flag {
 /* A decoded staged command. The arguments are borrowed. */
 struct staged {
     unsigned database, flags, argc;
-    struct iovec argv[STAGED_WORDS_MAX];
+    struct iovec argv[STAGED_ARGS_MAX];
 };
 
 void staged_write(struct buffer *out, const struct staged *command);
@@ -26,7 +26,7 @@ bool staged_read(struct reader *r, struct staged *command);
 
 /* Why a merge prefix with these rules can't have the key, in a word or two. NULL: it can, unless an element is too
  * long. */
-const char *staged_obstacle(const struct key *key, unsigned rules, size_t entry_bytes_max);
+const char *staged_unmergeable_reason(const struct key *key, unsigned rules, size_t entry_bytes_max);
 /* Writes the commands that recreate the key, replacing any old one. The key must be mergeable, and not large. */
 void staged_write_key(struct buffer *out, unsigned database, const struct key *key, unsigned rules);
 void staged_write_delete(struct buffer *out, unsigned database, struct iovec name);

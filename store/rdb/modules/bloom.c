@@ -20,7 +20,7 @@ static bool save_bits(const struct rdb_saving *s, uint64_t offset, uint64_t len)
         const struct iovec bits = bloom_bits(&s->value, offset + done, len - done);
         rdb_write(s->writer, bits.iov_base, bits.iov_len);
         done += bits.iov_len;
-        goes_on = keyspace_goes_on(s->store, KEYSPACE_WORK_KEY + bits.iov_len);
+        goes_on = keyspace_should_continue(s->store, KEYSPACE_WORK_KEY + bits.iov_len);
     }
     return goes_on;
 }

@@ -27,7 +27,7 @@ struct item {
         ITEM_UNSIGNED,
         ITEM_NEGATIVE,
         ITEM_REAL,
-        ITEM_WORD,
+        ITEM_LITERAL,
         ITEM_TEXT,
         ITEM_BYTES,
         ITEM_ARRAY,
@@ -69,14 +69,14 @@ CALLBACK(negint32, uint32_t, .kind = ITEM_NEGATIVE, .number = value)
 CALLBACK(negint64, uint64_t, .kind = value <= INT64_MAX ? ITEM_NEGATIVE : ITEM_REFUSED, .number = value)
 CALLBACK(single, float, .kind = ITEM_REAL, .real = value)
 CALLBACK(real, double, .kind = ITEM_REAL, .real = value)
-CALLBACK(boolean, bool, .kind = ITEM_WORD, .data = value ? "true" : "false")
+CALLBACK(boolean, bool, .kind = ITEM_LITERAL, .data = value ? "true" : "false")
 CALLBACK(array, uint64_t, .kind = ITEM_ARRAY, .number = value)
 CALLBACK(map, uint64_t, .kind = ITEM_MAP, .number = value)
 CALLBACK(tag, uint64_t, .kind = ITEM_TAG, .number = value)
 
 static void null_cb(void *item)
 {
-    *(struct item *)item = (struct item){.kind = ITEM_WORD, .data = "null"};
+    *(struct item *)item = (struct item){.kind = ITEM_LITERAL, .data = "null"};
 }
 
 static void text_cb(void *item, cbor_data data, uint64_t len)
@@ -133,7 +133,7 @@ static bool goes_on(const struct converter *c, uint64_t work)
 
 /* --- Scalars ------------------------------------------------------------------------------------------------------ */
 
-static void put_word(struct converter *c, const char *word)
+static void put_literal(struct converter *c, const char *word)
 {
     json_buffer_add(c->to, word, strlen(word));
 }
@@ -142,7 +142,7 @@ static void put_unsigned(struct converter *c, uint64_t value)
 {
     char text[JSON_NUMBER_BYTES];
     (void)snprintf(text, sizeof text, "%" PRIu64, value);
-    put_word(c, text);
+    put_literal(c, text);
 }
 
 /* Redis, too, reads what JSON lacks as null. */
@@ -152,7 +152,7 @@ static void put_number(struct converter *c, struct json_number number)
     if (isfinite(number.real)) {
         json_buffer_add(c->to, text, json_number_write(text, number));
     } else {
-        put_word(c, "null");
+        put_literal(c, "null");
     }
 }
 
@@ -162,7 +162,7 @@ static void put_string(struct converter *c, const uint8_t *text, size_t len)
     json_buffer_add_char(c->to, '"');
     for (size_t i = 0; i < len && (i % 4096 != 4095 || goes_on(c, 4096)); i++) {
         if (text[i] < ' ') {
-            put_word(c, (char[]){'\\', 'u', '0', '0', digits[text[i] / 16], digits[text[i] % 16], '\0'});
+            put_literal(c, (char[]){'\\', 'u', '0', '0', digits[text[i] / 16], digits[text[i] % 16], '\0'});
             continue;
         }
         if (text[i] == '"' || text[i] == '\\') {
@@ -242,12 +242,12 @@ static bool put_typed_array(struct converter *c, uint64_t tag)
     if (type == end || bytes.kind != ITEM_BYTES || bytes.number % type->width != 0) {
         return false;
     }
-    put_word(c, "[");
+    put_literal(c, "[");
     for (size_t at = 0; at < bytes.number && goes_on(c, (uint64_t)RDB_WORK_PACKED * type->width); at += type->width) {
-        put_word(c, at > 0 ? "," : "");
+        put_literal(c, at > 0 ? "," : "");
         put_typed(c, type, (const uint8_t *)bytes.data + at);
     }
-    put_word(c, "]");
+    put_literal(c, "]");
     return true;
 }
 
@@ -259,10 +259,10 @@ static void end_value(struct converter *c)
     for (; c->depth > 0; c->depth--) {
         struct container *inner = &c->open[c->depth - 1];
         if (--inner->left > 0) {
-            put_word(c, inner->is_map && inner->left % 2 == 1 ? ":" : ",");
+            put_literal(c, inner->is_map && inner->left % 2 == 1 ? ":" : ",");
             return;
         }
-        put_word(c, inner->is_map ? "}" : "]");
+        put_literal(c, inner->is_map ? "}" : "]");
     }
 }
 
@@ -278,15 +278,15 @@ static bool put_leaf(struct converter *c, const struct item *item)
     case ITEM_REAL:
         put_number(c, (struct json_number){.real = item->real});
         return true;
-    case ITEM_WORD:
-        put_word(c, item->data);
+    case ITEM_LITERAL:
+        put_literal(c, item->data);
         return true;
     case ITEM_TEXT:
         put_string(c, item->data, item->number);
         return true;
     case ITEM_ARRAY:
     case ITEM_MAP:
-        put_word(c, item->kind == ITEM_MAP ? "{}" : "[]");
+        put_literal(c, item->kind == ITEM_MAP ? "{}" : "[]");
         return item->number == 0;
     case ITEM_TAG:
         return put_typed_array(c, item->number);
@@ -309,7 +309,7 @@ bool cbor_text_convert(const struct rdb_reader *reader, struct iovec cbor, size_
         const bool is_map = item.kind == ITEM_MAP;
         if ((is_map || item.kind == ITEM_ARRAY) && item.number > 0 && c.depth < JSON_DEPTH_MAX) {
             c.open[c.depth++] = (struct container){is_map ? 2 * item.number : item.number, is_map};
-            put_word(&c, is_map ? "{" : "[");
+            put_literal(&c, is_map ? "{" : "[");
         } else {
             ok = put_leaf(&c, &item);
             end_value(&c);

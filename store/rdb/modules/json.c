@@ -85,7 +85,7 @@ static bool load(struct rdb_reader *reader, const struct rdb_type *type, unsigne
         return false;
     }
     json_open_value(&document, &change->value, change->store);
-    const bool has_room = json_needs_room_for(&document, text.bytes);
+    const bool has_room = json_needs_memory_for(&document, text.bytes);
     if (has_room) {
         json_build(change, text.bytes);
     }

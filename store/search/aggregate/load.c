@@ -110,7 +110,7 @@ static void add_pair(struct loader *l, struct cell *pairs, struct iovec name, st
 static void add_document(struct loader *l, struct cell *pairs)
 {
     struct query *q = l->query;
-    struct place place;
+    struct cursor cursor;
     struct hash_field field;
 
     if (q->source.is_json) {
@@ -118,8 +118,8 @@ static void add_document(struct loader *l, struct cell *pairs)
         add_pair(l, pairs, arg_of("$"), cell_of_text(json_as_text(&q->source.json, &root, &l->json)));
         return;
     }
-    for (bool more = value_at(&q->source.hash, 0, &place); more && query_spend(q, 10); more = place_next(&place)) {
-        hash_field_read(&field, place.element);
+    for (bool more = value_at(&q->source.hash, 0, &cursor); more && query_spend(q, 10); more = cursor_next(&cursor)) {
+        hash_field_read(&field, cursor.element);
         if (field.deadline_ms > l->time_ms) {
             add_pair(l, pairs, field.name, cell_of_text(field.value));
         }

@@ -26,7 +26,7 @@ static struct iovec counted(struct parser *p, struct iovec word)
 
 static struct iovec take_property(struct parser *p, struct search_options *o)
 {
-    const struct iovec word = counted(p, search_option_word(o));
+    const struct iovec word = counted(p, search_option_arg(o));
     return arg_begins_with(word, arg_of("@")) ? term_value(word) : word;
 }
 
@@ -37,7 +37,7 @@ static unsigned take_column(struct parser *p, struct search_options *o)
 
 static struct iovec take_alias(struct parser *p, struct search_options *o, struct iovec otherwise)
 {
-    return search_option_is(o, "AS") ? counted(p, search_option_word(o)) : otherwise;
+    return search_option_is(o, "AS") ? counted(p, search_option_arg(o)) : otherwise;
 }
 
 static struct agg_step *add_step(struct agg_pipeline *pipeline, enum agg_kind kind)
@@ -72,7 +72,7 @@ static void parse_expression(struct parser *p, enum agg_kind kind)
 {
     struct agg_columns *columns = &p->pipeline->columns;
     struct agg_step *step = add_step(p->pipeline, kind);
-    const struct iovec text = counted(p, search_option_word(&p->options));
+    const struct iovec text = counted(p, search_option_arg(&p->options));
 
     step->expression = agg_expression_compile(columns, text);
     if (kind == AGG_APPLY) {
@@ -202,7 +202,7 @@ static void parse_query_option(struct parser *p)
     if (search_option_is(o, "PARAMS")) {
         (void)search_option_list(o, ARGUMENTS_MAX);
     } else if (search_option_is(o, "DIALECT") || search_option_is(o, "TIMEOUT") || search_option_is(o, "LANGUAGE")) {
-        (void)search_option_word(o);
+        (void)search_option_arg(o);
     } else if (!search_option_is(o, "VERBATIM") && !search_option_is(o, "WITHCOUNT")) {
         search_option_refuse(o);
     }
@@ -230,7 +230,7 @@ static void parse_step(struct parser *p)
     } else if (search_option_is(o, "ADDSCORES")) {
         p->pipeline->has_scores = true;
     } else if (search_option_is(o, "SCORER")) { /* redis-py names one even if it asks for no scores */
-        p->scorer = search_option_word(o);
+        p->scorer = search_option_arg(o);
     } else {
         parse_query_option(p);
     }

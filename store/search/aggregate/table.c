@@ -111,7 +111,7 @@ static uint32_t *find_bucket(struct agg_table *t, struct cell entry)
 }
 
 /* Grows the hash table if needed. False: the aggregation has failed. */
-static bool make_room(struct agg_table *t)
+static bool ensure_capacity(struct agg_table *t)
 {
     if (2 * t->entries.len >= t->n_buckets) {
         t->n_buckets = t->n_buckets > 0 ? 4 * t->n_buckets : 64;
@@ -132,7 +132,7 @@ static void merge_group(struct agg_table *t, struct cell entry)
 {
     const struct agg_step *step = t->step;
 
-    if (!make_room(t)) {
+    if (!ensure_capacity(t)) {
         return;
     }
     uint32_t *bucket = find_bucket(t, entry);

@@ -8,8 +8,8 @@
 void agg_list_tags(struct query *q, struct iovec field_name, bool is_alone, struct reply_record *to)
 {
     const struct search_field *field = search_definition_field(&q->index->definition, field_name);
-    const struct search_content *c = &q->index->content;
-    struct place place;
+    const struct search_index_data *c = &q->index->content;
+    struct cursor cursor;
     size_t n = 0;
 
     if (field == NULL || field->type != SEARCH_TAG) {
@@ -19,16 +19,16 @@ void agg_list_tags(struct query *q, struct iovec field_name, bool is_alone, stru
     const uint8_t head = term_head(field->number, TERM_VALUE);
     q->budget_ns = QUERY_REPLY_BUDGETS * query_budget_ns(q->store);
     to->reply.ops->open(&to->reply);
-    for (bool more = postings_seek(&c->terms, term_span(&head, 1), 0, &place);
-         more && term_head_of(posting_term(&place)) == head;) {
-        const struct iovec term = posting_term(&place);
-        if (!id_set_has(&c->live, posting_id(&place)) || search_hides(q->store, c, posting_id(&place))) {
-            more = query_spend(q, 10) && place_next(&place);
+    for (bool more = postings_seek(&c->terms, term_span(&head, 1), 0, &cursor);
+         more && term_head_of(posting_term(&cursor)) == head;) {
+        const struct iovec term = posting_term(&cursor);
+        if (!id_set_has(&c->live, posting_id(&cursor)) || search_hides(q->store, c, posting_id(&cursor))) {
+            more = query_spend(q, 10) && cursor_next(&cursor);
             continue;
         }
         part_put_text(&to->reply, term_value(term));
         n++;
-        more = query_spend(q, SEEK_NS + term.iov_len) && postings_seek(&c->terms, term, ID_NONE, &place);
+        more = query_spend(q, SEEK_NS + term.iov_len) && postings_seek(&c->terms, term, ID_NONE, &cursor);
     }
     to->reply.ops->close(&to->reply, is_alone ? STORE_SET : STORE_ARRAY, n);
 }

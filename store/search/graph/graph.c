@@ -158,7 +158,8 @@ static uint64_t bytes_when_built(const struct graph *g, const struct graph_build
     return b->builder != NULL ? bytes_for(field, g->n_present > b->n_nodes ? g->n_present : b->n_nodes) : 0;
 }
 
-bool graph_fit(const struct graph *g, struct graph_build *b, const struct search_field *field, struct graph_room *room)
+bool graph_fit(const struct graph *g, struct graph_build *b, const struct search_field *field,
+               struct graph_budget *room)
 {
     if (b->builder != NULL && (builder_has_failed(b->builder) || bytes_when_built(g, b, field) > room->bytes)) {
         if (room->is_urgent) {
@@ -174,23 +175,23 @@ bool graph_fit(const struct graph *g, struct graph_build *b, const struct search
 
 /* Returns the memory that is left for other graphs. */
 static uint64_t end_tick(const struct graph *g, struct graph_build *b, const struct search_field *field,
-                         uint64_t room_bytes)
+                         uint64_t available_bytes)
 {
     const uint64_t bytes = bytes_when_built(g, b, field);
 
     b->rest_ticks -= b->rest_ticks > 0;
-    return room_bytes > bytes ? room_bytes - bytes : 0;
+    return available_bytes > bytes ? available_bytes - bytes : 0;
 }
 
 /* The margin keeps a field at the limit from being built again and again. */
 static bool may_begin(const struct graph *g, const struct graph_build *b, const struct search_field *field,
-                      uint64_t room_bytes)
+                      uint64_t available_bytes)
 {
     const uint64_t bytes = bytes_for(field, g->n_present);
-    return b->rest_ticks == 0 && bytes + bytes / 4 <= room_bytes;
+    return b->rest_ticks == 0 && bytes + bytes / 4 <= available_bytes;
 }
 
-uint64_t graph_tick(struct graph *g, const struct search_field *field, uint64_t budget_ns, uint64_t room_bytes,
+uint64_t graph_tick(struct graph *g, const struct search_field *field, uint64_t budget_ns, uint64_t available_bytes,
                     store_search_spawn *spawn)
 {
     const uint64_t scan_ns = g->n_present * distance_ns(distance_stride(field));
@@ -199,13 +200,13 @@ uint64_t graph_tick(struct graph *g, const struct search_field *field, uint64_t 
         drop(&g->searched);
     } else if (g->searched.builder != NULL) {
         builder_unlock(g->searched.builder); /* the query that has asked for it may be gone */
-    } else if (scan_ns > budget_ns && may_begin(g, &g->searched, field, room_bytes)) {
+    } else if (scan_ns > budget_ns && may_begin(g, &g->searched, field, available_bytes)) {
         begin(&g->searched, &g->present, field, spawn);
     }
-    return end_tick(g, &g->searched, field, room_bytes);
+    return end_tick(g, &g->searched, field, available_bytes);
 }
 
-uint64_t graph_tick_successor(struct graph *g, const struct search_field *field, uint64_t room_bytes,
+uint64_t graph_tick_successor(struct graph *g, const struct search_field *field, uint64_t available_bytes,
                               store_search_spawn *spawn)
 {
     const bool is_mostly_deleted = g->n_present < g->searched.n_nodes / 3;
@@ -213,13 +214,13 @@ uint64_t graph_tick_successor(struct graph *g, const struct search_field *field,
     if (g->searched.builder == NULL) {
         drop(&g->successor);
     } else if (g->successor.builder == NULL) {
-        if (may_begin(g, &g->successor, field, room_bytes) && (is_mostly_deleted || has_many_to_move(g))) {
+        if (may_begin(g, &g->successor, field, available_bytes) && (is_mostly_deleted || has_many_to_move(g))) {
             begin(&g->successor, &g->present, field, spawn);
         } else if (is_mostly_deleted) {
             drop(&g->searched);
         }
     }
-    return end_tick(g, &g->successor, field, room_bytes);
+    return end_tick(g, &g->successor, field, available_bytes);
 }
 
 void graph_fini(struct graph *g)

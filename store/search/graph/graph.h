@@ -27,7 +27,7 @@ struct graph {
     struct graph_build successor; /* while it is built, the searched graph gets no vectors */
 };
 
-struct graph_room {
+struct graph_budget {
     uint64_t bytes;
     bool is_urgent; /* a graph that doesn't fit is freed at once, not by another thread */
 };
@@ -36,16 +36,16 @@ struct graph_room {
 void graph_note(struct graph *graph, uint32_t id, bool has_vector);
 /* Hands the next vectors of the field's column to the builder, if that is idle. */
 void graph_feed(struct graph *graph, const struct search_field *field, const struct iovec *column);
-/* Call about every 100 ms to start or drop the graph. An exact scan may take `budget_ns`, and a new graph `room_bytes`.
- * Returns the bytes that are left. */
-uint64_t graph_tick(struct graph *graph, const struct search_field *field, uint64_t budget_ns, uint64_t room_bytes,
+/* Call about every 100 ms to start or drop the graph. An exact scan may take `budget_ns`, and a new graph
+ * `available_bytes`. Returns the bytes that are left. */
+uint64_t graph_tick(struct graph *graph, const struct search_field *field, uint64_t budget_ns, uint64_t available_bytes,
                     store_search_spawn *spawn);
 /* As graph_tick, for the successor, with the memory that the searched graphs of all fields have left over. */
-uint64_t graph_tick_successor(struct graph *graph, const struct search_field *field, uint64_t room_bytes,
+uint64_t graph_tick_successor(struct graph *graph, const struct search_field *field, uint64_t available_bytes,
                               store_search_spawn *spawn);
 /* Subtracts the final size of a build from `room`. False: the build had failed or did not fit, and is dropped. */
 bool graph_fit(const struct graph *graph, struct graph_build *build, const struct search_field *field,
-               struct graph_room *room);
+               struct graph_budget *room);
 /* An estimate of the graph's memory. */
 uint64_t graph_bytes(const struct graph *graph, const struct search_field *field);
 /* The links of a node, on its upper layers. */

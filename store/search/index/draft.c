@@ -115,7 +115,7 @@ static bool add_point(struct search_draft *d, const struct search_field *field, 
 static bool add_vector(struct search_draft *d, const struct search_field *field, struct search_source *s)
 {
     const size_t bytes = distance_stride(field) * sizeof(float);
-    float *vector = (void *)buffer_room(&d->floats, bytes);
+    float *vector = (void *)buffer_tail_space(&d->floats, bytes);
 
     if (s->kind == JSON_NULL) {
         return true;
@@ -251,7 +251,7 @@ static void write_record(struct search_draft *d, struct iovec name, uint64_t due
     const struct draft_term *terms = (void *)d->terms.data;
     const size_t head = search_record_head_bytes(name.iov_len), begin = head + n * sizeof(struct search_record_term);
     const size_t most = begin + d->bytes.len + 8;
-    uint8_t *block = memset(buffer_room(&d->block, most), 0, most);
+    uint8_t *block = memset(buffer_tail_space(&d->block, most), 0, most);
     struct search_record *record = (void *)block;
     struct search_record_term *ends = (void *)(block + head);
     uint32_t end = 0;

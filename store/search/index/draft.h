@@ -22,7 +22,7 @@ struct search_draft {
     struct buffer words; /* if `has_new_words`: their terms, length-prefixed. An empty one ends a value */
     struct iovec vectors[SEARCH_FIELDS_MAX]; /* by field; prepared as in distance.h */
     struct search_error failure;             /* why the record has failed */
-    uint64_t work;                           /* in the units of keyspace_goes_on */
+    uint64_t work;                           /* in the units of keyspace_should_continue */
     /* private */
     size_t read_bytes;
     uint64_t text_hash;

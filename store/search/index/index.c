@@ -38,7 +38,7 @@ struct search_index *search_index_new(struct iovec stored, uint64_t secret_seed,
 
 void search_index_clear(struct search_index *index, struct memory *heir)
 {
-    struct search_content *c = &index->content;
+    struct search_index_data *c = &index->content;
     if (c->nodes.memory != NULL) {
         memory_absorb(heir, c->nodes.memory);
     }
@@ -54,7 +54,7 @@ void search_index_clear(struct search_index *index, struct memory *heir)
     free(c->records);
     free(c->slots);
     free(c->free_ids);
-    *c = (struct search_content){0};
+    *c = (struct search_index_data){0};
     index->state = SEARCH_UNBUILT;
     index->cursor = 0;
 }
@@ -104,7 +104,7 @@ void search_index_announce(struct search_index *index, struct iovec name, const 
 
 static void grow_arrays(struct search_index *index)
 {
-    struct search_content *c = &index->content;
+    struct search_index_data *c = &index->content;
     assert(c->capacity < UINT32_MAX / 4);
     c->capacity += c->capacity / 2 + 16;
     c->records = resize(c->records, c->capacity * sizeof *c->records);
@@ -125,7 +125,7 @@ static void grow_arrays(struct search_index *index)
 
 static uint32_t take_id(struct search_index *index)
 {
-    struct search_content *c = &index->content;
+    struct search_index_data *c = &index->content;
     if (c->n_free > 0) {
         return c->free_ids[--c->n_free];
     }
@@ -156,35 +156,36 @@ static struct iovec name_term(const struct search_index *index, struct iovec nam
 
 bool search_index_find(const struct search_index *index, struct iovec name, uint32_t *id)
 {
-    struct place place;
+    struct cursor tree_cursor;
     const struct iovec term = name_term(index, name);
-    if (!postings_seek(&index->content.names, term, 0, &place) || !arg_equal(posting_term(&place), term)) {
+    if (!postings_seek(&index->content.names, term, 0, &tree_cursor) || !arg_equal(posting_term(&tree_cursor), term)) {
         return false;
     }
-    *id = posting_id(&place);
+    *id = posting_id(&tree_cursor);
     return true;
 }
 
 const struct search_record *search_index_first_due(const struct search_index *index, uint64_t time_ms)
 {
-    struct place place;
-    const bool is_due = tree_at(&index->content.deadlines, 0, &place) && term_load(place.element.iov_base) <= time_ms;
-    return is_due ? index->content.records[posting_id(&place)] : NULL;
+    struct cursor tree_cursor;
+    const bool is_due =
+        tree_at(&index->content.deadlines, 0, &tree_cursor) && term_load(tree_cursor.element.iov_base) <= time_ms;
+    return is_due ? index->content.records[posting_id(&tree_cursor)] : NULL;
 }
 
 const struct search_record *search_index_postponed(const struct search_index *index, uint64_t move)
 {
     const uint64_t from_ms[] = {POSTPONED_MS, POSTPONED_MS + move + 1};
     uint8_t bytes[TERM_NUMBER_BYTES];
-    struct place place;
+    struct cursor tree_cursor;
 
     for (unsigned i = 0; i < 2; i++) {
         term_store(bytes, from_ms[i]);
-        if (!postings_seek(&index->content.deadlines, term_span(bytes, sizeof bytes), 0, &place)) {
+        if (!postings_seek(&index->content.deadlines, term_span(bytes, sizeof bytes), 0, &tree_cursor)) {
             break;
         }
-        if (term_load(place.element.iov_base) != POSTPONED_MS + move) {
-            return index->content.records[posting_id(&place)];
+        if (term_load(tree_cursor.element.iov_base) != POSTPONED_MS + move) {
+            return index->content.records[posting_id(&tree_cursor)];
         }
     }
     return NULL;
@@ -195,7 +196,7 @@ const struct search_record *search_index_postponed(const struct search_index *in
 /* The postings of a record take about as much memory as the record. */
 uint64_t search_index_charge(const struct search_index *index, uint32_t id)
 {
-    const struct search_content *c = &index->content;
+    const struct search_index_data *c = &index->content;
     uint64_t bytes = 2 * (uint64_t)c->records[id]->bytes + WORD_CHARGE * (uint64_t)c->records[id]->n_words;
     for (unsigned i = 0; i < index->definition.n_fields; i++) {
         bytes += c->vectors[i] != NULL ? sizeof(struct iovec) + c->vectors[i][id].iov_len : 0;
@@ -205,7 +206,7 @@ uint64_t search_index_charge(const struct search_index *index, uint32_t id)
 
 uint64_t search_index_array_bytes(const struct search_index *index)
 {
-    const struct search_content *c = &index->content;
+    const struct search_index_data *c = &index->content;
     uint64_t each = sizeof *c->records + sizeof *c->slots + sizeof *c->free_ids +
                     (c->texts.of != NULL ? sizeof *c->texts.of + 1 : 0);
     for (unsigned i = 0; i < index->definition.n_fields; i++) {
@@ -217,7 +218,7 @@ uint64_t search_index_array_bytes(const struct search_index *index)
 /* `by` is 1 or -1. */
 static void count(struct search_index *index, uint32_t id, uint64_t by)
 {
-    struct search_content *c = &index->content;
+    struct search_index_data *c = &index->content;
     const struct search_record *record = c->records[id];
     if (record != NULL) {
         *(record->has_failed ? &c->n_failed : &c->n_documents) += by;
@@ -228,7 +229,7 @@ static void count(struct search_index *index, uint32_t id, uint64_t by)
 /* --- Changes ------------------------------------------------------------------------------------------------------ */
 
 /* Changes only the postings in which the records differ, and returns their number. */
-static uint64_t update_terms(struct search_content *c, uint32_t id, const struct search_record *old,
+static uint64_t update_terms(struct search_index_data *c, uint32_t id, const struct search_record *old,
                              const struct search_record *new)
 {
     uint64_t n = 0;
@@ -252,7 +253,7 @@ static uint64_t update_terms(struct search_content *c, uint32_t id, const struct
     return n;
 }
 
-static void set_deadline(struct search_content *c, uint32_t id, uint64_t due_ms, bool is_member)
+static void set_deadline(struct search_index_data *c, uint32_t id, uint64_t due_ms, bool is_member)
 {
     uint8_t bytes[TERM_NUMBER_BYTES];
     if (due_ms != KEYSPACE_NO_DEADLINE) {
@@ -263,7 +264,7 @@ static void set_deadline(struct search_content *c, uint32_t id, uint64_t due_ms,
 
 static bool set_due(struct search_index *index, struct iovec name, uint64_t due_ms)
 {
-    struct search_content *c = &index->content;
+    struct search_index_data *c = &index->content;
     uint32_t id;
 
     if (!search_index_find(index, name, &id)) {
@@ -305,7 +306,7 @@ static struct iovec replace_block(struct memory *memory, struct iovec old, struc
 static uint64_t replace(struct search_index *index, uint32_t id, const struct search_draft *draft)
 {
     static const struct search_record none = {.due_ms = KEYSPACE_NO_DEADLINE};
-    struct search_content *c = &index->content;
+    struct search_index_data *c = &index->content;
     const struct search_record *old = c->records[id] != NULL ? c->records[id] : &none;
     const struct search_record *new = draft != NULL ? draft->record : &none;
     const uint64_t n = update_terms(c, id, old, new);
@@ -336,7 +337,7 @@ static uint64_t replace(struct search_index *index, uint32_t id, const struct se
 
 uint64_t search_index_strip(struct search_index *index, struct iovec name, const struct key *key, uint64_t time_ms)
 {
-    struct search_content *c = &index->content;
+    struct search_index_data *c = &index->content;
     uint32_t id, n = 0;
 
     if (!search_index_find(index, name, &id) || c->records[id]->n_terms <= STRIPPED_TERMS_MAX ||
@@ -362,7 +363,7 @@ uint64_t search_index_strip(struct search_index *index, struct iovec name, const
 
 void search_index_sweep(struct search_index *index, uint64_t work)
 {
-    struct search_content *c = &index->content;
+    struct search_index_data *c = &index->content;
     uint32_t id;
 
     for (uint64_t done = 0; done < work && texts_need_sweep(&c->texts);) {
@@ -371,14 +372,14 @@ void search_index_sweep(struct search_index *index, uint64_t work)
         }
     }
     if (c->nodes.memory != NULL) {
-        (void)nodes_step(&c->nodes, STORE_GIVE_BACK_NODES);
-        (void)memory_step(c->nodes.memory, STORE_GIVE_BACK_BYTES);
+        (void)nodes_free_dead(&c->nodes, STORE_GIVE_BACK_NODES);
+        (void)memory_give_back(c->nodes.memory, STORE_GIVE_BACK_BYTES);
     }
 }
 
 static uint64_t remove_document(struct search_index *index, uint32_t id)
 {
-    struct search_content *c = &index->content;
+    struct search_index_data *c = &index->content;
     uint64_t work = WORK_POSTING;
 
     postings_set(&c->nodes, &c->names, name_term(index, search_record_name(c->records[id])), id, false);
@@ -393,7 +394,7 @@ static uint64_t remove_document(struct search_index *index, uint32_t id)
 /* `id` ID_NONE: the document is new. */
 static uint64_t put_draft(struct search_index *index, uint32_t id)
 {
-    struct search_content *c = &index->content;
+    struct search_index_data *c = &index->content;
     const struct search_draft *draft = &index->draft;
     const struct iovec name = search_record_name(draft->record);
     uint64_t work = WORK_POSTING + draft->work;
@@ -417,7 +418,7 @@ static uint64_t put_draft(struct search_index *index, uint32_t id)
  * worked, so that writes can't outrun the sweep. */
 uint64_t search_index_update(struct search_index *index, struct iovec name, const struct key *key, uint64_t time_ms)
 {
-    struct search_content *c = &index->content;
+    struct search_index_data *c = &index->content;
     uint32_t id = ID_NONE;
     const struct search_record *old = search_index_find(index, name, &id) ? c->records[id] : NULL;
     const bool is_there = key != NULL && search_draft_make(&index->draft, key, time_ms, old);

@@ -23,7 +23,7 @@ enum search_state {
 };
 
 /* All zero: empty. */
-struct search_content {
+struct search_index_data {
     struct nodes nodes;
     struct tree names;     /* postings of key names */
     struct tree terms;     /* postings of terms, except words */
@@ -57,7 +57,7 @@ struct search_index {
     struct search_definition definition;
     struct analyzer analyzer;
     struct search_draft draft;
-    struct search_content content;
+    struct search_index_data content;
     enum search_state state;
     uint64_t cursor;       /* in the table of keys: of the backfill, and then of the verification */
     uint64_t needed_bytes; /* of a discarded index: an estimate of its full size */
@@ -83,7 +83,7 @@ static inline struct iovec search_index_name(const struct search_index *index)
 }
 
 /* Updates the index for a key that it covers, as of `time_ms`. `key` is NULL if it was removed. `name` may point into
- * the record. Returns the work, in the units of keyspace_goes_on. */
+ * the record. Returns the work, in the units of keyspace_should_continue. */
 uint64_t search_index_update(struct search_index *index, struct iovec name, const struct key *key, uint64_t time_ms);
 /* Does part of search_index_update in advance, if a large record loses terms. The update must follow before a query or
  * verification. Returns the work; 0: call the update now. */

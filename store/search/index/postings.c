@@ -34,11 +34,11 @@ void postings_set(struct nodes *nodes, struct tree *tree, struct iovec term, uin
     static const struct tree_order order = {.mark = mark};
     const struct wanted wanted = want(term, id, true);
     const struct iovec pair[] = {term, {&id, sizeof id}};
-    const struct pieces pieces = {pair, 2};
-    struct place place;
+    const struct chunks pieces = {pair, 2};
+    struct cursor cursor;
 
-    if (tree_seek(tree, &wanted, &place) != is_member) {
-        tree_change(&(struct tree_edit){.nodes = nodes, .tree = tree, .order = &order}, &place, !is_member,
+    if (tree_seek(tree, &wanted, &cursor) != is_member) {
+        tree_change(&(struct tree_edit){.nodes = nodes, .tree = tree, .order = &order}, &cursor, !is_member,
                     is_member ? &pieces : NULL);
     }
 }
@@ -46,20 +46,20 @@ void postings_set(struct nodes *nodes, struct tree *tree, struct iovec term, uin
 bool postings_contain(const struct tree *tree, struct iovec term, uint32_t id)
 {
     const struct wanted wanted = want(term, id, true);
-    struct place place;
-    return tree_seek(tree, &wanted, &place);
+    struct cursor cursor;
+    return tree_seek(tree, &wanted, &cursor);
 }
 
-bool postings_seek(const struct tree *tree, struct iovec term, uint32_t id, struct place *place)
+bool postings_seek(const struct tree *tree, struct iovec term, uint32_t id, struct cursor *cursor)
 {
     const struct wanted wanted = want(term, id, false);
-    (void)tree_seek(tree, &wanted, place);
-    place->wanted = NULL;
-    return place->element.iov_base != NULL;
+    (void)tree_seek(tree, &wanted, cursor);
+    cursor->wanted = NULL;
+    return cursor->element.iov_base != NULL;
 }
 
 uint64_t postings_rank(const struct tree *tree, struct iovec term)
 {
-    struct place place;
-    return postings_seek(tree, term, 0, &place) ? place_rank(&place) : tree->count;
+    struct cursor cursor;
+    return postings_seek(tree, term, 0, &cursor) ? cursor_rank(&cursor) : tree->count;
 }

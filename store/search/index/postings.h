@@ -6,15 +6,15 @@
 #include "store/search/term.h"
 #include "store/value/tree/tree.h"
 
-static inline struct iovec posting_term(const struct place *place)
+static inline struct iovec posting_term(const struct cursor *cursor)
 {
-    return (struct iovec){place->element.iov_base, place->element.iov_len - sizeof(uint32_t)};
+    return (struct iovec){cursor->element.iov_base, cursor->element.iov_len - sizeof(uint32_t)};
 }
 
-static inline uint32_t posting_id(const struct place *place)
+static inline uint32_t posting_id(const struct cursor *cursor)
 {
     uint32_t id;
-    memcpy(&id, (const uint8_t *)place->element.iov_base + place->element.iov_len - sizeof id, sizeof id);
+    memcpy(&id, (const uint8_t *)cursor->element.iov_base + cursor->element.iov_len - sizeof id, sizeof id);
     return id;
 }
 
@@ -22,7 +22,7 @@ static inline uint32_t posting_id(const struct place *place)
 void postings_set(struct nodes *nodes, struct tree *tree, struct iovec term, uint32_t id, bool is_member);
 bool postings_contain(const struct tree *tree, struct iovec term, uint32_t id);
 /* Moves the cursor to the first pair that is not below this one. False: there is none, and the cursor is at the end. */
-bool postings_seek(const struct tree *tree, struct iovec term, uint32_t id, struct place *place);
+bool postings_seek(const struct tree *tree, struct iovec term, uint32_t id, struct cursor *cursor);
 /* The number of pairs with a lower string. */
 uint64_t postings_rank(const struct tree *tree, struct iovec term);
 

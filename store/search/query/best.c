@@ -35,7 +35,7 @@ static void push(struct best *best, struct selected row)
     best->rows[at] = row;
 }
 
-static bool make_room(struct best *best)
+static bool ensure_capacity(struct best *best)
 {
     if (best->n < best->allocated) {
         return true;
@@ -60,7 +60,8 @@ void best_insert(struct best *best, struct selected row)
         return;
     }
     const size_t len = row.name.iov_len + row.key.text.iov_len;
-    char *block = is_full || make_room(best) ? realloc(is_full ? best->rows->name.iov_base : NULL, len + 1) : NULL;
+    char *block =
+        is_full || ensure_capacity(best) ? realloc(is_full ? best->rows->name.iov_base : NULL, len + 1) : NULL;
     if (block == NULL) {
         search_fail(&q->error, QUERY_NO_MEMORY);
         return;

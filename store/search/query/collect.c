@@ -14,18 +14,18 @@
 /* The pairs of a tree that are left of a clause's range. */
 struct span {
     const struct tree *tree;
-    struct place place;
+    struct cursor cursor;
     uint64_t rank, end;
 };
 
 static void span_seek(struct span *s, struct iovec term, uint32_t id)
 {
-    s->rank = postings_seek(s->tree, term, id, &s->place) ? place_rank(&s->place) : s->end;
+    s->rank = postings_seek(s->tree, term, id, &s->cursor) ? cursor_rank(&s->cursor) : s->end;
 }
 
 static void span_next(struct span *s)
 {
-    s->rank = place_next(&s->place) ? s->rank + 1 : s->end;
+    s->rank = cursor_next(&s->cursor) ? s->rank + 1 : s->end;
 }
 
 static void span_open(struct span *s, struct query *q, const struct clause *clause, const struct tree *tree)
@@ -44,7 +44,7 @@ static bool span_close(struct query *q, const struct span *s, uint32_t id)
     q->plan.term.len = 0;
     q->plan.id = id;
     if (s->rank < s->end) {
-        buffer_add(&q->plan.term, posting_term(&s->place));
+        buffer_add(&q->plan.term, posting_term(&s->cursor));
     }
     return s->rank >= s->end;
 }
@@ -53,12 +53,12 @@ static bool span_close(struct query *q, const struct span *s, uint32_t id)
  */
 static void span_skip(struct query *q, struct span *s, size_t shared)
 {
-    const struct iovec term = posting_term(&s->place), prefix = term_span(term.iov_base, shared);
+    const struct iovec term = posting_term(&s->cursor), prefix = term_span(term.iov_base, shared);
 
     for (unsigned n = 0; n < SKIP_AFTER && query_spend(q, PAIR_NS + term.iov_len / 16); n++) {
         span_next(s);
-        if (s->rank >= s->end || !(shared > 0 ? arg_begins_with(posting_term(&s->place), prefix)
-                                              : arg_equal(posting_term(&s->place), term))) {
+        if (s->rank >= s->end || !(shared > 0 ? arg_begins_with(posting_term(&s->cursor), prefix)
+                                              : arg_equal(posting_term(&s->cursor), term))) {
             return;
         }
     }
@@ -85,30 +85,30 @@ static void count_memory(struct query *q, struct clause *sink, size_t bytes_befo
 
 bool collect_pairs(struct query *q, struct clause *clause)
 {
-    const struct search_content *c = &q->index->content;
+    const struct search_index_data *c = &q->index->content;
     struct id_set *ids = &clause->sink->ids;
     const size_t bytes = ids->bytes;
     struct iovec accepted = {0};
     struct span s;
 
     for (span_open(&s, q, clause, &c->terms); s.rank < s.end && query_goes_on(q);) {
-        if (clause->kind > CLAUSE_RANGE && !arg_equal(posting_term(&s.place), accepted)) {
-            if (!match_term(q, clause, posting_term(&s.place))) {
+        if (clause->kind > CLAUSE_RANGE && !arg_equal(posting_term(&s.cursor), accepted)) {
+            if (!match_term(q, clause, posting_term(&s.cursor))) {
                 span_skip(q, &s, 0);
                 continue;
             }
-            accepted = posting_term(&s.place);
+            accepted = posting_term(&s.cursor);
         }
-        const bool is_visible = !search_hides(q->store, c, posting_id(&s.place));
+        const bool is_visible = !search_hides(q->store, c, posting_id(&s.cursor));
         if (is_visible) {
-            (void)id_set_put(ids, posting_id(&s.place), true);
+            (void)id_set_put(ids, posting_id(&s.cursor), true);
         }
         (void)query_spend(q, is_visible ? PAIR_NS : 0);
         span_next(&s);
     }
     count_memory(q, clause->sink, bytes);
     s.rank = clause->sink->is_collected ? s.rank : s.end;
-    return span_close(q, &s, s.rank < s.end ? posting_id(&s.place) : 0);
+    return span_close(q, &s, s.rank < s.end ? posting_id(&s.cursor) : 0);
 }
 
 /* Returns the id from which to continue; 0: the list has ended. */
@@ -138,15 +138,15 @@ bool collect_words(struct query *q, struct clause *clause, uint64_t postings_max
     struct span s;
 
     span_open(&s, q, clause, &d->terms);
-    uint32_t from = s.rank < s.end && arg_equal(posting_term(&s.place), buffer_bytes(&q->plan.term)) ? q->plan.id : 0;
+    uint32_t from = s.rank < s.end && arg_equal(posting_term(&s.cursor), buffer_bytes(&q->plan.term)) ? q->plan.id : 0;
     while (s.rank < s.end && query_goes_on(q)) {
         size_t hopeless = 0;
-        if (clause->kind == CLAUSE_FUZZY ? !match_fuzzy(q, clause, posting_term(&s.place), &hopeless)
-                                         : !match_term(q, clause, posting_term(&s.place))) {
+        if (clause->kind == CLAUSE_FUZZY ? !match_fuzzy(q, clause, posting_term(&s.cursor), &hopeless)
+                                         : !match_term(q, clause, posting_term(&s.cursor))) {
             span_skip(q, &s, hopeless);
             continue;
         }
-        const struct word *word = dictionary_word(d, posting_id(&s.place));
+        const struct word *word = dictionary_word(d, posting_id(&s.cursor));
         clause->estimate += from == 0 && !word->is_stop ? word->n_documents : 0;
         if (clause->estimate > postings_max) {
             give_up(clause);

@@ -135,7 +135,7 @@ uint32_t match_leaf(struct query *q, struct clause *clause, uint32_t id, uint32_
 
 void match_prefetch(const struct query *q, const struct clause *clause, uint32_t id)
 {
-    const struct search_content *c = &q->index->content;
+    const struct search_index_data *c = &q->index->content;
 
     if (clause->kind == CLAUSE_PHRASE || clause_is_word(clause)) {
         __builtin_prefetch(c->texts.of[id].tokens);

@@ -223,7 +223,7 @@ static struct clause *parse_circle(struct scanner *s, const struct search_field 
 
 struct clause *operand_filter(struct query *q, struct search_options *o, enum search_type type)
 {
-    const struct iovec name = search_option_word(o);
+    const struct iovec name = search_option_arg(o);
     const struct search_field *field = search_definition_field(&q->index->definition, name);
 
     if (field == NULL || field->type != type) {
@@ -233,7 +233,7 @@ struct clause *operand_filter(struct query *q, struct search_options *o, enum se
     }
     q->text.len = 0;
     for (unsigned i = 0; i < (type == SEARCH_GEO ? 4u : 2u); i++) {
-        const struct iovec word = search_option_word(o);
+        const struct iovec word = search_option_arg(o);
         buffer_add(&q->text, query_spend(q, 20 * word.iov_len) ? word : arg_of(""));
         buffer_add(&q->text, arg_of(" "));
     }

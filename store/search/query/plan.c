@@ -49,7 +49,7 @@ static uint64_t count_range(const struct tree *tree, const struct clause *clause
 
 static void estimate_leaf(const struct query *q, struct clause *clause)
 {
-    const struct search_content *c = &q->index->content;
+    const struct search_index_data *c = &q->index->content;
 
     if (clause->kind < CLAUSE_TERM) {
         clause->estimate = SCAN;
@@ -84,7 +84,7 @@ static void estimate_operator(struct clause *clause)
 }
 
 /* Passes the estimates up, and what follows from them down. */
-static void settle(struct query *q)
+static void propagate_estimates(struct query *q)
 {
     const bool needs_scores = q->limit > 0 && (q->has_scores || (q->sort == NULL && q->knn == NULL));
 
@@ -107,7 +107,7 @@ static void settle(struct query *q)
 
 void plan_estimate(struct query *q)
 {
-    const struct search_content *c = &q->index->content;
+    const struct search_index_data *c = &q->index->content;
 
     q->plan.clauses = (struct clause **)arena_alloc(&q->arena, q->n_clauses * sizeof(struct clause *));
     q->plan.n_documents = c->n_documents;
@@ -119,7 +119,7 @@ void plan_estimate(struct query *q)
         clause = parent != NULL && clause == parent->left && parent->right != NULL ? leftmost(parent->right) : parent;
     }
     if (search_ok(&q->error)) {
-        settle(q);
+        propagate_estimates(q);
     }
 }
 
@@ -156,7 +156,7 @@ bool plan_collect(struct query *q)
             return false;
         }
         if (plan->at == plan->n - 1) {
-            settle(q);
+            propagate_estimates(q);
         }
     }
     return true;
@@ -164,16 +164,16 @@ bool plan_collect(struct query *q)
 
 uint64_t plan_count(struct query *q)
 {
-    const struct search_content *c = &q->index->content;
+    const struct search_index_data *c = &q->index->content;
     uint64_t n = q->root->estimate;
-    struct place place;
+    struct cursor cursor;
 
     if (q->root->kind == CLAUSE_ALL) {
         return c->n_documents - search_count_hidden(q->store, c, false);
     }
-    bool more = q->store->hidden_keys > 0 && postings_seek(&c->terms, q->root->low, 0, &place);
-    for (uint64_t i = 0; more && i < q->root->estimate && query_spend(q, 0); i++, more = place_next(&place)) {
-        n -= search_hides(q->store, c, posting_id(&place));
+    bool more = q->store->hidden_keys > 0 && postings_seek(&c->terms, q->root->low, 0, &cursor);
+    for (uint64_t i = 0; more && i < q->root->estimate && query_spend(q, 0); i++, more = cursor_next(&cursor)) {
+        n -= search_hides(q->store, c, posting_id(&cursor));
     }
     return n;
 }

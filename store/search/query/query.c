@@ -75,8 +75,8 @@ static void parse_return(struct query *q, struct search_options list)
     q->columns = arena_alloc(&q->arena, (size_t)(list.end - list.at) * sizeof *q->columns);
     while (search_options_left(&list)) {
         struct query_column *column = &q->columns[q->n_columns];
-        column->location.identifier = search_option_word(&list);
-        column->name = search_option_is(&list, "AS") ? search_option_word(&list) : column->location.identifier;
+        column->location.identifier = search_option_arg(&list);
+        column->name = search_option_is(&list, "AS") ? search_option_arg(&list) : column->location.identifier;
         q->n_columns += !is_returned(q, column->name);
     }
 }
@@ -85,7 +85,7 @@ static void parse_infields(struct query *q, struct search_options list)
 {
     q->text_fields = list.at < list.end ? 0 : UINT64_MAX;
     while (search_options_left(&list) && query_spend(q, 200)) {
-        const struct iovec name = search_option_word(&list);
+        const struct iovec name = search_option_arg(&list);
         const struct search_field *field = search_definition_field(&q->index->definition, name);
         if (field == NULL) {
             search_fail(&q->error, "Unknown field `%.*s` in INFIELDS", SEARCH_QUOTED(name));
@@ -111,7 +111,7 @@ static void parse_option(struct query *q, struct search_options *o)
         }
     } else if (search_option_is(o, "SORTBY")) {
         q->sort = arena_alloc(&q->arena, sizeof *q->sort);
-        q->sort->name = search_option_word(o);
+        q->sort->name = search_option_arg(o);
         q->is_descending = !search_option_is(o, "ASC") && search_option_is(o, "DESC");
     } else if (search_option_is(o, "NOCONTENT")) {
         q->has_content = false;

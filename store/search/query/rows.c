@@ -70,7 +70,7 @@ static bool is_yielded(const struct query *q, struct iovec name)
 static void put_document(struct writer *w, uint32_t id)
 {
     struct query *q = w->query;
-    struct place place;
+    struct cursor cursor;
     struct hash_field field;
 
     for (unsigned i = 0; i < q->n_yields; i++) {
@@ -86,15 +86,15 @@ static void put_document(struct writer *w, uint32_t id)
         put_pair(w, arg_of("$"), &text);
         return;
     }
-    for (bool more = value_at(&q->source.hash, 0, &place); more && query_spend(q, 10); more = place_next(&place)) {
-        hash_field_read(&field, place.element);
+    for (bool more = value_at(&q->source.hash, 0, &cursor); more && query_spend(q, 10); more = cursor_next(&cursor)) {
+        hash_field_read(&field, cursor.element);
         if (field.deadline_ms > store_time_ms(q->store) && !is_yielded(q, field.name)) {
             put_pair(w, field.name, &field.value);
         }
     }
 }
 
-static void put_content(struct writer *w, uint32_t id)
+static void put_fields(struct writer *w, uint32_t id)
 {
     struct query *q = w->query;
     if (!query_open(q, q->index->content.records[id])) {
@@ -130,7 +130,7 @@ static void put_row(struct writer *w, const struct selected *row, bool has_conte
     to->ops->open(to);
     w->n_pairs = 0;
     if (has_content) {
-        put_content(w, row->id);
+        put_fields(w, row->id);
     }
     to->ops->close(to, STORE_ARRAY, 2 * w->n_pairs);
 }
@@ -151,7 +151,7 @@ bool part_of_query(struct query *q, bool is_alone, struct reply_record *record)
     const uint32_t first_shown = is_alone && q->knn == NULL ? q->offset : 0;
     const uint64_t head[PART_HEAD_ITEMS] = {
         [PART_VERSION] = q->index->definition.about.version,
-        [PART_FLAGS] = (q->has_content ? PART_CONTENT : 0u) | (q->has_scores ? PART_SCORES : 0u) |
+        [PART_FLAGS] = (q->has_content ? PART_DOCUMENTS : 0u) | (q->has_scores ? PART_SCORES : 0u) |
                        (q->is_descending ? PART_DESCENDING : 0u) | (q->knn != NULL ? PART_KNN : 0u),
         [PART_OFFSET] = q->offset,
         [PART_LIMIT] = q->limit,

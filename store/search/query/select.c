@@ -200,7 +200,7 @@ static uint32_t rows_wanted(const struct query *q)
 }
 
 /* True if the postings give the total, and a walk the rows. With hidden keys, counting may take more than a slice. */
-static bool takes_shortcut(struct selector *s)
+static bool uses_shortcut(struct selector *s)
 {
     struct query *q = s->best.query;
     const bool is_counted =
@@ -224,7 +224,7 @@ static void begin(struct query *q)
     if (q->root != NULL && search_ok(&q->error)) {
         plan_estimate(q);
     }
-    if (q->root == NULL || !search_ok(&q->error) || takes_shortcut(s)) {
+    if (q->root == NULL || !search_ok(&q->error) || uses_shortcut(s)) {
         enter(s, DONE);
     } else if (q->is_sliced && s->best.capacity > 0) {
         s->best.capacity += q->spare_rows + s->best.capacity / 8;

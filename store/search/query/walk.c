@@ -31,11 +31,11 @@ bool walk_is_in_range(const struct query *q)
     return ranks[TERM_VALUE + 1] - ranks[TERM_VALUE] == ranks[TERM_SORT + 1] - ranks[TERM_SORT];
 }
 
-static bool walk_begin(const struct query *q, struct place *place)
+static bool walk_begin(const struct query *q, struct cursor *cursor)
 {
-    const struct search_content *c = &q->index->content;
+    const struct search_index_data *c = &q->index->content;
     if (q->sort == NULL) {
-        return tree_at(&c->names, 0, place);
+        return tree_at(&c->names, 0, cursor);
     }
     uint8_t border[1 + TERM_NUMBER_BYTES] = {term_head(q->sort->field->number, TERM_SORT)};
     const bool is_range = walk_is_in_range(q);
@@ -45,12 +45,12 @@ static bool walk_begin(const struct query *q, struct place *place)
         border[0]++;
     }
     const uint64_t rank = postings_rank(&c->terms, term_span(border, is_range ? sizeof border : 1));
-    return rank >= q->is_descending && tree_at(&c->terms, rank - q->is_descending, place);
+    return rank >= q->is_descending && tree_at(&c->terms, rank - q->is_descending, cursor);
 }
 
 static bool is_match(struct query *q, const struct id_set *matches, uint32_t id)
 {
-    const struct search_content *c = &q->index->content;
+    const struct search_index_data *c = &q->index->content;
 
     if (search_hides(q->store, c, id)) {
         (void)query_spend(q, q->is_sliced ? PAIR_NS : 0);
@@ -69,7 +69,7 @@ bool walk_rows(struct best *best, const struct id_set *matches, uint64_t total)
     const uint64_t slices_ns = UINT64_C(8) * QUERY_SLICE_NS,
                    ns_max = q->is_sliced && total * MATCH_NS > slices_ns ? slices_ns : total * MATCH_NS;
     const int64_t end_ns = q->budget_ns - (int64_t)ns_max;
-    struct place place;
+    struct cursor cursor;
 
     if (best->capacity == 0 || total == 0) {
         return true;
@@ -78,9 +78,9 @@ bool walk_rows(struct best *best, const struct id_set *matches, uint64_t total)
     if (steps * PAIR_NS + (matches != NULL ? best->capacity : steps) * RANDOM_RECORD_NS > ns_max) {
         return false;
     }
-    for (bool more = walk_begin(q, &place); more && q->budget_ns >= end_ns && search_ok(&q->error);) {
-        const struct iovec term = posting_term(&place);
-        const struct selected row = {.id = posting_id(&place),
+    for (bool more = walk_begin(q, &cursor); more && q->budget_ns >= end_ns && search_ok(&q->error);) {
+        const struct iovec term = posting_term(&cursor);
+        const struct selected row = {.id = posting_id(&cursor),
                                      .key = field != NULL ? (struct order_key){.text = term_value(term)}
                                                           : (struct order_key){.rank = term_rank(0)}};
         if (field != NULL && term_head_of(term) != term_head(field->number, TERM_SORT)) {
@@ -92,7 +92,7 @@ bool walk_rows(struct best *best, const struct id_set *matches, uint64_t total)
         if (is_match(q, matches, row.id)) {
             best_offer(best, &row);
         }
-        more = q->is_descending ? place_previous(&place) : place_next(&place);
+        more = q->is_descending ? cursor_previous(&cursor) : cursor_next(&cursor);
     }
     best_clear(best);
     return false;

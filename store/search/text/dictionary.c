@@ -19,8 +19,9 @@ static size_t word_bytes(size_t len)
 
 uint32_t dictionary_find(const struct dictionary *d, struct iovec term)
 {
-    struct place place;
-    return postings_seek(&d->terms, term, 0, &place) && arg_equal(posting_term(&place), term) ? posting_id(&place) : 0;
+    struct cursor cursor;
+    return postings_seek(&d->terms, term, 0, &cursor) && arg_equal(posting_term(&cursor), term) ? posting_id(&cursor)
+                                                                                                : 0;
 }
 
 static uint32_t add(struct dictionary *d, struct nodes *nodes, struct iovec term)
@@ -66,7 +67,7 @@ static uint32_t *cached(struct dictionary *d, struct iovec term)
 {
     if (d->cache.len <= d->terms.count * CACHE_BYTES_PER_WORD && d->cache.len < CACHE_BYTES_MAX) {
         const size_t more = d->cache.len > 0 ? d->cache.len : CACHE_BYTES_MIN;
-        memset(buffer_room(&d->cache, more), 0, more);
+        memset(buffer_tail_space(&d->cache, more), 0, more);
         d->cache.len += more;
     }
     return (uint32_t *)(void *)d->cache.data +
@@ -102,15 +103,16 @@ void dictionary_release(struct dictionary *d, struct nodes *nodes, uint32_t numb
     }
 }
 
-unsigned dictionary_gather(struct dictionary *d, struct memory *memory, uint32_t number, memory_move *move)
+unsigned dictionary_compact(struct dictionary *d, struct memory *memory, uint32_t number, memory_move *move)
 {
     struct word **slot = slot_of(d, number);
 
     if (*slot == NULL) {
         return 1;
     }
-    const unsigned cost = word_list_gather(&(*slot)->list, memory, move);
-    return cost + memory_gather(memory, MEMORY_FIXED, term_span(*slot, word_bytes((*slot)->len)), move, (void *)slot);
+    const unsigned cost = word_list_compact(&(*slot)->list, memory, move);
+    return cost +
+           memory_defrag_block(memory, MEMORY_FIXED, term_span(*slot, word_bytes((*slot)->len)), move, (void *)slot);
 }
 
 size_t dictionary_array_bytes(const struct dictionary *d)

@@ -51,8 +51,8 @@ uint32_t dictionary_intern(struct dictionary *dictionary, struct nodes *nodes, c
                            struct iovec term);
 /* Drops a reference to a word, and removes the word with its last one. */
 void dictionary_release(struct dictionary *dictionary, struct nodes *nodes, uint32_t number);
-/* As word_list_gather, for one number. */
-unsigned dictionary_gather(struct dictionary *dictionary, struct memory *memory, uint32_t number, memory_move *move);
+/* As word_list_compact, for one number. */
+unsigned dictionary_compact(struct dictionary *dictionary, struct memory *memory, uint32_t number, memory_move *move);
 /* The dictionary's memory outside `nodes`. dictionary_fini frees only that. */
 size_t dictionary_array_bytes(const struct dictionary *dictionary);
 void dictionary_fini(struct dictionary *dictionary);

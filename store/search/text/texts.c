@@ -6,7 +6,7 @@
 #define WORK_TOKEN 256u
 #define WORK_POSTING 2048u
 #define WORK_WORD 8192u /* that comes or goes */
-#define SWEPT_AT_ONCE 128u
+#define SWEPT_PER_CALL 128u
 #define WORD_CHARGE 72u /* and twice its length */
 #define KEPT_BYTES ((size_t)64 * 1024)
 
@@ -153,7 +153,7 @@ bool texts_sweep(struct texts *t, struct nodes *nodes, uint32_t *id, uint64_t *w
     const struct text *text = &t->of[*id];
     const uint8_t *at = text->tokens + t->swept_len;
 
-    for (unsigned i = 0; i < SWEPT_AT_ONCE && at < text->tokens + text->len; i++) {
+    for (unsigned i = 0; i < SWEPT_PER_CALL && at < text->tokens + text->len; i++) {
         const uint32_t number = word_take_varint(&at);
         struct word *word = dictionary_word(&t->dictionary, number);
         t->n_unswept -= !word->is_stop;

@@ -1,7 +1,7 @@
 /* Inside store/search/: the inverted index of TEXT fields. Beside the dictionary and its postings it keeps each
  * document's words in their order, as *tokens*. These give positions to phrases, and show which postings a change
  * affects. The postings of a deleted document stay until they are swept, and its id must not be used before. Never
- * pauses. Work is in the units of keyspace_goes_on. */
+ * pauses. Work is in the units of keyspace_should_continue. */
 #ifndef LOCKSTEP_STORE_SEARCH_TEXT_TEXTS_H
 #define LOCKSTEP_STORE_SEARCH_TEXT_TEXTS_H
 

@@ -200,18 +200,18 @@ void word_list_set(struct word_list *list, struct memory *memory, struct word_po
     }
 }
 
-unsigned word_list_gather(struct word_list *list, struct memory *memory, memory_move *move)
+unsigned word_list_compact(struct word_list *list, struct memory *memory, memory_move *move)
 {
     unsigned cost = 0;
 
     if (list->n_blocks > 1) {
-        cost += memory_gather(memory, MEMORY_FIXED, (struct iovec){list->many, headers_capacity(list->n_blocks)}, move,
-                              (void *)&list->many);
+        cost += memory_defrag_block(memory, MEMORY_FIXED, (struct iovec){list->many, headers_capacity(list->n_blocks)},
+                                    move, (void *)&list->many);
     }
     for (struct word_block *b = blocks_of(list); b < blocks_of(list) + list->n_blocks; b++) {
         if (block_capacity(b->len) > 0) {
-            cost += memory_gather(memory, MEMORY_FIXED, (struct iovec){b->elsewhere, block_capacity(b->len)}, move,
-                                  (void *)&b->elsewhere);
+            cost += memory_defrag_block(memory, MEMORY_FIXED, (struct iovec){b->elsewhere, block_capacity(b->len)},
+                                        move, (void *)&b->elsewhere);
         }
     }
     return cost;

@@ -29,8 +29,8 @@ struct word_posting {
 
 /* Adds or changes a posting. A count of 0 removes it. */
 void word_list_set(struct word_list *list, struct memory *memory, struct word_posting posting);
-/* As memory_gather, for all its memory. `move` gets the address of the pointer. */
-unsigned word_list_gather(struct word_list *list, struct memory *memory, memory_move *move);
+/* As memory_defrag_block, for all its memory. `move` gets the address of the pointer. */
+unsigned word_list_compact(struct word_list *list, struct memory *memory, memory_move *move);
 
 /* Reads one block. Valid until the list changes. */
 struct word_reader {

@@ -55,20 +55,20 @@ const struct value_type value_bloom = {
 /* An element, or where it belongs. */
 struct lookup {
     struct wanted wanted;
-    struct place place;
+    struct cursor cursor;
     bool is_found;
 };
 
 static void find(const struct value *value, uint64_t number, struct lookup *at)
 {
     at->wanted = (struct wanted){.mark = number, .compare = compare};
-    at->is_found = value_find(value, &at->wanted, &at->place);
+    at->is_found = value_find(value, &at->wanted, &at->cursor);
 }
 
 static const uint8_t *find_page(const struct value *value, uint64_t offset, struct lookup *at)
 {
     find(value, 1 + offset / BLOOM_PAGE_BYTES, at);
-    return at->is_found ? body_of(at->place.element).iov_base : zeros;
+    return at->is_found ? body_of(at->cursor.element).iov_base : zeros;
 }
 
 static void put(struct value_change *change, const struct lookup *at, struct iovec body)
@@ -76,9 +76,9 @@ static void put(struct value_change *change, const struct lookup *at, struct iov
     uint32_t number = (uint32_t)at->wanted.mark;
     const struct iovec parts[] = {{&number, sizeof number}, body};
     if (!at->is_found) {
-        value_insert(change, &at->place, (struct pieces){parts, 2});
-    } else if (body_of(at->place.element).iov_len != body.iov_len || !value_overwrite(change, &at->place, body)) {
-        value_replace(change, &at->place, (struct pieces){parts, 2});
+        value_insert(change, &at->cursor, (struct chunks){parts, 2});
+    } else if (body_of(at->cursor.element).iov_len != body.iov_len || !value_overwrite(change, &at->cursor, body)) {
+        value_replace(change, &at->cursor, (struct chunks){parts, 2});
     }
 }
 
@@ -125,9 +125,9 @@ void bloom_put_bits(struct value_change *change, uint64_t offset, struct iovec b
         if (memcmp(page, zeros, sizeof page) != 0) {
             put(change, &at, (struct iovec){page, sizeof page});
         } else if (at.is_found) {
-            value_remove(change, &at.place);
+            value_remove(change, &at.cursor);
         }
-        (void)keyspace_goes_on(change->store, KEYSPACE_WORK_KEY + len);
+        (void)keyspace_should_continue(change->store, KEYSPACE_WORK_KEY + len);
     }
 }
 

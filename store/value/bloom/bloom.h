@@ -27,7 +27,7 @@ enum bloom_result bloom_add(struct value_change *change, struct bloom_header *he
 /* The most that `n` items add to store_memory, if they bring a filter of `bytes` to `items`. Adds the layers that they
  * need to the header. */
 uint64_t bloom_bytes_bound(struct bloom_header *header, uint64_t items, uint64_t n, uint64_t bytes);
-/* The work to report to keyspace_goes_on for one item. */
+/* The work to report to keyspace_should_continue for one item. */
 uint64_t bloom_work(const struct bloom_header *header, struct iovec item);
 
 /* The bits from the byte `offset` on, up to `len` bytes and no further than the end of a page. Borrowed. */

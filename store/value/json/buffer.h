@@ -52,7 +52,7 @@ void json_buffer_fini(struct json_buffer *buffer);
 bool json_buffer_grow(struct json_buffer *buffer, size_t more);
 
 /* Reserves `more` bytes at the end and returns them; the caller raises `len`. NULL: see `status`. */
-static inline void *json_buffer_room(struct json_buffer *buffer, size_t more)
+static inline void *json_buffer_reserve(struct json_buffer *buffer, size_t more)
 {
     return buffer->capacity - buffer->len > more || json_buffer_grow(buffer, more) ? buffer->data + buffer->len : NULL;
 }
@@ -60,7 +60,7 @@ static inline void *json_buffer_room(struct json_buffer *buffer, size_t more)
 /* `bytes` must not point into the buffer. */
 static inline void json_buffer_add(struct json_buffer *buffer, const void *bytes, size_t len)
 {
-    void *to = json_buffer_room(buffer, len);
+    void *to = json_buffer_reserve(buffer, len);
     if (to != NULL && len > 0) {
         memcpy(to, bytes, len);
         buffer->len += len;

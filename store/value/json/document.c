@@ -43,7 +43,7 @@ bool json_work(struct json_document *document, uint64_t work)
 
 bool json_needs(struct json_document *document, uint64_t bytes)
 {
-    const bool is_admitted = document->store == NULL || beneath_admits(document->store->beneath, bytes);
+    const bool is_admitted = document->store == NULL || overlay_base_admits(document->store->beneath, bytes);
     return json_check(document, is_admitted ? JSON_OK : JSON_REFUSED);
 }
 
@@ -98,7 +98,7 @@ struct iovec json_as_bytes(const struct json_node *node, struct json_buffer *scr
         return json_span(at, node->len - 2);
     }
     scratch->len = 0;
-    uint8_t *to = json_buffer_room(scratch, node->len);
+    uint8_t *to = json_buffer_reserve(scratch, node->len);
     if (to == NULL) {
         return json_span(at, 0);
     }
@@ -128,11 +128,11 @@ struct json_node json_name(const struct json_node *member)
 
 /* --- Arrays and objects ------------------------------------------------------------------------------------------- */
 
-static void enter_run(struct json_children *children, const struct place *place)
+static void enter_run(struct json_children *children, const struct cursor *cursor)
 {
-    const bool is_end = place->element.iov_base == NULL;
-    children->at = is_end ? NULL : (const char *)place->run + place->offset;
-    children->end = is_end ? NULL : (const char *)place->run + place->run_bytes;
+    const bool is_end = cursor->element.iov_base == NULL;
+    children->at = is_end ? NULL : (const char *)cursor->run + cursor->offset;
+    children->end = is_end ? NULL : (const char *)cursor->run + cursor->run_bytes;
 }
 
 void json_children(struct json_document *document, const struct json_node *parent, uint64_t index,
@@ -143,13 +143,13 @@ void json_children(struct json_document *document, const struct json_node *paren
         (struct json_children){.node = *parent, .is_object = kind == JSON_OBJECT, .is_split = json_is_split(parent)};
     children->node.depth++;
     if (children->is_split) {
-        struct place place;
+        struct cursor cursor;
         children->node.id = json_split_id(parent);
-        (void)json_element_find(&document->value, children->node.id, 1, &place);
+        (void)json_element_find(&document->value, children->node.id, 1, &cursor);
         if (index > 0) {
-            (void)value_at(&document->value, place_rank(&place) + index, &place);
+            (void)value_at(&document->value, cursor_rank(&cursor) + index, &cursor);
         }
-        enter_run(children, &place);
+        enter_run(children, &cursor);
         (void)json_work(document, KEYSPACE_WORK_KEY);
     } else if (kind >= JSON_ARRAY && parent->len > 2) {
         children->at = parent->text + 1;
@@ -164,9 +164,9 @@ static bool next_element(struct json_document *document, struct json_children *c
 {
     struct iovec element;
     if (children->at == children->end) {
-        struct place place;
-        (void)json_element_find(&document->value, children->node.id, (uint64_t)children->node.label + 1, &place);
-        enter_run(children, &place);
+        struct cursor cursor;
+        (void)json_element_find(&document->value, children->node.id, (uint64_t)children->node.label + 1, &cursor);
+        enter_run(children, &cursor);
     }
     if (children->at == NULL) {
         return false;

@@ -10,8 +10,8 @@
 #include "store/value/value.h"
 
 #define JSON_BYTES_MAX ((size_t)64 * 1024 * 1024)
-/* The work that one command may spend on one document, in the units of keyspace_goes_on. A write that needs more fails
- * on every replica, so the limit and all that counts towards it are part of the log's meaning. */
+/* The work that one command may spend on one document, in the units of keyspace_should_continue. A write that needs
+ * more fails on every replica, so the limit and all that counts towards it are part of the log's meaning. */
 #define JSON_WORK_MAX (UINT64_C(1) << 30)
 
 enum json_kind { JSON_NULL, JSON_BOOLEAN, JSON_NUMBER, JSON_STRING, JSON_ARRAY, JSON_OBJECT };
@@ -41,8 +41,8 @@ struct json_node {
 /* `key` holds a document. Long work pauses through `store`; NULL: it never pauses. */
 void json_open_key(struct json_document *document, const struct key *key, struct store *store);
 void json_open_value(struct json_document *document, const struct value *value, struct store *store);
-/* As keyspace_goes_on; `store` may be NULL. Much work is reported in parts, because the owner's clock starts with the
- * first report after a pause: so each pass over a long string gets a loop iteration of its own. */
+/* As keyspace_should_continue; `store` may be NULL. Much work is reported in parts, because the owner's clock starts
+ * with the first report after a pause: so each pass over a long string gets a loop iteration of its own. */
 bool json_goes_on(struct store *store, uint64_t work);
 /* Counts work. False: the document has failed, now or before. */
 bool json_work(struct json_document *document, uint64_t work);

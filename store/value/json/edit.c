@@ -40,7 +40,7 @@ void json_plan_fini(struct json_plan *plan)
 
 /* --- Planning ----------------------------------------------------------------------------------------------------- */
 
-static void plan_edit(struct json_plan *plan, struct edit edit, struct pieces text)
+static void plan_edit(struct json_plan *plan, struct edit edit, struct chunks text)
 {
     struct json_document *document = plan->document;
     size_t len = 0;
@@ -70,14 +70,14 @@ static struct edit splice_of(const struct json_node *node, uint32_t start, uint3
 
 void json_plan_replace(struct json_plan *plan, const struct json_node *node, struct iovec text)
 {
-    plan_edit(plan, splice_of(node, node->offset, node->offset + node->len), (struct pieces){&text, 1});
+    plan_edit(plan, splice_of(node, node->offset, node->offset + node->len), (struct chunks){&text, 1});
 }
 
 void json_plan_extend(struct json_plan *plan, const struct json_node *string, struct iovec suffix)
 {
     const struct iovec parts[] = {json_span(string->text, string->len - 1),
                                   json_span((char *)suffix.iov_base + 1, suffix.iov_len - 1)};
-    plan_edit(plan, splice_of(string, string->offset, string->offset + string->len), (struct pieces){parts, 2});
+    plan_edit(plan, splice_of(string, string->offset, string->offset + string->len), (struct chunks){parts, 2});
 }
 
 void json_plan_remove(struct json_plan *plan, const struct json_node *first, const struct json_node *last)
@@ -86,7 +86,7 @@ void json_plan_remove(struct json_plan *plan, const struct json_node *first, con
         first->offset > 0
             ? splice_of(first, first->offset - first->name_len, last->offset + last->len)
             : (struct edit){.id = first->id, .label = first->label, .kind = EDIT_REMOVE, .end = last->label};
-    plan_edit(plan, edit, (struct pieces){0});
+    plan_edit(plan, edit, (struct chunks){0});
 }
 
 static void plan_children(struct json_plan *plan, const struct json_node *parent, uint64_t index, struct iovec name,
@@ -109,7 +109,7 @@ static void plan_children(struct json_plan *plan, const struct json_node *parent
     const struct iovec parts[] = {json_span(around, 1), name, json_span(":", name.iov_len > 0), text,
                                   json_span(around + 1, 1)};
     edit.name_len = (uint32_t)name.iov_len;
-    plan_edit(plan, edit, (struct pieces){parts, sizeof parts / sizeof parts[0]});
+    plan_edit(plan, edit, (struct chunks){parts, sizeof parts / sizeof parts[0]});
 }
 
 void json_plan_insert(struct json_plan *plan, const struct json_node *array, uint64_t index, struct iovec values)
@@ -208,7 +208,7 @@ static void sort_edits(struct json_plan *plan, int (*compare)(void *ctx, const v
 {
     const struct merge_sort by = {sizeof(struct edit), compare, plan->texts.data};
     struct json_buffer spare = {0};
-    void *arrays[] = {plan->edits.data, json_buffer_room(&spare, plan->edits.len)};
+    void *arrays[] = {plan->edits.data, json_buffer_reserve(&spare, plan->edits.len)};
     if (json_check(plan->document, spare.status) &&
         json_check(plan->document,
                    merge_sort(plan->document->store, arrays, count_edits(plan), &by) ? JSON_OK : JSON_GIVEN_UP)) {
@@ -231,7 +231,7 @@ static void drop_repeated(struct json_plan *plan)
 }
 
 /* Split containers that go are not measured: that would take as long as they are. */
-static bool has_room(const struct json_plan *plan)
+static bool fits_size_limit(const struct json_plan *plan)
 {
     const struct edit *edits = edits_of(plan), *outer = NULL;
     uint64_t added = 0, removed = 0;
@@ -263,7 +263,7 @@ bool json_plan_check(struct json_plan *plan)
         drop_repeated(plan);
         sort_edits(plan, by_sequence);
     }
-    return json_check(plan->document, has_room(plan) ? JSON_OK : JSON_TOO_LARGE);
+    return json_check(plan->document, fits_size_limit(plan) ? JSON_OK : JSON_TOO_LARGE);
 }
 
 /* --- Applying ----------------------------------------------------------------------------------------------------- */
@@ -284,14 +284,14 @@ static void join(struct json_buffer *to, const char *text, size_t len)
 }
 
 /* Returns how many of the element's `n` splices had an effect. */
-static uint64_t apply_splices(const struct json_plan *plan, struct json_layout *layout, const struct place *place,
+static uint64_t apply_splices(const struct json_plan *plan, struct json_layout *layout, const struct cursor *cursor,
                               const struct edit *edits, size_t n)
 {
-    struct json_node node = json_element_read(place->element);
+    struct json_node node = json_element_read(cursor->element);
     struct json_buffer text = {0};
     uint64_t applied = 0;
     uint32_t at = 0;
-    (void)json_buffer_room(&text, (size_t)node.name_len + node.len + edits[0].text_len);
+    (void)json_buffer_reserve(&text, (size_t)node.name_len + node.len + edits[0].text_len);
     json_buffer_add(&text, node.text - node.name_len, node.name_len);
     for (const struct edit *edit = edits; edit < edits + n; edit++) {
         if (edit->start >= at) {
@@ -305,7 +305,7 @@ static uint64_t apply_splices(const struct json_plan *plan, struct json_layout *
     json_layout_require(&text);
     node.text = text.data + node.name_len;
     node.len = (uint32_t)text.len - node.name_len;
-    json_layout_put(layout, &node, place);
+    json_layout_put(layout, &node, cursor);
     json_buffer_fini(&text);
     return applied;
 }
@@ -313,7 +313,7 @@ static uint64_t apply_splices(const struct json_plan *plan, struct json_layout *
 uint64_t json_plan_apply(struct json_plan *plan, struct value_change *change)
 {
     struct json_layout layout;
-    struct place place;
+    struct cursor cursor;
     uint64_t applied = 0;
     json_layout_init(&layout, change);
     for (size_t i = 0, n; i < count_edits(plan); i += n) {
@@ -323,12 +323,12 @@ uint64_t json_plan_apply(struct json_plan *plan, struct value_change *change)
                edit[n].label == edit->label) {
             n++;
         }
-        (void)keyspace_goes_on(change->store, KEYSPACE_WORK_KEY);
-        if (!json_element_find(&change->value, edit->id, edit->kind == EDIT_INSERT ? 0 : edit->label, &place)) {
+        (void)keyspace_should_continue(change->store, KEYSPACE_WORK_KEY);
+        if (!json_element_find(&change->value, edit->id, edit->kind == EDIT_INSERT ? 0 : edit->label, &cursor)) {
             continue; /* an earlier edit has removed it */
         }
         if (edit->kind == EDIT_SPLICE) {
-            applied += apply_splices(plan, &layout, &place, edit, n);
+            applied += apply_splices(plan, &layout, &cursor, edit, n);
             continue;
         }
         if (edit->kind == EDIT_REMOVE) {

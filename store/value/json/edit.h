@@ -21,7 +21,7 @@ void json_build(struct value_change *change, struct iovec text);
 uint64_t json_bytes_bound(struct iovec text);
 
 /* Calls json_needs for the memory that storing these canonical texts takes. */
-bool json_needs_room_for(struct json_document *document, struct iovec texts);
+bool json_needs_memory_for(struct json_document *document, struct iovec texts);
 
 /* The planned edits. Initialize with zeros and a document that has a store. Failures go to the document's status. */
 struct json_plan {

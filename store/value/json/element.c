@@ -88,19 +88,19 @@ static void want(struct wanted *wanted, struct iovec element)
     *wanted = want_key(id, label);
 }
 
-bool json_element_find(const struct value *value, uint64_t id, uint64_t label, struct place *place)
+bool json_element_find(const struct value *value, uint64_t id, uint64_t label, struct cursor *cursor)
 {
     const struct wanted wanted = want_key(id + label / JSON_LABELS, (uint32_t)label);
-    const bool found = value_find(value, &wanted, place);
-    place->wanted = NULL;
+    const bool found = value_find(value, &wanted, cursor);
+    cursor->wanted = NULL;
     return found && label < JSON_LABELS;
 }
 
 uint64_t json_element_rank(const struct value *value, uint64_t id, uint64_t label)
 {
-    struct place place;
-    (void)json_element_find(value, id, label, &place);
-    return place_rank(&place);
+    struct cursor cursor;
+    (void)json_element_find(value, id, label, &cursor);
+    return cursor_rank(&cursor);
 }
 
 /* --- Members by name ---------------------------------------------------------------------------------------------- */
@@ -121,26 +121,26 @@ static unsigned map_items(struct iovec element, uint32_t seed, struct value_map_
     return 1;
 }
 
-static bool is_member(const struct place *place, uint64_t id, struct iovec name, struct json_node *member)
+static bool is_member(const struct cursor *cursor, uint64_t id, struct iovec name, struct json_node *member)
 {
-    *member = json_element_read(place->element);
+    *member = json_element_read(cursor->element);
     return member->id == id && json_has_name(member, name);
 }
 
 bool json_element_find_member(const struct value *value, uint64_t id, struct iovec name, struct json_node *member)
 {
     struct map_search search;
-    struct place place;
+    struct cursor cursor;
     if (value->large == NULL) {
-        bool more = value_at(value, 0, &place);
-        while (more && !is_member(&place, id, name, member)) {
-            more = place_next(&place);
+        bool more = value_at(value, 0, &cursor);
+        while (more && !is_member(&cursor, id, name, member)) {
+            more = cursor_next(&cursor);
         }
         return more;
     }
     map_search_begin(&search, &value->large->map, name_hash(id, name, value->large->seed));
     for (uint32_t label = map_search_next(&search); label != 0; label = map_search_next(&search)) {
-        if (json_element_find(value, id, label, &place) && is_member(&place, id, name, member)) {
+        if (json_element_find(value, id, label, &cursor) && is_member(&cursor, id, name, member)) {
             return true;
         }
     }

@@ -39,7 +39,7 @@ struct json_node json_element_read(struct iovec element);
 /* Writes id and label, and returns their length. */
 size_t json_element_key(uint8_t to[JSON_KEY_BYTES_MAX], uint64_t id, uint32_t label);
 /* As value_find. `label` may be JSON_LABELS. */
-bool json_element_find(const struct value *value, uint64_t id, uint64_t label, struct place *place);
+bool json_element_find(const struct value *value, uint64_t id, uint64_t label, struct cursor *cursor);
 /* The number of elements that sort before this id and label. */
 uint64_t json_element_rank(const struct value *value, uint64_t id, uint64_t label);
 bool json_element_find_member(const struct value *value, uint64_t id, struct iovec name, struct json_node *member);

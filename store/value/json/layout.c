@@ -43,11 +43,11 @@ static void count_work(const struct json_layout *layout, size_t bytes)
 
 static struct json_node read_at(const struct json_layout *layout, uint64_t rank)
 {
-    struct place place;
-    const bool found = value_at(&layout->change->value, rank, &place);
+    struct cursor cursor;
+    const bool found = value_at(&layout->change->value, rank, &cursor);
     assert(found);
     (void)found;
-    return json_element_read(place.element);
+    return json_element_read(cursor.element);
 }
 
 /* Must precede the removal of a container: later edits of the plan may still name its id. */
@@ -63,21 +63,21 @@ static void note_last_id(struct json_layout *layout)
 void json_layout_remove(struct json_layout *layout, uint64_t id, uint32_t first, uint32_t last)
 {
     struct json_buffer inner = {0};
-    struct place place;
+    struct cursor cursor;
     note_last_id(layout);
     do {
-        (void)json_element_find(&layout->change->value, id, first, &place);
-        const uint64_t rank = place_rank(&place);
+        (void)json_element_find(&layout->change->value, id, first, &cursor);
+        const uint64_t rank = cursor_rank(&cursor);
         uint64_t n = 0;
-        for (bool more = place.element.iov_base != NULL; more; more = place_next(&place), n++) {
-            const struct json_node node = json_element_read(place.element);
+        for (bool more = cursor.element.iov_base != NULL; more; more = cursor_next(&cursor), n++) {
+            const struct json_node node = json_element_read(cursor.element);
             if (node.id != id || node.label > last) {
                 break;
             }
             if (json_is_split(&node)) {
                 json_buffer_add(&inner, &(uint64_t){json_split_id(&node)}, sizeof id);
             }
-            (void)keyspace_goes_on(layout->change->store, KEYSPACE_WORK_ELEMENT);
+            (void)keyspace_should_continue(layout->change->store, KEYSPACE_WORK_ELEMENT);
         }
         json_layout_require(&inner);
         value_remove_range(layout->change, rank, n);
@@ -106,9 +106,9 @@ static struct labels labels_between(uint64_t id, uint64_t low, uint64_t high, ui
 static void set_label(struct json_layout *layout, uint64_t rank, uint64_t label, bool upwards, struct json_buffer *copy)
 {
     uint8_t key[JSON_KEY_BYTES_MAX];
-    struct place place;
-    (void)value_at(&layout->change->value, rank, &place);
-    const struct json_node node = json_element_read(place.element);
+    struct cursor cursor;
+    (void)value_at(&layout->change->value, rank, &cursor);
+    const struct json_node node = json_element_read(cursor.element);
     if (upwards ? label <= node.label : label >= node.label) {
         return;
     }
@@ -116,9 +116,9 @@ static void set_label(struct json_layout *layout, uint64_t rank, uint64_t label,
     json_buffer_add(copy, key, json_element_key(key, node.id, (uint32_t)label));
     json_buffer_add(copy, node.text - node.name_len, node.name_len + node.len);
     json_layout_require(copy);
-    value_remove(layout->change, &place);
-    (void)json_element_find(&layout->change->value, node.id, label, &place);
-    value_insert(layout->change, &place, (struct pieces){&(struct iovec){copy->data, copy->len}, 1});
+    value_remove(layout->change, &cursor);
+    (void)json_element_find(&layout->change->value, node.id, label, &cursor);
+    value_insert(layout->change, &cursor, (struct chunks){&(struct iovec){copy->data, copy->len}, 1});
     count_work(layout, copy->len);
 }
 
@@ -162,13 +162,13 @@ static bool is_vector(const struct json_node *node)
 }
 
 /* As json_layout_put, but a container that is split only joins the queue. */
-static void write_element(struct json_layout *layout, const struct json_node *node, const struct place *old)
+static void write_element(struct json_layout *layout, const struct json_node *node, const struct cursor *old)
 {
     uint8_t key[JSON_KEY_BYTES_MAX], reference[1 + NUMBER_BYTES_MAX] = {JSON_REFERENCE};
     struct iovec parts[] = {{key, json_element_key(key, node->id, node->label)},
                             json_span(node->text - node->name_len, node->name_len),
                             json_span(node->text, node->len)};
-    struct place place;
+    struct cursor cursor;
     if (node->len > JSON_INLINE_BYTES_MAX && json_kind(node) >= JSON_ARRAY && !is_vector(node)) {
         note_last_id(layout);
         layout->last_id += json_id_is_object(layout->last_id + 1) == (json_kind(node) == JSON_OBJECT) ? 1 : 2;
@@ -177,12 +177,12 @@ static void write_element(struct json_layout *layout, const struct json_node *no
         parts[2] = (struct iovec){reference, (size_t)(put_number(reference + 1, layout->last_id) - reference)};
     }
     if (old != NULL) {
-        value_replace(layout->change, old, (struct pieces){parts, 3});
+        value_replace(layout->change, old, (struct chunks){parts, 3});
     } else {
-        const bool is_taken = json_element_find(&layout->change->value, node->id, node->label, &place);
+        const bool is_taken = json_element_find(&layout->change->value, node->id, node->label, &cursor);
         assert(!is_taken);
         (void)is_taken;
-        value_insert(layout->change, &place, (struct pieces){parts, 3});
+        value_insert(layout->change, &cursor, (struct chunks){parts, 3});
     }
     count_work(layout, node->len);
 }
@@ -214,11 +214,11 @@ static void write_waiting(struct json_layout *layout)
     layout->waiting.len = 0;
 }
 
-void json_layout_put(struct json_layout *layout, const struct json_node *node, const struct place *place)
+void json_layout_put(struct json_layout *layout, const struct json_node *node, const struct cursor *cursor)
 {
-    const struct json_node old = place != NULL ? json_element_read(place->element) : (struct json_node){0};
+    const struct json_node old = cursor != NULL ? json_element_read(cursor->element) : (struct json_node){0};
     const uint64_t old_id = json_is_split(&old) ? json_split_id(&old) : 0;
-    write_element(layout, node, place);
+    write_element(layout, node, cursor);
     if (old_id != 0) {
         json_layout_remove(layout, old_id, 0, UINT32_MAX);
     }
@@ -253,7 +253,7 @@ uint64_t json_bytes_bound(struct iovec text)
     return text.iov_len + json_values_bound(text) * JSON_VALUE_BYTES_MAX;
 }
 
-bool json_needs_room_for(struct json_document *document, struct iovec texts)
+bool json_needs_memory_for(struct json_document *document, struct iovec texts)
 {
     enum { USUAL_ELEMENT_BYTES = 6 };
     const uint64_t elements = texts.iov_len > JSON_INLINE_BYTES_MAX ? json_values_bound(texts) : 1;

@@ -18,7 +18,7 @@ void json_layout_fini(struct json_layout *layout);
 
 /* Writes the element with the node's id, label, name and text, which must lie outside the document. `place` is on the
  * element that it replaces; NULL: there is none. */
-void json_layout_put(struct json_layout *layout, const struct json_node *node, const struct place *place);
+void json_layout_put(struct json_layout *layout, const struct json_node *node, const struct cursor *cursor);
 /* Inserts the children of the container `text` before child `index` of a split container, or at its end. */
 void json_layout_insert(struct json_layout *layout, uint64_t id, uint64_t index, struct iovec text);
 /* Removes the children with these labels and those between, and all that they contain. */

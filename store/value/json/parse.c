@@ -1,13 +1,13 @@
-/* Makes any JSON text canonical: yyjson reads it chunk by chunk (cutter.h), and this file writes it again. yyjson gives
- * all names and values in one array, in the order of the text. */
+/* Makes any JSON text canonical: yyjson reads it chunk by chunk (splitter.h), and this file writes it again. yyjson
+ * gives all names and values in one array, in the order of the text. */
 #include <assert.h>
 #include <yyjson.h>
 
-#include "store/value/json/cutter.h"
+#include "store/value/json/splitter.h"
 #include "store/value/json/document.h"
 #include "store/value/json/names.h"
 
-static_assert(JSON_PIECE_PADDING >= YYJSON_PADDING_SIZE, "yyjson reads a piece in place");
+static_assert(JSON_CHUNK_PADDING >= YYJSON_PADDING_SIZE, "yyjson reads a piece in place");
 
 /* An open container. */
 struct frame {
@@ -21,7 +21,7 @@ struct writer {
     struct json_parse *parse;
     struct json_buffer *text;
     struct json_buffer names; /* of all open objects: struct json_name */
-    struct json_cutter cutter;
+    struct json_splitter splitter;
     struct frame *inner;
     struct frame open[1 + JSON_DEPTH_MAX]; /* the first one holds the root, and never closes */
 };
@@ -35,7 +35,7 @@ static char *fail(struct writer *w, enum json_status status)
 
 static char *fail_at(struct writer *w, size_t offset, const char *reason)
 {
-    w->parse->error = (struct json_error){JSON_BAD_TEXT, reason, json_cutter_offset(&w->cutter, offset)};
+    w->parse->error = (struct json_error){JSON_BAD_TEXT, reason, json_splitter_offset(&w->splitter, offset)};
     return NULL;
 }
 
@@ -64,7 +64,7 @@ static char *write_escaped(char *to, const uint8_t *bytes, size_t len)
 
 void json_quote(struct iovec bytes, struct json_buffer *to)
 {
-    char *at = json_buffer_room(to, 2 + strlen("\\u0000") * bytes.iov_len);
+    char *at = json_buffer_reserve(to, 2 + strlen("\\u0000") * bytes.iov_len);
     if (at != NULL) {
         *at = '"';
         at = write_escaped(at + 1, bytes.iov_base, bytes.iov_len);
@@ -76,8 +76,8 @@ void json_quote(struct iovec bytes, struct json_buffer *to)
 /* Copies from the chunk. A constant length needs no call, and both buffers have that much to spare. */
 static inline char *copy(char *to, const char *from, size_t len)
 {
-    if (len <= JSON_PIECE_PADDING) {
-        memcpy(to, from, JSON_PIECE_PADDING);
+    if (len <= JSON_CHUNK_PADDING) {
+        memcpy(to, from, JSON_CHUNK_PADDING);
     } else {
         memcpy(to, from, len);
     }
@@ -125,7 +125,7 @@ static char *convert_number(struct writer *w, char *to, const char *text, size_t
     yyjson_read_err error;
     yyjson_val number;
     if (yyjson_read_number(text, &number, 0, NULL, &error) == NULL) {
-        return fail_at(w, (size_t)(text - w->cutter.piece.data), error.msg);
+        return fail_at(w, (size_t)(text - w->splitter.chunk.data), error.msg);
     }
     if (unsafe_yyjson_is_real(&number)) {
         return to + json_number_write(to, (struct json_number){.real = unsafe_yyjson_get_real(&number)});
@@ -235,17 +235,17 @@ static char *resume(struct writer *w, char *to, yyjson_val **at)
     return to;
 }
 
-static void write_piece(struct writer *w, yyjson_doc *parsed)
+static void write_chunk(struct writer *w, yyjson_doc *parsed)
 {
     const size_t n = yyjson_doc_get_val_count(parsed);
-    const yyjson_val *end = parsed->root + n - w->cutter.placeholders;
-    char *to = json_buffer_room(w->text, w->cutter.piece.len + n * JSON_NUMBER_GROWTH_MAX + JSON_NUMBER_BYTES);
-    if (to == NULL || (n > 2 && json_buffer_room(&w->names, n / 2 * sizeof(struct json_name)) == NULL)) {
+    const yyjson_val *end = parsed->root + n - w->splitter.placeholders;
+    char *to = json_buffer_reserve(w->text, w->splitter.chunk.len + n * JSON_NUMBER_GROWTH_MAX + JSON_NUMBER_BYTES);
+    if (to == NULL || (n > 2 && json_buffer_reserve(&w->names, n / 2 * sizeof(struct json_name)) == NULL)) {
         (void)fail(w, to == NULL ? w->text->status : w->names.status);
         return;
     }
     yyjson_val *at = parsed->root;
-    to = w->cutter.begin > 0 ? resume(w, to, &at) : to;
+    to = w->splitter.begin > 0 ? resume(w, to, &at) : to;
     while (to != NULL && (w->inner->left == 0 || at < end)) {
         if (w->inner->left == 0) {
             to = close_container(w, to);
@@ -265,23 +265,23 @@ static bool goes_on(struct writer *w)
 {
     enum { SLOWER_THAN_COPYING = 16 };
     if (w->parse->error.status == JSON_OK &&
-        !json_goes_on(w->parse->store, KEYSPACE_WORK_KEY + SLOWER_THAN_COPYING * w->cutter.piece.len)) {
+        !json_goes_on(w->parse->store, KEYSPACE_WORK_KEY + SLOWER_THAN_COPYING * w->splitter.chunk.len)) {
         (void)fail(w, JSON_GIVEN_UP);
     }
     return w->parse->error.status == JSON_OK;
 }
 
-static void parse_piece(struct writer *w)
+static void parse_chunk(struct writer *w)
 {
-    const struct json_buffer *piece = &w->cutter.piece;
+    const struct json_buffer *chunk = &w->splitter.chunk;
     yyjson_read_err error;
     yyjson_doc *parsed =
-        yyjson_read_opts(piece->data, piece->len, YYJSON_READ_INSITU | YYJSON_READ_NUMBER_AS_RAW, NULL, &error);
+        yyjson_read_opts(chunk->data, chunk->len, YYJSON_READ_INSITU | YYJSON_READ_NUMBER_AS_RAW, NULL, &error);
     if (parsed == NULL) {
         (void)(error.code == YYJSON_READ_ERROR_MEMORY_ALLOCATION ? fail(w, JSON_NO_MEMORY)
                                                                  : fail_at(w, error.pos, error.msg));
     } else if (goes_on(w)) {
-        write_piece(w, parsed);
+        write_chunk(w, parsed);
     }
     yyjson_doc_free(parsed);
 }
@@ -298,18 +298,18 @@ bool json_parse(struct iovec text, struct json_buffer *to, struct json_parse *pa
     w.parse = parse;
     w.text = to;
     w.names = (struct json_buffer){0};
-    w.cutter = (struct json_cutter){.text = text,
-                                    .piece_bytes = parse->piece_bytes > 0 ? parse->piece_bytes : JSON_PIECE_BYTES};
+    w.splitter = (struct json_splitter){.text = text,
+                                        .chunk_bytes = parse->chunk_bytes > 0 ? parse->chunk_bytes : JSON_CHUNK_BYTES};
     w.inner = w.open;
     w.open[0] = (struct frame){.left = UINT32_MAX, .drops_nulls = parse->is_patch};
     do {
-        parse->error = (struct json_error){.status = json_cutter_next(&w.cutter)};
+        parse->error = (struct json_error){.status = json_splitter_next(&w.splitter)};
         if (goes_on(&w)) {
-            parse_piece(&w);
+            parse_chunk(&w);
         }
-    } while (goes_on(&w) && w.cutter.end < text.iov_len);
+    } while (goes_on(&w) && w.splitter.end < text.iov_len);
     to->len = parse->error.status == JSON_OK ? to->len - 1 : begin;
     json_buffer_fini(&w.names);
-    json_buffer_fini(&w.cutter.piece);
+    json_buffer_fini(&w.splitter.chunk);
     return parse->error.status == JSON_OK;
 }

@@ -197,7 +197,7 @@ static bool is_less(struct json_document *document, const struct json_node *a, c
 }
 
 /* True if the relation holds for any pair. The top list has the left nodes, and from `middle` on the right ones. */
-static bool holds(struct machine *m, enum path_op op, size_t middle)
+static bool any_pair_satisfies(struct machine *m, enum path_op op, size_t middle)
 {
     const bool if_equal = op != PATH_LESS && op != PATH_GREATER;
     const bool if_less = op == PATH_LESS || op == PATH_LESS_EQUAL;
@@ -239,7 +239,7 @@ static void run_binary(struct machine *m, enum path_op op)
     set_truth(m, op == PATH_OR        ? left || right
                  : op == PATH_AND     ? left && right
                  : op == PATH_MATCHES ? finds_pattern(m, middle)
-                                      : holds(m, op, middle) != (op == PATH_UNEQUAL));
+                                      : any_pair_satisfies(m, op, middle) != (op == PATH_UNEQUAL));
 }
 
 static uint64_t count_characters(struct json_document *document, const struct json_node *string)

@@ -15,7 +15,7 @@ struct store;
 struct json_parse {
     struct store *store;     /* in: long work pauses through it; NULL: it never pauses */
     bool is_patch;           /* in: drop a canonical text's members that are null, except inside arrays (RFC 7396) */
-    size_t piece_bytes;      /* in: for tests; 0: JSON_PIECE_BYTES */
+    size_t chunk_bytes;      /* in: for tests; 0: JSON_CHUNK_BYTES */
     unsigned depth;          /* out: of the deepest container; 0 for a scalar */
     struct json_error error; /* out */
 };

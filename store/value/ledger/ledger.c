@@ -34,7 +34,7 @@ static bool special(struct iovec element)
     return at[0] == ELEMENT_CONSUMER || (element_flags(element) & PROTECTING_FLAGS) != 0;
 }
 
-bool ledger_holds_money(const struct value *ledger)
+bool ledger_has_money(const struct value *ledger)
 {
     return value_special(ledger) >
            ledger_count(ledger, ELEMENT_CONSUMER) + ((ledger_flags(ledger) & PROTECTING_FLAGS) != 0);
@@ -43,17 +43,17 @@ bool ledger_holds_money(const struct value *ledger)
 static bool has_balance(struct store *store, const struct value *ledger)
 {
     struct ledger_account account = {.balance = 0};
-    struct place place;
-    for (bool more = ledger_first(ledger, ELEMENT_ACCOUNT, &place); more && account.balance == 0;
-         more = place_next(&place) && place_is(&place, ELEMENT_ACCOUNT)) {
-        account_take(place.element, &account);
-        (void)keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+    struct cursor cursor;
+    for (bool more = ledger_first(ledger, ELEMENT_ACCOUNT, &cursor); more && account.balance == 0;
+         more = cursor_next(&cursor) && cursor_is(&cursor, ELEMENT_ACCOUNT)) {
+        account_take(cursor.element, &account);
+        (void)keyspace_should_continue(store, KEYSPACE_WORK_KEY);
     }
     return account.balance != 0;
 }
 
 /* Finds the first ELEMENT_DUE after this time, or what follows them. */
-static void find_later(const struct value *ledger, uint64_t time_ms, struct place *later)
+static void find_later(const struct value *ledger, uint64_t time_ms, struct cursor *later)
 {
     uint8_t label[8];
     (void)stream_number_write(label, time_ms + 1, sizeof label);
@@ -63,12 +63,12 @@ static void find_later(const struct value *ledger, uint64_t time_ms, struct plac
 static bool has_live_hold(struct store *store, const struct value *ledger)
 {
     struct record record = {.state = STATE_REFUSED};
-    struct place place;
-    find_later(ledger, store_time_ms(store), &place);
-    for (bool more = place_is(&place, ELEMENT_DUE); more && record.state != STATE_PENDING;
-         more = place_next(&place) && place_is(&place, ELEMENT_DUE)) {
-        record_of_due(ledger, place.element, &record);
-        (void)keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+    struct cursor cursor;
+    find_later(ledger, store_time_ms(store), &cursor);
+    for (bool more = cursor_is(&cursor, ELEMENT_DUE); more && record.state != STATE_PENDING;
+         more = cursor_next(&cursor) && cursor_is(&cursor, ELEMENT_DUE)) {
+        record_of_due(ledger, cursor.element, &record);
+        (void)keyspace_should_continue(store, KEYSPACE_WORK_KEY);
     }
     return record.state == STATE_PENDING;
 }
@@ -110,15 +110,15 @@ static uint64_t index_mark(struct iovec element)
 static uint64_t next_deadline(const struct value *ledger)
 {
     uint64_t next_ms = KEYSPACE_NO_DEADLINE;
-    struct place place;
+    struct cursor cursor;
     if (ledger->large != NULL) {
         const struct tree *index = &ledger->large->index;
         const uint64_t first = index->count > 0 ? index_mark(tree_first(index)) : next_ms;
         next_ms = first <= INT64_MAX ? first : next_ms; /* else it is the sample of an entry */
-    } else if (value_at(ledger, 0, &place)) {
-        next_ms = timed(place.element) ? deadline_of(place.element) : next_ms;
-        if (ledger_first(ledger, ELEMENT_DUE, &place) && deadline_of(place.element) < next_ms) {
-            next_ms = deadline_of(place.element);
+    } else if (value_at(ledger, 0, &cursor)) {
+        next_ms = timed(cursor.element) ? deadline_of(cursor.element) : next_ms;
+        if (ledger_first(ledger, ELEMENT_DUE, &cursor) && deadline_of(cursor.element) < next_ms) {
+            next_ms = deadline_of(cursor.element);
         }
     }
     return next_ms == SUSPENDED ? LEDGER_NEVER_MS : next_ms;
@@ -128,14 +128,14 @@ struct store_backlog ledger_backlog(const struct key *key, uint64_t time_ms)
 {
     struct ledger_head head;
     struct value ledger;
-    struct place later;
+    struct cursor later;
     if (value_next_deadline(key) > time_ms) {
         return (struct store_backlog){0};
     }
     value_open(&ledger, key, KEYSPACE_LEDGER);
     ledger_head_read(&ledger, &head);
     find_later(&ledger, time_ms, &later);
-    const uint64_t end = later.element.iov_base != NULL ? place_rank(&later) : ledger.count;
+    const uint64_t end = later.element.iov_base != NULL ? cursor_rank(&later) : ledger.count;
     return (struct store_backlog){.overdue = end - ledger_rank(&ledger, ELEMENT_DUE),
                                   .trims = head.flags != 0 && head.due_ms <= time_ms};
 }

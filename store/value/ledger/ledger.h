@@ -89,7 +89,7 @@ static inline bool ledger_in_range(unsigned flags, int128 amount)
 }
 
 /* True if an account has a balance or a reserve. Costs the same for any number of accounts. */
-bool ledger_holds_money(const struct value *ledger);
+bool ledger_has_money(const struct value *ledger);
 /* True if the key is a ledger that is protected only by holds that have timed out at the store's time. May pause. */
 bool ledger_protection_is_over(struct store *store, const struct key *key);
 /* The work that is due in the ledger of this key. */

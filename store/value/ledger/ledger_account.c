@@ -50,11 +50,11 @@ struct iovec account_element(uint8_t bytes[ACCOUNT_BYTES_MAX], const struct ledg
 
 bool ledger_account_read(const struct value *ledger, struct iovec name, struct ledger_account *account)
 {
-    struct place place;
-    if (ledger->count == 0 || !ledger_find(ledger, ELEMENT_ACCOUNT, name, &place)) {
+    struct cursor cursor;
+    if (ledger->count == 0 || !ledger_find(ledger, ELEMENT_ACCOUNT, name, &cursor)) {
         return false;
     }
-    account_take(place.element, account);
+    account_take(cursor.element, account);
     account->name = name;
     return true;
 }
@@ -84,8 +84,8 @@ bool metadata_valid(struct iovec element)
 
 struct iovec ledger_metadata_read(const struct value *ledger, struct iovec name)
 {
-    struct place place;
-    return ledger_find(ledger, ELEMENT_METADATA, name, &place) ? metadata_of(place.element) : (struct iovec){0};
+    struct cursor cursor;
+    return ledger_find(ledger, ELEMENT_METADATA, name, &cursor) ? metadata_of(cursor.element) : (struct iovec){0};
 }
 
 void ledger_metadata_write(struct value_change *ledger, struct iovec name, struct iovec text)

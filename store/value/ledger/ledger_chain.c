@@ -9,26 +9,26 @@ void ledger_chain_start(const struct value_change *ledger, struct ledger_head *h
 {
     struct ledger_chain *chain = &head->chain;
     struct ledger_account account;
-    struct place place;
+    struct cursor cursor;
     head->flags |= LEDGER_CHAINED;
     head->chain_start = head->journal.added;
     chain->identity = ledger_identity_of(ledger->name, store_time_ms(ledger->store));
     chain->start = store_ledger_hash_start(&chain->identity, head->chain_start);
-    for (bool more = ledger_first(&ledger->value, ELEMENT_ACCOUNT, &place); more; more = ledger_next(&place)) {
-        account_take(place.element, &account);
+    for (bool more = ledger_first(&ledger->value, ELEMENT_ACCOUNT, &cursor); more; more = ledger_next(&cursor)) {
+        account_take(cursor.element, &account);
         ledger_hash_balance(&chain->start, account.name, account.balance);
-        (void)keyspace_goes_on(ledger->store, WORK_HASH);
+        (void)keyspace_should_continue(ledger->store, WORK_HASH);
     }
     chain->trimmed = chain->start;
 }
 
 bool ledger_chain_at(const struct value *ledger, const struct ledger_head *head, uint64_t n, struct ledger_hash *hash)
 {
-    struct place place;
+    struct cursor cursor;
     if ((head->flags & LEDGER_CHAINED) == 0 || n < head->chain_start) {
         return false;
     }
     *hash = n == head->chain_start ? head->chain.start : head->chain.trimmed;
     return n == head->chain_start || n == head->journal.added - stream_length(ledger) ||
-           (ledger_entry_at(ledger, &head->journal, n, &place) && ledger_entry_hash(place.element, hash));
+           (ledger_entry_at(ledger, &head->journal, n, &cursor) && ledger_entry_hash(cursor.element, hash));
 }

@@ -20,8 +20,8 @@ bool consumer_parse(struct iovec element, struct ledger_consumer *consumer)
 
 bool ledger_consumer_read(const struct value *ledger, struct iovec name, struct ledger_consumer *consumer)
 {
-    struct place place;
-    const bool found = ledger_find(ledger, ELEMENT_CONSUMER, name, &place) && consumer_parse(place.element, consumer);
+    struct cursor cursor;
+    const bool found = ledger_find(ledger, ELEMENT_CONSUMER, name, &cursor) && consumer_parse(cursor.element, consumer);
     consumer->name = name;
     return found;
 }
@@ -37,10 +37,10 @@ void ledger_consumer_write(struct value_change *ledger, const struct ledger_cons
 bool ledger_slowest_consumer(const struct value *ledger, struct ledger_consumer *slowest)
 {
     struct ledger_consumer consumer;
-    struct place place;
+    struct cursor cursor;
     bool found = false;
-    for (bool more = ledger_first(ledger, ELEMENT_CONSUMER, &place); more; more = ledger_next(&place)) {
-        if (consumer_parse(place.element, &consumer) && (!found || consumer.n < slowest->n)) {
+    for (bool more = ledger_first(ledger, ELEMENT_CONSUMER, &cursor); more; more = ledger_next(&cursor)) {
+        if (consumer_parse(cursor.element, &consumer) && (!found || consumer.n < slowest->n)) {
             *slowest = consumer;
             found = true;
         }

@@ -46,9 +46,9 @@ static inline enum ledger_element element_kind(struct iovec element)
     return *(const uint8_t *)element.iov_base;
 }
 
-static inline bool place_is(const struct place *place, enum ledger_element kind)
+static inline bool cursor_is(const struct cursor *cursor, enum ledger_element kind)
 {
-    return place->element.iov_base != NULL && element_kind(place->element) == kind;
+    return cursor->element.iov_base != NULL && element_kind(cursor->element) == kind;
 }
 
 /* 0 for any element but a configured head. */

@@ -30,7 +30,7 @@ uint64_t ledger_forgotten_ms(const struct value *ledger)
 void ledger_head_read(const struct value *ledger, struct ledger_head *head)
 {
     uint64_t *const numbers[HEAD_ALL_NUMBERS] = NUMBERS_OF(head);
-    struct place place;
+    struct cursor cursor;
     *head = (struct ledger_head){.dedup_s = LEDGER_DEDUP_SECONDS_DEFAULT, .due_ms = LEDGER_NEVER_MS};
     if (ledger->count == 0) {
         return;
@@ -45,7 +45,7 @@ void ledger_head_read(const struct value *ledger, struct ledger_head *head)
         memcpy(&head->chain, (const uint8_t *)element.iov_base + HEAD_CHAIN_OFFSET, sizeof head->chain);
     }
     stream_head_read(ledger, &head->journal);
-    ledger_journal_end(ledger, &head->journal, &place);
+    ledger_journal_end(ledger, &head->journal, &cursor);
     head->forgotten_ms = ledger_forgotten_ms(ledger);
 }
 
@@ -54,7 +54,7 @@ void ledger_head_write(struct value_change *ledger, const struct ledger_head *he
     const uint64_t *const numbers[HEAD_ALL_NUMBERS] = NUMBERS_OF(head);
     const size_t len = (head->flags & LEDGER_EXTENDED) != 0 ? HEAD_EXTENDED_BYTES : HEAD_CONFIGURED_BYTES;
     uint8_t bytes[HEAD_EXTENDED_BYTES] = {ELEMENT_HEAD};
-    struct place place;
+    struct cursor cursor;
     if (head->flags == 0) {
         stream_head_write(ledger, &head->journal);
         return;
@@ -66,10 +66,10 @@ void ledger_head_write(struct value_change *ledger, const struct ledger_head *he
         to = stream_number_write(to, *numbers[i], STREAM_NUMBER_BYTES);
     }
     memcpy(to, &head->chain, sizeof head->chain);
-    const bool index_stays = ledger->value.count > 0 && value_at(&ledger->value, 0, &place) &&
-                             element_flags(place.element) == head->flags &&
-                             head_number(place.element, HEAD_DUE) == head->due_ms;
-    if (!index_stays || !value_overwrite(ledger, &place, (struct iovec){bytes + 1, len - 1})) {
+    const bool index_stays = ledger->value.count > 0 && value_at(&ledger->value, 0, &cursor) &&
+                             element_flags(cursor.element) == head->flags &&
+                             head_number(cursor.element, HEAD_DUE) == head->due_ms;
+    if (!index_stays || !value_overwrite(ledger, &cursor, (struct iovec){bytes + 1, len - 1})) {
         ledger_put(ledger, (struct iovec){bytes, len});
     }
     ledger->value.timed = true;

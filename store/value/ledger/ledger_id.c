@@ -18,13 +18,13 @@ static bool find_respelled(const struct value *ledger, unsigned flags, struct le
     const struct iovec head = value_first(ledger);
     for (unsigned i = 0; i < SPELLINGS; i++) {
         if ((i != id->timed.spelling || id->timed.is_mixed) && may_be_spelled(head, &id->timed, i) &&
-            record_find(ledger, flags, timed_id_format(&id->timed, i, id->room), record)) {
+            record_find(ledger, flags, timed_id_format(&id->timed, i, id->buffer), record)) {
             id->text = record->id;
             return true;
         }
     }
     if (id->timed.is_mixed) {
-        id->text = timed_id_format(&id->timed, id->timed.spelling, id->room);
+        id->text = timed_id_format(&id->timed, id->timed.spelling, id->buffer);
     }
     const bool is_refused = refusal_find(ledger, &id->timed, record);
     record->id = id->text;

@@ -14,7 +14,7 @@ struct ledger_id {
     bool is_timed;
     struct timed_id timed;
     /* private */
-    char room[TIMED_ID_TEXT_MAX];
+    char buffer[TIMED_ID_TEXT_MAX];
 };
 
 /* Reads don't upgrade a ledger, so they add the flag that a write at this feature level would set. */

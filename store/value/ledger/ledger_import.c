@@ -44,10 +44,10 @@ static struct amount_total tally_add(struct value_change *ledger, enum tally tal
     const struct iovec name = {label, 1 + name_copy(label + 1, subject).iov_len};
     struct amount_total total = {0};
     uint8_t bytes[TOTAL_BYTES];
-    struct place place;
-    const bool found = ledger_find(&ledger->value, ELEMENT_TALLY, name, &place);
+    struct cursor cursor;
+    const bool found = ledger_find(&ledger->value, ELEMENT_TALLY, name, &cursor);
     if (found) {
-        const uint8_t *at = (const uint8_t *)place.element.iov_base + place.element.iov_len - TOTAL_BYTES;
+        const uint8_t *at = (const uint8_t *)cursor.element.iov_base + cursor.element.iov_len - TOTAL_BYTES;
         total.high = stream_number_read(at, 8);
         total.low = (uint128)stream_number_read(at + 8, 8) << 64 | stream_number_read(at + 16, 8);
     }
@@ -56,11 +56,11 @@ static struct amount_total tally_add(struct value_change *ledger, enum tally tal
     if (total.low != 0 || total.high != 0) {
         uint8_t *to = stream_number_write(stream_number_write(bytes, total.high, 8), (uint64_t)(total.low >> 64), 8);
         (void)stream_number_write(to, (uint64_t)total.low, 8);
-        if (!found || !value_overwrite(ledger, &place, (struct iovec){bytes, sizeof bytes})) {
+        if (!found || !value_overwrite(ledger, &cursor, (struct iovec){bytes, sizeof bytes})) {
             ledger_put_named(ledger, ELEMENT_TALLY, name, (struct iovec){bytes, sizeof bytes});
         }
     } else if (found) {
-        value_remove(ledger, &place);
+        value_remove(ledger, &cursor);
     }
     return total;
 }
@@ -169,11 +169,11 @@ static const char *check_leg(const struct value *ledger, const struct ledger_leg
 static bool is_continued(const struct value *ledger, const struct stream_head *head, uint64_t n,
                          struct ledger_entry *entry)
 {
-    struct place place;
-    if (!ledger_entry_at(ledger, head, n, &place)) {
+    struct cursor cursor;
+    if (!ledger_entry_at(ledger, head, n, &cursor)) {
         return false;
     }
-    ledger_entry_read(entry, place.element);
+    ledger_entry_read(entry, cursor.element);
     return entry->left > 0;
 }
 
@@ -200,12 +200,12 @@ static const char *check_sequence(struct ledger_import *import, const struct led
 /* The next entry changes the account's balance by `change` to `after`. False: the entry before it disagrees. */
 static bool chain(struct ledger_import *import, struct ledger_account *account, int128 change, int128 after)
 {
-    struct place place;
+    struct cursor cursor;
     int128 before;
     if (__builtin_sub_overflow(after, change, &before) || !ledger_in_range(import->head.flags, before)) {
         return false;
     }
-    const bool is_first = !ledger_entry_at(&import->ledger->value, &import->head.journal, account->last, &place);
+    const bool is_first = !ledger_entry_at(&import->ledger->value, &import->head.journal, account->last, &cursor);
     const struct amount_total left =
         tally_add(import->ledger, TALLY_BALANCE, account->name, is_first ? account->balance : before, after);
     account->last = import->head.journal.added + 1;
@@ -267,12 +267,12 @@ static bool claim_change(struct ledger_import *import, const struct record *hold
                          enum ledger_entry_kind kind)
 {
     struct ledger_entry entry, before;
-    struct place place;
+    struct cursor cursor;
     tally_count(import->ledger, TALLY_HOLDS, -1);
-    if (!stream_seek(&import->ledger->value, at, &place)) {
+    if (!stream_seek(&import->ledger->value, at, &cursor)) {
         return false;
     }
-    ledger_entry_read(&entry, place.element);
+    ledger_entry_read(&entry, cursor.element);
     return entry.kind == kind && entry.left + 1 == hold->legs && arg_equal(entry.id, hold->id) &&
            !is_continued(&import->ledger->value, &import->head.journal, entry.n - 1, &before);
 }
@@ -382,7 +382,7 @@ const char *import_commit(struct value_change *ledger, struct iovec *subject)
 {
     struct ledger_entry last;
     struct ledger_head head;
-    struct place place;
+    struct cursor cursor;
     *subject = arg_of("");
     ledger_head_read(&ledger->value, &head);
     if (head.batches == 0) {
@@ -391,8 +391,8 @@ const char *import_commit(struct value_change *ledger, struct iovec *subject)
     if (is_continued(&ledger->value, &head.journal, head.journal.added, &last)) {
         return "the journal ends in the middle of a transfer";
     }
-    if (ledger_first(&ledger->value, ELEMENT_TALLY, &place)) {
-        const struct iovec name = ledger_label(place.element);
+    if (ledger_first(&ledger->value, ELEMENT_TALLY, &cursor)) {
+        const struct iovec name = ledger_label(cursor.element);
         *subject = (struct iovec){(uint8_t *)name.iov_base + 1, name.iov_len - 1};
         return tally_errors[*(const uint8_t *)name.iov_base];
     }

@@ -85,22 +85,22 @@ void ledger_entry_read(struct ledger_entry *entry, struct iovec element)
     (void)ok;
 }
 
-void ledger_legs_read(struct place *place, struct ledger_entry *first, struct ledger_legs *legs)
+void ledger_legs_read(struct cursor *cursor, struct ledger_entry *first, struct ledger_legs *legs)
 {
     struct ledger_entry other, *entry = first;
     legs->n = 0;
     do {
         struct ledger_leg *leg = &legs->at[legs->n++];
-        struct reader r = take_heading(place->element, entry);
+        struct reader r = take_heading(cursor->element, entry);
         leg->amount = take_amount(&r);
         r.at = packed_read(packed_read(packed_read(skip_numbers(r.at, 4), &entry->id), &leg->from), &leg->to);
         entry->data = take_rest(&r);
         entry = &other;
-    } while (place_next(place) && legs->n <= first->left);
+    } while (cursor_next(cursor) && legs->n <= first->left);
     legs->data = first->data;
 }
 
-void ledger_journal_end(const struct value *ledger, struct stream_head *head, struct place *last)
+void ledger_journal_end(const struct value *ledger, struct stream_head *head, struct cursor *last)
 {
     struct ledger_entry entry;
     if (!value_at(ledger, ledger->count - 1, last) || element_kind(last->element) != ELEMENT_ENTRY) {
@@ -112,25 +112,25 @@ void ledger_journal_end(const struct value *ledger, struct stream_head *head, st
     head->added = entry.n;
 }
 
-bool ledger_entry_at(const struct value *ledger, const struct stream_head *head, uint64_t n, struct place *place)
+bool ledger_entry_at(const struct value *ledger, const struct stream_head *head, uint64_t n, struct cursor *cursor)
 {
     const uint64_t back = head->added - n;
-    return n > 0 && n <= head->added && back < ledger->count && value_at(ledger, ledger->count - 1 - back, place) &&
-           element_kind(place->element) == ELEMENT_ENTRY;
+    return n > 0 && n <= head->added && back < ledger->count && value_at(ledger, ledger->count - 1 - back, cursor) &&
+           element_kind(cursor->element) == ELEMENT_ENTRY;
 }
 
 bool ledger_entry_id(const struct value *ledger, const struct stream_head *head, uint64_t n, struct stream_id *id)
 {
-    struct place place;
-    const bool found = ledger_entry_at(ledger, head, n, &place);
-    *id = found ? stream_id_read(ledger_label(place.element).iov_base) : head->deleted;
+    struct cursor cursor;
+    const bool found = ledger_entry_at(ledger, head, n, &cursor);
+    *id = found ? stream_id_read(ledger_label(cursor.element).iov_base) : head->deleted;
     return found || n == head->added - stream_length(ledger);
 }
 
 bool ledger_oldest_entry(const struct value *ledger, struct ledger_entry *entry)
 {
-    struct place place;
-    return ledger_first(ledger, ELEMENT_ENTRY, &place) && entry_parse(place.element, entry);
+    struct cursor cursor;
+    return ledger_first(ledger, ELEMENT_ENTRY, &cursor) && entry_parse(cursor.element, entry);
 }
 
 /* --- The index and the map ---------------------------------------------------------------------------------------- */
@@ -186,7 +186,7 @@ unsigned ledger_entry_map(struct iovec element, uint32_t seed, struct value_map_
 
 /* --- Writing ------------------------------------------------------------------------------------------------------ */
 
-void ledger_entry_append(struct value_change *ledger, const struct place *last, const struct ledger_entry *entry,
+void ledger_entry_append(struct value_change *ledger, const struct cursor *last, const struct ledger_entry *entry,
                          struct ledger_hash *chain)
 {
     uint8_t bytes[HASH_OFFSET + sizeof *chain + 3 * (size_t)(NUMBER_BYTES_MAX + AMOUNT_BYTES_MAX + TEXT_BYTES_MAX)];
@@ -203,9 +203,9 @@ void ledger_entry_append(struct value_change *ledger, const struct place *last, 
     to = put_number(put_number(to, entry->from_before), entry->to_before);
     to = put_text(put_text(put_text(to, entry->id), entry->leg.from), entry->leg.to);
     const struct iovec pieces[] = {{bytes, (size_t)(to - bytes)}, entry->data};
-    const struct pieces element = {.at = pieces, .n = entry->data.iov_len > 0 ? 2 : 1};
+    const struct chunks element = {.at = pieces, .n = entry->data.iov_len > 0 ? 2 : 1};
     if (sample_of(entry->n) <= SAMPLE_TO) {
-        struct place end;
+        struct cursor end;
         (void)value_at(&ledger->value, ledger->value.count, &end);
         value_insert(ledger, &end, element);
         return;
@@ -220,11 +220,11 @@ void ledger_entry_append(struct value_change *ledger, const struct place *last, 
 static bool walk_jump(struct ledger_walk *walk, uint64_t n)
 {
     const struct ledger_entry *entry = &walk->entry;
-    struct place place;
-    if (!ledger_entry_at(walk->ledger, &walk->head, n, &place)) {
+    struct cursor cursor;
+    if (!ledger_entry_at(walk->ledger, &walk->head, n, &cursor)) {
         return false;
     }
-    ledger_entry_read(&walk->entry, place.element);
+    ledger_entry_read(&walk->entry, cursor.element);
     const bool pays = arg_equal(entry->leg.from, walk->account);
     if (entry->n != n || entry->kind >= LEDGER_OPENED || (!pays && !arg_equal(entry->leg.to, walk->account))) {
         return false;
@@ -254,12 +254,12 @@ static void walk_jump_to_sample(struct ledger_walk *walk)
     const struct large *large = walk->ledger->large;
     uint8_t bytes[LEDGER_INDEX_BYTES];
     struct wanted wanted;
-    struct place place;
+    struct cursor cursor;
     sample_write(bytes, walk->account, walk->bound, large->seed);
     walk->ledger->type->index_want(&wanted, (struct iovec){bytes, sizeof bytes});
-    (void)tree_seek(&large->index, &wanted, &place);
-    if (place.element.iov_base != NULL && memcmp(place.element.iov_base, bytes, 8) == 0) {
-        (void)walk_jump(walk, stream_number_read((const uint8_t *)place.element.iov_base + 8, 8));
+    (void)tree_seek(&large->index, &wanted, &cursor);
+    if (cursor.element.iov_base != NULL && memcmp(cursor.element.iov_base, bytes, 8) == 0) {
+        (void)walk_jump(walk, stream_number_read((const uint8_t *)cursor.element.iov_base + 8, 8));
     }
 }
 
@@ -267,7 +267,7 @@ void ledger_walk_begin(struct ledger_walk *walk, const struct value *ledger, con
                        struct stream_id id)
 {
     struct ledger_head head;
-    struct place place;
+    struct cursor cursor;
     ledger_head_read(ledger, &head);
     *walk = (struct ledger_walk){.head = head.journal,
                                  .n = account->last,
@@ -275,11 +275,11 @@ void ledger_walk_begin(struct ledger_walk *walk, const struct value *ledger, con
                                  .bound = head.journal.added + 1,
                                  .ledger = ledger,
                                  .account = account->name};
-    const bool exists = stream_seek(ledger, id, &place);
-    if (place.element.iov_base == NULL) {
+    const bool exists = stream_seek(ledger, id, &cursor);
+    if (cursor.element.iov_base == NULL) {
         return;
     }
-    (void)take_heading(place.element, &walk->entry);
+    (void)take_heading(cursor.element, &walk->entry);
     walk->bound = walk->entry.n + exists;
     /* A client that reads page by page names an entry of the account. */
     if (walk->n >= walk->bound && !walk_jump(walk, walk->bound - 1) && !walk_jump(walk, walk->bound) &&

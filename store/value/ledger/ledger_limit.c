@@ -74,8 +74,8 @@ static void limit_advance(struct ledger_limit *limit, uint64_t time_ms)
 void ledger_limits_read(const struct value *ledger, struct iovec account, uint64_t time_ms,
                         struct ledger_limits *limits)
 {
-    struct place place;
-    if (!ledger_find(ledger, ELEMENT_LIMITS, account, &place) || !limits_parse(place.element, limits)) {
+    struct cursor cursor;
+    if (!ledger_find(ledger, ELEMENT_LIMITS, account, &cursor) || !limits_parse(cursor.element, limits)) {
         limits->n = 0;
     }
     for (unsigned i = 0; i < limits->n; i++) {

@@ -87,14 +87,14 @@ static struct iovec begin_of(uint8_t bytes[1 + TEXT_BYTES_MAX], uint64_t kind, s
     return (struct iovec){bytes, (size_t)(put_text(bytes + 1, name) - bytes)};
 }
 
-static bool find_wanted(const struct value *ledger, const struct wanted *wanted, struct place *place)
+static bool find_wanted(const struct value *ledger, const struct wanted *wanted, struct cursor *cursor)
 {
-    const bool found = value_find(ledger, wanted, place);
-    place->wanted = NULL; /* it ends with the caller */
+    const bool found = value_find(ledger, wanted, cursor);
+    cursor->wanted = NULL; /* it ends with the caller */
     return found;
 }
 
-bool ledger_find(const struct value *ledger, uint64_t kind, struct iovec label, struct place *place)
+bool ledger_find(const struct value *ledger, uint64_t kind, struct iovec label, struct cursor *cursor)
 {
     struct wanted wanted = want_label(kind, label);
     uint8_t bytes[1 + TEXT_BYTES_MAX];
@@ -102,66 +102,66 @@ bool ledger_find(const struct value *ledger, uint64_t kind, struct iovec label, 
         wanted.alone = true;
         wanted.begin = begin_of(bytes, kind, label);
     }
-    return find_wanted(ledger, &wanted, place);
+    return find_wanted(ledger, &wanted, cursor);
 }
 
-bool ledger_find_account(const struct value_change *ledger, struct iovec name, uint64_t *mark, struct place *place)
+bool ledger_find_account(const struct value_change *ledger, struct iovec name, uint64_t *mark, struct cursor *cursor)
 {
     struct wanted wanted = want_label(ELEMENT_ACCOUNT, name);
     uint8_t bytes[1 + TEXT_BYTES_MAX];
     wanted.alone = true;
     wanted.begin = begin_of(bytes, ELEMENT_ACCOUNT, name);
     *mark = wanted.mark;
-    return value_recall(ledger, wanted.mark, wanted.begin, place) || find_wanted(&ledger->value, &wanted, place);
+    return value_memo_find(ledger, wanted.mark, wanted.begin, cursor) || find_wanted(&ledger->value, &wanted, cursor);
 }
 
 /* A change in the leaf of one remembered account voids the memory of all. In a ledger with deadlines, the neighbours of
  * the first and the last accounts change all the time; so these accounts are left out, if there are many others. */
 #define MANY_ACCOUNTS 128u
 
-void ledger_note_account(struct value_change *ledger, uint64_t mark, const struct place *place)
+void ledger_note_account(struct value_change *ledger, uint64_t mark, const struct cursor *cursor)
 {
     const bool is_choosy = ledger->value.timed && value_special(&ledger->value) > MANY_ACCOUNTS;
-    for (const uint8_t *at = place->run; is_choosy && at < place->run + place->run_bytes;) {
+    for (const uint8_t *at = cursor->run; is_choosy && at < cursor->run + cursor->run_bytes;) {
         struct iovec element;
         at = packed_read(at, &element);
         if (element_kind(element) != ELEMENT_ACCOUNT) {
             return;
         }
     }
-    value_note(ledger, mark, place);
+    value_memo_add(ledger, mark, cursor);
 }
 
 /* The first chunk has the kind and the label. */
-static void put_pieces(struct value_change *ledger, struct pieces pieces)
+static void put_chunks(struct value_change *ledger, struct chunks chunks)
 {
-    const struct iovec element = pieces.at[0];
-    struct place place;
-    if (ledger_find(&ledger->value, *(const uint8_t *)element.iov_base, ledger_label(element), &place)) {
-        value_replace(ledger, &place, pieces);
+    const struct iovec element = chunks.at[0];
+    struct cursor cursor;
+    if (ledger_find(&ledger->value, *(const uint8_t *)element.iov_base, ledger_label(element), &cursor)) {
+        value_replace(ledger, &cursor, chunks);
     } else {
-        value_insert(ledger, &place, pieces);
+        value_insert(ledger, &cursor, chunks);
     }
 }
 
 void ledger_put(struct value_change *ledger, struct iovec element)
 {
-    put_pieces(ledger, (struct pieces){.at = &element, .n = 1});
+    put_chunks(ledger, (struct chunks){.at = &element, .n = 1});
 }
 
 void ledger_put_named(struct value_change *ledger, uint64_t kind, struct iovec name, struct iovec rest)
 {
     uint8_t bytes[1 + TEXT_BYTES_MAX];
-    const struct iovec pieces[] = {begin_of(bytes, kind, name), rest};
-    put_pieces(ledger, (struct pieces){.at = pieces, .n = 2});
+    const struct iovec chunks[] = {begin_of(bytes, kind, name), rest};
+    put_chunks(ledger, (struct chunks){.at = chunks, .n = 2});
 }
 
 bool ledger_remove(struct value_change *ledger, uint64_t kind, struct iovec label)
 {
-    struct place place;
-    const bool found = ledger_find(&ledger->value, kind, label, &place);
+    struct cursor cursor;
+    const bool found = ledger_find(&ledger->value, kind, label, &cursor);
     if (found) {
-        value_remove(ledger, &place);
+        value_remove(ledger, &cursor);
     }
     return found;
 }
@@ -174,30 +174,30 @@ static int compare_mark(const struct wanted *wanted, struct iovec element)
 }
 
 /* False: all marks are below this one. */
-static bool seek_mark(const struct value *ledger, uint64_t mark, struct place *place)
+static bool seek_mark(const struct value *ledger, uint64_t mark, struct cursor *cursor)
 {
     if (ledger->count == 0) {
         return false;
     }
-    (void)find_wanted(ledger, &(struct wanted){.mark = mark, .compare = compare_mark}, place);
-    return place->element.iov_base != NULL;
+    (void)find_wanted(ledger, &(struct wanted){.mark = mark, .compare = compare_mark}, cursor);
+    return cursor->element.iov_base != NULL;
 }
 
-bool ledger_first(const struct value *ledger, enum ledger_element kind, struct place *place)
+bool ledger_first(const struct value *ledger, enum ledger_element kind, struct cursor *cursor)
 {
-    return seek_mark(ledger, stream_kind_rank(kind) << LEDGER_MARK_BITS, place) && place_is(place, kind);
+    return seek_mark(ledger, stream_kind_rank(kind) << LEDGER_MARK_BITS, cursor) && cursor_is(cursor, kind);
 }
 
-bool ledger_next(struct place *place)
+bool ledger_next(struct cursor *cursor)
 {
-    const enum ledger_element kind = element_kind(place->element);
-    return place_next(place) && place_is(place, kind);
+    const enum ledger_element kind = element_kind(cursor->element);
+    return cursor_next(cursor) && cursor_is(cursor, kind);
 }
 
 uint64_t ledger_rank_of_mark(const struct value *ledger, uint64_t mark)
 {
-    struct place place;
-    return seek_mark(ledger, mark, &place) ? place_rank(&place) : ledger->count;
+    struct cursor cursor;
+    return seek_mark(ledger, mark, &cursor) ? cursor_rank(&cursor) : ledger->count;
 }
 
 uint64_t ledger_rank(const struct value *ledger, enum ledger_element kind)

@@ -12,10 +12,11 @@ void ledger_want(struct wanted *wanted, struct iovec element);
 uint64_t ledger_account_mark(struct iovec name);
 
 /* Put `place` on the element of this kind and label. False: `place` is where it belongs. */
-bool ledger_find(const struct value *ledger, uint64_t kind, struct iovec label, struct place *place);
-/* Finds an account for a change. Positions of hot accounts are cached (value_recall). Sets `mark` to the account's. */
-bool ledger_find_account(const struct value_change *ledger, struct iovec name, uint64_t *mark, struct place *place);
-void ledger_note_account(struct value_change *ledger, uint64_t mark, const struct place *place);
+bool ledger_find(const struct value *ledger, uint64_t kind, struct iovec label, struct cursor *cursor);
+/* Finds an account for a change. Positions of hot accounts are cached (value_memo_find). Sets `mark` to the account's.
+ */
+bool ledger_find_account(const struct value_change *ledger, struct iovec name, uint64_t *mark, struct cursor *cursor);
+void ledger_note_account(struct value_change *ledger, uint64_t mark, const struct cursor *cursor);
 /* Inserts an element in order, or replaces the one with the same kind and label. */
 void ledger_put(struct value_change *ledger, struct iovec element);
 /* As ledger_put, for an element that consists of its kind, a name and `rest`. */
@@ -24,8 +25,8 @@ void ledger_put_named(struct value_change *ledger, uint64_t kind, struct iovec n
 bool ledger_remove(struct value_change *ledger, uint64_t kind, struct iovec label);
 
 /* Put `place` on the first element of a kind, or on the next one of the same kind. False: there is none. */
-bool ledger_first(const struct value *ledger, enum ledger_element kind, struct place *place);
-bool ledger_next(struct place *place);
+bool ledger_first(const struct value *ledger, enum ledger_element kind, struct cursor *cursor);
+bool ledger_next(struct cursor *cursor);
 /* How many elements have a mark below this one, come before this kind, or are of this kind. */
 uint64_t ledger_rank_of_mark(const struct value *ledger, uint64_t mark);
 uint64_t ledger_rank(const struct value *ledger, enum ledger_element kind);

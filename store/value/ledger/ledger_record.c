@@ -47,12 +47,12 @@ bool record_parse(struct iovec element, struct record *record)
 
 static bool element_find(const struct value *ledger, struct iovec id, struct record *record)
 {
-    struct place place;
-    return ledger_find(ledger, ELEMENT_RECORD, id, &place) && record_parse(place.element, record);
+    struct cursor cursor;
+    return ledger_find(ledger, ELEMENT_RECORD, id, &cursor) && record_parse(cursor.element, record);
 }
 
 /* If `last` is on the last entry of a transfer with this id and no record, makes the record that it would have. */
-static bool record_of_entries(const struct place *last, struct iovec id, struct record *record)
+static bool record_of_entries(const struct cursor *last, struct iovec id, struct record *record)
 {
     struct ledger_entry entry;
     struct ledger_legs legs;
@@ -60,13 +60,13 @@ static bool record_of_entries(const struct place *last, struct iovec id, struct 
     if (!entry.alone || entry.left > 0 || !arg_equal(entry.id, id)) {
         return false;
     }
-    struct place first = *last, place = *last;
-    for (unsigned left = 1; place_previous(&place) && place_is(&place, ELEMENT_ENTRY); left++) {
-        ledger_entry_read(&entry, place.element);
+    struct cursor first = *last, cursor = *last;
+    for (unsigned left = 1; cursor_previous(&cursor) && cursor_is(&cursor, ELEMENT_ENTRY); left++) {
+        ledger_entry_read(&entry, cursor.element);
         if (entry.left != left) {
             break;
         }
-        first = place;
+        first = cursor;
     }
     ledger_legs_read(&first, &entry, &legs);
     *record = (struct record){.state = STATE_DONE, .arguments = ledger_arguments_hash(&legs, 0), .first = entry.at};
@@ -77,11 +77,11 @@ static bool record_of_entries(const struct place *last, struct iovec id, struct 
 static bool entry_find(const struct value *ledger, uint32_t number, struct iovec id, struct record *record)
 {
     struct stream_head head;
-    struct place place;
-    ledger_journal_end(ledger, &head, &place);
+    struct cursor cursor;
+    ledger_journal_end(ledger, &head, &cursor);
     const uint64_t back = (head.added - number) & (MAP_ENTRY - 1);
-    for (uint64_t n = head.added - back; ledger_entry_at(ledger, &head, n, &place); n -= MAP_ENTRY) {
-        if (record_of_entries(&place, id, record)) {
+    for (uint64_t n = head.added - back; ledger_entry_at(ledger, &head, n, &cursor); n -= MAP_ENTRY) {
+        if (record_of_entries(&cursor, id, record)) {
             return true;
         }
     }
@@ -90,9 +90,9 @@ static bool entry_find(const struct value *ledger, uint32_t number, struct iovec
 
 static bool find_in_small(const struct value *ledger, struct iovec id, struct record *record)
 {
-    struct place place;
-    for (bool more = ledger_first(ledger, ELEMENT_ENTRY, &place); more; more = place_next(&place)) {
-        if (record_of_entries(&place, id, record)) {
+    struct cursor cursor;
+    for (bool more = ledger_first(ledger, ELEMENT_ENTRY, &cursor); more; more = cursor_next(&cursor)) {
+        if (record_of_entries(&cursor, id, record)) {
             return true;
         }
     }
@@ -132,11 +132,11 @@ void record_of_due(const struct value *ledger, struct iovec due, struct record *
 enum record_state record_exact_state(const struct value *ledger, const struct record *record)
 {
     struct ledger_entry entry;
-    struct place place;
-    if (record->state != STATE_VOIDED || !stream_seek(ledger, record->end, &place)) {
+    struct cursor cursor;
+    if (record->state != STATE_VOIDED || !stream_seek(ledger, record->end, &cursor)) {
         return record->state;
     }
-    ledger_entry_read(&entry, place.element);
+    ledger_entry_read(&entry, cursor.element);
     return entry.kind == LEDGER_TIMEOUT ? STATE_TIMED_OUT : STATE_VOIDED;
 }
 
@@ -166,13 +166,13 @@ bool held_valid(struct iovec element)
 bool record_legs(const struct value *ledger, const struct record *record, struct ledger_legs *legs)
 {
     struct ledger_entry first;
-    struct place place;
-    if (record->state != STATE_REFUSED && stream_seek(ledger, record->first, &place)) {
-        ledger_legs_read(&place, &first, legs);
+    struct cursor cursor;
+    if (record->state != STATE_REFUSED && stream_seek(ledger, record->first, &cursor)) {
+        ledger_legs_read(&cursor, &first, legs);
         return true;
     }
-    return record->state == STATE_PENDING && ledger_find(ledger, ELEMENT_HELD, record->id, &place) &&
-           held_parse(place.element, legs);
+    return record->state == STATE_PENDING && ledger_find(ledger, ELEMENT_HELD, record->id, &cursor) &&
+           held_parse(cursor.element, legs);
 }
 
 void record_detach(struct value_change *ledger, struct iovec id, const struct ledger_legs *legs)

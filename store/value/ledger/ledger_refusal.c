@@ -38,11 +38,11 @@ bool refusal_find(const struct value *ledger, const struct timed_id *id, struct 
 {
     const struct iovec head = value_first(ledger);
     uint8_t label[STREAM_ID_BYTES];
-    struct place place;
+    struct cursor cursor;
     return head.iov_len == HEAD_EXTENDED_BYTES && timed_id_ms(id) <= head_number(head, HEAD_NEWEST_REFUSAL) &&
            timed_id_ms(id) > head_number(head, HEAD_REFUSED) &&
-           ledger_find(ledger, ELEMENT_REFUSAL, label_of(label, id), &place) &&
-           refusal_parse(place.element, &(struct timed_id){0}, record);
+           ledger_find(ledger, ELEMENT_REFUSAL, label_of(label, id), &cursor) &&
+           refusal_parse(cursor.element, &(struct timed_id){0}, record);
 }
 
 static void forget_until(struct ledger_head *head, uint64_t ms)
@@ -54,7 +54,7 @@ void refusal_add(struct value_change *ledger, struct ledger_head *head, const st
                  const struct record *record)
 {
     uint8_t bytes[REFUSAL_BYTES] = {ELEMENT_REFUSAL};
-    struct place oldest;
+    struct cursor oldest;
     (void)label_of(bytes + 1, id);
     *stream_number_write(bytes + 1 + STREAM_ID_BYTES, record->arguments, 8) =
         (uint8_t)(record->outcome | record->leg << 4);
@@ -125,7 +125,7 @@ void refusals_raise_watermark(struct value_change *ledger, uint64_t ms)
 
 uint64_t refusals_due_ms(const struct value *ledger, const struct ledger_head *head)
 {
-    struct place oldest;
+    struct cursor oldest;
     if (head->newest_refusal_ms == 0 || !ledger_first(ledger, ELEMENT_REFUSAL, &oldest)) {
         return LEDGER_NEVER_MS;
     }
@@ -136,7 +136,7 @@ uint64_t refusals_due_ms(const struct value *ledger, const struct ledger_head *h
 unsigned refusals_purge(struct value_change *ledger, struct ledger_head *head)
 {
     const uint64_t time_ms = store_time_ms(ledger->store), dedup_ms = head->dedup_s * 1000;
-    struct place oldest;
+    struct cursor oldest;
     unsigned n = 0;
     if (refusals_due_ms(&ledger->value, head) > time_ms) {
         return 0;

@@ -41,11 +41,11 @@ static uint64_t earlier_by(uint64_t time_ms, uint64_t ms)
 
 /* --- Forgetting ids ----------------------------------------------------------------------------------------------- */
 
-static bool oldest_block(const struct value *ledger, struct place *place, struct tombstone_block *block)
+static bool oldest_block(const struct value *ledger, struct cursor *cursor, struct tombstone_block *block)
 {
-    const bool found = ledger_first(ledger, ELEMENT_TOMBSTONES, place);
+    const bool found = ledger_first(ledger, ELEMENT_TOMBSTONES, cursor);
     if (found) {
-        tombstones_open(block, place->element);
+        tombstones_open(block, cursor->element);
     }
     return found;
 }
@@ -56,8 +56,8 @@ static void forget(const struct value_change *ledger, struct ledger_head *head, 
     const uint64_t dedup_ms = head->dedup_s * 1000;
     struct tombstone_block block;
     struct ledger_entry entry;
-    struct place place;
-    const bool has_blocks = oldest_block(&ledger->value, &place, &block);
+    struct cursor cursor;
+    const bool has_blocks = oldest_block(&ledger->value, &cursor, &block);
     /* A ledger without tombstones takes no steps. The oldest one shows that the cluster was up at its time. */
     const uint64_t from_ms = max_of(head->cutoff_ms, has_blocks ? earlier_by(block.oldest_ms, dedup_ms) : 0);
     head->cutoff_ms = min_of(from_ms + by_ms, earlier_by(store_time_ms(ledger->store), dedup_ms));
@@ -83,11 +83,11 @@ static void step_if_due(const struct value_change *ledger, struct ledger_head *h
 static unsigned purge_block(struct value_change *ledger, struct ledger_head *head)
 {
     struct tombstone_block block;
-    struct place place;
-    if (!oldest_block(&ledger->value, &place, &block) || block.newest_ms > head->forgotten_ms) {
+    struct cursor cursor;
+    if (!oldest_block(&ledger->value, &cursor, &block) || block.newest_ms > head->forgotten_ms) {
         return 0;
     }
-    value_remove(ledger, &place);
+    value_remove(ledger, &cursor);
     head->tombstones -= block.n;
     return block.n;
 }
@@ -160,12 +160,12 @@ static unsigned trim_some(struct trimming *t)
     struct record plain = {.state = STATE_DONE};
     struct ledger_entry first;
     struct ledger_legs legs;
-    struct place place;
+    struct cursor cursor;
     unsigned n = 0;
-    const uint64_t length = ledger_first(value, ELEMENT_ENTRY, &place) ? value->count - place_rank(&place) : 0;
+    const uint64_t length = ledger_first(value, ELEMENT_ENTRY, &cursor) ? value->count - cursor_rank(&cursor) : 0;
     tombstones_begin(&t->tombstones, value, &t->head);
     while (n < length && n < BLOCK_TOMBSTONES_MAX && t->tombstones.block.n < BLOCK_TOMBSTONES_MAX) {
-        ledger_legs_read(&place, &first, &legs);
+        ledger_legs_read(&cursor, &first, &legs);
         const struct stream_id last = {first.at.ms, first.at.seq + first.left};
         if (stream_id_compare(last, t->before) >= 0 || first.n + first.left > t->archived ||
             (t->removed > 0 && t->removed + legs.n > t->limit)) {
@@ -180,14 +180,14 @@ static unsigned trim_some(struct trimming *t)
             if (!trim_record(t, &first, &legs)) {
                 break;
             }
-            (void)value_at(value, value->count - length + n + legs.n, &place);
+            (void)value_at(value, value->count - length + n + legs.n, &cursor);
         }
         t->head.journal.deleted = last;
         t->removed += legs.n;
         n += legs.n;
     }
-    if (n > 0 && (t->head.flags & LEDGER_CHAINED) != 0 && value_at(value, value->count - length + n - 1, &place)) {
-        (void)ledger_entry_hash(place.element, &t->head.chain.trimmed);
+    if (n > 0 && (t->head.flags & LEDGER_CHAINED) != 0 && value_at(value, value->count - length + n - 1, &cursor)) {
+        (void)ledger_entry_hash(cursor.element, &t->head.chain.trimmed);
     }
     value_remove_range(t->ledger, value->count - length, n);
     tombstones_end(&t->tombstones, t->ledger, &t->head);
@@ -202,13 +202,13 @@ static uint64_t next_due_ms(const struct value_change *ledger, const struct ledg
     uint64_t due_ms = min_of(LEDGER_NEVER_MS, refusals_due_ms(&ledger->value, head));
     struct tombstone_block block;
     struct ledger_entry entry;
-    struct place place;
+    struct cursor cursor;
     if ((head->flags & LEDGER_KEEPS) != 0 && ledger_oldest_entry(&ledger->value, &entry) &&
         entry.n + entry.left <= archived_n) {
         const uint64_t ripe_ms = entry.at.ms + head->keep_s * 1000;
         due_ms = min_of(due_ms, (ripe_ms + TRIM_INTERVAL_MS - 1) / TRIM_INTERVAL_MS * TRIM_INTERVAL_MS);
     }
-    if (due_ms > store_time_ms(ledger->store) && oldest_block(&ledger->value, &place, &block)) {
+    if (due_ms > store_time_ms(ledger->store) && oldest_block(&ledger->value, &cursor, &block)) {
         due_ms = min_of(due_ms, block.newest_ms <= head->forgotten_ms ? 0 : head->step_ms);
     }
     return max_of(due_ms, max_of(store_time_ms(ledger->store), 1));
@@ -284,7 +284,7 @@ uint64_t ledger_trim(struct value_change *ledger, struct stream_id id, uint64_t 
     ledger_head_read(&ledger->value, &t.head);
     trimming_begin(&t, id, limit);
     while (trim_some(&t) > 0) {
-        (void)keyspace_goes_on(ledger->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(ledger->store, KEYSPACE_WORK_KEY);
     }
     if (t.removed > 0) {
         trimming_end(&t);

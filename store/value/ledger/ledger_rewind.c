@@ -19,9 +19,9 @@ struct copied_legs {
 static bool is_acknowledged_after(const struct value *ledger, uint64_t n)
 {
     struct ledger_consumer consumer;
-    struct place place;
-    for (bool more = ledger_first(ledger, ELEMENT_CONSUMER, &place); more; more = ledger_next(&place)) {
-        if (consumer_parse(place.element, &consumer) && consumer.n > n) {
+    struct cursor cursor;
+    for (bool more = ledger_first(ledger, ELEMENT_CONSUMER, &cursor); more; more = ledger_next(&cursor)) {
+        if (consumer_parse(cursor.element, &consumer) && consumer.n > n) {
             return true;
         }
     }
@@ -33,21 +33,21 @@ static bool has_only_timeouts_after(const struct value_change *ledger, const str
     struct ledger_entry first;
     struct ledger_legs legs;
     struct record record;
-    struct place place;
-    bool ok = ledger_entry_at(&ledger->value, &head->journal, n + 1, &place);
-    while (ok && place_is(&place, ELEMENT_ENTRY)) {
-        ledger_legs_read(&place, &first, &legs);
+    struct cursor cursor;
+    bool ok = ledger_entry_at(&ledger->value, &head->journal, n + 1, &cursor);
+    while (ok && cursor_is(&cursor, ELEMENT_ENTRY)) {
+        ledger_legs_read(&cursor, &first, &legs);
         ok = first.kind == LEDGER_TIMEOUT && record_find(&ledger->value, 0, first.id, &record) &&
              record.legs == legs.n && stream_id_compare(record.end, first.at) == 0;
-        (void)keyspace_goes_on(ledger->store, WORK_LEG);
+        (void)keyspace_should_continue(ledger->store, WORK_LEG);
     }
     return ok;
 }
 
-static void last_entry(const struct value *ledger, struct place *place, struct ledger_entry *entry)
+static void last_entry(const struct value *ledger, struct cursor *cursor, struct ledger_entry *entry)
 {
-    (void)value_at(ledger, ledger->count - 1, place);
-    ledger_entry_read(entry, place->element);
+    (void)value_at(ledger, ledger->count - 1, cursor);
+    ledger_entry_read(entry, cursor->element);
 }
 
 static void remove_last_entry(struct value_change *ledger)
@@ -55,10 +55,10 @@ static void remove_last_entry(struct value_change *ledger)
     char names[2][LEDGER_NAME_BYTES_MAX];
     struct ledger_account account;
     struct ledger_entry entry;
-    struct place place;
-    last_entry(&ledger->value, &place, &entry);
+    struct cursor cursor;
+    last_entry(&ledger->value, &cursor, &entry);
     const struct iovec accounts[] = {name_copy(names[0], entry.leg.from), name_copy(names[1], entry.leg.to)};
-    value_remove(ledger, &place);
+    value_remove(ledger, &cursor);
     for (unsigned i = 0; i < 2 && ledger_account_read(&ledger->value, accounts[i], &account); i++) {
         account.last = i == 0 ? entry.from_before : entry.to_before;
         ledger_account_write(ledger, &account);
@@ -69,11 +69,11 @@ static void remove_last_entry(struct value_change *ledger)
 static void recover_legs(struct value_change *ledger, const struct record *hold, struct copied_legs *to)
 {
     struct ledger_entry first;
-    struct place place;
+    struct cursor cursor;
     const bool is_trimmed = !record_legs(&ledger->value, hold, &to->legs);
     if (is_trimmed) {
-        (void)stream_seek(&ledger->value, hold->end, &place);
-        ledger_legs_read(&place, &first, &to->legs);
+        (void)stream_seek(&ledger->value, hold->end, &cursor);
+        ledger_legs_read(&cursor, &first, &to->legs);
     }
     for (unsigned i = 0; i < to->legs.n; i++) {
         to->legs.at[i].from = name_copy(to->names[i][0], to->legs.at[i].from);
@@ -92,8 +92,8 @@ static uint64_t reopen_last_hold(struct value_change *ledger)
     struct ledger_entry entry;
     struct copied_legs held;
     struct record hold;
-    struct place place;
-    last_entry(&ledger->value, &place, &entry);
+    struct cursor cursor;
+    last_entry(&ledger->value, &cursor, &entry);
     const bool is_found = record_find(&ledger->value, 0, name_copy(id, entry.id), &hold);
     assert(is_found);
     recover_legs(ledger, &hold, &held);
@@ -103,7 +103,7 @@ static uint64_t reopen_last_hold(struct value_change *ledger)
             payer.reserved = amount_sum(payer.reserved, held.legs.at[i].amount);
             ledger_account_write(ledger, &payer);
         }
-        (void)keyspace_goes_on(ledger->store, WORK_LEG);
+        (void)keyspace_should_continue(ledger->store, WORK_LEG);
     }
     hold.state = STATE_PENDING;
     hold.end = (struct stream_id){0};

@@ -87,11 +87,11 @@ unsigned tombstones_map(struct iovec element, uint32_t seed, struct value_map_it
     return block.n;
 }
 
-static bool block_find(const struct value *ledger, uint64_t number, struct place *place)
+static bool block_find(const struct value *ledger, uint64_t number, struct cursor *cursor)
 {
     uint8_t label[8];
     (void)stream_number_write(label, number, sizeof label);
-    return ledger_find(ledger, ELEMENT_TOMBSTONES, (struct iovec){label, sizeof label}, place);
+    return ledger_find(ledger, ELEMENT_TOMBSTONES, (struct iovec){label, sizeof label}, cursor);
 }
 
 static bool block_remembers(struct iovec element, const struct ledger_head *head, const uint8_t *fingerprint,
@@ -113,21 +113,22 @@ bool tombstone_find(const struct value *ledger, struct iovec id, struct record *
     uint8_t fingerprint[FINGERPRINT_BYTES];
     struct ledger_head head;
     struct map_search search;
-    struct place place;
+    struct cursor cursor;
     bool found = false;
     tombstone_fingerprint(id, fingerprint);
     if (ledger->large == NULL) {
         ledger_head_read(ledger, &head);
-        for (bool more = ledger_first(ledger, ELEMENT_TOMBSTONES, &place); more && !found; more = ledger_next(&place)) {
-            found = block_remembers(place.element, &head, fingerprint, record);
+        for (bool more = ledger_first(ledger, ELEMENT_TOMBSTONES, &cursor); more && !found;
+             more = ledger_next(&cursor)) {
+            found = block_remembers(cursor.element, &head, fingerprint, record);
         }
         return found;
     }
     map_search_begin(&search, &ledger->large->map, fingerprint_hash(fingerprint, ledger->large->seed));
     for (uint32_t n = map_search_next(&search); n != 0 && !found; n = map_search_next(&search)) {
         ledger_head_read(ledger, &head);
-        found = n / MAP_BLOCK == 1 && block_find(ledger, head.blocks - (head.blocks - n) % MAP_BLOCK, &place) &&
-                block_remembers(place.element, &head, fingerprint, record);
+        found = n / MAP_BLOCK == 1 && block_find(ledger, head.blocks - (head.blocks - n) % MAP_BLOCK, &cursor) &&
+                block_remembers(cursor.element, &head, fingerprint, record);
     }
     return found;
 }
@@ -138,9 +139,9 @@ bool tombstone_find(const struct value *ledger, struct iovec id, struct record *
 void tombstones_begin(struct tombstone_writer *writer, const struct value *ledger, const struct ledger_head *head)
 {
     struct tombstone_block last = {0};
-    struct place place;
-    if (block_find(ledger, head->blocks, &place)) {
-        tombstones_open(&last, place.element);
+    struct cursor cursor;
+    if (block_find(ledger, head->blocks, &cursor)) {
+        tombstones_open(&last, cursor.element);
     }
     if (last.n > 0 && last.n < BLOCK_TOMBSTONES_MAX / 2) {
         writer->block = last;

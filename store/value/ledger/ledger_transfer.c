@@ -27,13 +27,13 @@ struct plan {
     uint64_t time_ms;         /* of the entries */
     struct ledger_hash chain; /* before them */
     struct stream_head head;
-    struct place last;    /* the last element of the ledger */
+    struct cursor last;   /* the last element of the ledger */
     bool starts_trimming; /* the journal is empty, so no trimming is scheduled */
     bool charges_limits;
     unsigned n, n_accounts;
     struct ledger_entry entries[LEDGER_LEGS_MAX];
     struct ledger_account accounts[2 * LEDGER_LEGS_MAX]; /* their state after the legs planned so far */
-    struct place places[2 * LEDGER_LEGS_MAX];            /* where each account was found */
+    struct cursor cursors[2 * LEDGER_LEGS_MAX];          /* where each account was found */
     uint64_t marks[2 * LEDGER_LEGS_MAX];
 };
 
@@ -49,9 +49,9 @@ static inline void plan_begin(struct plan *plan, struct value_change *ledger, un
     plan->n_accounts = 0;
     plan->charges_limits = false;
     ledger_journal_end(&ledger->value, &plan->head, &plan->last);
-    plan->starts_trimming = (flags & LEDGER_KEEPS) != 0 && !place_is(&plan->last, ELEMENT_ENTRY);
+    plan->starts_trimming = (flags & LEDGER_KEEPS) != 0 && !cursor_is(&plan->last, ELEMENT_ENTRY);
     if ((flags & LEDGER_CHAINED) != 0 &&
-        !(place_is(&plan->last, ELEMENT_ENTRY) && ledger_entry_hash(plan->last.element, &plan->chain))) {
+        !(cursor_is(&plan->last, ELEMENT_ENTRY) && ledger_entry_hash(plan->last.element, &plan->chain))) {
         struct ledger_head head;
         ledger_head_read(&ledger->value, &head);
         plan->chain = head.chain.trimmed;
@@ -62,7 +62,7 @@ static inline void plan_begin(struct plan *plan, struct value_change *ledger, un
 static struct ledger_account *plan_account(struct plan *plan, struct iovec name)
 {
     const unsigned n = plan->n_accounts;
-    if (!ledger_find_account(plan->ledger, name, &plan->marks[n], &plan->places[n])) {
+    if (!ledger_find_account(plan->ledger, name, &plan->marks[n], &plan->cursors[n])) {
         return NULL;
     }
     for (unsigned i = 0; i < n; i++) {
@@ -71,7 +71,7 @@ static struct ledger_account *plan_account(struct plan *plan, struct iovec name)
         }
     }
     struct ledger_account *account = &plan->accounts[plan->n_accounts++];
-    account_take(plan->places[n].element, account);
+    account_take(plan->cursors[n].element, account);
     account->name = name;
     return account;
 }
@@ -165,11 +165,11 @@ static bool account_change(const struct plan *plan, unsigned i)
     uint8_t bytes[ACCOUNT_BYTES_MAX];
     if (plan->kind == LEDGER_TRANSFER && !account->is_extended && amount_is_narrow(account->balance)) {
         (void)account_tail(bytes, account);
-        return value_overwrite(plan->ledger, &plan->places[i], (struct iovec){bytes, ACCOUNT_TAIL_BYTES});
+        return value_overwrite(plan->ledger, &plan->cursors[i], (struct iovec){bytes, ACCOUNT_TAIL_BYTES});
     }
     const struct iovec element = account_element(bytes, account);
-    return element.iov_len == plan->places[i].element.iov_len &&
-           value_overwrite(plan->ledger, &plan->places[i], element);
+    return element.iov_len == plan->cursors[i].element.iov_len &&
+           value_overwrite(plan->ledger, &plan->cursors[i], element);
 }
 
 /* Call this before other writes, while the accounts' cursors are valid. True: all other cursors are still valid. */
@@ -180,8 +180,8 @@ static bool plan_write_accounts(const struct plan *plan)
         stay = stay && account_change(plan, i);
         if (!stay) {
             ledger_account_write(plan->ledger, &plan->accounts[i]);
-        } else if (plan->places[i].run != NULL) { /* it was not remembered */
-            ledger_note_account(plan->ledger, plan->marks[i], &plan->places[i]);
+        } else if (plan->cursors[i].run != NULL) { /* it was not remembered */
+            ledger_note_account(plan->ledger, plan->marks[i], &plan->cursors[i]);
         }
     }
     return stay;
@@ -204,7 +204,7 @@ static struct stream_id plan_write(struct plan *plan, struct iovec id, struct io
 {
     struct value_change *ledger = plan->ledger;
     const struct stream_id first = ledger_next_id(plan->head.last, plan->time_ms);
-    const struct place *last = plan_write_accounts(plan) ? &plan->last : NULL;
+    const struct cursor *last = plan_write_accounts(plan) ? &plan->last : NULL;
     for (unsigned i = 0; i < plan->n; i++) {
         struct ledger_entry *entry = &plan->entries[i];
         entry->at = (struct stream_id){first.ms, first.seq + i};
@@ -216,7 +216,7 @@ static struct stream_id plan_write(struct plan *plan, struct iovec id, struct io
         ledger_entry_append(ledger, last, entry, (plan->flags & LEDGER_CHAINED) != 0 ? &plan->chain : NULL);
         last = NULL;
         data.iov_len = 0;
-        (void)keyspace_goes_on(ledger->store, WORK_LEG);
+        (void)keyspace_should_continue(ledger->store, WORK_LEG);
     }
     if (plan->charges_limits) {
         plan_charge_limits(plan);
@@ -261,8 +261,8 @@ static void repeat(const struct record *record, uint64_t arguments, struct ledge
     }
 }
 
-bool ledger_recall(const struct value *ledger, unsigned flags, struct iovec id, uint64_t hash,
-                   struct ledger_result *result)
+bool ledger_idmp_lookup(const struct value *ledger, unsigned flags, struct iovec id, uint64_t hash,
+                        struct ledger_result *result)
 {
     struct record record;
     struct ledger_id found;
@@ -286,15 +286,15 @@ static void repeat_transfer(const struct record *record, const struct ledger_tra
     }
 }
 
-struct admission {
+struct id_check {
     struct ledger_id id;
     uint64_t time_ms;
     bool is_known;
 };
 
 /* False: the id alone decides the result. */
-static inline bool admit(const struct value_change *ledger, unsigned flags, const struct ledger_transfer *transfer,
-                         struct admission *a, struct ledger_result *result)
+static inline bool check_id(const struct value_change *ledger, unsigned flags, const struct ledger_transfer *transfer,
+                            struct id_check *a, struct ledger_result *result)
 {
     struct record record;
     *result = (struct ledger_result){.outcome = ledger_id_find(&ledger->value, flags, transfer->id, &a->id, &record)};
@@ -309,8 +309,8 @@ static inline bool admit(const struct value_change *ledger, unsigned flags, cons
 
 /* Checks the id of a replayed transfer. The archive overrules a refusal, and in an exact replay also a tombstone, which
  * the lost ledger had forgotten. */
-static bool admit_again(struct value_change *ledger, unsigned flags, const struct ledger_transfer *transfer,
-                        struct admission *a, struct ledger_result *result)
+static bool check_replayed_id(struct value_change *ledger, unsigned flags, const struct ledger_transfer *transfer,
+                              struct id_check *a, struct ledger_result *result)
 {
     struct ledger_legs held;
     struct record record;
@@ -387,9 +387,9 @@ static inline void plan_transfer(struct plan *plan, struct value_change *ledger,
 bool ledger_transfer_try(struct value_change *ledger, unsigned flags, const struct ledger_transfer *transfer,
                          struct ledger_result *result)
 {
-    struct admission a;
+    struct id_check a;
     struct plan plan;
-    if (admit(ledger, flags, transfer, &a, result)) {
+    if (check_id(ledger, flags, transfer, &a, result)) {
         plan_transfer(&plan, ledger, flags, transfer, result);
     }
     return a.is_known;
@@ -399,10 +399,10 @@ void ledger_transfer(struct value_change *ledger, unsigned flags, const struct l
                      struct ledger_result *result)
 {
     const bool alone = transfer->pending_ms == 0 && !transfer->recorded;
-    struct admission a;
+    struct id_check a;
     struct plan plan;
-    if (transfer->replay != NULL ? !admit_again(ledger, flags, transfer, &a, result)
-                                 : !admit(ledger, flags, transfer, &a, result)) {
+    if (transfer->replay != NULL ? !check_replayed_id(ledger, flags, transfer, &a, result)
+                                 : !check_id(ledger, flags, transfer, &a, result)) {
         return;
     }
     ledger_id_note(ledger, flags, &a.id);
@@ -411,7 +411,7 @@ void ledger_transfer(struct value_change *ledger, unsigned flags, const struct l
         plan_transfer(&plan, ledger, flags, transfer, result);
     } while (result->outcome == LEDGER_NO_FUNDS && lacks_reserved(&plan, &transfer->legs.at[result->leg]) &&
              ledger_end_overdue(ledger, store_budgets()->step_legs) > 0);
-    if (transfer->replay != NULL && transfer->replay->is_trial) {
+    if (transfer->replay != NULL && transfer->replay->is_dry_run) {
         return;
     }
     if (result->outcome == LEDGER_DONE) {
@@ -436,7 +436,7 @@ static uint64_t capture_hash(const int128 *amounts, unsigned n)
     return XXH3_64bits(amounts, n * sizeof *amounts) | UINT64_C(1) << 63;
 }
 
-static enum ledger_outcome judge_capture(const struct ledger_legs *held, const struct ledger_ending *ending)
+static enum ledger_outcome check_capture(const struct ledger_legs *held, const struct ledger_ending *ending)
 {
     if (ending->n != 0 && ending->n != held->n) {
         return LEDGER_OTHER_LEGS;
@@ -460,7 +460,7 @@ static void finish(struct value_change *ledger, struct record *record, const str
     assert(has_legs);
     (void)has_legs;
     plan_begin(&plan, ledger, ledger_flags(&ledger->value), ending->kind, ending->replay);
-    *result = (struct ledger_result){.outcome = judge_capture(&held, ending)};
+    *result = (struct ledger_result){.outcome = check_capture(&held, ending)};
     for (unsigned i = 0; i < held.n && result->outcome == LEDGER_DONE; i++) {
         const struct ledger_leg leg = {name_copy(names[i][0], held.at[i].from), name_copy(names[i][1], held.at[i].to),
                                        ending->n > 0 ? ending->amounts[i] : held.at[i].amount};
@@ -486,7 +486,7 @@ static bool captures_same(const struct value *ledger, const struct record *recor
 {
     struct ledger_entry first;
     struct ledger_legs posted;
-    struct place end;
+    struct cursor end;
     if (ending->replay == NULL || !stream_seek(ledger, record->end, &end)) {
         return ending->n > 0 ? capture_hash(ending->amounts, ending->n) == record->capture
                              : record->state == STATE_POSTED;
@@ -524,24 +524,24 @@ void ledger_end_hold(struct value_change *ledger, struct iovec id, const struct 
 /* A leg takes as long as removing a key, and so does a refusal. */
 unsigned ledger_end_overdue(struct value_change *ledger, unsigned budget)
 {
-    struct place place;
+    struct cursor cursor;
     unsigned n = 0;
-    while (n < budget && ledger_first(&ledger->value, ELEMENT_DUE, &place) &&
-           due_ms_of(place.element) <= store_time_ms(ledger->store)) {
+    while (n < budget && ledger_first(&ledger->value, ELEMENT_DUE, &cursor) &&
+           due_ms_of(cursor.element) <= store_time_ms(ledger->store)) {
         char id[LEDGER_NAME_BYTES_MAX];
         struct record record;
         struct ledger_result result;
-        record_of_due(&ledger->value, place.element, &record);
+        record_of_due(&ledger->value, cursor.element, &record);
         record.id = name_copy(id, record.id);
         if (record.state == STATE_PENDING) {
             n += (unsigned)record.legs;
             finish(ledger, &record, &timeout, &result);
         } else {
             n++;
-            value_remove(ledger, &place);
+            value_remove(ledger, &cursor);
             (void)ledger_remove(ledger, ELEMENT_RECORD, record.id);
             refusal_keep(ledger, &record);
-            (void)keyspace_goes_on(ledger->store, WORK_LEG);
+            (void)keyspace_should_continue(ledger->store, WORK_LEG);
         }
     }
     return n;

@@ -20,7 +20,7 @@ struct ledger_replay {
     uint64_t ms;     /* of its entries, unless the journal has later ones */
     bool is_exact;   /* the journal ends where it did then, so the change is known to be missing */
     bool follows_id; /* a timed id raises `ms`, so that the watermark passes the id before it is forgotten */
-    bool is_trial;   /* a dry run of a transfer: computes the outcome, but makes no entries */
+    bool is_dry_run; /* a dry run of a transfer: computes the outcome, but makes no entries */
 };
 
 struct ledger_transfer {
@@ -37,8 +37,8 @@ void ledger_transfer(struct value_change *ledger, unsigned flags, const struct l
 bool ledger_transfer_try(struct value_change *ledger, unsigned flags, const struct ledger_transfer *transfer,
                          struct ledger_result *result);
 /* Idempotency lookup: if the id is known or expired, gives the result of a retry with this hash. Else false. */
-bool ledger_recall(const struct value *ledger, unsigned flags, struct iovec id, uint64_t hash,
-                   struct ledger_result *result);
+bool ledger_idmp_lookup(const struct value *ledger, unsigned flags, struct iovec id, uint64_t hash,
+                        struct ledger_result *result);
 
 struct ledger_ending {
     const struct ledger_replay *replay;

@@ -129,39 +129,39 @@ static void want(struct wanted *wanted, struct iovec element)
     *wanted = want_label(section_of(element), label_of(element));
 }
 
-static bool find(const struct value *stream, uint64_t section, struct iovec label, struct place *place)
+static bool find(const struct value *stream, uint64_t section, struct iovec label, struct cursor *cursor)
 {
     const struct wanted wanted = want_label(section, label);
-    const bool found = value_find(stream, &wanted, place);
-    place->wanted = NULL; /* it ends here */
+    const bool found = value_find(stream, &wanted, cursor);
+    cursor->wanted = NULL; /* it ends here */
     return found;
 }
 
 bool stream_find(const struct value *stream, enum stream_kind kind, uint64_t section, struct iovec label,
-                 struct place *place)
+                 struct cursor *cursor)
 {
-    return find(stream, section_key(kind, section), label, place);
+    return find(stream, section_key(kind, section), label, cursor);
 }
 
 void stream_put(struct value_change *stream, const uint8_t *head, size_t head_bytes, struct iovec name)
 {
     const struct iovec element[] = {{(void *)(uintptr_t)head, head_bytes}, name};
-    const struct pieces pieces = {.at = element, .n = 2};
+    const struct chunks pieces = {.at = element, .n = 2};
     const struct iovec label = layouts[head[0]].name > 0 ? name : label_of(element[0]);
-    struct place place;
-    if (find(&stream->value, section_of(element[0]), label, &place)) {
-        value_replace(stream, &place, pieces);
+    struct cursor cursor;
+    if (find(&stream->value, section_of(element[0]), label, &cursor)) {
+        value_replace(stream, &cursor, pieces);
     } else {
-        value_insert(stream, &place, pieces);
+        value_insert(stream, &cursor, pieces);
     }
 }
 
 bool stream_remove(struct value_change *stream, enum stream_kind kind, uint64_t section, struct iovec label)
 {
-    struct place place;
-    const bool found = stream_find(&stream->value, kind, section, label, &place);
+    struct cursor cursor;
+    const bool found = stream_find(&stream->value, kind, section, label, &cursor);
     if (found) {
-        value_remove(stream, &place);
+        value_remove(stream, &cursor);
     }
     return found;
 }
@@ -173,29 +173,29 @@ bool stream_remove_id(struct value_change *stream, enum stream_kind kind, uint64
     return stream_remove(stream, kind, section, (struct iovec){label, sizeof label});
 }
 
-bool stream_is_in(const struct place *place, enum stream_kind kind, uint64_t section)
+bool stream_is_in(const struct cursor *cursor, enum stream_kind kind, uint64_t section)
 {
-    return place->element.iov_base != NULL && section_of(place->element) == section_key(kind, section);
+    return cursor->element.iov_base != NULL && section_of(cursor->element) == section_key(kind, section);
 }
 
-bool stream_first(const struct value *stream, enum stream_kind kind, uint64_t section, struct place *place)
+bool stream_first(const struct value *stream, enum stream_kind kind, uint64_t section, struct cursor *cursor)
 {
-    (void)stream_find(stream, kind, section, (struct iovec){0}, place);
-    return stream_is_in(place, kind, section);
+    (void)stream_find(stream, kind, section, (struct iovec){0}, cursor);
+    return stream_is_in(cursor, kind, section);
 }
 
-bool stream_next(struct place *place)
+bool stream_next(struct cursor *cursor)
 {
-    const uint64_t section = section_of(place->element);
-    return place_next(place) && section_of(place->element) == section;
+    const uint64_t section = section_of(cursor->element);
+    return cursor_next(cursor) && section_of(cursor->element) == section;
 }
 
 /* Elements before this section. */
 static uint64_t rank_of(const struct value *stream, uint64_t section)
 {
-    struct place place;
-    (void)find(stream, section, (struct iovec){0}, &place);
-    return place.element.iov_base != NULL ? place_rank(&place) : stream->count;
+    struct cursor cursor;
+    (void)find(stream, section, (struct iovec){0}, &cursor);
+    return cursor.element.iov_base != NULL ? cursor_rank(&cursor) : stream->count;
 }
 
 uint64_t stream_rank(const struct value *stream, enum stream_kind kind, uint64_t section)
@@ -259,17 +259,17 @@ const struct value_type value_stream = {.type = KEYSPACE_STREAM,
 /* --- The head ----------------------------------------------------------------------------------------------------- */
 
 /* The head is the first element, so it needs no search. */
-static bool head_find(const struct value *stream, struct place *place)
+static bool head_find(const struct value *stream, struct cursor *cursor)
 {
-    return stream->count > 0 && value_at(stream, 0, place) && stream_is_in(place, STREAM_HEAD, 0);
+    return stream->count > 0 && value_at(stream, 0, cursor) && stream_is_in(cursor, STREAM_HEAD, 0);
 }
 
 void stream_head_read(const struct value *stream, struct stream_head *head)
 {
-    struct place place;
+    struct cursor cursor;
     *head = (struct stream_head){0};
-    if (head_find(stream, &place)) {
-        const uint8_t *at = (const uint8_t *)place.element.iov_base + 1;
+    if (head_find(stream, &cursor)) {
+        const uint8_t *at = (const uint8_t *)cursor.element.iov_base + 1;
         *head = (struct stream_head){stream_id_read(at), stream_id_read(at + STREAM_ID_BYTES),
                                      stream_number_read(at + 2 * STREAM_ID_BYTES, 8),
                                      stream_number_read(at + 2 * STREAM_ID_BYTES + 8, STREAM_NUMBER_BYTES)};
@@ -278,46 +278,46 @@ void stream_head_read(const struct value *stream, struct stream_head *head)
 
 void stream_head_write(struct value_change *stream, const struct stream_head *head)
 {
-    struct place place;
+    struct cursor cursor;
     uint8_t bytes[HEAD_BYTES] = {STREAM_HEAD};
     uint8_t *to = stream_id_write(stream_id_write(bytes + 1, head->last), head->deleted);
     (void)stream_number_write(stream_number_write(to, head->added, 8), head->numbers, STREAM_NUMBER_BYTES);
-    if (!head_find(&stream->value, &place) ||
-        !value_overwrite(stream, &place, (struct iovec){bytes + 1, sizeof bytes - 1})) {
+    if (!head_find(&stream->value, &cursor) ||
+        !value_overwrite(stream, &cursor, (struct iovec){bytes + 1, sizeof bytes - 1})) {
         stream_put(stream, bytes, sizeof bytes, (struct iovec){0});
     }
 }
 
 /* --- Entries ------------------------------------------------------------------------------------------------------ */
 
-bool stream_seek(const struct value *stream, struct stream_id id, struct place *place)
+bool stream_seek(const struct value *stream, struct stream_id id, struct cursor *cursor)
 {
     uint8_t label[STREAM_ID_BYTES];
     (void)stream_id_write(label, id);
-    return stream_find(stream, STREAM_ENTRY, 0, (struct iovec){label, sizeof label}, place);
+    return stream_find(stream, STREAM_ENTRY, 0, (struct iovec){label, sizeof label}, cursor);
 }
 
 bool stream_last_id(const struct value *stream, struct stream_id *id)
 {
-    struct place place;
+    struct cursor cursor;
     const uint8_t *end;
     const bool exists =
-        stream->count > 0 && value_at(stream, stream->count - 1, &place) && stream_is_in(&place, STREAM_ENTRY, 0);
+        stream->count > 0 && value_at(stream, stream->count - 1, &cursor) && stream_is_in(&cursor, STREAM_ENTRY, 0);
     *id = (struct stream_id){0, 0};
     if (exists) {
-        (void)stream_entry_read(place.element, id, &end);
+        (void)stream_entry_read(cursor.element, id, &end);
     }
     return exists;
 }
 
-bool stream_has_behind(const struct value *stream, struct stream_id id)
+bool stream_has_after(const struct value *stream, struct stream_id id)
 {
-    struct place place;
+    struct cursor cursor;
     if (!stream_id_next(&id)) {
         return false;
     }
-    (void)stream_seek(stream, id, &place);
-    return place.element.iov_base != NULL;
+    (void)stream_seek(stream, id, &cursor);
+    return cursor.element.iov_base != NULL;
 }
 
 uint64_t stream_length(const struct value *stream)
@@ -337,7 +337,7 @@ const uint8_t *stream_entry_read(struct iovec element, struct stream_id *id, con
 void stream_append(struct value_change *stream, struct stream_id id, const struct iovec *fields, unsigned n)
 {
     size_t bytes = ENTRY_HEAD_BYTES;
-    struct place place;
+    struct cursor cursor;
     for (unsigned i = 0; i < n; i++) {
         bytes += packed_length_bytes(fields[i].iov_len) + fields[i].iov_len;
     }
@@ -354,7 +354,7 @@ void stream_append(struct value_change *stream, struct stream_id id, const struc
         }
         to += fields[i].iov_len;
     }
-    (void)value_at(&stream->value, stream->value.count, &place);
-    value_insert(stream, &place, (struct pieces){.at = &(struct iovec){.iov_base = entry, .iov_len = bytes}, .n = 1});
+    (void)value_at(&stream->value, stream->value.count, &cursor);
+    value_insert(stream, &cursor, (struct chunks){.at = &(struct iovec){.iov_base = entry, .iov_len = bytes}, .n = 1});
     free(entry);
 }

@@ -24,12 +24,12 @@ static uint64_t take_number(struct value_change *stream)
 static void remove_taken(struct value_change *stream, uint64_t group, uint64_t owner)
 {
     struct stream_pending pending;
-    struct place place;
-    while (stream_first(&stream->value, STREAM_TAKEN, owner, &place)) {
-        stream_pending_read(place.element, &pending);
+    struct cursor cursor;
+    while (stream_first(&stream->value, STREAM_TAKEN, owner, &cursor)) {
+        stream_pending_read(cursor.element, &pending);
         pending.group = group;
         stream_pending_remove(stream, &pending);
-        (void)keyspace_goes_on(stream->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(stream->store, KEYSPACE_WORK_KEY);
     }
 }
 
@@ -46,11 +46,11 @@ void stream_group_read(struct iovec element, struct stream_group *group)
 
 bool stream_group_find(const struct value *stream, struct iovec name, struct stream_group *group)
 {
-    struct place place;
-    if (stream->count == 0 || !stream_find(stream, STREAM_GROUP, 0, name, &place)) {
+    struct cursor cursor;
+    if (stream->count == 0 || !stream_find(stream, STREAM_GROUP, 0, name, &cursor)) {
         return false;
     }
-    stream_group_read(place.element, group);
+    stream_group_read(cursor.element, group);
     return true;
 }
 
@@ -71,15 +71,15 @@ void stream_group_add(struct value_change *stream, struct stream_group *group)
 void stream_group_remove(struct value_change *stream, struct iovec name)
 {
     struct stream_group group;
-    struct place place;
+    struct cursor cursor;
     if (!stream_group_find(&stream->value, name, &group)) {
         return;
     }
-    while (stream_first(&stream->value, STREAM_CONSUMER, group.number, &place)) {
+    while (stream_first(&stream->value, STREAM_CONSUMER, group.number, &cursor)) {
         struct stream_consumer consumer;
-        stream_consumer_read(place.element, &consumer);
+        stream_consumer_read(cursor.element, &consumer);
         stream_consumer_remove(stream, &consumer);
-        (void)keyspace_goes_on(stream->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(stream->store, KEYSPACE_WORK_KEY);
     }
     remove_taken(stream, group.number, group.number);
     (void)stream_remove(stream, STREAM_GROUP, 0, name);
@@ -99,22 +99,22 @@ void stream_consumer_read(struct iovec element, struct stream_consumer *consumer
 bool stream_consumer_find(const struct value *stream, uint64_t group, struct iovec name,
                           struct stream_consumer *consumer)
 {
-    struct place place;
-    if (!stream_find(stream, STREAM_CONSUMER, group, name, &place)) {
+    struct cursor cursor;
+    if (!stream_find(stream, STREAM_CONSUMER, group, name, &cursor)) {
         return false;
     }
-    stream_consumer_read(place.element, consumer);
+    stream_consumer_read(cursor.element, consumer);
     return true;
 }
 
 struct iovec stream_consumer_name(const struct value *stream, uint64_t number)
 {
-    struct place place;
-    if (!stream_first(stream, STREAM_NAME, number, &place)) {
+    struct cursor cursor;
+    if (!stream_first(stream, STREAM_NAME, number, &cursor)) {
         return (struct iovec){0};
     }
-    return (struct iovec){(uint8_t *)place.element.iov_base + STREAM_SECTION_BYTES,
-                          place.element.iov_len - STREAM_SECTION_BYTES};
+    return (struct iovec){(uint8_t *)cursor.element.iov_base + STREAM_SECTION_BYTES,
+                          cursor.element.iov_len - STREAM_SECTION_BYTES};
 }
 
 bool stream_consumer_see(struct value_change *stream, uint64_t group, struct iovec name, uint64_t time_ms,
@@ -141,9 +141,9 @@ bool stream_consumer_see(struct value_change *stream, uint64_t group, struct iov
 
 uint64_t stream_consumer_active_ms(const struct value *stream, const struct stream_consumer *consumer)
 {
-    struct place place;
-    return stream_first(stream, STREAM_ACTIVE, consumer->number, &place)
-               ? stream_number_read((const uint8_t *)place.element.iov_base + STREAM_SECTION_BYTES, 8)
+    struct cursor cursor;
+    return stream_first(stream, STREAM_ACTIVE, consumer->number, &cursor)
+               ? stream_number_read((const uint8_t *)cursor.element.iov_base + STREAM_SECTION_BYTES, 8)
                : consumer->seen_ms;
 }
 
@@ -184,33 +184,34 @@ void stream_pending_read(struct iovec element, struct stream_pending *pending)
     pending->delivered_ms = stream_number_read(at + STREAM_NUMBER_BYTES, 8);
     pending->deliveries = stream_number_read(at + STREAM_NUMBER_BYTES + 8, 8);
     if (element.iov_len > PENDING_BYTES) {
-        pending->turn = stream_number_read((const uint8_t *)element.iov_base + PENDING_BYTES, STREAM_TURN_BYTES);
+        pending->sequence =
+            stream_number_read((const uint8_t *)element.iov_base + PENDING_BYTES, STREAM_SEQUENCE_BYTES);
     }
 }
 
 bool stream_pending_seek(const struct value *stream, enum stream_kind kind, uint64_t section, struct stream_id id,
-                         struct place *place)
+                         struct cursor *cursor)
 {
     uint8_t label[STREAM_ID_BYTES];
     (void)stream_id_write(label, id);
-    (void)stream_find(stream, kind, section, (struct iovec){label, sizeof label}, place);
-    return stream_is_in(place, kind, section);
+    (void)stream_find(stream, kind, section, (struct iovec){label, sizeof label}, cursor);
+    return stream_is_in(cursor, kind, section);
 }
 
 bool stream_pending_find(const struct value *stream, uint64_t group, struct stream_id id,
                          struct stream_pending *pending)
 {
-    struct place place;
-    if (!stream_pending_seek(stream, STREAM_PENDING, group, id, &place)) {
+    struct cursor cursor;
+    if (!stream_pending_seek(stream, STREAM_PENDING, group, id, &cursor)) {
         return false;
     }
-    stream_pending_read(place.element, pending);
+    stream_pending_read(cursor.element, pending);
     return stream_id_compare(pending->id, id) == 0;
 }
 
 void stream_pending_write(struct value_change *stream, const struct stream_pending *pending)
 {
-    uint8_t bytes[PENDING_BYTES + STREAM_TURN_BYTES];
+    uint8_t bytes[PENDING_BYTES + STREAM_SEQUENCE_BYTES];
     struct stream_pending old;
     const bool is_known = stream_pending_find(&stream->value, pending->group, pending->id, &old);
     if (is_known && old.consumer != pending->consumer) {
@@ -223,8 +224,8 @@ void stream_pending_write(struct value_change *stream, const struct stream_pendi
     uint8_t *to = stream_id_write(stream_section_write(bytes, STREAM_PENDING, pending->group), pending->id);
     to = stream_number_write(to, pending->consumer, STREAM_NUMBER_BYTES);
     to = stream_number_write(stream_number_write(to, pending->delivered_ms, 8), pending->deliveries, 8);
-    (void)stream_number_write(to, pending->turn, STREAM_TURN_BYTES);
-    stream_put(stream, bytes, pending->turn > 0 ? sizeof bytes : PENDING_BYTES, (struct iovec){0});
+    (void)stream_number_write(to, pending->sequence, STREAM_SEQUENCE_BYTES);
+    stream_put(stream, bytes, pending->sequence > 0 ? sizeof bytes : PENDING_BYTES, (struct iovec){0});
 }
 
 void stream_pending_remove(struct value_change *stream, const struct stream_pending *pending)
@@ -238,11 +239,11 @@ struct stream_id stream_delivered_to_all(const struct value_change *stream)
 {
     struct stream_id last = STREAM_ID_MAX;
     struct stream_group group;
-    struct place place;
-    for (bool more = stream_first(&stream->value, STREAM_GROUP, 0, &place); more; more = stream_next(&place)) {
-        stream_group_read(place.element, &group);
+    struct cursor cursor;
+    for (bool more = stream_first(&stream->value, STREAM_GROUP, 0, &cursor); more; more = stream_next(&cursor)) {
+        stream_group_read(cursor.element, &group);
         last = stream_id_compare(group.last, last) < 0 ? group.last : last;
-        (void)keyspace_goes_on(stream->store, KEYSPACE_WORK_ELEMENT);
+        (void)keyspace_should_continue(stream->store, KEYSPACE_WORK_ELEMENT);
     }
     return last;
 }
@@ -251,44 +252,44 @@ bool stream_is_referenced(const struct value_change *stream, struct stream_id id
 {
     struct stream_group group;
     struct stream_pending pending;
-    struct place place;
-    for (bool more = stream_first(&stream->value, STREAM_GROUP, 0, &place); more; more = stream_next(&place)) {
-        stream_group_read(place.element, &group);
+    struct cursor cursor;
+    for (bool more = stream_first(&stream->value, STREAM_GROUP, 0, &cursor); more; more = stream_next(&cursor)) {
+        stream_group_read(cursor.element, &group);
         if (stream_id_compare(group.last, id) < 0 || stream_pending_find(&stream->value, group.number, id, &pending)) {
             return true;
         }
-        (void)keyspace_goes_on(stream->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(stream->store, KEYSPACE_WORK_KEY);
     }
     return false;
 }
 
-static bool is_pending_at(const struct place *entry, const struct place *place, uint64_t group)
+static bool is_pending_at(const struct cursor *entry, const struct cursor *cursor, uint64_t group)
 {
     struct stream_pending pending;
     struct stream_id id;
     const uint8_t *end;
-    if (!stream_is_in(place, STREAM_PENDING, group)) {
+    if (!stream_is_in(cursor, STREAM_PENDING, group)) {
         return false;
     }
-    stream_pending_read(place->element, &pending);
+    stream_pending_read(cursor->element, &pending);
     (void)stream_entry_read(entry->element, &id, &end);
     return stream_id_compare(id, pending.id) == 0;
 }
 
-static uint64_t run_walk(const struct value_change *stream, struct place entry, struct place pending, uint64_t group)
+static uint64_t run_walk(const struct value_change *stream, struct cursor entry, struct cursor pending, uint64_t group)
 {
     uint64_t n = 1;
-    for (; place_next(&entry) && place_next(&pending) && is_pending_at(&entry, &pending, group); n++) {
-        (void)keyspace_goes_on(stream->store, KEYSPACE_WORK_ELEMENT);
+    for (; cursor_next(&entry) && cursor_next(&pending) && is_pending_at(&entry, &pending, group); n++) {
+        (void)keyspace_should_continue(stream->store, KEYSPACE_WORK_ELEMENT);
     }
     return n;
 }
 
 /* Where every pending id has its entry, both sequences are equal up to the first entry that is not pending, and differ
  * everywhere after it. The step doubles until it passes that entry, and then halves. */
-static uint64_t run_search(const struct value *stream, struct place entry, struct place pending, uint64_t group)
+static uint64_t run_search(const struct value *stream, struct cursor entry, struct cursor pending, uint64_t group)
 {
-    const uint64_t first_entry = place_rank(&entry), first_pending = place_rank(&pending);
+    const uint64_t first_entry = cursor_rank(&entry), first_pending = cursor_rank(&pending);
     uint64_t last = 0;
     bool grows = true;
     for (uint64_t step = 1; step > 0; step = grows ? 2 * step : step / 2) {
@@ -301,16 +302,16 @@ static uint64_t run_search(const struct value *stream, struct place entry, struc
     return last + 1;
 }
 
-uint64_t stream_pending_run(const struct value_change *stream, const struct place *entry, bool may_search)
+uint64_t stream_pending_run(const struct value_change *stream, const struct cursor *entry, bool may_search)
 {
     struct stream_group group;
     struct stream_head head;
     struct stream_id id;
-    struct place place, pending;
+    struct cursor cursor, pending;
     const uint8_t *end;
     (void)stream_entry_read(entry->element, &id, &end);
-    for (bool more = stream_first(&stream->value, STREAM_GROUP, 0, &place); more; more = stream_next(&place)) {
-        stream_group_read(place.element, &group);
+    for (bool more = stream_first(&stream->value, STREAM_GROUP, 0, &cursor); more; more = stream_next(&cursor)) {
+        stream_group_read(cursor.element, &group);
         if (stream_pending_seek(&stream->value, STREAM_PENDING, group.number, id, &pending) &&
             is_pending_at(entry, &pending, group.number)) {
             stream_head_read(&stream->value, &head);
@@ -318,7 +319,7 @@ uint64_t stream_pending_run(const struct value_change *stream, const struct plac
                        ? run_search(&stream->value, *entry, pending, group.number)
                        : run_walk(stream, *entry, pending, group.number);
         }
-        (void)keyspace_goes_on(stream->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(stream->store, KEYSPACE_WORK_KEY);
     }
     return 0;
 }
@@ -328,14 +329,14 @@ void stream_unreference(struct value_change *stream, struct stream_id id)
     const uint64_t first = stream_rank(&stream->value, STREAM_GROUP, 0);
     struct stream_group group;
     struct stream_pending pending;
-    struct place place;
+    struct cursor cursor;
     /* Iterate by rank, because a removal invalidates all cursors. Groups sort before everything that is removed. */
-    for (uint64_t i = first; value_at(&stream->value, i, &place) && stream_is_in(&place, STREAM_GROUP, 0); i++) {
-        stream_group_read(place.element, &group);
+    for (uint64_t i = first; value_at(&stream->value, i, &cursor) && stream_is_in(&cursor, STREAM_GROUP, 0); i++) {
+        stream_group_read(cursor.element, &group);
         if (stream_pending_find(&stream->value, group.number, id, &pending)) {
             stream_pending_remove(stream, &pending);
         }
-        (void)keyspace_goes_on(stream->store, KEYSPACE_WORK_KEY);
+        (void)keyspace_should_continue(stream->store, KEYSPACE_WORK_KEY);
     }
 }
 
@@ -343,14 +344,14 @@ void stream_unreference(struct value_change *stream, struct stream_id id)
 
 void stream_extent_read(const struct value *stream, unsigned level, struct stream_extent *extent)
 {
-    struct place place;
+    struct cursor cursor;
     const uint8_t *end;
     stream_head_read(stream, &extent->head);
     extent->length = stream_length(stream);
     extent->is_strict = level >= STORE_LEVEL_STREAMS;
     extent->first = (struct stream_id){0, 0};
-    if (extent->length > 0 && stream_first(stream, STREAM_ENTRY, 0, &place)) {
-        (void)stream_entry_read(place.element, &extent->first, &end);
+    if (extent->length > 0 && stream_first(stream, STREAM_ENTRY, 0, &cursor)) {
+        (void)stream_entry_read(cursor.element, &extent->first, &end);
     }
 }
 
@@ -358,13 +359,13 @@ uint64_t stream_entries_for(const struct key *key, const struct iovec *name)
 {
     struct stream_group group = {.last = {0, 0}};
     struct value stream;
-    struct place place;
+    struct cursor cursor;
     value_open(&stream, key, KEYSPACE_STREAM);
     if (name != NULL && !stream_group_find(&stream, *name, &group)) {
         return 0;
     }
-    (void)stream_seek(&stream, group.last, &place);
-    return place.element.iov_base != NULL ? stream.count - place_rank(&place) : 0;
+    (void)stream_seek(&stream, group.last, &cursor);
+    return cursor.element.iov_base != NULL ? stream.count - cursor_rank(&cursor) : 0;
 }
 
 uint64_t stream_pending_for(const struct key *key, struct iovec name)
@@ -381,7 +382,7 @@ static bool is_zero(struct stream_id id)
 }
 
 /* True if XDEL may have removed an entry from `id` on. Redis 7.0 counts only gaps between existing entries. */
-static bool has_gap_behind(const struct stream_extent *extent, struct stream_id id)
+static bool has_gap_after(const struct stream_extent *extent, struct stream_id id)
 {
     const struct stream_id deleted = extent->head.deleted;
     return extent->length > 0 && !is_zero(deleted) && stream_id_compare(id, deleted) <= 0 &&
@@ -401,7 +402,7 @@ uint64_t stream_added_up_to(const struct stream_extent *extent, struct stream_id
     if (to_last == 0) {
         return head->added;
     }
-    if (to_last > 0 || to_first > 0 || has_gap_behind(extent, extent->first)) {
+    if (to_last > 0 || to_first > 0 || has_gap_after(extent, extent->first)) {
         return STREAM_READ_UNKNOWN;
     }
     return head->added - extent->length + (to_first == 0);
@@ -410,8 +411,8 @@ uint64_t stream_added_up_to(const struct stream_extent *extent, struct stream_id
 void stream_group_pass(struct stream_group *group, const struct stream_extent *extent, struct stream_id id)
 {
     const bool skips_none =
-        extent->is_strict ? stream_id_compare(group->last, extent->first) >= 0 && !has_gap_behind(extent, group->last)
-                          : !has_gap_behind(extent, id);
+        extent->is_strict ? stream_id_compare(group->last, extent->first) >= 0 && !has_gap_after(extent, group->last)
+                          : !has_gap_after(extent, id);
     if (group->entries_read != STREAM_READ_UNKNOWN && skips_none) {
         group->entries_read++;
     } else if (extent->head.added > 0) {
@@ -429,7 +430,7 @@ bool stream_group_lag(const struct stream_group *group, const struct stream_exte
         *lag = extent->head.added == 0 ? 0 : extent->length;
         return true;
     }
-    if (n_read == STREAM_READ_UNKNOWN || has_gap_behind(extent, group->last)) {
+    if (n_read == STREAM_READ_UNKNOWN || has_gap_after(extent, group->last)) {
         n_read = stream_added_up_to(extent, group->last);
     }
     *lag = extent->head.added - n_read;

@@ -58,7 +58,7 @@ void stream_consumer_remove(struct value_change *stream, const struct stream_con
 /* What a pending entry adds to the stream at most: two elements with their lengths. */
 #define STREAM_PENDING_BYTES_MAX 76u
 /* Most bytes that a pending entry grows by when it is delivered again. */
-#define STREAM_TURN_BYTES 6u
+#define STREAM_SEQUENCE_BYTES 6u
 
 struct stream_pending {
     uint64_t group;
@@ -66,7 +66,7 @@ struct stream_pending {
     uint64_t consumer; /* or the number of the group, if XNACK has released the entry */
     uint64_t delivered_ms;
     uint64_t deliveries;
-    uint64_t turn; /* orders the deliveries of one millisecond: stream_queue.h */
+    uint64_t sequence; /* orders the deliveries of one millisecond: stream_queue.h */
 };
 
 static inline bool stream_pending_is_released(const struct stream_pending *pending)
@@ -84,7 +84,7 @@ void stream_pending_read(struct iovec element, struct stream_pending *pending);
 /* Put `place` on the first one of the group, or of the consumer, whose id is not below this one. False: there is none.
  */
 bool stream_pending_seek(const struct value *stream, enum stream_kind kind, uint64_t section, struct stream_id id,
-                         struct place *place);
+                         struct cursor *cursor);
 bool stream_pending_find(const struct value *stream, uint64_t group, struct stream_id id,
                          struct stream_pending *pending);
 /* Adds one, or changes the one with this id, which may belong to another consumer. */
@@ -96,7 +96,7 @@ struct stream_id stream_delivered_to_all(const struct value_change *stream);
 bool stream_is_referenced(const struct value_change *stream, struct stream_id id);
 /* A lower bound of how many consecutive entries, from `entry` on, are pending in one group. With `may_search` that
  * takes logarithmic time among entries that are newer than all deleted ones. Searches every group, and may pause. */
-uint64_t stream_pending_run(const struct value_change *stream, const struct place *entry, bool may_search);
+uint64_t stream_pending_run(const struct value_change *stream, const struct cursor *entry, bool may_search);
 /* Removes the entry from the pending entries of all groups. May pause. */
 void stream_unreference(struct value_change *stream, struct stream_id id);
 

@@ -24,13 +24,13 @@ static struct iovec behind(struct iovec element, size_t head_bytes)
 
 bool stream_producers_read(const struct value *stream, struct stream_producers *producers)
 {
-    struct place place;
-    if (stream->count == 0 || !stream_first(stream, STREAM_PRODUCERS, 0, &place)) {
+    struct cursor cursor;
+    if (stream->count == 0 || !stream_first(stream, STREAM_PRODUCERS, 0, &cursor)) {
         *producers =
             (struct stream_producers){.duration_s = STREAM_IDMP_DURATION_S, .records_max = STREAM_IDMP_RECORDS};
         return false;
     }
-    const uint8_t *at = (const uint8_t *)place.element.iov_base + 1;
+    const uint8_t *at = (const uint8_t *)cursor.element.iov_base + 1;
     *producers = (struct stream_producers){.duration_s = (uint32_t)stream_number_read(at, 4),
                                            .records_max = (uint32_t)stream_number_read(at + 4, 4),
                                            .added = stream_number_read(at + 8, 8),
@@ -71,11 +71,11 @@ void stream_producer_read(struct iovec element, struct stream_producer *producer
 
 static bool producer_find(const struct value *stream, struct iovec name, struct stream_producer *producer)
 {
-    struct place place;
-    if (stream->count == 0 || !stream_find(stream, STREAM_PRODUCER, 0, name, &place)) {
+    struct cursor cursor;
+    if (stream->count == 0 || !stream_find(stream, STREAM_PRODUCER, 0, name, &cursor)) {
         return false;
     }
-    stream_producer_read(place.element, producer);
+    stream_producer_read(cursor.element, producer);
     return true;
 }
 
@@ -87,17 +87,17 @@ static struct stream_id age_of(struct iovec element)
 }
 
 /* Puts `place` on the first record that is not older than `age`. Gives how many elements come before it. */
-static uint64_t seek_age(const struct value *stream, uint64_t number, struct stream_id age, struct place *place)
+static uint64_t seek_age(const struct value *stream, uint64_t number, struct stream_id age, struct cursor *cursor)
 {
     uint8_t label[STREAM_ID_BYTES];
     (void)stream_id_write(label, age);
-    (void)stream_find(stream, STREAM_SENT_AT, number, (struct iovec){label, sizeof label}, place);
-    return place->element.iov_base != NULL ? place_rank(place) : stream->count;
+    (void)stream_find(stream, STREAM_SENT_AT, number, (struct iovec){label, sizeof label}, cursor);
+    return cursor->element.iov_base != NULL ? cursor_rank(cursor) : stream->count;
 }
 
-uint64_t stream_producer_records(const struct value *stream, uint64_t number, uint64_t from_ms, struct place *place)
+uint64_t stream_producer_records(const struct value *stream, uint64_t number, uint64_t from_ms, struct cursor *cursor)
 {
-    const uint64_t first = seek_age(stream, number, (struct stream_id){from_ms, 0}, place);
+    const uint64_t first = seek_age(stream, number, (struct stream_id){from_ms, 0}, cursor);
     return stream_rank(stream, STREAM_SENT_AT, number + 1) - first;
 }
 
@@ -105,16 +105,16 @@ uint64_t stream_producer_records(const struct value *stream, uint64_t number, ui
 static uint64_t forget(struct value_change *stream, uint64_t number, uint64_t from_ms, uint64_t keep)
 {
     uint64_t n = stream_count(&stream->value, STREAM_SENT_AT, number);
-    struct place place;
-    for (; stream_first(&stream->value, STREAM_SENT_AT, number, &place); n--) {
-        const struct stream_id age = age_of(place.element);
-        const struct iovec iid = behind(place.element, SENT_AT_HEAD_BYTES);
+    struct cursor cursor;
+    for (; stream_first(&stream->value, STREAM_SENT_AT, number, &cursor); n--) {
+        const struct stream_id age = age_of(cursor.element);
+        const struct iovec iid = behind(cursor.element, SENT_AT_HEAD_BYTES);
         if (n <= keep && age.ms >= from_ms) {
             break;
         }
         (void)stream_remove(stream, STREAM_SENT, number, iid);
         (void)stream_remove_id(stream, STREAM_SENT_AT, number, age);
-        (void)keyspace_goes_on(stream->store, KEYSPACE_WORK_KEY + iid.iov_len);
+        (void)keyspace_should_continue(stream->store, KEYSPACE_WORK_KEY + iid.iov_len);
     }
     return n;
 }
@@ -125,11 +125,11 @@ static void forget_some(struct value_change *stream, uint64_t from_ms, uint64_t 
     const uint64_t first = stream_rank(&stream->value, STREAM_PRODUCER, 0);
     uint64_t n = stream_count(&stream->value, STREAM_PRODUCER, 0);
     struct stream_producer producer;
-    struct place place;
+    struct cursor cursor;
     for (unsigned i = 0; i < PRODUCERS_CHECKED && i < n; i++) {
         const uint64_t rank = first + (((seed * PRODUCERS_CHECKED + i) * UINT64_C(0x9e3779b97f4a7c15)) >> 24) % n;
-        (void)value_at(&stream->value, rank, &place);
-        stream_producer_read(place.element, &producer);
+        (void)value_at(&stream->value, rank, &cursor);
+        stream_producer_read(cursor.element, &producer);
         if (forget(stream, producer.number, from_ms, UINT64_MAX) == 0) {
             value_remove_range(stream, rank, 1);
             n--;
@@ -143,11 +143,11 @@ static void forget_some(struct value_change *stream, uint64_t from_ms, uint64_t 
 static bool sent_find(const struct value *stream, uint64_t number, struct iovec iid, struct stream_id *id,
                       struct stream_id *age)
 {
-    struct place place;
-    if (!stream_find(stream, STREAM_SENT, number, iid, &place)) {
+    struct cursor cursor;
+    if (!stream_find(stream, STREAM_SENT, number, iid, &cursor)) {
         return false;
     }
-    const uint8_t *at = (const uint8_t *)place.element.iov_base + STREAM_SECTION_BYTES;
+    const uint8_t *at = (const uint8_t *)cursor.element.iov_base + STREAM_SECTION_BYTES;
     *id = stream_id_read(at);
     *age = (struct stream_id){id->ms, stream_number_read(at + STREAM_ID_BYTES, 8)};
     return true;
@@ -172,11 +172,11 @@ bool stream_record_find(const struct value *stream, uint64_t from_ms, struct str
 /* The age of a new record. */
 static struct stream_id next_age(const struct value *stream, uint64_t number, uint64_t ms)
 {
-    struct place place;
-    const uint64_t rank = seek_age(stream, number, (struct stream_id){ms, UINT64_MAX}, &place);
-    const bool follows = rank > 0 && value_at(stream, rank - 1, &place) &&
-                         stream_is_in(&place, STREAM_SENT_AT, number) && age_of(place.element).ms == ms;
-    return (struct stream_id){ms, follows ? age_of(place.element).seq + 1 : 0};
+    struct cursor cursor;
+    const uint64_t rank = seek_age(stream, number, (struct stream_id){ms, UINT64_MAX}, &cursor);
+    const bool follows = rank > 0 && value_at(stream, rank - 1, &cursor) &&
+                         stream_is_in(&cursor, STREAM_SENT_AT, number) && age_of(cursor.element).ms == ms;
+    return (struct stream_id){ms, follows ? age_of(cursor.element).seq + 1 : 0};
 }
 
 void stream_record_add(struct value_change *stream, struct stream_producers *producers,
@@ -211,7 +211,7 @@ static void hash_text(struct store *store, XXH3_state_t *state, struct iovec tex
     for (size_t at = 0; at < text.iov_len; at += HASHED_BYTES) {
         const size_t len = text.iov_len - at < HASHED_BYTES ? text.iov_len - at : HASHED_BYTES;
         (void)XXH3_128bits_update(state, (const uint8_t *)text.iov_base + at, len);
-        (void)keyspace_goes_on(store, KEYSPACE_WORK_ELEMENT + len);
+        (void)keyspace_should_continue(store, KEYSPACE_WORK_ELEMENT + len);
     }
 }
 

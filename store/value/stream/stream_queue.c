@@ -5,19 +5,19 @@
 #include "store/value/stream/stream_element.h"
 
 /* An element of the index is a key that memcmp orders: group, time, sequence number and id. */
-#define TURN_AT (STREAM_NUMBER_BYTES + 8u)
-#define ID_AT (TURN_AT + STREAM_TURN_BYTES)
+#define SEQUENCE_AT (STREAM_NUMBER_BYTES + 8u)
+#define ID_AT (SEQUENCE_AT + STREAM_SEQUENCE_BYTES)
 #define KEY_BYTES (ID_AT + STREAM_ID_BYTES)
 static_assert(KEY_BYTES <= VALUE_INDEX_BYTES_MAX, "a key is an element of the index");
 
-#define TURN_MAX ((UINT64_C(1) << 8 * STREAM_TURN_BYTES) - 1)
+#define SEQUENCE_MAX ((UINT64_C(1) << 8 * STREAM_SEQUENCE_BYTES) - 1)
 
 static void key_write(uint8_t key[KEY_BYTES], const struct stream_pending *pending)
 {
     const uint64_t time =
         stream_pending_is_released(pending) ? 0 : pending->delivered_ms + (pending->delivered_ms < UINT64_MAX);
     uint8_t *to = stream_number_write(stream_number_write(key, pending->group, STREAM_NUMBER_BYTES), time, 8);
-    (void)stream_id_write(stream_number_write(to, pending->turn, STREAM_TURN_BYTES), pending->id);
+    (void)stream_id_write(stream_number_write(to, pending->sequence, STREAM_SEQUENCE_BYTES), pending->id);
 }
 
 /* --- The index ---------------------------------------------------------------------------------------------------- */
@@ -58,18 +58,18 @@ void stream_queue_want(struct wanted *wanted, struct iovec index_element)
 static bool neighbor_in_index(const struct tree *index, const uint8_t *key, bool is_after, uint8_t *found)
 {
     struct wanted wanted;
-    struct place place;
+    struct cursor cursor;
     stream_queue_want(&wanted, (struct iovec){(void *)(uintptr_t)key, KEY_BYTES});
-    const bool is_there = tree_seek(index, &wanted, &place);
-    bool exists = place.element.iov_base != NULL;
+    const bool is_there = tree_seek(index, &wanted, &cursor);
+    bool exists = cursor.element.iov_base != NULL;
     if (is_after) {
-        exists = exists && (!is_there || place_next(&place));
+        exists = exists && (!is_there || cursor_next(&cursor));
     } else {
-        const uint64_t rank = exists ? place_rank(&place) : index->count;
-        exists = rank > 0 && tree_at(index, rank - 1, &place);
+        const uint64_t rank = exists ? cursor_rank(&cursor) : index->count;
+        exists = rank > 0 && tree_at(index, rank - 1, &cursor);
     }
     if (exists) {
-        memcpy(found, place.element.iov_base, KEY_BYTES);
+        memcpy(found, cursor.element.iov_base, KEY_BYTES);
     }
     return exists;
 }
@@ -83,15 +83,15 @@ static bool is_beyond(const uint8_t *key, const uint8_t *from, bool is_after)
 static bool neighbor(const struct value *stream, const uint8_t *key, bool is_after, uint8_t *found)
 {
     uint8_t other[VALUE_INDEX_BYTES_MAX];
-    struct place place;
+    struct cursor cursor;
     bool exists = false;
     if (stream->large != NULL) {
         return neighbor_in_index(&stream->large->index, key, is_after, found) &&
                memcmp(found, key, STREAM_NUMBER_BYTES) == 0;
     }
-    bool more = stream_first(stream, STREAM_PENDING, stream_number_read(key, STREAM_NUMBER_BYTES), &place);
-    for (; more; more = stream_next(&place)) {
-        (void)stream_queue_element(other, place.element, 0);
+    bool more = stream_first(stream, STREAM_PENDING, stream_number_read(key, STREAM_NUMBER_BYTES), &cursor);
+    for (; more; more = stream_next(&cursor)) {
+        (void)stream_queue_element(other, cursor.element, 0);
         if (is_beyond(other, key, is_after) && (!exists || is_beyond(found, other, is_after))) {
             memcpy(found, other, KEY_BYTES);
             exists = true;
@@ -112,7 +112,7 @@ bool stream_queue_first(const struct value *stream, uint64_t group, struct strea
 {
     /* Only RESTORE can make the id 0-0 pending. */
     if (stream_pending_find(stream, group, (struct stream_id){0, 0}, pending) && stream_pending_is_released(pending) &&
-        pending->turn == 0) {
+        pending->sequence == 0) {
         return true;
     }
     *pending = (struct stream_pending){.group = group, .consumer = group};
@@ -127,14 +127,14 @@ int stream_queue_compare(const struct stream_pending *a, const struct stream_pen
     return memcmp(keys[0], keys[1], KEY_BYTES);
 }
 
-uint64_t stream_queue_turn(const struct value *stream, const struct stream_pending *pending)
+uint64_t stream_queue_sequence(const struct value *stream, const struct stream_pending *pending)
 {
     uint8_t key[KEY_BYTES], last[KEY_BYTES];
     key_write(key, pending);
-    memset(key + TURN_AT, 0xff, KEY_BYTES - TURN_AT);
-    if (!neighbor(stream, key, false, last) || memcmp(last, key, TURN_AT) != 0) {
+    memset(key + SEQUENCE_AT, 0xff, KEY_BYTES - SEQUENCE_AT);
+    if (!neighbor(stream, key, false, last) || memcmp(last, key, SEQUENCE_AT) != 0) {
         return 0;
     }
-    const uint64_t turn = stream_number_read(last + TURN_AT, STREAM_TURN_BYTES);
-    return turn + (turn < TURN_MAX);
+    const uint64_t sequence = stream_number_read(last + SEQUENCE_AT, STREAM_SEQUENCE_BYTES);
+    return sequence + (sequence < SEQUENCE_MAX);
 }

@@ -13,7 +13,7 @@ bool stream_queue_next(const struct value *stream, struct stream_pending *pendin
 /* Below 0, 0 or above 0, as for memcmp. */
 int stream_queue_compare(const struct stream_pending *a, const struct stream_pending *b);
 /* The sequence number that puts `pending` after all others delivered at the same time, or released like it. */
-uint64_t stream_queue_turn(const struct value *stream, const struct stream_pending *pending);
+uint64_t stream_queue_sequence(const struct value *stream, const struct stream_pending *pending);
 
 /* The index functions for the stream's `struct value_type`. */
 size_t stream_queue_element(uint8_t to[VALUE_INDEX_BYTES_MAX], struct iovec element, uint32_t seed);

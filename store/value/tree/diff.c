@@ -9,7 +9,7 @@
 static void side_init(struct diff_side *side, const struct tree *tree)
 {
     side->tree = tree;
-    (void)tree_at(tree, 0, &side->at.place);
+    (void)tree_at(tree, 0, &side->at.cursor);
 }
 
 void diff_init(struct diff *diff, const struct tree *old, const struct tree *new,
@@ -30,7 +30,7 @@ static bool side_has_ended(const struct diff_side *side)
  * and of the shared siblings that follow it. */
 static uint64_t shared_count(const struct diff *diff)
 {
-    const struct place *a = &diff->old.at.place, *b = &diff->new.at.place;
+    const struct cursor *a = &diff->old.at.cursor, *b = &diff->new.at.cursor;
     unsigned i = a->depth, j = b->depth;
     while (i > 0 && j > 0 && a->path[i - 1].node == b->path[j - 1].node && a->path[i - 1].child == 0) {
         i--;
@@ -54,22 +54,22 @@ static uint64_t shared_count(const struct diff *diff)
 
 static void scout_next(struct diff_cursor *scout)
 {
-    scout->rank += scout->place.run_n - scout->place.index;
-    (void)place_next_run(&scout->place);
+    scout->rank += scout->cursor.run_n - scout->cursor.index;
+    (void)cursor_next_run(&scout->cursor);
 }
 
 static void scout_begin(struct diff_side *side)
 {
     side->scout = side->at;
-    if (side->scout.place.index > 0) {
+    if (side->scout.cursor.index > 0) {
         scout_next(&side->scout);
     }
 }
 
 /* Different for different leaves: each step can be inverted. */
-static uint64_t leaf_hash(const struct place *place)
+static uint64_t leaf_hash(const struct cursor *cursor)
 {
-    const uint64_t hash = (uint64_t)(uintptr_t)place->run * UINT64_C(0x9e3779b97f4a7c15);
+    const uint64_t hash = (uint64_t)(uintptr_t)cursor->run * UINT64_C(0x9e3779b97f4a7c15);
     return (hash ^ hash >> 32) * UINT64_C(0xbf58476d1ce4e5b9);
 }
 
@@ -80,7 +80,7 @@ static bool scout_step(struct diff *diff, struct diff_side *side, struct diff_si
     if (side->scout.rank == side->tree->count) {
         return false;
     }
-    const uint64_t hash = leaf_hash(&side->scout.place);
+    const uint64_t hash = leaf_hash(&side->scout.cursor);
     struct diff_seen *seen = &diff->seen[(hash >> 32) % DIFF_SEEN_MAX];
     if (seen->search == diff->n_searches && seen->hash == hash) {
         side->gap_end = side->scout.rank;
@@ -131,9 +131,9 @@ static enum diff_kind list_edit(struct diff *diff)
     const uint64_t old_left = gap_left(&diff->old), new_left = gap_left(&diff->new);
     if (old_left == 0 && new_left == 0) {
         search_step(diff);
-        return DIFF_LOOKED;
+        return DIFF_AGAIN;
     }
-    if (old_left > 0 && new_left > 0 && elements_equal(diff->old.at.place.element, diff->new.at.place.element)) {
+    if (old_left > 0 && new_left > 0 && elements_equal(diff->old.at.cursor.element, diff->new.at.cursor.element)) {
         return DIFF_KEEP;
     }
     return old_left >= new_left ? DIFF_REMOVE : DIFF_INSERT;
@@ -141,7 +141,7 @@ static enum diff_kind list_edit(struct diff *diff)
 
 static enum diff_kind ordered_edit(const struct diff *diff)
 {
-    const struct iovec old = diff->old.at.place.element, new = diff->new.at.place.element;
+    const struct iovec old = diff->old.at.cursor.element, new = diff->new.at.cursor.element;
     struct wanted wanted = {0};
     if (elements_equal(old, new)) {
         return DIFF_KEEP;
@@ -152,7 +152,7 @@ static enum diff_kind ordered_edit(const struct diff *diff)
 
 struct diff_edit diff_peek(struct diff *diff)
 {
-    const struct place *old = &diff->old.at.place, *new = &diff->new.at.place;
+    const struct cursor *old = &diff->old.at.cursor, *new = &diff->new.at.cursor;
     struct diff_edit edit = {.n = 1, .element = new->element};
     if (side_has_ended(&diff->old)) {
         edit.kind = side_has_ended(&diff->new) ? DIFF_END : DIFF_INSERT;
@@ -173,7 +173,7 @@ static void side_skip(struct diff_side *side, uint64_t n)
     assert(n > 0);
     assert(n <= side->tree->count - side->at.rank);
     side->at.rank += n;
-    (void)(n == 1 ? place_next(&side->at.place) : tree_at(side->tree, side->at.rank, &side->at.place));
+    (void)(n == 1 ? cursor_next(&side->at.cursor) : tree_at(side->tree, side->at.rank, &side->at.cursor));
 }
 
 void diff_take(struct diff *diff, const struct diff_edit *edit)

@@ -12,7 +12,7 @@ enum diff_kind {
     DIFF_KEEP,
     DIFF_REMOVE,
     DIFF_INSERT,
-    DIFF_LOOKED, /* no edit yet: ask again */
+    DIFF_AGAIN, /* no edit yet: ask again */
     DIFF_END
 };
 
@@ -24,7 +24,7 @@ struct diff_edit {
 };
 
 struct diff_cursor {
-    struct place place;
+    struct cursor cursor;
     uint64_t rank;
 };
 

@@ -149,7 +149,7 @@ static struct child page_split(struct nodes *nodes, struct page *page, unsigned 
 /* Copy-on-write: replaces a shared inner node by a private copy. The pages below then have two owners. */
 static struct node *inner_own(struct nodes *nodes, struct node *shared)
 {
-    struct node *own = node_inner_own(nodes, shared);
+    struct node *own = node_inner_unshare(nodes, shared);
     for (unsigned i = 0; i < own->n; i++) {
         node_children(shared)[i].mark = 0;
         node_children(own)[i].mark = 0;
@@ -170,7 +170,7 @@ static void page_own(struct nodes *nodes, struct child *link)
 }
 
 /* Copies the shared nodes on the path to a page, so that only the caller owns them. Returns the link to the page. */
-static struct child *own_way(struct nodes *nodes, struct map *map, uint32_t hash, unsigned *depth)
+static struct child *unshare_path(struct nodes *nodes, struct map *map, uint32_t hash, unsigned *depth)
 {
     struct child *link = &map->root;
     *depth = 0;
@@ -194,7 +194,7 @@ void map_add(struct nodes *nodes, struct map *map, uint32_t hash, uint32_t numbe
     if (map->root.node == NULL) {
         map->root = link_to(page_new(nodes, PAGE_BYTES_MIN), 0);
     }
-    struct child *link = own_way(nodes, map, hash, &depth);
+    struct child *link = unshare_path(nodes, map, hash, &depth);
     while (is_full(link_used(link), link_slots(link))) {
         const size_t bytes = page_bytes(page_of(link->node));
         if (bytes < PAGE_BYTES_MAX || depth == DEPTH_MAX) {
@@ -231,7 +231,7 @@ bool map_remove(struct nodes *nodes, struct map *map, uint32_t hash, uint32_t nu
     if (map->root.node == NULL) {
         return false;
     }
-    struct child *link = own_way(nodes, map, hash, &depth);
+    struct child *link = unshare_path(nodes, map, hash, &depth);
     struct page *page = page_of(link->node);
     const uint32_t n = page_slots(page);
     uint32_t at = page_home(hash, depth, n);
@@ -287,7 +287,7 @@ uint32_t map_search_next(struct map_search *search)
     return 0;
 }
 
-void map_prefetch_way(const struct map *map, uint32_t hash)
+void map_prefetch_path(const struct map *map, uint32_t hash)
 {
     const struct child *link = &map->root;
     unsigned depth = 0;

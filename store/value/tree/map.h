@@ -28,7 +28,7 @@ void map_search_begin(struct map_search *search, const struct map *map, uint32_t
 /* 0: there are no more. */
 uint32_t map_search_next(struct map_search *search);
 /* Prefetch for a search in two stages: first the path to the hash's page, and a little later the page. */
-void map_prefetch_way(const struct map *map, uint32_t hash);
+void map_prefetch_path(const struct map *map, uint32_t hash);
 void map_prefetch(const struct map *map, uint32_t hash);
 
 #endif

@@ -82,7 +82,7 @@ static bool is_valid(const struct memo *memo, const struct nodes *nodes)
     return memo != NULL && memo->moves == nodes->moves;
 }
 
-bool memo_find(struct memo *memo, const struct nodes *nodes, uint64_t hash, struct iovec begin, struct place *place)
+bool memo_find(struct memo *memo, const struct nodes *nodes, uint64_t hash, struct iovec begin, struct cursor *cursor)
 {
     const struct slot *slot = is_valid(memo, nodes) ? slot_find(memo, hash) : NULL;
     struct iovec element;
@@ -94,9 +94,9 @@ bool memo_find(struct memo *memo, const struct nodes *nodes, uint64_t hash, stru
     if (element.iov_len < begin.iov_len || memcmp(element.iov_base, begin.iov_base, begin.iov_len) != 0) {
         return false;
     }
-    place->element = element;
-    place->wanted = NULL;
-    place->run = NULL; /* marks a cursor that comes from the memo */
+    cursor->element = element;
+    cursor->wanted = NULL;
+    cursor->run = NULL; /* marks a cursor that comes from the memo */
     return true;
 }
 
@@ -109,9 +109,9 @@ static void memo_grow(struct memo **memo, struct nodes *nodes, uint64_t n)
     }
 }
 
-void memo_note(struct memo **memo, struct nodes *nodes, uint64_t hash, const struct place *place, uint64_t n)
+void memo_note(struct memo **memo, struct nodes *nodes, uint64_t hash, const struct cursor *cursor, uint64_t n)
 {
-    if (place->offset > UINT16_MAX) {
+    if (cursor->offset > UINT16_MAX) {
         return;
     }
     if (*memo == NULL) {
@@ -127,8 +127,8 @@ void memo_note(struct memo **memo, struct nodes *nodes, uint64_t hash, const str
         to = set[i].life != (*memo)->life ? &set[i] : to;
     }
     (*memo)->lost += to->life == (*memo)->life;
-    *to = (struct slot){.leaf = node_leaf_mark(place->run),
-                        .offset = (uint16_t)place->offset,
+    *to = (struct slot){.leaf = node_leaf_mark(cursor->run),
+                        .offset = (uint16_t)cursor->offset,
                         .check = check_of(hash),
                         .life = (*memo)->life};
 }

@@ -48,7 +48,7 @@ static size_t inner_size(unsigned n)
 static struct node *node_new(struct nodes *nodes, size_t size)
 {
     if (nodes->dead != NULL) {
-        nodes_step(nodes, DEAD_PER_NEW);
+        nodes_free_dead(nodes, DEAD_PER_NEW);
     }
     struct node *node = memory_alloc(nodes->memory, MEMORY_FIXED, size);
     *node = (struct node){.owners = 1};
@@ -72,7 +72,7 @@ struct node *node_inner_new(struct nodes *nodes, unsigned n, unsigned level)
     return node;
 }
 
-struct node *node_leaf_roomy(struct nodes *nodes, size_t bytes, unsigned n, size_t most)
+struct node *node_leaf_with_capacity(struct nodes *nodes, size_t bytes, unsigned n, size_t most)
 {
     const size_t units = leaf_size(most) / LEAF_UNIT;
     assert(bytes <= most);
@@ -110,7 +110,7 @@ void node_inner_release(struct nodes *nodes, struct node *node)
     memory_release(nodes->memory, MEMORY_FIXED, node, inner_size(node->n));
 }
 
-struct node *node_inner_own(struct nodes *nodes, struct node *node)
+struct node *node_inner_unshare(struct nodes *nodes, struct node *node)
 {
     assert(node->level > 0);
     if (node->owners == 1) {
@@ -142,7 +142,7 @@ void node_drop(struct nodes *nodes, struct node *node)
     nodes->dead = node;
 }
 
-bool nodes_step(struct nodes *nodes, unsigned budget)
+bool nodes_free_dead(struct nodes *nodes, unsigned budget)
 {
     for (; budget > 0 && nodes->dead != NULL; budget--) {
         struct node *node = nodes->dead;
@@ -179,7 +179,7 @@ static void move_node(void *ctx, enum memory_kind kind, void *to, void *from, si
 }
 
 /* True: its children come next. Those of a shared node stay where they are: a snapshot may be reading them. */
-static bool gather_node(struct nodes *nodes, struct node **at, unsigned *cost)
+static bool compact_node(struct nodes *nodes, struct node **at, unsigned *cost)
 {
     const struct node *node = *at;
 
@@ -187,17 +187,17 @@ static bool gather_node(struct nodes *nodes, struct node **at, unsigned *cost)
         return false;
     }
     const size_t size = node->level == 0 ? leaf_size_of(node) : inner_size(node->n);
-    *cost = memory_gather(nodes->memory, MEMORY_FIXED, (struct iovec){*at, size}, move_node,
-                          &(struct node_owner){nodes, at});
+    *cost = memory_defrag_block(nodes->memory, MEMORY_FIXED, (struct iovec){*at, size}, move_node,
+                                &(struct node_owner){nodes, at});
     return (*at)->level > 0;
 }
 
-bool nodes_gather(struct nodes *nodes, struct node **root, struct node_walk *walk, unsigned *budget)
+bool nodes_compact(struct nodes *nodes, struct node **root, struct node_walk *walk, unsigned *budget)
 {
     struct node *path[NODE_DEPTH_MAX];
     unsigned depth = 0, cost = 0;
 
-    if (gather_node(nodes, root, &cost)) {
+    if (compact_node(nodes, root, &cost)) {
         path[depth++] = *root;
     } else {
         *budget -= cost < *budget ? cost : *budget;
@@ -216,7 +216,7 @@ bool nodes_gather(struct nodes *nodes, struct node **root, struct node_walk *wal
         }
         struct node **at = &node_children(path[depth - 1])[*child].node;
         cost = 1;
-        if (gather_node(nodes, at, &cost) && depth < NODE_DEPTH_MAX) {
+        if (compact_node(nodes, at, &cost) && depth < NODE_DEPTH_MAX) {
             path[depth++] = *at;
         } else {
             ++*child;

@@ -52,7 +52,7 @@ static inline struct child *node_children(const struct node *node)
 struct node *node_leaf_new(struct nodes *nodes, size_t bytes, unsigned n);
 struct node *node_inner_new(struct nodes *nodes, unsigned n, unsigned level);
 /* As node_leaf_new, with capacity for up to `most` bytes. */
-struct node *node_leaf_roomy(struct nodes *nodes, size_t bytes, unsigned n, size_t most);
+struct node *node_leaf_with_capacity(struct nodes *nodes, size_t bytes, unsigned n, size_t most);
 /* True if the leaf can hold `bytes` without being reallocated. */
 bool node_leaf_fits(const struct node *leaf, size_t bytes);
 /* `run` is a leaf's elements. Gives the leaf, which is marked from now on. */
@@ -64,19 +64,19 @@ struct node *node_leaf_trim(struct nodes *nodes, struct node *leaf);
 /* Releases an inner node, whose children have gone to others. */
 void node_inner_release(struct nodes *nodes, struct node *node);
 /* Copy-on-write: takes the caller's reference to an inner node, and returns a node that only the caller owns. */
-struct node *node_inner_own(struct nodes *nodes, struct node *node);
-/* Drops one reference. The last one frees a leaf at once, and queues an inner node for nodes_step. */
+struct node *node_inner_unshare(struct nodes *nodes, struct node *node);
+/* Drops one reference. The last one frees a leaf at once, and queues an inner node for nodes_free_dead. */
 void node_drop(struct nodes *nodes, struct node *node);
-/* Where nodes_gather resumes: the child to take at each depth. Starts as zeros. The tree may change between two calls:
+/* Where nodes_compact resumes: the child to take at each depth. Starts as zeros. The tree may change between two calls:
  * then some nodes are left out, or visited twice. */
 #define NODE_DEPTH_MAX 16u
 struct node_walk {
     uint16_t child[NODE_DEPTH_MAX];
 };
-/* Compaction: moves the unshared nodes at and below `*root` out of sparse pages (memory_gather). Each leaf takes its
- * cost from `*budget`. True: the tree is done, and `walk` is zeros again. */
-bool nodes_gather(struct nodes *nodes, struct node **root, struct node_walk *walk, unsigned *budget);
+/* Compaction: moves the unshared nodes at and below `*root` out of sparse pages (memory_defrag_block). Each leaf takes
+ * its cost from `*budget`. True: the tree is done, and `walk` is zeros again. */
+bool nodes_compact(struct nodes *nodes, struct node **root, struct node_walk *walk, unsigned *budget);
 /* Frees up to `budget` dead nodes and their leaves; false when none is left. */
-bool nodes_step(struct nodes *nodes, unsigned budget);
+bool nodes_free_dead(struct nodes *nodes, unsigned budget);
 
 #endif

@@ -18,7 +18,7 @@ uint64_t sum_element(const void *data, size_t len)
     return XXH3_64bits(data, len);
 }
 
-uint64_t sum_pieces(const struct iovec *pieces, unsigned n)
+uint64_t sum_chunks(const struct iovec *pieces, unsigned n)
 {
     XXH3_state_t state;
     if (n == 1) {

@@ -11,7 +11,7 @@
 /* The sum (hash) of one element. */
 uint64_t sum_element(const void *data, size_t len);
 /* As sum_element, for an element that is given in `n` chunks. */
-uint64_t sum_pieces(const struct iovec *pieces, unsigned n);
+uint64_t sum_chunks(const struct iovec *pieces, unsigned n);
 
 /* The sum of a run of a list: a polynomial of its elements' sums, modulo 2^61 - 1. */
 uint64_t sum_list_run(const uint8_t *run, unsigned n);

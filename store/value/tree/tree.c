@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "store/value/tree/settle.h"
+#include "store/value/tree/list_sums.h"
 #include "store/value/tree/sum.h"
 #include "store/plant.h"
 
@@ -11,103 +11,103 @@
 #define LEAF_SPARSE (TREE_LEAF_BYTES / 4)
 #define LEAF_JOINED (TREE_LEAF_BYTES / 4 * 3)
 /* Capacity of a leaf that grows at its end. With its header it has the size that most full leaves have. */
-#define LEAF_ROOM (TREE_LEAF_BYTES - NODE_LEAF_HEAD)
+#define LEAF_CAPACITY (TREE_LEAF_BYTES - NODE_LEAF_HEAD)
 #define INNER_SPARSE (NODE_CHILDREN_MAX / 4)
 #define INNER_JOINED (NODE_CHILDREN_MAX / 4 * 3)
 
 /* --- Runs --------------------------------------------------------------------------------------------------------- */
 
-static bool place_set(struct place *place, unsigned index, uint32_t offset)
+static bool cursor_set(struct cursor *cursor, unsigned index, uint32_t offset)
 {
-    place->index = index;
-    place->offset = offset;
-    place->element = (struct iovec){0};
-    if (index >= place->run_n) {
+    cursor->index = index;
+    cursor->offset = offset;
+    cursor->element = (struct iovec){0};
+    if (index >= cursor->run_n) {
         return false;
     }
-    packed_read(place->run + offset, &place->element);
+    packed_read(cursor->run + offset, &cursor->element);
     return true;
 }
 
-static void place_run(struct place *place, const uint8_t *run, size_t bytes, unsigned n)
+static void cursor_run(struct cursor *cursor, const uint8_t *run, size_t bytes, unsigned n)
 {
-    place->run = run;
-    place->run_bytes = (uint32_t)bytes;
-    place->run_n = n;
+    cursor->run = run;
+    cursor->run_bytes = (uint32_t)bytes;
+    cursor->run_n = n;
 }
 
-static bool run_go(struct place *place, unsigned index)
+static bool run_go(struct cursor *cursor, unsigned index)
 {
-    const uint8_t *at = place->run;
-    const unsigned stop = index < place->run_n ? index : place->run_n;
-    if (stop == place->run_n) {
-        return place_set(place, stop, place->run_bytes);
+    const uint8_t *at = cursor->run;
+    const unsigned stop = index < cursor->run_n ? index : cursor->run_n;
+    if (stop == cursor->run_n) {
+        return cursor_set(cursor, stop, cursor->run_bytes);
     }
     for (unsigned i = 0; i < stop; i++) {
         size_t len;
         at = packed_length_read(at, &len) + len;
     }
-    return place_set(place, stop, (uint32_t)(at - place->run));
+    return cursor_set(cursor, stop, (uint32_t)(at - cursor->run));
 }
 
-bool run_at(struct place *place, const uint8_t *run, size_t bytes, unsigned n, unsigned index)
+bool run_at(struct cursor *cursor, const uint8_t *run, size_t bytes, unsigned n, unsigned index)
 {
-    place->depth = 0;
-    place->wanted = NULL;
-    place_run(place, run, bytes, n);
-    return run_go(place, index);
+    cursor->depth = 0;
+    cursor->wanted = NULL;
+    cursor_run(cursor, run, bytes, n);
+    return run_go(cursor, index);
 }
 
 /* Elements that are read between two comparisons, until one comes after the search key. */
 #define FIND_STRIDE 8u
 
-static bool run_find(struct place *place, const struct wanted *wanted)
+static bool run_find(struct cursor *cursor, const struct wanted *wanted)
 {
     uint32_t offsets[FIND_STRIDE + 1]; /* of the elements from `first` on */
-    const uint8_t *at = place->run;
+    const uint8_t *at = cursor->run;
     unsigned first = 0, low = 0, high = 0;
-    place->wanted = wanted;
+    cursor->wanted = wanted;
     offsets[0] = 0;
-    for (bool behind = false; !behind && first + high < place->run_n;) {
+    for (bool behind = false; !behind && first + high < cursor->run_n;) {
         struct iovec element;
         if (high == FIND_STRIDE) {
             first += FIND_STRIDE;
             offsets[0] = offsets[FIND_STRIDE];
             high = 0;
         }
-        while (high < FIND_STRIDE && first + high < place->run_n) {
+        while (high < FIND_STRIDE && first + high < cursor->run_n) {
             at = packed_read(at, &element);
-            offsets[++high] = (uint32_t)(at - place->run);
+            offsets[++high] = (uint32_t)(at - cursor->run);
         }
-        behind = first + high == place->run_n || wanted->compare(wanted, element) <= 0;
+        behind = first + high == cursor->run_n || wanted->compare(wanted, element) <= 0;
     }
     while (low < high) {
         const unsigned middle = (low + high) / 2;
         struct iovec element;
-        packed_read(place->run + offsets[middle], &element);
+        packed_read(cursor->run + offsets[middle], &element);
         const int order = wanted->compare(wanted, element);
         if (order == 0) {
-            return place_set(place, first + middle, offsets[middle]);
+            return cursor_set(cursor, first + middle, offsets[middle]);
         }
         low = order > 0 ? middle + 1 : low;
         high = order > 0 ? high : middle;
     }
-    (void)place_set(place, first + low, offsets[low]);
+    (void)cursor_set(cursor, first + low, offsets[low]);
     return false;
 }
 
 /* Put `place` on the element that begins with these bytes. False: there is none, or they are too few. */
-static bool run_scan(struct place *place, struct iovec begin)
+static bool run_scan(struct cursor *cursor, struct iovec begin)
 {
-    const uint8_t *at = place->run;
+    const uint8_t *at = cursor->run;
     uint64_t wanted, word;
     if (begin.iov_len < sizeof word) {
         return false;
     }
     const size_t last = begin.iov_len - sizeof word; /* names that are counted up differ at their ends */
     memcpy(&wanted, (const uint8_t *)begin.iov_base + last, sizeof word);
-    for (unsigned i = 0; i < place->run_n; i++) {
-        const uint32_t offset = (uint32_t)(at - place->run);
+    for (unsigned i = 0; i < cursor->run_n; i++) {
+        const uint32_t offset = (uint32_t)(at - cursor->run);
         struct iovec element;
         at = packed_read(at, &element);
         if (element.iov_len < begin.iov_len) {
@@ -115,47 +115,47 @@ static bool run_scan(struct place *place, struct iovec begin)
         }
         memcpy(&word, (const uint8_t *)element.iov_base + last, sizeof word);
         if (word == wanted && memcmp(element.iov_base, begin.iov_base, last) == 0) {
-            return place_set(place, i, offset);
+            return cursor_set(cursor, i, offset);
         }
     }
     return false;
 }
 
-bool run_seek(struct place *place, const uint8_t *run, size_t bytes, unsigned n, const struct wanted *wanted)
+bool run_seek(struct cursor *cursor, const uint8_t *run, size_t bytes, unsigned n, const struct wanted *wanted)
 {
-    place->depth = 0;
-    place_run(place, run, bytes, n);
-    return run_find(place, wanted);
+    cursor->depth = 0;
+    cursor_run(cursor, run, bytes, n);
+    return run_find(cursor, wanted);
 }
 
 /* --- Ways through the tree ---------------------------------------------------------------------------------------- */
 
-static void place_leaf(struct place *place, const struct node *leaf)
+static void cursor_leaf(struct cursor *cursor, const struct node *leaf)
 {
-    place_run(place, node_elements(leaf), leaf->bytes, leaf->n);
+    cursor_run(cursor, node_elements(leaf), leaf->bytes, leaf->n);
 }
 
-static void place_empty(struct place *place)
+static void cursor_clear(struct cursor *cursor)
 {
-    place->depth = 0;
-    place->wanted = NULL;
-    place_run(place, NULL, 0, 0);
-    (void)place_set(place, 0, 0);
+    cursor->depth = 0;
+    cursor->wanted = NULL;
+    cursor_run(cursor, NULL, 0, 0);
+    (void)cursor_set(cursor, 0, 0);
 }
 
-static const struct node *place_enter(struct place *place, const struct node *node, unsigned child)
+static const struct node *cursor_enter(struct cursor *cursor, const struct node *node, unsigned child)
 {
-    assert(place->depth < TREE_DEPTH_MAX);
-    place->path[place->depth].node = node;
-    place->path[place->depth++].child = child;
+    assert(cursor->depth < TREE_DEPTH_MAX);
+    cursor->path[cursor->depth].node = node;
+    cursor->path[cursor->depth++].child = child;
     return node_children(node)[child].node;
 }
 
-bool tree_at(const struct tree *tree, uint64_t rank, struct place *place)
+bool tree_at(const struct tree *tree, uint64_t rank, struct cursor *cursor)
 {
     const struct node *node = tree->root;
     uint64_t count = tree->count; /* below `node` */
-    place_empty(place);
+    cursor_clear(cursor);
     if (node == NULL) {
         return false;
     }
@@ -170,10 +170,10 @@ bool tree_at(const struct tree *tree, uint64_t rank, struct place *place)
             }
         }
         count = children[i].count;
-        node = place_enter(place, node, i);
+        node = cursor_enter(cursor, node, i);
     }
-    place_leaf(place, node);
-    return run_go(place, rank < node->n ? (unsigned)rank : node->n);
+    cursor_leaf(cursor, node);
+    return run_go(cursor, rank < node->n ? (unsigned)rank : node->n);
 }
 
 static struct iovec first_element(const struct node *node)
@@ -237,29 +237,29 @@ static void node_fetch(const struct node *node, bool is_leaf)
     }
 }
 
-bool tree_seek(const struct tree *tree, const struct wanted *wanted, struct place *place)
+bool tree_seek(const struct tree *tree, const struct wanted *wanted, struct cursor *cursor)
 {
     const struct node *node = tree->root;
-    place_empty(place);
+    cursor_clear(cursor);
     if (node == NULL) {
         return false;
     }
     for (unsigned level = node->level; level > 0; level--) {
-        node = place_enter(place, node, child_for(node, wanted));
+        node = cursor_enter(cursor, node, child_for(node, wanted));
         node_fetch(node, level == 1);
     }
-    place_leaf(place, node);
-    if (run_scan(place, wanted->begin) || run_find(place, wanted)) {
+    cursor_leaf(cursor, node);
+    if (run_scan(cursor, wanted->begin) || run_find(cursor, wanted)) {
         return true;
     }
-    if (place->element.iov_base == NULL && !wanted->alone) {
-        (void)place_next(place); /* the first element of the next leaf, if there is one */
+    if (cursor->element.iov_base == NULL && !wanted->alone) {
+        (void)cursor_next(cursor); /* the first element of the next leaf, if there is one */
     }
     return false;
 }
 
 /* Moves a prefetching search down to its next node. */
-static void ahead_enter(struct tree_ahead *search)
+static void prefetch_enter(struct tree_prefetch_item *search)
 {
     const struct node *node = search->node;
     const struct child *children = node_children(node);
@@ -267,7 +267,7 @@ static void ahead_enter(struct tree_ahead *search)
     node_fetch(search->node, node->level == 1);
 }
 
-void tree_prefetch(struct tree_ahead searches[], unsigned n)
+void tree_prefetch(struct tree_prefetch_item searches[], unsigned n)
 {
     unsigned top = 0;
     for (unsigned i = 0; i < n; i++) {
@@ -278,18 +278,18 @@ void tree_prefetch(struct tree_ahead searches[], unsigned n)
     for (unsigned level = top; level > 0; level--) {
         for (unsigned i = 0; i < n; i++) {
             if (searches[i].node != NULL && searches[i].node->level == level) {
-                ahead_enter(&searches[i]);
+                prefetch_enter(&searches[i]);
             }
         }
     }
 }
 
-uint64_t place_rank(const struct place *place)
+uint64_t cursor_rank(const struct cursor *cursor)
 {
-    uint64_t rank = place->index;
-    for (unsigned i = 0; i < place->depth; i++) {
-        const struct child *children = node_children(place->path[i].node);
-        for (unsigned c = 0; c < place->path[i].child; c++) {
+    uint64_t rank = cursor->index;
+    for (unsigned i = 0; i < cursor->depth; i++) {
+        const struct child *children = node_children(cursor->path[i].node);
+        for (unsigned c = 0; c < cursor->path[i].child; c++) {
             rank += children[c].count;
         }
     }
@@ -297,54 +297,54 @@ uint64_t place_rank(const struct place *place)
 }
 
 /* Moves the cursor to the next or previous leaf. False: there is none, and the cursor is unchanged. */
-static bool place_turn(struct place *place, bool forward)
+static bool cursor_adjacent_leaf(struct cursor *cursor, bool forward)
 {
-    unsigned up = place->depth;
-    while (up > 0 && place->path[up - 1].child == (forward ? place->path[up - 1].node->n - 1u : 0u)) {
+    unsigned up = cursor->depth;
+    while (up > 0 && cursor->path[up - 1].child == (forward ? cursor->path[up - 1].node->n - 1u : 0u)) {
         up--;
     }
     if (up == 0) {
         return false;
     }
-    place->depth = up;
-    unsigned child = place->path[up - 1].child + (forward ? 1u : UINT32_MAX);
-    place->path[up - 1].child = child;
-    const struct node *node = node_children(place->path[up - 1].node)[child].node;
+    cursor->depth = up;
+    unsigned child = cursor->path[up - 1].child + (forward ? 1u : UINT32_MAX);
+    cursor->path[up - 1].child = child;
+    const struct node *node = node_children(cursor->path[up - 1].node)[child].node;
     while (node->level > 0) {
-        node = place_enter(place, node, forward ? 0 : node->n - 1u);
+        node = cursor_enter(cursor, node, forward ? 0 : node->n - 1u);
     }
-    place_leaf(place, node);
+    cursor_leaf(cursor, node);
     return true;
 }
 
-void place_run_end(struct place *place)
+void cursor_run_end(struct cursor *cursor)
 {
-    (void)place_set(place, place->run_n, place->run_bytes);
+    (void)cursor_set(cursor, cursor->run_n, cursor->run_bytes);
 }
 
-bool place_next_run(struct place *place)
+bool cursor_next_run(struct cursor *cursor)
 {
-    return place_turn(place, true) && place_set(place, 0, 0);
+    return cursor_adjacent_leaf(cursor, true) && cursor_set(cursor, 0, 0);
 }
 
-bool place_next(struct place *place)
+bool cursor_next(struct cursor *cursor)
 {
-    if (place->index < place->run_n) {
+    if (cursor->index < cursor->run_n) {
         const uint32_t next =
-            (uint32_t)((const uint8_t *)place->element.iov_base + place->element.iov_len - place->run);
-        if (place_set(place, place->index + 1, next)) {
+            (uint32_t)((const uint8_t *)cursor->element.iov_base + cursor->element.iov_len - cursor->run);
+        if (cursor_set(cursor, cursor->index + 1, next)) {
             return true;
         }
     }
-    return place_next_run(place);
+    return cursor_next_run(cursor);
 }
 
-bool place_previous(struct place *place)
+bool cursor_previous(struct cursor *cursor)
 {
-    if (place->index > 0) {
-        return run_go(place, place->index - 1);
+    if (cursor->index > 0) {
+        return run_go(cursor, cursor->index - 1);
     }
-    return place_turn(place, false) && run_go(place, place->run_n - 1);
+    return cursor_adjacent_leaf(cursor, false) && run_go(cursor, cursor->run_n - 1);
 }
 
 /* --- Changing leaves ---------------------------------------------------------------------------------------------- */
@@ -386,7 +386,7 @@ struct splice {
     const struct tree_edit *edit;
     uint32_t from, to;
     unsigned index, erased; /* elements before, and those that go */
-    const struct pieces *add;
+    const struct chunks *add;
     size_t add_len, add_bytes; /* of the element, and together with its length */
     uint64_t count;            /* elements below the node that is changed, before the change */
     bool at_end;               /* of the whole tree, which may grow there for long: then the old leaf stays full */
@@ -441,7 +441,7 @@ static struct node *leaf_splice(const struct splice *splice, struct node *leaf)
 static struct node *leaf_alone(const struct splice *splice)
 {
     const bool grows = splice->at_end && splice->add_bytes <= TREE_LEAF_BYTES / 2;
-    struct node *leaf = grows ? node_leaf_roomy(splice->edit->nodes, splice->add_bytes, 1, LEAF_ROOM)
+    struct node *leaf = grows ? node_leaf_with_capacity(splice->edit->nodes, splice->add_bytes, 1, LEAF_CAPACITY)
                               : node_leaf_new(splice->edit->nodes, splice->add_bytes, 1);
     add_write(splice, node_elements(leaf));
     return leaf;
@@ -551,8 +551,8 @@ static struct node *nodes_join(struct nodes *nodes, struct node *a, struct node 
         node_drop(nodes, b);
         return joined;
     }
-    a = node_inner_own(nodes, a);
-    b = node_inner_own(nodes, b);
+    a = node_inner_unshare(nodes, a);
+    b = node_inner_unshare(nodes, b);
     joined = node_inner_new(nodes, (unsigned)a->n + b->n, a->level);
     memcpy(node_children(joined), node_children(a), a->n * sizeof(struct child));
     memcpy(node_children(joined) + a->n, node_children(b), b->n * sizeof(struct child));
@@ -633,24 +633,24 @@ static struct node *root_of(const struct tree_edit *edit, const struct fresh *fr
     struct node *root = fresh->at[0].node;
     while (root->level > 0 && root->n == 1) {
         struct node *only = node_children(root)[0].node;
-        root = node_inner_own(edit->nodes, root);
+        root = node_inner_unshare(edit->nodes, root);
         node_inner_release(edit->nodes, root);
         root = only;
     }
     return root;
 }
 
-static bool is_at_end(const struct place *place)
+static bool is_at_end(const struct cursor *cursor)
 {
-    bool first = place->index == 0, last = place->index == place->run_n;
-    for (unsigned i = 0; i < place->depth; i++) {
-        first = first && place->path[i].child == 0;
-        last = last && place->path[i].child == place->path[i].node->n - 1u;
+    bool first = cursor->index == 0, last = cursor->index == cursor->run_n;
+    for (unsigned i = 0; i < cursor->depth; i++) {
+        first = first && cursor->path[i].child == 0;
+        last = last && cursor->path[i].child == cursor->path[i].node->n - 1u;
     }
     return first || last;
 }
 
-static void tree_count(const struct splice *splice, const struct place *place)
+static void tree_count(const struct splice *splice, const struct cursor *cursor)
 {
     struct tree *tree = splice->edit->tree;
     tree->count += (splice->add != NULL ? 1u : 0u) - (uint64_t)splice->erased;
@@ -660,20 +660,24 @@ static void tree_count(const struct splice *splice, const struct place *place)
     }
     if (splice->erased > 0) {
         tree->digest -=
-            STORE_PLANT(STORE_PLANT_DIGEST_MISSES) ? 0 : sum_element(place->element.iov_base, place->element.iov_len);
+            STORE_PLANT(STORE_PLANT_DIGEST_MISSES) ? 0 : sum_element(cursor->element.iov_base, cursor->element.iov_len);
     }
     if (splice->add != NULL) {
-        tree->digest += sum_pieces(splice->add->at, splice->add->n);
+        tree->digest += sum_chunks(splice->add->at, splice->add->n);
     }
 }
 
-static struct splice splice_of(const struct tree_edit *edit, const struct place *place, bool erase,
-                               const struct pieces *add)
+static struct splice splice_of(const struct tree_edit *edit, const struct cursor *cursor, bool erase,
+                               const struct chunks *add)
 {
-    struct splice splice = {
-        .edit = edit, .from = place->offset, .to = place->offset, .index = place->index, .erased = erase, .add = add};
+    struct splice splice = {.edit = edit,
+                            .from = cursor->offset,
+                            .to = cursor->offset,
+                            .index = cursor->index,
+                            .erased = erase,
+                            .add = add};
     if (erase) {
-        splice.to = (uint32_t)((const uint8_t *)place->element.iov_base + place->element.iov_len - place->run);
+        splice.to = (uint32_t)((const uint8_t *)cursor->element.iov_base + cursor->element.iov_len - cursor->run);
     }
     for (unsigned i = 0; add != NULL && i < add->n; i++) {
         splice.add_len += add->at[i].iov_len;
@@ -682,32 +686,32 @@ static struct splice splice_of(const struct tree_edit *edit, const struct place 
     return splice;
 }
 
-static struct node *leaf_at(const struct place *place)
+static struct node *leaf_at(const struct cursor *cursor)
 {
-    return (struct node *)(void *)(uintptr_t)(place->run - NODE_LEAF_HEAD);
+    return (struct node *)(void *)(uintptr_t)(cursor->run - NODE_LEAF_HEAD);
 }
 
 /* True if every node on the cursor's path has only one owner. */
-static bool place_is_own(const struct place *place)
+static bool path_is_unshared(const struct cursor *cursor)
 {
-    bool own = leaf_at(place)->owners == 1;
-    for (unsigned i = 0; i < place->depth; i++) {
-        own = own && place->path[i].node->owners == 1;
+    bool own = leaf_at(cursor)->owners == 1;
+    for (unsigned i = 0; i < cursor->depth; i++) {
+        own = own && cursor->path[i].node->owners == 1;
     }
     return own;
 }
 
 /* The most common change: one leaf gets an element, or loses one at an end of a list, and inner nodes only have to
  * count it. False: more has to be done, and nothing was changed. */
-static bool change_one_leaf(const struct splice *splice, const struct place *place)
+static bool change_one_leaf(const struct splice *splice, const struct cursor *cursor)
 {
     struct tree *tree = splice->edit->tree;
     const bool list = splice->edit->order->mark == NULL, keeps_sums = list && splice->edit->keeps_sums;
     if (tree->root == NULL || (splice->index == 0 && !list) || (splice->add == NULL && !keeps_sums) ||
-        !place_is_own(place)) {
+        !path_is_unshared(cursor)) {
         return false;
     }
-    struct node *leaf = leaf_at(place);
+    struct node *leaf = leaf_at(cursor);
     const unsigned more = splice->add != NULL, n = leaf->n + more - splice->erased;
     const size_t bytes = leaf->bytes - (splice->to - splice->from) + splice->add_bytes;
     if (n == 0 || n > PACKED_ELEMENTS_MAX || bytes > TREE_LEAF_BYTES ||
@@ -716,14 +720,14 @@ static bool change_one_leaf(const struct splice *splice, const struct place *pla
     }
     struct list_sums sums = {.known = false};
     if (keeps_sums) {
-        sums = list_sums_at(place, splice->erased > 0, splice->add);
+        sums = list_sums_at(cursor, splice->erased > 0, splice->add);
     }
     if (!more && !sums.known) {
         return false;
     }
     struct node **link = &tree->root;
-    for (unsigned i = 0; i < place->depth; i++) {
-        struct child *child = &node_children(place->path[i].node)[place->path[i].child];
+    for (unsigned i = 0; i < cursor->depth; i++) {
+        struct child *child = &node_children(cursor->path[i].node)[cursor->path[i].child];
         child->mark = list ? list_sum_next(&sums, child->mark, child->count) : child->mark;
         child->count += more - (uint64_t)splice->erased;
         link = &child->node;
@@ -740,14 +744,14 @@ struct way {
 };
 
 /* The first `depth` inner nodes. Gives the node below them. */
-static struct node *way_take(const struct splice *splice, const struct place *place, unsigned depth, struct way *way)
+static struct node *path_take(const struct splice *splice, const struct cursor *cursor, unsigned depth, struct way *way)
 {
     struct node **link = &splice->edit->tree->root;
     way->counts[0] = splice->edit->tree->count + splice->erased - (splice->add != NULL ? 1u : 0u);
     for (unsigned i = 0; i < depth; i++) {
-        *link = node_inner_own(splice->edit->nodes, *link);
+        *link = node_inner_unshare(splice->edit->nodes, *link);
         way->own[i] = *link;
-        struct child *child = &node_children(way->own[i])[place->path[i].child];
+        struct child *child = &node_children(way->own[i])[cursor->path[i].child];
         way->counts[i + 1] = child->count;
         link = &child->node;
     }
@@ -755,13 +759,13 @@ static struct node *way_take(const struct splice *splice, const struct place *pl
 }
 
 /* `fresh` takes the place of the node below the first `depth` inner nodes. */
-static void way_change(struct splice *splice, const struct place *place, unsigned depth, const struct way *way,
-                       struct fresh *fresh)
+static void path_change(struct splice *splice, const struct cursor *cursor, unsigned depth, const struct way *way,
+                        struct fresh *fresh)
 {
     const struct tree_edit *edit = splice->edit;
     for (unsigned i = depth; i-- > 0;) {
         splice->count = way->counts[i];
-        inner_change(splice, way->own[i], place->path[i].child, fresh);
+        inner_change(splice, way->own[i], cursor->path[i].child, fresh);
     }
     edit->tree->root = root_of(edit, fresh);
     if (edit->order->mark == NULL) {
@@ -770,43 +774,43 @@ static void way_change(struct splice *splice, const struct place *place, unsigne
 }
 
 /* All other changes: leaves and inner nodes may be copied, split, joined or removed. */
-static void change_nodes(struct splice *splice, const struct place *place)
+static void change_nodes(struct splice *splice, const struct cursor *cursor)
 {
     struct fresh fresh = {.n = 0};
     struct way way;
-    splice->at_end = splice->erased == 0 && is_at_end(place);
+    splice->at_end = splice->erased == 0 && is_at_end(cursor);
     if (splice->edit->tree->root == NULL) {
         splice->edit->tree->root = node_leaf_new(splice->edit->nodes, 0, 0);
     }
-    leaf_change(splice, way_take(splice, place, place->depth, &way), &fresh);
-    way_change(splice, place, place->depth, &way, &fresh);
+    leaf_change(splice, path_take(splice, cursor, cursor->depth, &way), &fresh);
+    path_change(splice, cursor, cursor->depth, &way, &fresh);
 }
 
-void tree_change(const struct tree_edit *edit, const struct place *place, bool erase, const struct pieces *add)
+void tree_change(const struct tree_edit *edit, const struct cursor *cursor, bool erase, const struct chunks *add)
 {
-    struct splice splice = splice_of(edit, place, erase, add);
-    tree_count(&splice, place);
-    if (!change_one_leaf(&splice, place)) {
-        change_nodes(&splice, place);
+    struct splice splice = splice_of(edit, cursor, erase, add);
+    tree_count(&splice, cursor);
+    if (!change_one_leaf(&splice, cursor)) {
+        change_nodes(&splice, cursor);
     }
 }
 
 /* --- Removing ranges ---------------------------------------------------------------------------------------------- */
 
 /* Removes up to `n` elements of a leaf, from the cursor on. Gives how many. */
-static unsigned cut_leaf(const struct tree_edit *edit, const struct place *place, uint64_t n)
+static unsigned remove_from_leaf(const struct tree_edit *edit, const struct cursor *cursor, uint64_t n)
 {
-    const unsigned behind = place->run_n - place->index;
-    const uint8_t *to = place->run + place->offset;
-    struct splice splice = {.edit = edit, .from = place->offset, .index = place->index};
+    const unsigned behind = cursor->run_n - cursor->index;
+    const uint8_t *to = cursor->run + cursor->offset;
+    struct splice splice = {.edit = edit, .from = cursor->offset, .index = cursor->index};
     splice.erased = n < behind ? (unsigned)n : behind;
     for (unsigned i = 0; i < splice.erased; i++) {
         struct iovec element;
         to = packed_read(to, &element);
     }
-    splice.to = (uint32_t)(to - place->run);
+    splice.to = (uint32_t)(to - cursor->run);
     edit->tree->count -= splice.erased;
-    change_nodes(&splice, place);
+    change_nodes(&splice, cursor);
     return splice.erased;
 }
 
@@ -823,12 +827,12 @@ static unsigned children_within(const struct node *node, unsigned at, uint64_t *
 }
 
 /* Removes `n` children of the last of the first `depth` inner nodes, but not all, from the cursor on. */
-static void cut_children(struct splice *splice, const struct place *place, unsigned depth, unsigned n)
+static void remove_children(struct splice *splice, const struct cursor *cursor, unsigned depth, unsigned n)
 {
     const struct tree_edit *edit = splice->edit;
-    const unsigned at = place->path[depth - 1].child;
+    const unsigned at = cursor->path[depth - 1].child;
     struct way way;
-    (void)way_take(splice, place, depth, &way);
+    (void)path_take(splice, cursor, depth, &way);
     struct node *old = way.own[depth - 1];
     struct node *node = node_inner_new(edit->nodes, old->n - n, old->level);
     struct child *children = node_children(node);
@@ -842,23 +846,23 @@ static void cut_children(struct splice *splice, const struct place *place, unsig
     const struct child neighbour = children[next];
     struct fresh fresh = {.n = 0};
     fresh_add(&fresh, edit->order, inner_replace(splice, node, next, &neighbour));
-    way_change(splice, place, depth - 1, &way, &fresh);
+    path_change(splice, cursor, depth - 1, &way, &fresh);
 }
 
 /* Removes up to `n` elements from the cursor on: some of a leaf, or whole nodes with one parent. Gives how many. */
-static uint64_t cut_some(const struct tree_edit *edit, const struct place *place, uint64_t n)
+static uint64_t remove_some(const struct tree_edit *edit, const struct cursor *cursor, uint64_t n)
 {
-    if (place->index > 0 || place->run_n > n) {
-        return cut_leaf(edit, place, n);
+    if (cursor->index > 0 || cursor->run_n > n) {
+        return remove_from_leaf(edit, cursor, n);
     }
-    for (unsigned depth = place->depth; depth > 0; depth--) {
+    for (unsigned depth = cursor->depth; depth > 0; depth--) {
         uint64_t gone = n < UINT32_MAX ? n : UINT32_MAX;
-        const struct node *node = place->path[depth - 1].node;
-        const unsigned children = children_within(node, place->path[depth - 1].child, &gone);
+        const struct node *node = cursor->path[depth - 1].node;
+        const unsigned children = children_within(node, cursor->path[depth - 1].child, &gone);
         if (children < node->n) {
             struct splice splice = {.edit = edit, .erased = (unsigned)gone};
             edit->tree->count -= gone;
-            cut_children(&splice, place, depth, children);
+            remove_children(&splice, cursor, depth, children);
             return gone;
         }
     }
@@ -867,25 +871,25 @@ static uint64_t cut_some(const struct tree_edit *edit, const struct place *place
     return n;
 }
 
-void tree_cut(const struct tree_edit *edit, uint64_t rank, const struct tree *gone)
+void tree_remove_range(const struct tree_edit *edit, uint64_t rank, const struct tree *gone)
 {
-    struct place place;
+    struct cursor cursor;
     assert(rank + gone->count <= edit->tree->count);
     edit->tree->bytes -= gone->bytes;
     if (edit->order->mark != NULL) {
         edit->tree->digest -= gone->digest;
     }
     for (uint64_t left = gone->count; left > 0;) {
-        (void)tree_at(edit->tree, rank, &place);
-        left -= cut_some(edit, &place, left);
+        (void)tree_at(edit->tree, rank, &cursor);
+        left -= remove_some(edit, &cursor, left);
     }
 }
 
-bool tree_overwrite(struct tree *tree, const struct place *place, struct iovec end)
+bool tree_overwrite(struct tree *tree, const struct cursor *cursor, struct iovec end)
 {
-    const struct iovec element = place->element;
+    const struct iovec element = cursor->element;
     assert(end.iov_len <= element.iov_len);
-    if (place->run != NULL && !place_is_own(place)) { /* what memo.h finds is own */
+    if (cursor->run != NULL && !path_is_unshared(cursor)) { /* what memo.h finds is own */
         return false;
     }
     tree->digest -= sum_element(element.iov_base, element.iov_len);

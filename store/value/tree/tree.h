@@ -45,11 +45,11 @@ struct tree {
     uint64_t digest; /* see sum.h. Of a list perhaps TREE_SUM_UNKNOWN */
 };
 /* A list is often changed many times in a row, so a change only marks the sums of the affected nodes as unknown.
- * tree_settle must recompute them before the digest is needed or the tree gets another owner. */
+ * tree_update_sums must recompute them before the digest is needed or the tree gets another owner. */
 #define TREE_SUM_UNKNOWN UINT64_MAX
 
 /* A cursor in a run or a tree: on an element, or at the end. Valid until the next change. */
-struct place {
+struct cursor {
     /* public */
     struct iovec element; /* iov_base NULL: the end */
     /* private */
@@ -66,7 +66,7 @@ struct place {
 };
 
 /* An element given as chunks, which are concatenated when it is written. */
-struct pieces {
+struct chunks {
     const struct iovec *at;
     unsigned n;
 };
@@ -74,34 +74,34 @@ struct pieces {
 /* --- Runs alone --------------------------------------------------------------------------------------------------- */
 
 /* Put `place` on a run's element `index`; the run's end if there is none, then false. */
-bool run_at(struct place *place, const uint8_t *run, size_t bytes, unsigned n, unsigned index);
+bool run_at(struct cursor *cursor, const uint8_t *run, size_t bytes, unsigned n, unsigned index);
 /* Put `place` on the first element that does not come before what is wanted, or on the end. True: it is
  * the wanted one. */
-bool run_seek(struct place *place, const uint8_t *run, size_t bytes, unsigned n, const struct wanted *wanted);
+bool run_seek(struct cursor *cursor, const uint8_t *run, size_t bytes, unsigned n, const struct wanted *wanted);
 
 /* --- Finding ------------------------------------------------------------------------------------------------------ */
 
 /* As run_at and run_seek. */
-bool tree_at(const struct tree *tree, uint64_t rank, struct place *place);
-bool tree_seek(const struct tree *tree, const struct wanted *wanted, struct place *place);
+bool tree_at(const struct tree *tree, uint64_t rank, struct cursor *cursor);
+bool tree_seek(const struct tree *tree, const struct wanted *wanted, struct cursor *cursor);
 /* The first element of a tree, which must not be empty. */
 struct iovec tree_first(const struct tree *tree);
 /* tree_prefetch loads the nodes for several searches, in any trees, into the CPU cache together. One search at a time
  * would stall on memory at each node. */
-struct tree_ahead {
+struct tree_prefetch_item {
     const struct node *node; /* the root, perhaps NULL; afterwards the leaf */
     uint64_t mark;           /* as in `struct wanted` */
 };
-void tree_prefetch(struct tree_ahead searches[], unsigned n);
+void tree_prefetch(struct tree_prefetch_item searches[], unsigned n);
 /* How many elements come before the cursor. */
-uint64_t place_rank(const struct place *place);
+uint64_t cursor_rank(const struct cursor *cursor);
 /* Move to the next or previous element. False: there is none; the cursor is then at the end, or unchanged. */
-bool place_next(struct place *place);
-bool place_previous(struct place *place);
+bool cursor_next(struct cursor *cursor);
+bool cursor_previous(struct cursor *cursor);
 /* Moves the cursor past the last element of its run. */
-void place_run_end(struct place *place);
+void cursor_run_end(struct cursor *cursor);
 /* Moves the cursor to the first element of the next run. */
-bool place_next_run(struct place *place);
+bool cursor_next_run(struct cursor *cursor);
 
 /* --- Changing ----------------------------------------------------------------------------------------------------- */
 
@@ -116,16 +116,16 @@ struct tree_edit {
 
 /* Removes the element at the cursor (if `erase`), and inserts another one there (`add`, NULL: none), which must fit the
  * order. `add` must not point into the tree. */
-void tree_change(const struct tree_edit *edit, const struct place *place, bool erase, const struct pieces *add);
+void tree_change(const struct tree_edit *edit, const struct cursor *cursor, bool erase, const struct chunks *add);
 /* Overwrites the last bytes of an element in place, if nothing has to move. The element must keep its mark, and all
  * cursors stay valid. False: nothing was changed. Not for lists. */
-bool tree_overwrite(struct tree *tree, const struct place *place, struct iovec end);
+bool tree_overwrite(struct tree *tree, const struct cursor *cursor, struct iovec end);
 
 /* Removes gone->count elements from `rank` on. `gone` has no root, and only describes them: their bytes with their
  * lengths, and the sum of their digests, which lists don't need. */
-void tree_cut(const struct tree_edit *edit, uint64_t rank, const struct tree *gone);
+void tree_remove_range(const struct tree_edit *edit, uint64_t rank, const struct tree *gone);
 
 /* Recomputes one unknown sum of a list. Returns how many bytes were read; 0: all sums are known. */
-uint64_t tree_settle(struct tree *list);
+uint64_t tree_update_sums(struct tree *list);
 
 #endif

@@ -385,12 +385,12 @@ static void set_held(const struct conn *conn, bool is_held)
     }
 }
 
-void conn_hold(struct conn *conn)
+void conn_cork(struct conn *conn)
 {
     set_held(conn, true);
 }
 
-void conn_let_go(struct conn *conn)
+void conn_uncork(struct conn *conn)
 {
     set_held(conn, false);
 }

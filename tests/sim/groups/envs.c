@@ -104,7 +104,7 @@ struct env *file_env_new(const struct file_env_config *config, char error[FILE_E
     return &o->env.env;
 }
 
-bool file_env_turn(struct env *env)
+bool file_env_run_one(struct env *env)
 {
     struct sim_world *world = &((struct offline *)(void *)env)->world;
 
@@ -118,7 +118,7 @@ void file_env_free(struct env *env)
     if (env == NULL) {
         return;
     }
-    while (file_env_turn(env)) {
+    while (file_env_run_one(env)) {
     }
     if (o->target != NULL && (o->folders == NULL || folders_may_change(o->folders))) {
         sim_disk_copy(o->target, &o->disk);

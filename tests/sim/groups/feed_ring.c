@@ -55,16 +55,16 @@ void feed_ring_add(struct feed_ring *ring, uint64_t end, struct resp_buffer *eve
     resp_buffer_init(events);
 }
 
-unsigned feed_ring_find(const struct feed_ring *ring, uint64_t revision, struct feed_place *places, unsigned max)
+unsigned feed_ring_find(const struct feed_ring *ring, uint64_t revision, struct feed_location *places, unsigned max)
 {
     unsigned n = 0;
 
     for (unsigned i = 0; i < ring->n && n < max; i++) {
         if (ring->blocks[i].end > revision) {
-            places[n++] = (struct feed_place){.begin = i > 0 ? ring->blocks[i - 1].end : ring->begin,
-                                              .end = ring->blocks[i].end,
-                                              .len = (uint32_t)ring->blocks[i].events.len,
-                                              .events = ring->blocks[i].events.data};
+            places[n++] = (struct feed_location){.begin = i > 0 ? ring->blocks[i - 1].end : ring->begin,
+                                                 .end = ring->blocks[i].end,
+                                                 .len = (uint32_t)ring->blocks[i].events.len,
+                                                 .events = ring->blocks[i].events.data};
         }
     }
     return n;
@@ -103,13 +103,13 @@ void feed_ring_sync(struct feed_ring *ring)
     (void)ring;
 }
 
-bool feed_ring_read(const char *dir, const struct feed_place *place, struct resp_buffer *events)
+bool feed_ring_read(const char *dir, const struct feed_location *place, struct resp_buffer *events)
 {
     (void)dir, (void)place, (void)events;
     return false;
 }
 
-void feed_ring_drop(struct feed_ring *ring, const struct feed_place *place)
+void feed_ring_drop(struct feed_ring *ring, const struct feed_location *place)
 {
     (void)ring, (void)place;
 }

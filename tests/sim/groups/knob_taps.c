@@ -16,7 +16,7 @@
 TAP(enum start_error, group_open, const struct group_config *config, struct group **group);
 TAP(void, group_configure, struct group *group, const struct group_settings *settings);
 TAP(bool, identity_find, struct env *env, const struct identity_config *config, struct identity *identity, char *error);
-TAP(void, executor_set_turn_us, struct executor *executor, uint64_t turn_us);
+TAP(void, executor_set_time_slice_us, struct executor *executor, uint64_t turn_us);
 TAP(void, executor_set_maxmemory, struct executor *executor, uint64_t bytes, uint64_t grace, enum store_policy policy);
 TAP(void, replica_set_backlog_memory, struct replica *replica, uint64_t bytes);
 TAP(struct merging_limits, merging_limits_of, const struct config *config);
@@ -79,10 +79,10 @@ bool tap_identity_find(struct env *env, const struct identity_config *config, st
 
 /* Simulated time stands still while the store works. But a stall of the node may come between two pieces of work of one
  * turn, and must not pause an entry. */
-void tap_executor_set_turn_us(struct executor *executor, uint64_t turn_us)
+void tap_executor_set_time_slice_us(struct executor *executor, uint64_t turn_us)
 {
     (void)turn_us;
-    real_executor_set_turn_us(executor, UINT64_MAX);
+    real_executor_set_time_slice_us(executor, UINT64_MAX);
 }
 
 /* --- Memory ------------------------------------------------------------------------------------------------------- */

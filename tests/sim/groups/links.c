@@ -15,13 +15,13 @@ struct node_links {
 
 static bool is_silent(const struct node_links *links)
 {
-    return links->config.is_stand_in || group_is_retired(links->config.group);
+    return links->config.is_placeholder || group_is_retired(links->config.group);
 }
 
 bool links_frame(struct sim_node *node, const struct sim_frame *frame)
 {
     const struct node_links *links = node->group->links;
-    const bool is_heard = !is_silent(links) || (!links->config.is_stand_in && frame->bytes[0] == JOBS_CHANNEL);
+    const bool is_heard = !is_silent(links) || (!links->config.is_placeholder && frame->bytes[0] == JOBS_CHANNEL);
 
     return !is_heard || deliver_frame(&links->config, frame->from + 1, frame->connection,
                                       (struct iovec){(void *)(uintptr_t)frame->bytes, frame->len});
@@ -107,7 +107,7 @@ void node_links_flush(struct node_links *links)
     (void)links;
 }
 
-void node_links_tell(struct node_links *links, const void *frame, size_t len)
+void node_links_broadcast(struct node_links *links, const void *frame, size_t len)
 {
     (void)links, (void)frame, (void)len;
 }
@@ -130,9 +130,9 @@ unsigned node_links_refusals(const struct node_links *links, const char **why)
     return 0;
 }
 
-struct founding_links node_links_founding(const struct node_links *links)
+struct bootstrap_links node_links_bootstrap(const struct node_links *links)
 {
-    return (struct founding_links){.objects = links->node->refused_by};
+    return (struct bootstrap_links){.objects = links->node->refused_by};
 }
 
 enum lost_data node_links_lost_data(const struct node_links *links, uint64_t member)

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cmd/lockstepd/control/prefixes/giving.h"
+#include "cmd/lockstepd/control/prefixes/assignment.h"
 #include "cmd/lockstepd/util/uuid.h"
 #include "store/prefixes.h"
 #include "tests/sim/groups/steps.h"
@@ -223,7 +223,7 @@ static void gift_seen_late(struct sim_cluster *first)
 
 struct lost {
     struct process *process;
-    struct giving *giving;
+    struct assignment *assignment;
 };
 
 static void lose_cb(void *ctx)
@@ -231,7 +231,7 @@ static void lose_cb(void *ctx)
     const struct store_prefix row = {.prefix = {(void *)(uintptr_t) "q:", 2}};
     struct lost *lost = ctx;
 
-    lost->giving = giving_start(node_group(lost->process->real, 0), NULL, &row, "mars", 1000);
+    lost->assignment = assignment_start(node_group(lost->process->real, 0), NULL, &row, "mars", 1000);
 }
 
 static bool is_lost(struct groups *g, void *arg)
@@ -240,7 +240,7 @@ static bool is_lost(struct groups *g, void *arg)
     const char *error;
 
     (void)g;
-    return giving_is_done(lost->giving, &error);
+    return assignment_is_done(lost->assignment, &error);
 }
 
 /* A prefix belongs to a group that the cluster does not have, as in one that was made from a backup of a cluster with
@@ -252,7 +252,7 @@ static void group_missing(struct sim_cluster *first)
 
     process_event(lost.process, lose_cb, &lost);
     (void)groups_until(g, is_lost, &lost, "the prefix is given to a missing group");
-    giving_release(lost.giving);
+    assignment_release(lost.assignment);
     for (unsigned i = 0; i < g->n_nodes && !g->world.violated; i++) {
         const uint64_t since_us = g->world.now_us;
         while (strncmp(groups_ask(g, i, "SET q:key 1"), "CLUSTERDOWN the keys belong to a group that this", 47) != 0 &&
@@ -383,7 +383,7 @@ static void give_to_added_cb(void *ctx)
     const struct store_prefix row = {.prefix = {(void *)(uintptr_t) "c:o:", 4}};
     struct lost *lost = ctx;
 
-    lost->giving = giving_start(node_group(lost->process->real, LOST), NULL, &row, "orders", 1000);
+    lost->assignment = assignment_start(node_group(lost->process->real, LOST), NULL, &row, "orders", 1000);
 }
 
 /* A group has begun on one node of a region, and gets a prefix of the region's own group. At that moment the region is
@@ -403,7 +403,7 @@ static void added_gift_lost(struct sim_cluster *first)
     }
     process_event(lost.process, give_to_added_cb, &lost);
     (void)groups_until(g, is_lost, &lost, "the added group gets a prefix");
-    giving_release(lost.giving);
+    assignment_release(lost.assignment);
     for (unsigned i = 6; i < 9; i++) {
         sim_node_crash(&first->nodes[i]);
     }

@@ -102,7 +102,7 @@ void loop_watch_fini(struct loop_watch *watch)
     (void)watch;
 }
 
-void loop_watch_turn(struct loop_watch *watch, struct loop_figures *also)
+void loop_watch_iteration(struct loop_watch *watch, struct loop_metrics *also)
 {
     (void)watch, (void)also;
 }

@@ -5,7 +5,7 @@
 #include "tests/sim/groups/reply_parser.h"
 #include "tests/sim/sim_command.h"
 
-/* A decrement may wait for two round trips of a second each (cmd/lockstepd/session/waiting/spend.c). */
+/* A decrement may wait for two round trips of a second each (cmd/lockstepd/session/waiting/bounded_decrement.c). */
 #define TIMEOUT_US 2500000u
 #define MOVES_PPM 30000u
 

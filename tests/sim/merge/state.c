@@ -47,7 +47,7 @@ static uint64_t stamp_of(const struct store_merge_info *info, uint32_t origin)
 {
     for (unsigned i = 0; i < info->n_origins; i++) {
         if (info->origins[i].origin == origin) {
-            return info->origins[i].stamp;
+            return info->origins[i].timestamp;
         }
     }
     return 0;
@@ -119,7 +119,7 @@ void merge_print_state(struct store *store, unsigned region)
             info.cell_bytes, info.n_contexts);
     for (unsigned i = 0; i < info.n_origins; i++) {
         const struct store_merge_origin *o = &info.origins[i];
-        fprintf(stderr, " %" PRIx32 ":%" PRIx64 "%s", o->origin, o->stamp, o->is_retired ? " (retired)" : "");
+        fprintf(stderr, " %" PRIx32 ":%" PRIx64 "%s", o->origin, o->timestamp, o->is_retired ? " (retired)" : "");
     }
     fprintf(stderr, "\n");
 }

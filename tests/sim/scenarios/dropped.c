@@ -16,7 +16,7 @@ static void displace_cb(void *load)
     loads.holds = loads.displaced++ == 0;
 }
 
-static bool finish_cb(void *load, struct replica_cut *cut)
+static bool finish_cb(void *load, struct replica_view *cut)
 {
     if (loads.failures > 0) {
         loads.failures--;
@@ -29,7 +29,7 @@ static bool has_dropped(struct sim_cluster *cluster, void *node)
 {
     const struct sim_node *n = &cluster->nodes[*(const unsigned *)node];
 
-    return n->state == SIM_NODE_UP && replica_lacks_content(n->replica);
+    return n->state == SIM_NODE_UP && replica_lacks_dataset(n->replica);
 }
 
 static bool has_loaded(struct sim_cluster *cluster, void *node)

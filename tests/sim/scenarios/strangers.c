@@ -15,16 +15,16 @@ static struct message of_last_term(enum message_type type, uint64_t from)
         m.vote = (struct message_vote){.candidate = from, .last_index = 1u << 30, .last_term = TERM_MAX};
         break;
     case MESSAGE_PING:
-        m.ping.stamp = 1;
+        m.ping.send_time = 1;
         break;
-    case MESSAGE_ECHO:
-        m.echo = (struct message_echo){.stamp = 1, .formula = 1};
+    case MESSAGE_HEARTBEAT_ACK:
+        m.heartbeat_ack = (struct message_heartbeat_ack){.send_time = 1, .formula = 1};
         break;
     case MESSAGE_REMOVED:
         m.removed.index = 1;
         break;
-    case MESSAGE_VERDICT:
-        m.verdict = (struct message_verdict){.index = 1, .formula = 1};
+    case MESSAGE_DIGEST_RESULT:
+        m.digest_result = (struct message_digest_result){.index = 1, .formula = 1};
         break;
     case MESSAGE_SNAPSHOT_ASK:
         m.snapshot_ask = (struct message_snapshot_ask){.file = {.index = 1, .term = 1}, .round = 1, .formula = 1};
@@ -46,7 +46,7 @@ static void last_term(struct sim_cluster *cluster)
     for (unsigned type = MESSAGE_APPEND; type <= MESSAGE_TIME && !cluster->world->violated; type++) {
         const unsigned from = step_follower(cluster);
         const struct message m = of_last_term((enum message_type)type, cluster->nodes[from].id);
-        if (type == MESSAGE_SNAPSHOT_OFFER || type == MESSAGE_SNAPSHOT_PIECE) {
+        if (type == MESSAGE_SNAPSHOT_OFFER || type == MESSAGE_SNAPSHOT_CHUNK) {
             continue;
         }
         for (unsigned to = 0; to < cluster->n_nodes; to++) {

@@ -5,7 +5,7 @@
 
 #include "store/conversion.h"
 #include "store/prefixes.h"
-#include "store/stamps.h"
+#include "store/request_ids.h"
 #include "tests/sim/shards/steps.h"
 
 /* The clusters of the second group follow those of the first. */
@@ -381,12 +381,12 @@ static bool has_first_group_back(struct sharded *s, void *unused)
 
 static void hold_cb(void *executor)
 {
-    executor_hold_writes(executor, 60000);
+    executor_pause_writes(executor, 60000);
 }
 
 static void release_cb(void *executor)
 {
-    executor_hold_writes(executor, 0);
+    executor_pause_writes(executor, 0);
 }
 
 /* The second group of the shard that is being removed proposes nothing until long after the first one is empty. After a
@@ -451,7 +451,7 @@ static void shards_regions_tunnel(struct sim_cluster *first)
     pipeline_require(&p, 1, "5");
     pipeline_require(&p, 2, "2");
     expect_everywhere(s, "GET b:{m}n", "5");
-    shard_step_require(s, store_fences(sharded_store(s, SOURCE_B))->n == 1, "the second group has the fence");
+    shard_step_require(s, store_barriers(sharded_store(s, SOURCE_B))->n == 1, "the second group has the fence");
 }
 
 const struct sim_scenario sim_scenarios_shard_regions[] = {

@@ -1,7 +1,7 @@
 /* Scenarios in which a plain client at TARGET loses its tunnel to SOURCE (docs/internals/SHARDS.md, section A lost
  * tunnel). */
 #include "cmd/lockstepd/executor/executor.h"
-#include "cmd/lockstepd/executor/remote/settlement.h"
+#include "cmd/lockstepd/executor/remote/in_doubt.h"
 #include "cmd/lockstepd/executor/routing/seal.h"
 #include "cmd/lockstepd/router/internal.h"
 #include "cmd/lockstepd/router/operation.h"
@@ -164,7 +164,7 @@ static void shards_tunnel_race(struct sim_cluster *first)
     client_open(&c, s, "INCR {s}n");
     hold_write(&c, s, true);
     send_all(&c, LINES("INCR {s}n"));
-    executor_hold_writes(leader, 450);
+    executor_pause_writes(leader, 450);
     break_link(&c);
     for (unsigned ms = 0; ms < 400 && executor_outstanding(leader) == 0; ms++) {
         shard_step_run(s, 1 * MS);
@@ -320,7 +320,7 @@ static void shards_tunnel_unsharded(struct sim_cluster *first)
     struct router *router = c.own->sessions->forwarding->router;
 
     pipeline_connect(&c.p, c.own, false);
-    choice_avoid(router, c.own->groups[0].real, router_self(router));
+    node_choice_avoid(router, c.own->groups[0].real, router_self(router));
     send_all(&c, LINES("INCR {s}n"));
     find_serving(&c);
     hold_replies(&c);
@@ -343,12 +343,12 @@ static void shards_tunnel_outdated(struct sim_cluster *first)
     struct plain c;
 
     client_open(&c, s, "INCR {s}n");
-    for (uint64_t i = 0; i < STORE_FENCES_MAX; i++) {
-        (void)settlement_admit(leader, &(struct store_tag){.tunnel = 1, .opened = UINT64_MAX / 2 + i});
+    for (uint64_t i = 0; i < STORE_BARRIERS_MAX; i++) {
+        (void)in_doubt_admit(leader, &(struct store_tag){.tunnel = 1, .opened = UINT64_MAX / 2 + i});
     }
     send_all(&c, LINES("INCR {s}n", "GET {s}n", "INCR {s}n"));
     finish(&c, LINES("1", "2", "2", "3"));
-    shard_step_require(s, store_fences(sharded_store(s, SOURCE))->n == 2,
+    shard_step_require(s, store_barriers(sharded_store(s, SOURCE))->n == 2,
                        "the tunnel is given up, and so is the one that has brought its fence");
 }
 
@@ -670,7 +670,7 @@ static void shards_detached(struct sim_cluster *first)
     network_heal(&s->network);
     (void)sharded_until(s, has_ended, &t, "both rounds end");
     router_operation_end(&t.operation);
-    shard_step_require(s, store_fences(sharded_store(s, SOURCE))->n > 0, "the lost tunnel is fenced");
+    shard_step_require(s, store_barriers(sharded_store(s, SOURCE))->n > 0, "the lost tunnel is fenced");
     shard_step_expect(s, TARGET, "GET {m}n", "2");
     shard_step_expect(s, TARGET, "GET {t}n", "2");
     shard_step_expect(s, local, "GET {u}n", "2");
@@ -678,7 +678,7 @@ static void shards_detached(struct sim_cluster *first)
 
 static unsigned count_fences(const struct sharded *s)
 {
-    return store_fences(sharded_store(s, SOURCE))->n + store_fences(sharded_store(s, TARGET))->n;
+    return store_barriers(sharded_store(s, SOURCE))->n + store_barriers(sharded_store(s, TARGET))->n;
 }
 
 static uint64_t count_unknown(const struct sharded *s)

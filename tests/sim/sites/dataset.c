@@ -23,7 +23,7 @@ static void must(bool is_done)
 
 /* --- Stores ------------------------------------------------------------------------------------------------------- */
 
-struct store *dataset_store_new(void)
+struct store *site_dataset_store_new(void)
 {
     struct store *store = store_new(&(struct store_config){.hash_seed = HASH_SEED});
     must(store != NULL);
@@ -41,9 +41,9 @@ static void feed_cb(void *ctx, const void *data, size_t len)
     loading->is_ok = loading->is_ok && store_loader_feed(loading->loader, data, len) == STORE_OK;
 }
 
-struct store *dataset_snapshot(const struct dataset *dataset)
+struct store *dataset_snapshot(const struct site_dataset *dataset)
 {
-    struct store *store = dataset_store_new();
+    struct store *store = site_dataset_store_new();
     struct loading loading = {.loader = store_loader_new(store, 0), .is_ok = true};
     struct store_snapshot *snapshot = store_snapshot_begin(dataset->store, STORE_SNAPSHOT_SIDE_BYTES);
     enum store_snapshot_state state;
@@ -63,7 +63,7 @@ struct store *dataset_snapshot(const struct dataset *dataset)
 /* --- The log ------------------------------------------------------------------------------------------------------ */
 
 /* Takes `data`. */
-static void apply(struct dataset *dataset, void *data, size_t len, const struct store_apply_hooks *hooks)
+static void apply(struct site_dataset *dataset, void *data, size_t len, const struct store_apply_hooks *hooks)
 {
     if (dataset->n_entries % 256 == 0) {
         dataset->log = realloc(dataset->log, (dataset->n_entries + 256) * sizeof *dataset->log);
@@ -73,9 +73,9 @@ static void apply(struct dataset *dataset, void *data, size_t len, const struct 
     dataset->log[dataset->n_entries++] = (struct dataset_entry){data, len, store_digest(dataset->store)};
 }
 
-void dataset_init(struct dataset *dataset, const struct dataset *earlier, unsigned n)
+void dataset_init(struct site_dataset *dataset, const struct site_dataset *earlier, unsigned n)
 {
-    *dataset = (struct dataset){.store = dataset_store_new(), .level = STORE_LEVEL_MAX};
+    *dataset = (struct site_dataset){.store = site_dataset_store_new(), .level = STORE_LEVEL_MAX};
     reply_record_init(&dataset->replies);
     for (unsigned i = 0; i < n; i++) {
         void *data = malloc(earlier->log[i].len);
@@ -85,7 +85,7 @@ void dataset_init(struct dataset *dataset, const struct dataset *earlier, unsign
     dataset->time_ms = store_time_ms(dataset->store);
 }
 
-void dataset_fini(struct dataset *dataset)
+void site_dataset_fini(struct site_dataset *dataset)
 {
     if (dataset->scripts != NULL) {
         store_scripts_free(dataset->scripts);
@@ -122,7 +122,7 @@ static void not_here_cb(void *ctx, unsigned i, const struct store_prefix *row)
 }
 
 /* Ends the batch. `reply` may be NULL. */
-static void seal(struct dataset *dataset, struct store_batch *batch, struct store_reply *reply)
+static void seal(struct site_dataset *dataset, struct store_batch *batch, struct store_reply *reply)
 {
     const struct store_apply_hooks hooks = {.ctx = reply, .begin = begin_cb, .end = end_cb, .not_here = not_here_cb};
     void *data;
@@ -132,7 +132,7 @@ static void seal(struct dataset *dataset, struct store_batch *batch, struct stor
     apply(dataset, data, len, &hooks);
 }
 
-void dataset_append(struct dataset *dataset, struct store_record *const *records, unsigned n, bool *is_ok)
+void dataset_append(struct site_dataset *dataset, struct store_record *const *records, unsigned n, bool *is_ok)
 {
     struct store_batch batch;
     struct reply_reader reader;
@@ -161,28 +161,29 @@ static const char *ask_cb(void *ctx)
 }
 
 /* Gives whether the script has its reply. */
-static bool try_script(struct dataset *dataset, const struct store_request *request, struct store_batch *effects)
+static bool try_script(struct site_dataset *dataset, const struct store_request *request, struct store_batch *effects)
 {
-    const struct store_trial trial = {.time_ms = dataset->time_ms,
-                                      .level = dataset->level,
-                                      .memory_left = UINT64_MAX,
-                                      .memory_max = UINT64_MAX,
-                                      .no_memory = "OOM",
-                                      .not_here = "CROSSSLOT",
-                                      .other_group = "CROSSSLOT",
-                                      .all_groups = "CROSSSLOT"};
+    const struct store_speculation trial = {.time_ms = dataset->time_ms,
+                                            .level = dataset->level,
+                                            .memory_left = UINT64_MAX,
+                                            .memory_max = UINT64_MAX,
+                                            .no_memory = "OOM",
+                                            .not_here = "CROSSSLOT",
+                                            .other_group = "CROSSSLOT",
+                                            .all_groups = "CROSSSLOT"};
     if (dataset->scripts == NULL) {
         dataset->scripts = store_scripts_new(dataset->store, &(struct store_script_host){.ask = ask_cb});
         must(dataset->scripts != NULL);
     }
-    store_trial_begin(dataset->scripts, &trial);
-    const enum store_trial_result result = store_trial_run(dataset->scripts, request, effects, &dataset->replies);
-    store_trial_end(dataset->scripts);
-    return result == STORE_TRIAL_ANSWERED;
+    store_speculation_begin(dataset->scripts, &trial);
+    const enum store_speculation_result result =
+        store_speculation_run(dataset->scripts, request, effects, &dataset->replies);
+    store_speculation_end(dataset->scripts);
+    return result == STORE_SPECULATION_ANSWERED;
 }
 
 /* Adds the reply to `dataset->replies`. */
-static void execute(struct dataset *dataset, const struct store_request *request)
+static void execute(struct site_dataset *dataset, const struct store_request *request)
 {
     struct store_reply *reply = &dataset->replies.reply;
     struct store_batch batch;
@@ -202,7 +203,7 @@ static void execute(struct dataset *dataset, const struct store_request *request
     }
 }
 
-static void execute_words(struct dataset *dataset, unsigned database, const struct iovec *argv, unsigned argc)
+static void execute_words(struct site_dataset *dataset, unsigned database, const struct iovec *argv, unsigned argc)
 {
     const struct store_command *command = store_command_find(argv[0].iov_base, argv[0].iov_len);
     must(command != NULL && store_command_arity_ok(command, argc));
@@ -228,7 +229,7 @@ static const char *parse(const char *at, struct store_queued *command, struct io
     return at + strspn(at, "; ");
 }
 
-static void execute_line(struct dataset *dataset, const char *line)
+static void execute_line(struct site_dataset *dataset, const char *line)
 {
     struct iovec words[WORDS_MAX];
     struct store_queued commands[COMMANDS_MAX];
@@ -258,7 +259,7 @@ static void execute_line(struct dataset *dataset, const char *line)
 
 /* --- Replies ------------------------------------------------------------------------------------------------------ */
 
-static void put(struct dataset *dataset, const char *mark, struct iovec bytes)
+static void put(struct site_dataset *dataset, const char *mark, struct iovec bytes)
 {
     const size_t needed = dataset->len + strlen(mark) + bytes.iov_len + 2;
     if (needed > dataset->capacity) {
@@ -275,7 +276,7 @@ static void put(struct dataset *dataset, const char *mark, struct iovec bytes)
     dataset->text[dataset->len] = '\0';
 }
 
-static const char *render(struct dataset *dataset)
+static const char *render(struct site_dataset *dataset)
 {
     struct reply_reader reader;
     struct reply_element element;
@@ -303,7 +304,7 @@ static const char *render(struct dataset *dataset)
     return dataset->text;
 }
 
-const char *dataset_ask(struct dataset *dataset, const char *line)
+const char *dataset_ask(struct site_dataset *dataset, const char *line)
 {
     reply_record_clear(&dataset->replies);
     execute_line(dataset, line);
@@ -311,7 +312,8 @@ const char *dataset_ask(struct dataset *dataset, const char *line)
 }
 
 /* Executes a command whose only argument is the key, and gives the first element of its reply. */
-static struct reply_element ask_about(struct dataset *dataset, unsigned database, const char *name, const char *key)
+static struct reply_element ask_about(struct site_dataset *dataset, unsigned database, const char *name,
+                                      const char *key)
 {
     struct reply_reader reader;
     struct reply_element element;
@@ -333,7 +335,7 @@ static int compare_items(const void *a, const void *b)
 }
 
 /* Sorts the reply, a map or a set: the order of a small hash or set is that in which its elements have arrived. */
-static void sort_reply(struct dataset *dataset)
+static void sort_reply(struct site_dataset *dataset)
 {
     struct reply_record unsorted = dataset->replies;
     struct store_reply *reply = &dataset->replies.reply;
@@ -362,7 +364,7 @@ static void sort_reply(struct dataset *dataset)
     reply_record_fini(&unsorted);
 }
 
-const char *dataset_describe(struct dataset *dataset, unsigned database, const char *key)
+const char *dataset_describe(struct site_dataset *dataset, unsigned database, const char *key)
 {
     const struct iovec type = ask_about(dataset, database, "TYPE", key).text;
     if (arg_is(type, "hash") || arg_is(type, "set")) {
@@ -378,7 +380,7 @@ const char *dataset_describe(struct dataset *dataset, unsigned database, const c
     return render(dataset);
 }
 
-void dataset_copy_key(struct dataset *to, struct dataset *from, unsigned database, const char *key)
+void dataset_copy_key(struct site_dataset *to, struct site_dataset *from, unsigned database, const char *key)
 {
     const int64_t deadline_ms = ask_about(from, database, "PEXPIRETIME", key).integer;
     const struct reply_element dump = ask_about(from, database, "DUMP", key);

@@ -13,7 +13,7 @@ struct dataset_entry {
     uint64_t digest; /* after it */
 };
 
-struct dataset {
+struct site_dataset {
     /* public */
     struct store *store;
     uint64_t time_ms; /* of the entries to come */
@@ -28,16 +28,16 @@ struct dataset {
 };
 
 /* With the hash seed of all datasets. */
-struct store *dataset_store_new(void);
+struct store *site_dataset_store_new(void);
 /* Gives a store that is loaded from a snapshot of this one. NULL: the loader has refused the snapshot. */
-struct store *dataset_snapshot(const struct dataset *dataset);
+struct store *dataset_snapshot(const struct site_dataset *dataset);
 
 /* Begins with the first `n` entries of `earlier`, which may be NULL if `n` is 0. */
-void dataset_init(struct dataset *dataset, const struct dataset *earlier, unsigned n);
-void dataset_fini(struct dataset *dataset);
+void dataset_init(struct site_dataset *dataset, const struct site_dataset *earlier, unsigned n);
+void site_dataset_fini(struct site_dataset *dataset);
 
 /* Appends one entry. `is_ok[i]` tells whether record `i` got no error. */
-void dataset_append(struct dataset *dataset, struct store_record *const *records, unsigned n, bool *is_ok);
+void dataset_append(struct site_dataset *dataset, struct store_record *const *records, unsigned n, bool *is_ok);
 
 /* A line is one of these:
  *
@@ -47,10 +47,10 @@ void dataset_append(struct dataset *dataset, struct store_record *const *records
  *   EVAL return 1        a script, whose text is the rest of the line
  *
  * The reply is valid until the next call, and looks like "+OK", "-ERR ...", ":1", ",1.5", "_" or "*2 $a $b". */
-const char *dataset_ask(struct dataset *dataset, const char *line);
+const char *dataset_ask(struct site_dataset *dataset, const char *line);
 /* Value and deadline of a key, in the same form. */
-const char *dataset_describe(struct dataset *dataset, unsigned database, const char *key);
+const char *dataset_describe(struct site_dataset *dataset, unsigned database, const char *key);
 /* Gives the key the value and deadline that it has in `from`, or deletes it. */
-void dataset_copy_key(struct dataset *to, struct dataset *from, unsigned database, const char *key);
+void dataset_copy_key(struct site_dataset *to, struct site_dataset *from, unsigned database, const char *key);
 
 #endif

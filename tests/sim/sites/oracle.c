@@ -68,7 +68,7 @@ static uint64_t bits_due(const struct oracle *oracle, const struct site *site, u
     uint64_t bits = 0;
     for (unsigned bit = 0; bit < oracle->n_writes[t]; bit++) {
         const struct oracle_write *write = &oracle->writes[t][bit];
-        bool is_due = info_stamp(info, oracle->origins[write->origin].origin) >= write->stamp;
+        bool is_due = info_stamp(info, oracle->origins[write->origin].origin) >= write->timestamp;
         for (unsigned i = 0; i < oracle->n_origins; i++) {
             is_due &= write->removed[i] == 0 || info_stamp(info, oracle->origins[i].origin) < write->removed[i];
         }
@@ -134,7 +134,7 @@ void oracle_write(struct oracle *oracle, struct site *site, struct sim_random *r
     if (bit < ORACLE_BITS && sim_random_below(random, 3) > 0) {
         (void)site_ask(site, "%s %.17g%s", target->add, (double)(UINT64_C(1) << bit) * target->unit, target->add_end);
         oracle->writes[t][oracle->n_writes[t]++] =
-            (struct oracle_write){.origin = origin_of(oracle, site), .stamp = site_info(site)->last_write};
+            (struct oracle_write){.origin = origin_of(oracle, site), .timestamp = site_info(site)->last_write};
     } else if (t != MEMBER || site_info(site)->n_contexts == 0) {
         (void)site_ask(site, "%s", target->removals[sim_random_below(random, 3)]);
         note_removal(oracle, site, t, seen);

@@ -15,7 +15,7 @@
 /* One increment or addition. */
 struct oracle_write {
     unsigned origin; /* its place in `origins` */
-    uint64_t stamp;
+    uint64_t timestamp;
     uint64_t removed[ORACLE_ORIGINS_MAX]; /* the stamp with which each origin has removed it; 0: none */
 };
 

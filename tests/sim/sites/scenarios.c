@@ -280,7 +280,7 @@ static void steps_in_comparison(const struct cast *s)
     site_elect(s->a, true); /* C's step is on its way */
     s->a->copies[s->c->id].is_absent = true;
     site_install(s->a, s->b);
-    for (unsigned i = 0; i < TURNS_MAX && !store_merger_holds(s->a->merger, 0); i++) {
+    for (unsigned i = 0; i < TURNS_MAX && !store_merger_pins_copy(s->a->merger, 0); i++) {
         (void)sim_world_step(s->sites->world, s->sites->world->now_us + 1000);
         site_commit(s->a, UINT_MAX);
         (void)site_propose(s->a);

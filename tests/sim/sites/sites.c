@@ -47,7 +47,7 @@ uint64_t info_stamp(const struct store_merge_info *info, uint32_t origin)
 {
     for (unsigned i = 0; i < info->n_origins; i++) {
         if (info->origins[i].origin == origin) {
-            return info->origins[i].stamp;
+            return info->origins[i].timestamp;
         }
     }
     return 0;
@@ -82,9 +82,9 @@ static void check_cells(struct site *site)
         return;
     }
     for (unsigned i = 0; i < info->n_origins; i++) {
-        if (info->origins[i].stamp != 0) {
+        if (info->origins[i].timestamp != 0) {
             hash = sim_random_fork(&hash, info->origins[i].origin);
-            hash = sim_random_fork(&hash, info->origins[i].stamp);
+            hash = sim_random_fork(&hash, info->origins[i].timestamp);
         }
     }
     hash = sim_random_fork(&hash, hash_of_slots(site->dataset.store));
@@ -108,7 +108,7 @@ static void check_digest(const struct site *site, const struct site *other)
 
 /* --- Clients ------------------------------------------------------------------------------------------------------ */
 
-struct dataset *site_dataset(struct site *site)
+struct site_dataset *site_dataset(struct site *site)
 {
     const uint64_t now_ms = SITES_START_MS + site->sites->world->now_us / 1000 + (uint64_t)site->skew_ms;
     site->dataset.time_ms = now_ms > site->dataset.time_ms ? now_ms : site->dataset.time_ms;
@@ -312,7 +312,7 @@ void site_commit_late(struct site *site)
 static void copy_begin(struct site *site, const struct site *other)
 {
     struct site_copy *copy = &site->copies[other->id];
-    *copy = (struct site_copy){.store = dataset_store_new(), .origin = other->origin, .is_cut = copy->is_cut};
+    *copy = (struct site_copy){.store = site_dataset_store_new(), .origin = other->origin, .is_cut = copy->is_cut};
 }
 
 /* False: the copy must stay as it is. A copy of a lost group gives way to one of the successor. */
@@ -326,7 +326,7 @@ static bool copy_may_change(struct site *site, const struct site *other)
         copy->is_absent = true;
         merger_start(site);
     }
-    return !copy->is_cut && (copy->is_absent || !store_merger_holds(site->merger, index_of(site, other->id)));
+    return !copy->is_cut && (copy->is_absent || !store_merger_pins_copy(site->merger, index_of(site, other->id)));
 }
 
 void site_install(struct site *site, struct site *other)
@@ -416,7 +416,7 @@ void sites_fini(struct sites *sites)
                 store_free(site->copies[i].store);
             }
         }
-        dataset_fini(&site->dataset);
+        site_dataset_fini(&site->dataset);
     }
     free(sites->states);
 }
@@ -424,7 +424,7 @@ void sites_fini(struct sites *sites)
 void site_recover(struct site *site, unsigned n_entries)
 {
     struct sites *sites = site->sites;
-    struct dataset lost = site->dataset;
+    struct site_dataset lost = site->dataset;
     const uint32_t earlier = site->origin;
     assert(n_entries >= sites->n_first_entries && n_entries <= lost.n_entries);
     sim_world_log(sites->world, "%c is lost, and recovered from entry %u of %u", name_of(site), n_entries,
@@ -432,7 +432,7 @@ void site_recover(struct site *site, unsigned n_entries)
     merger_stop(site);
     drop_late(site);
     dataset_init(&site->dataset, &lost, n_entries);
-    dataset_fini(&lost);
+    site_dataset_fini(&lost);
     site->origin = origin_new(sites, SITES_MAX + sites->n_lost++);
     site_expect(site, "*2 +OK +OK", "lockstep.merge become %" PRIu32 "; lockstep.merge retire %" PRIu32, site->origin,
                 earlier);
@@ -464,7 +464,7 @@ static bool has_all_of(const struct site *site, const struct site *other)
     const struct store_merge_info theirs = *site_info(other), *mine = site_info(site);
     bool has_all = true;
     for (unsigned i = 0; i < theirs.n_origins; i++) {
-        has_all = has_all && info_stamp(mine, theirs.origins[i].origin) >= theirs.origins[i].stamp;
+        has_all = has_all && info_stamp(mine, theirs.origins[i].origin) >= theirs.origins[i].timestamp;
     }
     return has_all;
 }

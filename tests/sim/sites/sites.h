@@ -31,7 +31,7 @@ struct site {
     uint32_t origin;
     int64_t skew_ms;
     uint64_t memory_max; /* as in store_merger_view */
-    struct dataset dataset;
+    struct site_dataset dataset;
     struct site_copy copies[SITES_MAX]; /* by id */
     struct store_merger *merger;
     uint64_t term;
@@ -68,7 +68,7 @@ void site_expect(struct site *site, const char *reply, const char *format, ...) 
 void sites_expect(struct sites *sites, const char *reply, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* The site's dataset, at the present time. */
-struct dataset *site_dataset(struct site *site);
+struct site_dataset *site_dataset(struct site *site);
 /* Valid until the next call. */
 const struct store_merge_info *site_info(const struct site *site);
 /* The entry of the vector. */

@@ -88,7 +88,7 @@ struct run {
     struct oracle oracle;
     struct sim_run_result *result;
     struct sim_random random;
-    struct dataset plain[SITES_MAX]; /* ordinary stores, to which each request goes too */
+    struct site_dataset plain[SITES_MAX]; /* ordinary stores, to which each request goes too */
     /* Drawn for the run */
     const char *keys[KEYS_MAX + 2];
     unsigned n_keys, n_databases, kinds;
@@ -181,7 +181,7 @@ static void draw_line(struct run *run)
 /* The reply and all values must be those of an ordinary store that has the same visible keys. */
 static void ask_both(struct run *run, struct site *site)
 {
-    struct dataset *merged = site_dataset(site), *plain = &run->plain[site->id];
+    struct site_dataset *merged = site_dataset(site), *plain = &run->plain[site->id];
     const unsigned n_keys = run->n_keys + ((run->kinds & ~(unsigned)(COUNTERS | DEADLINES | DELETES)) != 0 ? 2 : 0);
     plain->time_ms = merged->time_ms;
     plain->level = merged->level;
@@ -467,7 +467,7 @@ void sites_workload_run(struct sim_world *world, struct sim_run_result *result)
     }
     tally(&run->sites, result->tally);
     for (unsigned i = 0; i < run->sites.config.n; i++) {
-        dataset_fini(&run->plain[i]);
+        site_dataset_fini(&run->plain[i]);
     }
     sites_fini(&run->sites);
     free(run);

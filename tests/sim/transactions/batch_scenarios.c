@@ -157,7 +157,7 @@ static void cross_one_time(struct sim_cluster *first)
     /* A validated read, while one shard has not logged the expiry yet. */
     cross_step_expect(s, SHARD_A, "MSETEX 2 {b}k 1 {c}k 1 PX 200", "1");
     cross_step_expect(s, SHARD_A, "EXISTS {b}k {c}k", "2");
-    executor_hold_writes(shard_step_leader(s, SHARD_C)->groups[0].executor, 350);
+    executor_pause_writes(shard_step_leader(s, SHARD_C)->groups[0].executor, 350);
     shard_step_run(s, 280 * MS);
     cross_step_expect(s, SHARD_A, "EXISTS {b}k {c}k", "0");
 }

@@ -1,4 +1,4 @@
-/* Scenarios of requests that don't wait for the entries in flight (cmd/lockstepd/executor/writes/early.h). */
+/* Scenarios of requests that don't wait for the entries in flight (cmd/lockstepd/executor/writes/pipelining.h). */
 #include <inttypes.h>
 #include <stdio.h>
 

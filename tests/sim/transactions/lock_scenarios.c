@@ -204,7 +204,7 @@ static void cross_prepare_repeated(struct sim_cluster *first)
 {
     struct sharded *s = cross_step_begin(first);
     struct pipeline transaction;
-    struct store_batch_step step;
+    struct store_batch_op step;
 
     cross_step_hold_committed(s, &transaction, "MULTI ; INCR {a}k ; INCR {b}k ; EXEC");
     const struct store_prepared *batch = store_prepared(copy_of(s, SHARD_B));
@@ -212,7 +212,7 @@ static void cross_prepare_repeated(struct sim_cluster *first)
     release_after(s, 0, &transaction, "1 1");
     cross_step_expect(s, SHARD_B, "GET {b}k", "1");
     if (batch != NULL) {
-        store_step_prepare(&step, batch);
+        store_batch_op_prepare(&step, batch);
         (void)executor_command(executor_of(s, SHARD_B), step.request.argv, step.request.argc, EXECUTOR_DROP);
     }
     shard_step_run(s, 100 * MS);

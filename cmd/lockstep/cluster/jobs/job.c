@@ -4,11 +4,11 @@
 #include <inttypes.h>
 
 #include "cmd/lockstep/clock.h"
-#include "cmd/lockstep/cluster/jobs/pursuit.h"
+#include "cmd/lockstep/cluster/jobs/job_client.h"
 #include "cmd/lockstep/cluster/jobs/records.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/shard_follow.h"
-#include "cmd/lockstep/cluster/view/census.h"
+#include "cmd/lockstep/cluster/view/cluster_status.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/topology/planners/planner.h"
 
@@ -69,7 +69,7 @@ static json_t *add_row(json_t *rows, const char *name, const char *command, cons
 
 static void add_rows(json_t *rows, const struct cluster_view *view)
 {
-    const struct node_replacement *last = &cluster_view_speaker(view)->status.spares.replacement;
+    const struct node_replacement *last = &cluster_view_best_node(view)->status.spares.replacement;
     char command[100], text[JOB_TEXT_BYTES + JOB_ADVICE_BYTES];
 
     for (const struct job *job = records.at; job < records.at + records.n; job++) {
@@ -89,34 +89,35 @@ static void add_rows(json_t *rows, const struct cluster_view *view)
     }
 }
 
-static int list(const struct job_options *o, const struct census *census)
+static int list(const struct job_options *o, const struct cluster_status *cluster_status)
 {
     char error[CONNECTION_ERROR_MAX];
     json_t *rows = json_array();
-    int code = census->is_complete ? EXIT_OK : EXIT_PARTLY;
+    int code = cluster_status->is_complete ? EXIT_OK : EXIT_PARTLY;
     bool has_newer = false;
 
-    if (!census->is_complete) {
-        (void)fail(census->error);
+    if (!cluster_status->is_complete) {
+        (void)fail(cluster_status->error);
     }
-    for (const struct census_shard *shard = census->shards; shard < census->shards + census->n; shard++) {
+    for (const struct cluster_status_shard *shard = cluster_status->shards;
+         shard < cluster_status->shards + cluster_status->n; shard++) {
         if (job_records_get(&records, &shard->view, o->timeout_ms, error)) {
             add_rows(rows, &shard->view);
             has_newer = has_newer || records.has_newer;
         } else {
-            fprintf(stderr, "lockstep job: %s%s%s\n", shard->view.shard, census->n > 1 ? ": " : "", error);
-            code = census->n > 1 ? EXIT_PARTLY : EXIT_FAILED;
+            fprintf(stderr, "lockstep job: %s%s%s\n", shard->view.shard, cluster_status->n > 1 ? ": " : "", error);
+            code = cluster_status->n > 1 ? EXIT_PARTLY : EXIT_FAILED;
         }
     }
     if (has_newer) {
         (void)fail(NEWER_JOBS);
         code = EXIT_PARTLY;
     }
-    if (shard_text(census->list, "goal")[0] != '\0') {
-        const char *command = shard_is(census->list, "goal", "move")     ? "shard move"
-                              : shard_is(census->list, "goal", "remove") ? "shard remove"
-                                                                         : "shard rebalance";
-        (void)add_row(rows, BALANCER, command, job_states[JOB_RUNNING], shard_text(census->list, "message"));
+    if (shard_text(cluster_status->list, "goal")[0] != '\0') {
+        const char *command = shard_is(cluster_status->list, "goal", "move")     ? "shard move"
+                              : shard_is(cluster_status->list, "goal", "remove") ? "shard remove"
+                                                                                 : "shard rebalance";
+        (void)add_row(rows, BALANCER, command, job_states[JOB_RUNNING], shard_text(cluster_status->list, "message"));
     }
     if (o->json) {
         json_print(json_pack("{s:O}", "jobs", rows));
@@ -134,7 +135,7 @@ static int list(const struct job_options *o, const struct census *census)
     return code;
 }
 
-static int cancel(const struct job_options *o, const struct pursuit *p)
+static int cancel(const struct job_options *o, const struct job_client *p)
 {
     const uint64_t until_ms = now_ms() + 1000 * (uint64_t)o->wait_s;
     char reply[LEADER_REPLY_MAX] = "!the group that runs the job has no leader", error[CONNECTION_ERROR_MAX];
@@ -146,7 +147,7 @@ static int cancel(const struct job_options *o, const struct pursuit *p)
             cluster_view_get(&view, &p->seeds, o->timeout_ms, error) ? job_records_runner(&view, &p->job) : NULL;
         if (runner != NULL) {
             (void)leader_ask(&runner->member.address, o->timeout_ms, o->force ? 5 : 4,
-                             WORDS("LOCKSTEP", "JOB", "CANCEL", DIGITS(p->job.id), "FORCE"), reply);
+                             PLAN_ARGS("LOCKSTEP", "JOB", "CANCEL", DIGITS(p->job.id), "FORCE"), reply);
         }
         cluster_view_free(&view);
         answer = answer_of(reply);
@@ -160,9 +161,9 @@ static int cancel(const struct job_options *o, const struct pursuit *p)
     }
 }
 
-static int follow(struct pursuit *p)
+static int follow(struct job_client *p)
 {
-    if (!pursuit_follow(p)) {
+    if (!job_client_follow(p)) {
         fprintf(stderr, "lockstep job: %s: %s\n",
                 p->job.state == JOB_RUNNING ? "not done yet" : job_states[p->job.state], p->job.text);
         return EXIT_FAILED;
@@ -171,14 +172,16 @@ static int follow(struct pursuit *p)
     return EXIT_OK;
 }
 
-static int control(const struct job_options *o, const struct census *census, const struct node_name *name, bool cancels)
+static int control(const struct job_options *o, const struct cluster_status *cluster_status,
+                   const struct node_name *name, bool cancels)
 {
-    const struct census_shard *shard = name->shard[0] != '\0' ? census_find(census, name->shard) : census->shards;
+    const struct cluster_status_shard *shard =
+        name->shard[0] != '\0' ? cluster_status_find(cluster_status, name->shard) : cluster_status->shards;
     char error[CONNECTION_ERROR_MAX];
-    struct pursuit p = {.wait_s = o->wait_s};
+    struct job_client p = {.wait_s = o->wait_s};
 
-    if (!census->is_complete && (shard == NULL || name->shard[0] == '\0')) {
-        return fail(census->error);
+    if (!cluster_status->is_complete && (shard == NULL || name->shard[0] == '\0')) {
+        return fail(cluster_status->error);
     }
     if (shard != NULL && !job_records_get(&records, &shard->view, o->timeout_ms, error)) {
         return fail(error);
@@ -205,9 +208,9 @@ static int control_balancer(const struct job_options *o, bool cancels)
                             : leader_reason(asker.error));
     }
     if (!cancels) {
-        return shard_pursue(&asker, WORDS("STATUS"), 1, false, NULL);
+        return shard_submit_goal(&asker, PLAN_ARGS("STATUS"), 1, false, NULL);
     }
-    json_t *reply = shard_ask(&asker, WORDS("STOP"), 1);
+    json_t *reply = shard_ask(&asker, PLAN_ARGS("STOP"), 1);
     if (reply == NULL) {
         return fail(leader_reason(asker.error));
     }
@@ -228,7 +231,7 @@ int command_job(int argc, char **argv)
     const struct command_line line = {
         .usage = usage, .rules = rules, .operands = "ACTION", .operands_min = 1, .operands_max = 2};
     int code = options_read(&line, argc, argv);
-    struct census census = {0};
+    struct cluster_status cluster_status = {0};
     struct node_name name = {0};
 
     if (code != OPTIONS_OK) {
@@ -245,9 +248,9 @@ int command_job(int argc, char **argv)
     if (!lists && !node_name_parse("JOB", argv[optind + 1], &name)) {
         return EXIT_USAGE;
     }
-    code = !census_take(&census, &o.seeds, o.timeout_ms) ? fail(census.error)
-           : lists                                       ? list(&o, &census)
-                                                         : control(&o, &census, &name, cancels);
-    census_free(&census);
+    code = !cluster_status_get(&cluster_status, &o.seeds, o.timeout_ms) ? fail(cluster_status.error)
+           : lists                                                      ? list(&o, &cluster_status)
+                                                                        : control(&o, &cluster_status, &name, cancels);
+    cluster_status_free(&cluster_status);
     return code;
 }

@@ -1,10 +1,10 @@
 /* The option --without of the commands that add groups. */
-#include "cmd/lockstep/cluster/jobs/pursuit.h"
+#include "cmd/lockstep/cluster/jobs/job_client.h"
 #include "cmd/lockstep/cluster/view/node_name.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/command.h"
 
-int pursuit_leave_out(struct pursuit *p, const char *command, const char *node)
+int job_client_exclude_node(struct job_client *p, const char *command, const char *node)
 {
     struct node_name lost;
 

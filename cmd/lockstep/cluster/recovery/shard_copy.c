@@ -37,14 +37,14 @@ static bool find_row(const struct store *store, unsigned number, struct listed_s
 }
 
 /* A cluster that was set up anew has the uuids of the lost one. The witness can tell for the groups of its shard. */
-static bool check_history(const struct shard_copy *copy, struct lost_shard *lost, const struct content *content)
+static bool check_history_id(const struct shard_copy *copy, struct lost_shard *lost, const struct dataset *dataset)
 {
     struct continuity stored = {
-        .what = copy->from, .remedy = "Give a backup of this cluster", .id = content_history(content).id};
+        .what = copy->from, .remedy = "Give a backup of this cluster", .id = dataset_history(dataset).id};
     struct node_status living = lost->status;
     char uuid[NODE_GROUP_UUID_BYTES];
 
-    hex_format(uuid, content->meta.cluster, sizeof content->meta.cluster);
+    hex_format(uuid, dataset->meta.cluster, sizeof dataset->meta.cluster);
     return !node_status_choose(&living, copy->group->name) || strcmp(uuid, living.cluster) != 0 ||
            continuity_compare(&stored, &living.history) != CONTINUITY_FOREIGN ||
            lost_shard_fail(lost, "%s", stored.message);
@@ -52,34 +52,34 @@ static bool check_history(const struct shard_copy *copy, struct lost_shard *lost
 
 /* Clusters with the same name and ids share the first half of their uuids. Only the first group has the list, and the
  * uuid of the cluster. */
-static bool check_cluster(const struct shard_copy *copy, struct lost_shard *lost, const struct content *content)
+static bool check_cluster(const struct shard_copy *copy, struct lost_shard *lost, const struct dataset *dataset)
 {
     struct listed_shard first = lost->first;
 
-    if (!find_row(content->store, 0, &first) && copy->first == NULL && !shard_uuid_is_further(content->meta.cluster)) {
-        hex_format(first.uuid, content->meta.cluster, sizeof content->meta.cluster);
+    if (!find_row(dataset->store, 0, &first) && copy->first == NULL && !shard_uuid_is_further(dataset->meta.cluster)) {
+        hex_format(first.uuid, dataset->meta.cluster, sizeof dataset->meta.cluster);
     }
-    if (!shard_uuid_same_cluster(content->meta.cluster, copy->group->uuid) ||
+    if (!shard_uuid_same_cluster(dataset->meta.cluster, copy->group->uuid) ||
         strncmp(first.uuid, lost->first.uuid, 2 * SHARD_KEPT_BYTES) != 0) {
         return lost_shard_fail(lost, "%s has the data of another cluster%s", copy->from,
                                lost->status.n_groups > 0 ? " or group" : "");
     }
-    if (!check_history(copy, lost, content)) {
+    if (!check_history_id(copy, lost, dataset)) {
         return false;
     }
     return (first.since == lost->first.since &&
-            (!store_is_sharded(content->store) || together_equal(store_together(content->store), &lost->together))) ||
+            (!store_is_sharded(dataset->store) || together_equal(store_together(dataset->store), &lost->together))) ||
            lost_shard_fail(lost, "%s is too old: the cluster has had a single shard since then", copy->from);
 }
 
 static bool check_shard(const struct shard_copy *copy, struct lost_shard *lost)
 {
-    const struct content *content = &copy->group->content;
-    const struct store *store = content->store;
+    const struct dataset *dataset = &copy->group->dataset;
+    const struct store *store = dataset->store;
     struct listed_shard row;
     const bool has_number = store_is_sharded(store)
                                 ? store_shard(store) == lost->number
-                                : shard_uuid_is_further(content->meta.cluster) == (lost->number != 0);
+                                : shard_uuid_is_further(dataset->meta.cluster) == (lost->number != 0);
 
     return (has_number && (!find_row(store, lost->number, &row) || row.since == lost->row.since)) ||
            lost_shard_fail(lost, "%s has the data of another shard than %s", copy->from, lost->row.name);
@@ -126,7 +126,7 @@ static bool is_younger(const struct shard_copy *copy)
 static bool load_own(const struct shard_copy *copy, struct lost_shard *lost)
 {
     const struct shard_wanted wanted = {lost->row.name, lost->number, copy->group->name, copy->first == NULL};
-    struct content *content = &copy->group->content;
+    struct dataset *dataset = &copy->group->dataset;
     char folder[DATADIR_PATH_MAX], why[DATADIR_ERROR_MAX];
 
     if (!datadir_folder(copy->from, folder_number(copy->from, wanted.group), folder, why)) {
@@ -134,10 +134,10 @@ static bool load_own(const struct shard_copy *copy, struct lost_shard *lost)
     }
     const bool ok =
         artifact_of(folder) == ARTIFACT_DATADIR
-            ? point_load(folder, &(struct point){.salvage = POINT_SALVAGE_ALWAYS}, content, lost->error, progress_show)
-            : shard_backup_load(copy->from, &wanted, content, lost->error);
+            ? point_load(folder, &(struct point){.salvage = POINT_SALVAGE_ALWAYS}, dataset, lost->error, progress_show)
+            : shard_backup_load(copy->from, &wanted, dataset, lost->error);
     progress_clear();
-    return ok && check_cluster(copy, lost, content);
+    return ok && check_cluster(copy, lost, dataset);
 }
 
 static void sort_slots(struct shard_copy *copy, const struct lost_shard *lost)
@@ -147,7 +147,7 @@ static void sort_slots(struct shard_copy *copy, const struct lost_shard *lost)
     copy->keys = 0;
     lost_shard_slots(lost, copy->group->name, &copy->missing);
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
-        store_slot(copy->group->content.store, slot, &facts);
+        store_slot(copy->group->dataset.store, slot, &facts);
         if (facts.state == STORE_SLOT_READY) {
             const bool is_own = slot_set_has(&copy->missing, slot);
             slot_set_add(is_own ? &copy->kept : &copy->moved, slot);
@@ -195,12 +195,12 @@ static bool has_file(const struct backup_set *set, unsigned number)
 
 static bool widen(struct shard_copy *copy, struct lost_shard *lost, struct store *donor, const struct slot_set *slots)
 {
-    struct content *own = &copy->group->content;
+    struct dataset *own = &copy->group->dataset;
     struct slot_set held = copy->kept;
     /* Another hash seed than the sources': a table grows slowly if its keys come in its own order. */
     uint8_t seed[16];
     const bool merges = store_is_merge_group(copy->group->name); /* its contexts are ranges of hashes */
-    struct store *store = new_group_uuid(seed) ? content_store_new(merges ? copy->group->uuid : seed) : NULL;
+    struct store *store = new_group_uuid(seed) ? dataset_store_new(merges ? copy->group->uuid : seed) : NULL;
 
     if (store == NULL) {
         return lost_shard_fail(lost, "out of memory");
@@ -229,7 +229,7 @@ static bool add_later_slots(struct shard_copy *copy, struct lost_shard *lost, co
 {
     const struct shard_wanted wanted = {set->groups[i], number_of(set, i), copy->group->name, copy->first == NULL};
     struct slot_set slots = set->shards[i].slots;
-    struct content donor;
+    struct dataset donor;
 
     for (unsigned k = 0; k < KEY_SLOTS / 64; k++) {
         slots.words[k] &= copy->missing.words[k];
@@ -242,17 +242,17 @@ static bool add_later_slots(struct shard_copy *copy, struct lost_shard *lost, co
                      lost_shard_fail(lost, "a file of %s lacks slots that its list gives it", copy->from)) &&
                     widen(copy, lost, donor.store, &slots);
     copy->time_ms = copy->time_ms != 0 ? copy->time_ms : donor.meta.cluster_time_ms;
-    content_fini(&donor);
+    dataset_fini(&donor);
     return ok;
 }
 
-static bool has_all_slots(const struct content *content)
+static bool has_all_slots(const struct dataset *dataset)
 {
-    return content->store != NULL && !store_is_sharded(content->store) && !shard_uuid_is_further(content->meta.cluster);
+    return dataset->store != NULL && !store_is_sharded(dataset->store) && !shard_uuid_is_further(dataset->meta.cluster);
 }
 
 /* Takes the missing slots that the donor owns, or those that it has ready. */
-static bool add_from(struct shard_copy *copy, struct lost_shard *lost, const struct content *donor, bool takes_ready)
+static bool add_from(struct shard_copy *copy, struct lost_shard *lost, const struct dataset *donor, bool takes_ready)
 {
     const enum store_slot_state without_table = has_all_slots(donor) ? STORE_SLOT_OPEN : STORE_SLOT_AWAY;
     const uint64_t time_ms = donor->meta.cluster_time_ms;
@@ -279,7 +279,7 @@ struct donors {
     struct storage repository;
     json_t *points; /* the batch with its newest restore point; NULL: there is none */
     size_t point;
-    struct content unsharded;
+    struct dataset unsharded;
 };
 
 static bool add_from_point(struct shard_copy *copy, struct lost_shard *lost, struct donors *d, bool takes_ready)
@@ -291,12 +291,12 @@ static bool add_from_point(struct shard_copy *copy, struct lost_shard *lost, str
         if (!log_name_is_of(&name, copy->group->name, copy->first == NULL)) {
             continue;
         }
-        struct content donor = {0};
+        struct dataset donor = {0};
         struct log_files files;
         ok = log_files_init(&files, &d->repository, name.folder) &&
              log_files_load(&files, points_index(d->points, d->point, i), &donor);
         ok = ok ? add_from(copy, lost, &donor, takes_ready) : lost_shard_fail(lost, "%s", d->repository.error);
-        content_fini(&donor);
+        dataset_fini(&donor);
         log_files_fini(&files);
     }
     return ok;
@@ -316,7 +316,7 @@ static bool add_missing(struct shard_copy *copy, struct lost_shard *lost, struct
 /* A further shard without any waits for those of the first one. */
 static bool adapt_prefixes(const struct shard_copy *copy, struct lost_shard *lost)
 {
-    struct store *store = copy->group->content.store;
+    struct store *store = copy->group->dataset.store;
 
     if (lost->status.n_groups < 2 || (lost->number != 0 && store_prefixes_digest(store) == 0)) {
         return true;
@@ -329,13 +329,13 @@ static bool adapt_prefixes(const struct shard_copy *copy, struct lost_shard *los
         return false;
     }
     (void)store_succession_drop(store);
-    return store_succession_hold(store) || lost_shard_fail(lost, "there are too many prefixes");
+    return store_succession_freeze(store) || lost_shard_fail(lost, "there are too many prefixes");
 }
 
 /* A shard that is younger than a backup of the whole cluster begins empty. */
 static bool load_base(const struct shard_copy *copy, struct lost_shard *lost, struct donors *d)
 {
-    struct content *content = &copy->group->content;
+    struct dataset *dataset = &copy->group->dataset;
 
     if (copy->from != NULL && (!d->is_set || has_file(&d->set, lost->number))) {
         if (!load_own(copy, lost)) {
@@ -344,35 +344,35 @@ static bool load_base(const struct shard_copy *copy, struct lost_shard *lost, st
         if (check_shard(copy, lost)) {
             return true;
         }
-        if (has_all_slots(content)) {
-            d->unsharded = *content;
+        if (has_all_slots(dataset)) {
+            d->unsharded = *dataset;
         } else if (d->is_set || d->points != NULL) {
-            content_fini(content);
+            dataset_fini(dataset);
         } else {
             return false;
         }
-        *content = (struct content){0};
+        *dataset = (struct dataset){0};
     }
-    return content_empty(content) || lost_shard_fail(lost, "out of memory");
+    return dataset_empty(dataset) || lost_shard_fail(lost, "out of memory");
 }
 
 static bool load(struct shard_copy *copy, struct lost_shard *lost, struct donors *d)
 {
-    struct content *content = &copy->group->content;
+    struct dataset *dataset = &copy->group->dataset;
 
     if (!load_base(copy, lost, d)) {
         return false;
     }
-    const struct group_history old = content_history(content);
-    copy->history = history_fork(&old, content->meta.index);
-    if (content->meta.index < FIRST_INDEX) {
-        content->meta.index = FIRST_INDEX;
-        content->meta.term = 1;
+    const struct history_id old = dataset_history(dataset);
+    copy->history = history_id_fork(&old, dataset->meta.index);
+    if (dataset->meta.index < FIRST_INDEX) {
+        dataset->meta.index = FIRST_INDEX;
+        dataset->meta.term = 1;
     }
-    copy->time_ms = content->meta.cluster_time_ms;
-    note_prefixes(copy, content->store);
-    store_recovery_table(content->store, lost->number, &lost->together);
-    store_recovery_begin(content->store, lost->number);
+    copy->time_ms = dataset->meta.cluster_time_ms;
+    note_prefixes(copy, dataset->store);
+    store_recovery_table(dataset->store, lost->number, &lost->together);
+    store_recovery_begin(dataset->store, lost->number);
     sort_slots(copy, lost);
     return add_missing(copy, lost, d) && adapt_prefixes(copy, lost);
 }
@@ -390,7 +390,7 @@ bool shard_copy_load(struct shard_copy *copy, struct lost_shard *lost)
         d.points = points_find(&d.repository, UINT64_MAX, &d.point);
     }
     const bool ok = load(copy, lost, &d);
-    content_fini(&d.unsharded);
+    dataset_fini(&d.unsharded);
     json_decref(d.points);
     claim_release(&pin);
     storage_fini(&d.repository);

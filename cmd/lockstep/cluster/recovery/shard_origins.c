@@ -67,7 +67,7 @@ static bool is_taken(const struct lost_shard *lost, const struct new_cluster_gro
     bool is = alias == 0;
 
     for (unsigned i = 0; i < lost->status.n_groups; i++) {
-        store_merge_info(groups[i].content.store, &info);
+        store_merge_info(groups[i].dataset.store, &info);
         for (unsigned k = 0; k < info.n_origins; k++) {
             is = is || info.origins[k].origin == alias;
         }
@@ -97,7 +97,7 @@ bool shard_origins_keep(const struct lost_shard *lost, struct new_cluster_group 
         for (unsigned at = MERGE_UUID_SHARED; at < 16 && store_is_merge_group(groups[i].name); at++) {
             groups[i].uuid[at] = (uint8_t)(living_origin(lost, i) >> 8 * (15 - at));
         }
-        store_merge_alias(groups[i].content.store, &aliases);
+        store_merge_alias(groups[i].dataset.store, &aliases);
     }
     return true;
 }

@@ -97,8 +97,8 @@ static void choose_settings(struct recovery *r, unsigned i)
                            : model->feature_level < feature_level_max   ? (uint32_t)model->feature_level
                                                                         : feature_level_max;
 
-    r->nodes.election_timeout_ms = group->content.meta.configuration_len == 0 ? (uint32_t)timeout_ms : 0;
-    new_cluster_settings(&r->nodes, &group->content);
+    r->nodes.election_timeout_ms = group->dataset.meta.configuration_len == 0 ? (uint32_t)timeout_ms : 0;
+    new_cluster_settings(&r->nodes, &group->dataset);
     group->settings = r->nodes.settings;
     group->settings.history = r->copies[i].history;
     group->settings.rho_ppm = r->groups[0].settings.rho_ppm;
@@ -166,7 +166,7 @@ static bool write_shard(struct recovery *r)
     r->nodes.made_ms = wall_ms();
     for (unsigned i = 0; i < r->n; i++) {
         const struct shard_succession s = {lost->number, i == 0 ? lost->list : NULL, row, r->nodes.made_ms};
-        if (!shard_succession_begin(r->groups[i].content.store, &s)) {
+        if (!shard_succession_begin(r->groups[i].dataset.store, &s)) {
             return lost_shard_fail(lost, "users and options leave no room for the list of shards");
         }
     }
@@ -206,7 +206,7 @@ static void explain(const struct recovery *r)
         point_format_time(when, c->time_ms);
         fprintf(r->out, "Shard %s%s%s begins again %s%s.\n", r->lost.row.name, group[0] != '\0' ? ", group " : "",
                 group, c->time_ms != 0 ? "with a copy that ends at " : "without data", c->time_ms != 0 ? when : "");
-        point_print_loss(r->out, &c->group->content);
+        point_print_loss(r->out, &c->group->dataset);
         (void)snprintf(kept, sizeof kept, "keep %" PRIu64 " keys. LATER WRITES TO THEM ARE LOST.", c->keys);
         print_slots(r->out, &c->kept, kept);
         print_slots(r->out, &c->missing, "have no copy. THEIR KEYS ARE LOST.");
@@ -344,7 +344,7 @@ int shard_recover(struct shard_recover_options *o)
         fprintf(stderr, "lockstep shard: %s\n", r.lost.error);
     }
     for (unsigned i = 0; i < r.n; i++) {
-        content_fini(&r.groups[i].content);
+        dataset_fini(&r.groups[i].dataset);
     }
     lost_shard_fini(&r.lost);
     return ok ? EXIT_OK : EXIT_FAILED;

@@ -19,7 +19,7 @@
 
 /* --- Judging ------------------------------------------------------------------------------------------------------ */
 
-static uint64_t stamp_of(const struct merge_vector *vector, uint64_t origin)
+static uint64_t timestamp_of(const struct merge_vector *vector, uint64_t origin)
 {
     for (unsigned i = 0; i < vector->n; i++) {
         if (vector->origins[i] == origin) {
@@ -43,10 +43,11 @@ static bool is_living(const struct merge_check *check, uint64_t origin)
  * unknown, so for such origins the entries of the vectors must agree. */
 static bool covers(const struct merge_check *check, const struct merge_vector *group, const struct merge_vector *other)
 {
-    bool all = stamp_of(group, other->origin) >= other->last_write;
+    bool all = timestamp_of(group, other->origin) >= other->last_write;
 
     for (unsigned i = 0; i < other->n; i++) {
-        all = all && (is_living(check, other->origins[i]) || stamp_of(group, other->origins[i]) >= other->stamps[i]);
+        all =
+            all && (is_living(check, other->origins[i]) || timestamp_of(group, other->origins[i]) >= other->stamps[i]);
     }
     return all;
 }
@@ -127,7 +128,7 @@ static bool ask(const struct cluster_view *view, const char *group, unsigned tim
                 struct merge_vector *vector, char error[CONNECTION_ERROR_MAX])
 {
     const char *argv[5] = {"LOCKSTEP", "VECTOR", "SUMS"};
-    const int argc = group_words(argv, sums ? 3 : 2, group);
+    const int argc = group_append_args(argv, sums ? 3 : 2, group);
     bool ok = false;
 
     (void)snprintf(error, CONNECTION_ERROR_MAX, "no node of its region answers");

@@ -50,7 +50,7 @@ static void explain(const struct plan *p, const struct lost_group *lost)
     char when[48], text[3 * JOB_TEXT_BYTES], nodes[JOB_TEXT_BYTES] = "";
     bool answers = false; /* one that has no copy */
 
-    format_end(newest < p->view->n ? plan_said(p, newest, lost->name) : NULL, when, sizeof when);
+    format_end(newest < p->view->n ? plan_group_report(p, newest, lost->name) : NULL, when, sizeof when);
     for (unsigned i = 0, len = 0; i < group->state->n_members && len + 24 < sizeof nodes; i++) {
         const struct group_member *member = &group->state->members[i];
         if (member->voter && !regions_has_copy(p->view, lost->name, member->id)) {
@@ -85,24 +85,24 @@ static int fail(const char *text)
     return EXIT_FAILED;
 }
 
-static bool look(const struct pursuit *pursuit, struct cluster_view *view, struct plan *p)
+static bool refresh_view(const struct job_client *client, struct cluster_view *view, struct plan *p)
 {
     cluster_view_free(view);
-    if (!cluster_view_get(view, &pursuit->seeds, (unsigned)pursuit->job.timeout_ms, p->job.text)) {
+    if (!cluster_view_get(view, &client->seeds, (unsigned)client->job.timeout_ms, p->job.text)) {
         return false;
     }
-    plan_begin(p, &pursuit->job, &(struct plan_input){.view = view});
+    plan_begin(p, &client->job, &(struct plan_input){.view = view});
     return true;
 }
 
 /* Polls until it is clear which groups are lost. False: it has not become clear. */
-static bool survey(const struct pursuit *pursuit, struct cluster_view *view, struct plan *p)
+static bool poll_losses(const struct job_client *client, struct cluster_view *view, struct plan *p)
 {
     const time_t begin = time(NULL);
 
-    for (time_t awaited = begin; look(pursuit, view, p); pause_ms(POLL_MS)) {
+    for (time_t awaited = begin; refresh_view(client, view, p); pause_ms(POLL_MS)) {
         const time_t waited_s = time(NULL) - awaited; /* a node that has just returned gets time to settle, too */
-        if (losses_await_node(p) && !losses_are_unclear(p) && time(NULL) - begin <= (time_t)pursuit->wait_s) {
+        if (losses_await_node(p) && !losses_are_unclear(p) && time(NULL) - begin <= (time_t)client->wait_s) {
             progress_wait("region", p->job.text);
             awaited = time(NULL);
             continue;
@@ -149,9 +149,9 @@ static int ask_operator(struct plan *p, bool yes)
 static int choose(struct recover_options *o, struct cluster_view *view)
 {
     static struct plan plan; /* too large for the stack */
-    struct job *job = &o->pursuit.job, running;
+    struct job *job = &o->client.job, running;
 
-    if (look(&o->pursuit, view, &plan) && job_records_find(view, job, &running)) {
+    if (refresh_view(&o->client, view, &plan) && job_records_find(view, job, &running)) {
         bool names_more = false;
         for (unsigned i = 0; i < job->without.n; i++) {
             names_more = names_more || !node_set_has(&running.without, job->without.ids[i]);
@@ -164,7 +164,7 @@ static int choose(struct recover_options *o, struct cluster_view *view)
             return EXIT_OK;
         }
     }
-    if (!survey(&o->pursuit, view, &plan)) {
+    if (!poll_losses(&o->client, view, &plan)) {
         return fail(plan.job.text[0] != '\0' ? plan.job.text : "this cluster has no regions");
     }
     losses_choose(&plan, &o->origins);
@@ -175,11 +175,11 @@ static int choose(struct recover_options *o, struct cluster_view *view)
     return losses_await_addition(&plan) ? fail(plan.job.text) : EXIT_OK;
 }
 
-static int not_done(const struct pursuit *pursuit)
+static int not_done(const struct job_client *client)
 {
-    fprintf(stderr, "lockstep region: not done yet: %s%s\n", pursuit->job.text,
-            pursuit_goes_on(pursuit) ? "" : ". Run the command again");
-    return pursuit_fail(pursuit);
+    fprintf(stderr, "lockstep region: not done yet: %s%s\n", client->job.text,
+            job_client_is_running(client) ? "" : ". Run the command again");
+    return job_client_fail(client);
 }
 
 bool recover_has_work(const struct job *job)
@@ -190,33 +190,33 @@ bool recover_has_work(const struct job *job)
 int recover_choose(struct recover_options *o)
 {
     struct cluster_view view = {0};
-    const int code = pursuit_init(&o->pursuit) ? choose(o, &view) : fail(o->pursuit.job.text);
+    const int code = job_client_init(&o->client) ? choose(o, &view) : fail(o->client.job.text);
 
     cluster_view_free(&view);
-    if (code == EXIT_OK && !recover_has_work(&o->pursuit.job)) {
+    if (code == EXIT_OK && !recover_has_work(&o->client.job)) {
         puts("Nothing to recover: every group has a leader, or will have one soon.");
     }
     return code;
 }
 
-int recover_submit(struct pursuit *pursuit)
+int recover_submit(struct job_client *client)
 {
-    return !recover_has_work(&pursuit->job) || pursuit_submit(pursuit) ? EXIT_OK : not_done(pursuit);
+    return !recover_has_work(&client->job) || job_client_submit(client) ? EXIT_OK : not_done(client);
 }
 
 int recover_begin(struct recover_options *o)
 {
-    return recover_choose(o) == EXIT_OK ? recover_submit(&o->pursuit) : EXIT_FAILED;
+    return recover_choose(o) == EXIT_OK ? recover_submit(&o->client) : EXIT_FAILED;
 }
 
-int recover_finish(struct pursuit *pursuit)
+int recover_finish(struct job_client *client)
 {
-    const struct job_visit *v = &pursuit->job.visit;
+    const struct job_visit *v = &client->job.visit;
 
-    if (recover_has_work(&pursuit->job) && !pursuit_follow(pursuit)) {
-        return not_done(pursuit);
+    if (recover_has_work(&client->job) && !job_client_follow(client)) {
+        return not_done(client);
     }
-    if (pursuit->job.state == JOB_DONE && v->n_lost == 0) {
+    if (client->job.state == JOB_DONE && v->n_lost == 0) {
         puts("Nothing to recover: the groups have leaders again.");
     }
     bool freezes = false;

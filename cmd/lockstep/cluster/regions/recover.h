@@ -3,12 +3,12 @@
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_REGIONS_RECOVER_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_REGIONS_RECOVER_H
 
-#include "cmd/lockstep/cluster/jobs/pursuit.h"
+#include "cmd/lockstep/cluster/jobs/job_client.h"
 #include "cmd/topology/planners/losses.h"
 
 struct recover_options {
-    struct pursuit pursuit; /* holds the request */
-    bool yes;               /* the operator has confirmed that the lost nodes are stopped */
+    struct job_client client; /* holds the request */
+    bool yes;                 /* the operator has confirmed that the lost nodes are stopped */
     struct losses_origins origins;
 };
 
@@ -16,9 +16,9 @@ struct recover_options {
 int recover_begin(struct recover_options *options);
 /* The two halves of recover_begin. The first changes nothing. */
 int recover_choose(struct recover_options *options);
-int recover_submit(struct pursuit *pursuit);
+int recover_submit(struct job_client *client);
 bool recover_has_work(const struct job *job);
-int recover_finish(struct pursuit *pursuit);
+int recover_finish(struct job_client *client);
 /* Recovers all shards, so that their merge groups have equal origins. */
 int region_recover_shards(const struct recover_options *options);
 

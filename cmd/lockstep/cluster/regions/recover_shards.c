@@ -13,7 +13,7 @@
 struct pass {
     struct recover_options options;
     struct origins *found; /* after the recovery of each shard */
-    struct pursuit begun[STORE_SHARDS_MAX + 1];
+    struct job_client begun[STORE_SHARDS_MAX + 1];
     unsigned n_begun;
 };
 
@@ -22,7 +22,7 @@ static int note_origins(const struct pass *pass, const struct seeds *seeds, cons
     static struct regions regions; /* too large for the stack */
     struct cluster_view view = {0};
     char text[LEADER_REPLY_MAX];
-    const bool is_seen = steps_look(seeds, (unsigned)pass->options.pursuit.job.timeout_ms, &view, &regions, text);
+    const bool is_seen = steps_refresh(seeds, (unsigned)pass->options.client.job.timeout_ms, &view, &regions, text);
 
     if (is_seen) {
         origins_note(pass->found, &regions);
@@ -39,20 +39,20 @@ static int begin_cb(const void *ctx, const struct seeds *seeds, const char *shar
     struct pass *pass = *(struct pass *const *)ctx;
     struct recover_options options = pass->options;
 
-    options.pursuit.seeds = *seeds;
-    (void)snprintf(options.pursuit.shard, sizeof options.pursuit.shard, "%s", shard != NULL ? shard : "");
+    options.client.seeds = *seeds;
+    (void)snprintf(options.client.shard, sizeof options.client.shard, "%s", shard != NULL ? shard : "");
     int code = shard != NULL ? recover_choose(&options) : recover_begin(&options);
-    if (code == EXIT_OK && shard != NULL && recover_has_work(&options.pursuit.job)) {
-        pass->begun[pass->n_begun++] = options.pursuit;
+    if (code == EXIT_OK && shard != NULL && recover_has_work(&options.client.job)) {
+        pass->begun[pass->n_begun++] = options.client;
         return EXIT_OK;
     }
-    code = code == EXIT_OK ? recover_finish(&options.pursuit) : code;
+    code = code == EXIT_OK ? recover_finish(&options.client) : code;
     return code == EXIT_OK && shard != NULL ? note_origins(pass, seeds, shard) : code;
 }
 
 static int run_pass(struct pass *pass, bool goes_on)
 {
-    const struct pursuit *given = &pass->options.pursuit;
+    const struct job_client *given = &pass->options.client;
 
     pass->n_begun = 0;
     int code = shard_list_visit(&(struct shard_visit){.command = "region",
@@ -69,7 +69,7 @@ static int run_pass(struct pass *pass, bool goes_on)
             code = EXIT_FAILED;
         }
     }
-    for (struct pursuit *one = pass->begun; one < pass->begun + n_submitted; one++) {
+    for (struct job_client *one = pass->begun; one < pass->begun + n_submitted; one++) {
         printf("\nshard %s:\n", one->shard);
         (void)fflush(stdout);
         if (recover_finish(one) != EXIT_OK || note_origins(pass, &one->seeds, one->shard) != EXIT_OK) {

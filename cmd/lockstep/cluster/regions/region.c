@@ -385,10 +385,10 @@ static int change(const char *command, const struct region_options *o, const str
 
 /* --- Jobs --------------------------------------------------------------------------------------------------------- */
 
-static struct pursuit pursuit_of(const struct region_options *o, enum job_kind kind, const char *group,
-                                 const char *region)
+static struct job_client job_client_of(const struct region_options *o, enum job_kind kind, const char *group,
+                                       const char *region)
 {
-    struct pursuit p = {
+    struct job_client p = {
         .seeds = o->seeds, .wait_s = o->wait_s, .job = {.request.kind = kind, .timeout_ms = o->timeout_ms}};
 
     (void)snprintf(p.job.request.group, JOB_NAME_BYTES, "%s", group);
@@ -396,25 +396,26 @@ static struct pursuit pursuit_of(const struct region_options *o, enum job_kind k
     return p;
 }
 
-static bool run_job(struct pursuit *p)
+static bool run_job(struct job_client *p)
 {
     const bool is_group = p->job.request.kind == JOB_GROUP_ADD || p->job.request.kind == JOB_GROUP_REPAIR;
 
-    if (pursuit_run(p)) {
+    if (job_client_run(p)) {
         return true;
     }
     fprintf(stderr, "lockstep %s: %s: %s\n", is_group ? "group" : "region",
-            is_group || p->job.phase > 0 || pursuit_goes_on(p) ? "not done yet" : "nothing was changed", p->job.text);
-    (void)pursuit_fail(p);
+            is_group || p->job.phase > 0 || job_client_is_running(p) ? "not done yet" : "nothing was changed",
+            p->job.text);
+    (void)job_client_fail(p);
     return false;
 }
 
 static int region_add(const struct region_options *o, const char *region, uint64_t nodes)
 {
-    struct pursuit p = pursuit_of(o, JOB_REGION_ADD, "", region);
+    struct job_client p = job_client_of(o, JOB_REGION_ADD, "", region);
 
     p.job.request.number = nodes;
-    const int code = pursuit_leave_out(&p, "region", o->without);
+    const int code = job_client_exclude_node(&p, "region", o->without);
     if (code != EXIT_OK) {
         return code;
     }
@@ -430,16 +431,16 @@ static int region_add(const struct region_options *o, const char *region, uint64
 
 static int region_remove(const struct region_options *o, const char *region)
 {
-    struct pursuit p = pursuit_of(o, JOB_REGION_REMOVE, "", region);
+    struct job_client p = job_client_of(o, JOB_REGION_REMOVE, "", region);
 
     if (!run_job(&p)) {
         return EXIT_FAILED;
     }
     for (unsigned i = 0; i < p.n_shards && p.job.visit.n_lost > 0; i++) { /* a merge group takes two passes */
-        pursuit_print_heading(&p, i);
+        job_client_print_heading(&p, i);
     }
     for (unsigned i = 0; i == 0 || i < p.n_shards; i++) {
-        pursuit_print_heading(&p, i);
+        job_client_print_heading(&p, i);
         printf("done: the nodes of %s don't belong to the cluster any more. Stop those that still run\n", region);
     }
     return EXIT_OK;
@@ -447,14 +448,14 @@ static int region_remove(const struct region_options *o, const char *region)
 
 static int group_add(const struct region_options *o, const char *group, const char *home)
 {
-    struct pursuit p = pursuit_of(o, JOB_GROUP_ADD, group, home);
+    struct job_client p = job_client_of(o, JOB_GROUP_ADD, group, home);
 
     if (strchr(group, '+') != NULL) {
         fputs("lockstep group: only merge groups have a '+' in their names: `lockstep prefix merge` adds them\n",
               stderr);
         return EXIT_FAILED;
     }
-    const int code = pursuit_leave_out(&p, "group", o->without);
+    const int code = job_client_exclude_node(&p, "group", o->without);
     if (code != EXIT_OK) {
         return code;
     }
@@ -467,7 +468,7 @@ static int group_add(const struct region_options *o, const char *group, const ch
 
 static int group_repair(const struct region_options *o, const char *group, uint64_t node)
 {
-    struct pursuit p = pursuit_of(o, JOB_GROUP_REPAIR, group, "");
+    struct job_client p = job_client_of(o, JOB_GROUP_REPAIR, group, "");
 
     p.job.request.number = node;
     if (!run_job(&p)) {
@@ -506,17 +507,17 @@ static int recover(const struct region_options *o)
     const struct node_search search = {
         .command = "region", .timeout_ms = o->timeout_ms, .wait_s = o->wait_s, .risk = o->yes ? NULL : "give up"};
     struct node_name name = {0};
-    struct recover_options r = {.pursuit = pursuit_of(o, JOB_REGION_RECOVER, "", o->home != NULL ? o->home : ""),
+    struct recover_options r = {.client = job_client_of(o, JOB_REGION_RECOVER, "", o->home != NULL ? o->home : ""),
                                 .yes = o->yes};
 
     if (o->without == NULL) {
         return region_recover_shards(&r);
     }
-    if (!read_without(o->without, &r.pursuit.job.without, &name)) {
+    if (!read_without(o->without, &r.client.job.without, &name)) {
         return EXIT_USAGE;
     }
-    return node_locate(&search, &name, &r.pursuit.seeds) == EXIT_OK && recover_begin(&r) == EXIT_OK
-               ? recover_finish(&r.pursuit)
+    return node_locate(&search, &name, &r.client.seeds) == EXIT_OK && recover_begin(&r) == EXIT_OK
+               ? recover_finish(&r.client)
                : EXIT_FAILED;
 }
 

@@ -17,7 +17,7 @@ struct naming {
 };
 
 /* DONE: the node does not block the naming. */
-static enum verdict check_node(struct naming *n, const struct cluster_node *node)
+static enum plan_result check_node(struct naming *n, const struct cluster_node *node)
 {
     const struct node_status *status = &node->status;
 
@@ -37,18 +37,18 @@ static enum verdict check_node(struct naming *n, const struct cluster_node *node
     return DONE;
 }
 
-static enum verdict step(void *ctx)
+static enum plan_result step(void *ctx)
 {
     struct naming *n = ctx;
     const char *const words[] = {"LOCKSTEP", "GROUP", "", "NAME", n->options.region};
     char reply[LEADER_REPLY_MAX];
     bool is_named = true;
 
-    if (!steps_look(n->options.seeds, n->options.timeout_ms, &n->view, &n->regions, n->text)) {
+    if (!steps_refresh(n->options.seeds, n->options.timeout_ms, &n->view, &n->regions, n->text)) {
         return WAITS;
     }
     for (const struct cluster_node *node = n->view.nodes; node < n->view.nodes + n->view.n; node++) {
-        const enum verdict result = check_node(n, node);
+        const enum plan_result result = check_node(n, node);
         if (result != DONE) {
             return result;
         }
@@ -75,7 +75,7 @@ static int run_in_shard(const struct naming_options *options, const struct seeds
 
     n = (struct naming){.options = *options, .only_checks = only_checks};
     n.options.seeds = seeds;
-    const enum verdict result = steps_run(step, &n, n.text, options->wait_s);
+    const enum plan_result result = steps_run(step, &n, n.text, options->wait_s);
     cluster_view_free(&n.view);
     if (result != DONE) {
         fprintf(stderr, "lockstep region: %s: %s\n", only_checks ? "nothing was changed" : "not done yet", n.text);

@@ -74,7 +74,7 @@ static void groups_print(const struct regions *regions)
     printf("\n%-16s  %-7s  %-20s  %-8s  %s\n", "group", "leader", "voters", "survives", "if its home is lost");
     for (unsigned g = 0; g < regions->n_groups; g++) {
         const struct region_group *group = &regions->groups[g];
-        const unsigned heir = regions_heir(regions, group, regions_find(regions, group->state->home));
+        const unsigned heir = regions_failover_target(regions, group, regions_find(regions, group->state->home));
         char leader[64] = "none", voters[128];
         if (merges(group)) {
             continue;
@@ -195,7 +195,7 @@ bool region_status_is_well(const struct regions *regions)
 static json_t *group_json(const struct regions *regions, const struct region_group *group)
 {
     json_t *voters = json_object(), *lag = json_object();
-    const unsigned heir = regions_heir(regions, group, regions_find(regions, group->state->home));
+    const unsigned heir = regions_failover_target(regions, group, regions_find(regions, group->state->home));
     char warning[REGION_WARNING_MAX];
 
     warn(regions, group, warning);

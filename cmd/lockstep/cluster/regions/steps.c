@@ -5,8 +5,8 @@
 
 #include "cmd/lockstep/cluster/jobs/follow.h"
 
-bool steps_look(const struct seeds *seeds, unsigned timeout_ms, struct cluster_view *view, struct regions *regions,
-                char text[LEADER_REPLY_MAX])
+bool steps_refresh(const struct seeds *seeds, unsigned timeout_ms, struct cluster_view *view, struct regions *regions,
+                   char text[LEADER_REPLY_MAX])
 {
     char error[CONNECTION_ERROR_MAX];
 
@@ -20,10 +20,10 @@ bool steps_look(const struct seeds *seeds, unsigned timeout_ms, struct cluster_v
 }
 
 struct steps {
-    enum verdict (*step)(void *ctx);
+    enum plan_result (*step)(void *ctx);
     void *ctx;
     const char *text;
-    enum verdict verdict;
+    enum plan_result verdict;
     char told[JOB_TEXT_BYTES];
 };
 
@@ -35,7 +35,7 @@ static enum follow_state step_cb(void *ctx)
     return s->verdict != WAITS ? FOLLOW_DONE : follow_print(s->text, s->told, sizeof s->told);
 }
 
-enum verdict steps_run(enum verdict (*step)(void *ctx), void *ctx, const char *text, unsigned wait_s)
+enum plan_result steps_run(enum plan_result (*step)(void *ctx), void *ctx, const char *text, unsigned wait_s)
 {
     struct steps s = {.step = step, .ctx = ctx, .text = text};
 

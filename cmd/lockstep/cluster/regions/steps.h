@@ -8,11 +8,11 @@
 #include "cmd/topology/planners/planner.h"
 
 /* Asks all nodes again. `view` and `regions` hold the last answers, or are zero. False: `text` says why. */
-bool steps_look(const struct seeds *seeds, unsigned timeout_ms, struct cluster_view *view, struct regions *regions,
-                char text[LEADER_REPLY_MAX]);
+bool steps_refresh(const struct seeds *seeds, unsigned timeout_ms, struct cluster_view *view, struct regions *regions,
+                   char text[LEADER_REPLY_MAX]);
 
 /* Takes steps until one is DONE or REFUSED, or `text` has stayed the same for `wait_s` seconds. Each step writes to
  * `text` what it waits for, which is printed when it changes. Returns what the last step has returned. */
-enum verdict steps_run(enum verdict (*step)(void *ctx), void *ctx, const char *text, unsigned wait_s);
+enum plan_result steps_run(enum plan_result (*step)(void *ctx), void *ctx, const char *text, unsigned wait_s);
 
 #endif

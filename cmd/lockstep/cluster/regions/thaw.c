@@ -38,7 +38,7 @@ struct thaw {
 
 /* --- The list ----------------------------------------------------------------------------------------------------- */
 
-static enum verdict read_holders(struct thaw *t, const char *data, size_t len)
+static enum plan_result read_holders(struct thaw *t, const char *data, size_t len)
 {
     struct reply_cursor cursor;
     struct reply_item item = {.type = 0};
@@ -62,12 +62,12 @@ static enum verdict read_holders(struct thaw *t, const char *data, size_t len)
 }
 
 /* The node visits all keys for this, so the answer may take as long as the whole command. */
-static enum verdict ask_holders(struct thaw *t, const struct address *node)
+static enum plan_result ask_holders(struct thaw *t, const struct address *node)
 {
     static const char *const words[] = {"LOCKSTEP", "FROZEN", "LIST"};
     char error[CONNECTION_ERROR_MAX];
     struct connection *connection = connection_open(node, t->options->timeout_ms, true, error);
-    enum verdict result = WAITS;
+    enum plan_result result = WAITS;
     const char *data;
     size_t len;
 
@@ -87,13 +87,13 @@ static enum verdict ask_holders(struct thaw *t, const struct address *node)
 }
 
 /* Asks the leader of a merge group: that of the receiving region, if there is one. */
-static enum verdict look(void *ctx)
+static enum plan_result fetch_shares(void *ctx)
 {
     struct thaw *t = ctx;
     const char *to = t->options->to;
     bool exists = false;
 
-    if (!steps_look(t->seeds, t->options->timeout_ms, &t->view, &t->regions, t->text)) {
+    if (!steps_refresh(t->seeds, t->options->timeout_ms, &t->view, &t->regions, t->text)) {
         return WAITS;
     }
     for (unsigned g = 0; g < t->regions.n_groups; g++) {
@@ -134,8 +134,8 @@ static void print_holders_json(const struct holders *holders)
 /* --- The decision ------------------------------------------------------------------------------------------------- */
 
 /* Asks a node to record that the region `to` gets the shares of a retired origin. */
-static enum verdict decide(const struct address *node, unsigned timeout_ms, uint32_t origin, const char *to,
-                           char text[LEADER_REPLY_MAX])
+static enum plan_result decide(const struct address *node, unsigned timeout_ms, uint32_t origin, const char *to,
+                               char text[LEADER_REPLY_MAX])
 {
     char number[16], reply[LEADER_REPLY_MAX];
     const char *const words[] = {"LOCKSTEP", "FROZEN", to != NULL ? "GIVE" : "WRITE-OFF", number, to};
@@ -174,7 +174,7 @@ static bool confirm(const struct thaw *t)
     return fgets(line, sizeof line, stdin) != NULL && strcmp(line, "yes\n") == 0;
 }
 
-static bool holds_units(const struct holders *holders, uint32_t origin)
+static bool has_units(const struct holders *holders, uint32_t origin)
 {
     bool found = false;
 
@@ -184,18 +184,18 @@ static bool holds_units(const struct holders *holders, uint32_t origin)
     return found;
 }
 
-static enum verdict step(void *ctx)
+static enum plan_result step(void *ctx)
 {
     struct thaw *t = ctx;
-    enum verdict result = look(t);
+    enum plan_result result = fetch_shares(t);
 
     for (unsigned i = 0; i < t->chosen.n && result == DONE; i++) {
-        if (holds_units(&t->holders, t->chosen.at[i].origin)) { /* another shard may not know the origin */
+        if (has_units(&t->holders, t->chosen.at[i].origin)) { /* another shard may not know the origin */
             result = decide(&t->node, t->options->timeout_ms, t->chosen.at[i].origin, t->options->to, t->text);
         }
     }
     for (unsigned i = 0; i < t->chosen.n && result == DONE; i++) {
-        if (holds_units(&t->holders, t->chosen.at[i].origin)) {
+        if (has_units(&t->holders, t->chosen.at[i].origin)) {
             snprintf(t->text, sizeof t->text,
                      "the decision is recorded, and takes effect when all regions have compared their keys");
             result = WAITS;
@@ -227,7 +227,7 @@ static int shard_cb(const void *ctx, const struct seeds *seeds, const char *shar
     struct thaw *t = *(struct thaw *const *)ctx;
 
     t->seeds = seeds;
-    const enum verdict result = steps_run(step, t, t->text, t->options->wait_s);
+    const enum plan_result result = steps_run(step, t, t->text, t->options->wait_s);
     if (result != DONE) {
         const char *outcome = t->chosen.n == 0 ? "" : result == WAITS ? "not done yet: " : "refused: ";
         fprintf(stderr, "lockstep region: %s%s%s%s\n", outcome, shard != NULL ? shard : "", shard != NULL ? ": " : "",

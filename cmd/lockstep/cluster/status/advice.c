@@ -9,10 +9,10 @@
 #define PIPELINE_WAITS_MIN 100u
 
 /* Takes `title`. `setting` is for CONFIG SET. */
-static json_t *advice_new(const struct census *census, const char *code, json_t *title, const char *text,
-                          const char *setting)
+static json_t *advice_new(const struct cluster_status *cluster_status, const char *code, json_t *title,
+                          const char *text, const char *setting)
 {
-    const struct cluster_node *speaker = cluster_view_speaker(&census->own->view);
+    const struct cluster_node *speaker = cluster_view_best_node(&cluster_status->own->view);
     char address[ADDRESS_TEXT_MAX] = "HOST:PORT";
 
     if (speaker != NULL) {
@@ -23,9 +23,9 @@ static json_t *advice_new(const struct census *census, const char *code, json_t 
                      json_sprintf("lockstep cli --addr %s CONFIG SET %s", address, setting));
 }
 
-static json_t *about_pipelines(const struct census *census, const struct node_stalls *all)
+static json_t *about_pipelines(const struct cluster_status *cluster_status, const struct node_stalls *all)
 {
-    return advice_new(census, "pipeline-order",
+    return advice_new(cluster_status, "pipeline-order",
                       json_sprintf("Pipelines have waited %.1f s at %" PRIu64 " changes of shard in the last minute.",
                                    (double)all->pipeline_us / 1e6, all->pipeline_waits),
                       "If a client needs its commands in order only for each key or hash tag, let it send `CLIENT "
@@ -33,10 +33,10 @@ static json_t *about_pipelines(const struct census *census, const struct node_st
                       "pipeline-order slot");
 }
 
-static json_t *about_scripts(const struct census *census, const struct node_stalls *all)
+static json_t *about_scripts(const struct cluster_status *cluster_status, const struct node_stalls *all)
 {
     return advice_new(
-        census, "cross-shard-script",
+        cluster_status, "cross-shard-script",
         json_sprintf("Long scripts across shards have blocked other writes for %.1f s in the last minute.",
                      (double)all->script_us / 1e6),
         "Find them with `lockstep trace`, and give the keys of each script one hash tag, as in {user1}:cart. "
@@ -44,12 +44,12 @@ static json_t *about_scripts(const struct census *census, const struct node_stal
         "cross-shard-script-timeout-ms 500");
 }
 
-json_t *advice_find(const struct census *census)
+json_t *advice_find(const struct cluster_status *cluster_status)
 {
     struct node_stalls all = {0};
     json_t *advice = json_array();
 
-    for (struct census_cursor at = {0}; census_next(census, &at);) {
+    for (struct cluster_cursor at = {0}; cluster_status_next(cluster_status, &at);) {
         if (at.node->up) {
             all.pipeline_waits += at.node->status.stalls.pipeline_waits;
             all.pipeline_us += at.node->status.stalls.pipeline_us;
@@ -57,10 +57,10 @@ json_t *advice_find(const struct census *census)
         }
     }
     if (all.pipeline_us >= LOST_US_MIN && all.pipeline_waits >= PIPELINE_WAITS_MIN) {
-        (void)json_array_append_new(advice, about_pipelines(census, &all));
+        (void)json_array_append_new(advice, about_pipelines(cluster_status, &all));
     }
     if (all.script_us >= LOST_US_MIN) {
-        (void)json_array_append_new(advice, about_scripts(census, &all));
+        (void)json_array_append_new(advice, about_scripts(cluster_status, &all));
     }
     return advice;
 }

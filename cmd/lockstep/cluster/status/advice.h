@@ -3,9 +3,9 @@
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_STATUS_ADVICE_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_STATUS_ADVICE_H
 
-#include "cmd/lockstep/cluster/view/census.h"
+#include "cmd/lockstep/cluster/view/cluster_status.h"
 
 /* Gives an array in the form of warnings.h, with the severity "advice" (json_decref). */
-json_t *advice_find(const struct census *census);
+json_t *advice_find(const struct cluster_status *cluster_status);
 
 #endif

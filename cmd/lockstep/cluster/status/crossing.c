@@ -11,11 +11,11 @@ struct crossing {
 };
 
 /* `shard` NULL: of all shards. */
-static struct crossing gather(const struct census *census, const struct cluster_view *shard)
+static struct crossing sum_crossing(const struct cluster_status *cluster_status, const struct cluster_view *shard)
 {
     struct crossing c = {0};
 
-    for (struct census_cursor at = {0}; census_next(census, &at);) {
+    for (struct cluster_cursor at = {0}; cluster_status_next(cluster_status, &at);) {
         const struct node_status *status = &at.node->status;
         if (at.node->up && (shard == NULL || at.view == shard)) {
             c.routed += status->routed;
@@ -27,20 +27,20 @@ static struct crossing gather(const struct census *census, const struct cluster_
     return c;
 }
 
-void crossing_print(const struct census *census)
+void crossing_print(const struct cluster_status *cluster_status)
 {
-    const struct crossing all = gather(census, NULL);
+    const struct crossing all = sum_crossing(cluster_status, NULL);
 
     if (all.crossing > 0 && all.routed > 0) {
         printf("%.1f %% of %" PRIu64 " requests of plain clients crossed shards in the last minute.\n",
                100 * (double)all.crossing / (double)all.routed, all.routed);
     }
-    for (unsigned i = 0; i < census->n; i++) {
-        const struct crossing c = gather(census, &census->shards[i].view);
+    for (unsigned i = 0; i < cluster_status->n; i++) {
+        const struct crossing c = sum_crossing(cluster_status, &cluster_status->shards[i].view);
         if (c.locked_slots == 0) {
             continue;
         }
-        printf("Locked slots in shard %s: %" PRIu64, census->shards[i].view.shard, c.locked_slots);
+        printf("Locked slots in shard %s: %" PRIu64, cluster_status->shards[i].view.shard, c.locked_slots);
         if (c.locked_s > 0) {
             printf(", waiting %" PRIu64 " s for shard " SHARD_FIRST_NAME, c.locked_s);
         }
@@ -48,14 +48,14 @@ void crossing_print(const struct census *census)
     }
 }
 
-void crossing_add_json(const struct census *census, json_t *sharding)
+void crossing_add_json(const struct cluster_status *cluster_status, json_t *sharding)
 {
-    const struct crossing all = gather(census, NULL);
+    const struct crossing all = sum_crossing(cluster_status, NULL);
 
     (void)json_object_set_new(sharding, "routed", json_integer((json_int_t)all.routed));
     (void)json_object_set_new(sharding, "crossing", json_integer((json_int_t)all.crossing));
-    for (unsigned i = 0; i < census->n; i++) {
-        const struct crossing c = gather(census, &census->shards[i].view);
+    for (unsigned i = 0; i < cluster_status->n; i++) {
+        const struct crossing c = sum_crossing(cluster_status, &cluster_status->shards[i].view);
         json_t *shard = json_array_get(json_object_get(sharding, "shards"), i);
         (void)json_object_set_new(shard, "locked_slots", json_integer((json_int_t)c.locked_slots));
         (void)json_object_set_new(shard, "locked_s", json_integer((json_int_t)c.locked_s));

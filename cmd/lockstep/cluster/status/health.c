@@ -79,7 +79,7 @@ static void group_check(const struct cluster_view *view, const char *name, json_
     }
 }
 
-static void shard_check_health(const struct census_shard *shard, json_t *problems)
+static void shard_check_health(const struct cluster_status_shard *shard, json_t *problems)
 {
     const struct cluster_view *view = &shard->view;
     char names[NODE_GROUPS_MAX][NODE_GROUP_NAME_MAX];
@@ -105,20 +105,20 @@ static void shard_check_health(const struct census_shard *shard, json_t *problem
     }
 }
 
-json_t *health_problems(const struct census *census)
+json_t *health_problems(const struct cluster_status *cluster_status)
 {
     json_t *problems = json_array();
 
-    for (unsigned i = 0; i < census->n; i++) {
-        shard_check_health(&census->shards[i], problems);
+    for (unsigned i = 0; i < cluster_status->n; i++) {
+        shard_check_health(&cluster_status->shards[i], problems);
     }
-    if (shard_list_has_wrong_owners(census->list)) {
+    if (shard_list_has_wrong_owners(cluster_status->list)) {
         add(problems, "not every slot has exactly one owner");
     }
-    if (!census->is_complete && census->error[0] != '\0') {
-        add(problems, "%s", census->error);
-    } else if (json_array_size(problems) == 0 && shard_is(census->list, "state", "unknown")) {
-        add(problems, "shard %s gets no answer from the leader of the first shard", census->own->view.shard);
+    if (!cluster_status->is_complete && cluster_status->error[0] != '\0') {
+        add(problems, "%s", cluster_status->error);
+    } else if (json_array_size(problems) == 0 && shard_is(cluster_status->list, "state", "unknown")) {
+        add(problems, "shard %s gets no answer from the leader of the first shard", cluster_status->own->view.shard);
     }
     return problems;
 }
@@ -129,12 +129,12 @@ static uint64_t lower(uint64_t a, uint64_t b)
     return a == 0 || (b != 0 && b < a) ? b : a;
 }
 
-struct levels health_levels(const struct census *census)
+struct levels health_levels(const struct cluster_status *cluster_status)
 {
     struct levels levels = {0};
-    bool all_up = census->is_complete;
+    bool all_up = cluster_status->is_complete;
 
-    for (struct census_cursor at = {0}; census_next(census, &at);) {
+    for (struct cluster_cursor at = {0}; cluster_status_next(cluster_status, &at);) {
         const struct node_status *status = &at.node->status;
         if (!at.node->up) {
             all_up = false;
@@ -154,12 +154,12 @@ struct levels health_levels(const struct census *census)
 }
 
 /* Further shards repeat what the first one has reported, so they count only while it is down. */
-struct backup_times health_backup_times(const struct census *census)
+struct backup_times health_backup_times(const struct cluster_status *cluster_status)
 {
-    const bool has_first = cluster_view_speaker(&census->shards[0].view) != NULL;
+    const bool has_first = cluster_view_best_node(&cluster_status->shards[0].view) != NULL;
     struct backup_times newest = {0};
 
-    for (struct census_cursor at = {0}; census_next(census, &at) && (at.shard == 0 || !has_first);) {
+    for (struct cluster_cursor at = {0}; cluster_status_next(cluster_status, &at) && (at.shard == 0 || !has_first);) {
         const struct node_status *status = &at.node->status;
         if (at.node->up && status->restore_point_s > newest.point.time_s) {
             newest.point = (struct aged){status->restore_point_s, status->restore_point_age_s};

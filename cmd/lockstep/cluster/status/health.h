@@ -2,11 +2,11 @@
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_STATUS_HEALTH_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_STATUS_HEALTH_H
 
-#include "cmd/lockstep/cluster/view/census.h"
+#include "cmd/lockstep/cluster/view/cluster_status.h"
 
 /* Gives an array of sentences (json_decref). It is empty if each group of each shard has a leader, all nodes follow and
  * none repairs its files, the shards reach each other, and each slot has one owner. It names no keys. */
-json_t *health_problems(const struct census *census);
+json_t *health_problems(const struct cluster_status *cluster_status);
 
 /* Feature levels, as the nodes that are up report them. */
 struct levels {
@@ -14,7 +14,7 @@ struct levels {
     uint64_t known_by_all; /* 0 if a node is down */
     uint64_t known_by_any;
 };
-struct levels health_levels(const struct census *census);
+struct levels health_levels(const struct cluster_status *cluster_status);
 
 /* The newest restore point, and the last good rehearsal of a restore, that any node knows. */
 struct backup_times {
@@ -22,6 +22,6 @@ struct backup_times {
         uint64_t time_s, age_s; /* time 0: none is known */
     } point, rehearsal;
 };
-struct backup_times health_backup_times(const struct census *census);
+struct backup_times health_backup_times(const struct cluster_status *cluster_status);
 
 #endif

@@ -10,7 +10,7 @@
 #define COMMAND_PREFIX "cmdstat_"
 
 /* The fields of INFO, or a string that says why they are missing. */
-static json_t *sample_cb(const struct census_cursor *at, unsigned timeout_ms)
+static json_t *sample_cb(const struct cluster_cursor *at, unsigned timeout_ms)
 {
     char error[CONNECTION_ERROR_MAX];
     json_t *info = query_info(&at->node->member.address, timeout_ms, error);
@@ -19,9 +19,9 @@ static json_t *sample_cb(const struct census_cursor *at, unsigned timeout_ms)
     return info != NULL ? info : json_bytes(error, strlen(error), &(bool){false});
 }
 
-json_t *cluster_load_sample(const struct census *census, unsigned timeout_ms)
+json_t *cluster_load_sample(const struct cluster_status *cluster_status, unsigned timeout_ms)
 {
-    return census_ask(census, sample_cb, timeout_ms);
+    return cluster_status_ask(cluster_status, sample_cb, timeout_ms);
 }
 
 static double number(const json_t *object, const char *name)
@@ -95,7 +95,7 @@ static bool are_comparable(const json_t *before, const json_t *now)
            number(now, "total_commands_processed") >= number(before, "total_commands_processed");
 }
 
-static json_t *node_row(const struct census_cursor *at, const json_t *info)
+static json_t *node_row(const struct cluster_cursor *at, const json_t *info)
 {
     json_t *row = json_pack("{s:s, s:s, s:n, s:n, s:n, s:n, s:O?, s:O?, s:n, s:n}", "name",
                             NODE_NAME(at->node->member.id, at->view->shard), "role", cluster_node_role(at->node),
@@ -112,14 +112,15 @@ static json_t *node_row(const struct census_cursor *at, const json_t *info)
     return row;
 }
 
-json_t *cluster_load_compare(const struct census *census, const json_t *before, const json_t *now, const char *order)
+json_t *cluster_load_compare(const struct cluster_status *cluster_status, const json_t *before, const json_t *now,
+                             const char *order)
 {
     json_t *nodes = json_array(), *commands = json_object(), *sorted = json_array(),
-           *problems = health_problems(census), *command;
+           *problems = health_problems(cluster_status), *command;
     const char *key;
     double requests = 0;
 
-    for (struct census_cursor at = {0}; census_next(census, &at);) {
+    for (struct cluster_cursor at = {0}; cluster_status_next(cluster_status, &at);) {
         const struct node_name_text name = node_name_format(at.node->member.id, at.view->shard);
         json_t *info = json_object_get(now, name.text), *row = node_row(&at, info);
         if (json_is_string(info)) {

@@ -11,8 +11,8 @@ static void outside_check(const struct status_report *report, unsigned timeout_m
 {
     struct shard_asker asker = {.timeout_ms = timeout_ms};
 
-    if (report->census->list == NULL && warnings_have(report->warnings, "shard-outside")) {
-        cluster_view_seeds(&report->census->own->view, &asker.seeds);
+    if (report->cluster_status->list == NULL && warnings_have(report->warnings, "shard-outside")) {
+        cluster_view_seeds(&report->cluster_status->own->view, &asker.seeds);
         json_decref(shard_ask(&asker, (const char *[]){"SELF"}, 1));
         if (answer_of(asker.error).kind == ANSWER_SHARD_HOLDS_SLOTS) {
             (void)json_array_append_new(report->problems, json_string(leader_reason(asker.error)));
@@ -20,12 +20,13 @@ static void outside_check(const struct status_report *report, unsigned timeout_m
     }
 }
 
-struct status_report status_report_make(const struct census *census, const struct seeds *seeds, unsigned timeout_ms)
+struct status_report status_report_make(const struct cluster_status *cluster_status, const struct seeds *seeds,
+                                        unsigned timeout_ms)
 {
-    json_t *twins = twins_find(census, seeds, timeout_ms);
-    const struct status_report report = {.census = census,
-                                         .problems = twins != NULL ? health_problems(census) : NULL,
-                                         .warnings = warnings_fetch(census, timeout_ms),
+    json_t *twins = twins_find(cluster_status, seeds, timeout_ms);
+    const struct status_report report = {.cluster_status = cluster_status,
+                                         .problems = twins != NULL ? health_problems(cluster_status) : NULL,
+                                         .warnings = warnings_fetch(cluster_status, timeout_ms),
                                          .has_twin = twins == NULL || json_array_size(twins) > 0};
 
     (void)json_array_extend(report.problems, twins);

@@ -2,10 +2,10 @@
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_STATUS_REPORT_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_STATUS_REPORT_H
 
-#include "cmd/lockstep/cluster/view/census.h"
+#include "cmd/lockstep/cluster/view/cluster_status.h"
 
 struct status_report {
-    const struct census *census;
+    const struct cluster_status *cluster_status;
     json_t *problems; /* health.h, twins.h, and the warnings that are violations; NULL: out of memory */
     json_t *warnings; /* warnings.h */
     bool has_twin;    /* a second cluster exists (twins.h), or memory ran out during the check */
@@ -13,7 +13,8 @@ struct status_report {
 
 /* Asks the nodes for what `cluster_status` lacks. `seeds` are all that the operator has named. The report borrows
  * `cluster_status`. */
-struct status_report status_report_make(const struct census *census, const struct seeds *seeds, unsigned timeout_ms);
+struct status_report status_report_make(const struct cluster_status *cluster_status, const struct seeds *seeds,
+                                        unsigned timeout_ms);
 void status_report_free(const struct status_report *report);
 
 void status_report_print(const struct status_report *report);

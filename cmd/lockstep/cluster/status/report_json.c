@@ -52,7 +52,7 @@ static json_t *number_or_null(uint64_t number)
 
 static json_t *shard_json(const struct cluster_view *view)
 {
-    const struct cluster_node *speaker = cluster_view_speaker(view);
+    const struct cluster_node *speaker = cluster_view_best_node(view);
     json_t *nodes = json_array();
 
     for (unsigned i = 0; i < view->n; i++) {
@@ -81,18 +81,19 @@ static json_t *aged_json(struct aged aged)
 /* `leader` and `nodes` are those of the shard that was asked, since programs look nodes up there by their ids. */
 json_t *status_report_json(const struct status_report *report)
 {
-    const struct census *census = report->census;
-    const struct levels levels = health_levels(census);
-    const struct backup_times backups = health_backup_times(census);
-    json_t *root = shard_json(&census->own->view), *sharding = json_deep_copy(census->list), *all = json_array();
+    const struct cluster_status *cluster_status = report->cluster_status;
+    const struct levels levels = health_levels(cluster_status);
+    const struct backup_times backups = health_backup_times(cluster_status);
+    json_t *root = shard_json(&cluster_status->own->view), *sharding = json_deep_copy(cluster_status->list),
+           *all = json_array();
 
-    for (unsigned i = 0; i < census->n; i++) {
-        json_t *shard = shard_json(&census->shards[i].view);
+    for (unsigned i = 0; i < cluster_status->n; i++) {
+        json_t *shard = shard_json(&cluster_status->shards[i].view);
         (void)json_array_extend(all, json_object_get(shard, "nodes"));
         (void)json_object_set_new(json_array_get(json_object_get(sharding, "shards"), i), "status", shard);
     }
-    (void)json_object_set_new(sharding, "own", json_string(census->own->view.shard));
-    crossing_add_json(census, sharding);
+    (void)json_object_set_new(sharding, "own", json_string(cluster_status->own->view.shard));
+    crossing_add_json(cluster_status, sharding);
     (void)json_object_update_new(root, json_pack("{s:o, s:b, s:O, s:O, s:o, s:o, s:o*}", "all_nodes", all, "healthy",
                                                  json_array_size(report->problems) == 0, "problems", report->problems,
                                                  "warnings", report->warnings, "feature_level",
@@ -100,6 +101,6 @@ json_t *status_report_json(const struct status_report *report)
                                                  number_or_null(levels.known_by_all), "sharding", sharding));
     (void)json_object_set_new(root, "restore_point", aged_json(backups.point));
     (void)json_object_set_new(root, "rehearsal", aged_json(backups.rehearsal));
-    (void)json_object_set_new(root, "advice", advice_find(census));
+    (void)json_object_set_new(root, "advice", advice_find(cluster_status));
     return root;
 }

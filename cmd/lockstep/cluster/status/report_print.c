@@ -42,13 +42,13 @@ static void row_add(struct table *table, const struct cluster_view *view, const 
     table_end_row(table);
 }
 
-static void nodes_print(const struct census *census)
+static void nodes_print(const struct cluster_status *cluster_status)
 {
     static const char *const headings[] = {"node",    "address", "region", "role",    "term",
                                            "applied", "lag",     "reads",  "up-time", "version"};
     struct table table = {.headings = headings, .n_columns = sizeof headings / sizeof headings[0], .n_left = 4};
 
-    for (struct census_cursor at = {0}; census_next(census, &at);) {
+    for (struct cluster_cursor at = {0}; cluster_status_next(cluster_status, &at);) {
         row_add(&table, at.view, at.node);
     }
     table_print(&table);
@@ -135,7 +135,7 @@ static void serving_print(const struct cluster_view *view, const struct cluster_
 
 static void notes_print(const struct cluster_view *view, bool is_own)
 {
-    const struct cluster_node *speaker = cluster_view_speaker(view);
+    const struct cluster_node *speaker = cluster_view_best_node(view);
     char seed[ADDRESS_TEXT_MAX];
 
     if (speaker == NULL) {
@@ -162,11 +162,11 @@ static void notes_print(const struct cluster_view *view, bool is_own)
     }
 }
 
-static void founding_advice_print(const struct census *census)
+static void founding_advice_print(const struct cluster_status *cluster_status)
 {
-    for (struct census_cursor at = {0}; census_next(census, &at);) {
+    for (struct cluster_cursor at = {0}; cluster_status_next(cluster_status, &at);) {
         if (at.node->up && at.node->status.founding.lacks_option && at.view->leader != NULL &&
-            (at.view->n > 1 || census->list != NULL)) {
+            (at.view->n > 1 || cluster_status->list != NULL)) {
             text_print("note: add `wait-for-init yes` to the configuration of every node. Without it, nodes that lose "
                        "their disks can found a second, empty cluster");
             return;
@@ -192,13 +192,13 @@ static uint64_t unscrubbed_s(const struct node_status *status)
 }
 
 /* If all files were just read and are intact, there is nothing to say. */
-static void scrub_print(const struct census *census)
+static void scrub_print(const struct cluster_status *cluster_status)
 {
-    struct census_cursor oldest = {0};
+    struct cluster_cursor oldest = {0};
     bool has_damage = false;
     char span[SPAN_BYTES];
 
-    for (struct census_cursor at = {0}; census_next(census, &at);) {
+    for (struct cluster_cursor at = {0}; cluster_status_next(cluster_status, &at);) {
         const struct node_status *status = &at.node->status;
         if (at.node->up && status->damage.is_known) {
             has_damage = has_damage || status->damage.files > 0;
@@ -215,25 +215,25 @@ static void scrub_print(const struct census *census)
 
 void status_report_print(const struct status_report *report)
 {
-    const struct census *census = report->census;
+    const struct cluster_status *cluster_status = report->cluster_status;
 
-    nodes_print(census);
+    nodes_print(cluster_status);
     for (size_t i = 0; i < json_array_size(report->problems); i++) {
         text_print(json_string_value(json_array_get(report->problems, i)));
     }
-    for (unsigned i = 0; i < census->n; i++) {
-        notes_print(&census->shards[i].view, &census->shards[i] == census->own);
+    for (unsigned i = 0; i < cluster_status->n; i++) {
+        notes_print(&cluster_status->shards[i].view, &cluster_status->shards[i] == cluster_status->own);
     }
-    if (census->list != NULL) {
+    if (cluster_status->list != NULL) {
         putchar('\n');
-        shard_print_status(census->list);
-        crossing_print(census);
+        shard_print_status(cluster_status->list);
+        crossing_print(cluster_status);
     }
-    backups_print(health_backup_times(census));
-    scrub_print(census);
-    founding_advice_print(census);
+    backups_print(health_backup_times(cluster_status));
+    scrub_print(cluster_status);
+    founding_advice_print(cluster_status);
     warnings_print(report->warnings);
-    json_t *advice = advice_find(census);
+    json_t *advice = advice_find(cluster_status);
     warnings_print(advice);
     json_decref(advice);
 }

@@ -61,8 +61,8 @@ struct status_options {
 
 static bool may_stop(const struct status_report *report, uint64_t id, unsigned timeout_ms)
 {
-    struct cluster_view *view = &report->census->own->view;
-    const enum quorum_verdict verdict = report->has_twin ? QUORUM_UNKNOWN : quorum_judge(view, id, timeout_ms);
+    struct cluster_view *view = &report->cluster_status->own->view;
+    const enum quorum_result verdict = report->has_twin ? QUORUM_UNKNOWN : quorum_check(view, id, timeout_ms);
 
     (void)fflush(stdout);
     if (verdict == QUORUM_NEEDS) {
@@ -78,9 +78,9 @@ static bool may_stop(const struct status_report *report, uint64_t id, unsigned t
     return verdict == QUORUM_SPARES;
 }
 
-static int census_show(const struct status_options *options, const struct census *census)
+static int show_cluster_status(const struct status_options *options, const struct cluster_status *cluster_status)
 {
-    const struct status_report report = status_report_make(census, &options->seeds, options->timeout_ms);
+    const struct status_report report = status_report_make(cluster_status, &options->seeds, options->timeout_ms);
 
     if (options->watch) {
         terminal_clear();
@@ -109,25 +109,25 @@ static int status_show(const struct status_options *options)
     const struct node_search search = {.command = "status", .timeout_ms = options->timeout_ms};
     struct node_name name = options->may_stop;
     struct seeds seeds = options->seeds;
-    struct census census;
+    struct cluster_status cluster_status;
     int code = EXIT_FAILED;
 
     if (name.shard[0] != '\0' && node_locate(&search, &name, &seeds) != EXIT_OK) {
         return EXIT_FAILED;
     }
-    if (census_take_own(&census, &seeds, options->timeout_ms)) {
+    if (cluster_status_get_own(&cluster_status, &seeds, options->timeout_ms)) {
         if (name.id == 0) {
-            census_take_others(&census, options->timeout_ms, options->list_ms);
+            cluster_status_get_others(&cluster_status, options->timeout_ms, options->list_ms);
         }
-        code = census_show(options, &census);
-        if (name.id != 0 && name.shard[0] == '\0' && census.own->view.shard[0] != '\0') {
+        code = show_cluster_status(options, &cluster_status);
+        if (name.id != 0 && name.shard[0] == '\0' && cluster_status.own->view.shard[0] != '\0') {
             fprintf(stderr, "lockstep: note: this concerns node %s, in the shard of --addr\n",
-                    NODE_NAME(name.id, census.own->view.shard));
+                    NODE_NAME(name.id, cluster_status.own->view.shard));
         }
     } else {
-        fprintf(stderr, "lockstep: %s\n", census.error);
+        fprintf(stderr, "lockstep: %s\n", cluster_status.error);
     }
-    census_free(&census);
+    cluster_status_free(&cluster_status);
     return code;
 }
 
@@ -151,7 +151,7 @@ int command_status(int argc, char **argv)
     if (code != OPTIONS_OK) {
         return code;
     }
-    options.list_ms = options.timeout_ms != 0 ? options.timeout_ms : CENSUS_LIST_MS;
+    options.list_ms = options.timeout_ms != 0 ? options.timeout_ms : CLUSTER_STATUS_LIST_MS;
     options.timeout_ms = options.timeout_ms != 0 ? options.timeout_ms : TIMEOUT_MS_DEFAULT;
     code = status_show(&options);
     while (options.watch && fflush(stdout) == 0) {

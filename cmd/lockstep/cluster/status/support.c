@@ -31,14 +31,14 @@ static const char usage_text[] =
     "Exit codes:\n"
     "  0  done\n" EXIT_TEXT "  3  written, but a node is down or has refused a command\n";
 
-struct interview {
+struct node_query {
     const struct address *address;
     unsigned timeout_ms;
     json_t *missing;
 };
 
 /* Of an error only the code is kept, since its text may name the user. */
-static json_t *noted(const struct interview *node, json_t *reply, const char *command, const char *error)
+static json_t *noted(const struct node_query *node, json_t *reply, const char *command, const char *error)
 {
     const int len = reply == NULL ? (int)strspn(error, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") : 0;
 
@@ -49,14 +49,14 @@ static json_t *noted(const struct interview *node, json_t *reply, const char *co
     return reply;
 }
 
-static json_t *ask(const struct interview *node, const char *command)
+static json_t *ask(const struct node_query *node, const char *command)
 {
     char error[CONNECTION_ERROR_MAX];
 
     return noted(node, query_run(node->address, node->timeout_ms, command, error), command, error);
 }
 
-static json_t *ask_document(const struct interview *node, const char *command)
+static json_t *ask_document(const struct node_query *node, const char *command)
 {
     json_t *reply = ask(node, command);
     json_t *document = reply != NULL ? noted(node, json_loads(json_string_value(reply), 0, NULL), command, "") : NULL;
@@ -65,9 +65,9 @@ static json_t *ask_document(const struct interview *node, const char *command)
     return document;
 }
 
-static json_t *node_cb(const struct census_cursor *at, unsigned timeout_ms)
+static json_t *node_cb(const struct cluster_cursor *at, unsigned timeout_ms)
 {
-    const struct interview node = {&at->node->member.address, timeout_ms, json_array()};
+    const struct node_query node = {&at->node->member.address, timeout_ms, json_array()};
     char error[CONNECTION_ERROR_MAX];
     json_t *slowlog = ask(&node, "SLOWLOG GET 128"), *part = json_object();
     json_t *info = redact_info(noted(&node, query_info(node.address, timeout_ms, error), "INFO", error));
@@ -85,11 +85,11 @@ static json_t *node_cb(const struct census_cursor *at, unsigned timeout_ms)
     return part;
 }
 
-static json_t *missing_of(const struct census *census, const json_t *nodes)
+static json_t *missing_of(const struct cluster_status *cluster_status, const json_t *nodes)
 {
-    json_t *missing = census->is_complete ? json_array() : json_pack("[s]", "the other shards");
+    json_t *missing = cluster_status->is_complete ? json_array() : json_pack("[s]", "the other shards");
 
-    for (struct census_cursor at = {0}; census_next(census, &at);) {
+    for (struct cluster_cursor at = {0}; cluster_status_next(cluster_status, &at);) {
         const struct node_name_text name = node_name_format(at.node->member.id, at.view->shard);
         const json_t *own = json_object_get(json_object_get(nodes, name.text), "missing");
         if (own == NULL) {
@@ -103,17 +103,18 @@ static json_t *missing_of(const struct census *census, const json_t *nodes)
     return missing;
 }
 
-static json_t *bundle_collect(const struct census *census, const struct seeds *seeds, unsigned timeout_ms)
+static json_t *bundle_collect(const struct cluster_status *cluster_status, const struct seeds *seeds,
+                              unsigned timeout_ms)
 {
-    const struct status_report report = status_report_make(census, seeds, timeout_ms);
-    json_t *nodes = census_ask(census, node_cb, timeout_ms);
+    const struct status_report report = status_report_make(cluster_status, seeds, timeout_ms);
+    json_t *nodes = cluster_status_ask(cluster_status, node_cb, timeout_ms);
 
     for (size_t i = 0; i < json_array_size(report.warnings); i++) {
         (void)json_object_del(json_array_get(report.warnings, i), "steps"); /* their commands can name keys */
     }
     json_t *bundle =
         json_pack("{s:s, s:I, s:o, s:o, s:o}", "version", LOCKSTEP_VERSION, "time_ms", (json_int_t)wall_ms(), "missing",
-                  missing_of(census, nodes), "status", status_report_json(&report), "nodes", nodes);
+                  missing_of(cluster_status, nodes), "status", status_report_json(&report), "nodes", nodes);
     status_report_free(&report);
     return redact_texts(bundle);
 }
@@ -169,20 +170,21 @@ int command_support(int argc, char **argv)
     const struct command_line line = {
         .usage = usage_text, .rules = rules, .operands = "FILE", .operands_min = 1, .operands_max = 1};
     int code = options_read(&line, argc, argv);
-    struct census census;
+    struct cluster_status cluster_status;
 
     if (code != OPTIONS_OK) {
         return code;
     }
-    if (census_take(&census, &seeds, timeout_ms)) {
-        fprintf(stderr, "asking %u node%s\n", census_count(&census), census_count(&census) == 1 ? "" : "s");
-        json_t *bundle = bundle_collect(&census, &seeds, timeout_ms);
+    if (cluster_status_get(&cluster_status, &seeds, timeout_ms)) {
+        fprintf(stderr, "asking %u node%s\n", cluster_status_count(&cluster_status),
+                cluster_status_count(&cluster_status) == 1 ? "" : "s");
+        json_t *bundle = bundle_collect(&cluster_status, &seeds, timeout_ms);
         code = bundle_save(bundle, argv[optind], json);
         json_decref(bundle);
     } else {
-        fprintf(stderr, "lockstep support: %s\n", census.error);
+        fprintf(stderr, "lockstep support: %s\n", cluster_status.error);
         code = EXIT_FAILED;
     }
-    census_free(&census);
+    cluster_status_free(&cluster_status);
     return code;
 }

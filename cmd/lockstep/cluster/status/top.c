@@ -135,16 +135,16 @@ static void load_print(const json_t *load)
 }
 
 /* The node of --addr, or its whole shard, may fail while the user watches. */
-static void seeds_renew(struct seeds *seeds, const struct census *census)
+static void seeds_renew(struct seeds *seeds, const struct cluster_status *cluster_status)
 {
     struct seeds up = {.n = 0};
 
-    for (struct census_cursor at = {0}; up.n < SEEDS_MAX && census_next(census, &at);) {
+    for (struct cluster_cursor at = {0}; up.n < SEEDS_MAX && cluster_status_next(cluster_status, &at);) {
         if (at.node->up) {
             up.at[up.n++] = at.node->member.address;
         }
     }
-    if (up.n > 0 && census->is_complete && census->own->view.leader != NULL) {
+    if (up.n > 0 && cluster_status->is_complete && cluster_status->own->view.leader != NULL) {
         *seeds = up;
     }
 }
@@ -152,16 +152,16 @@ static void seeds_renew(struct seeds *seeds, const struct census *census)
 /* The first sample is only the base for the second. Returns the exit code. */
 static int sample_show(struct top *top)
 {
-    struct census census;
+    struct cluster_status cluster_status;
 
-    if (!census_take_own(&census, &top->seeds, top->timeout_ms)) {
-        fprintf(stderr, "lockstep top: %s\n", census.error);
-        census_free(&census);
+    if (!cluster_status_get_own(&cluster_status, &top->seeds, top->timeout_ms)) {
+        fprintf(stderr, "lockstep top: %s\n", cluster_status.error);
+        cluster_status_free(&cluster_status);
         return EXIT_FAILED;
     }
-    census_take_others(&census, top->timeout_ms, top->timeout_ms + CENSUS_LIST_MS);
-    json_t *sample = cluster_load_sample(&census, top->timeout_ms),
-           *load = cluster_load_compare(&census, top->sample, sample, top->order);
+    cluster_status_get_others(&cluster_status, top->timeout_ms, top->timeout_ms + CLUSTER_STATUS_LIST_MS);
+    json_t *sample = cluster_load_sample(&cluster_status, top->timeout_ms),
+           *load = cluster_load_compare(&cluster_status, top->sample, sample, top->order);
     const int code = json_array_size(json_object_get(load, "problems")) == 0 ? EXIT_OK : EXIT_PARTLY;
     if (top->sample != NULL && top->json) {
         json_print_line(json_incref(load));
@@ -171,11 +171,11 @@ static int sample_show(struct top *top)
         }
         load_print(load);
     }
-    seeds_renew(&top->seeds, &census);
+    seeds_renew(&top->seeds, &cluster_status);
     json_decref(load);
     json_decref(top->sample);
     top->sample = sample;
-    census_free(&census);
+    cluster_status_free(&cluster_status);
     return code;
 }
 

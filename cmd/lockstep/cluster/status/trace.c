@@ -5,7 +5,7 @@
 
 #include "cmd/lockstep/client/query.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
-#include "cmd/lockstep/cluster/view/census.h"
+#include "cmd/lockstep/cluster/view/cluster_status.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/topology/answer.h"
@@ -52,7 +52,7 @@ static json_t *text_json(const char *text)
 }
 
 /* Gives the node's requests, or a string that says why not. */
-static json_t *ask_cb(const struct census_cursor *at, unsigned timeout_ms)
+static json_t *ask_cb(const struct cluster_cursor *at, unsigned timeout_ms)
 {
     char error[CONNECTION_ERROR_MAX];
     json_t *reply = query_run(&at->node->member.address, timeout_ms, "LOCKSTEP TRACE", error);
@@ -90,12 +90,13 @@ static void merge(const struct trace_options *o, json_t *slowest, const char *no
 }
 
 /* Gives what --json prints. */
-static json_t *collect(const struct trace_options *o, const struct census *census)
+static json_t *collect(const struct trace_options *o, const struct cluster_status *cluster_status)
 {
-    json_t *answers = census_ask(census, ask_cb, o->timeout_ms), *slowest = json_array(), *missing = json_array();
+    json_t *answers = cluster_status_ask(cluster_status, ask_cb, o->timeout_ms), *slowest = json_array(),
+           *missing = json_array();
     int n_asked = 0;
 
-    for (struct census_cursor at = {0}; census_next(census, &at);) {
+    for (struct cluster_cursor at = {0}; cluster_status_next(cluster_status, &at);) {
         const struct node_name_text name = node_name_format(at.node->member.id, at.view->shard);
         json_t *answer = json_object_get(answers, name.text);
         if (json_is_array(answer)) {
@@ -107,8 +108,9 @@ static json_t *collect(const struct trace_options *o, const struct census *censu
                                                   answer != NULL ? json_incref(answer) : text_json(at.node->error)));
         }
     }
-    if (!census->is_complete) {
-        (void)json_array_append_new(missing, json_pack("{s:n, s:o}", "node", "error", text_json(census->error)));
+    if (!cluster_status->is_complete) {
+        (void)json_array_append_new(missing,
+                                    json_pack("{s:n, s:o}", "node", "error", text_json(cluster_status->error)));
     }
     json_decref(answers);
     return json_pack("{s:o, s:i, s:o}", "requests", slowest, "nodes_asked", n_asked, "not_asked", missing);
@@ -192,20 +194,21 @@ int command_trace(int argc, char **argv)
                                         {.name = "json", .flag = &o.json},
                                         {.name = NULL}};
     int code = options_read(&(struct command_line){.usage = usage_text, .rules = rules}, argc, argv);
-    struct census census;
+    struct cluster_status cluster_status;
 
     if (code != OPTIONS_OK) {
         return code;
     }
-    if (census_take_own(&census, &o.seeds, o.timeout_ms)) {
-        census_take_others(&census, o.timeout_ms, o.timeout_ms > CENSUS_LIST_MS ? o.timeout_ms : CENSUS_LIST_MS);
-        json_t *found = collect(&o, &census);
+    if (cluster_status_get_own(&cluster_status, &o.seeds, o.timeout_ms)) {
+        cluster_status_get_others(&cluster_status, o.timeout_ms,
+                                  o.timeout_ms > CLUSTER_STATUS_LIST_MS ? o.timeout_ms : CLUSTER_STATUS_LIST_MS);
+        json_t *found = collect(&o, &cluster_status);
         code = show(&o, found);
         json_decref(found);
     } else {
-        fprintf(stderr, "lockstep trace: %s\n", census.error);
+        fprintf(stderr, "lockstep trace: %s\n", cluster_status.error);
         code = EXIT_FAILED;
     }
-    census_free(&census);
+    cluster_status_free(&cluster_status);
     return code;
 }

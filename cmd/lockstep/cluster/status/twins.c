@@ -9,10 +9,10 @@
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/parallel.h"
 
-#define STRAYS_MAX (2u * SEEDS_MAX)
+#define NONMEMBERS_MAX (2u * SEEDS_MAX)
 
 struct search {
-    const struct census *census;
+    const struct cluster_status *cluster_status;
     unsigned timeout_ms;
     struct cluster_node *strays; /* nodes that are not in the cluster status */
     unsigned n_strays, n_asked;
@@ -26,17 +26,17 @@ static bool is_at(const struct cluster_node *node, const struct address *address
     return node->member.address.port == address->port && strcmp(node->member.address.host, address->host) == 0;
 }
 
-static void add_stray(struct search *s, const struct address *address)
+static void add_nonmember(struct search *s, const struct address *address)
 {
     bool is_known = false;
 
-    for (struct census_cursor at = {0}; census_next(s->census, &at);) {
+    for (struct cluster_cursor at = {0}; cluster_status_next(s->cluster_status, &at);) {
         is_known = is_known || is_at(at.node, address);
     }
     for (unsigned i = 0; i < s->n_strays; i++) {
         is_known = is_known || is_at(&s->strays[i], address);
     }
-    if (!is_known && s->n_strays < STRAYS_MAX) {
+    if (!is_known && s->n_strays < NONMEMBERS_MAX) {
         s->strays[s->n_strays++].member.address = *address;
     }
 }
@@ -47,12 +47,12 @@ static void add_leader_of(struct search *s, const struct cluster_node *node)
 
     for (unsigned i = 0; node->up && status->leader != status->id && i < status->n_members; i++) {
         if (status->members[i].id == status->leader) {
-            add_stray(s, &status->members[i].address);
+            add_nonmember(s, &status->members[i].address);
         }
     }
 }
 
-static void stray_ask_cb(void *ctx, unsigned index)
+static void nonmember_ask_cb(void *ctx, unsigned index)
 {
     const struct search *s = ctx;
     struct cluster_node *node = &s->strays[s->n_asked + index];
@@ -60,25 +60,25 @@ static void stray_ask_cb(void *ctx, unsigned index)
     node->up = node_status_fetch(&node->member.address, s->timeout_ms, &node->status, node->error);
 }
 
-static void strays_ask(struct search *s)
+static void nonmembers_ask(struct search *s)
 {
-    parallel_run(s->n_strays - s->n_asked, stray_ask_cb, s);
+    parallel_run(s->n_strays - s->n_asked, nonmember_ask_cb, s);
     s->n_asked = s->n_strays;
 }
 
-static void strays_find(struct search *s, const struct seeds *seeds)
+static void nonmembers_find(struct search *s, const struct seeds *seeds)
 {
     for (unsigned i = 0; i < seeds->n; i++) {
-        add_stray(s, &seeds->at[i]);
+        add_nonmember(s, &seeds->at[i]);
     }
-    strays_ask(s);
+    nonmembers_ask(s);
     for (unsigned i = 0; i < s->n_asked; i++) {
         add_leader_of(s, &s->strays[i]);
     }
-    for (struct census_cursor at = {0}; census_next(s->census, &at);) {
+    for (struct cluster_cursor at = {0}; cluster_status_next(s->cluster_status, &at);) {
         add_leader_of(s, at.node);
     }
-    strays_ask(s);
+    nonmembers_ask(s);
 }
 
 /* --- Comparing ---------------------------------------------------------------------------------------------------- */
@@ -108,7 +108,7 @@ static bool are_of_one_shard(const struct node_status *a, const struct node_stat
     return a->shard[0] != '\0' && strcmp(a->shard, b->shard) == 0;
 }
 
-static const struct group_history *history_at(const struct node_status *status, unsigned i)
+static const struct history_id *history_id_at(const struct node_status *status, unsigned i)
 {
     return i == 0 ? &status->history : &status->groups[i].history;
 }
@@ -120,9 +120,9 @@ static bool are_forks(const struct node_status *a, const struct node_status *b)
 
     for (unsigned i = 0; i == 0 || i < a->n_groups; i++) {
         for (unsigned k = 0; k == 0 || k < b->n_groups; k++) {
-            const struct group_history *one = history_at(a, i), *other = history_at(b, k);
-            if (history_compare(one, other->id) == HISTORY_DESCENDANT ||
-                history_compare(other, one->id) == HISTORY_DESCENDANT ||
+            const struct history_id *one = history_id_at(a, i), *other = history_id_at(b, k);
+            if (history_id_compare(one, other->id) == HISTORY_DESCENDANT ||
+                history_id_compare(other, one->id) == HISTORY_DESCENDANT ||
                 (may_be_siblings && one->parent != 0 && one->parent == other->parent)) {
                 return true;
             }
@@ -215,17 +215,18 @@ static void search_shard(const struct search *s, const struct cluster_view *view
     }
 }
 
-json_t *twins_find(const struct census *census, const struct seeds *seeds, unsigned timeout_ms)
+json_t *twins_find(const struct cluster_status *cluster_status, const struct seeds *seeds, unsigned timeout_ms)
 {
-    struct search s = {.census = census, .timeout_ms = timeout_ms, .strays = calloc(STRAYS_MAX, sizeof *s.strays)};
+    struct search s = {
+        .cluster_status = cluster_status, .timeout_ms = timeout_ms, .strays = calloc(NONMEMBERS_MAX, sizeof *s.strays)};
 
     if (s.strays == NULL) {
         return NULL;
     }
     s.found = json_array();
-    strays_find(&s, seeds);
-    for (unsigned i = 0; i < census->n; i++) {
-        search_shard(&s, &census->shards[i].view);
+    nonmembers_find(&s, seeds);
+    for (unsigned i = 0; i < cluster_status->n; i++) {
+        search_shard(&s, &cluster_status->shards[i].view);
     }
     free(s.strays);
     return s.found;

@@ -3,10 +3,10 @@
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_STATUS_TWINS_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_STATUS_TWINS_H
 
-#include "cmd/lockstep/cluster/view/census.h"
+#include "cmd/lockstep/cluster/view/cluster_status.h"
 
 /* Compares the members of each shard, those `seeds` that are no members, and the leaders that any of them follow. Gives
  * an array of sentences (json_decref); NULL: out of memory. */
-json_t *twins_find(const struct census *census, const struct seeds *seeds, unsigned timeout_ms);
+json_t *twins_find(const struct cluster_status *cluster_status, const struct seeds *seeds, unsigned timeout_ms);
 
 #endif

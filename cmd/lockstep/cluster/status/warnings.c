@@ -41,7 +41,7 @@ static json_t *ask(const struct cluster_node *node, unsigned timeout_ms)
 }
 
 struct inquiry {
-    const struct census *census;
+    const struct cluster_status *cluster_status;
     unsigned timeout_ms;
     json_t **replies; /* of each shard; NULL: none */
 };
@@ -50,7 +50,7 @@ struct inquiry {
 static void shard_ask_cb(void *ctx, unsigned index)
 {
     const struct inquiry *inquiry = ctx;
-    const struct cluster_view *view = &inquiry->census->shards[index].view;
+    const struct cluster_view *view = &inquiry->cluster_status->shards[index].view;
     json_t *warnings = view->leader != NULL ? ask(view->leader, inquiry->timeout_ms) : NULL;
 
     for (unsigned i = 0; i < view->n && warnings == NULL; i++) {
@@ -85,14 +85,17 @@ static bool is_listed(const json_t *warnings, size_t n, const json_t *warning)
 /* Adds what each shard says of itself, or else what it says of others and the list lacks. */
 static void merge(const struct inquiry *inquiry, bool own, json_t *all)
 {
-    for (unsigned s = 0; s < inquiry->census->n; s++) {
+    for (unsigned s = 0; s < inquiry->cluster_status->n; s++) {
         const size_t before = json_array_size(all);
         for (size_t i = 0; i < json_array_size(inquiry->replies[s]); i++) {
             json_t *warning = json_array_get(inquiry->replies[s], i);
-            const struct census_shard *about = census_find(inquiry->census, shard_text(warning, "shard"));
-            const bool is_answered = about != NULL && inquiry->replies[about - inquiry->census->shards] != NULL &&
+            const struct cluster_status_shard *about =
+                cluster_status_find(inquiry->cluster_status, shard_text(warning, "shard"));
+            const bool is_answered = about != NULL &&
+                                     inquiry->replies[about - inquiry->cluster_status->shards] != NULL &&
                                      shard_is(warning, "code", "shard-unknown");
-            if (own == (about == &inquiry->census->shards[s]) && !is_answered && !is_listed(all, before, warning)) {
+            if (own == (about == &inquiry->cluster_status->shards[s]) && !is_answered &&
+                !is_listed(all, before, warning)) {
                 (void)json_array_append(all, warning);
             }
         }
@@ -100,15 +103,15 @@ static void merge(const struct inquiry *inquiry, bool own, json_t *all)
 }
 
 /* Nodes of version 0.3 don't warn of this. */
-static void upgrade_warn(const struct census *census, json_t *all)
+static void upgrade_warn(const struct cluster_status *cluster_status, json_t *all)
 {
-    const struct levels levels = health_levels(census);
+    const struct levels levels = health_levels(cluster_status);
     char address[ADDRESS_TEXT_MAX];
 
     if (levels.used == 0 || levels.used >= levels.known_by_all || warnings_have(all, "upgrade")) {
         return;
     }
-    address_format(address, &census->own->view.nodes[0].member.address);
+    address_format(address, &cluster_status->own->view.nodes[0].member.address);
     (void)json_array_append_new(
         all, json_pack("{s:s, s:s, s:n, s:s, s:b, s:o, s:[{s:s, s:s, s:s+}]}", "severity", "warning", "code", "upgrade",
                        "node", "title", "The upgrade is not finished.", "hurts", false, "text",
@@ -119,21 +122,21 @@ static void upgrade_warn(const struct census *census, json_t *all)
                        "lockstep upgrade --addr ", address));
 }
 
-json_t *warnings_fetch(const struct census *census, unsigned timeout_ms)
+json_t *warnings_fetch(const struct cluster_status *cluster_status, unsigned timeout_ms)
 {
-    struct inquiry inquiry = {census, timeout_ms, calloc(census->n, sizeof(json_t *))};
+    struct inquiry inquiry = {cluster_status, timeout_ms, calloc(cluster_status->n, sizeof(json_t *))};
     json_t *all = json_array(), *sorted = json_array();
     size_t n_critical = 0;
 
     if (inquiry.replies != NULL) {
-        parallel_run(census->n, shard_ask_cb, &inquiry);
+        parallel_run(cluster_status->n, shard_ask_cb, &inquiry);
         merge(&inquiry, true, all);
         merge(&inquiry, false, all);
-        for (unsigned i = 0; i < census->n; i++) {
+        for (unsigned i = 0; i < cluster_status->n; i++) {
             json_decref(inquiry.replies[i]);
         }
     }
-    upgrade_warn(census, all);
+    upgrade_warn(cluster_status, all);
     for (size_t i = 0; i < json_array_size(all); i++) {
         json_t *warning = json_array_get(all, i);
         (void)json_array_insert(sorted, shard_is(warning, "severity", "critical") ? n_critical++ : i, warning);

@@ -4,11 +4,11 @@
 
 #include <jansson.h>
 
-#include "cmd/lockstep/cluster/view/census.h"
+#include "cmd/lockstep/cluster/view/cluster_status.h"
 
 /* Gives the warnings of all shards (json_decref), the critical ones first. A shard contributes none if no node knows
  * the command. Their texts can name keys. */
-json_t *warnings_fetch(const struct census *census, unsigned timeout_ms);
+json_t *warnings_fetch(const struct cluster_status *cluster_status, unsigned timeout_ms);
 bool warnings_have(const json_t *warnings, const char *code);
 void warnings_print(const json_t *warnings);
 

@@ -169,7 +169,7 @@ bool group_merges(const char *owner)
     return strchr(owner, STORE_MERGE_MARK) != NULL;
 }
 
-int group_words(const char **argv, int argc, const char *group)
+int group_append_args(const char **argv, int argc, const char *group)
 {
     if (group[0] != '\0') {
         argv[argc++] = "GROUP";

@@ -23,6 +23,6 @@ bool group_merges(const char *owner);
 
 /* Appends the name of the group, if it has one, to a command of `argc` arguments. `argv` needs space for two more.
  * Returns the new number of arguments. */
-int group_words(const char **argv, int argc, const char *group);
+int group_append_args(const char **argv, int argc, const char *group);
 
 #endif

@@ -143,7 +143,7 @@ bool shard_of_seeds_name(const char *command, const struct seeds *seeds, unsigne
     return is_one;
 }
 
-bool shard_of_seeds_tell(const char *command, const struct seeds *seeds, unsigned timeout_ms)
+bool shard_of_seeds_print(const char *command, const struct seeds *seeds, unsigned timeout_ms)
 {
     return shard_of_seeds_name(command, seeds, timeout_ms, (char[NODE_SHARD_BYTES]){0});
 }

@@ -23,7 +23,7 @@ bool shard_list_has_wrong_owners(const json_t *status);
  * printed. */
 bool shard_of_seeds_check(const char *command, const struct seeds *seeds, unsigned timeout_ms);
 /* Like shard_of_seeds_check, and names the shard on standard error if there are several. */
-bool shard_of_seeds_tell(const char *command, const struct seeds *seeds, unsigned timeout_ms);
+bool shard_of_seeds_print(const char *command, const struct seeds *seeds, unsigned timeout_ms);
 /* Like shard_of_seeds_check, and sets `shard` to its name, or to "". */
 bool shard_of_seeds_name(const char *command, const struct seeds *seeds, unsigned timeout_ms,
                          char shard[NODE_SHARD_BYTES]);

@@ -63,7 +63,7 @@ static void seed_note(struct cluster_node *node, const struct node_status *seed,
 }
 
 /* A twin must not pass for a member: it would be taken for the leader, or its data be backed up. */
-static void history_check(struct cluster_node *node, const struct node_status *seed)
+static void check_history_id(struct cluster_node *node, const struct node_status *seed)
 {
     if (node->up && node_status_histories_differ(&node->status, seed)) {
         (void)snprintf(
@@ -84,11 +84,11 @@ static void nodes_ask(struct cluster_view *view, const struct node_status *seed,
     for (unsigned i = 0; i < view->n; i++) {
         struct cluster_node *node = &view->nodes[i];
         if (seed != NULL) {
-            history_check(node, seed);
+            check_history_id(node, seed);
             seed_note(node, seed, at);
         }
     }
-    cluster_view_settle(view);
+    cluster_view_derive(view);
 }
 
 /* Replaces the view's nodes with the members that `seed` names. It may be one of them. */

@@ -1,4 +1,4 @@
-/* All nodes of one shard and their status, found through any of them. census.h covers all shards. */
+/* All nodes of one shard and their status, found through any of them. cluster_status.h covers all shards. */
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_VIEW_VIEW_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_VIEW_VIEW_H
 

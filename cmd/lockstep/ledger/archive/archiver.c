@@ -24,7 +24,7 @@
 #define OUTAGE_MS 10000u /* until an unavailable cluster is reported */
 
 struct archiver {
-    struct books *books;
+    struct ledger_client *client;
     const struct ledger_options *options;
     struct seeds seeds; /* as given: a redirection replaces those of the target */
     struct segments segments;
@@ -47,7 +47,7 @@ enum step { STEP_CONTINUE, STEP_RESUME, STEP_DONE, STEP_FAILED };
 
 static bool read_info(struct archiver *a, const char *name)
 {
-    return journal_info(a->books, name, &a->info);
+    return journal_info(a->client, name, &a->info);
 }
 
 /* Entries that wait for their file should not outstay KEEP. */
@@ -60,8 +60,8 @@ static uint64_t interval_ms(const struct archiver *a)
 
 static bool fail_acknowledged(struct archiver *a, const char *consumer)
 {
-    return books_fail(
-        a->books,
+    return ledger_client_fail(
+        a->client,
         "the consumer \"%s\" has acknowledged entries up to %" PRIu64
         ", which %s lacks. Check the path, and restore lost files. A second archive needs another --consumer. To "
         "archive again what the journal still has, remove the consumer with LEDGER.CONSUMER DESTROY",
@@ -83,12 +83,13 @@ static bool fail_diverged(struct archiver *a)
                  "transfers",
                  segment_name(number, name));
     }
-    return books_fail(a->books,
-                      "the journal does not continue entry %" PRIu64
-                      " of %s: the ledger was restored from a backup, or is another one, or files were edited or "
-                      "written by a copy. Check --addr. Only after a restore, run lockstep ledger replay. Otherwise "
-                      "start a new archive in another place, with another --consumer%s",
-                      n, a->segments.storage.name, advice);
+    return ledger_client_fail(
+        a->client,
+        "the journal does not continue entry %" PRIu64
+        " of %s: the ledger was restored from a backup, or is another one, or files were edited or "
+        "written by a copy. Check --addr. Only after a restore, run lockstep ledger replay. Otherwise "
+        "start a new archive in another place, with another --consumer%s",
+        n, a->segments.storage.name, advice);
 }
 
 /* Indexes the open segment, which is stored, and acknowledges it. Another archiver's new seal has precedence. */
@@ -103,9 +104,9 @@ static enum step acknowledge(struct archiver *a)
         indexer_fini(&a->indexer);
         return STEP_RESUME;
     }
-    if (!journal_acknowledge(a->books, a->segments.consumer, &a->open.last, is_indexed ? &node->chain : NULL,
+    if (!journal_acknowledge(a->client, a->segments.consumer, &a->open.last, is_indexed ? &node->chain : NULL,
                              is_indexed ? node->link : NULL)) {
-        (void)(books_got(a->books, "NOENTRY") && fail_diverged(a));
+        (void)(ledger_client_error_is(a->client, "NOENTRY") && fail_diverged(a));
         return STEP_FAILED;
     }
     memcpy(a->seal, node->link, sizeof a->seal);
@@ -133,8 +134,8 @@ static bool claim(struct archiver *a)
     }
     return segments_write_label(&a->segments, labelled[0] != '\0' ? labelled : name) &&
            (given == NULL || strcmp(given, labelled) == 0 ||
-            books_fail(a->books, "%s belongs to the consumer \"%s\": leave out --consumer", a->segments.storage.name,
-                       labelled));
+            ledger_client_fail(a->client, "%s belongs to the consumer \"%s\": leave out --consumer",
+                               a->segments.storage.name, labelled));
 }
 
 /* Checks whether another archiver has written a further segment. If not, the caller's suspicion stands. */
@@ -145,7 +146,7 @@ static enum step check_overtaken(struct archiver *a)
                                                  : STEP_CONTINUE;
 }
 
-static enum step judge_page(struct archiver *a, enum journal_status status)
+static enum step check_page(struct archiver *a, enum journal_status status)
 {
     if (status == JOURNAL_DIVERGED) {
         fail_diverged(a);
@@ -154,8 +155,8 @@ static enum step judge_page(struct archiver *a, enum journal_status status)
         if (step != STEP_CONTINUE) {
             return step;
         }
-        books_fail(
-            a->books,
+        ledger_client_fail(
+            a->client,
             "the entries after %" PRIu64
             " are neither in %s nor in the journal: files were lost, the consumer was removed, or this is another "
             "ledger. Restore the files, or start a new archive in another place, with another --consumer",
@@ -184,9 +185,9 @@ static enum step check_continues(struct archiver *a)
 {
     struct journal_position position = a->open.last;
     struct lines page = {0};
-    const enum journal_status status = position.n > 0 ? journal_fetch(a->books, &position, &page, NULL) : JOURNAL_OK;
+    const enum journal_status status = position.n > 0 ? journal_fetch(a->client, &position, &page, NULL) : JOURNAL_OK;
     free(page.data);
-    return judge_page(a, status);
+    return check_page(a, status);
 }
 
 /* An owner from a reindex would stop a service whose user may not ask for the history id. */
@@ -210,7 +211,8 @@ static bool enrol(struct archiver *a)
               stderr);
     }
     a->is_new = a->is_new || !a->info.has_consumer;
-    a->is_registered = books_call(a->books, BOOKS_WORDS("LEDGER.CONSUMER", "CREATE", books_key, name), NULL);
+    a->is_registered =
+        ledger_client_call(a->client, LEDGER_ARGS("LEDGER.CONSUMER", "CREATE", ledger_key_arg, name), NULL);
     return a->is_registered;
 }
 
@@ -223,7 +225,7 @@ static bool begin_indexer(struct archiver *a)
 {
     if (!lacks_indexer(a)) {
         return !a->reindexes || a->info.start.exists ||
-               books_fail(a->books, "--reindex needs a ledger with KEEP, at feature level 10");
+               ledger_client_fail(a->client, "--reindex needs a ledger with KEEP, at feature level 10");
     }
     memcpy(a->seal, a->info.seal, sizeof a->seal);
     return indexer_begin(&a->indexer, &a->segments, &a->info, a->reindexes);
@@ -242,7 +244,7 @@ static enum step resume(struct archiver *a)
     struct segments *segments = &a->segments;
     a->open = (struct segment){.content = a->open.content};
     if (!segments_list(segments) || (segments->last > 0 && !(segment_read(segments, segments->last, &a->open) &&
-                                                             segment_settle(segments, segments->last)))) {
+                                                             segment_make_durable(segments, segments->last)))) {
         return STEP_FAILED;
     }
     note_stored(a);
@@ -301,7 +303,7 @@ static enum step store_refusals(struct archiver *a)
 static enum step advance(struct archiver *a, uint64_t goal)
 {
     const uint64_t before = a->open.last.n;
-    enum step step = judge_page(a, journal_fetch(a->books, &a->open.last, &a->open.content, &a->month));
+    enum step step = check_page(a, journal_fetch(a->client, &a->open.last, &a->open.content, &a->month));
     const bool is_current = !a->month.is_over && a->open.last.n - before < JOURNAL_PAGE_ENTRIES / 2;
     const bool is_done = a->options->once && (is_current || a->open.last.n >= goal);
     if (step == STEP_CONTINUE && a->open.last.n > a->stored_n &&
@@ -321,7 +323,7 @@ static enum step advance(struct archiver *a, uint64_t goal)
 static bool may_pass(const struct archiver *a)
 {
     const enum storage_failure failure = a->segments.storage.failure;
-    return a->books->is_transient && failure != STORAGE_EXPIRED &&
+    return a->client->is_transient && failure != STORAGE_EXPIRED &&
            (failure != STORAGE_KEY || (a->is_registered && storage_encrypts()));
 }
 
@@ -333,9 +335,9 @@ static bool run(struct archiver *a)
     while (step == STEP_CONTINUE || step == STEP_RESUME) {
         step = step == STEP_RESUME ? resume(a) : advance(a, goal);
         if (step == STEP_FAILED && may_pass(a) && !a->options->once) {
-            fprintf(stderr, "lockstep ledger archive: %s; retrying\n", a->books->error);
+            fprintf(stderr, "lockstep ledger archive: %s; retrying\n", a->client->error);
             pause_ms(RETRY_MS);
-            a->books->target->seeds = a->seeds;
+            a->client->target->seeds = a->seeds;
             a->due_ms = 0;
             indexer_fini(&a->indexer);
             step = STEP_RESUME;
@@ -351,17 +353,17 @@ static void stop_cb(int number)
     _exit(EXIT_OK);
 }
 
-int action_archive(struct books *books, const struct ledger_options *options)
+int action_archive(struct ledger_client *client, const struct ledger_options *options)
 {
     struct archiver a = {
-        .books = books, .options = options, .seeds = books->target->seeds, .reindexes = options->reindex};
+        .client = client, .options = options, .seeds = client->target->seeds, .reindexes = options->reindex};
     a.refusals.owner = &a.owner;
     if (!options->once) {
-        books->target->patience_ms = OUTAGE_MS;
+        client->target->retry_timeout_ms = OUTAGE_MS;
         (void)signal(SIGINT, stop_cb);
         (void)signal(SIGTERM, stop_cb);
     }
-    const bool ok = segments_init(&a.segments, books, options->operand) && claim(&a) && run(&a);
+    const bool ok = segments_init(&a.segments, client, options->operand) && claim(&a) && run(&a);
     indexer_fini(&a.indexer);
     segments_fini(&a.segments);
     free(a.open.content.data);

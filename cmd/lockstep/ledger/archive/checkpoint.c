@@ -19,8 +19,8 @@ static void flush(struct writer *w)
     struct record r = {0};
     if (w->ok && w->part.len > 0) {
         w->ok = index_file_write(w->segments, w->number, &w->part, link);
-        record_append(&r, "type", request_word(w->type));
-        record_append(&r, "link", request_word(link));
+        record_append(&r, "type", request_arg(w->type));
+        record_append(&r, "link", request_arg(link));
         record_append(&r, "last", w->last);
         record_to_json(w->parts, &r);
     }
@@ -42,9 +42,9 @@ static void account_cb(void *ctx, void *item)
     const struct balance *balance = item;
     char amount[MONEY_TEXT_MAX];
     struct record r = {0};
-    record_append(&r, "type", request_word("account"));
+    record_append(&r, "type", request_arg("account"));
     record_append(&r, "name", balance->key.name);
-    record_append(&r, "balance", request_word(money_format(amount, balance->amount)));
+    record_append(&r, "balance", request_arg(money_format(amount, balance->amount)));
     add(ctx, &r, balance->key.name);
 }
 
@@ -53,12 +53,12 @@ static void hold_cb(void *ctx, void *item)
     const struct hold *hold = item;
     char amount[MONEY_TEXT_MAX], left[RECORD_DIGITS_MAX];
     struct record r = {0};
-    record_append(&r, "type", request_word("hold"));
+    record_append(&r, "type", request_arg("hold"));
     record_append(&r, "id", hold->key.name);
     record_append(&r, "left", record_digits(left, hold->key.leg));
     record_append(&r, "from", hold->payer);
-    record_append(&r, "amount", request_word(money_format(amount, hold->amount)));
-    record_append(&r, hold->is_inferred ? "inferred" : "data", hold->is_inferred ? request_word("1") : hold->memo);
+    record_append(&r, "amount", request_arg(money_format(amount, hold->amount)));
+    record_append(&r, hold->is_inferred ? "inferred" : "data", hold->is_inferred ? request_arg("1") : hold->memo);
     add(ctx, &r, hold->key.name);
 }
 
@@ -101,7 +101,7 @@ static bool read_part(struct segments *s, struct iovec text, struct balances *ba
     bool ok = index_file_read(s, link, &content);
     for (size_t at = 0; ok && at < content.len;) {
         ok = (record_from_lines(&r, &content, &at, &room) && take_record(&r, balances)) ||
-             books_fail(s->books, "%s: the checkpoint %s is invalid", s->storage.name, link);
+             ledger_client_fail(s->client, "%s: the checkpoint %s is invalid", s->storage.name, link);
     }
     free(content.data);
     free(room.data);

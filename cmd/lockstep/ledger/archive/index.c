@@ -31,11 +31,11 @@ bool index_file_read(struct segments *s, const char *link, struct lines *content
     char name[STORAGE_FILE_MAX], digest[TRAILER_DIGEST_MAX] = "none";
     if (segments_read_file(s, name_of(link, name), content)) {
         trailer_digest_of(content, digest);
-    } else if (s->books->is_transient) {
+    } else if (s->client->is_transient) {
         return false;
     }
     return strcmp(digest, digest_in(link)) == 0 ||
-           books_fail(s->books, "%s/%s is missing, damaged or edited: " REMEDY, s->storage.name, name);
+           ledger_client_fail(s->client, "%s/%s is missing, damaged or edited: " REMEDY, s->storage.name, name);
 }
 
 bool index_file_write(struct segments *s, uint64_t number, const struct lines *content, char link[INDEX_LINK_MAX])
@@ -55,7 +55,8 @@ bool index_node_read(struct segments *s, const char *link, struct index_node *no
         is_intact && record_from_lines(&r, &node->content, &(size_t){0}, &room) && record_has(&r, "type", "node");
     if (is_intact && !ok) {
         s->has_newer_index = true;
-        books_fail(s->books, "%s: the index is from a newer version of lockstep: use that version", s->storage.name);
+        ledger_client_fail(s->client, "%s: the index is from a newer version of lockstep: use that version",
+                           s->storage.name);
     }
     if (ok) {
         *node = (struct index_node){.number = number_in(link),
@@ -94,8 +95,8 @@ static void add_link(struct lines *to, const char *link, uint64_t ms)
 {
     char digits[RECORD_DIGITS_MAX];
     struct record r = {0};
-    record_append(&r, "type", request_word("earlier"));
-    record_append(&r, "link", request_word(link));
+    record_append(&r, "type", request_arg("earlier"));
+    record_append(&r, "link", request_arg(link));
     record_append(&r, "ms", record_digits(digits, ms));
     record_to_json(to, &r);
 }
@@ -108,8 +109,8 @@ bool index_node_write(struct segments *s, struct index_node *node, const struct 
     struct chain_text text;
     struct record r = {0};
     uint64_t ms;
-    record_append(&r, "type", request_word("node"));
-    record_append(&r, "sha256", request_word(node->digest));
+    record_append(&r, "type", request_arg("node"));
+    record_append(&r, "sha256", request_arg(node->digest));
     record_append(&r, "n", record_digits(digits[0], node->n));
     record_append(&r, "ms", record_digits(digits[1], node->ms));
     chain_append(&r, &node->chain, &text);

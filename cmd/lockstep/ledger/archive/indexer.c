@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "cmd/lockstep/ledger/archive/rewind.h"
-#include "cmd/lockstep/ledger/history.h"
+#include "cmd/lockstep/ledger/ledger_reader.h"
 #include "cmd/lockstep/ledger/period.h"
 
 /* A checkpoint begins each month, and follows so many times the size of the last one in segments. */
@@ -33,26 +33,26 @@ static bool find_start(struct indexer *x, const struct journal_info *info, uint6
         x->node.chain.hash = s.chain.hash;
         return true;
     }
-    if (journal_chain_at(segments->books, x->node.n, &x->node.chain) && !x->node.chain.exists) {
-        books_fail(segments->books, "the journal was trimmed meanwhile");
-        segments->books->is_transient = true;
+    if (journal_chain_at(segments->client, x->node.n, &x->node.chain) && !x->node.chain.exists) {
+        ledger_client_fail(segments->client, "the journal was trimmed meanwhile");
+        segments->client->is_transient = true;
     }
     return x->node.chain.exists;
 }
 
 static bool load_balances(struct indexer *x)
 {
-    struct books *books = x->segments->books;
-    struct history h;
-    bool ok = history_init(&h, books, x->segments->storage.name, false);
-    history_seek_segment(&h, x->node.checkpoint);
+    struct ledger_client *client = x->segments->client;
+    struct ledger_reader h;
+    bool ok = ledger_reader_init(&h, client, x->segments->storage.name, false);
+    ledger_reader_seek_segment(&h, x->node.checkpoint);
     for (bool is_first = true; ok && h.n < x->node.n; is_first = false) {
-        ok = history_next(&h) == HISTORY_ENTRY && h.is_sealed &&
+        ok = ledger_reader_next(&h) == LEDGER_READER_ENTRY && h.is_sealed &&
              (!is_first || (h.checkpoint != NULL && checkpoint_read_accounts(&h.segments, h.checkpoint, &x->balances) &&
                             checkpoint_read_holds(&h.segments, h.checkpoint, &x->balances))) &&
-             balances_follow(&x->balances, books, &h.entry);
+             balances_follow(&x->balances, client, &h.entry);
     }
-    history_fini(&h);
+    ledger_reader_fini(&h);
     return ok;
 }
 
@@ -65,9 +65,9 @@ static bool find_balances(struct indexer *x)
         balances_fini(&x->balances);
         x->node.due_bytes = 0;
         const uint64_t from = x->node.number < s->last || s->last == 0 ? x->node.number + 1 : s->last;
-        x->has_balances = rewind_balances(s->books, s->storage.name, from, x->node.n, &x->balances);
+        x->has_balances = rewind_balances(s->client, s->storage.name, from, x->node.n, &x->balances);
     }
-    if (!x->has_balances && books_got(s->books, "NOPERM")) {
+    if (!x->has_balances && ledger_client_error_is(s->client, "NOPERM")) {
         fputs("lockstep ledger archive: warning: the archive gets no checkpoints: allow this user +ledger.scan "
               "+ledger.holds\n",
               stderr);
@@ -95,10 +95,11 @@ void indexer_fini(struct indexer *x)
 static bool fail_foreign(struct indexer *x, const struct segment *segment)
 {
     char name[SEGMENT_NAME_MAX];
-    return books_fail(x->segments->books,
-                      "%s/%s does not fit the ledger's hash chain: it was edited, or is of another ledger. lockstep "
-                      "ledger audit tells more",
-                      x->segments->storage.name, segment_name(segment->number, name));
+    return ledger_client_fail(
+        x->segments->client,
+        "%s/%s does not fit the ledger's hash chain: it was edited, or is of another ledger. lockstep "
+        "ledger audit tells more",
+        x->segments->storage.name, segment_name(segment->number, name));
 }
 
 static bool is_late(uint64_t watermark_ms, const struct record *entry)
@@ -118,7 +119,7 @@ static bool follow_entries(struct indexer *x, const struct segment *segment, str
     for (size_t at = segment->entries_at; ok && at < segment->content.len;) {
         ok = record_from_lines(&entry, &segment->content, &at, &room) && record_number(&entry, "n") == ++node->n &&
              chain_add(&node->chain, &entry) &&
-             (!x->has_balances || balances_follow(&x->balances, x->segments->books, &entry));
+             (!x->has_balances || balances_follow(&x->balances, x->segments->client, &entry));
         node->late = ok && is_late(node->watermark_ms, &entry) ? segment->number : node->late;
     }
     free(room.data);
@@ -134,7 +135,7 @@ static bool add_next(struct indexer *x, const struct segment *segment)
     node.content = (struct lines){0};
     node.number = segment->number;
     node.watermark_ms = segment->watermark_ms > node.watermark_ms ? segment->watermark_ms : node.watermark_ms;
-    node.ms = journal_id_ms(request_word(segment->last.id));
+    node.ms = journal_id_ms(request_arg(segment->last.id));
     memcpy(node.digest, segment->digest, sizeof node.digest);
     if (x->has_balances && (node.due_bytes == 0 || node.ms > period_month_end_ms(x->node.ms))) {
         ok = checkpoint_write(x->segments, node.number, &x->balances, &parts, &node.due_bytes);

@@ -37,7 +37,7 @@ static bool owner_write(struct segments *segments, struct owner owner)
 
 bool owner_check(struct segments *segments, enum owner_claim claim, struct owner *checked)
 {
-    const struct group_history live = books_history(segments->books);
+    const struct history_id live = ledger_client_history_id(segments->client);
     const uint64_t own = live.id != 0 ? live.id : checked->history_id;
     struct owner owner;
     if (!owner_read(segments, &owner) ||
@@ -51,11 +51,12 @@ bool owner_check(struct segments *segments, enum owner_claim claim, struct owner
         return true;
     }
     if (live.id == 0) {
-        books_fail(segments->books,
-                   "can't tell whether this cluster owns %s: the first shard is down, or below feature level 10, or "
-                   "the user may not run LOCKSTEP STATUS",
-                   segments->storage.name);
-        segments->books->is_transient = true;
+        ledger_client_fail(
+            segments->client,
+            "can't tell whether this cluster owns %s: the first shard is down, or below feature level 10, or "
+            "the user may not run LOCKSTEP STATUS",
+            segments->storage.name);
+        segments->client->is_transient = true;
         return false;
     }
     struct continuity stored = {.what = segments->storage.name,
@@ -63,5 +64,5 @@ bool owner_check(struct segments *segments, enum owner_claim claim, struct owner
                                 .remedy = "A copy of a ledger needs an archive of its own. If this ledger has replaced "
                                           "the original, run the command with --once --adopt"};
     (void)continuity_compare(&stored, &live);
-    return books_fail(segments->books, "%s", stored.message);
+    return ledger_client_fail(segments->client, "%s", stored.message);
 }

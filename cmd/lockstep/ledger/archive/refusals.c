@@ -26,7 +26,7 @@ struct names {
 static void name_cb(void *ctx, const char *name, uint64_t stamp)
 {
     struct names *names = ctx;
-    const struct named key = {request_word(name), journal_id_ms(request_word(name))};
+    const struct named key = {request_arg(name), journal_id_ms(request_arg(name))};
     (void)stamp;
     if (key.leg >= names->least && name[0] >= '0' && name[0] <= '9' &&
         strcmp(name + strspn(name, "0123456789abcdef-"), names->suffix) == 0) {
@@ -72,7 +72,8 @@ static bool read_file(struct segments *s, const char *name, bool (*each)(void *c
              record_from_json(&line, last, &room, (char[RECORD_ERROR_MAX]){0});
         trailer_digest_of(&content, digest);
         ok = (ok && record_has(&line, "sha256", digest)) ||
-             books_fail(s->books, "%s/%s is damaged or was edited: restore it from a copy", s->storage.name, name);
+             ledger_client_fail(s->client, "%s/%s is damaged or was edited: restore it from a copy", s->storage.name,
+                                name);
     }
     for (size_t at = 0; ok && record_from_lines(&line, &content, &at, &room);) {
         ok = each(ctx, &line);
@@ -111,8 +112,8 @@ static void missing_cb(void *segments, void *item)
 {
     const struct segments *s = segments;
     const struct named *file = item;
-    books_fail(s->books, "%s/%.*s is missing, damaged or unreadable: restore it from a copy", s->storage.name,
-               RECORD_SHOWN(file->name));
+    ledger_client_fail(s->client, "%s/%.*s is missing, damaged or unreadable: restore it from a copy", s->storage.name,
+                       RECORD_SHOWN(file->name));
 }
 
 bool refusals_read(struct segments *s, const struct refusals_reader *reader)
@@ -121,16 +122,16 @@ bool refusals_read(struct segments *s, const struct refusals_reader *reader)
     struct lines days = {0}, files = {0};
     struct iovec day, file;
     bool ok = list(s, FOLDER, "", reader->from_ms / MS_PER_FOLDER, &days);
-    expect_file(&w, request_word(reader->newest));
+    expect_file(&w, request_arg(reader->newest));
     for (size_t day_at = 0; ok && lines_next(&days, &day_at, &day);) {
         ok = list_files(s, day, reader->from_ms, &files);
         for (size_t at = 0; ok && lines_next(&files, &at, &file);) {
             char name[STORAGE_FILE_MAX];
             snprintf(name, sizeof name, FOLDER "/%.*s/%.*s", RECORD_SHOWN(day), RECORD_SHOWN(file));
-            named_remove(&w.named, (struct named){request_word(name), 0});
-            (void)named_add(&w.read, (struct named){request_word(name), 0}, sizeof(struct named));
+            named_remove(&w.named, (struct named){request_arg(name), 0});
+            (void)named_add(&w.read, (struct named){request_arg(name), 0}, sizeof(struct named));
             if (!read_file(s, name, line_cb, &w)) {
-                (void)named_add(&w.named, (struct named){request_word(name), 0}, sizeof(struct named));
+                (void)named_add(&w.named, (struct named){request_arg(name), 0}, sizeof(struct named));
                 ok = !w.has_stopped;
             }
         }
@@ -173,7 +174,7 @@ static bool resume(struct refusals *r, struct segments *s)
 }
 
 struct scan {
-    char cursor[BOOKS_CURSOR_MAX];
+    char cursor[LEDGER_CLIENT_CURSOR_MAX];
     uint64_t time_ms; /* of the first page */
     struct lines lines;
     bool has_refusals, has_timed_ids;
@@ -184,7 +185,7 @@ static bool take_refusal(struct scan *scan, struct iovec reply)
     struct reply_cursor words = record_inside(reply);
     struct record line = {0};
     struct iovec word;
-    record_append(&line, "type", request_word("refusal"));
+    record_append(&line, "type", request_arg("refusal"));
     for (unsigned i = 0; i < REFUSAL_FIELDS; i++) {
         if (!record_take_value(&words, &word)) {
             return false;
@@ -196,14 +197,15 @@ static bool take_refusal(struct scan *scan, struct iovec reply)
     return true;
 }
 
-static bool read_page(struct scan *scan, struct books *books, uint64_t since_ms)
+static bool read_page(struct scan *scan, struct ledger_client *client, uint64_t since_ms)
 {
     char since[RECORD_DIGITS_MAX];
     struct record page = {0};
     struct iovec reply;
     (void)record_digits(since, since_ms);
-    if (!books_call(books, BOOKS_WORDS("LEDGER.REFUSALS", books_key, scan->cursor, "SINCE", since, "COUNT", "1000"),
-                    &reply)) {
+    if (!ledger_client_call(
+            client, LEDGER_ARGS("LEDGER.REFUSALS", ledger_key_arg, scan->cursor, "SINCE", since, "COUNT", "1000"),
+            &reply)) {
         return false;
     }
     bool ok = record_append_reply(&page, reply) && record_get(&page, "cursor").iov_len > 0;
@@ -212,7 +214,7 @@ static bool read_page(struct scan *scan, struct books *books, uint64_t since_ms)
     }
     snprintf(scan->cursor, sizeof scan->cursor, "%.*s", RECORD_SHOWN(record_get(&page, "cursor")));
     scan->time_ms = scan->time_ms > 0 ? scan->time_ms : record_number(&page, "time");
-    return ok || books_malformed(books);
+    return ok || ledger_client_malformed(client);
 }
 
 /* The name has the checksum of the refusals. So archivers that run side by side don't take each other's names, and a
@@ -222,17 +224,17 @@ static bool write_file(struct refusals *r, struct segments *s, struct scan *scan
     char digits[2][RECORD_DIGITS_MAX], digest[TRAILER_DIGEST_MAX], name[STORAGE_FILE_MAX];
     struct record header = {0};
     struct lines file = {0};
-    record_append(&header, "type", request_word("refusals"));
+    record_append(&header, "type", request_arg("refusals"));
     record_append(&header, "until", record_digits(digits[0], until_ms));
     record_append(&header, "watermark", record_digits(digits[1], r->watermark_ms));
-    record_append(&header, "timedids", request_word(scan->has_timed_ids ? "1" : "0"));
+    record_append(&header, "timedids", request_arg(scan->has_timed_ids ? "1" : "0"));
     record_to_json(&file, &header);
     lines_add(&file, scan->lines.data, scan->lines.len);
     trailer_digest_of(&file, digest);
     snprintf(name, sizeof name, FOLDER "/%07" PRIu64 "/%015" PRIu64 "-%.16s" SUFFIX, scan->time_ms / MS_PER_FOLDER,
              scan->time_ms, digest);
     file.len = 0;
-    record_append(&header, "previous", request_word(r->newest));
+    record_append(&header, "previous", request_arg(r->newest));
     record_to_json(&file, &header);
     lines_add(&file, scan->lines.data, scan->lines.len);
     scan->lines.len = 0;
@@ -251,11 +253,11 @@ static bool store(struct refusals *r, struct segments *s, struct scan *scan, uin
     struct journal_info info;
     while (strcmp(scan->cursor, "0") != 0) {
         if ((scan->lines.len >= FILE_BYTES && !write_file(r, s, scan, r->until_ms)) ||
-            !read_page(scan, s->books, r->until_ms)) {
+            !read_page(scan, s->client, r->until_ms)) {
             return false;
         }
     }
-    if (!journal_info(s->books, "", &info)) {
+    if (!journal_info(s->client, "", &info)) {
         return false;
     }
     const uint64_t watermark_ms = info.has_timed_ids ? info.watermark_ms : 0;
@@ -274,13 +276,13 @@ const char *refusals_newest(const struct refusals *r)
 
 bool refusals_store(struct refusals *r, struct segments *s, uint64_t archived_watermark_ms)
 {
-    struct books *books = s->books;
+    struct ledger_client *client = s->client;
     struct scan scan = {.cursor = "0"};
-    bool ok = (r->has_resumed || resume(r, s)) && read_page(&scan, books, r->until_ms);
+    bool ok = (r->has_resumed || resume(r, s)) && read_page(&scan, client, r->until_ms);
     if (ok) {
         ok = r->are_stored = store(r, s, &scan, archived_watermark_ms);
-    } else if (books_is_unknown_command(books) || books_got(books, "NOPERM")) {
-        if (!r->has_warned && books_got(books, "NOPERM")) {
+    } else if (ledger_client_is_unknown_command(client) || ledger_client_error_is(client, "NOPERM")) {
+        if (!r->has_warned && ledger_client_error_is(client, "NOPERM")) {
             fputs("lockstep ledger archive: warning: a refused payment could pay after a restore, until this user has "
                   "+ledger.refusals\n",
                   stderr);

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "cmd/lockstep/ledger/history.h"
+#include "cmd/lockstep/ledger/ledger_reader.h"
 
 static bool take_account(struct reply_cursor *page, struct balances *b)
 {
@@ -40,20 +40,21 @@ static bool take_hold(struct reply_cursor *page, struct balances *b)
     return true;
 }
 
-static bool scan(struct books *books, const char *command, const char *option,
+static bool scan(struct ledger_client *client, const char *command, const char *option,
                  bool (*take)(struct reply_cursor *page, struct balances *b), struct balances *b)
 {
-    char cursor[BOOKS_CURSOR_MAX] = "0";
+    char cursor[LEDGER_CLIENT_CURSOR_MAX] = "0";
     do {
         struct reply_cursor page;
         struct iovec reply;
-        if (!books_call(books, BOOKS_WORDS(command, books_key, cursor, "COUNT", "1000", option), &reply) ||
-            !books_page(books, reply, cursor, &page)) {
+        if (!ledger_client_call(client, LEDGER_ARGS(command, ledger_key_arg, cursor, "COUNT", "1000", option),
+                                &reply) ||
+            !ledger_client_page(client, reply, cursor, &page)) {
             return false;
         }
         while (page.at < page.end) {
             if (!take(&page, b)) {
-                return books_malformed(books);
+                return ledger_client_malformed(client);
             }
         }
     } while (strcmp(cursor, "0") != 0);
@@ -85,22 +86,23 @@ static void take_back(struct balances *b, struct balances *seen, const struct re
     }
 }
 
-bool rewind_balances(struct books *books, const char *archive, uint64_t segment, uint64_t n, struct balances *b)
+bool rewind_balances(struct ledger_client *client, const char *archive, uint64_t segment, uint64_t n,
+                     struct balances *b)
 {
-    enum history_status status;
+    enum ledger_reader_status status;
     struct balances seen = {0};
     struct journal_leg leg;
-    struct history h = {0};
-    bool ok = scan(books, "LEDGER.SCAN", "WITHBALANCES", take_account, b) &&
-              scan(books, "LEDGER.HOLDS", NULL, take_hold, b) && history_init(&h, books, archive, false);
-    history_seek_segment(&h, segment);
-    while (ok && (status = history_next_past(&h)) != HISTORY_END) {
-        ok = status == HISTORY_ENTRY && journal_leg_of(books, &h.entry, &leg);
+    struct ledger_reader h = {0};
+    bool ok = scan(client, "LEDGER.SCAN", "WITHBALANCES", take_account, b) &&
+              scan(client, "LEDGER.HOLDS", NULL, take_hold, b) && ledger_reader_init(&h, client, archive, false);
+    ledger_reader_seek_segment(&h, segment);
+    while (ok && (status = ledger_reader_next_past(&h)) != LEDGER_READER_END) {
+        ok = status == LEDGER_READER_ENTRY && journal_leg_of(client, &h.entry, &leg);
         if (ok && h.n > n) {
             take_back(b, &seen, &h.entry, &leg);
         }
     }
-    history_fini(&h);
+    ledger_reader_fini(&h);
     balances_fini(&seen);
     return ok;
 }

@@ -7,6 +7,7 @@
 
 /* Fills the empty `balances` as of entry `n`. The later entries are in the archive from `segment` on, or in the
  * journal. */
-bool rewind_balances(struct books *books, const char *archive, uint64_t segment, uint64_t n, struct balances *balances);
+bool rewind_balances(struct ledger_client *client, const char *archive, uint64_t segment, uint64_t n,
+                     struct balances *balances);
 
 #endif

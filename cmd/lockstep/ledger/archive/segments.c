@@ -16,15 +16,15 @@
 /* Passes on an error of the storage that proves nothing about the archive. */
 bool segments_fail_storage(struct segments *s)
 {
-    books_fail(s->books, "%s", s->storage.error);
-    s->books->is_transient = true;
+    ledger_client_fail(s->client, "%s", s->storage.error);
+    s->client->is_transient = true;
     return false;
 }
 
-bool segments_init(struct segments *s, struct books *books, const char *place)
+bool segments_init(struct segments *s, struct ledger_client *client, const char *place)
 {
-    *s = (struct segments){.books = books};
-    const bool ok = storage_init(&s->storage, place) || books_fail(books, "%s", s->storage.error);
+    *s = (struct segments){.client = client};
+    const bool ok = storage_init(&s->storage, place) || ledger_client_fail(client, "%s", s->storage.error);
     s->storage.is_for_group = true;
     return ok;
 }
@@ -40,7 +40,7 @@ bool segments_read_file(struct segments *s, const char *name, struct lines *cont
     char *data = storage_get_bytes(&s->storage, name, &len);
     if (data == NULL) {
         const bool is_lost = s->storage.failure == STORAGE_ABSENT || s->storage.failure == STORAGE_DAMAGED;
-        return is_lost ? books_fail(s->books, "%s", s->storage.error) : segments_fail_storage(s);
+        return is_lost ? ledger_client_fail(s->client, "%s", s->storage.error) : segments_fail_storage(s);
     }
     free(content->data);
     *content = (struct lines){data, len, len};
@@ -61,23 +61,25 @@ static bool check_mounted(struct segments *s)
 bool segments_add_file(struct segments *s, const char *name, const struct lines *content)
 {
     return check_mounted(s) &&
-           (create_file(s, name, content) ||
-            (s->storage.failure == STORAGE_EXISTS && (storage_settle(&s->storage, name) || segments_fail_storage(s))));
+           (create_file(s, name, content) || (s->storage.failure == STORAGE_EXISTS &&
+                                              (storage_make_durable(&s->storage, name) || segments_fail_storage(s))));
 }
 
 static bool check_label(struct segments *s, const struct record *label)
 {
-    struct books *books = s->books;
+    struct ledger_client *client = s->client;
     const struct iovec key = record_get(label, "ledger"), consumer = record_get(label, "consumer");
     if (record_number(label, "format") > strtoull(FORMAT, NULL, 10)) {
-        return books_fail(books, "%s/" LABEL " is from a newer version of lockstep: use that version", s->storage.name);
+        return ledger_client_fail(client, "%s/" LABEL " is from a newer version of lockstep: use that version",
+                                  s->storage.name);
     }
     if (!record_has(label, "format", FORMAT) || consumer.iov_len == 0) {
-        return books_fail(books, "%s/" LABEL " is damaged: restore it from a copy", s->storage.name);
+        return ledger_client_fail(client, "%s/" LABEL " is damaged: restore it from a copy", s->storage.name);
     }
-    if (record_compare(key, books->key) != 0 || record_number(label, "database") != books->database) {
-        return books_fail(books, "%s is the archive of \"%.*s\" in database %" PRIu64 ": each ledger needs its own",
-                          s->storage.name, RECORD_SHOWN(key), record_number(label, "database"));
+    if (record_compare(key, client->key) != 0 || record_number(label, "database") != client->database) {
+        return ledger_client_fail(client,
+                                  "%s is the archive of \"%.*s\" in database %" PRIu64 ": each ledger needs its own",
+                                  s->storage.name, RECORD_SHOWN(key), record_number(label, "database"));
     }
     snprintf(s->consumer, sizeof s->consumer, "%.*s", RECORD_SHOWN(consumer));
     s->trimmed = record_number(label, "trimmed");
@@ -101,31 +103,32 @@ bool segments_read_label(struct segments *s)
 
 bool segments_write_label(struct segments *s, const char *consumer)
 {
-    struct books *books = s->books;
+    struct ledger_client *client = s->client;
     char digits[RECORD_DIGITS_MAX], trimmed[RECORD_DIGITS_MAX];
     struct lines content = {0};
     struct record label = {0};
     if (!storage_is_remote(&s->storage) && s->consumer[0] == '\0' && mkdir(s->storage.name, 0750) != 0 &&
         errno != EEXIST) {
-        return books_fail(books, "can't create %s: %s", s->storage.name, strerror(errno));
+        return ledger_client_fail(client, "can't create %s: %s", s->storage.name, strerror(errno));
     }
-    record_append(&label, "format", request_word(FORMAT));
-    record_append(&label, "ledger", books->key);
-    record_append(&label, "database", record_digits(digits, books->database));
-    record_append(&label, "consumer", request_word(consumer));
+    record_append(&label, "format", request_arg(FORMAT));
+    record_append(&label, "ledger", client->key);
+    record_append(&label, "database", record_digits(digits, client->database));
+    record_append(&label, "consumer", request_arg(consumer));
     record_append(&label, "trimmed", record_digits(trimmed, s->trimmed));
     record_to_json(&content, &label);
     const bool is_created = create_file(s, LABEL, &content),
                is_replaced = is_created && create_file(s, LABEL, &content);
     free(content.data);
     if (is_replaced) {
-        return books_fail(books,
-                          "%s: the storage ignores If-None-Match, so archived entries could be overwritten. Use one "
-                          "with conditional writes, or a directory",
-                          s->storage.name);
+        return ledger_client_fail(
+            client,
+            "%s: the storage ignores If-None-Match, so archived entries could be overwritten. Use one "
+            "with conditional writes, or a directory",
+            s->storage.name);
     }
-    return s->storage.failure == STORAGE_EXISTS && (storage_settle(&s->storage, LABEL) || segments_fail_storage(s)) &&
-           segments_read_label(s);
+    return s->storage.failure == STORAGE_EXISTS &&
+           (storage_make_durable(&s->storage, LABEL) || segments_fail_storage(s)) && segments_read_label(s);
 }
 
 const char *segment_name(uint64_t number, char name[SEGMENT_NAME_MAX])
@@ -145,7 +148,7 @@ static int64_t nearest(const struct lines *names, bool of_files, int64_t from, i
         char *text = name.iov_base, *end;
         const int64_t number = text[0] >= '0' && text[0] <= '9' ? strtoll(text, &end, 10) : -1;
         if (number >= 0 && end == text + digits &&
-            record_compare((struct iovec){end, name.iov_len - digits}, request_word(of_files ? SUFFIX : "")) == 0 &&
+            record_compare((struct iovec){end, name.iov_len - digits}, request_arg(of_files ? SUFFIX : "")) == 0 &&
             (number - from) * step >= 0 && (best < 0 || (number - best) * step < 0)) {
             best = number;
         }
@@ -202,10 +205,10 @@ bool segments_seek(struct segments *s, uint64_t ms, uint64_t n, uint64_t *number
     for (uint64_t high = ms > 0 ? s->last : 0; ok && *number < high;) {
         const uint64_t middle = high - (high - *number) / 2;
         uint64_t at = middle;
-        while (ok && at != 0 && at <= high && !segment_read(s, at, &probe) && !s->books->is_transient) {
+        while (ok && at != 0 && at <= high && !segment_read(s, at, &probe) && !s->client->is_transient) {
             ok = segments_next(s, at + 1, &at);
         }
-        if (at != 0 && at <= high && journal_id_ms(request_word(probe.first.id)) < ms && probe.first.n < n) {
+        if (at != 0 && at <= high && journal_id_ms(request_arg(probe.first.id)) < ms && probe.first.n < n) {
             *number = at;
         } else {
             high = middle - 1;
@@ -259,12 +262,12 @@ bool segment_read(struct segments *s, uint64_t number, struct segment *segment)
     *segment = (struct segment){.number = number, .content = segment->content};
     if (!segments_read_file(s, segment_name(number, name), &segment->content)) {
         return s->storage.failure == STORAGE_ABSENT && check_mounted(s) &&
-               books_fail(s->books, "%s/%s is missing: restore it from a copy", s->storage.name, name);
+               ledger_client_fail(s->client, "%s/%s is missing: restore it from a copy", s->storage.name, name);
     }
     const char *fault = parse(segment, &room);
     free(room.data);
-    return fault == NULL || books_fail(s->books, "%s/%s is damaged or was edited (%s): restore it from a copy",
-                                       s->storage.name, name, fault);
+    return fault == NULL || ledger_client_fail(s->client, "%s/%s is damaged or was edited (%s): restore it from a copy",
+                                               s->storage.name, name, fault);
 }
 
 void segment_begin_next(struct segment *segment)
@@ -280,17 +283,17 @@ static void write_header(const struct segment *segment, struct lines *to)
     char digits[3][RECORD_DIGITS_MAX];
     struct record header = {0};
     struct chain_text text;
-    record_append(&header, "type", request_word("segment"));
+    record_append(&header, "type", request_arg("segment"));
     record_append(&header, "number", record_digits(digits[0], segment->number));
-    record_append(&header, "previous", request_word(segment->previous));
+    record_append(&header, "previous", request_arg(segment->previous));
     if (segment->chain.exists) {
         chain_append(&header, &segment->chain, &text);
-        record_append(&header, "index", request_word(segment->index));
+        record_append(&header, "index", request_arg(segment->index));
         record_append(&header, "watermark", record_digits(digits[1], segment->watermark_ms));
         record_append(&header, "added", record_digits(digits[2], segment->added));
     }
     if (segment->refusals[0] != '\0') {
-        record_append(&header, "refusals", request_word(segment->refusals));
+        record_append(&header, "refusals", request_arg(segment->refusals));
     }
     record_to_json(to, &header);
 }
@@ -308,8 +311,8 @@ bool segment_write(struct segments *s, struct segment *segment)
     return ok;
 }
 
-bool segment_settle(struct segments *s, uint64_t number)
+bool segment_make_durable(struct segments *s, uint64_t number)
 {
     char name[SEGMENT_NAME_MAX];
-    return storage_settle(&s->storage, segment_name(number, name)) || segments_fail_storage(s);
+    return storage_make_durable(&s->storage, segment_name(number, name)) || segments_fail_storage(s);
 }

@@ -4,7 +4,7 @@
 #ifndef LOCKSTEP_LOCKSTEP_LEDGER_ARCHIVE_SEGMENTS_H
 #define LOCKSTEP_LOCKSTEP_LEDGER_ARCHIVE_SEGMENTS_H
 
-#include "cmd/lockstep/ledger/books.h"
+#include "cmd/lockstep/ledger/ledger_client.h"
 #include "cmd/lockstep/ledger/journal.h"
 #include "cmd/lockstep/ledger/trailer.h"
 #include "cmd/lockstep/storage/storage.h"
@@ -13,7 +13,7 @@
 #define SEGMENTS_CONSUMER_MAX 129u
 
 struct segments {
-    struct books *books; /* gets the errors */
+    struct ledger_client *client; /* gets the errors */
     struct storage storage;
     char consumer[SEGMENTS_CONSUMER_MAX]; /* from the label; "": there is no label */
     uint64_t trimmed;                     /* from the label: so many entries were gone when the archive began */
@@ -38,7 +38,7 @@ struct segment {
 };
 
 /* Call segments_fini in any case; all zero is fine for that. */
-bool segments_init(struct segments *segments, struct books *books, const char *place);
+bool segments_init(struct segments *segments, struct ledger_client *client, const char *place);
 void segments_fini(struct segments *segments);
 /* Reads the label, if there is one. Fails if that is of another ledger. */
 bool segments_read_label(struct segments *segments);
@@ -66,6 +66,6 @@ void segment_begin_next(struct segment *segment);
 /* Writes header, entries and trailer. False with STORAGE_EXISTS: another archiver has been faster. */
 bool segment_write(struct segments *segments, struct segment *segment);
 /* Completes the creation of a segment that exists: its writer may have died before the name was durable. */
-bool segment_settle(struct segments *segments, uint64_t number);
+bool segment_make_durable(struct segments *segments, uint64_t number);
 
 #endif

@@ -12,7 +12,7 @@
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/ledger/archive/checkpoint.h"
-#include "cmd/lockstep/ledger/history.h"
+#include "cmd/lockstep/ledger/ledger_reader.h"
 #include "cmd/lockstep/progress.h"
 
 #define FAULTS_SHOWN 20u
@@ -28,8 +28,8 @@ struct tally {
 };
 
 struct audit {
-    struct books *books;
-    struct history history;
+    struct ledger_client *client;
+    struct ledger_reader reader;
     const struct ledger_options *options;
     void *accounts;            /* a tree of tallies */
     struct balances open;      /* the holds of this stretch */
@@ -37,7 +37,7 @@ struct audit {
     struct matching *matching; /* NULL: the ledger is audited alone */
     bool has_checkpoint;       /* the replay begins with one */
     bool has_met_head;
-    struct history journal; /* alone, for the archived entries that no hash covers */
+    struct ledger_reader journal; /* alone, for the archived entries that no hash covers */
     bool has_journal;
     uint64_t n_unverified; /* of those, the ones that it lacks and that are not sealed */
     uint64_t n_unchained;  /* entries that no hash covers */
@@ -56,7 +56,7 @@ static void note_fault(void *audit)
 {
     struct audit *a = audit;
     if (a->n_faults++ < FAULTS_SHOWN) {
-        (void)json_array_append_new(a->faults, json_bytes(a->books->error, strlen(a->books->error), &(bool){false}));
+        (void)json_array_append_new(a->faults, json_bytes(a->client->error, strlen(a->client->error), &(bool){false}));
     }
 }
 
@@ -64,8 +64,8 @@ static void expect(struct audit *a, const char *what, struct iovec name, money_t
 {
     char one[MONEY_TEXT_MAX], other[MONEY_TEXT_MAX];
     if (stated != computed) {
-        books_fail(a->books, "at entry %" PRIu64 ", %s \"%.*s\" is %s, but the history gives %s", a->last_n, what,
-                   RECORD_SHOWN(name), money_format(one, stated), money_format(other, computed));
+        ledger_client_fail(a->client, "at entry %" PRIu64 ", %s \"%.*s\" is %s, but the history gives %s", a->last_n,
+                           what, RECORD_SHOWN(name), money_format(one, stated), money_format(other, computed));
         note_fault(a);
     }
 }
@@ -96,7 +96,7 @@ static bool knows_all_holds(const struct audit *a)
 
 static void replay_hold(struct audit *a, const struct journal_leg *leg, struct tally *payer)
 {
-    const struct named key = balances_hold_key(&a->history.entry);
+    const struct named key = balances_hold_key(&a->reader.entry);
     const struct hold *hold = named_find(&a->open.holds, key);
     const money_t held = hold != NULL ? hold->amount : 0;
     if (leg->reserves) {
@@ -126,13 +126,13 @@ static void checkpoint_hold_cb(void *audit, void *item)
 
 static bool take_checkpoint(struct audit *a)
 {
-    struct history *h = &a->history;
+    struct ledger_reader *h = &a->reader;
     struct balances stated = {0};
     const bool ok = checkpoint_read_accounts(&h->segments, h->checkpoint, &stated) &&
                     checkpoint_read_holds(&h->segments, h->checkpoint, &stated);
     if (ok) {
         named_each(stated.accounts, checkpoint_balance_cb, a);
-    } else if (!a->books->is_transient) {
+    } else if (!a->client->is_transient) {
         note_fault(a);
     }
     if (ok && a->first_n == 0 && a->options->from != NULL && h->known_ms <= a->options->period.first_ms) {
@@ -140,7 +140,7 @@ static bool take_checkpoint(struct audit *a)
         a->has_checkpoint = true;
     }
     balances_fini(&stated);
-    return ok || !a->books->is_transient;
+    return ok || !a->client->is_transient;
 }
 
 static void compare_head(struct audit *a, const struct chain *chain)
@@ -151,10 +151,10 @@ static void compare_head(struct audit *a, const struct chain *chain)
     }
     a->has_met_head = true;
     if (!chain_is_same_point(chain, head)) {
-        books_fail(a->books,
-                   "the hash at entry %" PRIu64
-                   " is not that of --head: the history has changed, or is of another ledger",
-                   head->n);
+        ledger_client_fail(a->client,
+                           "the hash at entry %" PRIu64
+                           " is not that of --head: the history has changed, or is of another ledger",
+                           head->n);
         note_fault(a);
     }
 }
@@ -162,10 +162,10 @@ static void compare_head(struct audit *a, const struct chain *chain)
 /* For an archived entry that no hash covers. */
 static void compare_with_journal(struct audit *a)
 {
-    const struct history *h = &a->history;
+    const struct ledger_reader *h = &a->reader;
     struct journal_position archived, live;
     while (a->has_journal && h->n > h->info.trimmed.n && a->journal.n < h->n) {
-        a->has_journal = history_next(&a->journal) == HISTORY_ENTRY;
+        a->has_journal = ledger_reader_next(&a->journal) == LEDGER_READER_ENTRY;
     }
     if (a->journal.n != h->n) {
         a->n_unverified += !h->is_sealed;
@@ -174,14 +174,14 @@ static void compare_with_journal(struct audit *a)
     journal_position_set(&archived, &h->entry);
     journal_position_set(&live, &a->journal.entry);
     if (archived.hash != live.hash) {
-        books_fail(a->books, "entry %" PRIu64 " differs between archive and journal", h->n);
+        ledger_client_fail(a->client, "entry %" PRIu64 " differs between archive and journal", h->n);
         note_fault(a);
     }
 }
 
 static bool replay_entry(struct audit *a)
 {
-    const struct history *h = &a->history;
+    const struct ledger_reader *h = &a->reader;
     char text[TIMED_ID_TEXT_MAX];
     struct journal_leg leg;
     if (a->last_n > 0 && h->n != a->last_n + 1) {
@@ -200,7 +200,7 @@ static bool replay_entry(struct audit *a)
     }
     compare_head(a, &h->before);
     compare_head(a, &h->chain);
-    if (!journal_leg_of(a->books, &h->entry, &leg)) {
+    if (!journal_leg_of(a->client, &h->entry, &leg)) {
         note_fault(a);
         return true;
     }
@@ -217,7 +217,7 @@ static bool replay_entry(struct audit *a)
     const bool pays = leg.moves && !a->open.is_within;
     balances_follow_holds(&a->open, &h->entry, &leg);
     const struct sorter_item payment = {.key = journal_canonical_id(record_get(&h->entry, "id"), text), .n = h->n};
-    return (!pays || sorter_add(&a->payments, a->books, &payment)) &&
+    return (!pays || sorter_add(&a->payments, a->client, &payment)) &&
            (a->matching == NULL || matching_add(a->matching, h, &leg));
 }
 
@@ -225,8 +225,8 @@ static void check_paid_once_cb(void *audit, const struct sorter_item *payments, 
 {
     struct audit *a = audit;
     for (size_t i = 1; i < n; i++) {
-        books_fail(a->books, "the id \"%.*s\" has paid twice, at the entries %" PRIu64 " and %" PRIu64,
-                   RECORD_SHOWN(payments[i].key), payments[i - 1].n, payments[i].n);
+        ledger_client_fail(a->client, "the id \"%.*s\" has paid twice, at the entries %" PRIu64 " and %" PRIu64,
+                           RECORD_SHOWN(payments[i].key), payments[i - 1].n, payments[i].n);
         note_fault(a);
     }
 }
@@ -234,10 +234,10 @@ static void check_paid_once_cb(void *audit, const struct sorter_item *payments, 
 /* `n` UINT64_MAX: to the end of the files. */
 static bool replay_until(struct audit *a, uint64_t n)
 {
-    enum history_status status = HISTORY_ENTRY;
-    while ((n != UINT64_MAX ? a->last_n < n : history_has_more_files(&a->history)) &&
-           (status = history_next(&a->history)) != HISTORY_END && status != HISTORY_FAILED) {
-        if (status == HISTORY_FAULT) {
+    enum ledger_reader_status status = LEDGER_READER_ENTRY;
+    while ((n != UINT64_MAX ? a->last_n < n : ledger_reader_has_more_files(&a->reader)) &&
+           (status = ledger_reader_next(&a->reader)) != LEDGER_READER_END && status != LEDGER_READER_FAILED) {
+        if (status == LEDGER_READER_FAULT) {
             note_fault(a);
             continue;
         }
@@ -250,7 +250,7 @@ static bool replay_until(struct audit *a, uint64_t n)
             progress_bar(&a->progress);
         }
     }
-    return status != HISTORY_FAILED;
+    return status != LEDGER_READER_FAILED;
 }
 
 /* The page shows the accounts as they were after entry `n`. */
@@ -260,7 +260,7 @@ static bool compare_page(struct audit *a, struct reply_cursor page, uint64_t n)
         struct iovec name;
         money_t balance, reserved;
         if (!balances_take(&page, &name, &balance, &reserved)) {
-            return books_malformed(a->books);
+            return ledger_client_malformed(a->client);
         }
         struct tally *account = account_of(a, name, balance);
         account->is_compared = true;
@@ -279,15 +279,15 @@ static void check_listed_cb(void *ctx, void *item)
     const struct tally *account = item;
     struct audit *a = ctx;
     if (!account->is_compared && account->first_n <= a->listed_n) {
-        books_fail(a->books, "entry %" PRIu64 " names the account \"%.*s\", which the ledger lacks", account->first_n,
-                   RECORD_SHOWN(account->key.name));
+        ledger_client_fail(a->client, "entry %" PRIu64 " names the account \"%.*s\", which the ledger lacks",
+                           account->first_n, RECORD_SHOWN(account->key.name));
         note_fault(a);
     }
 }
 
 static bool compare_accounts(struct audit *a)
 {
-    char cursor[BOOKS_CURSOR_MAX] = "0";
+    char cursor[LEDGER_CLIENT_CURSOR_MAX] = "0";
     struct lines copy = {0}; /* the replay uses the connection, too */
     bool ok;
     a->listed_n = UINT64_MAX;
@@ -295,15 +295,17 @@ static bool compare_accounts(struct audit *a)
         struct record info = {0};
         struct reply_cursor page;
         struct iovec replies[2] = {0};
-        ok = books_call_both(a->books, BOOKS_WORDS("LEDGER.INFO", books_key),
-                             BOOKS_WORDS("LEDGER.SCAN", books_key, cursor, "COUNT", "1000", "WITHBALANCES"), replies) &&
-             (record_append_reply(&info, replies[0]) || books_malformed(a->books));
+        ok = ledger_client_call_both(
+                 a->client, LEDGER_ARGS("LEDGER.INFO", ledger_key_arg),
+                 LEDGER_ARGS("LEDGER.SCAN", ledger_key_arg, cursor, "COUNT", "1000", "WITHBALANCES"), replies) &&
+             (record_append_reply(&info, replies[0]) || ledger_client_malformed(a->client));
         const uint64_t n = record_number(&info, "added");
         a->listed_n = n < a->listed_n ? n : a->listed_n;
         copy.len = 0;
         lines_add(&copy, replies[1].iov_base, replies[1].iov_len);
-        ok = ok && books_page(a->books, (struct iovec){copy.data, copy.len}, cursor, &page) &&
-             (n >= a->last_n || books_fail(a->books, "the ledger was replaced during the audit: run it again")) &&
+        ok = ok && ledger_client_page(a->client, (struct iovec){copy.data, copy.len}, cursor, &page) &&
+             (n >= a->last_n ||
+              ledger_client_fail(a->client, "the ledger was replaced during the audit: run it again")) &&
              replay_until(a, n) && compare_page(a, page, n);
     } while (ok && strcmp(cursor, "0") != 0);
     free(copy.data);
@@ -312,7 +314,7 @@ static bool compare_accounts(struct audit *a)
     }
     named_each(a->accounts, check_listed_cb, a);
     if (a->n_faults == 0 && a->first_n > 0) {
-        expect(a, "the sum of all balances of", a->books->key, a->openings, 0);
+        expect(a, "the sum of all balances of", a->client->key, a->openings, 0);
     }
     return true;
 }
@@ -320,13 +322,13 @@ static bool compare_accounts(struct audit *a)
 /* While the journal still has their entries, nothing else shows that the newest files are lost. */
 static void check_acknowledged(struct audit *a)
 {
-    const struct history *h = &a->history;
+    const struct ledger_reader *h = &a->reader;
     const uint64_t n = h->info.acknowledged.n;
     if (h->segments.last == 0 ? n > h->info.trimmed.n : h->segment.digest[0] != '\0' && n > h->segment.last.n) {
-        books_fail(a->books,
-                   "the archive ends at entry %" PRIu64 ", but has acknowledged %" PRIu64
-                   ": its newest files are missing",
-                   h->segment.last.n, n);
+        ledger_client_fail(a->client,
+                           "the archive ends at entry %" PRIu64 ", but has acknowledged %" PRIu64
+                           ": its newest files are missing",
+                           h->segment.last.n, n);
         note_fault(a);
     }
 }
@@ -346,30 +348,30 @@ static void hash_cb(void *hash, void *item)
 {
     const struct balance *balance = item;
     char text[MONEY_TEXT_MAX];
-    (void)store_ledger_hash_balance(hash, balance->key.name, request_word(money_format(text, balance->amount)));
+    (void)store_ledger_hash_balance(hash, balance->key.name, request_arg(money_format(text, balance->amount)));
 }
 
 static void check_start(struct audit *a)
 {
-    struct chain computed = a->history.info.start;
+    struct chain computed = a->reader.info.start;
     void *ranked = NULL;
-    if (!computed.exists || a->n_faults > 0 || (a->first_n > 0 ? a->first_n - 1 : a->history.info.added) > computed.n) {
+    if (!computed.exists || a->n_faults > 0 || (a->first_n > 0 ? a->first_n - 1 : a->reader.info.added) > computed.n) {
         return;
     }
     computed.hash = store_ledger_hash_start(&computed.identity, computed.n);
     named_each(a->accounts, rank_cb, (void *)&ranked);
     named_each(ranked, hash_cb, &computed.hash);
     tdestroy(ranked, free);
-    if (!chain_is_same_point(&computed, &a->history.info.start)) {
-        books_fail(a->books, "the balances at entry %" PRIu64 " are not those with which the hash chain started",
-                   computed.n);
+    if (!chain_is_same_point(&computed, &a->reader.info.start)) {
+        ledger_client_fail(
+            a->client, "the balances at entry %" PRIu64 " are not those with which the hash chain started", computed.n);
         note_fault(a);
     }
 }
 
 static const struct chain *last_chain(const struct audit *a)
 {
-    return a->first_n > 0 ? &a->history.chain : &a->history.info.after_trimmed;
+    return a->first_n > 0 ? &a->reader.chain : &a->reader.info.after_trimmed;
 }
 
 static void check_head(struct audit *a)
@@ -378,7 +380,7 @@ static void check_head(struct audit *a)
     compare_head(a, last);
     if (head->exists && !a->has_met_head &&
         (!last->exists || head->n < last->start || (head->n > last->n && head->n > a->last_n))) {
-        books_fail(a->books, "the hash chain does not have entry %" PRIu64 " of --head", head->n);
+        ledger_client_fail(a->client, "the hash chain does not have entry %" PRIu64 " of --head", head->n);
         note_fault(a);
     }
 }
@@ -399,7 +401,7 @@ static bool describe_unchecked(const struct audit *a, bool has_archive, char *te
                  a->n_openings);
     } else if (head->exists && !a->has_met_head) {
         snprintf(text, size, "--head was not compared: entry %" PRIu64 " was not read", head->n);
-    } else if (a->books->target == NULL && (!a->has_met_head || head->n < a->last_n || a->n_unchained > 0)) {
+    } else if (a->client->target == NULL && (!a->has_met_head || head->n < a->last_n || a->n_unchained > 0)) {
         snprintf(text, size, "the archive was not compared with the ledger%s",
                  head->exists ? ", and --head covers only a part of it" : "");
     } else {
@@ -410,7 +412,7 @@ static bool describe_unchecked(const struct audit *a, bool has_archive, char *te
 
 static json_t *report(const struct audit *a, bool has_archive)
 {
-    const struct segment *last = &a->history.segment;
+    const struct segment *last = &a->reader.segment;
     const struct chain *chain = last_chain(a);
     const struct chain_text text = chain_format(chain);
     char unchecked[200], name[SEGMENT_NAME_MAX], head[RECORD_DIGITS_MAX + CHAIN_HASH_MAX];
@@ -430,44 +432,45 @@ static json_t *report(const struct audit *a, bool has_archive)
 static bool seek(struct audit *a)
 {
     bool found = false;
-    return (a->options->from == NULL || history_seek_checkpoint(&a->history, a->options->period.first_ms, &found)) &&
-           (found || history_seek(&a->history, 0));
+    return (a->options->from == NULL ||
+            ledger_reader_seek_checkpoint(&a->reader, a->options->period.first_ms, &found)) &&
+           (found || ledger_reader_seek(&a->reader, 0));
 }
 
 /* Balances that were imported stand for earlier entries. */
 static uint64_t known_ms_of(const struct audit *a)
 {
-    if (a->history.known_ms == 0 && a->n_openings > 0) {
+    if (a->reader.known_ms == 0 && a->n_openings > 0) {
         return a->first_n > 0 ? a->first_ms : UINT64_MAX;
     }
-    return a->history.known_ms;
+    return a->reader.known_ms;
 }
 
-json_t *audit_ledger(struct books *books, const struct ledger_options *options, const char *archive,
+json_t *audit_ledger(struct ledger_client *client, const struct ledger_options *options, const char *archive,
                      struct matching *matching)
 {
-    struct audit a = {.books = books,
+    struct audit a = {.client = client,
                       .matching = matching,
                       .options = options,
                       .stretch = 1,
                       .faults = json_array(),
                       .progress = {.begun_ms = now_ms(), .things = "entries"}};
     json_t *result = NULL;
-    a.has_journal = books->target != NULL && archive != NULL;
-    if (history_init(&a.history, books, archive, true) &&
-        (!a.has_journal || history_init(&a.journal, books, NULL, false)) && seek(&a) &&
-        (books->target == NULL || compare_accounts(&a)) && replay_until(&a, UINT64_MAX)) {
+    a.has_journal = client->target != NULL && archive != NULL;
+    if (ledger_reader_init(&a.reader, client, archive, true) &&
+        (!a.has_journal || ledger_reader_init(&a.journal, client, NULL, false)) && seek(&a) &&
+        (client->target == NULL || compare_accounts(&a)) && replay_until(&a, UINT64_MAX)) {
         check_acknowledged(&a);
         check_start(&a);
         check_head(&a);
-        result = sorter_drain(&a.payments, books, check_paid_once_cb, &a) ? report(&a, archive != NULL) : NULL;
+        result = sorter_drain(&a.payments, client, check_paid_once_cb, &a) ? report(&a, archive != NULL) : NULL;
     }
     if (matching != NULL) {
         matching_end_ledger(matching, known_ms_of(&a));
     }
     progress_clear();
-    history_fini(&a.history);
-    history_fini(&a.journal);
+    ledger_reader_fini(&a.reader);
+    ledger_reader_fini(&a.journal);
     tdestroy(a.accounts, free);
     balances_fini(&a.open);
     sorter_fini(&a.payments);

@@ -5,7 +5,7 @@
 #include "cmd/lockstep/ledger/audit/matching.h"
 
 /* Gives its JSON report (json_decref), or NULL if it could not run. `archive` and `matching` may be NULL. */
-json_t *audit_ledger(struct books *books, const struct ledger_options *options, const char *archive,
+json_t *audit_ledger(struct ledger_client *client, const struct ledger_options *options, const char *archive,
                      struct matching *matching);
 
 #endif

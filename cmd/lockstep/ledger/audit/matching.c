@@ -20,15 +20,15 @@ struct half {
     unsigned side; /* in `pair.ledgers` */
 };
 
-bool matching_init(struct matching *m, struct books *books, const struct ledger_options *options)
+bool matching_init(struct matching *m, struct ledger_client *client, const struct ledger_options *options)
 {
     *m = (struct matching){
-        .options = options, .books = books, .ledgers = record_allocated(calloc(options->n_keys, sizeof *m->ledgers))};
+        .options = options, .client = client, .ledgers = record_allocated(calloc(options->n_keys, sizeof *m->ledgers))};
     for (unsigned i = 0; i < options->n_keys; i++) {
         struct record info;
-        books->key = request_word(options->keys[i]);
-        if (!books_info(books, &info)) {
-            return books_fail(books, "%s: %s", options->keys[i], books->error);
+        client->key = request_arg(options->keys[i]);
+        if (!ledger_client_info(client, &info)) {
+            return ledger_client_fail(client, "%s: %s", options->keys[i], client->error);
         }
         m->ledgers[i].added = record_number(&info, "added");
     }
@@ -42,11 +42,11 @@ void matching_fini(struct matching *m)
     free(m->ledgers);
 }
 
-static bool add_account(struct matching *m, const struct history *h, struct iovec account, money_t amount)
+static bool add_account(struct matching *m, const struct ledger_reader *h, struct iovec account, money_t amount)
 {
     char text[TIMED_ID_TEXT_MAX], key[SORTER_BYTES_MAX];
     struct iovec partner;
-    if (!clearing_partner(&m->units, m->books, account, &partner)) {
+    if (!clearing_partner(&m->units, m->client, account, &partner)) {
         return false;
     }
     const unsigned other = partner.iov_base != NULL ? clearing_key_index(m->options, partner) : m->current;
@@ -61,11 +61,11 @@ static bool add_account(struct matching *m, const struct history *h, struct iove
     struct iovec id = journal_canonical_id(record_get(&h->entry, "id"), text);
     id.iov_len = id.iov_len < sizeof key - sizeof pair ? id.iov_len : sizeof key - sizeof pair;
     memcpy(mempcpy(key, &pair, sizeof pair), id.iov_len > 0 ? id.iov_base : "", id.iov_len);
-    return sorter_add(&m->halves, m->books,
+    return sorter_add(&m->halves, m->client,
                       &(struct sorter_item){{key, sizeof pair + id.iov_len}, {&half, sizeof half}, h->n});
 }
 
-bool matching_add(struct matching *m, const struct history *h, const struct journal_leg *leg)
+bool matching_add(struct matching *m, const struct ledger_reader *h, const struct journal_leg *leg)
 {
     return !leg->moves || (add_account(m, h, leg->accounts[JOURNAL_FROM], -leg->amount) &&
                            add_account(m, h, leg->accounts[JOURNAL_TO], leg->amount));
@@ -99,7 +99,7 @@ static void add_message(struct matching *m, bool is_fault)
 {
     json_t *faults = json_object_get(m->report, "faults");
     (void)json_array_append_new(json_object_get(m->report, is_fault ? "messages" : "unmatched"),
-                                json_bytes(m->books->error, strlen(m->books->error), &(bool){false}));
+                                json_bytes(m->client->error, strlen(m->client->error), &(bool){false}));
     (void)json_object_set_new(m->report, "ok", json_false());
     if (is_fault) {
         (void)json_integer_set(faults, json_integer_value(faults) + 1);
@@ -128,11 +128,11 @@ static void compare_cb(void *ctx, const struct sorter_item *items, size_t n)
     }
     const struct iovec id = {(char *)items->key.iov_base + sizeof pair, items->key.iov_len - sizeof pair};
     const bool is_certain = (sums[0] != 0 && sums[1] != 0) || is_after_known(m, pair.ledgers[1 - half.side], id);
-    books_fail(m->books,
-               "the payment \"%.*s\" has changed the clearing account of %s by %s (entry %" PRIu64
-               "), but that of %s by %s",
-               RECORD_SHOWN(id), m->options->keys[pair.ledgers[half.side]], money_format(one, sums[half.side]),
-               items[n - 1].n, m->options->keys[pair.ledgers[1 - half.side]], money_format(other, sums[1 - half.side]));
+    ledger_client_fail(
+        m->client,
+        "the payment \"%.*s\" has changed the clearing account of %s by %s (entry %" PRIu64 "), but that of %s by %s",
+        RECORD_SHOWN(id), m->options->keys[pair.ledgers[half.side]], money_format(one, sums[half.side]), items[n - 1].n,
+        m->options->keys[pair.ledgers[1 - half.side]], money_format(other, sums[1 - half.side]));
     add_message(m, is_certain);
 }
 
@@ -141,5 +141,5 @@ bool matching_report(struct matching *m, json_t *report)
     m->report = report;
     (void)json_object_set_new(report, "unmatched", json_array());
     (void)json_object_set_new(report, "incomplete", json_null());
-    return sorter_drain(&m->halves, m->books, compare_cb, m);
+    return sorter_drain(&m->halves, m->client, compare_cb, m);
 }

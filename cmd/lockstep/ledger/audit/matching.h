@@ -5,12 +5,12 @@
 
 #include "cmd/lockstep/ledger/audit/sorter.h"
 #include "cmd/lockstep/ledger/clearing.h"
-#include "cmd/lockstep/ledger/history.h"
+#include "cmd/lockstep/ledger/ledger_reader.h"
 
 struct matching {
     /* private */
     const struct ledger_options *options;
-    struct books *books;
+    struct ledger_client *client;
     struct matching_ledger {
         /* Counted before any ledger was read: the partners have the halves of all entries up to this one */
         uint64_t added;
@@ -23,11 +23,11 @@ struct matching {
 };
 
 /* Call it before any of options->keys is read, and matching_fini in any case. */
-bool matching_init(struct matching *matching, struct books *books, const struct ledger_options *options);
+bool matching_init(struct matching *matching, struct ledger_client *client, const struct ledger_options *options);
 void matching_fini(struct matching *matching);
 
 /* Call for each entry of a ledger, and then matching_end_ledger. Ledgers come in the order of their keys. */
-bool matching_add(struct matching *matching, const struct history *history, const struct journal_leg *leg);
+bool matching_add(struct matching *matching, const struct ledger_reader *reader, const struct journal_leg *leg);
 void matching_end_ledger(struct matching *matching, uint64_t known_ms);
 
 /* Adds a fault for each id whose halves differ to the report of clearing_compare_sums. If the other half may not have

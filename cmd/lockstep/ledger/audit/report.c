@@ -61,15 +61,15 @@ static void print_ledger(const json_t *report)
            number_of(report, "faults"), ok ? ": all balances and reserves agree" : "");
 }
 
-static json_t *audit_one_of_several(struct books *books, const struct ledger_options *o, const char *key,
+static json_t *audit_one_of_several(struct ledger_client *client, const struct ledger_options *o, const char *key,
                                     struct matching *matching)
 {
     char archive[PATH_MAX];
-    books->key = request_word(key);
-    json_t *report =
-        audit_ledger(books, o, o->archive != NULL ? ledger_place(archive, o->archive, key) : NULL, matching);
+    client->key = request_arg(key);
+    json_t *report = audit_ledger(
+        client, o, o->archive != NULL ? ledger_archive_location(archive, o->archive, key) : NULL, matching);
     if (report == NULL) {
-        books_fail(books, "%s: %s", key, books->error);
+        ledger_client_fail(client, "%s: %s", key, client->error);
     } else if (o->format != LISTING_JSON) {
         printf("ledger %s\n", key);
         print_ledger(report);
@@ -79,17 +79,17 @@ static json_t *audit_one_of_several(struct books *books, const struct ledger_opt
     return report;
 }
 
-static int audit_several(struct books *books, const struct ledger_options *o)
+static int audit_several(struct ledger_client *client, const struct ledger_options *o)
 {
     struct matching matching = {0};
     json_t *ledgers = json_array();
-    int code = books_reach_all_shards(books) && matching_init(&matching, books, o) ? EXIT_OK : EXIT_FAILED;
+    int code = ledger_client_reach_all_shards(client) && matching_init(&matching, client, o) ? EXIT_OK : EXIT_FAILED;
     for (unsigned i = 0; code != EXIT_FAILED && i < o->n_keys; i++) {
-        json_t *report = audit_one_of_several(books, o, o->keys[i], &matching);
+        json_t *report = audit_one_of_several(client, o, o->keys[i], &matching);
         code = worse(code, report);
         (void)json_array_append_new(ledgers, report);
     }
-    json_t *clearing = code != EXIT_FAILED ? clearing_compare_sums(books, o, false) : NULL;
+    json_t *clearing = code != EXIT_FAILED ? clearing_compare_sums(client, o, false) : NULL;
     if (clearing != NULL && !matching_report(&matching, clearing)) {
         json_decref(clearing);
         clearing = NULL;
@@ -108,12 +108,12 @@ static int audit_several(struct books *books, const struct ledger_options *o)
     return code;
 }
 
-int action_audit(struct books *books, const struct ledger_options *options)
+int action_audit(struct ledger_client *client, const struct ledger_options *options)
 {
     if (options->n_keys > 1) {
-        return audit_several(books, options);
+        return audit_several(client, options);
     }
-    json_t *report = audit_ledger(books, options, options->archive, NULL);
+    json_t *report = audit_ledger(client, options, options->archive, NULL);
     const int code = worse(EXIT_OK, report);
     if (report != NULL && options->format == LISTING_JSON) {
         json_print(json_incref(report));

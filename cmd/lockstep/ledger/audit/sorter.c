@@ -15,10 +15,10 @@ struct __attribute__((packed)) prefix {
     uint8_t key_len, value_len;
 };
 
-static bool fail_file(struct books *books)
+static bool fail_file(struct ledger_client *client)
 {
-    return books_fail(books, "can't keep the ids in a temporary file (%s): set TMPDIR to a directory with room",
-                      strerror(errno));
+    return ledger_client_fail(
+        client, "can't keep the ids in a temporary file (%s): set TMPDIR to a directory with room", strerror(errno));
 }
 
 static FILE *open_unnamed(void)
@@ -32,7 +32,7 @@ static uint8_t length_of(struct iovec bytes)
     return bytes.iov_len < SORTER_BYTES_MAX ? (uint8_t)bytes.iov_len : SORTER_BYTES_MAX;
 }
 
-bool sorter_add(struct sorter *sorter, struct books *books, const struct sorter_item *item)
+bool sorter_add(struct sorter *sorter, struct ledger_client *client, const struct sorter_item *item)
 {
     const struct prefix prefix = {item->n, length_of(item->key), length_of(item->value)};
     struct sorter_partition *p =
@@ -46,7 +46,7 @@ bool sorter_add(struct sorter *sorter, struct books *books, const struct sorter_
     p->spilled = p->spilled != NULL ? p->spilled : open_unnamed();
     const bool ok = p->spilled != NULL && fwrite(p->pending.data, p->pending.len, 1, p->spilled) == 1;
     p->pending.len = 0;
-    return ok || fail_file(books);
+    return ok || fail_file(client);
 }
 
 static bool load(struct sorter_partition *p)
@@ -96,12 +96,12 @@ static void drain_partition(const struct lines *bytes,
     free(all);
 }
 
-bool sorter_drain(struct sorter *sorter, struct books *books,
+bool sorter_drain(struct sorter *sorter, struct ledger_client *client,
                   void (*each)(void *ctx, const struct sorter_item *items, size_t n), void *ctx)
 {
     for (struct sorter_partition *p = sorter->partitions; p < sorter->partitions + SORTER_PARTITIONS; p++) {
         if (!load(p)) {
-            return fail_file(books);
+            return fail_file(client);
         }
         drain_partition(&p->pending, each, ctx);
         free(p->pending.data);

@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-#include "cmd/lockstep/ledger/books.h"
+#include "cmd/lockstep/ledger/ledger_client.h"
 
 #define SORTER_PARTITIONS 256u
 #define SORTER_BYTES_MAX UINT8_MAX /* of a key, and of a value; more are cut off */
@@ -26,9 +26,9 @@ struct sorter_item {
 };
 
 /* Copies the item. */
-bool sorter_add(struct sorter *sorter, struct books *books, const struct sorter_item *item);
+bool sorter_add(struct sorter *sorter, struct ledger_client *client, const struct sorter_item *item);
 /* Calls `each` once for each key, and forgets the items. */
-bool sorter_drain(struct sorter *sorter, struct books *books,
+bool sorter_drain(struct sorter *sorter, struct ledger_client *client,
                   void (*each)(void *ctx, const struct sorter_item *items, size_t n), void *ctx);
 void sorter_fini(struct sorter *sorter);
 

@@ -16,7 +16,7 @@
 #define WRITE_BYTES ((size_t)1 << 20)
 
 struct exporter {
-    struct books *books;
+    struct ledger_client *client;
     const struct ledger_options *options;
     char part[PATH_MAX];
     int fd;
@@ -27,7 +27,7 @@ struct exporter {
 
 static bool fail_file(struct exporter *e)
 {
-    return books_fail(e->books, "%s: %s", e->options->operand, strerror(errno));
+    return ledger_client_fail(e->client, "%s: %s", e->options->operand, strerror(errno));
 }
 
 static bool flush(struct exporter *e)
@@ -52,30 +52,30 @@ static bool record_cb(void *ctx, const struct record *record)
 static bool store_cb(void *ctx, struct store *store)
 {
     struct exporter *e = ctx;
-    if (!extract_has_key(e->books, store)) {
+    if (!extract_has_key(e->client, store)) {
         return true;
     }
-    return e->records == 0
-               ? extract_records(e->books, store, record_cb, e)
-               : books_fail(e->books, "several groups have this key: give --backup the file or directory of one");
+    return e->records == 0 ? extract_records(e->client, store, record_cb, e)
+                           : ledger_client_fail(
+                                 e->client, "several groups have this key: give --backup the file or directory of one");
 }
 
 /* `backup` is "" for the running cluster. */
 static bool read_group(struct exporter *e, const char *backup)
 {
-    const struct target *target = e->books->target;
+    const struct target *target = e->client->target;
     char group[NODE_GROUP_NAME_MAX] = "";
     struct group_data d = {.backup = backup,
                            .beside = e->options->operand,
                            .seeds = target->seeds,
-                           .key = e->books->key,
+                           .key = e->client->key,
                            .fetch = {.group = group, .timeout_ms = target->timeout_ms, .quiet = e->options->quiet}};
-    bool ok = (backup[0] != '\0' || extract_group(e->books, &d, group)) && group_data_init(&d);
+    bool ok = (backup[0] != '\0' || extract_group(e->client, &d, group)) && group_data_init(&d);
     for (unsigned i = 0; ok && i < d.set.n; i++) {
         ok = group_data_load(&d, i, store_cb, e);
     }
     group_data_fini(&d);
-    return ok || (d.error[0] != '\0' && books_fail(e->books, "%s", d.error));
+    return ok || (d.error[0] != '\0' && ledger_client_fail(e->client, "%s", d.error));
 }
 
 static bool read_groups(struct exporter *e)
@@ -100,8 +100,8 @@ static bool read_groups(struct exporter *e)
 static bool finish(struct exporter *e, char digest[TRAILER_DIGEST_MAX])
 {
     if (e->records == 0) {
-        return books_fail(e->books, "there is no ledger \"%.*s\" in database %u", RECORD_SHOWN(e->books->key),
-                          e->books->database);
+        return ledger_client_fail(e->client, "there is no ledger \"%.*s\" in database %u", RECORD_SHOWN(e->client->key),
+                                  e->client->database);
     }
     trailer_cover(e->sum, &e->lines);
     trailer_digest(e->sum, digest);
@@ -113,19 +113,19 @@ static bool begin(struct exporter *e)
 {
     const char *path = e->options->operand;
     if (storage_name_is_remote(path) || strcmp(path, "-") == 0 || strlen(path) + 32 >= PATH_MAX) {
-        return books_fail(e->books, "FILE must be the path of a local file");
+        return ledger_client_fail(e->client, "FILE must be the path of a local file");
     }
     if (access(path, F_OK) == 0) {
-        return books_fail(e->books, "%s exists: an export never replaces a file; give another name", path);
+        return ledger_client_fail(e->client, "%s exists: an export never replaces a file; give another name", path);
     }
     snprintf(e->part, sizeof e->part, "%s.part", path);
     e->fd = open(e->part, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
     return e->fd >= 0 || fail_file(e);
 }
 
-int action_export(struct books *books, const struct ledger_options *options)
+int action_export(struct ledger_client *client, const struct ledger_options *options)
 {
-    struct exporter e = {.books = books, .options = options};
+    struct exporter e = {.client = client, .options = options};
     char digest[TRAILER_DIGEST_MAX];
     if (!begin(&e)) {
         return EXIT_FAILED;

@@ -16,7 +16,7 @@
 #define EDITED_ADVICE "If you wrote or changed it on purpose, add --edited"
 
 struct importer {
-    struct books *books;
+    struct ledger_client *client;
     bool is_edited, has_ended;
     FILE *file;
     char *text; /* the current line */
@@ -48,7 +48,7 @@ static bool move_type_first(struct record *record)
 {
     for (unsigned i = 0; i < record->n; i++) {
         const struct iovec name = record->names[i], value = record->values[i];
-        if (record_compare(name, request_word("type")) == 0) {
+        if (record_compare(name, request_arg("type")) == 0) {
             memmove(record->names + 1, record->names, i * sizeof name);
             memmove(record->values + 1, record->values, i * sizeof value);
             record->names[0] = name;
@@ -63,20 +63,22 @@ static bool take_record(struct importer *im, struct record *record)
 {
     char digest[TRAILER_DIGEST_MAX];
     if (im->has_ended) {
-        return books_fail(im->books, "a record follows the checksum: a file holds one ledger, and ends with that line");
+        return ledger_client_fail(im->client,
+                                  "a record follows the checksum: a file holds one ledger, and ends with that line");
     }
     if (!move_type_first(record)) {
-        return books_fail(im->books, "the record has no field \"type\"");
+        return ledger_client_fail(im->client, "the record has no field \"type\"");
     }
     if (record_has(record, "type", "segment")) {
-        return books_fail(im->books,
-                          "this file is part of an archive: import reads what lockstep ledger export writes");
+        return ledger_client_fail(im->client,
+                                  "this file is part of an archive: import reads what lockstep ledger export writes");
     }
     if (record_has(record, "type", "end")) {
         im->has_ended = true;
         trailer_digest(im->sum, digest);
         return im->is_edited || record_has(record, "sha256", digest) ||
-               books_fail(im->books, "the checksum does not match the records: the file is damaged. " EDITED_ADVICE);
+               ledger_client_fail(im->client,
+                                  "the checksum does not match the records: the file is damaged. " EDITED_ADVICE);
     }
     im->spelled.len = 0;
     record_to_json(&im->spelled, record);
@@ -90,10 +92,10 @@ static bool take_line(struct importer *im)
     char error[RECORD_ERROR_MAX];
     struct record record;
     if (im->line == 1 && saved_text_is_utf16(im->text, im->len)) {
-        return books_fail(im->books, "the file is in UTF-16: save it as UTF-8");
+        return ledger_client_fail(im->client, "the file is in UTF-16: save it as UTF-8");
     }
     if (im->len == LINE_BYTES_MAX) {
-        return books_fail(im->books, "the line is too long: each record needs a line of its own");
+        return ledger_client_fail(im->client, "the line is too long: each record needs a line of its own");
     }
     skipped += strspn(im->text + skipped, " \t\x1a");
     if (skipped == im->len) {
@@ -102,8 +104,8 @@ static bool take_line(struct importer *im)
     const struct iovec line = {im->text + skipped, im->len - skipped};
     if (!record_from_json(&record, line, &im->room, error)) {
         const char *lookalike = saved_text_lookalike(line.iov_base, line.iov_len);
-        return books_fail(im->books, "%s%s%s", error, lookalike != NULL ? ". It has " : "",
-                          lookalike != NULL ? lookalike : "");
+        return ledger_client_fail(im->client, "%s%s%s", error, lookalike != NULL ? ". It has " : "",
+                                  lookalike != NULL ? lookalike : "");
     }
     return take_record(im, &record);
 }
@@ -118,18 +120,19 @@ static bool read_records(struct importer *im)
     const uint64_t lines = im->line - 1;
     im->line = 0;
     if (ferror(im->file) != 0 || im->upload.records == 0) {
-        return books_fail(im->books, "%s", ferror(im->file) != 0 ? strerror(errno) : "the file has no records");
+        return ledger_client_fail(im->client, "%s",
+                                  ferror(im->file) != 0 ? strerror(errno) : "the file has no records");
     }
     return im->has_ended || im->is_edited ||
-           books_fail(im->books,
-                      "the file ends after line %" PRIu64 " without a checksum: it is truncated. " EDITED_ADVICE,
-                      lines);
+           ledger_client_fail(
+               im->client, "the file ends after line %" PRIu64 " without a checksum: it is truncated. " EDITED_ADVICE,
+               lines);
 }
 
 static bool run(struct importer *im, const char *path)
 {
     char where[40] = "";
-    if (!upload_begin(&im->upload, im->books)) {
+    if (!upload_begin(&im->upload, im->client)) {
         return false;
     }
     if (!read_records(im)) {
@@ -137,24 +140,25 @@ static bool run(struct importer *im, const char *path)
     } else if (upload_commit(&im->upload)) {
         return true;
     }
-    if (im->books->is_transient) {
-        return books_fail(im->books, "%s. When that is resolved, run the same command again", im->books->error);
+    if (im->client->is_transient) {
+        return ledger_client_fail(im->client, "%s. When that is resolved, run the same command again",
+                                  im->client->error);
     }
     const uint64_t line = im->upload.refused_line > 0 ? im->upload.refused_line : im->line;
     if (line > 0) {
         snprintf(where, sizeof where, ", line %" PRIu64, line);
     }
-    return books_fail(im->books, "%s%s: %s%s", path, where, im->books->error,
-                      strstr(im->books->error, UNCHANGED) != NULL ? "" : UNCHANGED);
+    return ledger_client_fail(im->client, "%s%s: %s%s", path, where, im->client->error,
+                              strstr(im->client->error, UNCHANGED) != NULL ? "" : UNCHANGED);
 }
 
-int action_import(struct books *books, const struct ledger_options *options)
+int action_import(struct ledger_client *client, const struct ledger_options *options)
 {
     const char *path = options->operand;
     const bool is_piped = strcmp(path, "-") == 0;
-    struct importer im = {.books = books, .is_edited = options->edited, .file = is_piped ? stdin : fopen(path, "re")};
+    struct importer im = {.client = client, .is_edited = options->edited, .file = is_piped ? stdin : fopen(path, "re")};
     if (im.file == NULL) {
-        books_fail(books, "%s: %s", path, strerror(errno));
+        ledger_client_fail(client, "%s: %s", path, strerror(errno));
         return EXIT_FAILED;
     }
     im.text = record_allocated(malloc(LINE_BYTES_MAX + 1));
@@ -163,7 +167,7 @@ int action_import(struct books *books, const struct ledger_options *options)
     if (ok && options->format == LISTING_JSON) {
         json_print(json_pack("{s:I, s:b}", "records", (json_int_t)im.upload.records, "existed", im.upload.existed));
     } else if (ok) {
-        printf("%.*s: %" PRIu64 " records %s\n", RECORD_SHOWN(books->key), im.upload.records,
+        printf("%.*s: %" PRIu64 " records %s\n", RECORD_SHOWN(client->key), im.upload.records,
                im.upload.existed ? "were imported before" : "imported");
     }
     (void)fclose(im.file);

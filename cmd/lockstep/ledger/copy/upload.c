@@ -5,7 +5,7 @@
 #include <sys/random.h>
 #include <xxhash.h>
 
-#define HEAD_WORDS 7u
+#define HEAD_ARGS 7u
 #define TOKEN_BYTES 5u
 #define ONLY_RECORD "ERR record 1:" /* counts within one command, which would mislead beside a line number */
 
@@ -14,7 +14,7 @@ static uint64_t hash_of(const struct record *record)
 {
     uint64_t hash = 0;
     for (unsigned i = 0; i < record->n; i++) {
-        if (record_compare(record->names[i], request_word("id")) == 0 && record_has(record, "type", "ledger")) {
+        if (record_compare(record->names[i], request_arg("id")) == 0 && record_has(record, "type", "ledger")) {
             break;
         }
         hash = XXH3_64bits_withSeed(record->names[i].iov_base, record->names[i].iov_len, hash);
@@ -23,35 +23,35 @@ static uint64_t hash_of(const struct record *record)
     return hash;
 }
 
-static bool call(struct books *books, const char *token, const char *step)
+static bool call(struct ledger_client *client, const char *token, const char *step)
 {
-    return books_call(books,
-                      token[0] != '\0' ? BOOKS_WORDS("LEDGER.IMPORT", books_key, "TOKEN", token, step)
-                                       : BOOKS_WORDS("LEDGER.IMPORT", books_key, step),
-                      NULL);
+    return ledger_client_call(client,
+                              token[0] != '\0' ? LEDGER_ARGS("LEDGER.IMPORT", ledger_key_arg, "TOKEN", token, step)
+                                               : LEDGER_ARGS("LEDGER.IMPORT", ledger_key_arg, step),
+                              NULL);
 }
 
 static bool begin(struct upload *u)
 {
     uint64_t token = 0;
     if (getrandom(&token, TOKEN_BYTES, 0) != TOKEN_BYTES) {
-        return books_fail(u->books, "getrandom: %s", strerror(errno));
+        return ledger_client_fail(u->client, "getrandom: %s", strerror(errno));
     }
     (void)record_digits(u->token, token + 1);
-    if (call(u->books, u->token, "BEGIN")) {
+    if (call(u->client, u->token, "BEGIN")) {
         return true;
     }
     u->token[0] = '\0';
-    return books_got(u->books, "ERR syntax") && call(u->books, "", "BEGIN");
+    return ledger_client_error_is(u->client, "ERR syntax") && call(u->client, "", "BEGIN");
 }
 
-bool upload_begin(struct upload *u, struct books *books)
+bool upload_begin(struct upload *u, struct ledger_client *client)
 {
-    *u = (struct upload){.books = books, .existed = books_info(books, &(struct record){0})};
-    if (books_got(books, "WRONGTYPE")) {
-        return books_fail(books, "the key exists, and is no ledger: delete it, or choose another key");
+    *u = (struct upload){.client = client, .existed = ledger_client_info(client, &(struct record){0})};
+    if (ledger_client_error_is(client, "WRONGTYPE")) {
+        return ledger_client_fail(client, "the key exists, and is no ledger: delete it, or choose another key");
     }
-    return u->existed || (books_got(books, "NOLEDGER") && call(books, "", "ABORT") && begin(u));
+    return u->existed || (ledger_client_error_is(client, "NOLEDGER") && call(client, "", "ABORT") && begin(u));
 }
 
 static void added_cb(void *ctx, uint64_t line, const struct reply_item *reply)
@@ -59,9 +59,9 @@ static void added_cb(void *ctx, uint64_t line, const struct reply_item *reply)
     struct upload *u = ctx;
     if (reply_is_error(reply) && u->refused_line == 0) {
         u->refused_line = line;
-        books_refused(u->books, reply);
-        if (books_got(u->books, ONLY_RECORD)) {
-            books_fail(u->books, "%s", u->books->error + sizeof ONLY_RECORD);
+        ledger_client_refused(u->client, reply);
+        if (ledger_client_error_is(u->client, ONLY_RECORD)) {
+            ledger_client_fail(u->client, "%s", u->client->error + sizeof ONLY_RECORD);
         }
     }
 }
@@ -69,13 +69,13 @@ static void added_cb(void *ctx, uint64_t line, const struct reply_item *reply)
 /* One record for each command, so that an error names its line. */
 bool upload_add(struct upload *u, const struct record *record, uint64_t line)
 {
-    struct books *books = u->books;
+    struct ledger_client *client = u->client;
     char sequence[RECORD_DIGITS_MAX], fields[RECORD_DIGITS_MAX];
-    struct iovec argv[HEAD_WORDS + 2 * RECORD_FIELDS_MAX] = {request_word("LEDGER.IMPORT"), books->key,
-                                                             request_word("TOKEN"), request_word(u->token)};
+    struct iovec argv[HEAD_ARGS + 2 * RECORD_FIELDS_MAX] = {request_arg("LEDGER.IMPORT"), client->key,
+                                                            request_arg("TOKEN"), request_arg(u->token)};
     struct target_request request = {
-        .database = books->database, .argv = argv, .argc = u->token[0] != '\0' ? 4 : 2, .tag = line};
-    argv[request.argc++] = request_word("ADD");
+        .database = client->database, .argv = argv, .argc = u->token[0] != '\0' ? 4 : 2, .tag = line};
+    argv[request.argc++] = request_arg("ADD");
     argv[request.argc++] = record_digits(sequence, ++u->records);
     argv[request.argc++] = record_digits(fields, record->n);
     if (u->existed) {
@@ -86,21 +86,22 @@ bool upload_add(struct upload *u, const struct record *record, uint64_t line)
         argv[request.argc++] = record->names[i];
         argv[request.argc++] = record->values[i];
     }
-    books->target->answered = added_cb;
-    books->target->ctx = u;
-    return target_add(books->target, &request) ? u->refused_line == 0 : books_unreachable(books);
+    client->target->answered = added_cb;
+    client->target->ctx = u;
+    return target_add(client->target, &request) ? u->refused_line == 0 : ledger_client_unreachable(client);
 }
 
 static bool is_equal(struct upload *u)
 {
-    char cursor[BOOKS_CURSOR_MAX] = "0";
+    char cursor[LEDGER_CLIENT_CURSOR_MAX] = "0";
     uint64_t sum = 0;
     do {
         struct reply_cursor page;
         struct iovec reply, fields;
         struct record record;
-        if (!books_call(u->books, BOOKS_WORDS("LEDGER.EXPORT", books_key, cursor, "COUNT", "1000"), &reply) ||
-            !books_page(u->books, reply, cursor, &page)) {
+        if (!ledger_client_call(u->client, LEDGER_ARGS("LEDGER.EXPORT", ledger_key_arg, cursor, "COUNT", "1000"),
+                                &reply) ||
+            !ledger_client_page(u->client, reply, cursor, &page)) {
             return false;
         }
         for (record.n = 0; record_take_value(&page, &fields) && record_append_reply(&record, fields); record.n = 0) {
@@ -112,14 +113,15 @@ static bool is_equal(struct upload *u)
 
 bool upload_commit(struct upload *u)
 {
-    struct books *books = u->books;
+    struct ledger_client *client = u->client;
     if (u->existed) {
         return is_equal(u) ||
-               books_fail(books, "the key has a ledger already, which differs or has changed since its import. It was "
-                                 "left as it is: to replace it, remove it with LEDGER.DROP");
+               ledger_client_fail(client,
+                                  "the key has a ledger already, which differs or has changed since its import. It was "
+                                  "left as it is: to replace it, remove it with LEDGER.DROP");
     }
-    if ((target_finish(books->target) || books_unreachable(books)) && u->refused_line == 0 &&
-        call(books, u->token, "COMMIT")) {
+    if ((target_finish(client->target) || ledger_client_unreachable(client)) && u->refused_line == 0 &&
+        call(client, u->token, "COMMIT")) {
         return true;
     }
     upload_abort(u);
@@ -128,8 +130,8 @@ bool upload_commit(struct upload *u)
 
 void upload_abort(struct upload *u)
 {
-    struct books quiet = *u->books;
-    if (!u->existed && (target_finish(quiet.target) || books_unreachable(&quiet))) {
+    struct ledger_client quiet = *u->client;
+    if (!u->existed && (target_finish(quiet.target) || ledger_client_unreachable(&quiet))) {
         (void)call(&quiet, u->token, "ABORT");
     }
 }

@@ -3,7 +3,7 @@
 #ifndef LOCKSTEP_LOCKSTEP_LEDGER_COPY_UPLOAD_H
 #define LOCKSTEP_LOCKSTEP_LEDGER_COPY_UPLOAD_H
 
-#include "cmd/lockstep/ledger/books.h"
+#include "cmd/lockstep/ledger/ledger_client.h"
 
 struct upload {
     /* public, read only */
@@ -11,13 +11,13 @@ struct upload {
     uint64_t refused_line; /* of the record that client->error is about; 0: none */
     bool existed;
     /* private */
-    struct books *books;
+    struct ledger_client *client;
     char token[RECORD_DIGITS_MAX]; /* identifies this import; "": the cluster is below feature level 10 */
     uint64_t sum;                  /* of the records' hashes: their order differs between clusters */
 };
 
 /* Discards what an interrupted import has left. If it succeeds, upload_commit or upload_abort must follow. */
-bool upload_begin(struct upload *upload, struct books *books);
+bool upload_begin(struct upload *upload, struct ledger_client *client);
 /* `line` counts from 1. Records are pipelined, so a failure may be that of an earlier one. */
 bool upload_add(struct upload *upload, const struct record *record, uint64_t line);
 bool upload_commit(struct upload *upload);

@@ -7,14 +7,14 @@
 static void add(struct change *c, struct iovec word)
 {
     lines_add(&c->words, word.iov_base, word.iov_len);
-    if (c->argc++ < CHANGE_WORDS_MAX) {
+    if (c->argc++ < CHANGE_ARGS_MAX) {
         c->argv[c->argc - 1].iov_len = word.iov_len;
     }
 }
 
 static void add_text(struct change *c, const char *text)
 {
-    add(c, request_word(text));
+    add(c, request_arg(text));
 }
 
 static void add_number(struct change *c, uint64_t number)
@@ -30,7 +30,7 @@ static void add_setting(struct change *c, struct iovec text)
         char *at = text.iov_base, *blank = is_unit ? NULL : memchr(at, ' ', text.iov_len);
         const struct iovec word = {at, blank != NULL ? (size_t)(blank - at) : text.iov_len};
         add(c, word);
-        is_unit = record_compare(word, request_word("UNIT")) == 0;
+        is_unit = record_compare(word, request_arg("UNIT")) == 0;
         text = blank != NULL ? (struct iovec){blank + 1, text.iov_len - word.iov_len - 1} : (struct iovec){0};
     }
 }
@@ -44,8 +44,8 @@ static void begin(struct change *c, const struct record *entry, bool is_transfer
     add_number(c, journal_id_ms(record_get(entry, "entry")));
     add_number(c, c->is_exact ? record_number(entry, "n") : 0);
     add_text(c, c->previous.n > 0 ? c->previous.id : "0");
-    add(c, is_transfer                          ? request_word("transfer")
-           : record_has(entry, "kind", "floor") ? request_word("open")
+    add(c, is_transfer                          ? request_arg("transfer")
+           : record_has(entry, "kind", "floor") ? request_arg("open")
                                                 : record_get(entry, "kind"));
     add(c, c->key);
     add(c, id.iov_len > 0 ? id : record_get(entry, "from"));
@@ -73,7 +73,7 @@ static void finish(struct change *c, const struct record *entry)
         add_text(c, "WITHSTATUS");
     }
     char *at = c->words.data;
-    for (unsigned i = 0; i < c->argc && i < CHANGE_WORDS_MAX; at += c->argv[i++].iov_len) {
+    for (unsigned i = 0; i < c->argc && i < CHANGE_ARGS_MAX; at += c->argv[i++].iov_len) {
         c->argv[i].iov_base = at;
     }
     journal_position_set(&c->previous, entry);
@@ -98,7 +98,7 @@ bool change_add(struct change *c, const struct record *entry)
     if (c->is_whole) {
         finish(c, entry);
     }
-    return c->argc <= CHANGE_WORDS_MAX;
+    return c->argc <= CHANGE_ARGS_MAX;
 }
 
 void change_fini(struct change *c)

@@ -4,7 +4,7 @@
 
 #include "cmd/lockstep/ledger/journal.h"
 
-#define CHANGE_WORDS_MAX 80u
+#define CHANGE_ARGS_MAX 80u
 
 /* Starts as zeros but for what is public. */
 struct change {
@@ -16,7 +16,7 @@ struct change {
     /* public, read only: valid once `is_whole` is set */
     bool is_whole;
     unsigned argc;
-    struct iovec argv[CHANGE_WORDS_MAX];
+    struct iovec argv[CHANGE_ARGS_MAX];
     /* private */
     struct lines words, memo;
 };

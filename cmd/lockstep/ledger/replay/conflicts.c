@@ -41,7 +41,7 @@ static bool is_decision(const struct record *entry, uint64_t end_ms)
 
 /* A subject counts the journal's entries that the archive has yet to explain. A client's decision counts twice, so it
  * never is. */
-bool conflicts_init(struct conflicts *c, struct books *books, struct journal_position fork, uint64_t end_ms)
+bool conflicts_init(struct conflicts *c, struct ledger_client *client, struct journal_position fork, uint64_t end_ms)
 {
     struct lines page = {0}, room = {0};
     enum journal_status status;
@@ -50,7 +50,7 @@ bool conflicts_init(struct conflicts *c, struct books *books, struct journal_pos
     do {
         before = fork.n;
         page.len = 0;
-        status = journal_fetch(books, &fork, &page, NULL);
+        status = journal_fetch(client, &fork, &page, NULL);
         for (size_t at = 0; record_from_lines(&entry, &page, &at, &room);) {
             if (record_get(&entry, "id").iov_len == 0) {
                 struct counted *subject = named_add(&c->subjects, subject_of(&entry), sizeof *subject);
@@ -62,7 +62,7 @@ bool conflicts_init(struct conflicts *c, struct books *books, struct journal_pos
     free(page.data);
     free(room.data);
     return status == JOURNAL_OK ||
-           (status != JOURNAL_FAILED && books_fail(books, "the journal was trimmed or replaced meanwhile"));
+           (status != JOURNAL_FAILED && ledger_client_fail(client, "the journal was trimmed or replaced meanwhile"));
 }
 
 void conflicts_fini(struct conflicts *c)
@@ -73,7 +73,7 @@ void conflicts_fini(struct conflicts *c)
     free(c->name.data);
 }
 
-enum conflict conflicts_judge(struct conflicts *c, const struct record *entry)
+enum conflict conflicts_check(struct conflicts *c, const struct record *entry)
 {
     struct iovec id = record_get(entry, "id");
     char text[TIMED_ID_TEXT_MAX];

@@ -9,16 +9,17 @@
 struct conflicts {
     /* private */
     void *subjects, *settings; /* of the journal's entries since the fork */
-    void *ids;                 /* the ids that conflicts_judge has seen */
+    void *ids;                 /* the ids that conflicts_check has seen */
     struct lines name;
 };
 
 /* Reads the journal after the fork. The archive ends at `end_ms`. */
-bool conflicts_init(struct conflicts *conflicts, struct books *books, struct journal_position fork, uint64_t end_ms);
+bool conflicts_init(struct conflicts *conflicts, struct ledger_client *client, struct journal_position fork,
+                    uint64_t end_ms);
 void conflicts_fini(struct conflicts *conflicts);
 
 enum conflict { CONFLICT_NONE, CONFLICT_PRESENT, CONFLICT_NEWER_SETTING, CONFLICT_REUSED_ID };
 /* For one entry of each archived change, in their order. */
-enum conflict conflicts_judge(struct conflicts *conflicts, const struct record *entry);
+enum conflict conflicts_check(struct conflicts *conflicts, const struct record *entry);
 
 #endif

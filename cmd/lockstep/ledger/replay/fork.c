@@ -5,8 +5,8 @@
 #include <string.h>
 
 struct comparison {
-    struct books *books, offline;
-    struct history archive;
+    struct ledger_client *client, offline;
+    struct ledger_reader archive;
     struct journal_info info;
     struct journal_position base; /* the journal is not trimmed beyond it */
     struct journal_position read; /* the end of `page` */
@@ -18,11 +18,12 @@ struct comparison {
 
 static bool fail_foreign(struct comparison *c)
 {
-    return books_fail(c->books,
-                      "the archive does not have the ledger's entry %" PRIu64
-                      ": it is of another ledger or was edited, or files are missing, or the journal was trimmed "
-                      "beyond the restored point",
-                      c->base.n > 0 ? c->base.n : 1);
+    return ledger_client_fail(
+        c->client,
+        "the archive does not have the ledger's entry %" PRIu64
+        ": it is of another ledger or was edited, or files are missing, or the journal was trimmed "
+        "beyond the restored point",
+        c->base.n > 0 ? c->base.n : 1);
 }
 
 /* Compares the journal's next entry. */
@@ -32,7 +33,7 @@ static bool compare(struct comparison *c, const struct journal_position *archive
     struct record entry;
     if (c->at == c->page.len) {
         c->at = c->page.len = 0;
-        const enum journal_status status = journal_fetch(c->books, &c->read, &c->page, NULL);
+        const enum journal_status status = journal_fetch(c->client, &c->read, &c->page, NULL);
         if (status != JOURNAL_OK) {
             return status != JOURNAL_FAILED && fail_foreign(c);
         }
@@ -46,7 +47,7 @@ static bool compare(struct comparison *c, const struct journal_position *archive
 
 static bool take_entry(struct comparison *c, struct fork *f)
 {
-    const struct history *h = &c->archive;
+    const struct ledger_reader *h = &c->archive;
     const bool is_first = f->end.n == 0;
     journal_position_set(&f->end, &h->entry);
     if ((is_first && h->n > c->base.n + 1) || (h->n == c->base.n && strcmp(f->end.id, c->base.id) != 0)) {
@@ -80,13 +81,14 @@ static bool check_kinship(struct comparison *c, struct fork *f)
     f->is_same_chain = chain_is_same_ledger(&c->archive.chain, &c->info.start);
     f->has_other_chain = c->archive.chain.exists && !f->is_same_chain;
     if (f->end.n == 0 && c->base.n == 0 && c->info.added > 0) {
-        return books_fail(c->books, "the archive has no entries: check its files, or replay without this ledger");
+        return ledger_client_fail(c->client,
+                                  "the archive has no entries: check its files, or replay without this ledger");
     }
     if (f->end.n < c->base.n) {
         return fail_foreign(c);
     }
     if (f->is_same_chain && c->chain.exists) {
-        return journal_chain_at(c->books, c->chain.n, &live) &&
+        return journal_chain_at(c->client, c->chain.n, &live) &&
                (chain_is_same_point(&live, &c->chain) || fail_foreign(c));
     }
     return f->common.hash != 0 || c->info.added == 0 || fail_foreign(c);
@@ -100,7 +102,7 @@ static bool check_used(struct comparison *c, struct fork *f)
     for (uint64_t before = UINT64_MAX; f->common.n < f->end.n && !f->is_used && c->read.n != before;) {
         before = c->read.n;
         c->page.len = 0;
-        const enum journal_status status = journal_fetch(c->books, &c->read, &c->page, NULL);
+        const enum journal_status status = journal_fetch(c->client, &c->read, &c->page, NULL);
         if (status != JOURNAL_OK) {
             return status != JOURNAL_FAILED && fail_foreign(c);
         }
@@ -115,12 +117,12 @@ static bool check_used(struct comparison *c, struct fork *f)
 static void find_restored_time(struct comparison *c, struct fork *f)
 {
     struct segments *segments = &c->archive.segments;
-    const uint64_t unsealed = journal_id_ms(request_word(c->info.seal)) + 1;
+    const uint64_t unsealed = journal_id_ms(request_arg(c->info.seal)) + 1;
     struct segment first = {0};
     f->restored_ms = f->lost_ms;
     if (unsealed <= segments->last && segment_read(segments, unsealed, &first) && first.chain.exists &&
-        journal_id_ms(request_word(first.first.id)) < f->lost_ms) {
-        f->restored_ms = journal_id_ms(request_word(first.first.id));
+        journal_id_ms(request_arg(first.first.id)) < f->lost_ms) {
+        f->restored_ms = journal_id_ms(request_arg(first.first.id));
     }
     free(first.content.data);
 }
@@ -128,24 +130,24 @@ static void find_restored_time(struct comparison *c, struct fork *f)
 /* An interrupted replay may have passed the head. */
 static bool seek(struct comparison *c, const struct chain *head)
 {
-    struct history *h = &c->archive;
+    struct ledger_reader *h = &c->archive;
     uint64_t number = 0;
     if (!head->exists || head->n >= c->base.n) {
-        return segments_list(&h->segments) && history_seek(h, journal_id_ms(request_word(c->base.id)));
+        return segments_list(&h->segments) && ledger_reader_seek(h, journal_id_ms(request_arg(c->base.id)));
     }
     const bool ok = segments_list(&h->segments) && segments_seek(&h->segments, UINT64_MAX, head->n + 1, &number);
-    history_seek_segment(h, number);
+    ledger_reader_seek_segment(h, number);
     return ok;
 }
 
 static bool walk(struct comparison *c, const char *place, const struct chain *head, struct fork *f)
 {
-    struct history *h = &c->archive;
-    enum history_status status = HISTORY_FAILED;
-    if (!history_init(h, &c->offline, place, false)) {
-        return books_fail(c->books, "%s", c->offline.error);
+    struct ledger_reader *h = &c->archive;
+    enum ledger_reader_status status = LEDGER_READER_FAILED;
+    if (!ledger_reader_init(h, &c->offline, place, false)) {
+        return ledger_client_fail(c->client, "%s", c->offline.error);
     }
-    if (!journal_info(c->books, h->segments.consumer, &c->info)) {
+    if (!journal_info(c->client, h->segments.consumer, &c->info)) {
         return false;
     }
     c->base = c->info.has_consumer ? c->info.acknowledged : c->info.trimmed;
@@ -153,33 +155,34 @@ static bool walk(struct comparison *c, const char *place, const struct chain *he
     c->read = c->base;
     *f = (struct fork){.common = c->base, .has_consumer = c->info.has_consumer, .lost_ms = UINT64_MAX};
     const bool ok = seek(c, head);
-    while (ok && (status = history_next(h)) == HISTORY_ENTRY) {
+    while (ok && (status = ledger_reader_next(h)) == LEDGER_READER_ENTRY) {
         c->has_met_head = c->has_met_head || chain_is_same_point(&h->chain, head);
         if (h->n > c->base.n && h->n <= head->n && h->before.n + 1 != h->chain.n) {
-            return books_fail(c->books,
-                              "--head does not cover entry %" PRIu64
-                              ": the files were edited, or the backup is older than the hash chain",
-                              h->n);
+            return ledger_client_fail(c->client,
+                                      "--head does not cover entry %" PRIu64
+                                      ": the files were edited, or the backup is older than the hash chain",
+                                      h->n);
         }
         if (!take_entry(c, f)) {
             return false;
         }
     }
-    if (status != HISTORY_END) {
-        return books_fail(c->books, "%s", c->offline.error);
+    if (status != LEDGER_READER_END) {
+        return ledger_client_fail(c->client, "%s", c->offline.error);
     }
-    return !head->exists || c->has_met_head || books_fail(c->books, "the archive's entries don't lead to --head");
+    return !head->exists || c->has_met_head ||
+           ledger_client_fail(c->client, "the archive's entries don't lead to --head");
 }
 
-bool fork_find(struct books *books, const char *place, const struct chain *head, struct fork *fork)
+bool fork_find(struct ledger_client *client, const char *place, const struct chain *head, struct fork *fork)
 {
-    struct comparison c = {.books = books, .offline = {.key = books->key, .database = books->database}};
+    struct comparison c = {.client = client, .offline = {.key = client->key, .database = client->database}};
     const bool ok = walk(&c, place, head, fork) && check_kinship(&c, fork) && check_used(&c, fork);
     if (ok) {
         find_restored_time(&c, fork);
         memcpy(fork->refusals, c.archive.segment.refusals, sizeof fork->refusals);
     }
-    history_fini(&c.archive);
+    ledger_reader_fini(&c.archive);
     free(c.page.data);
     free(c.room.data);
     return ok;

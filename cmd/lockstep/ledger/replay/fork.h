@@ -4,7 +4,7 @@
 #define LOCKSTEP_LOCKSTEP_LEDGER_REPLAY_FORK_H
 
 #include "cmd/lockstep/ledger/actions.h"
-#include "cmd/lockstep/ledger/history.h"
+#include "cmd/lockstep/ledger/ledger_reader.h"
 
 struct fork {
     struct journal_position common, end; /* the last common entry, and the archive's last entry */
@@ -19,6 +19,6 @@ struct fork {
     uint64_t watermark_ms;           /* the highest in the files from `common` on */
 };
 /* The archive must lead to `head`, if that exists. */
-bool fork_find(struct books *books, const char *place, const struct chain *head, struct fork *fork);
+bool fork_find(struct ledger_client *client, const char *place, const struct chain *head, struct fork *fork);
 
 #endif

@@ -57,7 +57,7 @@ bool half_is_alone(const struct half *half)
 struct reader {
     struct replay *replay;
     struct replay_ledger *ledger;
-    struct history history;
+    struct ledger_reader reader;
     struct clearing_units units;
     uint64_t change_n; /* the first entry of the current change */
 };
@@ -78,13 +78,13 @@ static bool take_account(struct reader *rd, struct iovec account, money_t amount
 {
     struct replay *r = rd->replay;
     struct replay_ledger *l = rd->ledger;
-    const struct iovec id = record_get(&rd->history.entry, "id");
+    const struct iovec id = record_get(&rd->reader.entry, "id");
     struct iovec partner;
-    if (!clearing_partner(&rd->units, &l->books, account, &partner)) {
+    if (!clearing_partner(&rd->units, &l->client, account, &partner)) {
         return false;
     }
     if (partner.iov_base == NULL || id.iov_len > UINT8_MAX || account.iov_len > UINT8_MAX ||
-        record_compare(partner, l->books.key) == 0) {
+        record_compare(partner, l->client.key) == 0) {
         return true;
     }
     char *end = (char *)partner.iov_base + partner.iov_len;
@@ -96,7 +96,7 @@ static bool take_account(struct reader *rd, struct iovec account, money_t amount
     }
     const unsigned index = clearing_key_index(r->options, partner);
     const struct half half = {.n = rd->change_n,
-                              .ms = rd->history.ms,
+                              .ms = rd->reader.ms,
                               .ledger = l,
                               .partner = index < r->n ? &r->ledgers[index] : NULL,
                               .state = rd->change_n <= l->fork.common.n ? HALF_MADE : HALF_LOST,
@@ -113,11 +113,11 @@ static bool take_account(struct reader *rd, struct iovec account, money_t amount
 
 static bool take_entry(struct reader *rd)
 {
-    const struct history *h = &rd->history;
+    const struct ledger_reader *h = &rd->reader;
     struct journal_leg leg;
     rd->change_n = rd->change_n > 0 ? rd->change_n : h->n;
     clearing_units_follow(&rd->units, &h->entry);
-    if (!journal_leg_of(&rd->ledger->books, &h->entry, &leg) ||
+    if (!journal_leg_of(&rd->ledger->client, &h->entry, &leg) ||
         (leg.moves && leg.amount != 0 &&
          !(take_account(rd, leg.accounts[JOURNAL_FROM], -leg.amount) &&
            take_account(rd, leg.accounts[JOURNAL_TO], leg.amount)))) {
@@ -130,20 +130,20 @@ static bool take_entry(struct reader *rd)
 /* Reads the lost entries, and the earlier ones from this time on. */
 static bool read_archive(struct replay *r, struct replay_ledger *l, uint64_t from_ms)
 {
-    struct books offline = {.key = l->books.key, .database = l->books.database};
+    struct ledger_client offline = {.key = l->client.key, .database = l->client.database};
     struct reader rd = {.replay = r, .ledger = l};
-    struct history *h = &rd.history;
-    if (l->fork.common.n == l->fork.end.n && journal_id_ms(request_word(l->fork.end.id)) < from_ms) {
+    struct ledger_reader *h = &rd.reader;
+    if (l->fork.common.n == l->fork.end.n && journal_id_ms(request_arg(l->fork.end.id)) < from_ms) {
         return true;
     }
-    bool ok = true, is_read = history_init(h, &offline, l->place, false) &&
-                              history_seek(h, from_ms < l->fork.lost_ms ? from_ms : l->fork.lost_ms);
-    while (ok && is_read && h->n < l->fork.end.n && (is_read = history_next(h) == HISTORY_ENTRY)) {
+    bool ok = true, is_read = ledger_reader_init(h, &offline, l->place, false) &&
+                              ledger_reader_seek(h, from_ms < l->fork.lost_ms ? from_ms : l->fork.lost_ms);
+    while (ok && is_read && h->n < l->fork.end.n && (is_read = ledger_reader_next(h) == LEDGER_READER_ENTRY)) {
         ok = (h->n <= l->fork.common.n && h->ms < from_ms) || take_entry(&rd);
     }
-    history_fini(h);
+    ledger_reader_fini(h);
     clearing_units_fini(&rd.units);
-    return is_read ? ok : books_fail(&l->books, "%s", offline.error);
+    return is_read ? ok : ledger_client_fail(&l->client, "%s", offline.error);
 }
 
 /* --- Pairing ------------------------------------------------------------------------------------------------------ */
@@ -244,7 +244,7 @@ bool halves_collect(struct replay *r)
 /* --- The cut ------------------------------------------------------------------------------------------------------ */
 
 /* Leaves out the ledger's changes from this half on. The mates of these are appended to `alone`. */
-static void cut_at(const struct half *half, struct lines *alone)
+static void set_cutoff(const struct half *half, struct lines *alone)
 {
     struct replay_ledger *l = half->ledger;
     struct half *later;
@@ -258,13 +258,13 @@ static void cut_at(const struct half *half, struct lines *alone)
     }
 }
 
-void halves_cut(struct replay *r)
+void halves_choose_cutoff(struct replay *r)
 {
     struct lines alone = {0};
     for (const struct replay_ledger *l = r->ledgers; l < r->ledgers + r->n; l++) {
         for (size_t i = 0; i < halves_count(l); i++) {
             if (half_is_alone(halves_begin(l) + i)) {
-                cut_at(halves_begin(l) + i, &alone);
+                set_cutoff(halves_begin(l) + i, &alone);
             }
         }
     }
@@ -272,7 +272,7 @@ void halves_cut(struct replay *r)
         const struct half *half;
         alone.len -= sizeof(struct half *);
         memcpy((void *)&half, alone.data + alone.len, sizeof(struct half *));
-        cut_at(half, &alone);
+        set_cutoff(half, &alone);
     }
     free(alone.data);
 }
@@ -296,7 +296,7 @@ static void check_half(struct replay *r, const struct half *half, bool sums_diff
 
 bool halves_check(struct replay *r)
 {
-    json_t *sums = clearing_compare_sums(r->books, r->options, true);
+    json_t *sums = clearing_compare_sums(r->client, r->options, true);
     const json_t *messages = json_object_get(sums, "messages");
     if (sums == NULL) {
         return false;

@@ -32,7 +32,7 @@ struct half {
 /* Fills `halves` of all ledgers, whose forks are known. */
 bool halves_collect(struct replay *replay);
 /* Sets `cut_n` of all ledgers. */
-void halves_cut(struct replay *replay);
+void halves_choose_cutoff(struct replay *replay);
 
 static inline struct half *halves_begin(const struct replay_ledger *ledger)
 {

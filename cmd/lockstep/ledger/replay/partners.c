@@ -18,7 +18,7 @@ struct asker {
     struct replay *replay;
     struct replay_ledger *ledger;
     void *partners;
-    char denial[BOOKS_ERROR_MAX]; /* the first error; "": none */
+    char denial[LEDGER_CLIENT_ERROR_MAX]; /* the first error; "": none */
 };
 
 /* A ledger that is newer than the backup has an archive. That of a single ledger's partner is sought beside its own. */
@@ -26,7 +26,7 @@ static enum half_answer seek_archive(const struct asker *a, struct iovec partner
 {
     const char *own = a->replay->options->keys[a->ledger - a->replay->ledgers], *pattern = a->replay->options->operand;
     char key[PATH_MAX], guess[PATH_MAX], place[PATH_MAX];
-    struct books books = {.key = partner, .database = a->ledger->books.database};
+    struct ledger_client client = {.key = partner, .database = a->ledger->client.database};
     struct segments segments;
     if (strstr(pattern, LEDGER_KEY_MARK) == NULL) {
         const char *last = NULL;
@@ -40,14 +40,14 @@ static enum half_answer seek_archive(const struct asker *a, struct iovec partner
         pattern = guess;
     }
     snprintf(key, sizeof key, "%.*s", RECORD_SHOWN(partner));
-    const bool is_read =
-        segments_init(&segments, &books, ledger_place(place, pattern, key)) && segments_read_label(&segments);
+    const bool is_read = segments_init(&segments, &client, ledger_archive_location(place, pattern, key)) &&
+                         segments_read_label(&segments);
     const bool exists = segments.consumer[0] != '\0';
     segments_fini(&segments);
     if (!is_read) {
-        books_fail(&a->ledger->books,
-                   "%s. If %s is no ledger, let this user read that place, or replay the ledgers one by one",
-                   books.error, key);
+        ledger_client_fail(&a->ledger->client,
+                           "%s. If %s is no ledger, let this user read that place, or replay the ledgers one by one",
+                           client.error, key);
     }
     return !is_read ? ANSWER_DENIED : exists ? ANSWER_LACKS : ANSWER_NO_PAYMENT;
 }
@@ -55,23 +55,23 @@ static enum half_answer seek_archive(const struct asker *a, struct iovec partner
 static void note_denial(struct asker *a)
 {
     if (a->denial[0] == '\0') {
-        memcpy(a->denial, a->ledger->books.error, sizeof a->denial);
+        memcpy(a->denial, a->ledger->client.error, sizeof a->denial);
     }
 }
 
 static bool read_partner(struct asker *a, struct partner *p, struct iovec id)
 {
-    const struct iovec argv[] = {request_word("LEDGER.INFO"), p->key.name};
-    struct books *books = &a->ledger->books;
+    const struct iovec argv[] = {request_arg("LEDGER.INFO"), p->key.name};
+    struct ledger_client *client = &a->ledger->client;
     struct record info = {0};
     p->is_known = true;
-    p->can_answer = books_request(books, argv, 2);
+    p->can_answer = ledger_client_request(client, argv, 2);
     if (p->can_answer) {
-        (void)record_append_reply(&info, books_inside(books));
+        (void)record_append_reply(&info, ledger_client_reply(client));
         const uint64_t watermark_ms = record_number(&info, "watermark"),
                        trimmed_ms = journal_id_ms(record_get(&info, "last-trimmed")) + CLEARING_SKEW_MS;
         p->forgotten_ms = trimmed_ms < watermark_ms ? trimmed_ms : watermark_ms;
-    } else if (books_got(books, "NOLEDGER") || books_got(books, "WRONGTYPE")) {
+    } else if (ledger_client_error_is(client, "NOLEDGER") || ledger_client_error_is(client, "WRONGTYPE")) {
         p->answer = seek_archive(a, p->key.name);
     } else {
         p->answer = ANSWER_DENIED;
@@ -85,14 +85,14 @@ static bool read_partner(struct asker *a, struct partner *p, struct iovec id)
                     "\"%.*s\", count as ordinary ones. If that was a ledger, they lack their other halves",
                     RECORD_SHOWN(p->key.name), RECORD_SHOWN(id));
     }
-    return p->can_answer || !books->is_transient;
+    return p->can_answer || !client->is_transient;
 }
 
 /* The partner may have used the id for something else since the restore. Trimmed legs can't be compared, and those of a
  * hold have the reserved amounts. */
 static bool is_other_half(const struct asker *a, const struct half *half, const struct record *transfer)
 {
-    const struct iovec key = a->ledger->books.key, suffix = half_suffix(a->replay, half);
+    const struct iovec key = a->ledger->client.key, suffix = half_suffix(a->replay, half);
     struct reply_cursor legs = record_inside(record_get(transfer, "legs"));
     struct lines name = {0};
     money_t sum = 0, amount;
@@ -121,17 +121,18 @@ static void answered_cb(void *ctx, uint64_t tag, const struct reply_item *reply)
     struct record transfer = {0};
     if (reply_is_error(reply) && !reply_has_code(reply, "IDEXPIRED")) {
         half->answer = ANSWER_DENIED;
-        (void)books_refused(&a->ledger->books, reply);
+        (void)ledger_client_refused(&a->ledger->client, reply);
         note_denial(a);
     } else if (reply_is_aggregate(reply) && !reply->is_null &&
-               record_append_reply(&transfer, books_inside(&a->ledger->books)) && is_other_half(a, half, &transfer)) {
+               record_append_reply(&transfer, ledger_client_reply(&a->ledger->client)) &&
+               is_other_half(a, half, &transfer)) {
         half->answer = ANSWER_HAS;
     }
 }
 
 static bool ask(struct asker *a, struct half *half, uint64_t read_ms)
 {
-    struct books *books = &a->ledger->books;
+    struct ledger_client *client = &a->ledger->client;
     struct partner *p = named_add(&a->partners, (struct named){half_partner_key(a->replay, half), 0}, sizeof *p);
     if (!p->is_known && !read_partner(a, p, half_id(a->replay, half))) {
         return false;
@@ -144,12 +145,12 @@ static bool ask(struct asker *a, struct half *half, uint64_t read_ms)
     const uint64_t ms = half_earliest_ms(a->replay, half);
     const bool is_archive_read = half->partner != NULL && ms >= read_ms;
     half->answer = !is_archive_read && ms <= p->forgotten_ms ? ANSWER_MAY_HAVE_FORGOTTEN : ANSWER_LACKS;
-    const struct iovec argv[] = {request_word("LEDGER.GET"), p->key.name, half_id(a->replay, half)};
+    const struct iovec argv[] = {request_arg("LEDGER.GET"), p->key.name, half_id(a->replay, half)};
     const struct target_request request = {
-        .database = books->database, .argv = argv, .argc = 3, .tag = (uint64_t)(half - halves_begin(a->ledger))};
-    books->target->answered = answered_cb;
-    books->target->ctx = a;
-    return target_add(books->target, &request) || books_unreachable(books);
+        .database = client->database, .argv = argv, .argc = 3, .tag = (uint64_t)(half - halves_begin(a->ledger))};
+    client->target->answered = answered_cb;
+    client->target->ctx = a;
+    return target_add(client->target, &request) || ledger_client_unreachable(client);
 }
 
 /* Several ledgers are cut by the answers, so they need all. A single one is replayed in any case. */
@@ -163,13 +164,14 @@ bool partners_ask(struct replay *r, struct replay_ledger *l, uint64_t restored_m
         ok = half->mate != NULL || half->ms < restored_ms || ask(&a, half, read_ms);
     }
     tdestroy(a.partners, free);
-    ok = (target_finish(l->books.target) || books_unreachable(&l->books)) && ok;
+    ok = (target_finish(l->client.target) || ledger_client_unreachable(&l->client)) && ok;
     if (!ok || a.denial[0] == '\0') {
         return ok;
     }
-    books_fail(&l->books, "can't check whether the ledgers that this one pays have their halves: %s", a.denial);
+    ledger_client_fail(&l->client, "can't check whether the ledgers that this one pays have their halves: %s",
+                       a.denial);
     if (r->n == 1) {
-        replay_note(r, l, "%s. Run lockstep ledger audit with all of them", l->books.error);
+        replay_note(r, l, "%s. Run lockstep ledger audit with all of them", l->client.error);
         r->is_unchecked = true;
     }
     return r->n == 1;

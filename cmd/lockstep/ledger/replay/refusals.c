@@ -8,16 +8,16 @@
 #include "cmd/lockstep/ledger/replay/replay.h"
 
 #define BATCH_REFUSALS 200u
-#define FIRST_WORDS 3u
+#define FIRST_ARGS 3u
 /* How long before the time in its id a payment can be refused. */
 #define AHEAD_MS (TIMED_ID_LAG_MS_MAX + 60000)
 
 struct refuser {
-    struct books *books;
+    struct ledger_client *client;
     bool has_timed_ids;
     uint64_t watermark_ms; /* the highest of the archive so far */
     struct lines words;
-    struct iovec argv[FIRST_WORDS + BATCH_REFUSALS * REFUSAL_FIELDS];
+    struct iovec argv[FIRST_ARGS + BATCH_REFUSALS * REFUSAL_FIELDS];
     unsigned argc;
 };
 
@@ -27,22 +27,22 @@ static bool flush(struct refuser *f, uint64_t watermark_ms)
     const uint64_t latest_ms = wall_ms() + 60000;
     char digits[RECORD_DIGITS_MAX], *at = f->words.data;
     const unsigned argc = f->argc;
-    f->argv[0] = request_word("LEDGER.REFUSE");
-    f->argv[1] = f->books->key;
+    f->argv[0] = request_arg("LEDGER.REFUSE");
+    f->argv[1] = f->client->key;
     f->argv[2] = record_digits(digits, watermark_ms < latest_ms ? watermark_ms : latest_ms);
-    for (unsigned i = FIRST_WORDS; i < argc; at += f->argv[i++].iov_len) {
+    for (unsigned i = FIRST_ARGS; i < argc; at += f->argv[i++].iov_len) {
         f->argv[i].iov_base = at;
     }
-    f->argc = FIRST_WORDS;
+    f->argc = FIRST_ARGS;
     f->words.len = 0;
-    return books_request(f->books, f->argv, argc);
+    return ledger_client_request(f->client, f->argv, argc);
 }
 
 /* The setting can't be undone, so a ledger that lacks it was restored from before it was made. */
 static bool require_timed_ids(struct refuser *f)
 {
-    f->has_timed_ids =
-        f->has_timed_ids || books_call(f->books, BOOKS_WORDS("LEDGER.CONFIG", books_key, "TIMEDIDS"), NULL);
+    f->has_timed_ids = f->has_timed_ids ||
+                       ledger_client_call(f->client, LEDGER_ARGS("LEDGER.CONFIG", ledger_key_arg, "TIMEDIDS"), NULL);
     return f->has_timed_ids;
 }
 
@@ -70,7 +70,7 @@ static bool send_refusals(struct refuser *f, const struct replay_ledger *l, uint
                                            .newest = l->fork.refusals,
                                            .each = line_cb,
                                            .ctx = f};
-    const bool ok = segments_init(&segments, f->books, l->place) && refusals_read(&segments, &reader);
+    const bool ok = segments_init(&segments, f->client, l->place) && refusals_read(&segments, &reader);
     segments_fini(&segments);
     return ok;
 }
@@ -82,9 +82,9 @@ static uint64_t max_of(uint64_t a, uint64_t b)
 
 bool replay_refusals(struct replay *r, struct replay_ledger *l)
 {
-    struct refuser f = {.books = &l->books, .watermark_ms = l->fork.watermark_ms, .argc = FIRST_WORDS};
+    struct refuser f = {.client = &l->client, .watermark_ms = l->fork.watermark_ms, .argc = FIRST_ARGS};
     struct journal_info info;
-    if (!journal_info(&l->books, "", &info)) {
+    if (!journal_info(&l->client, "", &info)) {
         return replay_fail(r, l);
     }
     f.has_timed_ids = info.has_timed_ids;
@@ -93,11 +93,11 @@ bool replay_refusals(struct replay *r, struct replay_ledger *l)
               send_refusals(&f, l,
                             f.has_timed_ids ? max_of(max_of(f.watermark_ms, info.watermark_ms), expire_ms) : wall_ms());
     ok = ok || (f.has_timed_ids && expire_ms > 0); /* the watermark stands for refusals that can't be read */
-    char error[BOOKS_ERROR_MAX];
-    snprintf(error, sizeof error, "%s", l->books.error);
+    char error[LEDGER_CLIENT_ERROR_MAX];
+    snprintf(error, sizeof error, "%s", l->client.error);
     const uint64_t watermark_ms = f.has_timed_ids ? max_of(f.watermark_ms, expire_ms) : 0;
-    if ((f.argc > FIRST_WORDS || watermark_ms > info.watermark_ms) && !flush(&f, watermark_ms)) {
-        snprintf(error, sizeof error, "%s", l->books.error);
+    if ((f.argc > FIRST_ARGS || watermark_ms > info.watermark_ms) && !flush(&f, watermark_ms)) {
+        snprintf(error, sizeof error, "%s", l->client.error);
         ok = false;
     }
     if (!ok) {

@@ -14,13 +14,13 @@
 bool replay_fail(struct replay *r, const struct replay_ledger *l)
 {
     r->failed = l;
-    return r->n > 1 ? books_fail(r->books, "%.*s: %s", RECORD_SHOWN(l->books.key), l->books.error)
-                    : books_fail(r->books, "%s", l->books.error);
+    return r->n > 1 ? ledger_client_fail(r->client, "%.*s: %s", RECORD_SHOWN(l->client.key), l->client.error)
+                    : ledger_client_fail(r->client, "%s", l->client.error);
 }
 
 static bool find_fork(struct replay *r, struct replay_ledger *l, const struct chain *head, struct fork *fork)
 {
-    return fork_find(&l->books, l->place, head, fork) || replay_fail(r, l);
+    return fork_find(&l->client, l->place, head, fork) || replay_fail(r, l);
 }
 
 /* Changes nothing. `used` (may be NULL) is a ledger that has refused an exact change. */
@@ -41,7 +41,7 @@ static bool plan(struct replay *r, const struct replay_ledger *used)
         return false;
     }
     if (r->n > 1 && !appends) {
-        halves_cut(r);
+        halves_choose_cutoff(r);
     }
     return true;
 }
@@ -54,15 +54,17 @@ static bool verify(struct replay *r, struct replay_ledger *l)
     }
     return find_fork(r, l, &(struct chain){0}, &fork) &&
            (fork.common.n >= l->exact_n ||
-            books_fail(&l->books, "after the replay, the journal differs from the archive after entry %" PRIu64,
-                       fork.common.n) ||
+            ledger_client_fail(&l->client,
+                               "after the replay, the journal differs from the archive after entry %" PRIu64,
+                               fork.common.n) ||
             replay_fail(r, l));
 }
 
 /* A client or a consumer has got ahead of the replay. */
 static bool has_moved_on(const struct replay_ledger *l)
 {
-    return l->is_exact && (books_got(&l->books, "NOENTRY") || books_got(&l->books, "IDREUSED"));
+    return l->is_exact &&
+           (ledger_client_error_is(&l->client, "NOENTRY") || ledger_client_error_is(&l->client, "IDREUSED"));
 }
 
 static bool run(struct replay *r)
@@ -75,7 +77,7 @@ static bool run(struct replay *r)
         ok = plan(r, r->failed) && replay_changes(r);
     }
     if (!ok) {
-        return books_fail(r->books, "%s. When that is resolved, run the same command again", r->books->error);
+        return ledger_client_fail(r->client, "%s. When that is resolved, run the same command again", r->client->error);
     }
     for (struct replay_ledger *l = r->ledgers; ok && l < r->ledgers + r->n; l++) {
         ok = verify(r, l) && replay_refusals(r, l);
@@ -83,20 +85,20 @@ static bool run(struct replay *r)
     return ok && halves_check(r);
 }
 
-int action_replay(struct books *books, const struct ledger_options *options)
+int action_replay(struct ledger_client *client, const struct ledger_options *options)
 {
     struct replay r = {.options = options,
-                       .books = books,
+                       .client = client,
                        .ledgers = record_allocated(calloc(options->n_keys, sizeof *r.ledgers)),
                        .n = options->n_keys};
     for (unsigned i = 0; i < r.n; i++) {
-        r.ledgers[i].books = *books;
-        r.ledgers[i].books.key = request_word(options->keys[i]);
-        (void)ledger_place(r.ledgers[i].place, options->operand, options->keys[i]);
+        r.ledgers[i].client = *client;
+        r.ledgers[i].client.key = request_arg(options->keys[i]);
+        (void)ledger_archive_location(r.ledgers[i].place, options->operand, options->keys[i]);
     }
-    const bool is_reached = r.n == 1 || books_reach_all_shards(books);
+    const bool is_reached = r.n == 1 || ledger_client_reach_all_shards(client);
     const int code = is_reached && run(&r) ? replay_report(&r) : EXIT_FAILED;
-    books->target->ctx = NULL;
+    client->target->ctx = NULL;
     for (struct replay_ledger *l = r.ledgers; l < r.ledgers + r.n; l++) {
         balances_fini(&l->open);
         free(l->halves.data);

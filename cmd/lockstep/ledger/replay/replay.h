@@ -6,7 +6,7 @@
 #include "cmd/lockstep/ledger/replay/fork.h"
 
 struct replay_ledger {
-    struct books books; /* all have the same target */
+    struct ledger_client client; /* all have the same target */
     char place[PATH_MAX];
     struct fork fork;
     /* The plan */
@@ -23,7 +23,7 @@ struct replay_ledger {
 
 struct replay {
     const struct ledger_options *options;
-    struct books *books; /* gets the error */
+    struct ledger_client *client; /* gets the error */
     struct replay_ledger *ledgers;
     unsigned n;
     bool is_side_by_side;               /* a half may be refused, so it is sent together with its mate */

@@ -18,7 +18,7 @@ void replay_note(const struct replay *r, const struct replay_ledger *l, const ch
     va_list args;
     fputs("lockstep ledger replay: ", stderr);
     if (l != NULL && r->n > 1) {
-        fprintf(stderr, "%.*s: ", RECORD_SHOWN(l->books.key));
+        fprintf(stderr, "%.*s: ", RECORD_SHOWN(l->client.key));
     }
     va_start(args, format);
     (void)vfprintf(stderr, format, args);
@@ -28,7 +28,7 @@ void replay_note(const struct replay *r, const struct replay_ledger *l, const ch
 
 static uint64_t end_ms_of(const struct replay_ledger *l)
 {
-    return journal_id_ms(request_word(l->fork.end.id));
+    return journal_id_ms(request_arg(l->fork.end.id));
 }
 
 static void count_cb(void *count, void *hold)
@@ -92,8 +92,8 @@ static int print_listing(const struct replay *r, bool is_exact)
     record_append(&summary, "replayed", record_digits(digits[0], n_replayed));
     record_append(&summary, "present", record_digits(digits[1], n_present));
     record_append(&summary, "refused", record_digits(digits[2], n_left_out));
-    record_append(&summary, "mode", request_word(is_exact ? "exact" : "appended"));
-    record_append(&summary, "until", request_word(until));
+    record_append(&summary, "mode", request_arg(is_exact ? "exact" : "appended"));
+    record_append(&summary, "until", request_arg(until));
     record_append(&summary, "torn", record_digits(digits[3], r->n_halves));
     const int code = listing_print(&listing, r->options->format, &summary);
     free(listing.rows.data);

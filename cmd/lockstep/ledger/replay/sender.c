@@ -28,8 +28,8 @@ static const char pair_script[] = "local n = ARGV[1] + 1\n"
 struct sender {
     struct replay *replay;
     struct replay_ledger *ledger;
-    struct books offline;
-    struct history history;
+    struct ledger_client offline;
+    struct ledger_reader reader;
     struct conflicts conflicts;
     struct progress progress;
     struct lines sent, room; /* the entries of the current file; a command's tag is where its own begin */
@@ -61,7 +61,7 @@ static void note_left_out(struct sender *s, size_t at, struct iovec error)
          more = !record_has(&entry, "left", "0")) {
         set_halves(s, record_number(&entry, "n"), HALF_LEFT_OUT);
         entry.n = entry.n < RECORD_FIELDS_MAX - 2 ? entry.n : RECORD_FIELDS_MAX - 2;
-        record_append(&entry, "ledger", s->ledger->books.key);
+        record_append(&entry, "ledger", s->ledger->client.key);
         record_append(&entry, "error", error);
         record_to_json(&s->ledger->left_out, &entry);
     }
@@ -90,8 +90,8 @@ static void note_made(struct sender *s, size_t at, struct iovec map)
     struct record status = {0};
     if (!record_append_reply(&status, map) || !record_has(&status, "replayed", "1")) {
         s->ledger->n_replayed++;
-    } else if (journal_id_ms(record_get(&status, "entry")) < journal_id_ms(request_word(s->ledger->fork.common.id))) {
-        note_left_out(s, at, request_word(PAID_BEFORE));
+    } else if (journal_id_ms(record_get(&status, "entry")) < journal_id_ms(request_arg(s->ledger->fork.common.id))) {
+        note_left_out(s, at, request_arg(PAID_BEFORE));
     } else {
         s->ledger->n_present++;
     }
@@ -102,18 +102,18 @@ static void answered_cb(void *ctx, uint64_t tag, const struct reply_item *reply)
 {
     struct sender *s = ctx;
     if (!reply_is_error(reply)) {
-        note_made(s, tag / 2, reply_is_aggregate(reply) ? books_inside(&s->ledger->books) : (struct iovec){0});
+        note_made(s, tag / 2, reply_is_aggregate(reply) ? ledger_client_reply(&s->ledger->client) : (struct iovec){0});
     } else if (tag % 2 == 0 && is_refusal(reply)) {
         note_left_out(s, tag / 2, text_of(reply));
     } else {
-        s->has_failed = s->has_failed || !books_refused(&s->ledger->books, reply);
+        s->has_failed = s->has_failed || !ledger_client_refused(&s->ledger->client, reply);
     }
 }
 
 static bool finish(struct sender *s)
 {
-    struct books *books = &s->ledger->books;
-    return (target_finish(books->target) || books_unreachable(books)) && !s->has_failed;
+    struct ledger_client *client = &s->ledger->client;
+    return (target_finish(client->target) || ledger_client_unreachable(client)) && !s->has_failed;
 }
 
 /* --- Reading ------------------------------------------------------------------------------------------------------ */
@@ -122,46 +122,46 @@ static bool finish(struct sender *s)
 static bool end_file(struct sender *s)
 {
     struct replay_ledger *l = s->ledger;
-    const struct history *h = &s->history;
+    const struct ledger_reader *h = &s->reader;
     const bool ok = finish(s);
     s->sent.len = 0;
     if (!s->replay->options->quiet) {
         progress_bar(&s->progress);
     }
     return ok && (l->exact_n != h->n || !l->fork.is_same_chain || !l->fork.has_consumer || h->chain.n != h->n ||
-                  journal_acknowledge(&l->books, h->segments.consumer, &h->segment.last, &h->chain, NULL));
+                  journal_acknowledge(&l->client, h->segments.consumer, &h->segment.last, &h->chain, NULL));
 }
 
 static bool take_entry(struct sender *s)
 {
-    const struct record *entry = &s->history.entry;
+    const struct record *entry = &s->reader.entry;
     struct replay_ledger *l = s->ledger;
     struct journal_leg leg;
-    if (!journal_leg_of(&l->books, entry, &leg) || !change_add(&s->change, entry)) {
-        return books_fail(&l->books, "entry %" PRIu64 " of the archive is invalid", s->history.n);
+    if (!journal_leg_of(&l->client, entry, &leg) || !change_add(&s->change, entry)) {
+        return ledger_client_fail(&l->client, "entry %" PRIu64 " of the archive is invalid", s->reader.n);
     }
     s->is_transfer = record_has(entry, "kind", "transfer");
     s->is_timeout = record_has(entry, "kind", "timeout");
-    if (s->history.n < l->cut_n || s->is_timeout) {
+    if (s->reader.n < l->cut_n || s->is_timeout) {
         balances_follow_holds(&l->open, entry, &leg);
     }
     record_to_json(&s->sent, entry);
     s->progress.done = ++s->progress.n;
     s->has_change = s->change.is_whole;
-    s->conflict = s->has_change && !s->change.is_exact ? conflicts_judge(&s->conflicts, entry) : CONFLICT_NONE;
+    s->conflict = s->has_change && !s->change.is_exact ? conflicts_check(&s->conflicts, entry) : CONFLICT_NONE;
     return true;
 }
 
 static bool fail_archive(struct sender *s)
 {
-    return books_fail(&s->ledger->books, "the archive can no longer be read: %s", s->offline.error);
+    return ledger_client_fail(&s->ledger->client, "the archive can no longer be read: %s", s->offline.error);
 }
 
 /* Advances to the next change. */
 static bool advance(struct sender *s)
 {
     const struct fork *fork = &s->ledger->fork;
-    struct history *h = &s->history;
+    struct ledger_reader *h = &s->reader;
     if (s->has_change && (h->n == h->segment.last.n || s->has_failed) && !end_file(s)) {
         return false;
     }
@@ -169,7 +169,7 @@ static bool advance(struct sender *s)
     s->change_at = s->sent.len;
     s->change_n = (h->n > fork->common.n ? h->n : fork->common.n) + 1;
     while (!s->has_change && s->change_n <= fork->end.n && h->n < fork->end.n) {
-        if (history_next(h) != HISTORY_ENTRY) {
+        if (ledger_reader_next(h) != LEDGER_READER_ENTRY) {
             return fail_archive(s);
         }
         if (h->n > fork->common.n && !take_entry(s)) {
@@ -186,11 +186,11 @@ static bool reopen_holds(struct replay_ledger *l)
     char ms[RECORD_DIGITS_MAX], n[RECORD_DIGITS_MAX];
     (void)record_digits(ms, l->fork.lost_ms);
     (void)record_digits(n, l->fork.common.n + 1);
-    return books_call(&l->books,
-                      BOOKS_WORDS("LEDGER.REPLAY", ms, n, l->fork.common.n > 0 ? l->fork.common.id : "0", "TRY",
-                                  books_key, "lockstep-replay", "from", "to", "1"),
-                      NULL) ||
-           !l->books.is_transient;
+    return ledger_client_call(&l->client,
+                              LEDGER_ARGS("LEDGER.REPLAY", ms, n, l->fork.common.n > 0 ? l->fork.common.id : "0", "TRY",
+                                          ledger_key_arg, "lockstep-replay", "from", "to", "1"),
+                              NULL) ||
+           !l->client.is_transient;
 }
 
 static bool sender_init(struct sender *s, struct replay *r, struct replay_ledger *l)
@@ -199,24 +199,26 @@ static bool sender_init(struct sender *s, struct replay *r, struct replay_ledger
     *s = (struct sender){
         .replay = r,
         .ledger = l,
-        .offline = {.key = l->books.key, .database = l->books.database},
+        .offline = {.key = l->client.key, .database = l->client.database},
         .progress = {.begun_ms = now_ms(), .things = "entries", .of = fork->end.n - fork->common.n},
-        .change = {.key = l->books.key, .is_exact = l->is_exact, .previous = fork->common, .hold_s = replay_hold_s(r)}};
+        .change = {
+            .key = l->client.key, .is_exact = l->is_exact, .previous = fork->common, .hold_s = replay_hold_s(r)}};
     if (fork->common.n == fork->end.n) {
         return true;
     }
-    if (!history_init(&s->history, &s->offline, l->place, false) || !history_seek(&s->history, fork->lost_ms)) {
+    if (!ledger_reader_init(&s->reader, &s->offline, l->place, false) ||
+        !ledger_reader_seek(&s->reader, fork->lost_ms)) {
         return fail_archive(s);
     }
     return (l->is_exact
                 ? !r->is_side_by_side || reopen_holds(l)
-                : conflicts_init(&s->conflicts, &l->books, fork->common, journal_id_ms(request_word(fork->end.id)))) &&
+                : conflicts_init(&s->conflicts, &l->client, fork->common, journal_id_ms(request_arg(fork->end.id)))) &&
            advance(s);
 }
 
 static void sender_fini(struct sender *s)
 {
-    history_fini(&s->history);
+    ledger_reader_fini(&s->reader);
     conflicts_fini(&s->conflicts);
     change_fini(&s->change);
     free(s->sent.data);
@@ -233,36 +235,36 @@ static void leave_out(struct sender *s, struct iovec error)
     note_left_out(s, s->change_at, error);
     s->change.is_exact = false;
     l->is_exact = l->is_exact && s->change_n >= l->cut_n;
-    l->cut_segment = s->change_n == l->cut_n ? s->history.segment.number : l->cut_segment;
+    l->cut_segment = s->change_n == l->cut_n ? s->reader.segment.number : l->cut_segment;
 }
 
 static void note_sent(struct sender *s)
 {
     set_halves(s, s->change_n, HALF_MADE);
-    s->ledger->exact_n = s->change.is_exact ? s->history.n : s->ledger->exact_n;
+    s->ledger->exact_n = s->change.is_exact ? s->reader.n : s->ledger->exact_n;
 }
 
 static bool send_change(struct sender *s)
 {
-    struct books *books = &s->ledger->books;
-    const struct target_request request = {.database = books->database,
+    struct ledger_client *client = &s->ledger->client;
+    const struct target_request request = {.database = client->database,
                                            .argv = s->change.argv,
                                            .argc = s->change.argc,
                                            .tag = 2 * s->change_at + s->change.is_exact};
     note_sent(s);
-    books->target->answered = answered_cb;
-    books->target->ctx = s;
-    return target_add(books->target, &request) || books_unreachable(books);
+    client->target->answered = answered_cb;
+    client->target->ctx = s;
+    return target_add(client->target, &request) || ledger_client_unreachable(client);
 }
 
 /* Gives NULL, or why the change must not be sent. A timeout after the cut is sent, so that its hold stays expired. */
-static const char *obstacle_of(const struct sender *s, char text[BOOKS_ERROR_MAX])
+static const char *reason_to_skip(const struct sender *s, char text[LEDGER_CLIENT_ERROR_MAX])
 {
     struct half *first;
     for (size_t i = s->replay->n > 1 ? halves_of_change(s->ledger, s->change_n, &first) : 0; i-- > 0;) {
         const struct iovec partner = half_partner_key(s->replay, first + i);
         if (half_is_alone(first + i)) {
-            snprintf(text, BOOKS_ERROR_MAX,
+            snprintf(text, LEDGER_CLIENT_ERROR_MAX,
                      first[i].mate != NULL      ? "its half in %.*s is left out"
                      : first[i].partner != NULL ? "the archive of %.*s lacks its other half"
                                                 : "its other half is in %.*s, which was not named",
@@ -281,10 +283,10 @@ static const char *obstacle_of(const struct sender *s, char text[BOOKS_ERROR_MAX
 /* Sends or leaves out the change, and advances. */
 static bool step(struct sender *s)
 {
-    char text[BOOKS_ERROR_MAX];
-    const char *obstacle = obstacle_of(s, text);
+    char text[LEDGER_CLIENT_ERROR_MAX];
+    const char *obstacle = reason_to_skip(s, text);
     if (obstacle != NULL) {
-        leave_out(s, request_word(obstacle));
+        leave_out(s, request_arg(obstacle));
     } else if (s->conflict == CONFLICT_PRESENT) {
         s->ledger->n_present++;
     } else if (!send_change(s)) {
@@ -295,30 +297,30 @@ static bool step(struct sender *s)
 
 static bool send_pair(struct sender *const pair[2])
 {
-    struct books *books = &pair[0]->ledger->books;
+    struct ledger_client *client = &pair[0]->ledger->client;
     char digits[RECORD_DIGITS_MAX];
-    struct iovec argv[6 + 2 * CHANGE_WORDS_MAX] = {
-        request_word("EVAL"), request_word(pair_script),  request_word("2"),
-        books->key,           pair[1]->ledger->books.key, record_digits(digits, pair[0]->change.argc)};
-    struct target_request request = {.database = books->database, .argv = argv, .argc = 6};
+    struct iovec argv[6 + 2 * CHANGE_ARGS_MAX] = {
+        request_arg("EVAL"), request_arg(pair_script),    request_arg("2"),
+        client->key,         pair[1]->ledger->client.key, record_digits(digits, pair[0]->change.argc)};
+    struct target_request request = {.database = client->database, .argv = argv, .argc = 6};
     struct reply_item reply;
     for (unsigned i = 0; i < 2; request.argc += pair[i++]->change.argc) {
         memcpy(argv + request.argc, pair[i]->change.argv, pair[i]->change.argc * sizeof *argv);
     }
-    if (!target_call(books->target, &request, &reply)) {
-        return books_unreachable(books);
+    if (!target_call(client->target, &request, &reply)) {
+        return ledger_client_unreachable(client);
     }
     if (pair[0]->has_failed) {
         return false;
     }
     if (reply_has_code(&reply, "ERR")) {
-        return books_fail(books, "%.*s. Appending to several ledgers needs feature level 11", (int)reply.len,
-                          reply.text);
+        return ledger_client_fail(client, "%.*s. Appending to several ledgers needs feature level 11", (int)reply.len,
+                                  reply.text);
     }
     if (reply_is_error(&reply) && !is_refusal(&reply)) {
-        return books_refused(books, &reply);
+        return ledger_client_refused(client, &reply);
     }
-    struct reply_cursor replies = books->target->inside;
+    struct reply_cursor replies = client->target->inside;
     for (unsigned i = 0; i < 2; i++) {
         struct iovec map = {0};
         if (reply_is_error(&reply)) {
@@ -335,10 +337,10 @@ static bool send_pair(struct sender *const pair[2])
 /* The half for whose mate the change waits; NULL: it can go on. */
 static const struct half *awaited(const struct sender *s)
 {
-    char text[BOOKS_ERROR_MAX];
+    char text[LEDGER_CLIENT_ERROR_MAX];
     struct half *first;
     const bool waits = s->is_transfer && halves_of_change(s->ledger, s->change_n, &first) == 1 && first->mate != NULL &&
-                       first->mate->state == HALF_LOST && obstacle_of(s, text) == NULL;
+                       first->mate->state == HALF_LOST && reason_to_skip(s, text) == NULL;
     return waits ? first->mate : NULL;
 }
 
@@ -372,7 +374,7 @@ static bool send_side_by_side(struct replay *r, struct sender *senders)
             if (!run_until_blocked(senders, s, &has_moved)) {
                 return false;
             }
-            waiting = s->has_change && (waiting == NULL || s->history.ms < waiting->history.ms) ? s : waiting;
+            waiting = s->has_change && (waiting == NULL || s->reader.ms < waiting->reader.ms) ? s : waiting;
         }
         if (waiting != NULL && !has_moved && !(step(waiting) && finish(waiting))) {
             return replay_fail(r, waiting->ledger);
@@ -402,7 +404,7 @@ bool replay_changes(struct replay *r)
         }
     }
     ok = ok && (!r->is_side_by_side || send_side_by_side(r, senders));
-    (void)target_finish(r->books->target); /* no reply may reach a sender that is gone */
+    (void)target_finish(r->client->target); /* no reply may reach a sender that is gone */
     progress_clear();
     for (unsigned i = 0; i < r->n; i++) {
         sender_fini(&senders[i]);

@@ -25,7 +25,7 @@ bool acl_file_begins(const char *head, size_t len)
 
 /* A name, password or pattern may hold any character, so these only get a note. No word is printed: it may be secret.
  */
-static bool words_check(const char *path, unsigned number, const char *line)
+static bool tokens_check(const char *path, unsigned number, const char *line)
 {
     unsigned n = 0;
 
@@ -63,10 +63,10 @@ static bool lines_read(const char *path, char *text, struct names *users)
         if (line[0] == '\0' || line[0] == '#') {
             continue;
         }
-        if (!words_check(path, number, line)) {
+        if (!tokens_check(path, number, line)) {
             return false;
         }
-        if (!names_add(users, 0, request_word(line))) {
+        if (!names_add(users, 0, request_arg(line))) {
             import_fail("not enough memory");
             return false;
         }

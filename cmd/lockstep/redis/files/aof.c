@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cmd/lockstep/client/words.h"
+#include "cmd/lockstep/client/split_args.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/progress.h"
 #include "cmd/lockstep/redis/files/command_file.h"
@@ -39,7 +39,7 @@ static bool execute(void *owner, const struct target_request *request)
 static bool load_item(struct aof *aof, const struct rdb_file *file, enum rdb_item_kind kind,
                       const struct rdb_item *item)
 {
-    const struct iovec load[] = {request_word("FUNCTION"), request_word("LOAD"), request_word("REPLACE"), item->value};
+    const struct iovec load[] = {request_arg("FUNCTION"), request_arg("LOAD"), request_arg("REPLACE"), item->value};
     if (kind == RDB_ITEM_FUNCTION) {
         return execute(aof, &(struct target_request){.argv = load, .argc = 4});
     }
@@ -146,7 +146,7 @@ static bool replay_file(struct aof *aof, const char *path)
 
 /* --- Manifests ---------------------------------------------------------------------------------------------------- */
 
-static const char *value_of(const struct words *words, const char *name)
+static const char *value_of(const struct split_args *words, const char *name)
 {
     for (size_t i = 0; i + 1 < words->n; i += 2) {
         if (strcmp(words->text[i], name) == 0) {
@@ -160,9 +160,9 @@ static const char *value_of(const struct words *words, const char *name)
 static bool replay_line(struct aof *aof, const char *manifest, const char *line, char wanted, unsigned *files)
 {
     const char *slash = strrchr(manifest, '/');
-    struct words words = {0};
+    struct split_args words = {0};
     char path[PATH_MAX];
-    bool ok = words_split(line, &words) == WORDS_OK;
+    bool ok = split_args_parse(line, &words) == SPLIT_ARGS_OK;
     const char *name = ok ? value_of(&words, "file") : "", *type = ok ? value_of(&words, "type") : "";
     ok = name[0] != '\0' && strchr(name, '/') == NULL && strlen(type) == 1 && strchr("bhi", type[0]) != NULL;
     if (!ok) {
@@ -172,7 +172,7 @@ static bool replay_line(struct aof *aof, const char *manifest, const char *line,
         ++*files;
         ok = replay_file(aof, path);
     }
-    words_free(&words);
+    split_args_free(&words);
     return ok;
 }
 

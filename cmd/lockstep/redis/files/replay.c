@@ -52,14 +52,14 @@ static unsigned adapt_stream_options(struct iovec *argv, unsigned argc)
         return 0;
     }
     memmove(argv + at + 1, argv + at, (argc - at) * sizeof *argv);
-    argv[at] = request_word("IMPORTED");
+    argv[at] = request_arg("IMPORTED");
     return argc + 1;
 }
 
 static unsigned adapt(struct iovec *argv, unsigned argc)
 {
     if (arg_is(argv[0], "RESTORE-ASKING")) {
-        argv[0] = request_word("RESTORE");
+        argv[0] = request_arg("RESTORE");
     }
     return arg_is(argv[0], "XADD") || arg_is(argv[0], "XTRIM") ? adapt_stream_options(argv, argc) : argc;
 }

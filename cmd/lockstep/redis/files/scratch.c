@@ -134,12 +134,12 @@ static void end_cb(void *ctx, unsigned i)
 /* Adds the effects of a script, or of FUNCTION, to the batch. */
 static bool run_script(struct scratch *s, const struct store_request *request)
 {
-    const struct store_trial trial = {
+    const struct store_speculation trial = {
         .time_ms = STOPPED_MS, .level = STORE_LEVEL_MAX, .memory_left = UINT64_MAX, .memory_max = UINT64_MAX};
-    store_trial_begin(s->scripts, &trial);
-    const enum store_trial_result result = store_trial_run(s->scripts, request, &s->batch, &s->reply);
-    store_trial_end(s->scripts);
-    return result != STORE_TRIAL_LATER;
+    store_speculation_begin(s->scripts, &trial);
+    const enum store_speculation_result result = store_speculation_run(s->scripts, request, &s->batch, &s->reply);
+    store_speculation_end(s->scripts);
+    return result != STORE_SPECULATION_LATER;
 }
 
 static bool apply(struct scratch *s, const struct store_request *request, uint64_t now_ms)

@@ -40,14 +40,14 @@ static bool find(struct reply_cursor pairs, const char *name, struct element *va
 
 static void add(struct index_command *c, struct iovec word)
 {
-    if (c->argc < INDEX_INFO_WORDS_MAX) {
+    if (c->argc < INDEX_INFO_ARGS_MAX) {
         c->argv[c->argc++] = word;
     }
 }
 
 static void add_number(struct index_command *c, int64_t number)
 {
-    if (c->argc < INDEX_INFO_WORDS_MAX) {
+    if (c->argc < INDEX_INFO_ARGS_MAX) {
         (void)snprintf(c->numbers[c->argc], sizeof c->numbers[0], "%" PRId64, number);
         add(c, arg_of(c->numbers[c->argc]));
     }
@@ -139,5 +139,5 @@ bool index_info_read(struct index_command *c, struct reply_cursor info)
     while (ok && next(&fields.inside, &field)) {
         ok = add_field(c, field.inside);
     }
-    return ok && c->argc < INDEX_INFO_WORDS_MAX;
+    return ok && c->argc < INDEX_INFO_ARGS_MAX;
 }

@@ -7,15 +7,15 @@
 
 #include "cmd/lockstep/client/reply.h"
 
-#define INDEX_INFO_WORDS_MAX 4096u
+#define INDEX_INFO_ARGS_MAX 4096u
 
 /* The arguments are borrowed from the reply and from the struct. */
 struct index_command {
-    struct iovec argv[INDEX_INFO_WORDS_MAX];
+    struct iovec argv[INDEX_INFO_ARGS_MAX];
     unsigned argc;
     struct reply_cursor aliases; /* only Lockstep lists them */
     /* private */
-    char numbers[INDEX_INFO_WORDS_MAX][24];
+    char numbers[INDEX_INFO_ARGS_MAX][24];
 };
 
 /* `info` is at the elements of the reply. False: it has another shape, or too many arguments. */

@@ -41,7 +41,7 @@ static bool is_missing(const struct rdb_item *item)
 
 static bool remove_key(struct import *import, const struct rdb_item *item)
 {
-    const struct iovec argv[] = {request_word("DEL"), item->name};
+    const struct iovec argv[] = {request_arg("DEL"), item->name};
     return target_add(&import->target, &(struct target_request){.database = item->database, .argv = argv, .argc = 2});
 }
 
@@ -277,8 +277,8 @@ static bool find_stale(struct live *live, unsigned database, struct names *stale
     char cursor[SOURCE_CURSOR_MAX] = "0";
     struct reply_item item;
     do {
-        const struct iovec argv[] = {request_word("SCAN"), request_word(cursor), request_word("COUNT"),
-                                     request_word("1000")};
+        const struct iovec argv[] = {request_arg("SCAN"), request_arg(cursor), request_arg("COUNT"),
+                                     request_arg("1000")};
         if (!collect_changes(live, false) ||
             !target_call(target, &(struct target_request){.database = database, .argv = argv, .argc = 4}, &item)) {
             return false;
@@ -300,11 +300,11 @@ static bool find_stale(struct live *live, unsigned database, struct names *stale
     return true;
 }
 
-static bool tell_deadlines(const struct live *live)
+static bool have_exact_deadlines(const struct live *live)
 {
     bool all = true;
     for (unsigned i = 0; i < live->topology.n; i++) {
-        all = all && live->servers[i].source.tells_deadlines;
+        all = all && live->servers[i].source.has_exact_deadlines;
     }
     return all;
 }
@@ -315,7 +315,7 @@ static bool check_all(struct live *live)
     struct names differing = {0};
     import_check_begin(import);
     import->again = &differing;
-    import->deadline_slack_ms = tell_deadlines(live) ? 0 : DEADLINE_SLACK_MS;
+    import->deadline_slack_ms = have_exact_deadlines(live) ? 0 : DEADLINE_SLACK_MS;
     bool ok = pass(live, check_key, "keys checked");
     if (ok && live->is_cut) {
         ok = source_fail_finally(&live->servers[0].source, "stopped: all keys were copied, but not all were compared");

@@ -19,7 +19,7 @@ struct ledger_copy {
     struct live *live;
     struct wanted *wanted;
     size_t n;
-    struct books books;
+    struct ledger_client client;
     struct upload upload;
     uint64_t added; /* entries of the ledger that is being copied */
     struct group_data dataset;
@@ -27,7 +27,8 @@ struct ledger_copy {
 
 static void choose(struct ledger_copy *c, const struct wanted *w)
 {
-    c->books = (struct books){.target = &c->live->import->target, .key = w->name->text, .database = w->name->database};
+    c->client =
+        (struct ledger_client){.target = &c->live->import->target, .key = w->name->text, .database = w->name->database};
 }
 
 static void leave_out(struct ledger_copy *c, struct wanted *w, const char *why)
@@ -48,13 +49,14 @@ static bool record_cb(void *ctx, const struct record *record)
 
 static bool upload_ledger(struct ledger_copy *c, struct store *store)
 {
-    struct books *books = &c->books;
-    const bool is_other_type = !books_info(books, &(struct record){0}) && books_got(books, "WRONGTYPE");
-    if ((is_other_type && !books_call(books, BOOKS_WORDS("DEL", books_key), NULL)) ||
-        !upload_begin(&c->upload, books)) {
+    struct ledger_client *client = &c->client;
+    const bool is_other_type =
+        !ledger_client_info(client, &(struct record){0}) && ledger_client_error_is(client, "WRONGTYPE");
+    if ((is_other_type && !ledger_client_call(client, LEDGER_ARGS("DEL", ledger_key_arg), NULL)) ||
+        !upload_begin(&c->upload, client)) {
         return false;
     }
-    if (!extract_records(books, store, record_cb, c)) {
+    if (!extract_records(client, store, record_cb, c)) {
         upload_abort(&c->upload);
         return false;
     }
@@ -88,11 +90,11 @@ static bool store_cb(void *ctx, struct store *store)
     struct ledger_copy *c = ctx;
     for (struct wanted *w = c->wanted; w < c->wanted + c->n; w++) {
         choose(c, w);
-        if (!is_due(c, w) || !extract_has_key(&c->books, store)) {
+        if (!is_due(c, w) || !extract_has_key(&c->client, store)) {
             continue;
         }
         if (!upload_ledger(c, store)) {
-            leave_out(c, w, c->books.error);
+            leave_out(c, w, c->client.error);
             continue;
         }
         w->is_done = true;
@@ -129,11 +131,11 @@ static void copy_group(struct ledger_copy *c, const char *group)
     group_data_fini(d);
     d->beside = NULL;
     spool_close(&spool);
-    books_fail(&c->books, "it needs a snapshot of the source, as for lockstep backup: %s",
-               ok ? "that lacks the key" : d->error);
+    ledger_client_fail(&c->client, "it needs a snapshot of the source, as for lockstep backup: %s",
+                       ok ? "that lacks the key" : d->error);
     for (struct wanted *w = c->wanted; w < c->wanted + c->n; w++) {
         if (is_due(c, w)) {
-            leave_out(c, w, c->books.error);
+            leave_out(c, w, c->client.error);
         }
     }
 }
@@ -151,8 +153,8 @@ void live_copy_ledgers(struct live *live)
         w->name = &live->ledgers.at[i];
         w->source = &live->servers[topology_owner(&live->topology, w->name->text)].source;
         choose(c, w);
-        if (!has_one_group && !extract_group(&c->books, &c->dataset, w->group)) {
-            leave_out(c, w, c->books.error);
+        if (!has_one_group && !extract_group(&c->client, &c->dataset, w->group)) {
+            leave_out(c, w, c->client.error);
         }
     }
     connection_use(NULL);

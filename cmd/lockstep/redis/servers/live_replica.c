@@ -102,7 +102,7 @@ bool live_replica_load(struct live *live)
 /* The tag of SWAPDB holds both databases. */
 enum { TAG_ANY, TAG_DELETION, TAG_SWAP };
 
-static void tell_refusal(struct live *live, const char *what, struct iovec text)
+static void report_refusal(struct live *live, const char *what, struct iovec text)
 {
     if (!live->told_refusal) {
         live->told_refusal = true;
@@ -115,7 +115,7 @@ static void replayed(void *ctx, uint64_t tag, const struct reply_item *reply)
 {
     struct live *live = ctx;
     if (reply_is_error(reply)) {
-        tell_refusal(live, "the cluster replied ", (struct iovec){(void *)(uintptr_t)reply->text, reply->len});
+        report_refusal(live, "the cluster replied ", (struct iovec){(void *)(uintptr_t)reply->text, reply->len});
         if (tag == TAG_DELETION) {
             live->import->incomplete = "the cluster refused DEL: it may hold keys that the server has deleted";
         }
@@ -175,7 +175,7 @@ static bool replay_on_databases(struct live *live, struct target_request *write)
 {
     struct target *target = &live->import->target;
     if (live->import->replaces || live->topology.n > 1) {
-        tell_refusal(live, "", write->argv[0]);
+        report_refusal(live, "", write->argv[0]);
         return true;
     }
     if (arg_is(write->argv[0], "SWAPDB")) {
@@ -235,7 +235,7 @@ static bool replay_by_key(struct live *live, const struct target_request *write,
 {
     bool ok = true;
     for (unsigned i = 1; ok && i + step <= write->argc; i += step) {
-        const struct iovec argv[] = {step == 2 ? request_word("SET") : write->argv[0], write->argv[i],
+        const struct iovec argv[] = {step == 2 ? request_arg("SET") : write->argv[0], write->argv[i],
                                      write->argv[i + step - 1]};
         const struct target_request one = {.database = write->database, .argv = argv, .argc = 1 + step};
         ok = target_add(&live->import->target, &one);
@@ -251,7 +251,7 @@ static bool replay(struct live *live, struct target_request *write)
         return replay_functions(live);
     }
     if (row == NULL) { /* the comparison finds the keys that it has made or changed */
-        tell_refusal(live, "", write->argv[0]);
+        report_refusal(live, "", write->argv[0]);
         return true;
     }
     if (write->database >= STORE_DATABASES) { /* the comparison reports such keys */

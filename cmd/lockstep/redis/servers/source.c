@@ -182,8 +182,8 @@ bool source_is_readable(struct source *s)
 {
     static const char *const scan[] = {"SCAN", "0", "COUNT", "1", NULL};
     struct reply_item item;
-    s->tells_deadlines = knows(s, "PEXPIRETIME"); /* from Redis 7 on */
-    return (s->tells_deadlines || knows(s, "PTTL")) && knows(s, "DUMP") && ask(s, scan, &item);
+    s->has_exact_deadlines = knows(s, "PEXPIRETIME"); /* from Redis 7 on */
+    return (s->has_exact_deadlines || knows(s, "PTTL")) && knows(s, "DUMP") && ask(s, scan, &item);
 }
 
 bool source_offset(struct source *s, uint64_t *offset)
@@ -288,8 +288,8 @@ static bool request_keys(struct source *s, const struct name *names, size_t n)
 {
     s->requests.len = 0;
     for (size_t i = 0; i < n; i++) {
-        const struct iovec ttl[] = {request_word(s->tells_deadlines ? "PEXPIRETIME" : "PTTL"), names[i].text},
-                           dump[] = {request_word("DUMP"), names[i].text};
+        const struct iovec ttl[] = {request_arg(s->has_exact_deadlines ? "PEXPIRETIME" : "PTTL"), names[i].text},
+                           dump[] = {request_arg("DUMP"), names[i].text};
         if (!requests_add(&s->requests, ttl, 2) || !requests_add(&s->requests, dump, 2)) {
             return source_fail(s, "not enough memory");
         }
@@ -310,11 +310,11 @@ static bool read_key(struct source *s, const struct name *name, const struct sou
         return false;
     }
     if (reply_is_error(&item)) {
-        return source_fail(s, "%s: %.*s", s->tells_deadlines ? "PEXPIRETIME" : "PTTL",
+        return source_fail(s, "%s: %.*s", s->has_exact_deadlines ? "PEXPIRETIME" : "PTTL",
                            (int)(item.len < 300 ? item.len : 300), item.text);
     }
     if (item.type == ':' && item.integer >= 0) {
-        key.deadline_ms = (uint64_t)item.integer + (s->tells_deadlines ? 0 : wall_ms());
+        key.deadline_ms = (uint64_t)item.integer + (s->has_exact_deadlines ? 0 : wall_ms());
     }
     if (!read_reply(s, s->data, &cursor, &item)) {
         return false;

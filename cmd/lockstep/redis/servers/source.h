@@ -30,7 +30,7 @@ struct source {
                           */
     enum source_kind kind;
     const char *part;                /* why the server may have only some of the data; NULL: no reason */
-    bool tells_deadlines;            /* the server reports exact expiry times; otherwise they are off by some ms */
+    bool has_exact_deadlines;        /* the server reports exact expiry times; otherwise they are off by some ms */
     uint64_t keys[SOURCE_DATABASES]; /* in each database: see source_sizes */
     /* private */
     struct connection *data, *changes;

@@ -7,7 +7,7 @@
 #include <string.h>
 
 /* Most arguments of a command for a chunk. */
-#define PIECE_ARGUMENTS 4096u
+#define CHUNK_ARGUMENTS 4096u
 #define NUMBER_BYTES 40u
 
 void put_fini(struct put *put)
@@ -48,9 +48,9 @@ static bool put_whole(struct put *put, struct target *target, const struct rdb_i
     memcpy(put->payload + 1, key->value.iov_base, key->value.iov_len);
     rdb_footer(put->payload + len, version, rdb_crc64(0, put->payload, len));
     snprintf(deadline, sizeof deadline, "%" PRIu64, key->deadline_ms);
-    const struct iovec argv[] = {request_word("RESTORE"), key->name,
-                                 request_word(deadline),  {.iov_base = put->payload, .iov_len = len + RDB_FOOTER_BYTES},
-                                 request_word("REPLACE"), request_word("ABSTTL")};
+    const struct iovec argv[] = {request_arg("RESTORE"), key->name,
+                                 request_arg(deadline),  {.iov_base = put->payload, .iov_len = len + RDB_FOOTER_BYTES},
+                                 request_arg("REPLACE"), request_arg("ABSTTL")};
     const struct target_request request = {.database = key->database, .argv = argv, .argc = 6, .tag = tag};
     return target_add(target, &request);
 }
@@ -58,10 +58,10 @@ static bool put_whole(struct put *put, struct target *target, const struct rdb_i
 /* --- In chunks ---------------------------------------------------------------------------------------------------- */
 
 /* A command that adds elements to a key. Owns copies of their texts. */
-struct piece {
+struct put_chunk {
     struct target *target;
     const struct rdb_item *key;
-    struct iovec argv[PIECE_ARGUMENTS + 4];
+    struct iovec argv[CHUNK_ARGUMENTS + 4];
     unsigned argc;
     uint64_t bytes, elements; /* elements: that were sent before this chunk */
 };
@@ -71,17 +71,17 @@ static bool send(struct target *target, const struct rdb_item *key, const struct
     return target_add(target, &(struct target_request){.database = key->database, .argv = argv, .argc = argc});
 }
 
-static void piece_begin(struct piece *piece)
+static void chunk_begin(struct put_chunk *piece)
 {
     static const char *const commands[] = {
         [RDB_LIST] = "RPUSH", [RDB_SET] = "SADD", [RDB_ZSET] = "ZADD", [RDB_HASH] = "HSET"};
-    piece->argv[0] = request_word(commands[rdb_type_kind(piece->key->type)]);
+    piece->argv[0] = request_arg(commands[rdb_type_kind(piece->key->type)]);
     piece->argv[1] = piece->key->name;
     piece->argc = 2;
     piece->bytes = 0;
 }
 
-static bool piece_add(struct piece *piece, struct iovec text)
+static bool chunk_add(struct put_chunk *piece, struct iovec text)
 {
     void *copy = malloc(text.iov_len + 1);
     if (copy == NULL) {
@@ -97,47 +97,47 @@ static bool piece_add(struct piece *piece, struct iovec text)
 
 /* Elements that are pushed twice would be there twice. So the command before this one removes what may be there from a
  * first attempt, and both are repeated together. Before the first chunk that is the DEL. */
-static bool piece_push(struct piece *piece)
+static bool chunk_push(struct put_chunk *piece)
 {
     char last[NUMBER_BYTES];
     snprintf(last, sizeof last, "%" PRId64, (int64_t)piece->elements - 1);
-    const struct iovec trim[] = {request_word("LTRIM"), piece->key->name, request_word("0"), request_word(last)};
+    const struct iovec trim[] = {request_arg("LTRIM"), piece->key->name, request_arg("0"), request_arg(last)};
     struct target_request request = {
         .database = piece->key->database, .argv = piece->argv, .argc = piece->argc, .joined = true};
     return (piece->elements == 0 || send(piece->target, piece->key, trim, 4)) && target_add(piece->target, &request);
 }
 
-static bool piece_send(struct piece *piece)
+static bool chunk_send(struct put_chunk *piece)
 {
     const bool ok = piece->argc == 2 || (rdb_type_kind(piece->key->type) == RDB_LIST
-                                             ? piece_push(piece)
+                                             ? chunk_push(piece)
                                              : send(piece->target, piece->key, piece->argv, piece->argc));
     piece->elements += piece->argc - 2;
     while (piece->argc > 2) {
         free(piece->argv[--piece->argc].iov_base);
     }
-    piece_begin(piece);
+    chunk_begin(piece);
     return ok;
 }
 
-static bool add_element(struct piece *piece, const struct rdb_element *element)
+static bool add_element(struct put_chunk *piece, const struct rdb_element *element)
 {
     const enum rdb_kind kind = rdb_type_kind(piece->key->type);
     char number[NUMBER_BYTES];
     bool ok = true;
     if (kind == RDB_ZSET) {
         snprintf(number, sizeof number, "%.17g", element->score);
-        ok = piece_add(piece, request_word(number));
+        ok = chunk_add(piece, request_arg(number));
     }
-    ok = ok && piece_add(piece, element->name) && (kind != RDB_HASH || piece_add(piece, element->value));
+    ok = ok && chunk_add(piece, element->name) && (kind != RDB_HASH || chunk_add(piece, element->value));
     if (ok &&
-        (piece->bytes >= PUT_PIECE_BYTES || piece->argc >= PIECE_ARGUMENTS || element->deadline_ms != UINT64_MAX)) {
-        ok = piece_send(piece);
+        (piece->bytes >= PUT_CHUNK_BYTES || piece->argc >= CHUNK_ARGUMENTS || element->deadline_ms != UINT64_MAX)) {
+        ok = chunk_send(piece);
     }
     if (ok && element->deadline_ms != UINT64_MAX) {
         snprintf(number, sizeof number, "%" PRIu64, element->deadline_ms);
-        const struct iovec argv[] = {request_word("HPEXPIREAT"), piece->key->name,  request_word(number),
-                                     request_word("FIELDS"),     request_word("1"), element->name};
+        const struct iovec argv[] = {request_arg("HPEXPIREAT"), piece->key->name, request_arg(number),
+                                     request_arg("FIELDS"),     request_arg("1"), element->name};
         ok = send(piece->target, piece->key, argv, 6);
     }
     return ok;
@@ -145,7 +145,7 @@ static bool add_element(struct piece *piece, const struct rdb_element *element)
 
 static bool put_elements(struct target *target, const struct rdb_item *key, struct rdb_reader *reader)
 {
-    struct piece *piece = malloc(sizeof *piece);
+    struct put_chunk *piece = malloc(sizeof *piece);
     struct rdb_elements elements;
     struct rdb_element element;
     if (piece == NULL) {
@@ -154,13 +154,13 @@ static bool put_elements(struct target *target, const struct rdb_item *key, stru
     piece->target = target;
     piece->key = key;
     piece->elements = 0;
-    piece_begin(piece);
+    chunk_begin(piece);
     bool ok = rdb_elements_open(&elements, reader, key->type);
     while (ok && rdb_elements_next(&elements, &element) == RDB_ELEMENT) {
         ok = add_element(piece, &element);
     }
     rdb_elements_close(&elements);
-    ok = piece_send(piece) && ok;
+    ok = chunk_send(piece) && ok;
     free(piece);
     return ok;
 }
@@ -173,15 +173,15 @@ static bool put_string(struct target *target, const struct rdb_item *key, struct
         snprintf(target->error, sizeof target->error, "a string can't be read: the file is damaged");
         return false;
     }
-    for (size_t at = 0; ok && at < text.bytes.iov_len; at += PUT_PIECE_BYTES) {
+    for (size_t at = 0; ok && at < text.bytes.iov_len; at += PUT_CHUNK_BYTES) {
         const size_t left = text.bytes.iov_len - at;
         char offset[NUMBER_BYTES];
         snprintf(offset, sizeof offset, "%zu", at);
         const struct iovec argv[] = {
-            request_word("SETRANGE"),
+            request_arg("SETRANGE"),
             key->name,
-            request_word(offset),
-            {.iov_base = (char *)text.bytes.iov_base + at, .iov_len = left < PUT_PIECE_BYTES ? left : PUT_PIECE_BYTES}};
+            request_arg(offset),
+            {.iov_base = (char *)text.bytes.iov_base + at, .iov_len = left < PUT_CHUNK_BYTES ? left : PUT_CHUNK_BYTES}};
         ok = send(target, key, argv, 4);
     }
     rdb_text_free(&text);
@@ -207,7 +207,7 @@ static bool put_module_value(struct target *target, const struct rdb_item *key, 
 {
     struct module_value value = {.target = target, .database = key->database, .is_sent = true};
     const bool ok =
-        rdb_take_pieces(reader, key->type, &(struct rdb_pieces){key->name, PUT_PIECE_BYTES, command_cb, &value});
+        rdb_take_chunks(reader, key->type, &(struct rdb_chunks){key->name, PUT_CHUNK_BYTES, command_cb, &value});
     if (!ok && value.is_sent) {
         snprintf(target->error, sizeof target->error,
                  "the key '%.*s' is damaged, or exceeds the limits of documents (64 MiB) or filters (512 MiB)",
@@ -216,14 +216,14 @@ static bool put_module_value(struct target *target, const struct rdb_item *key, 
     return ok;
 }
 
-static bool put_pieces(struct target *target, const struct rdb_item *key, unsigned version, uint64_t tag)
+static bool put_chunks(struct target *target, const struct rdb_item *key, unsigned version, uint64_t tag)
 {
     struct rdb_reader reader = {.at = key->value.iov_base, .left = key->value.iov_len, .version = version};
-    const struct iovec del[] = {request_word("DEL"), key->name};
+    const struct iovec del[] = {request_arg("DEL"), key->name};
     char deadline[NUMBER_BYTES];
     snprintf(deadline, sizeof deadline, "%" PRIu64, key->deadline_ms);
-    const struct iovec expire[] = {request_word("PEXPIREAT"), key->name, request_word(deadline)},
-                       persist[] = {request_word("PERSIST"), key->name};
+    const struct iovec expire[] = {request_arg("PEXPIREAT"), key->name, request_arg(deadline)},
+                       persist[] = {request_arg("PERSIST"), key->name};
     const struct target_request last = {.database = key->database,
                                         .argv = key->deadline_ms != 0 ? expire : persist,
                                         .argc = key->deadline_ms != 0 ? 3 : 2,
@@ -245,5 +245,5 @@ bool put_key(struct put *put, struct target *target, const struct rdb_item *key,
     if (whole && kind != RDB_STRING && kind != RDB_STREAM) {
         whole = rdb_value_skip(&reader, key->type, &bytes) && bytes <= PUT_COLLECTION_BYTES;
     }
-    return whole ? put_whole(put, target, key, version, tag) : put_pieces(target, key, version, tag);
+    return whole ? put_whole(put, target, key, version, tag) : put_chunks(target, key, version, tag);
 }

@@ -6,11 +6,11 @@
 #include "cmd/lockstep/redis/files/rdb_file.h"
 #include "cmd/lockstep/redis/target/target.h"
 
-/* A value in the RDB format above this size goes in chunks of about PUT_PIECE_BYTES. So does a collection that may take
+/* A value in the RDB format above this size goes in chunks of about PUT_CHUNK_BYTES. So does a collection that may take
  * more than PUT_COLLECTION_BYTES in memory: RESTORE refuses very many elements in few bytes. */
 #define PUT_WHOLE_BYTES ((size_t)4 << 20)
 #define PUT_COLLECTION_BYTES ((uint64_t)2 << 20)
-#define PUT_PIECE_BYTES ((size_t)1 << 20)
+#define PUT_CHUNK_BYTES ((size_t)1 << 20)
 
 /* Buffers that are reused from key to key. Begins as zeros. */
 struct put {

@@ -66,9 +66,9 @@ static bool put_entry(const struct stream *s, const struct rdb_entry *entry)
         return false;
     }
     format_id(id, entry->ms, entry->seq);
-    argv[0] = request_word("XADD");
+    argv[0] = request_arg("XADD");
     argv[1] = s->key->name;
-    argv[2] = request_word(id);
+    argv[2] = request_arg(id);
     memcpy(argv + 3, entry->fields, entry->n * sizeof *argv);
     const bool ok = send(s, argv, entry->n + 3);
     free(argv);
@@ -97,9 +97,9 @@ static bool put_head(struct stream *s)
         return malformed(s);
     }
     snprintf(added, sizeof added, "%" PRIu64, n);
-    const struct iovec argv[] = {request_word("XSETID"),       s->key->name,        request_word(last),
-                                 request_word("ENTRIESADDED"), request_word(added), request_word("MAXDELETEDID"),
-                                 request_word(deleted)};
+    const struct iovec argv[] = {request_arg("XSETID"),       s->key->name,       request_arg(last),
+                                 request_arg("ENTRIESADDED"), request_arg(added), request_arg("MAXDELETEDID"),
+                                 request_arg(deleted)};
     return send(s, argv, 7);
 }
 
@@ -152,18 +152,18 @@ static bool claim(const struct stream *s, const struct group *group, struct iove
     char time[NUMBER_BYTES], deliveries[NUMBER_BYTES];
     snprintf(time, sizeof time, "%" PRIu64, p->time_ms);
     snprintf(deliveries, sizeof deliveries, "%" PRIu64, p->deliveries);
-    const struct iovec argv[] = {request_word("XCLAIM"),
+    const struct iovec argv[] = {request_arg("XCLAIM"),
                                  s->key->name,
                                  group->name,
                                  consumer,
-                                 request_word("0"),
-                                 request_word(p->id),
-                                 request_word("TIME"),
-                                 request_word(time),
-                                 request_word("RETRYCOUNT"),
-                                 request_word(deliveries),
-                                 request_word("JUSTID"),
-                                 request_word("FORCE")};
+                                 request_arg("0"),
+                                 request_arg(p->id),
+                                 request_arg("TIME"),
+                                 request_arg(time),
+                                 request_arg("RETRYCOUNT"),
+                                 request_arg(deliveries),
+                                 request_arg("JUSTID"),
+                                 request_arg("FORCE")};
     return send(s, argv, 12);
 }
 
@@ -174,7 +174,7 @@ static bool put_consumer(struct stream *s, const struct group *group)
     if (!rdb_take_text(&s->reader, RDB_TEXT_BYTES_MAX, &name)) {
         return malformed(s);
     }
-    const struct iovec argv[] = {request_word("XGROUP"), request_word("CREATECONSUMER"), s->key->name, group->name,
+    const struct iovec argv[] = {request_arg("XGROUP"), request_arg("CREATECONSUMER"), s->key->name, group->name,
                                  name.bytes};
     bool ok = send(s, argv, 5);
     if (ok && (!rdb_take_number(&s->reader, 8, &time) || (s->form >= 3 && !rdb_take_number(&s->reader, 8, &time)) ||
@@ -202,9 +202,9 @@ static bool put_released(struct stream *s, const struct group *group)
         }
         snprintf(deliveries, sizeof deliveries, "%" PRIu64, p->deliveries);
         const struct iovec argv[] = {
-            request_word("XNACK"),    s->key->name,         group->name,         request_word("FAIL"),
-            request_word("IDS"),      request_word("1"),    request_word(p->id), request_word("RETRYCOUNT"),
-            request_word(deliveries), request_word("FORCE")};
+            request_arg("XNACK"),    s->key->name,        group->name,        request_arg("FAIL"),
+            request_arg("IDS"),      request_arg("1"),    request_arg(p->id), request_arg("RETRYCOUNT"),
+            request_arg(deliveries), request_arg("FORCE")};
         ok = send(s, argv, 10);
     }
     return ok;
@@ -224,8 +224,8 @@ static bool put_group(struct stream *s)
     if (ok) {
         snprintf(entries_read, sizeof entries_read, "%" PRId64, (int64_t)read);
         const struct iovec argv[] = {
-            request_word("XGROUP"),      request_word("CREATE"),    s->key->name, group.name, request_word(last),
-            request_word("ENTRIESREAD"), request_word(entries_read)};
+            request_arg("XGROUP"),      request_arg("CREATE"),    s->key->name, group.name, request_arg(last),
+            request_arg("ENTRIESREAD"), request_arg(entries_read)};
         ok = send(s, argv, 7) && take_pending(s, &group) && (rdb_take_length(&s->reader, &n) || malformed(s));
     }
     for (; ok && n > 0; n--) {
@@ -249,8 +249,8 @@ static bool put_deleted(struct stream *s)
         return true;
     }
     const bool made = put_deleted_payload(&s->deleted, s->key, s->form, &payload);
-    const struct iovec argv[] = {request_word("RESTORE"), s->key->name, request_word("0"), payload,
-                                 request_word("REPLACE")};
+    const struct iovec argv[] = {request_arg("RESTORE"), s->key->name, request_arg("0"), payload,
+                                 request_arg("REPLACE")};
     const bool ok = made ? send(s, argv, 5) : malformed(s);
     free(payload.iov_base);
     return ok;

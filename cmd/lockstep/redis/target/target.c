@@ -14,7 +14,7 @@
 /* A node that is silent for so long is given up. */
 #define ANSWER_MS 30000u
 /* For the first answer of all: later ones show that the addresses are right. */
-#define FIRST_PATIENCE_MS 3000u
+#define FIRST_TIMEOUT_MS 3000u
 
 struct target_command {
     size_t begin;
@@ -182,7 +182,7 @@ static bool batch_send(struct target *t)
     return true;
 }
 
-static void tell_waiting(const struct target *t)
+static void report_waiting(const struct target *t)
 {
     if (t->waits != NULL) {
         t->waits(t->owner);
@@ -195,7 +195,7 @@ static bool await_reply(struct target *t)
         if (connection_has_answer(t->connection, PAUSE_MS)) {
             return true;
         }
-        tell_waiting(t);
+        report_waiting(t);
     }
     snprintf(t->error, sizeof t->error, "no answer within %u ms", ANSWER_MS);
     return false;
@@ -259,11 +259,11 @@ static bool flying_finish(struct target *t)
             answered = t->flying->answered;
             since_ms = now_ms();
         }
-        if (now_ms() - since_ms > (t->any_answer ? t->patience_ms : FIRST_PATIENCE_MS)) {
+        if (now_ms() - since_ms > (t->any_answer ? t->retry_timeout_ms : FIRST_TIMEOUT_MS)) {
             return false;
         }
         pause_ms(PAUSE_MS);
-        tell_waiting(t);
+        report_waiting(t);
         sent = batch_send(t);
     }
     t->flying->n = t->flying->answered = 0;
@@ -275,7 +275,7 @@ static bool flying_finish(struct target *t)
 static bool filling_send(struct target *t)
 {
     struct target_batch *filled = t->filling;
-    tell_waiting(t);
+    report_waiting(t);
     if (!flying_finish(t)) {
         return false;
     }

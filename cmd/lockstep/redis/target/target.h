@@ -20,8 +20,8 @@ struct target_request;
 struct target {
     /* public */
     struct seeds seeds;
-    unsigned timeout_ms;  /* to connect */
-    unsigned patience_ms; /* how long to retry while no command is answered */
+    unsigned timeout_ms;       /* to connect */
+    unsigned retry_timeout_ms; /* how long to retry while no command is answered */
     /* Gets each reply, with the tag of its command. The reply is borrowed. */
     void (*answered)(void *ctx, uint64_t tag, const struct reply_item *reply);
     void *ctx;

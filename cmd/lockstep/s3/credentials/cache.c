@@ -88,9 +88,9 @@ bool aws_cache_refused(struct aws_cache *c)
 }
 
 /* Not all servers say "expired". Some just no longer know a temporary key. */
-bool aws_cache_is_spent(const struct aws_cache *c, enum aws_verdict verdict)
+bool aws_cache_is_spent(const struct aws_cache *c, enum aws_rejection verdict)
 {
-    if (c->source.kind != AWS_ENVIRONMENT || verdict == AWS_NO_VERDICT) {
+    if (c->source.kind != AWS_ENVIRONMENT || verdict == AWS_NOT_REJECTED) {
         return false;
     }
     return verdict == AWS_EXPIRED ||

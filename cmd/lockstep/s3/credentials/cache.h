@@ -8,7 +8,7 @@
 #include "cmd/lockstep/s3/credentials/source.h"
 
 /* What a failed request says about its credentials. */
-enum aws_verdict { AWS_NO_VERDICT, AWS_DENIED, AWS_UNKNOWN_KEY, AWS_EXPIRED };
+enum aws_rejection { AWS_NOT_REJECTED, AWS_DENIED, AWS_UNKNOWN_KEY, AWS_EXPIRED };
 
 /* Starts as zeros, except for the clock. */
 struct aws_cache {
@@ -32,6 +32,6 @@ void aws_cache_accepted(struct aws_cache *cache);
 /* Call after the storage has rejected the credentials. True: there are new credentials now. */
 bool aws_cache_refused(struct aws_cache *cache);
 /* True if the credentials come from the environment, where they can't be renewed, and were rejected as expired. */
-bool aws_cache_is_spent(const struct aws_cache *cache, enum aws_verdict verdict);
+bool aws_cache_is_spent(const struct aws_cache *cache, enum aws_rejection verdict);
 
 #endif

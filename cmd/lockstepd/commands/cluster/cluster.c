@@ -12,7 +12,7 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/outside.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
-#include "cmd/lockstepd/session/waiting/again.h"
+#include "cmd/lockstepd/session/waiting/rerun.h"
 
 static bool is_elected(struct sessions *owner, uint64_t since_us)
 {
@@ -22,12 +22,12 @@ static bool is_elected(struct sessions *owner, uint64_t since_us)
 
 static void describe(struct call *call, void (*write)(struct call *call, const struct cluster_view *view))
 {
-    static const struct again again = {.is_ready = is_elected, .ms_max = PRIMARY_WAIT_MS_MAX};
+    static const struct rerun_condition again = {.is_ready = is_elected, .ms_max = PRIMARY_WAIT_MS_MAX};
 
-    if (outside_stops(call)) { /* it would claim all slots, and clients would believe it */
+    if (outside_defers_or_refuses(call)) { /* it would claim all slots, and clients would believe it */
         return;
     }
-    if (!is_elected(call->session->owner, 0) && again_later(call, &again)) {
+    if (!is_elected(call->session->owner, 0) && rerun_later(call, &again)) {
         return;
     }
     struct cluster_view *view = cluster_view_new(call->session);
@@ -63,13 +63,13 @@ static unsigned count_ranges(const struct cluster_view *view, const struct clust
 /* --- INFO --------------------------------------------------------------------------------------------------------- */
 
 /* True if the shard, even with a leader, is recovering or has lost its data. */
-static bool lacks_slots(const struct fact_shard *shard)
+static bool lacks_slots(const struct state_shard *shard)
 {
     return health_report_has(shard->report, "shard-recovering", 0) ||
            health_report_has(shard->report, "slots-unowned", 0);
 }
 
-static bool has_slots(const struct fact_group *group)
+static bool has_slots(const struct state_group *group)
 {
     return !group->is_recovering && group->owners.unowned == 0;
 }
@@ -85,7 +85,7 @@ static bool owns_slots(const struct shards *shards, unsigned number)
 }
 
 /* With regions, a slot has an owner in each group, and fails if one of them has no leader or lacks its slots. */
-static unsigned count_covered(struct sessions *owner, const struct facts *facts)
+static unsigned count_covered(struct sessions *owner, const struct cluster_state *facts)
 {
     struct slot_set failed = {0};
     bool lacks[STORE_SHARDS_MAX] = {false};
@@ -94,7 +94,7 @@ static unsigned count_covered(struct sessions *owner, const struct facts *facts)
         lacks[facts->shards[i].listed->number] = lacks_slots(&facts->shards[i]);
     }
     for (const struct shards *at = owner->shards; at != NULL; at = shards_next(at)) {
-        const struct fact_group *own = &facts->groups[node_number_of(owner->node, shards_group(at))];
+        const struct state_group *own = &facts->groups[node_number_of(owner->node, shards_group(at))];
         const bool is_sharded = shards_are_on(at), serves = (own->leader != 0 && has_slots(own)) || own->is_copy;
         for (unsigned slot = 0; slot < KEY_SLOTS && (is_sharded || !serves); slot++) {
             const struct shard *shard = is_sharded ? shards_get(at, shards_owner(at, slot, NULL)) : NULL;
@@ -108,15 +108,15 @@ static unsigned count_covered(struct sessions *owner, const struct facts *facts)
 
 /* ioredis and Redisson refuse to use any shard if a node of their map says "fail". So at the port in that map, the
  * state is that of this node's shard, as in Redis with `cluster-require-full-coverage no`. */
-static bool is_state_ok(const struct session *s, const struct cluster_view *view, const struct facts *facts)
+static bool is_state_ok(const struct session *s, const struct cluster_view *view, const struct cluster_state *facts)
 {
     const bool is_in_map =
         view->n_shards == 1 || s->owner->redirects->port == 0 || redirect_is_port_of(s->owner, s->conn);
     bool ok = view->info.leader != 0 && has_slots(&facts->groups[0]);
 
     for (unsigned i = 0; i < facts->n_shards && !is_in_map; i++) {
-        const struct fact_shard *shard = &facts->shards[i];
-        ok = ok && (shard->slots == 0 || shard->leaderless_s < FACTS_DOWN_S) &&
+        const struct state_shard *shard = &facts->shards[i];
+        ok = ok && (shard->slots == 0 || shard->leaderless_s < STATE_DOWN_S) &&
              !(lacks_slots(shard) && owns_slots(s->owner->shards, shard->listed->number));
     }
     return ok;
@@ -150,7 +150,7 @@ static void write_info(struct call *call, const struct cluster_view *view)
                   view->info.frames_sent, view->info.frames_received);
     buffer_printf(&text, "total_cluster_links_buffer_limit_exceeded:0\r\n");
     buffer_printf(&text, "cluster_nodes_fail:%u\r\ncluster_shards_unchecked:%u\r\ncluster_warnings:%u\r\n",
-                  facts_count_down(&found->facts), facts_count_unchecked(&found->facts),
+                  cluster_state_count_down(&found->facts), cluster_state_count_unchecked(&found->facts),
                   found->warnings.counts[WARNING_CRITICAL] + found->warnings.counts[WARNING_NORMAL]);
     free(found);
     call_text(call, &text);

@@ -95,7 +95,7 @@ static void step_cb(struct wait *wait)
     s->at->exec.wants_all_shards = !s->is_routed;
     s->at = part;
     s->at->exec.wants_all_shards = false; /* the walk is about this shard */
-    wait_ask(wait, &(struct wait_question){.reader = step_read_cb, .argv = argv, .argc = 4, .is_look = true});
+    wait_ask(wait, &(struct wait_request){.reader = step_read_cb, .argv = argv, .argc = 4, .is_internal_read = true});
 }
 
 static void release_cb(struct wait *wait)
@@ -121,7 +121,7 @@ static void walk_start(struct call *call, unsigned slot, bool lists, uint64_t n_
     walk->names.max = call->session->owner->config->client_output_bytes;
     walk->wait.run = step_cb;
     walk->wait.release = release_cb;
-    walk->wait.looks = true;
+    walk->wait.is_not_yet_blocked = true;
     session_wait(call->session, &walk->wait);
 }
 
@@ -175,7 +175,7 @@ static void count_start(struct call *call, unsigned slot)
     if (walk != NULL) {
         walk->slot = slot;
         walk->wait.answer = count_cb;
-        walk->wait.looks = true;
+        walk->wait.is_not_yet_blocked = true;
         session_wait(call->session, &walk->wait);
     }
 }

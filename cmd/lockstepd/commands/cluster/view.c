@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/lockstepd/console/facts.h"
+#include "cmd/lockstepd/console/cluster_state.h"
 #include "cmd/lockstepd/console/overview.h"
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/node/primary.h"
@@ -16,7 +16,7 @@ static bool is_healthy(struct sessions *owner, const struct replica_info *info, 
     const struct overview_node *known = overview_find(owner->services->overview, m->id);
     const uint64_t silent_ms = known != NULL && known->silent_ms != 0 ? uv_now(owner->loop) - known->silent_ms : 0;
 
-    return m->self || m->leader || m->connected || (info->role != REPLICA_LEADER && silent_ms / 1000 < FACTS_DOWN_S);
+    return m->self || m->leader || m->connected || (info->role != REPLICA_LEADER && silent_ms / 1000 < STATE_DOWN_S);
 }
 
 /* Only the leader knows of all members how far they are. */

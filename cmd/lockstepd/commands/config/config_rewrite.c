@@ -10,7 +10,7 @@
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/util/small_file.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 
 /* In the data directory, while the configuration file is written in place. */
@@ -138,7 +138,7 @@ void run_config_rewrite(struct call *call)
     (void)snprintf(r->path, sizeof r->path, "%s", config->file);
     (void)snprintf(r->data_dir, sizeof r->data_dir, "%s", config->dir);
     config_changes_get(config, &r->changes);
-    if (r->owner->rights->inherits && r->owner->rights->users.standard->revision == 0) {
+    if (r->owner->permissions->inherits && r->owner->permissions->users.standard->revision == 0) {
         config_changes_omit(&r->changes, config_option_find("requirepass")); /* keep inheriting it */
     }
     r->wait = (struct wait){.begin = begin_cb, .release = release_cb, .deadline_ms = WAIT_NO_DEADLINE};

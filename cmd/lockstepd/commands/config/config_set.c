@@ -17,7 +17,7 @@
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/cluster_options.h"
 #include "cmd/lockstepd/node/merge/autonomy.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/submit.h"
 #include "cmd/lockstepd/control/copies/change.h"
@@ -87,7 +87,7 @@ static void say_allowed(const struct config_option *option, char *why, size_t ca
     case CONFIG_AUTH:
     case CONFIG_ORDER:
     case CONFIG_BALANCE:
-        (void)snprintf(why, capacity, "argument(s) must be one of the following: %s", config_words(option->type));
+        (void)snprintf(why, capacity, "argument(s) must be one of the following: %s", config_choices(option->type));
         break;
     case CONFIG_PASSWORD:
         (void)snprintf(why, capacity, "argument must have at most %u bytes", PASSWORD_BYTES_MAX);
@@ -225,7 +225,7 @@ static bool read_pairs(struct call *call, struct config_set *set)
 static bool is_shared(const struct sessions *owner, const struct pair *pair)
 {
     return pair->option->type == CONFIG_PASSWORD
-               ? rights_are_shared(owner->rights)
+               ? permissions_are_shared(owner->permissions)
                : pair->option->change == CONFIG_CLUSTER && cluster_options_are_shared(owner->first_group);
 }
 
@@ -251,7 +251,7 @@ static void set_own(struct sessions *owner, const struct config_set *set)
     if (owner->config->log != NULL) {
         log_set_level(owner->config->log, owner->config->loglevel);
     }
-    rights_password_changed(owner->rights);
+    permissions_password_changed(owner->permissions);
     slow_calls_configure(owner);
     audit_users_changed(owner);
     node_config_changed(owner->node);
@@ -295,14 +295,15 @@ static void submit(struct session *s, const struct iovec *argv, unsigned argc)
  */
 static void submit_password(struct session *s, const struct pair *pair)
 {
-    const struct rights *rights = s->owner->rights;
+    const struct permissions *permissions = s->owner->permissions;
     struct config_set *set = (struct config_set *)s->wait;
     struct resp_buffer rules;
     char revision[24];
 
     resp_buffer_init(&rules);
-    (void)snprintf(revision, sizeof revision, "%" PRIu64, rights_revision(rights, rights->users.standard));
-    if (rights_write_default(rights, pair->value, &rules)) {
+    (void)snprintf(revision, sizeof revision, "%" PRIu64,
+                   permissions_revision(permissions, permissions->users.standard));
+    if (permissions_write_default(permissions, pair->value, &rules)) {
         const struct iovec argv[] = {
             arg_of(STORE_USERS_COMMAND), arg_of(ACL_DEFAULT_USER), arg_of(revision), {rules.data, rules.len}};
         submit(s, argv, sizeof argv / sizeof argv[0]);
@@ -328,7 +329,7 @@ static void begin_cb(struct wait *wait)
             submit_password(s, &set->pairs[i]);
             return;
         }
-        cluster_option_words(set->pairs[i].option, set->pairs[i].value, argv + argc);
+        cluster_option_args(set->pairs[i].option, set->pairs[i].value, argv + argc);
         argc += 3;
     }
     submit(s, argv, argc);
@@ -358,7 +359,7 @@ static bool answer_sharded(const struct config_set *set, struct call *call)
     }
     if (outcome->is_made) {
         set_own(call->session->owner, set);
-        rights_follow(call->session->owner->rights);
+        permissions_sync_users(call->session->owner->permissions);
     }
     if (outcome->error != NULL) {
         resp_write_error(call->out, outcome->error, strlen(outcome->error));
@@ -391,7 +392,7 @@ static bool answer_cb(struct wait *wait, bool late)
         return false;
     }
     set_own(owner, set);
-    rights_follow(owner->rights);
+    permissions_sync_users(owner->permissions);
     call_ok(&call);
     return true;
 }
@@ -408,7 +409,7 @@ static void set_shared(struct call *call, struct config_set *read)
 {
     struct config_set *set;
 
-    if (outside_stops(call)) { /* its first copy of the cluster's options would undo the change */
+    if (outside_defers_or_refuses(call)) { /* its first copy of the cluster's options would undo the change */
         return;
     }
     if (call->is_last_try) { /* it has waited for its shard's admission, and a session has only one wait */
@@ -449,7 +450,7 @@ static bool check_together(struct call *call, const struct config_set *set, unsi
 }
 
 /* Subscribers of keyspace notifications set that option each time they start, also in a partitioned region. */
-static bool is_redundant_in_cut(const struct sessions *owner, const struct config_set *set)
+static bool is_redundant_in_partition(const struct sessions *owner, const struct config_set *set)
 {
     struct group *own = autonomy_group(owner->node);
     struct store_setting setting;
@@ -466,7 +467,7 @@ void run_config_set(struct call *call)
     unsigned n_shared;
 
     if (read_pairs(call, &set) && check_together(call, &set, &n_shared)) {
-        if (n_shared > 0 && !is_redundant_in_cut(call->session->owner, &set)) {
+        if (n_shared > 0 && !is_redundant_in_partition(call->session->owner, &set)) {
             set_shared(call, &set);
         } else {
             set_own(call->session->owner, &set);

@@ -4,18 +4,18 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cmd/lockstepd/admission/gate.h"
-#include "cmd/lockstepd/admission/named.h"
-#include "cmd/lockstepd/admission/tokens.h"
+#include "cmd/lockstepd/join/gate.h"
+#include "cmd/lockstepd/join/named_address.h"
+#include "cmd/lockstepd/join/tokens.h"
 #include "cmd/lockstepd/commands/lockstep/change.h"
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/address.h"
-#include "cmd/lockstepd/node/admission/removed_keys.h"
+#include "cmd/lockstepd/node/join/removed_certs.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/cluster_options.h"
 #include "cmd/lockstepd/node/shards/shards.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 
 /* The timeout for storing a command's record. */
@@ -27,7 +27,7 @@ struct member_change {
     enum member_action action;
     uint64_t id;
     char address[REPLICA_ADDRESS_MAX + 1];
-    enum { CHANGE_INTERVIEWS, CHANGE_RECORDS_KEY } stage;
+    enum { CHANGE_PROBES, CHANGE_RECORDS_KEY } stage;
     struct gate_request new_node;
     struct gate_request old_node; /* if it has not recorded its key yet */
     char key[TLS_KEY_ID_BYTES];   /* of the old node; "": there is none to remove */
@@ -50,7 +50,7 @@ static void reply_replacement(struct call *call, uint64_t id, const char *addres
     const bool is_new = before.stage != REPLACEMENT_RUNNING || before.old_id != id;
 
     if (status == REPLICA_OK && address[0] != '\0') {
-        named_record(owner->first_group);
+        named_address_record(owner->first_group);
     } else if (status == REPLICA_OK && is_new && owner->services->gate != NULL) {
         offers_report_choice(owner->services->gate, call->session, replacement_newest(replica)->address);
     }
@@ -80,22 +80,21 @@ static void remove_key(const struct sessions *owner, struct member_change *c)
 {
     const struct shard *shard =
         shards_own(owner->shards) != 0 ? shards_get(owner->shards, shards_own(owner->shards)) : NULL;
-    const struct interview_result *asked =
-        c->old_node.n > 0
-            ? interviews_result(&owner->services->gate->interviews, c->old_node.nodes, c->old_node.since_ms)
-            : NULL;
+    const struct join_probe_result *asked =
+        c->old_node.n > 0 ? probes_result(&owner->services->gate->probes, c->old_node.nodes, c->old_node.since_ms)
+                          : NULL;
     char name[RECORD_BYTES];
 
-    if (asked != NULL && asked->outcome == INTERVIEW_ANSWERED && asked->profile.id == c->id) {
+    if (asked != NULL && asked->outcome == JOIN_PROBE_ANSWERED && asked->profile.id == c->id) {
         memcpy(c->key, asked->key, sizeof c->key);
     }
-    if (c->key[0] == '\0' || removed_keys_is_in_use(owner->first_group, owner->config, c->key, c->id)) {
+    if (c->key[0] == '\0' || removed_certs_is_in_use(owner->first_group, owner->config, c->key, c->id)) {
         c->key[0] = '\0';
         return;
     }
     (void)snprintf(name, sizeof name, "%" PRIu64 "%s%s", c->id, shard != NULL ? "." : "",
                    shard != NULL ? shard->name : "");
-    removed_keys_set(owner->first_group, c->key, c->id, name);
+    removed_certs_set(owner->first_group, c->key, c->id, name);
 }
 
 static void begin_cb(struct wait *wait)
@@ -117,7 +116,7 @@ static bool answer_cb(struct wait *wait, bool late)
     struct call call = wait_call(wait);
     char name[RECORD_BYTES];
 
-    if (c->stage == CHANGE_INTERVIEWS) {
+    if (c->stage == CHANGE_PROBES) {
         if (!late && !(gate_is_ready(owner->services->gate, &c->new_node) &&
                        gate_is_ready(owner->services->gate, &c->old_node))) {
             return false;
@@ -128,7 +127,7 @@ static bool answer_cb(struct wait *wait, bool late)
         remove_key(owner, c);
         c->stage = CHANGE_RECORDS_KEY;
     }
-    if (!late && c->key[0] != '\0' && !removed_keys_find(owner->first_group, c->key, name)) {
+    if (!late && c->key[0] != '\0' && !removed_certs_find(owner->first_group, c->key, name)) {
         return false;
     }
     if (wait_is_permitted(wait)) {
@@ -164,7 +163,7 @@ static void plan(const struct sessions *owner, struct member_change *c)
     }
     ask_for(&c->new_node, c->action == MEMBER_ADD ? c->id : info.next_id, c->address);
     if (member != NULL && certificates_for_nodes(owner->config->certificates) != NULL &&
-        !removed_keys_of_node(owner->first_group, c->id, c->key)) {
+        !removed_certs_of_node(owner->first_group, c->id, c->key)) {
         ask_for(&c->old_node, c->id, member->address);
     }
 }
@@ -243,7 +242,7 @@ static bool is_allowed(struct group *first, const char *key)
 {
     char name[RECORD_BYTES];
 
-    return !removed_keys_find(first, key, name);
+    return !removed_certs_find(first, key, name);
 }
 
 void admit_allow(struct call *call, uint64_t id)
@@ -254,12 +253,12 @@ void admit_allow(struct call *call, uint64_t id)
     if (!may_record(call)) {
         return;
     }
-    if (!removed_keys_of_node(first, id, key)) {
+    if (!removed_certs_of_node(first, id, key)) {
         call_error(call, "ERR this shard knows no certificate of node %" PRIu64 ": the spare's log names the node", id);
         return;
     }
     if (!is_allowed(first, key)) {
-        removed_keys_set(first, key, id, REMOVED_KEYS_ALLOWED);
+        removed_certs_set(first, key, id, REMOVED_CERTS_ALLOWED);
     }
     await_record(call, is_allowed, key);
 }

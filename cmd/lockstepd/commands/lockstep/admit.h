@@ -1,4 +1,4 @@
-/* The actions of LOCKSTEP MEMBER that wait for the check of a joining node (admission/gate.h). They apply to the first
+/* The actions of LOCKSTEP MEMBER that wait for the check of a joining node (join/gate.h). They apply to the first
  * group, and each replies, now or later. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_COMMANDS_LOCKSTEP_ADMIT_H
 #define LOCKSTEP_LOCKSTEPD_COMMANDS_LOCKSTEP_ADMIT_H

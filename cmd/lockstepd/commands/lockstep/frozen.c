@@ -1,5 +1,5 @@
 /* LOCKSTEP FROZEN: the shares of bounded counters that retired origins hold, and who gets them
- * (control/regions/heirs.h).
+ * (control/regions/share_recipient.h).
  *
  *   LIST                  a line "ORIGIN REGION UNITS STATE" for each origin that holds units. REGION is "-" if it is
  *                         not known. STATE is `frozen`, or `thawing` once it is decided who gets them
@@ -11,7 +11,7 @@
 
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/groups/lost/successors.h"
-#include "cmd/lockstepd/control/regions/heirs.h"
+#include "cmd/lockstepd/control/regions/share_recipient.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/session.h"
 #include "consensus/members/region.h"
@@ -53,7 +53,7 @@ static void listed_cb(struct wait *wait, struct reply_view *reply)
         reply_next(&reply->rest, &units);
         find_region(node, wait->session->at->group, (uint32_t)origin.integer, region);
         (void)snprintf(line, sizeof line, "%" PRId64 " %s %" PRId64 " %s", origin.integer, region, units.integer,
-                       heir_find(node, (uint32_t)origin.integer, &heir) ? "thawing" : "frozen");
+                       share_recipient_find(node, (uint32_t)origin.integer, &heir) ? "thawing" : "frozen");
         resp_write_bulk(call.out, line, strlen(line));
     }
     wait_end(wait);
@@ -70,7 +70,7 @@ static void list_cb(struct wait *wait)
         return;
     }
     wait->session->at = part;
-    wait_ask(wait, &(struct wait_question){.reader = listed_cb, .argv = &word, .argc = 1, .is_linearizable = true});
+    wait_ask(wait, &(struct wait_request){.reader = listed_cb, .argv = &word, .argc = 1, .is_linearizable = true});
 }
 
 static void list(struct call *call)
@@ -128,8 +128,8 @@ static void decide(struct call *call, const struct iovec *region)
         call_error(call, "ERR that is no retired origin: LOCKSTEP FROZEN LIST shows those that hold units");
     } else if (region != NULL && wanted == 0) {
         call_error(call, "ERR the heir must be a region with a merge group: `lockstep region status` shows them");
-    } else if (!heir_find(node, (uint32_t)origin, &heir)) {
-        heir_propose(node, (uint32_t)origin, wanted);
+    } else if (!share_recipient_find(node, (uint32_t)origin, &heir)) {
+        share_recipient_propose(node, (uint32_t)origin, wanted);
         call_error(call, ERROR_HEIR_PENDING);
     } else if (heir != wanted) {
         call_error(call, "ERR it has been decided otherwise who gets these shares, and that is final");

@@ -8,7 +8,7 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/control/jobs/runner.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/topology/record.h"
 
@@ -171,7 +171,7 @@ static const char *check_permissions(struct call *call)
     const char *error = NULL;
 
     for (size_t i = 0; i < sizeof names / sizeof *names && error == NULL; i++) {
-        error = rights_check_kept(call->session, (const struct iovec[]){call->argv[0], arg_of(names[i])}, 2);
+        error = permissions_check_deferred(call->session, (const struct iovec[]){call->argv[0], arg_of(names[i])}, 2);
     }
     return error;
 }

@@ -5,7 +5,7 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/session.h"
 #include "consensus/entries/export.h"
-#include "consensus/entries/log_piece.h"
+#include "consensus/entries/log_chunk.h"
 
 #define BYTES_MAX (1024 * 1024)
 /* The log may be truncated while it is read. Then it is read again, at most this many times in all. */
@@ -23,7 +23,7 @@ struct log_wait {
 static void reply_entries(struct log_wait *w, const struct wal_entry *entries, unsigned n)
 {
     struct call call = wait_call(&w->wait);
-    const size_t bytes = log_piece_bytes(entries, n);
+    const size_t bytes = log_chunk_bytes(entries, n);
     void *piece = malloc(bytes);
     uint64_t first, last;
 
@@ -32,7 +32,7 @@ static void reply_entries(struct log_wait *w, const struct wal_entry *entries, u
         return;
     }
     replica_log_bounds(w->replica, &first, &last);
-    log_piece_encode(piece, entries, n, last);
+    log_chunk_encode(piece, entries, n, last);
     resp_write_bulk(call.out, piece, bytes);
     free(piece);
 }
@@ -58,7 +58,7 @@ static void read_cb(struct replica_log_read *read, enum replica_status status, c
 }
 
 /* The reply is there already, or the read could not be started. */
-static bool begin_at_once(struct log_wait *w)
+static bool begin_or_reply(struct log_wait *w)
 {
     struct call call = wait_call(&w->wait);
     uint64_t first, last;
@@ -83,7 +83,7 @@ static bool begin_at_once(struct log_wait *w)
 
 static void begin_cb(struct wait *wait)
 {
-    if (begin_at_once((struct log_wait *)wait)) {
+    if (begin_or_reply((struct log_wait *)wait)) {
         wait_end(wait);
     }
 }

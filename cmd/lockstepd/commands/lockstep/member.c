@@ -5,13 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/lockstepd/admission/offers.h"
+#include "cmd/lockstepd/join/offers.h"
 #include "cmd/lockstepd/commands/lockstep/admit.h"
 #include "cmd/lockstepd/commands/lockstep/change.h"
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/groups/membership.h"
-#include "cmd/lockstepd/node/join.h"
+#include "cmd/lockstepd/node/join/join.h"
 #include "cmd/lockstepd/node/members.h"
 #include "cmd/lockstepd/session/session.h"
 #include "consensus/members/replacement.h"

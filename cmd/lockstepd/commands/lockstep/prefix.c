@@ -8,7 +8,7 @@
 #include "cmd/lockstepd/commands/lockstep/groups.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/groups/additions.h"
-#include "cmd/lockstepd/control/prefixes/giving.h"
+#include "cmd/lockstepd/control/prefixes/assignment.h"
 #include "cmd/lockstepd/node/groups/routing.h"
 #include "cmd/lockstepd/control/prefixes/conversion.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
@@ -78,7 +78,7 @@ struct give_wait {
     struct group *to;                /* NULL: all merge groups */
     char rules[sizeof "+dr"];        /* of the merge prefix */
     char lacks[REGION_NAME_MAX + 1]; /* a merge group that is missing: so it is only asked whether there are keys */
-    struct giving *giving;           /* NULL: it did not begin */
+    struct assignment *assignment;   /* NULL: it did not begin */
     char
         lost[STORE_PREFIX_GROUP_BYTES_MAX]; /* the group that has the prefix and is missing; without it lost_len is 0 */
     size_t lost_len;
@@ -150,9 +150,9 @@ static bool start(struct give_wait *w)
     const struct store_prefix row = {.prefix = prefix_of(w), .group = {w->lost, w->lost_len}};
     const char *to = w->to != NULL ? group_name(w->to) : w->lacks[0] == '\0' ? w->rules : "";
 
-    w->giving = giving_start(w->from, shards_of(w->wait.session->owner->shards, w->from), &row, to,
-                             replica_election_timeout_ms(group_replica(w->from)) * FREEZE_TIMEOUTS);
-    return w->giving != NULL;
+    w->assignment = assignment_start(w->from, shards_of(w->wait.session->owner->shards, w->from), &row, to,
+                                     replica_election_timeout_ms(group_replica(w->from)) * FREEZE_TIMEOUTS);
+    return w->assignment != NULL;
 }
 
 static void begin_cb(struct wait *wait)
@@ -171,7 +171,7 @@ static void begin_cb(struct wait *wait)
 /* A group that seems to be missing may have been added a moment ago, and have keys. It was added before it got the
  * prefix. So this node takes the prefix back only when it knows all groups that there were when the command began.
  * True: answered. */
-static bool look_for_lost(struct give_wait *w, struct call *call, bool late)
+static bool check_lost_group(struct give_wait *w, struct call *call, bool late)
 {
     struct group *first = node_first_group(call->session->owner->node);
 
@@ -197,7 +197,7 @@ static bool answer_cb(struct wait *wait, bool late)
     struct call call = wait_call(wait);
     const char *error = "";
 
-    if (w->may_convert && w->giving != NULL && giving_is_done(w->giving, &error) &&
+    if (w->may_convert && w->assignment != NULL && assignment_is_done(w->assignment, &error) &&
         answer_of_error(error, strlen(error)) == ANSWER_HAS_KEYS) {
         w->converts = true;
         error = "";
@@ -208,10 +208,10 @@ static bool answer_cb(struct wait *wait, bool late)
             return is_answered;
         }
     }
-    if (w->from != NULL && w->giving == NULL) {
-        return look_for_lost(w, &call, late);
+    if (w->from != NULL && w->assignment == NULL) {
+        return check_lost_group(w, &call, late);
     }
-    if (w->from != NULL && !giving_is_done(w->giving, &error)) {
+    if (w->from != NULL && !assignment_is_done(w->assignment, &error)) {
         if (late) {
             call_error(&call, ERROR_GIVE_LATE);
         }
@@ -236,8 +236,8 @@ static void release_cb(struct wait *wait)
 {
     struct give_wait *w = (struct give_wait *)wait;
 
-    if (w->giving != NULL) {
-        giving_release(w->giving);
+    if (w->assignment != NULL) {
+        assignment_release(w->assignment);
     }
     free(w);
 }
@@ -336,7 +336,7 @@ static void give_or_refuse(struct call *call, struct group *from, struct group *
     } else if (owner->is_sharded && is_being_added(owner, to)) {
         call_error(call, "ERR a shard is down, or lacks the group %s: start it, and run `lockstep group add` again",
                    group_name(to));
-    } else if (!store_prefix_has_room(group_store(from), group_store(to), prefix)) {
+    } else if (!store_prefix_has_capacity(group_store(from), group_store(to), prefix)) {
         call_error(call, "ERR the group %s has too many prefixes: give this one to another group", group_name(to));
     } else {
         give(call, &what, none);
@@ -440,13 +440,13 @@ static bool check_regions(struct call *call, struct give_wait *what)
     return n_groups <= CONFIG_GROUPS_MAX;
 }
 
-static bool have_room(struct node *node, struct group *from, struct iovec prefix)
+static bool have_capacity(struct node *node, struct group *from, struct iovec prefix)
 {
     bool have = true;
 
     for (unsigned i = 1; i < node_groups(node) && have; i++) {
         struct group *group = node_group(node, i);
-        have = !group_merges(group) || store_prefix_has_room(group_store(from), group_store(group), prefix);
+        have = !group_merges(group) || store_prefix_has_capacity(group_store(from), group_store(group), prefix);
     }
     return have;
 }
@@ -475,7 +475,7 @@ static void merge_new(struct call *call, struct give_wait *what)
         call_error(
             call, "ERR the index %.*s covers keys with this prefix, and merged keys can't be searched: drop it first",
             (int)(index.argv[1].iov_len < 64 ? index.argv[1].iov_len : 64), (const char *)index.argv[1].iov_base);
-    } else if (!have_room(node, what->from, prefix)) {
+    } else if (!have_capacity(node, what->from, prefix)) {
         call_error(call, "ERR the merge groups have too many prefixes: use one that they have");
     } else {
         /* An empty prefix is simply given away, which works while a region is down. */

@@ -42,15 +42,15 @@ static bool may_follow(struct node *node, const uint8_t old[16], const uint8_t n
     return !is_merge_uuid(node, old) || memcmp(old, new, MERGE_UUID_SHARED) == 0;
 }
 
-/* The same as ending_has_room, for the successor of any group. */
-static bool successor_has_room(struct node *node, const uint8_t old[16], const uint8_t new[16])
+/* The same as ending_origin_fits, for the successor of any group. */
+static bool successor_origin_fits(struct node *node, const uint8_t old[16], const uint8_t new[16])
 {
     const char *name = "";
 
     for (unsigned i = 0; i < node_groups(node); i++) {
         name = memcmp(group_uuid(node_group(node, i)), old, 16) == 0 ? group_name(node_group(node, i)) : name;
     }
-    return !is_merge_uuid(node, new) || ending_has_room(node, name, new);
+    return !is_merge_uuid(node, new) || ending_origin_fits(node, name, new);
 }
 
 /* Refuses to close the group with this uuid if it has a leader. True: answered. A merge group whose region has no nodes
@@ -71,7 +71,7 @@ static bool is_alive(struct call *call, const uint8_t uuid[16])
     return false;
 }
 
-static void record(struct call *call, enum successor_step step, const char *uuid, const char *value)
+static void record(struct call *call, enum successor_stage step, const char *uuid, const char *value)
 {
     if (!replica_is_leader(group_replica(call->group))) {
         reply_change(call, call->group, REPLICA_NOT_LEADER, "");
@@ -106,7 +106,7 @@ static void run_close(struct call *call, const char *uuid)
     } else if (!may_follow(call->session->owner->node, old, new)) {
         call_error(call, "ERR the new uuid of a merge group must begin with the same 12 bytes as the old one, and only "
                          "a merge group can end: use the command line of this version");
-    } else if (!successor_has_room(call->session->owner->node, old, new)) {
+    } else if (!successor_origin_fits(call->session->owner->node, old, new)) {
         call_error(call, ERROR_MERGE_ORIGINS);
     } else if (arg_is(call->argv[2], "replace") &&
                (!is_merge_uuid(call->session->owner->node, old) || merge_uuid_is_tombstone(new))) {
@@ -215,7 +215,7 @@ static void run_add(struct call *call)
         call_error(call, "ERR a merge group is named after its home region: `lockstep prefix merge` adds it");
     } else if (merges && replica_feature_level(group_replica(node_first_group(node))) < STORE_LEVEL_MERGE) {
         call_error(call, ERROR_MERGE_LEVEL);
-    } else if (merges && !ending_has_room(node, a.name, a.uuid)) {
+    } else if (merges && !ending_origin_fits(node, a.name, a.uuid)) {
         call_error(call, ERROR_MERGE_ORIGINS);
     } else if (!addition_fits(node, a.name)) {
         call_error(call, "ERR a cluster has at most %u groups", CONFIG_GROUPS_MAX);

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cmd/lockstepd/admission/gate.h"
+#include "cmd/lockstepd/join/gate.h"
 #include "cmd/lockstepd/commands/lockstep/change.h"
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/errors/errors.h"
@@ -31,7 +31,7 @@ static void write_decimal(struct call *call, uint64_t number)
 }
 
 /* Slots that are ready may have been given to this shard. */
-static bool holds_slots(struct group *group)
+static bool has_slots(struct group *group)
 {
     const struct store *store = group_store(group);
 
@@ -71,7 +71,7 @@ static void self(struct call *call)
         store_is_sharded(group_store(owner->first_group))) {
         call_error(
             call,
-            node_count_groups(owner->node, holds_slots) > 0
+            node_count_groups(owner->node, has_slots) > 0
                 ? "ERR this shard is not part of its cluster, but still holds slots: keep its data, and see its log"
                 : "ERR this shard was removed from its cluster: start its nodes with empty directories");
         return;
@@ -275,7 +275,7 @@ static void call_cb(struct wait *wait)
     }
 }
 
-static void interview_cb(struct wait *wait)
+static void probe_cb(struct wait *wait)
 {
     wait->deadline_ms = uv_now(wait->session->owner->loop) + GATE_WAIT_MS;
     gate_begin(wait->session->owner->services->gate, &((struct shard_wait *)wait)->new_nodes);
@@ -336,7 +336,7 @@ static void ask_balancer(struct call *call)
 
     if (w != NULL) {
         find_new_nodes(call, &w->new_nodes);
-        w->wait.begin = w->new_nodes.n > 0 ? interview_cb : call_cb;
+        w->wait.begin = w->new_nodes.n > 0 ? probe_cb : call_cb;
         w->wait.is_ready = w->new_nodes.n > 0 ? is_interviewed_cb : NULL;
         w->wait.run = w->new_nodes.n > 0 ? admit_cb : NULL;
         w->wait.release = release_cb;
@@ -345,7 +345,7 @@ static void ask_balancer(struct call *call)
 }
 
 /* A new shard begins with the merge groups of this one. Returns NULL, or why none can be added now. */
-static const char *merge_obstacle(struct node *node)
+static const char *merge_refusal(struct node *node)
 {
     for (unsigned i = 0; i < node_groups(node); i++) {
         struct group *group = node_group(node, i);
@@ -392,10 +392,10 @@ void run_lockstep_shard(struct call *call)
         check(call);
     } else if (call->argc == 3 && arg_is(call->argv[2], "confirm")) {
         confirm_shard(call);
-    } else if (call->argc - 2 > BALANCER_WORDS_MAX) {
+    } else if (call->argc - 2 > BALANCER_ARGS_MAX) {
         call_syntax_error(call);
-    } else if (arg_is(call->argv[2], "add") && merge_obstacle(owner->node) != NULL) {
-        call_error(call, "%s", merge_obstacle(owner->node));
+    } else if (arg_is(call->argv[2], "add") && merge_refusal(owner->node) != NULL) {
+        call_error(call, "%s", merge_refusal(owner->node));
     } else if (shards_is_outside(owner->shards)) {
         call_error(call, "%s", confirmation_is_awaited(owner->shards) ? outside_error(owner) : ERROR_OUTSIDE);
     } else if (call->argc == 3 && arg_is(call->argv[2], "list")) {

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "cmd/lockstepd/commands/lockstep/snapshot_hold.h"
+#include "cmd/lockstepd/commands/lockstep/snapshot_pin.h"
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/session.h"
@@ -40,8 +40,9 @@ static void taken_cb(struct replica_snapshot_request *request, enum replica_stat
 
     if (status == REPLICA_OK) {
         if (wait->session->owner->is_sharded) {
-            snapshot_hold_uncut(wait->session->owner->services->snapshot_holds,
-                                replica_snapshots(((struct take_wait *)wait)->replica), info->index, info->term);
+            snapshot_pin_unmark_sharded(wait->session->owner->services->snapshot_pins,
+                                        replica_snapshots(((struct take_wait *)wait)->replica), info->index,
+                                        info->term);
         }
         resp_write_array(call.out, 3);
         resp_write_integer(call.out, (int64_t)info->index);

@@ -41,20 +41,21 @@ static bool check_node(struct call *call)
     return false;
 }
 
-static bool take_place(struct call *call, struct known_repository *change)
+static bool read_location(struct call *call, struct known_repository *change)
 {
     const struct iovec arg = call->argv[3];
     const bool ok = arg.iov_len > 0 && arg_text(arg, change->place, sizeof change->place);
 
     if (!ok) {
-        call_error(call, "ERR a place has 1 to %u bytes, and no NUL", REPOSITORIES_PLACE_BYTES - 1);
+        call_error(call, "ERR a place has 1 to %u bytes, and no NUL", REPOSITORIES_LOCATION_BYTES - 1);
     }
     return ok;
 }
 
 static bool answer_cb(struct wait *wait, bool late)
 {
-    if (!late && !notices_is_settled(wait->session->owner->services->notices, ((struct change_wait *)wait)->change)) {
+    if (!late &&
+        !notices_write_has_ended(wait->session->owner->services->notices, ((struct change_wait *)wait)->change)) {
         return false;
     }
     struct call call = wait_call(wait);
@@ -99,7 +100,7 @@ void run_lockstep_snapshot_note(struct call *call)
         call_error(call, "ERR LOCKSTEP SNAPSHOT NOTE takes a place, a history id or 0, and two or four numbers from 0");
         return;
     }
-    if (!take_place(call, &change) || !check_node(call)) {
+    if (!read_location(call, &change) || !check_node(call)) {
         return;
     }
     if (!notices_is_own(call->session->owner->services->notices, history, change.point_ms)) {
@@ -115,7 +116,7 @@ void run_lockstep_snapshot_forget(struct call *call)
 {
     struct known_repository change = {.is_forgotten = true};
 
-    if (!take_place(call, &change) || !check_node(call)) {
+    if (!read_location(call, &change) || !check_node(call)) {
         return;
     }
     if (repositories_find(notices_list(call->session->owner->services->notices), change.place) == NULL) {

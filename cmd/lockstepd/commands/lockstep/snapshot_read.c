@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "cmd/lockstepd/commands/lockstep/snapshot_hold.h"
+#include "cmd/lockstepd/commands/lockstep/snapshot_pin.h"
 #include "cmd/lockstepd/console/overview.h"
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/errors/errors.h"
@@ -140,8 +140,8 @@ static bool may_pass_for_whole(const struct call *call, uint64_t index, uint64_t
     for (unsigned slot = 0; slot < KEY_SLOTS && !is_part; slot++) {
         is_part = store_slot_state(store, slot) != STORE_SLOT_OPEN;
     }
-    return is_part && !snapshot_hold_is_cut(call->session->owner->services->snapshot_holds, replica_snapshots(replica),
-                                            index, term);
+    return is_part && !snapshot_pin_is_sharded(call->session->owner->services->snapshot_pins,
+                                               replica_snapshots(replica), index, term);
 }
 
 void run_lockstep_snapshot_read(struct call *call)
@@ -177,12 +177,12 @@ void run_lockstep_snapshot_read(struct call *call)
         call_error(call, "ERR out of memory");
         return;
     }
-    if (!snapshot_dir_hold(dir, &read->use, index, term)) {
+    if (!snapshot_dir_pin(dir, &read->use, index, term)) {
         read_free(read);
         call_error(call, ERROR_NOSNAPSHOT, index, term);
         return;
     }
-    snapshot_hold(owner->services->snapshot_holds, dir, index, term);
+    snapshot_pin(owner->services->snapshot_pins, dir, index, term);
     snapshot_name_format(read->name, index, term, "");
     session_wait(call->session, &read->wait);
 }

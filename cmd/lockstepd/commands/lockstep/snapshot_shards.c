@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "cmd/lockstepd/commands/lockstep/snapshot.h"
-#include "cmd/lockstepd/commands/lockstep/snapshot_hold.h"
+#include "cmd/lockstepd/commands/lockstep/snapshot_pin.h"
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/session.h"
@@ -95,7 +95,7 @@ void run_lockstep_snapshot_hold(struct call *call)
         return;
     }
     replica_info(replica, &info);
-    executor_hold_writes(group_executor(call->group), replica_election_timeout_ms(replica));
+    executor_pause_writes(group_executor(call->group), replica_election_timeout_ms(replica));
     resp_write_array(call->out, 3);
     resp_write_integer(call->out, (int64_t)info.last);
     resp_write_integer(call->out, (int64_t)info.term);
@@ -104,8 +104,8 @@ void run_lockstep_snapshot_hold(struct call *call)
 
 void run_lockstep_snapshot_release(struct call *call)
 {
-    executor_hold_writes(group_executor(call->group), 0);
-    snapshot_holds_shorten(call->session->owner->services->snapshot_holds);
+    executor_pause_writes(group_executor(call->group), 0);
+    snapshot_pins_shorten(call->session->owner->services->snapshot_pins);
     call_ok(call);
 }
 
@@ -189,7 +189,7 @@ void run_lockstep_snapshot_mark(struct call *call)
     }
     replica_info(replica, &info);
     if (has_ms) {
-        executor_hold_writes(group_executor(call->group), ms < ms_max ? (uint32_t)ms : ms_max);
+        executor_pause_writes(group_executor(call->group), ms < ms_max ? (uint32_t)ms : ms_max);
     }
     if (wants_digest) {
         mark_await_digest(call, &info, shards);
@@ -272,8 +272,8 @@ static void taken_cb(struct replica_snapshot_request *request, enum replica_stat
         cut_fail(w, "the snapshot began too late");
     } else {
         w->file_bytes = info->file_bytes;
-        snapshot_hold_long(w->wait.session->owner->services->snapshot_holds, replica_snapshots(group_replica(w->group)),
-                           info->index, info->term);
+        snapshot_pin_long(w->wait.session->owner->services->snapshot_pins, replica_snapshots(group_replica(w->group)),
+                          info->index, info->term);
         cut_end_if_done(w);
     }
 }
@@ -328,7 +328,7 @@ static void run_cb(struct wait *wait)
     struct replica *replica = group_replica(w->group);
     const char *why = is_held(w) && replica_applied(replica) == w->index ? check_leader(w->group) : NOT_HELD;
 
-    executor_hold_writes(group_executor(w->group), 0);
+    executor_pause_writes(group_executor(w->group), 0);
     w->confirms = why == NULL && replica_read_start(replica, &w->confirmation) == REPLICA_OK;
     if (!w->confirms) {
         cut_fail(w, why != NULL ? why : NOT_LEADER);

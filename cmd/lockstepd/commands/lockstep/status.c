@@ -3,7 +3,7 @@
 
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/errors/errors.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 
 void run_lockstep_shard(struct call *call);
@@ -14,7 +14,7 @@ void run_lockstep_status(struct call *call)
 
     if (call->argc != 3 || !arg_is(call->argv[2], "shards")) {
         status_reply(call);
-    } else if (owner->rights->is_ignorant || replica_is_loading(group_replica(owner->first_group))) {
+    } else if (owner->permissions->users_unknown || replica_is_loading(group_replica(owner->first_group))) {
         call_error(call, ERROR_LOADING);
     } else {
         const struct iovec *given = call->argv, argv[] = {given[0], {(void *)(uintptr_t) "shard", 5}, given[1]};

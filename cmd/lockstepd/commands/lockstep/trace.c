@@ -1,9 +1,9 @@
-/* LOCKSTEP TRACE: the slowest recent samples of this node's clients (observe/pace.h), as JSON. */
+/* LOCKSTEP TRACE: the slowest recent samples of this node's clients (observe/latency_sampler.h), as JSON. */
 #include <inttypes.h>
 
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/console/document.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/util/json.h"
 #include "cmd/lockstepd/util/wall_clock.h"
@@ -20,7 +20,7 @@ static void write_phases(struct resp_buffer *out, const struct trace *trace)
     }
 }
 
-static void write_sample(struct resp_buffer *out, struct pace_sample *sample, bool names_keys)
+static void write_sample(struct resp_buffer *out, struct sampler_sample *sample, bool names_keys)
 {
     const uint64_t age_ms = (uv_hrtime() - sample->trace.since_ns) / 1000000;
 
@@ -28,9 +28,9 @@ static void write_sample(struct resp_buffer *out, struct pace_sample *sample, bo
                   wall_clock_us() / 1000 - age_ms, age_ms, sample->command);
     json_text(out, sample->client);
     buffer_printf(out, ",\"key\":");
-    const bool shows_key = sample->has_key && names_keys, is_cut = shows_key && sample->key_len > PACE_KEY_BYTES;
+    const bool shows_key = sample->has_key && names_keys, is_cut = shows_key && sample->key_len > SAMPLER_KEY_BYTES;
     if (shows_key) {
-        json_bytes(out, (struct iovec){sample->key, is_cut ? PACE_KEY_BYTES : sample->key_len});
+        json_bytes(out, (struct iovec){sample->key, is_cut ? SAMPLER_KEY_BYTES : sample->key_len});
     } else {
         buffer_printf(out, "null");
     }
@@ -43,16 +43,17 @@ static void write_sample(struct resp_buffer *out, struct pace_sample *sample, bo
 void run_lockstep_trace(struct call *call)
 {
     const struct session *s = call->session;
-    const struct pace *pace = &s->owner->observer.pace;
+    const struct latency_sampler *sampler = &s->owner->observer.sampler;
     struct resp_buffer text = {0};
     unsigned n = 0;
 
-    if (!rights_permit(s->owner->rights, s->user, "slowlog", "get")) {
+    if (!permissions_permit(s->owner->permissions, s->user, "slowlog", "get")) {
         call_error(call, "NOPERM LOCKSTEP TRACE also needs the permission to run 'slowlog|get'");
         return;
     }
     buffer_printf(&text, "[");
-    for (const struct pace_minute *minute = pace->minutes; minute < pace->minutes + PACE_MINUTES; minute++) {
+    for (const struct sampler_minute *minute = sampler->minutes; minute < sampler->minutes + SAMPLER_MINUTES;
+         minute++) {
         for (unsigned i = 0; i < minute->n; i++) {
             buffer_printf(&text, "%s", n++ > 0 ? "," : "");
             write_sample(&text, minute->slowest[i], document_names_keys(s->user));

@@ -21,7 +21,7 @@ static void ask_cb(struct wait *wait)
         return;
     }
     wait->session->at = part;
-    wait_ask(wait, &(struct wait_question){
+    wait_ask(wait, &(struct wait_request){
                        .reader = wait_pass_on, .argv = argv, .argc = wait->argc - 1, .is_linearizable = true});
 }
 

@@ -30,9 +30,9 @@ void run_lockstep_warnings(struct call *call)
 
 void run_lockstep_overview(struct call *call)
 {
-    const struct document_rights rights = {.key_names = document_names_keys(call->session->user)};
+    const struct document_permissions permissions = {.key_names = document_names_keys(call->session->user)};
     struct resp_buffer text = {0};
 
-    document_write(&text, call->session->owner, &rights);
+    document_write(&text, call->session->owner, &permissions);
     reply(call, &text);
 }

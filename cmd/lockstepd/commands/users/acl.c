@@ -5,14 +5,14 @@
 #include <stdio.h>
 #include <sys/random.h>
 
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/util/wall_clock.h"
 
-static struct rights *rights_of(const struct call *call)
+static struct permissions *permissions_of(const struct call *call)
 {
-    rights_follow(call->session->owner->rights);
-    return call->session->owner->rights;
+    permissions_sync_users(call->session->owner->permissions);
+    return call->session->owner->permissions;
 }
 
 /* --- Users -------------------------------------------------------------------------------------------------------- */
@@ -24,7 +24,7 @@ void run_acl_whoami(struct call *call)
 
 void run_acl_users(struct call *call)
 {
-    const struct acl_users *users = &rights_of(call)->users;
+    const struct acl_users *users = &permissions_of(call)->users;
 
     resp_write_array(call->out, users->n);
     for (unsigned i = 0; i < users->n; i++) {
@@ -40,7 +40,7 @@ static void reply_buffer(struct call *call, struct resp_buffer *text)
 
 void run_acl_list(struct call *call)
 {
-    const struct acl_users *users = &rights_of(call)->users;
+    const struct acl_users *users = &permissions_of(call)->users;
     struct resp_buffer text;
 
     resp_buffer_init(&text);
@@ -81,7 +81,7 @@ static void reply_flags(struct call *call, const struct acl_user *user)
 
 void run_acl_getuser(struct call *call)
 {
-    const struct acl_user *user = acl_users_find(&rights_of(call)->users, call->argv[2]);
+    const struct acl_user *user = acl_users_find(&permissions_of(call)->users, call->argv[2]);
     struct resp_buffer text;
 
     if (user == NULL) {
@@ -159,11 +159,11 @@ void run_acl_cat(struct call *call)
 
 void run_acl_dryrun(struct call *call)
 {
-    const struct rights *rights = rights_of(call);
-    const struct acl_user *user = acl_users_find(&rights->users, call->argv[2]);
+    const struct permissions *permissions = permissions_of(call);
+    const struct acl_user *user = acl_users_find(&permissions->users, call->argv[2]);
     const struct iovec *argv = call->argv + 3;
     const unsigned argc = call->argc - 3;
-    const struct command_entry *entry = command_table_find(rights->users.table, argv[0].iov_base, argv[0].iov_len);
+    const struct command_entry *entry = command_table_find(permissions->users.table, argv[0].iov_base, argv[0].iov_len);
     const struct command_entry *sub = entry != NULL && argc > 1 ? command_find_sub(entry, argv[1]) : NULL;
     char text[256];
 
@@ -181,12 +181,12 @@ void run_acl_dryrun(struct call *call)
         call_error(call, "ERR wrong number of arguments for '%s' command", (sub != NULL ? sub : entry)->name);
         return;
     }
-    const struct acl_decision decision = acl_check(user, rights->users.table, entry, argv, argc);
+    const struct acl_decision decision = acl_check(user, permissions->users.table, entry, argv, argc);
     if (decision.verdict == ACL_ALLOWED) {
         call_ok(call);
         return;
     }
-    rights_explain(&decision, text, sizeof text);
+    permissions_explain(&decision, text, sizeof text);
     call_bulk_text(call, text);
 }
 
@@ -260,7 +260,7 @@ static void reply_refusal(struct call *call, const struct acl_refusal *entry, ui
 
 void run_acl_log(struct call *call)
 {
-    struct acl_log *log = &rights_of(call)->log;
+    struct acl_log *log = &permissions_of(call)->log;
     int64_t n = 10;
 
     if (call->argc > 3) {

@@ -7,7 +7,7 @@
 
 #include "cmd/lockstepd/commands/users/acl.h"
 #include "cmd/lockstepd/errors/errors.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/control/copies/change.h"
 #include "cmd/lockstepd/session/shards/outside.h"
@@ -17,7 +17,7 @@
 /* This node may be partitioned right after the change. After this timeout, the client learns that the change was
  * made. */
 #define APPLIED_MS_MAX 1000u
-#define WORDS 3u /* of STORE_USERS_COMMAND for each user */
+#define USER_ARGS 3u /* of STORE_USERS_COMMAND for each user */
 
 struct acl_change {
     struct wait wait; /* first. Its arguments are the command for the store */
@@ -54,7 +54,7 @@ static void begin_cb(struct wait *wait)
         return;
     }
     wait->session->at = &wait->session->first; /* users are in the first group */
-    wait_ask(wait, &(struct wait_question){.reader = read_reply, .argv = wait->argv, .argc = wait->argc});
+    wait_ask(wait, &(struct wait_request){.reader = read_reply, .argv = wait->argv, .argc = wait->argc});
 }
 
 /* `*error`: NULL if there is none. */
@@ -92,7 +92,7 @@ static bool answer_cb(struct wait *wait, bool late)
     } else {
         call_ok(&call);
     }
-    rights_follow(owner->rights);
+    permissions_sync_users(owner->permissions);
     change->answered = true;
     return true;
 }
@@ -127,7 +127,7 @@ static void replicate(struct call *call, const struct iovec *argv, unsigned argc
         call_error(call, ERROR_LOADING);
         return;
     }
-    if (outside_stops(call)) { /* its first copy of the cluster's users would undo the change */
+    if (outside_defers_or_refuses(call)) { /* its first copy of the cluster's users would undo the change */
         return;
     }
     if (call->is_last_try) { /* it has waited for its shard's admission, and a session has only one wait */
@@ -217,7 +217,7 @@ static bool is_name(struct iovec name)
 
 static bool check_name(struct call *call, struct iovec name)
 {
-    const struct acl_user *same = acl_users_find_id(&call->session->owner->rights->users, acl_user_id(name));
+    const struct acl_user *same = acl_users_find_id(&call->session->owner->permissions->users, acl_user_id(name));
 
     if (has_blanks(name)) {
         call_error(call, "ERR Usernames can't contain spaces or null characters");
@@ -241,13 +241,14 @@ static void store_user(struct call *call, const struct acl_user *user)
 
     resp_buffer_init(&text);
     acl_user_write(user, &text, '\t');
-    (void)snprintf(revision, sizeof revision, "%" PRIu64, rights_revision(call->session->owner->rights, user));
-    const struct iovec argv[1 + WORDS] = {
+    (void)snprintf(revision, sizeof revision, "%" PRIu64,
+                   permissions_revision(call->session->owner->permissions, user));
+    const struct iovec argv[1 + USER_ARGS] = {
         arg_of(STORE_USERS_COMMAND), arg_of(user->name), arg_of(revision), {text.data, text.len}};
     if (text.failed) {
         call_error(call, ERROR_NO_MEMORY);
     } else {
-        replicate(call, argv, 1 + WORDS, -1);
+        replicate(call, argv, 1 + USER_ARGS, -1);
     }
     resp_buffer_fini(&text);
 }
@@ -257,11 +258,11 @@ void run_acl_setuser(struct call *call)
     struct resp_buffer joined;
     struct acl_user *user;
 
-    rights_follow(call->session->owner->rights);
+    permissions_sync_users(call->session->owner->permissions);
     if (!check_name(call, call->argv[2])) {
         return;
     }
-    user = acl_users_copy(&call->session->owner->rights->users, call->argv[2]);
+    user = acl_users_copy(&call->session->owner->permissions->users, call->argv[2]);
     if (user == NULL) {
         call_error(call, ERROR_NO_MEMORY);
         return;
@@ -292,15 +293,15 @@ static bool is_repeated(const struct iovec *names, unsigned i)
 
 void run_acl_deluser(struct call *call)
 {
-    const struct acl_users *users = &call->session->owner->rights->users;
+    const struct acl_users *users = &call->session->owner->permissions->users;
     char revisions[REMOVED_MAX][24];
-    struct iovec argv[1 + WORDS * REMOVED_MAX] = {arg_of(STORE_USERS_COMMAND)};
+    struct iovec argv[1 + USER_ARGS * REMOVED_MAX] = {arg_of(STORE_USERS_COMMAND)};
     /* This node may not know a user yet. Then the revision 0 does not match, and the client is told to retry. */
-    const bool checks_unknown = !call->in_exec && rights_are_shared(call->session->owner->rights);
+    const bool checks_unknown = !call->in_exec && permissions_are_shared(call->session->owner->permissions);
     unsigned n = 0;
     int n_removed = 0;
 
-    rights_follow(call->session->owner->rights);
+    permissions_sync_users(call->session->owner->permissions);
     if (call->argc - 2 > REMOVED_MAX) {
         call_error(call, "ERR at most %u users can be removed at once", REMOVED_MAX);
         return;
@@ -314,9 +315,9 @@ void run_acl_deluser(struct call *call)
         const bool may_exist = user != NULL || (checks_unknown && is_name(call->argv[i]));
         if (may_exist && !is_repeated(call->argv + 2, i - 2)) {
             (void)snprintf(revisions[n], sizeof revisions[n], "%" PRIu64, user != NULL ? user->revision : 0);
-            argv[1 + WORDS * n] = call->argv[i];
-            argv[2 + WORDS * n] = arg_of(revisions[n]);
-            argv[3 + WORDS * n] = arg_of("");
+            argv[1 + USER_ARGS * n] = call->argv[i];
+            argv[2 + USER_ARGS * n] = arg_of(revisions[n]);
+            argv[3 + USER_ARGS * n] = arg_of("");
             n++;
             n_removed += user != NULL;
         }
@@ -324,6 +325,6 @@ void run_acl_deluser(struct call *call)
     if (n == 0) {
         resp_write_integer(call->out, 0);
     } else {
-        replicate(call, argv, 1 + WORDS * n, n_removed);
+        replicate(call, argv, 1 + USER_ARGS * n, n_removed);
     }
 }

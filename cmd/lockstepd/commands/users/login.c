@@ -3,11 +3,11 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/groups/group.h"
 #include "cmd/lockstepd/node/merge/autonomy.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
-#include "cmd/lockstepd/session/waiting/again.h"
+#include "cmd/lockstepd/session/waiting/rerun.h"
 #include "store/recovery.h"
-#include "store/stamps.h"
+#include "store/request_ids.h"
 
 /* Without a leader this node can't know whether its replica is current, and decides by the users that it has. */
 #define WAIT_MS_MAX 1000u
@@ -16,7 +16,7 @@ static bool is_ready(struct sessions *owner, uint64_t since_us)
 {
     const bool ready = replica_fresh_us(group_replica(owner->first_group)) >= since_us;
 
-    rights_follow(owner->rights);
+    permissions_sync_users(owner->permissions);
     return ready;
 }
 
@@ -24,10 +24,10 @@ bool login_waits(struct call *call)
 {
     struct sessions *owner = call->session->owner;
     struct replica *replica = group_replica(owner->first_group);
-    const struct again again = {
+    const struct rerun_condition again = {
         .is_ready = is_ready, .since_us = group_now_us(owner->first_group), .ms_max = WAIT_MS_MAX};
 
-    return !replica_is_loading(replica) && replica_fresh_us(replica) < again.since_us && again_later(call, &again);
+    return !replica_is_loading(replica) && replica_fresh_us(replica) < again.since_us && rerun_later(call, &again);
 }
 
 /* A leader with node sessions answers a read only if it has the same rules of the user. */
@@ -42,8 +42,8 @@ static void leader_answered(struct wait *wait, struct reply_view *reply)
     }
     wait_run_again(wait);
     if (s->logins != logins && reply->first.kind != REPLY_ERROR &&
-        replica_feature_level(group_replica(s->first.group)) >= STORE_LEVEL_STAMPS) {
-        s->is_doubtful = s->is_doubtful && store_is_recovering(group_store(s->first.group));
+        replica_feature_level(group_replica(s->first.group)) >= STORE_LEVEL_REQUEST_IDS) {
+        s->is_provisional = s->is_provisional && store_is_recovering(group_store(s->first.group));
     }
     wait_end(wait);
 }
@@ -58,21 +58,22 @@ static void ask_cb(struct wait *wait)
     static const struct iovec dbsize = {(void *)"DBSIZE", 6};
 
     wait->session->at = &wait->session->first;
-    wait_ask(wait, &(struct wait_question){.reader = leader_answered,
-                                           .argv = &dbsize,
-                                           .argc = 1,
-                                           .is_look = true,
-                                           .is_linearizable = true,
-                                           .user = ((struct login *)wait)->user});
+    wait_ask(wait, &(struct wait_request){.reader = leader_answered,
+                                          .argv = &dbsize,
+                                          .argc = 1,
+                                          .is_internal_read = true,
+                                          .is_linearizable = true,
+                                          .user = ((struct login *)wait)->user});
 }
 
 bool login_asks_leader(struct call *call, struct iovec name, struct iovec password)
 {
     struct sessions *owner = call->session->owner;
-    const struct acl_user *user = acl_users_find(&owner->rights->users, name);
+    const struct acl_user *user = acl_users_find(&owner->permissions->users, name);
 
     if (call->in_exec || call->is_last_try || user == NULL || user->revision == 0 ||
-        !rights_may_be_old(owner->rights) || !executor_has_leader(owner->executor) || !acl_user_fits(user, password)) {
+        !permissions_may_be_old(owner->permissions) || !executor_has_leader(owner->executor) ||
+        !acl_user_check_password(user, password)) {
         return false;
     }
     if (autonomy_group(owner->node) != NULL) {
@@ -80,9 +81,9 @@ bool login_asks_leader(struct call *call, struct iovec name, struct iovec passwo
     }
     struct login *login = wait_new(call->session, sizeof *login, call->argv, call->argc);
     if (login != NULL) {
-        login->user = rights_version(owner->rights, user);
+        login->user = permissions_version(owner->permissions, user);
         login->wait.run = ask_cb;
-        login->wait.looks = true;
+        login->wait.is_not_yet_blocked = true;
         session_wait(call->session, &login->wait);
     }
     return login != NULL;

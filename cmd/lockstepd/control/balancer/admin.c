@@ -13,7 +13,7 @@
 #include "store/prefixes.h"
 #include "cmd/lockstepd/node/groups/additions.h"
 
-#define MEMBER_WORDS 4u
+#define MEMBER_ARGS 4u
 
 __attribute__((format(printf, 2, 3))) static enum admin_outcome refuse(const struct admin_request *r,
                                                                        const char *format, ...)
@@ -53,7 +53,7 @@ static enum admin_outcome refuse_name(const struct admin_request *r)
 /* --- ADD ---------------------------------------------------------------------------------------------------------- */
 
 /* Copy a word of letters, digits and `others`. False: it is none, or too long. */
-static bool copy_word(struct iovec word, const char *others, char *to, size_t capacity)
+static bool copy_arg(struct iovec word, const char *others, char *to, size_t capacity)
 {
     if (word.iov_len == 0 || word.iov_len >= capacity) {
         return false;
@@ -82,16 +82,16 @@ static bool read_self(const struct iovec *words, unsigned n, struct shard *shard
 {
     char uuid[UUID_TEXT_BYTES];
 
-    shard->n_members = (n - 1) / MEMBER_WORDS;
-    if ((n - 1) % MEMBER_WORDS != 0 || shard->n_members == 0 || shard->n_members > REPLICA_SERVERS_MAX ||
-        !copy_word(words[0], "", uuid, sizeof uuid) || !uuid_parse(uuid, shard->uuid)) {
+    shard->n_members = (n - 1) / MEMBER_ARGS;
+    if ((n - 1) % MEMBER_ARGS != 0 || shard->n_members == 0 || shard->n_members > REPLICA_SERVERS_MAX ||
+        !copy_arg(words[0], "", uuid, sizeof uuid) || !uuid_parse(uuid, shard->uuid)) {
         return false;
     }
     for (unsigned i = 0; i < shard->n_members; i++) {
-        const struct iovec *word = words + 1 + (size_t)i * MEMBER_WORDS;
+        const struct iovec *word = words + 1 + (size_t)i * MEMBER_ARGS;
         struct shard_member *m = &shard->members[i];
         if (!arg_digits(word[0], &m->id) || m->id == 0 ||
-            !copy_word(word[1], "ABCDEFGHIJKLMNOPQRSTUVWXYZ.-_:%", m->host, sizeof m->host) ||
+            !copy_arg(word[1], "ABCDEFGHIJKLMNOPQRSTUVWXYZ.-_:%", m->host, sizeof m->host) ||
             !read_port(word[2], &m->port) || !read_port(word[3], &m->peer_port)) {
             return false;
         }
@@ -215,19 +215,19 @@ bool admin_read_shard(const struct iovec *argv, unsigned argc, struct shard *sha
 {
     const unsigned self = find_self(argv, argc);
 
-    return argc > self && read_self(argv + self, argc - self - ((argc - self - 1) % MEMBER_WORDS == 1), shard);
+    return argc > self && read_self(argv + self, argc - self - ((argc - self - 1) % MEMBER_ARGS == 1), shard);
 }
 
 static enum admin_outcome try_add(const struct admin_request *r, struct goal *wanted)
 {
     const unsigned self = find_self(r->argv, r->argc);
-    const bool has_layout = (r->argc - self - 1) % MEMBER_WORDS == 1;
+    const bool has_layout = (r->argc - self - 1) % MEMBER_ARGS == 1;
     struct together together = {0};
     const char *problem = self > 2 ? together_parse(&together, r->argv[3]) : NULL;
     struct shard shard = {0};
 
     (void)wanted;
-    if (!copy_word(r->argv[1], "-", shard.name, sizeof shard.name)) {
+    if (!copy_arg(r->argv[1], "-", shard.name, sizeof shard.name)) {
         return refuse(r, "ERR " SHARD_NAME_RULE);
     }
     if (problem != NULL) {
@@ -280,8 +280,8 @@ static enum admin_outcome dry_run(const struct admin_request *r, const struct go
 {
     char message[GOAL_MESSAGE_BYTES], named[GOAL_MESSAGE_BYTES];
 
-    if (!r->is_surveyed) {
-        return ADMIN_NEEDS_SURVEY;
+    if (!r->has_fresh_poll) {
+        return ADMIN_NEEDS_POLL;
     }
     struct plan *plans = malloc(node_groups(r->job->node) * sizeof *plans), *plan = plans;
     if (plans == NULL) {
@@ -341,8 +341,8 @@ static enum admin_outcome try_status(const struct admin_request *r, struct goal 
     const struct job *job = shards_are_on(r->job->shards) ? r->job : NULL;
 
     (void)wanted;
-    if (job != NULL && !r->is_surveyed) {
-        return ADMIN_NEEDS_SURVEY;
+    if (job != NULL && !r->has_fresh_poll) {
+        return ADMIN_NEEDS_POLL;
     }
     status_write(&(struct status_source){.node = r->job->node, .goal = r->goal, .job = job, .now_ms = r->now_ms},
                  r->reply);

@@ -10,7 +10,7 @@ struct admin_request {
     unsigned argc;
     const struct job *job;   /* the balancer's job for the first group */
     const struct goal *goal; /* the goal that is currently stored */
-    bool is_surveyed;        /* a whole poll round has run since the request arrived, and none is open now */
+    bool has_fresh_poll;     /* a whole poll round has run since the request arrived, and none is open now */
     uint64_t now_ms;
     struct store_reply *reply;
 };
@@ -18,7 +18,7 @@ struct admin_request {
 enum admin_outcome {
     ADMIN_REPLIED,
     ADMIN_WAITS,
-    ADMIN_NEEDS_SURVEY,
+    ADMIN_NEEDS_POLL,
     ADMIN_NEEDS_GOAL /* the caller must store the goal `wanted` */
 };
 

@@ -52,7 +52,7 @@ static unsigned choose_owner(const struct regions *regions, unsigned slot)
 
     for (unsigned i = 0; i < regions->n; i++) {
         const struct job *job = regions->at[i];
-        struct claim claim = {.owner = job->survey->facts.owner[slot]};
+        struct claim claim = {.owner = job->shard_poll->input.owner[slot]};
         const struct shard *shard = shards_get(job->shards, claim.owner);
         claim.stuck = job_memory_failures(job, claim.owner) / TRIES;
         (void)shards_owner(job->shards, slot, &claim.epoch);
@@ -69,9 +69,9 @@ static bool make_plan(const struct regions *regions, struct plan *plan)
     for (unsigned shard = 0; shard < STORE_SHARDS_MAX; shard++) {
         plan->move_bytes[shard] = UINT64_MAX; /* merging resumes only when all slots have moved */
     }
-    memcpy(plan->owner, regions->at[0]->survey->facts.owner, sizeof plan->owner);
+    memcpy(plan->owner, regions->at[0]->shard_poll->input.owner, sizeof plan->owner);
     for (unsigned i = 1; i < regions->n; i++) {
-        const uint8_t *owners = regions->at[i]->survey->facts.owner;
+        const uint8_t *owners = regions->at[i]->shard_poll->input.owner;
         if (memcmp(owners, plan->owner, sizeof plan->owner) == 0) {
             continue;
         }
@@ -90,7 +90,7 @@ void alignment_step(struct job *first, uint64_t now_ms)
     bool is_moving = false;
 
     for (struct job *job = first; job != NULL; job = job->next) {
-        if (job->pilot != NULL && survey_is_complete(job->survey)) {
+        if (job->pilot != NULL && shard_poll_is_complete(job->shard_poll)) {
             regions.at[regions.n++] = job;
             is_moving = !job_has_ended_moves(job, now_ms) || is_moving;
         }

@@ -38,7 +38,7 @@ struct request {
 
 /* For the groups of one name. The rounds of all begin together. */
 struct part {
-    struct survey survey;
+    struct shard_poll shard_poll;
     struct job job;
 };
 
@@ -89,7 +89,7 @@ static bool is_round_open(const struct balancer *b)
     bool is_open = false;
 
     for (unsigned i = 0; i < b->n_parts; i++) {
-        is_open = is_open || b->parts[i].survey.is_open;
+        is_open = is_open || b->parts[i].shard_poll.is_open;
     }
     return is_open;
 }
@@ -100,8 +100,8 @@ static bool end_round(struct balancer *b, bool is_late)
     const bool was_open = is_round_open(b);
 
     for (unsigned i = 0; i < b->n_parts; i++) {
-        if (b->parts[i].survey.is_open) {
-            (void)survey_end(&b->parts[i].survey, is_late);
+        if (b->parts[i].shard_poll.is_open) {
+            (void)shard_poll_end(&b->parts[i].shard_poll, is_late);
         }
     }
     return was_open && !is_round_open(b);
@@ -178,7 +178,8 @@ static enum admin_outcome try_request(struct balancer *b, const struct request *
                                         .argc = request->argc,
                                         .job = &b->parts[0].job,
                                         .goal = &b->goal,
-                                        .is_surveyed = !is_round_open(b) && b->parts[0].survey.round > request->round,
+                                        .has_fresh_poll =
+                                            !is_round_open(b) && b->parts[0].shard_poll.round > request->round,
                                         .now_ms = now_ms(b),
                                         .reply = &record.reply};
     const enum admin_outcome outcome = admin_try(&admin, &wanted);
@@ -199,7 +200,7 @@ static bool serve_requests(struct balancer *b)
     while (b->n_requests > 0 && outcome == ADMIN_REPLIED && !b->is_storing) {
         outcome = try_request(b, &b->requests[0]);
     }
-    return outcome == ADMIN_NEEDS_SURVEY;
+    return outcome == ADMIN_NEEDS_POLL;
 }
 
 static bool add_request(struct balancer *b, const struct iovec *argv, unsigned argc, shard_call_cb *done, void *ctx)
@@ -209,7 +210,7 @@ static bool add_request(struct balancer *b, const struct iovec *argv, unsigned a
     if (copy != NULL) {
         b->requests[b->n_requests++] = (struct request){.argv = copy,
                                                         .argc = argc,
-                                                        .round = b->parts[0].survey.round,
+                                                        .round = b->parts[0].shard_poll.round,
                                                         .came_ms = now_ms(b),
                                                         .done = done,
                                                         .ctx = ctx};
@@ -276,7 +277,7 @@ static bool moves_are_long(const struct balancer *b)
     bool has_long = false;
 
     for (unsigned i = 0; i < b->n_parts * STORE_SHARDS_MAX; i++) {
-        const struct surveyed *s = survey_of(&b->parts[i / STORE_SHARDS_MAX].survey, i % STORE_SHARDS_MAX);
+        const struct polled_shard *s = shard_poll_of(&b->parts[i / STORE_SHARDS_MAX].shard_poll, i % STORE_SHARDS_MAX);
         if (s == NULL || s->report.numbers[REPORT_MOVE_STAGE] == STORE_MOVE_NONE ||
             s->report.numbers[REPORT_MOVE_TARGET] == i % STORE_SHARDS_MAX) {
             continue;
@@ -293,11 +294,11 @@ static bool is_round_due(const struct balancer *b)
 {
     if (!goal_is_active(&b->goal)) {
         return is_watching(b) ||
-               (now_ms(b) - b->parts[0].survey.begun_ms >= PAUSED_MS && alignment_is_due(&b->parts[0].job));
+               (now_ms(b) - b->parts[0].shard_poll.begun_ms >= PAUSED_MS && alignment_is_due(&b->parts[0].job));
     }
     /* A round costs each leader about 1 ms, which its clients notice. The end of a long move comes as news. */
     const bool waits = status_is_paused(&b->parts[0].job) || now_ms(b) - b->news_ms >= PAUSED_MS || moves_are_long(b);
-    return b->has_news || now_ms(b) - b->parts[0].survey.begun_ms >= (waits ? PAUSED_MS : WORKING_MS);
+    return b->has_news || now_ms(b) - b->parts[0].shard_poll.begun_ms >= (waits ? PAUSED_MS : WORKING_MS);
 }
 
 /* True if this node runs the balancer. */
@@ -326,7 +327,7 @@ static void advance(struct balancer *b)
         return;
     }
     b->is_storing = false;
-    const bool has_ended = end_round(b, has_passed(b, b->parts[0].survey.begun_ms, ROUND_TIMEOUTS));
+    const bool has_ended = end_round(b, has_passed(b, b->parts[0].shard_poll.begun_ms, ROUND_TIMEOUTS));
     const bool is_asked = serve_requests(b);
     if (has_ended) {
         alignment_step(&b->parts[0].job, now_ms(b));
@@ -340,14 +341,14 @@ static void advance(struct balancer *b)
         b->news_ms = b->has_news ? now_ms(b) : b->news_ms;
         b->has_news = false;
         for (unsigned i = 0; i < b->n_parts; i++) {
-            survey_begin(&b->parts[i].survey, now_ms(b));
+            shard_poll_begin(&b->parts[i].shard_poll, now_ms(b));
         }
     }
 }
 
 /* --- Callbacks ---------------------------------------------------------------------------------------------------- */
 
-static void heard_cb(void *ctx)
+static void answered_poll_cb(void *ctx)
 {
     advance(ctx);
 }
@@ -360,7 +361,7 @@ static void changed_cb(void *ctx)
 }
 
 /* Changes of the directory are handled here, and not inside the directory's own update. */
-static void turn_end_cb(void *ctx)
+static void iteration_end_cb(void *ctx)
 {
     struct balancer *b = ctx;
 
@@ -424,8 +425,12 @@ struct balancer *balancer_attach(struct node *node)
     if (b == NULL) {
         return NULL;
     }
-    b->module = (struct shards_module){
-        .ctx = b, .changed = changed_cb, .turn_end = turn_end_cb, .tick = tick_cb, .stop = stop_cb, .free = free_cb};
+    b->module = (struct shards_module){.ctx = b,
+                                       .changed = changed_cb,
+                                       .iteration_end = iteration_end_cb,
+                                       .tick = tick_cb,
+                                       .stop = stop_cb,
+                                       .free = free_cb};
     b->service = (struct shard_service){.name = SERVICE, .ctx = b, .is_linearizable = true, .serve = serve_cb};
     b->node = node;
     b->shards = node_shards(node);
@@ -436,8 +441,8 @@ struct balancer *balancer_attach(struct node *node)
         struct part *part = &b->parts[b->n_parts++];
         const bool merges = group_merges(shards_group(at));
         pilot = pilot == NULL && merges ? &part->job : pilot;
-        survey_init(&part->survey, at, heard_cb, b);
-        job_init(&part->job, &part->survey, shards_next(at) != NULL ? &part[1].job : NULL, merges ? pilot : NULL);
+        shard_poll_init(&part->shard_poll, at, answered_poll_cb, b);
+        job_init(&part->job, &part->shard_poll, shards_next(at) != NULL ? &part[1].job : NULL, merges ? pilot : NULL);
     }
     shards_attach(b->shards, &b->module);
     shard_serve(b->shards, &b->service);
@@ -446,10 +451,10 @@ struct balancer *balancer_attach(struct node *node)
 
 bool balancer_call(struct balancer *b, const struct iovec *argv, unsigned argc, shard_call_cb *done, void *ctx)
 {
-    struct iovec words[1 + BALANCER_WORDS_MAX] = {arg_of(SERVICE)};
+    struct iovec words[1 + BALANCER_ARGS_MAX] = {arg_of(SERVICE)};
 
     assert(argc >= 1);
-    assert(argc <= BALANCER_WORDS_MAX);
+    assert(argc <= BALANCER_ARGS_MAX);
     if (!shards_are_on(b->shards)) {
         return add_request(b, argv, argc, done, ctx);
     }

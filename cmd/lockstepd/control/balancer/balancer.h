@@ -14,14 +14,14 @@
 #include "cmd/lockstepd/node/shards/calls.h"
 #include "cmd/lockstepd/control/move/move.h"
 
-#define BALANCER_WORDS_MAX (6u + 4u * REPLICA_SERVERS_MAX)
+#define BALANCER_ARGS_MAX (6u + 4u * REPLICA_SERVERS_MAX)
 
 struct balancer;
 
 /* Attaches itself to the shards of the node, which free it. NULL: out of memory. */
 struct balancer *balancer_attach(struct node *node);
 
-/* Sends a request to the node that runs the balancer. `argv` has the 1 to BALANCER_WORDS_MAX arguments after LOCKSTEP
+/* Sends a request to the node that runs the balancer. `argv` has the 1 to BALANCER_ARGS_MAX arguments after LOCKSTEP
  * SHARD. While sharding is off, this node must be the leader. Otherwise it works like shard_call. */
 bool balancer_call(struct balancer *balancer, const struct iovec *argv, unsigned argc, shard_call_cb *done, void *ctx);
 /* Replies to STATUS from local state. Used when sharding is off, or the first shard does not answer. */

@@ -22,13 +22,13 @@ static const char *name_of(const struct job *job, unsigned number)
     return shard != NULL ? shard->name : "?";
 }
 
-void job_init(struct job *job, struct survey *survey, struct job *next, struct job *pilot)
+void job_init(struct job *job, struct shard_poll *shard_poll, struct job *next, struct job *pilot)
 {
     job->pilot = pilot;
     job->next = next;
-    job->node = shards_node(survey->directory);
-    job->shards = survey->directory;
-    job->survey = survey;
+    job->node = shards_node(shard_poll->directory);
+    job->shards = shard_poll->directory;
+    job->shard_poll = shard_poll;
 }
 
 void job_reset(struct job *job)
@@ -50,11 +50,11 @@ static bool find_absent(const struct job *job, uint64_t shards, char message[GOA
 {
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
         if ((shards & bit(number)) != 0 && shards_get(job->shards, number) != NULL &&
-            !survey_is_up(job->survey, number)) {
+            !shard_poll_is_up(job->shard_poll, number)) {
             (void)snprintf(message, GOAL_MESSAGE_BYTES, "shard %s %s", name_of(job, number),
-                           survey_of(job->survey, number) == NULL ? "has no leader that answers"
-                           : number == 0                          ? "is still counting the keys of each slot"
-                                                                  : "has not joined the cluster yet");
+                           shard_poll_of(job->shard_poll, number) == NULL ? "has no leader that answers"
+                           : number == 0                                  ? "is still counting the keys of each slot"
+                                                                          : "has not joined the cluster yet");
             return true;
         }
     }
@@ -64,7 +64,7 @@ static bool find_absent(const struct job *job, uint64_t shards, char message[GOA
 static bool has_open_attempt(const struct job *job)
 {
     for (unsigned source = 0; source < STORE_SHARDS_MAX; source++) {
-        if (job->attempts[source].is_open && survey_is_up(job->survey, source)) {
+        if (job->attempts[source].is_open && shard_poll_is_up(job->shard_poll, source)) {
             return true;
         }
     }
@@ -75,8 +75,9 @@ static bool has_open_attempt(const struct job *job)
  * keys, it reports all slots, but too few bytes. */
 static bool can_plan(const struct job *job, const struct goal *goal, char message[GOAL_MESSAGE_BYTES])
 {
-    const bool is_settled = survey_is_complete(job->survey) && survey_is_quiet(job->survey) && !has_open_attempt(job);
-    const uint64_t first = survey_of(job->survey, 0) != NULL ? bit(0) : 0;
+    const bool is_settled =
+        shard_poll_is_complete(job->shard_poll) && shard_poll_is_quiet(job->shard_poll) && !has_open_attempt(job);
+    const uint64_t first = shard_poll_of(job->shard_poll, 0) != NULL ? bit(0) : 0;
     const uint64_t needed = goal->kind == GOAL_MOVE ? bit(goal->target) | first : ~goal->leaving;
 
     if (find_absent(job, is_settled ? needed : UINT64_MAX, message)) {
@@ -86,27 +87,27 @@ static bool can_plan(const struct job *job, const struct goal *goal, char messag
     return is_settled;
 }
 
-static void pin(const struct job *job, const struct goal *goal, struct plan_facts *facts)
+static void pin(const struct job *job, const struct goal *goal, struct balance_input *input)
 {
     const uint64_t time_ms = wall_clock_us() / 1000;
     uint64_t epoch;
 
-    facts->pinned = (struct slot_set){0};
+    input->pinned = (struct slot_set){0};
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
         (void)shards_owner(job->shards, slot, &epoch);
         if (goal->kind == GOAL_REMOVE || (goal->kind == GOAL_AUTO && plan_slot_rests(epoch, time_ms))) {
-            slot_set_add(&facts->pinned, slot);
+            slot_set_add(&input->pinned, slot);
         }
     }
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
-        facts->shards[number].is_draining = (goal->leaving & bit(number)) != 0;
+        input->shards[number].is_draining = (goal->leaving & bit(number)) != 0;
     }
 }
 
 enum job_planning job_plan(const struct job *job, const struct goal *goal, struct plan *plan,
                            char message[GOAL_MESSAGE_BYTES])
 {
-    struct plan_facts *facts = &job->survey->facts;
+    struct balance_input *input = &job->shard_poll->input;
 
     if (goal->kind == GOAL_MOVE && shards_get(job->shards, goal->target) == NULL) {
         (void)snprintf(message, GOAL_MESSAGE_BYTES, "the target is no longer part of the cluster");
@@ -115,15 +116,15 @@ enum job_planning job_plan(const struct job *job, const struct goal *goal, struc
     if (!can_plan(job, goal, message)) {
         return JOB_UNSURE;
     }
-    pin(job, goal, facts);
-    if (goal->kind == GOAL_MOVE && !plan_give(facts, &goal->slots, goal->target, plan)) {
+    pin(job, goal, input);
+    if (goal->kind == GOAL_MOVE && !plan_give(input, &goal->slots, goal->target, plan)) {
         (void)snprintf(message, GOAL_MESSAGE_BYTES,
                        "shard %s has no room: these slots would fill more than 90 %% of its maxmemory",
                        name_of(job, goal->target));
         return JOB_IMPOSSIBLE;
     }
     if (goal->kind != GOAL_MOVE &&
-        !plan_balance(facts, goal->kind == GOAL_LOAD ? PLAN_BY_LOAD : PLAN_BY_MEMORY, plan)) {
+        !plan_balance(input, goal->kind == GOAL_LOAD ? PLAN_BY_LOAD : PLAN_BY_MEMORY, plan)) {
         (void)snprintf(message, GOAL_MESSAGE_BYTES,
                        "the other shards have no room: the data would fill more than 90 %% of their maxmemory");
         return JOB_IMPOSSIBLE;
@@ -133,7 +134,7 @@ enum job_planning job_plan(const struct job *job, const struct goal *goal, struc
 
 static enum job_planning copy_plan(struct job *job)
 {
-    if (!job->pilot->has_plan || !survey_is_complete(job->survey)) {
+    if (!job->pilot->has_plan || !shard_poll_is_complete(job->shard_poll)) {
         (void)find_absent(job, UINT64_MAX, job->message);
         return JOB_UNSURE;
     }
@@ -149,7 +150,7 @@ static void begun_cb(void *ctx, struct reply_reader *reply)
     struct reply_element element = {.kind = REPLY_NULL};
 
     a->is_called = false;
-    a->round = a->job->survey->round;
+    a->round = a->job->shard_poll->round;
     if (reply != NULL) {
         reply_next(reply, &element);
     }
@@ -180,27 +181,28 @@ static void start(struct job *job, const struct plan_move *move)
 
 static bool is_idle(const struct job *job, unsigned shard)
 {
-    return survey_is_up(job->survey, shard) &&
-           job->survey->shards[shard].report.numbers[REPORT_MOVE_STAGE] == STORE_MOVE_NONE;
+    return shard_poll_is_up(job->shard_poll, shard) &&
+           job->shard_poll->shards[shard].report.numbers[REPORT_MOVE_STAGE] == STORE_MOVE_NONE;
 }
 
 /* Close the attempt of this source if the round shows its outcome. */
-static void judge(struct job *job, unsigned source, uint64_t now_ms)
+static void check_attempt(struct job *job, unsigned source, uint64_t now_ms)
 {
     struct job_attempt *a = &job->attempts[source];
-    const struct surveyed *from = &job->survey->shards[source];
+    const struct polled_shard *from = &job->shard_poll->shards[source];
 
-    if (!a->is_open || a->is_called || a->round == job->survey->round) {
+    if (!a->is_open || a->is_called || a->round == job->shard_poll->round) {
         return;
     }
     if (shards_get(job->shards, source) == NULL || shards_get(job->shards, a->target) == NULL ||
-        ((is_idle(job, source) || !survey_is_up(job->survey, source)) && job->survey->facts.owner[a->slot] != source)) {
+        ((is_idle(job, source) || !shard_poll_is_up(job->shard_poll, source)) &&
+         job->shard_poll->input.owner[a->slot] != source)) {
         a->is_open = false;
         a->failures = 0;
     } else if (is_idle(job, source) && slot_set_has(&from->slots, a->slot)) {
         a->is_open = false;
         a->failing_ms = a->failures == 0 ? now_ms : a->failing_ms;
-        a->failures = survey_is_up(job->survey, a->target) ? a->failures + 1 : 0;
+        a->failures = shard_poll_is_up(job->shard_poll, a->target) ? a->failures + 1 : 0;
         a->next_ms = now_ms + plan_backoff_ms(a->failures);
         if (a->epoch != 0) {
             const bool is_told = a->epoch == from->report.numbers[REPORT_ABORTED_EPOCH];
@@ -224,7 +226,7 @@ static uint64_t find_busy(const struct job *job, uint64_t now_ms)
 }
 
 /* The next job whose moves `job` starts together with those of `at`. NULL: there is none. */
-static struct job *next_follower(const struct job *job, const struct job *at)
+static struct job *next_joint_job(const struct job *job, const struct job *at)
 {
     struct job *next = at->next;
 
@@ -240,7 +242,8 @@ static uint64_t find_unmerged(const struct job *job)
     uint64_t unmerged = 0;
 
     for (unsigned shard = 0; shard < STORE_SHARDS_MAX && job->pilot != NULL; shard++) {
-        const struct surveyed *own = survey_of(job->survey, shard), *pilots = survey_of(job->pilot->survey, shard);
+        const struct polled_shard *own = shard_poll_of(job->shard_poll, shard),
+                                  *pilots = shard_poll_of(job->pilot->shard_poll, shard);
         if (own != NULL && pilots != NULL &&
             (own->report.numbers[REPORT_IS_RESYNCING] != 0 ||
              memcmp(&own->slots, &pilots->slots, sizeof own->slots) != 0)) {
@@ -252,20 +255,20 @@ static uint64_t find_unmerged(const struct job *job)
 
 static void start_next(struct job *job, uint64_t now_ms)
 {
-    const struct plan_facts *facts = &job->survey->facts;
+    const struct balance_input *input = &job->shard_poll->input;
     struct plan_move move;
     uint64_t busy = 0;
 
-    for (const struct job *at = job; at != NULL; at = next_follower(job, at)) {
+    for (const struct job *at = job; at != NULL; at = next_joint_job(job, at)) {
         busy |= find_busy(at, now_ms) | find_unmerged(at);
     }
-    while (plan_next_move(facts, &job->plan, busy, &move)) {
+    while (plan_next_move(input, &job->plan, busy, &move)) {
         /* Keys that an earlier move has left at the target take memory, and may be in these slots. */
         uint64_t leftovers = 0;
-        for (const struct job *at = job; at != NULL; at = next_follower(job, at)) {
-            leftovers += at->survey->shards[move.target].report.numbers[REPORT_LEFTOVER_KEYS];
+        for (const struct job *at = job; at != NULL; at = next_joint_job(job, at)) {
+            leftovers += at->shard_poll->shards[move.target].report.numbers[REPORT_LEFTOVER_KEYS];
         }
-        for (struct job *at = job; at != NULL && leftovers == 0; at = next_follower(job, at)) {
+        for (struct job *at = job; at != NULL && leftovers == 0; at = next_joint_job(job, at)) {
             start(at, &move);
             busy |= bit(move.source);
         }
@@ -276,16 +279,16 @@ static void start_next(struct job *job, uint64_t now_ms)
 bool job_has_ended_moves(struct job *job, uint64_t now_ms)
 {
     for (unsigned source = 0; source < STORE_SHARDS_MAX; source++) {
-        judge(job, source, now_ms);
+        check_attempt(job, source, now_ms);
     }
-    return survey_is_quiet(job->survey) && !has_open_attempt(job);
+    return shard_poll_is_quiet(job->shard_poll) && !has_open_attempt(job);
 }
 
 void job_align(struct job *job, const struct plan *plan, uint64_t now_ms)
 {
     struct plan_move move;
 
-    for (uint64_t busy = find_busy(job, now_ms); plan_next_move(&job->survey->facts, plan, busy, &move);) {
+    for (uint64_t busy = find_busy(job, now_ms); plan_next_move(&job->shard_poll->input, plan, busy, &move);) {
         start(job, &move);
         busy |= bit(move.source) | bit(move.target);
     }
@@ -349,7 +352,7 @@ static uint64_t notice_ms(const struct job *first, unsigned number)
         (uint64_t)RETIRE_TIMEOUTS * replica_election_timeout_ms(group_replica(node_first_group(first->node)));
 
     for (const struct job *job = first; job != NULL; job = job->next) {
-        if (survey_of(job->survey, number) == NULL) {
+        if (shard_poll_of(job->shard_poll, number) == NULL) {
             return ms + LIST_LEASE_MS * 5 / 4;
         }
     }
@@ -392,9 +395,9 @@ enum job_state job_step(struct job *job, const struct goal *goal, uint64_t now_m
         }
         job->has_plan = true;
         job->planned_ms = now_ms;
-        job->whole = plan_rest(&job->survey->facts, &job->plan);
+        job->whole = plan_rest(&job->shard_poll->input, &job->plan);
     }
-    job->rest = plan_rest(&job->survey->facts, &job->plan);
+    job->rest = plan_rest(&job->shard_poll->input, &job->plan);
     if (job->rest.slots > 0 || !has_ended_moves || find_unmerged(job) != 0) {
         return go_on(job, now_ms);
     }

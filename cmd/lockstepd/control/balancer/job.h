@@ -5,7 +5,7 @@
 #define LOCKSTEP_LOCKSTEPD_CONTROL_BALANCER_JOB_H
 
 #include "cmd/lockstepd/control/balancer/goal.h"
-#include "cmd/lockstepd/control/balancer/survey.h"
+#include "cmd/lockstepd/control/balancer/shard_poll.h"
 
 struct job;
 
@@ -29,7 +29,7 @@ struct job {
     /* For a merge group: the first merge group's job, which plans and starts the moves of all. Otherwise NULL. */
     struct job *pilot;
     struct shards *shards;
-    struct survey *survey;
+    struct shard_poll *shard_poll;
     bool has_plan, is_paused;
     struct plan_rest whole, rest;
     uint64_t planned_ms;
@@ -44,7 +44,7 @@ struct job {
 enum job_state { JOB_WORKING, JOB_DONE, JOB_FAILED };
 
 /* `job` must be zeroed. */
-void job_init(struct job *job, struct survey *survey, struct job *next, struct job *pilot);
+void job_init(struct job *job, struct shard_poll *shard_poll, struct job *next, struct job *pilot);
 /* Call when the goal or the leader has changed. Moves that have begun finish on their own. */
 void job_reset(struct job *job);
 enum job_state job_step(struct job *job, const struct goal *goal, uint64_t now_ms);

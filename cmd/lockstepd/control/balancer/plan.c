@@ -19,7 +19,7 @@
 #define BACKOFF_MS 100u /* doubles with each failure, up to FAILURES_MAX */
 
 struct planner {
-    const struct plan_facts *facts;
+    const struct balance_input *input;
     struct plan *plan;
     uint64_t weight_min; /* so that empty slots are spread, too */
     uint64_t total, mean;
@@ -55,12 +55,12 @@ static uint64_t weight_of(const struct planner *p, unsigned slot)
         return 1;
     }
     /* Scaled, so that weight_min can be a small part of a small mean. */
-    return (p->plan->measure == PLAN_BY_LOAD ? p->facts->load[slot] * 256 : p->facts->bytes[slot]) + p->weight_min;
+    return (p->plan->measure == PLAN_BY_LOAD ? p->input->load[slot] * 256 : p->input->bytes[slot]) + p->weight_min;
 }
 
 static bool stays(const struct planner *p, unsigned shard)
 {
-    return p->facts->shards[shard].is_present && !p->facts->shards[shard].is_draining;
+    return p->input->shards[shard].is_present && !p->input->shards[shard].is_draining;
 }
 
 static bool fits(const struct plan_shard *shard, uint64_t bytes)
@@ -68,15 +68,15 @@ static bool fits(const struct plan_shard *shard, uint64_t bytes)
     return shard->maxmemory == 0 || bytes <= shard->maxmemory - shard->maxmemory / 10;
 }
 
-static bool has_room(const struct planner *p, unsigned shard, unsigned slot)
+static bool slot_fits(const struct planner *p, unsigned shard, unsigned slot)
 {
-    const struct plan_shard *to = &p->facts->shards[shard];
+    const struct plan_shard *to = &p->input->shards[shard];
 
-    return p->facts->bytes[slot] == 0 || fits(to, p->peak_bytes[shard] + p->facts->bytes[slot]) ||
-           (to->evicts && !stays(p, p->facts->owner[slot]));
+    return p->input->bytes[slot] == 0 || fits(to, p->peak_bytes[shard] + p->input->bytes[slot]) ||
+           (to->evicts && !stays(p, p->input->owner[slot]));
 }
 
-static void place(struct planner *p, unsigned slot, unsigned shard)
+static void assign_slot(struct planner *p, unsigned slot, unsigned shard)
 {
     const unsigned from = p->plan->owner[slot];
     const uint64_t weight = weight_of(p, slot);
@@ -88,18 +88,18 @@ static void place(struct planner *p, unsigned slot, unsigned shard)
     p->weight[from] -= weight;
     p->weight[shard] += weight;
     p->placed_weight[shard] += weight;
-    p->peak_bytes[shard] += from != shard ? p->facts->bytes[slot] : 0;
+    p->peak_bytes[shard] += from != shard ? p->input->bytes[slot] : 0;
 }
 
 /* Start with the owners as they are. */
-static void begin(struct planner *p, const struct plan_facts *facts, struct plan *plan)
+static void begin(struct planner *p, const struct balance_input *input, struct plan *plan)
 {
-    *p = (struct planner){.facts = facts, .plan = plan};
-    memcpy(plan->owner, facts->owner, sizeof plan->owner);
+    *p = (struct planner){.input = input, .plan = plan};
+    memcpy(plan->owner, input->owner, sizeof plan->owner);
     plan->imbalance_percent = 0;
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
-        assert(facts->shards[facts->owner[slot]].is_present);
-        p->peak_bytes[facts->owner[slot]] += facts->bytes[slot];
+        assert(input->shards[input->owner[slot]].is_present);
+        p->peak_bytes[input->owner[slot]] += input->bytes[slot];
     }
     for (unsigned shard = 0; shard < STORE_SHARDS_MAX; shard++) {
         plan->move_bytes[shard] = larger(p->peak_bytes[shard] / MOVES_PER_SOURCE, PLAN_MOVE_BYTES_MIN);
@@ -108,7 +108,7 @@ static void begin(struct planner *p, const struct plan_facts *facts, struct plan
 
 static void weigh(struct planner *p, enum plan_measure measure)
 {
-    const uint64_t bytes = sum(p->facts->bytes), load = sum(p->facts->load);
+    const uint64_t bytes = sum(p->input->bytes), load = sum(p->input->load);
 
     if (measure == PLAN_BY_LOAD && load < PLAN_LITTLE_LOAD) {
         measure = PLAN_BY_MEMORY;
@@ -119,7 +119,7 @@ static void weigh(struct planner *p, enum plan_measure measure)
     p->plan->measure = measure;
     p->weight_min = (measure == PLAN_BY_LOAD ? load * 256 : bytes) / KEY_SLOTS / 64 + 1;
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
-        p->weight[p->facts->owner[slot]] += weight_of(p, slot);
+        p->weight[p->input->owner[slot]] += weight_of(p, slot);
         p->total += weight_of(p, slot);
     }
 }
@@ -130,7 +130,7 @@ static unsigned lightest(const struct planner *p, const uint64_t weight[STORE_SH
     unsigned best = NO_SHARD;
 
     for (unsigned shard = 0; shard < STORE_SHARDS_MAX; shard++) {
-        if (stays(p, shard) && has_room(p, shard, slot) &&
+        if (stays(p, shard) && slot_fits(p, shard, slot) &&
             (best == NO_SHARD || weight[shard] < weight[best] ||
              (weight[shard] == weight[best] && p->weight[shard] < p->weight[best]))) {
             best = shard;
@@ -147,9 +147,9 @@ static bool place_heavy(struct planner *p, unsigned slot)
 
     if (stays(p, owner) && (other == NO_SHARD || there + weight_of(p, slot) <= p->mean + p->mean / HEAVY_SHARE / 2 ||
                             there <= p->placed_weight[other] + p->mean / HEAVY_SHARE / 2)) {
-        place(p, slot, owner);
+        assign_slot(p, slot, owner);
     } else if (other != NO_SHARD) {
-        place(p, slot, other);
+        assign_slot(p, slot, other);
     }
     return slot_set_has(&p->placed, slot);
 }
@@ -229,10 +229,10 @@ static void give_run(struct planner *p, unsigned from, unsigned to, uint64_t lev
             continue;
         }
         const uint64_t half = (weight_of(p, slot) + 1) / 2;
-        if (p->weight[from] < kept + half || p->weight[to] + half > level || !has_room(p, to, slot)) {
+        if (p->weight[from] < kept + half || p->weight[to] + half > level || !slot_fits(p, to, slot)) {
             return;
         }
-        place(p, slot, to);
+        assign_slot(p, slot, to);
     }
 }
 
@@ -246,13 +246,13 @@ static bool place_remains(struct planner *p)
             to = NO_SHARD;
             continue;
         }
-        if (to == NO_SHARD || !has_room(p, to, slot)) {
+        if (to == NO_SHARD || !slot_fits(p, to, slot)) {
             to = lightest(p, p->weight, slot);
         }
         if (to == NO_SHARD) {
             return false;
         }
-        place(p, slot, to);
+        assign_slot(p, slot, to);
     }
     return true;
 }
@@ -260,8 +260,8 @@ static bool place_remains(struct planner *p)
 static bool spread(struct planner *p)
 {
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
-        if (slot_set_has(&p->facts->pinned, slot) && stays(p, p->facts->owner[slot])) {
-            place(p, slot, p->facts->owner[slot]);
+        if (slot_set_has(&p->input->pinned, slot) && stays(p, p->input->owner[slot])) {
+            assign_slot(p, slot, p->input->owner[slot]);
         }
     }
     if (!place_all_heavy(p)) {
@@ -276,14 +276,14 @@ static bool spread(struct planner *p)
     return place_remains(p);
 }
 
-bool plan_balance(const struct plan_facts *facts, enum plan_measure measure, struct plan *plan)
+bool plan_balance(const struct balance_input *input, enum plan_measure measure, struct plan *plan)
 {
     uint64_t before[STORE_SHARDS_MAX], change = 0;
     unsigned n_staying = 0;
     bool must_move = false;
     struct planner p;
 
-    begin(&p, facts, plan);
+    begin(&p, input, plan);
     weigh(&p, measure);
     memcpy(before, p.weight, sizeof before);
     for (unsigned shard = 0; shard < STORE_SHARDS_MAX; shard++) {
@@ -302,58 +302,58 @@ bool plan_balance(const struct plan_facts *facts, enum plan_measure measure, str
     }
     plan->imbalance_percent = (unsigned)((double)change * 100 / (double)p.mean);
     if (plan->imbalance_percent < TOLERANCE_PERCENT && !must_move) {
-        memcpy(plan->owner, facts->owner, sizeof plan->owner);
+        memcpy(plan->owner, input->owner, sizeof plan->owner);
     }
     return true;
 }
 
-bool plan_give(const struct plan_facts *facts, const struct slot_set *slots, unsigned target, struct plan *plan)
+bool plan_give(const struct balance_input *input, const struct slot_set *slots, unsigned target, struct plan *plan)
 {
     struct planner p;
     uint64_t added = 0;
 
-    begin(&p, facts, plan);
+    begin(&p, input, plan);
     plan->measure = PLAN_BY_SLOTS;
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
-        if (slot_set_has(slots, slot) && facts->owner[slot] != target) {
+        if (slot_set_has(slots, slot) && input->owner[slot] != target) {
             plan->owner[slot] = (uint8_t)target;
-            added += facts->bytes[slot];
+            added += input->bytes[slot];
         }
     }
-    return added == 0 || facts->shards[target].evicts || fits(&facts->shards[target], p.peak_bytes[target] + added);
+    return added == 0 || input->shards[target].evicts || fits(&input->shards[target], p.peak_bytes[target] + added);
 }
 
-bool plan_next_move(const struct plan_facts *facts, const struct plan *plan, uint64_t busy, struct plan_move *move)
+bool plan_next_move(const struct balance_input *input, const struct plan *plan, uint64_t busy, struct plan_move *move)
 {
     uint64_t bytes = 0;
     bool is_found = false;
 
     /* From the top, as runs are given: so the ranges of the source stay whole between the moves. */
     for (unsigned slot = KEY_SLOTS; slot-- > 0;) {
-        const unsigned source = facts->owner[slot], target = plan->owner[slot];
+        const unsigned source = input->owner[slot], target = plan->owner[slot];
         if (!is_found && source != target && ((busy >> source | busy >> target) & 1) == 0) {
             *move = (struct plan_move){.source = source, .target = target};
             is_found = true;
         }
         if (is_found && source == move->source && target == move->target) {
-            if (bytes >= plan->move_bytes[source] && facts->bytes[slot] > 0) {
+            if (bytes >= plan->move_bytes[source] && input->bytes[slot] > 0) {
                 break;
             }
             slot_set_add(&move->slots, slot);
-            bytes += facts->bytes[slot];
+            bytes += input->bytes[slot];
         }
     }
     return is_found;
 }
 
-struct plan_rest plan_rest(const struct plan_facts *facts, const struct plan *plan)
+struct plan_rest plan_rest(const struct balance_input *input, const struct plan *plan)
 {
     struct plan_rest rest = {0};
 
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
-        if (facts->owner[slot] != plan->owner[slot]) {
+        if (input->owner[slot] != plan->owner[slot]) {
             rest.slots++;
-            rest.bytes += facts->bytes[slot];
+            rest.bytes += input->bytes[slot];
         }
     }
     return rest;

@@ -21,7 +21,7 @@ struct plan_shard {
 };
 
 /* The planner's input. Every slot's owner must be present. A slot's bytes and load must be below 2^40. */
-struct plan_facts {
+struct balance_input {
     struct plan_shard shards[STORE_SHARDS_MAX];
     uint8_t owner[KEY_SLOTS];
     uint64_t bytes[KEY_SLOTS], load[KEY_SLOTS];
@@ -37,23 +37,23 @@ struct plan {
 
 /* Balances the shards by `measure`, moving few slots and creating few ranges. Ignores differences below 2 %. False: the
  * slots of the draining shards don't fit into the other shards. */
-bool plan_balance(const struct plan_facts *facts, enum plan_measure measure, struct plan *plan);
+bool plan_balance(const struct balance_input *input, enum plan_measure measure, struct plan *plan);
 /* Plans to move only these slots to `target`. False: they don't fit there. */
-bool plan_give(const struct plan_facts *facts, const struct slot_set *slots, unsigned target, struct plan *plan);
+bool plan_give(const struct balance_input *input, const struct slot_set *slots, unsigned target, struct plan *plan);
 
 struct plan_move {
     unsigned source, target;
     struct slot_set slots;
 };
 /* The next move towards the plan between two shards that are not in the mask `busy`. False: there is none. */
-bool plan_next_move(const struct plan_facts *facts, const struct plan *plan, uint64_t busy, struct plan_move *move);
+bool plan_next_move(const struct balance_input *input, const struct plan *plan, uint64_t busy, struct plan_move *move);
 
 /* The slots and bytes that the plan has yet to move. */
 struct plan_rest {
     unsigned slots;
     uint64_t bytes;
 };
-struct plan_rest plan_rest(const struct plan_facts *facts, const struct plan *plan);
+struct plan_rest plan_rest(const struct balance_input *input, const struct plan *plan);
 
 /* The retry policy after `failures` consecutive moves of one source have failed, the first one `failing_ms` ago. Most
  * causes, such as elections, are transient. Clock skew may last any time. Lack of memory needs the operator. */

@@ -12,10 +12,10 @@
 #include "store/settings.h"
 
 #define SAMPLE_US 1000000u
-#define HEARD_US (5u * SAMPLE_US) /* how long the load of a silent node counts */
+#define LOAD_VALID_US (5u * SAMPLE_US) /* how long the load of a silent node counts */
 
 /* The last load of a node of this shard. */
-struct heard {
+struct node_load {
     uint64_t id, at_us;
     struct resp_buffer rows;
 };
@@ -34,7 +34,7 @@ struct reporter {
     const struct mover *mover;
     struct samples *samples; /* NULL until shards are on */
     uint64_t sampled_us;
-    struct heard heard[REPLICA_SERVERS_MAX];
+    struct node_load node_load[REPLICA_SERVERS_MAX];
 };
 
 static uint64_t now_us(const struct reporter *r)
@@ -107,7 +107,7 @@ static void tick_cb(void *ctx)
 }
 
 /* Followers count keys by slot, too: they need the counters for the first move. */
-static void turn_end_cb(void *ctx)
+static void iteration_end_cb(void *ctx)
 {
     const struct reporter *r = ctx;
     struct group *group = shards_group(r->shards);
@@ -115,25 +115,26 @@ static void turn_end_cb(void *ctx)
 
     if (store_is_sharded(store) && !store_slots_are_counted(store) && !executor_uses_store(group_executor(group))) {
         store_slots_count(store);
-        executor_turn_again(group_executor(group));
+        executor_schedule(group_executor(group));
     }
 }
 
 static bool frame_cb(void *ctx, struct shard_peer from, const uint8_t *frame, size_t len)
 {
     struct reporter *r = ctx;
-    struct heard *heard = &r->heard[0]; /* of that node, or else the oldest */
+    struct node_load *node_load = &r->node_load[0]; /* of that node, or else the oldest */
 
     if (!report_check_rows((struct report_reader){.rest = {(void *)(uintptr_t)(frame + 1), len - 1}})) {
         return false;
     }
-    for (unsigned i = 1; i < REPLICA_SERVERS_MAX && heard->id != from.id; i++) {
-        heard = r->heard[i].id == from.id || r->heard[i].at_us < heard->at_us ? &r->heard[i] : heard;
+    for (unsigned i = 1; i < REPLICA_SERVERS_MAX && node_load->id != from.id; i++) {
+        node_load =
+            r->node_load[i].id == from.id || r->node_load[i].at_us < node_load->at_us ? &r->node_load[i] : node_load;
     }
-    heard->id = from.id;
-    heard->at_us = now_us(r);
-    resp_buffer_clear(&heard->rows);
-    resp_buffer_append(&heard->rows, frame + 1, len - 1);
+    node_load->id = from.id;
+    node_load->at_us = now_us(r);
+    resp_buffer_clear(&node_load->rows);
+    resp_buffer_append(&node_load->rows, frame + 1, len - 1);
     return true;
 }
 
@@ -142,9 +143,10 @@ static void sum_load(const struct reporter *r, uint64_t load[KEY_SLOTS])
     struct report_row row;
 
     memset(load, 0, KEY_SLOTS * sizeof *load);
-    for (const struct heard *heard = r->heard; heard < r->heard + REPLICA_SERVERS_MAX; heard++) {
-        struct report_reader reader = {.rest = {heard->rows.data, heard->rows.len}};
-        const bool is_recent = now_us(r) - heard->at_us < HEARD_US;
+    for (const struct node_load *node_load = r->node_load; node_load < r->node_load + REPLICA_SERVERS_MAX;
+         node_load++) {
+        struct report_reader reader = {.rest = {node_load->rows.data, node_load->rows.len}};
+        const bool is_recent = now_us(r) - node_load->at_us < LOAD_VALID_US;
         while (is_recent && report_read_row(&reader, &row)) {
             load[row.slot] += row.load;
         }
@@ -194,7 +196,7 @@ static uint64_t with_postings(const struct store *store, uint64_t bytes)
 /* Returns the number of keys. */
 static uint64_t write_rows(const struct reporter *r, const struct store *store, struct report_writer *writer)
 {
-    struct store_slot facts;
+    struct store_slot input;
     uint64_t keys = 0;
 
     if (r->samples != NULL) {
@@ -203,11 +205,11 @@ static uint64_t write_rows(const struct reporter *r, const struct store *store, 
     for (unsigned first = 0, end; first < KEY_SLOTS; first = end) {
         end = store_slot_run_end(store, first);
         for (unsigned slot = is_owned(store, first) ? first : end; slot < end; slot++) {
-            store_slot(store, slot, &facts);
-            keys += facts.keys;
+            store_slot(store, slot, &input);
+            keys += input.keys;
             report_write_row(writer,
                              &(struct report_row){.slot = slot,
-                                                  .bytes = facts.bytes > 0 ? with_postings(store, facts.bytes) : 0,
+                                                  .bytes = input.bytes > 0 ? with_postings(store, input.bytes) : 0,
                                                   .load = r->samples != NULL ? r->samples->of_shard[slot] : 0});
         }
     }
@@ -255,7 +257,7 @@ static void free_cb(void *ctx)
     struct reporter *r = ctx;
 
     for (unsigned i = 0; i < REPLICA_SERVERS_MAX; i++) {
-        resp_buffer_fini(&r->heard[i].rows);
+        resp_buffer_fini(&r->node_load[i].rows);
     }
     free(r->samples);
     free(r);
@@ -271,7 +273,7 @@ bool reporter_attach(struct shards *shards, const struct mover *mover)
     *r = (struct reporter){.module = {.ctx = r,
                                       .channel = SHARD_CHANNEL_REPORTS,
                                       .frame = frame_cb,
-                                      .turn_end = turn_end_cb,
+                                      .iteration_end = iteration_end_cb,
                                       .tick = tick_cb,
                                       .free = free_cb},
                            .service = {.name = REPORT_SERVICE, .ctx = r, .is_linearizable = true, .serve = serve_cb},
@@ -279,7 +281,7 @@ bool reporter_attach(struct shards *shards, const struct mover *mover)
                            .shards = shards,
                            .mover = mover};
     for (unsigned i = 0; i < REPLICA_SERVERS_MAX; i++) {
-        resp_buffer_init(&r->heard[i].rows);
+        resp_buffer_init(&r->node_load[i].rows);
     }
     shards_attach(r->shards, &r->module);
     shard_serve(r->shards, &r->service);

@@ -133,11 +133,11 @@ struct summary {
 static void summarize(const struct shards *shards, const struct job *job, unsigned number, struct summary *summary)
 {
     const struct shard *shard = shards_get(shards, number);
-    const struct surveyed *s = job != NULL ? survey_of(job->survey, number) : NULL;
+    const struct polled_shard *s = job != NULL ? shard_poll_of(job->shard_poll, number) : NULL;
 
     if (s != NULL) {
         const uint64_t *numbers = s->report.numbers;
-        *summary = (struct summary){.state = survey_is_up(job->survey, number) ? STATE_UP : STATE_JOINING,
+        *summary = (struct summary){.state = shard_poll_is_up(job->shard_poll, number) ? STATE_UP : STATE_JOINING,
                                     .totals = {s->bytes, s->load / REPORT_LOAD_SECONDS, numbers[REPORT_KEYS],
                                                numbers[REPORT_MEMORY], numbers[REPORT_MAXMEMORY],
                                                numbers[REPORT_LEFTOVER_KEYS]},
@@ -283,7 +283,7 @@ static uint64_t put_moves(struct resp_buffer *out, const struct job *job)
     uint64_t arrived = 0;
 
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
-        const struct surveyed *s = survey_of(job->survey, number);
+        const struct polled_shard *s = shard_poll_of(job->shard_poll, number);
         const uint64_t stage = s != NULL ? s->report.numbers[REPORT_MOVE_STAGE] : STORE_MOVE_NONE;
         if (stage == STORE_MOVE_NONE || stage > STORE_MOVE_ABORTED) {
             continue;
@@ -395,20 +395,20 @@ void status_write(const struct status_source *source, struct store_reply *reply)
 static void write_transfer(const struct job *job, const struct plan *plan, unsigned first, struct slot_set *written,
                            struct resp_buffer *out)
 {
-    const struct plan_facts *facts = &job->survey->facts;
+    const struct balance_input *input = &job->shard_poll->input;
     struct slot_set slots = {0};
     uint64_t bytes = 0, load = 0;
 
     for (unsigned slot = first; slot < KEY_SLOTS; slot++) {
-        if (facts->owner[slot] == facts->owner[first] && plan->owner[slot] == plan->owner[first]) {
+        if (input->owner[slot] == input->owner[first] && plan->owner[slot] == plan->owner[first]) {
             slot_set_add(&slots, slot);
             slot_set_add(written, slot);
-            bytes += facts->bytes[slot];
-            load += facts->load[slot];
+            bytes += input->bytes[slot];
+            load += input->load[slot];
         }
     }
     open_object(out);
-    put_pair(out, job->shards, facts->owner[first], plan->owner[first]);
+    put_pair(out, job->shards, input->owner[first], plan->owner[first]);
     put_slots(out, &slots);
     put_number(out, "bytes", bytes);
     put_number(out, "load", load / REPORT_LOAD_SECONDS);
@@ -420,7 +420,7 @@ static void write_transfers(const struct job *job, const struct plan *plan, stru
     struct slot_set written = {0};
 
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
-        if (job->survey->facts.owner[slot] != plan->owner[slot] && !slot_set_has(&written, slot)) {
+        if (job->shard_poll->input.owner[slot] != plan->owner[slot] && !slot_set_has(&written, slot)) {
             write_transfer(job, plan, slot, &written, out);
         }
     }

@@ -7,7 +7,7 @@
 
 #include "cmd/lockstepd/control/fanout.h"
 #include "cmd/lockstepd/errors/errors.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/control/copies/service.h"
 #include "cmd/lockstepd/control/copies/state.h"
@@ -17,7 +17,7 @@
 /* For how long a change waits for the first shard's leader, and then for the other shards: the longer of these. */
 #define TIMEOUT_MS_MIN 3000u
 #define TIMEOUT_ELECTIONS 10u
-#define USER_WORDS 3u /* of STORE_USERS_COMMAND: name, revision, rules */
+#define USER_ARGS 3u /* of STORE_USERS_COMMAND: name, revision, rules */
 
 /* In this order. An error ends the change in any stage. */
 enum stage { SEEKING_FIRST, EXECUTING, SPREADING, ENDED };
@@ -209,7 +209,7 @@ static bool put_old_rules(const struct store *store, struct iovec *argv, unsigne
     struct store_setting known;
     uint64_t revision;
 
-    for (unsigned i = 1; i + USER_WORDS <= argc; i += USER_WORDS) {
+    for (unsigned i = 1; i + USER_ARGS <= argc; i += USER_ARGS) {
         (void)copies_find_user(store, argv[i], &known);
         if (!arg_digits(argv[i + 1], &revision) || revision != known.revision) {
             return false;
@@ -226,10 +226,10 @@ static const char *prepare(struct copies_change *c, const struct session *s, con
     struct store_setting user;
 
     (void)copies_find_user(store, arg_of(s->user->name), &user);
-    if (!s->is_trusted || user.revision != rights_revision(s->owner->rights, s->user)) {
+    if (!s->is_trusted || user.revision != permissions_revision(s->owner->permissions, s->user)) {
         return s->is_trusted ? ERROR_STALE_USER : ERROR_NOAUTH;
     }
-    struct iovec *words = malloc((COPIES_CHANGE_WORDS + argc) * sizeof *words);
+    struct iovec *words = malloc((COPIES_CHANGE_ARGS + argc) * sizeof *words);
     if (words == NULL) {
         return ERROR_NO_MEMORY;
     }
@@ -237,10 +237,10 @@ static const char *prepare(struct copies_change *c, const struct session *s, con
     words[1] = arg_of(s->user->name);
     words[2] = user.value;
     words[3] = arg_of(s->is_routed ? "repeat" : "once");
-    memcpy(words + COPIES_CHANGE_WORDS, argv, argc * sizeof *argv);
+    memcpy(words + COPIES_CHANGE_ARGS, argv, argc * sizeof *argv);
     const bool is_current =
-        !arg_is(argv[0], STORE_USERS_COMMAND) || put_old_rules(store, words + COPIES_CHANGE_WORDS, argc);
-    c->argc = COPIES_CHANGE_WORDS + argc;
+        !arg_is(argv[0], STORE_USERS_COMMAND) || put_old_rules(store, words + COPIES_CHANGE_ARGS, argc);
+    c->argc = COPIES_CHANGE_ARGS + argc;
     c->argv = args_copy(words, c->argc);
     free(words);
     return !is_current ? ERROR_USER_CHANGED : c->argv == NULL ? ERROR_NO_MEMORY : NULL;

@@ -205,7 +205,7 @@ static void committed_cb(void *ctx, const struct reply_element *reply)
         }
         rest(c);
     } else if (c->sessions != NULL) {
-        executor_turn_again(executor_of(c));
+        executor_schedule(executor_of(c));
     }
 }
 
@@ -321,7 +321,7 @@ static bool attach(struct sessions *sessions, struct shards *shards)
     *c = (struct copies){
         .sessions = sessions,
         .shards = shards,
-        .module = {.ctx = c, .turn_end = advance_cb, .tick = advance_cb, .stop = stop_cb, .free = free_cb},
+        .module = {.ctx = c, .iteration_end = advance_cb, .tick = advance_cb, .stop = stop_cb, .free = free_cb},
         .get = {.name = COPIES_GET, .ctx = c, .serve = get_cb},
         .await = {.name = COPIES_AWAIT, .ctx = c, .serve = await_cb}};
     list_init(&c->awaiters);

@@ -7,7 +7,7 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/shards/list_check.h"
 #include "cmd/lockstepd/session/multi.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/sent_scripts.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/control/copies/copies.h"
@@ -37,7 +37,7 @@ static bool kills_everywhere(const struct session *s, const struct iovec *argv, 
 /* The user may have changed while the command waited for earlier ones. True: the wait has ended. */
 static bool is_forbidden_now(struct wait *wait)
 {
-    const char *error = rights_check_kept(wait->session, wait->argv, wait->argc);
+    const char *error = permissions_check_deferred(wait->session, wait->argv, wait->argc);
 
     if (error != NULL) {
         wait_fail(wait, error);
@@ -201,7 +201,7 @@ static bool spread_scripts(struct script_round *round)
         }
         const struct iovec load[] = {wait->argv[0], arg_of("LOAD"),
                                      sent_scripts_text(owner->sent_scripts, wait->argv[i + 2])};
-        if (load[2].iov_base != NULL && rights_allow(wait->session, entry, load, 3)) {
+        if (load[2].iov_base != NULL && permissions_allow(wait->session, entry, load, 3)) {
             call_all(round, load, 3);
             n++;
         }
@@ -327,7 +327,7 @@ bool copies_scripts_take(struct session *s, const struct client_request *r, stru
         resp_write_error(out, error, strlen(error));
         return true;
     }
-    wait->looks = true; /* the client is not blocked */
+    wait->is_not_yet_blocked = true; /* the client is not blocked */
     session_wait(s, wait);
     return true;
 }

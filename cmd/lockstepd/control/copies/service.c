@@ -12,7 +12,7 @@
 #include "store/libraries.h"
 #include "store/recovery.h"
 
-#define USER_WORDS 3u /* of STORE_USERS_COMMAND: name, revision, rules */
+#define USER_ARGS 3u /* of STORE_USERS_COMMAND: name, revision, rules */
 
 /* A command that the executor has. */
 struct execution {
@@ -95,8 +95,8 @@ static bool put_revisions(struct execution *e)
 {
     struct store_setting known;
 
-    for (unsigned i = 1; i + USER_WORDS <= e->argc; i += USER_WORDS) {
-        char *revision = e->revisions[i / USER_WORDS];
+    for (unsigned i = 1; i + USER_ARGS <= e->argc; i += USER_ARGS) {
+        char *revision = e->revisions[i / USER_ARGS];
         (void)copies_find_user(e->store, e->argv[i], &known);
         if (!arg_equal(known.value, e->argv[i + 1]) && !arg_equal(known.value, e->argv[i + 2])) {
             return false;
@@ -120,7 +120,7 @@ static const char *refusal(const struct shards *shards, const struct iovec *argv
 {
     struct store_setting user;
 
-    if (argc <= COPIES_CHANGE_WORDS || !is_change(argv + COPIES_CHANGE_WORDS, argc - COPIES_CHANGE_WORDS)) {
+    if (argc <= COPIES_CHANGE_ARGS || !is_change(argv + COPIES_CHANGE_ARGS, argc - COPIES_CHANGE_ARGS)) {
         return "ERR syntax error";
     }
     if (shards_own(shards) != 0 || shards_is_outside(shards) ||
@@ -137,7 +137,7 @@ static void serve_cb(void *ctx, struct shard_answer *answer, const struct iovec 
     struct copies_service *service = ctx;
     const struct store *store = group_store(shards_group(service->shards));
     const char *error = refusal(service->shards, argv, argc);
-    struct execution *e = error == NULL ? malloc(sizeof *e + argc / USER_WORDS * sizeof e->revisions[0]) : NULL;
+    struct execution *e = error == NULL ? malloc(sizeof *e + argc / USER_ARGS * sizeof e->revisions[0]) : NULL;
 
     if (e == NULL) {
         refuse(answer, store, error != NULL ? error : ERROR_NO_MEMORY);
@@ -145,8 +145,8 @@ static void serve_cb(void *ctx, struct shard_answer *answer, const struct iovec 
     }
     *e = (struct execution){.answer = answer,
                             .store = store,
-                            .argv = args_copy(argv + COPIES_CHANGE_WORDS, argc - COPIES_CHANGE_WORDS),
-                            .argc = argc - COPIES_CHANGE_WORDS,
+                            .argv = args_copy(argv + COPIES_CHANGE_ARGS, argc - COPIES_CHANGE_ARGS),
+                            .argc = argc - COPIES_CHANGE_ARGS,
                             .may_repeat = arg_is(argv[3], "repeat")};
     list_push(&service->executions, &e->link);
     if (e->argv == NULL) {

@@ -7,7 +7,7 @@
 #include "cmd/lockstepd/control/copies/copies.h"
 
 /* The number of arguments of a COPIES_CHANGE call that precede the command. */
-#define COPIES_CHANGE_WORDS 4u
+#define COPIES_CHANGE_ARGS 4u
 
 /* Embedded by its owner. */
 struct copies_service {

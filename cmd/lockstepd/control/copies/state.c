@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/config/config.h"
-#include "cmd/lockstepd/node/admission/records.h"
+#include "cmd/lockstepd/node/join/records.h"
 #include "store/arg.h"
 #include "store/command.h"
 #include "store/libraries.h"
@@ -226,7 +226,7 @@ static void begin(struct copies_command *command, const char *name, const char *
     }
 }
 
-static bool has_room(const struct copies_command *command)
+static bool has_capacity(const struct copies_command *command)
 {
     return command->argc / 3 < COPIES_ITEMS_PER_COMMAND && command->bytes < COMMAND_BYTES;
 }
@@ -242,7 +242,7 @@ static struct iovec number_of(struct copies_command *command, uint64_t number)
 
 static void add(struct copies_command *command, struct iovec name, struct iovec middle, struct iovec value)
 {
-    assert(has_room(command));
+    assert(has_capacity(command));
     command->argv[command->argc++] = name;
     command->argv[command->argc++] = middle;
     command->argv[command->argc++] = value;
@@ -256,12 +256,13 @@ static bool next_users(const struct copies_state *state, const struct store *sto
     struct copies_item own;
 
     begin(command, STORE_USERS_COMMAND, NULL);
-    for (struct cursor cursor = {0, 0}; has_room(command) && next_item(store, &cursor, &own);) {
+    for (struct cursor cursor = {0, 0}; has_capacity(command) && next_item(store, &cursor, &own);) {
         if (own.kind == KIND_USER && lacks(state, &own)) {
             add(command, own.name, number_of(command, own.revision), arg_of(""));
         }
     }
-    for (const struct copies_item *item = state->items; item < state->items + state->n && has_room(command); item++) {
+    for (const struct copies_item *item = state->items; item < state->items + state->n && has_capacity(command);
+         item++) {
         if (item->kind == KIND_USER &&
             (!copies_find_user(store, item->name, &known) || !arg_equal(known.value, item->value))) {
             add(command, item->name, number_of(command, known.revision), item->value);
@@ -276,7 +277,8 @@ static bool next_options(const struct copies_state *state, const struct store *s
     struct store_setting known;
 
     begin(command, STORE_SETTINGS_COMMAND, "always");
-    for (const struct copies_item *item = state->items; item < state->items + state->n && has_room(command); item++) {
+    for (const struct copies_item *item = state->items; item < state->items + state->n && has_capacity(command);
+         item++) {
         if ((item->kind == KIND_NUMBER || item->kind == KIND_TEXT) &&
             (!find_setting(store, "", item->name, &known) || !arg_equal(known.value, item->value))) {
             add(command, item->name, arg_of(item->kind == KIND_NUMBER ? "number" : "text"), item->value);

@@ -140,7 +140,7 @@ static struct session *open_session(struct job_calls *c, const struct route *rou
         return NULL;
     }
     s->session->is_of_job = s->session->is_trusted = true;
-    s->session->is_doubtful = false;
+    s->session->is_provisional = false;
     list_push(&c->served, &s->link);
     c->n_served++;
     return s->session;
@@ -157,12 +157,12 @@ static bool is_for_jobs(const struct iovec *argv)
 /* False: the request is malformed. */
 static bool serve(struct job_calls *c, const struct route *route, const struct wire_head *head, struct iovec words)
 {
-    struct iovec argv[1 + PLAN_WORDS_MAX] = {arg_of("LOCKSTEP"), arg_of(""), arg_of("")};
+    struct iovec argv[1 + PLAN_ARGS_MAX] = {arg_of("LOCKSTEP"), arg_of(""), arg_of("")};
     struct node_stats stats;
     unsigned argc = 1;
     size_t at = 0;
 
-    for (; at < words.iov_len && argc <= PLAN_WORDS_MAX; at += argv[argc++].iov_len + 1) {
+    for (; at < words.iov_len && argc <= PLAN_ARGS_MAX; at += argv[argc++].iov_len + 1) {
         char *word = (char *)words.iov_base + at;
         argv[argc] = (struct iovec){word, strnlen(word, words.iov_len - at)};
     }

@@ -23,7 +23,7 @@
 #define IDLE_ROUND_MS 1000u
 #define IDLE_S 5u
 
-enum stage { SURVEY, RECORD, CONFIRM, ACT, END };
+enum stage { POLL_NODES, RECORD, CONFIRM, ACT, END };
 
 struct job_round {
     enum stage stage;
@@ -87,7 +87,7 @@ static void answered_cb(void *ctx, uint64_t number, struct iovec reply)
     }
     r->unanswered &= ~(1u << i);
     (void)snprintf(r->reply, sizeof r->reply, "%.*s", (int)(end - text), text);
-    if (r->stage == SURVEY) {
+    if (r->stage == POLL_NODES) {
         struct cluster_node *node = &r->nodes[i];
         node->up = text[0] == '$' &&
                    node_status_parse(end, reply.iov_len - (size_t)(end - text), &node->status, node->error) &&
@@ -98,7 +98,7 @@ static void answered_cb(void *ctx, uint64_t number, struct iovec reply)
 
 /* --- The survey --------------------------------------------------------------------------------------------------- */
 
-static void survey_send(struct job_runner *j)
+static void poll_send(struct job_runner *j)
 {
     const struct plan_action status = {.words = {"STATUS"}, .n_words = 1, .timeout_ms = j->round->job.timeout_ms};
 
@@ -115,7 +115,7 @@ static unsigned shard_from(const struct job_runner *j, uint64_t number)
 }
 
 /* In place of a shard that was removed, the job visits the first one once more. */
-static void survey_begin(struct job_runner *j)
+static void poll_begin(struct job_runner *j)
 {
     const struct shards *shards = node_shards(j->calls.node);
     struct job_round *r = j->round;
@@ -131,11 +131,11 @@ static void survey_begin(struct job_runner *j)
     for (unsigned i = 0; i < r->view.n; i++) {
         r->nodes[i].member.id = is_own ? info.servers[i].id : shard->members[i].id;
     }
-    survey_send(j);
+    poll_send(j);
 }
 
 /* The first group's leader knows the members best. False: its members differ from those polled, and are polled now. */
-static bool survey_end(struct job_runner *j)
+static bool poll_end(struct job_runner *j)
 {
     struct job_round *r = j->round;
 
@@ -144,7 +144,7 @@ static bool survey_end(struct job_runner *j)
             job_calls_reroute(&j->calls, r->nodes[i].member.id);
         }
     }
-    cluster_view_settle(&r->view);
+    cluster_view_derive(&r->view);
     if (r->view.leader == NULL || r->view.leader->status.n_members > REPLICA_SERVERS_MAX) {
         return true;
     }
@@ -158,7 +158,7 @@ static bool survey_end(struct job_runner *j)
         for (unsigned i = 0; i < r->view.n; i++) {
             r->nodes[i].up = false;
         }
-        survey_send(j);
+        poll_send(j);
     }
     return is_same;
 }
@@ -231,11 +231,11 @@ static bool step(struct job_runner *j)
     struct job_round *r = j->round;
     struct group *group = node_group(j->table.node, r->group);
 
-    if (r->stage == SURVEY || r->stage == ACT) {
-        if ((r->unanswered != 0 && now_ms(j) < r->until_ms) || (r->stage == SURVEY && !survey_end(j))) {
+    if (r->stage == POLL_NODES || r->stage == ACT) {
+        if ((r->unanswered != 0 && now_ms(j) < r->until_ms) || (r->stage == POLL_NODES && !poll_end(j))) {
             return false;
         }
-        if (r->stage == SURVEY) {
+        if (r->stage == POLL_NODES) {
             begin_plan(j);
         } else {
             plan_answer(&r->plan, r->reply);
@@ -318,7 +318,7 @@ static void tick_cb(void *ctx)
     j->round->job = *due.job;
     j->round->group = due.group;
     j->round->term = replica_term(group_replica(node_group(j->table.node, due.group)));
-    survey_begin(j);
+    poll_begin(j);
     wake_at(j, now_ms(j));
 }
 

@@ -20,17 +20,17 @@ static void name_of(unsigned slot, char name[NAME_BYTES])
 }
 
 /* A restore or a recovery gives the group another uuid. Its old jobs keep only their ids. False: out of memory. */
-static bool read_slot(struct job_shelf *shelf, struct group *group, unsigned slot)
+static bool read_slot(struct group_jobs *records, struct group *group, unsigned slot)
 {
     char name[NAME_BYTES], uuid[UUID_TEXT_BYTES];
     struct store_setting setting;
 
     name_of(slot, name);
     const uint64_t revision = store_setting_find(group_store(group), name, &setting) ? setting.revision : 0;
-    if (revision == shelf->revisions[slot]) {
+    if (revision == records->revisions[slot]) {
         return true;
     }
-    struct job *job = shelf->jobs[slot] != NULL ? shelf->jobs[slot] : malloc(sizeof *job);
+    struct job *job = records->jobs[slot] != NULL ? records->jobs[slot] : malloc(sizeof *job);
     if (job == NULL) {
         return false;
     }
@@ -41,10 +41,10 @@ static bool read_slot(struct job_shelf *shelf, struct group *group, unsigned slo
     } else if (strcmp(job->cluster, uuid) != 0) {
         job->version = 0;
     }
-    shelf->jobs[slot] = job;
-    shelf->n_used = slot >= shelf->n_used ? slot + 1 : shelf->n_used;
-    shelf->revisions[slot] = revision;
-    shelf->writing_until_us = 0;
+    records->jobs[slot] = job;
+    records->n_used = slot >= records->n_used ? slot + 1 : records->n_used;
+    records->revisions[slot] = revision;
+    records->writing_until_us = 0;
     return true;
 }
 
@@ -53,20 +53,20 @@ void job_table_refresh(struct job_table *t)
     for (unsigned g = 0; g < node_groups(t->node); g++) {
         struct group *group = node_group(t->node, g);
         const uint64_t digest = store_settings_digest(group_store(group));
-        bool is_read = digest != t->shelves[g].digest;
+        bool is_read = digest != t->by_group[g].digest;
         for (unsigned slot = 0; slot < JOB_SLOTS && is_read; slot++) {
-            is_read = read_slot(&t->shelves[g], group, slot);
+            is_read = read_slot(&t->by_group[g], group, slot);
         }
-        t->shelves[g].digest = is_read ? digest : t->shelves[g].digest;
+        t->by_group[g].digest = is_read ? digest : t->by_group[g].digest;
     }
 }
 
 static const struct job *job_at(const struct job_table *t, unsigned place)
 {
-    return t->shelves[place / JOB_SLOTS].jobs[place % JOB_SLOTS];
+    return t->by_group[place / JOB_SLOTS].jobs[place % JOB_SLOTS];
 }
 
-static unsigned places(const struct job_table *t)
+static unsigned count_groups(const struct job_table *t)
 {
     return node_groups(t->node) * JOB_SLOTS;
 }
@@ -80,7 +80,7 @@ static bool counts(const struct job_table *t, const struct job *job)
 {
     bool does = job != NULL && job->version > 0;
 
-    for (unsigned i = 0; does && job->request.kind == JOB_REGION_RECOVER && i < places(t); i++) {
+    for (unsigned i = 0; does && job->request.kind == JOB_REGION_RECOVER && i < count_groups(t); i++) {
         does = !is_same(job_at(t, i), job) || job_at(t, i)->version <= job->version;
     }
     return does;
@@ -88,10 +88,10 @@ static bool counts(const struct job_table *t, const struct job *job)
 
 bool job_table_next(const struct job_table *t, struct job_cursor *at)
 {
-    while (at->next < places(t)) {
+    while (at->next < count_groups(t)) {
         at->group = at->next / JOB_SLOTS;
         at->job = job_at(t, at->next++);
-        if (at->next % JOB_SLOTS >= t->shelves[at->group].n_used) {
+        if (at->next % JOB_SLOTS >= t->by_group[at->group].n_used) {
             at->next = (at->group + 1) * JOB_SLOTS;
         }
         if (counts(t, at->job)) {
@@ -105,28 +105,29 @@ bool job_table_next(const struct job_table *t, struct job_cursor *at)
 bool job_table_may_write(struct job_table *t, unsigned g)
 {
     struct group *group = node_group(t->node, g);
-    struct job_shelf *shelf = &t->shelves[g];
+    struct group_jobs *records = &t->by_group[g];
 
     if (!replica_is_leader(group_replica(group)) || group_is_retired(group)) {
         return false;
     }
-    if (shelf->term != replica_term(group_replica(group))) {
-        shelf->term = replica_term(group_replica(group));
-        shelf->barrier = read_barrier_begin(group);
-        shelf->writing_until_us = 0;
+    if (records->term != replica_term(group_replica(group))) {
+        records->term = replica_term(group_replica(group));
+        records->barrier = read_barrier_begin(group);
+        records->writing_until_us = 0;
     }
-    return read_barrier_is_passed(&shelf->barrier, group) &&
-           shelf->digest == store_settings_digest(group_store(group)) && group_now_us(group) >= shelf->writing_until_us;
+    return read_barrier_is_passed(&records->barrier, group) &&
+           records->digest == store_settings_digest(group_store(group)) &&
+           group_now_us(group) >= records->writing_until_us;
 }
 
 /* The job's own slot, a free one, or that of the oldest finished job. JOB_SLOTS: there is none. */
-static unsigned slot_for(const struct job_table *t, const struct job_shelf *shelf, const struct job *job)
+static unsigned slot_for(const struct job_table *t, const struct group_jobs *records, const struct job *job)
 {
     unsigned chosen = JOB_SLOTS;
     uint64_t oldest = UINT64_MAX;
 
     for (unsigned slot = 0; slot < JOB_SLOTS; slot++) {
-        const struct job *old = shelf->jobs[slot];
+        const struct job *old = records->jobs[slot];
         if (is_same(old, job)) {
             return slot;
         }
@@ -143,7 +144,7 @@ bool job_table_write(struct job_table *t, unsigned g, struct job *job)
     char name[NAME_BYTES], record[JOB_RECORD_BYTES], uuid[UUID_TEXT_BYTES];
     uint64_t last_id = 0;
 
-    for (unsigned i = 0; i < places(t); i++) {
+    for (unsigned i = 0; i < count_groups(t); i++) {
         last_id = job_at(t, i) != NULL && job_at(t, i)->id > last_id ? job_at(t, i)->id : last_id;
     }
     uuid_format(group_uuid(group), uuid);
@@ -151,14 +152,14 @@ bool job_table_write(struct job_table *t, unsigned g, struct job *job)
     job->version += job->id != 0 && strcmp(job->cluster, uuid) != 0 ? UINT32_MAX : 1;
     job->id = job->id != 0 ? job->id : last_id + 1;
     memcpy(job->cluster, uuid, sizeof job->cluster);
-    const unsigned slot = slot_for(t, &t->shelves[g], job);
+    const unsigned slot = slot_for(t, &t->by_group[g], job);
     if (slot == JOB_SLOTS || !job_record_write(job, record)) {
         return false;
     }
     name_of(slot, name);
     const struct iovec argv[] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("always"), arg_of(name), arg_of("text"),
                                  arg_of(record)};
-    t->shelves[g].writing_until_us = group_now_us(group) + WRITE_US_MAX;
+    t->by_group[g].writing_until_us = group_now_us(group) + WRITE_US_MAX;
     (void)executor_command(group_executor(group), argv, 5, EXECUTOR_DROP); /* a stopping node loses it */
     return true;
 }
@@ -166,6 +167,6 @@ bool job_table_write(struct job_table *t, unsigned g, struct job *job)
 void job_table_fini(struct job_table *t)
 {
     for (unsigned i = 0; i < CONFIG_GROUPS_MAX * JOB_SLOTS; i++) {
-        free(t->shelves[i / JOB_SLOTS].jobs[i % JOB_SLOTS]);
+        free(t->by_group[i / JOB_SLOTS].jobs[i % JOB_SLOTS]);
     }
 }

@@ -15,7 +15,7 @@ struct job_table {
     /* public */
     struct node *node;
     /* private */
-    struct job_shelf {
+    struct group_jobs {
         struct job *jobs[JOB_SLOTS]; /* NULL: free, or not understood */
         uint64_t revisions[JOB_SLOTS];
         unsigned n_used; /* all later slots are free */
@@ -23,7 +23,7 @@ struct job_table {
         uint64_t term;   /* in which this node has begun `barrier` as the leader */
         struct read_barrier barrier;
         uint64_t writing_until_us; /* timeout of the write in flight; 0: there is none */
-    } shelves[CONFIG_GROUPS_MAX];
+    } by_group[CONFIG_GROUPS_MAX];
 };
 
 /* Starts as zeros. Valid until the next job_table_refresh. */

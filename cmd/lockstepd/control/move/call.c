@@ -7,26 +7,26 @@
 
 #include "cmd/lockstepd/errors/errors.h"
 
-void move_words_init(struct move_words *words, const char *command, const char *verb)
+void move_args_init(struct move_args *args, const char *command, const char *verb)
 {
-    words->argc = 0;
-    move_words_add(words, arg_of(command));
+    args->argc = 0;
+    move_args_add(args, arg_of(command));
     if (verb != NULL) {
-        move_words_add(words, arg_of(verb));
+        move_args_add(args, arg_of(verb));
     }
 }
 
-void move_words_add(struct move_words *words, struct iovec text)
+void move_args_add(struct move_args *args, struct iovec text)
 {
-    assert(words->argc < MOVE_WORDS_MAX);
-    words->argv[words->argc++] = text;
+    assert(args->argc < MOVE_ARGS_MAX);
+    args->argv[args->argc++] = text;
 }
 
-void move_words_add_number(struct move_words *words, uint64_t number)
+void move_args_add_number(struct move_args *args, uint64_t number)
 {
-    assert(words->argc < MOVE_WORDS_MAX);
-    (void)snprintf(words->numbers[words->argc], sizeof words->numbers[0], "%" PRIu64, number);
-    move_words_add(words, arg_of(words->numbers[words->argc]));
+    assert(args->argc < MOVE_ARGS_MAX);
+    (void)snprintf(args->numbers[args->argc], sizeof args->numbers[0], "%" PRIu64, number);
+    move_args_add(args, arg_of(args->numbers[args->argc]));
 }
 
 static void fail(const struct move_call *call, const char *why)
@@ -76,12 +76,11 @@ static void shard_replied_cb(void *ctx, struct reply_reader *reader)
     free(call);
 }
 
-void move_call_shard(struct shards *shards, unsigned shard, const struct move_words *words,
-                     const struct move_call *call)
+void move_call_shard(struct shards *shards, unsigned shard, const struct move_args *args, const struct move_call *call)
 {
     struct move_call *copy = call_copy(call);
 
-    if (copy == NULL || !shard_call(shards, shard, words->argv, words->argc, shard_replied_cb, copy)) {
+    if (copy == NULL || !shard_call(shards, shard, args->argv, args->argc, shard_replied_cb, copy)) {
         free(copy);
         fail(call, ERROR_STOPPING);
     }

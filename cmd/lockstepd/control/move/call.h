@@ -4,19 +4,19 @@
 
 #include "cmd/lockstepd/node/shards/calls.h"
 
-#define MOVE_WORDS_MAX 8u
+#define MOVE_ARGS_MAX 8u
 
 /* A command under construction. Its text arguments are borrowed. */
-struct move_words {
-    struct iovec argv[MOVE_WORDS_MAX];
+struct move_args {
+    struct iovec argv[MOVE_ARGS_MAX];
     unsigned argc;
-    char numbers[MOVE_WORDS_MAX][24];
+    char numbers[MOVE_ARGS_MAX][24];
 };
 
 /* `verb` may be NULL. */
-void move_words_init(struct move_words *words, const char *command, const char *verb);
-void move_words_add(struct move_words *words, struct iovec text);
-void move_words_add_number(struct move_words *words, uint64_t number);
+void move_args_init(struct move_args *args, const char *command, const char *verb);
+void move_args_add(struct move_args *args, struct iovec text);
+void move_args_add_number(struct move_args *args, uint64_t number);
 
 struct move_call;
 /* `reply` is the first element, borrowed until return. A reply that was lost is an error, too. */
@@ -33,7 +33,6 @@ struct move_call {
 /* Send a command to this shard (executed only while this node leads) or to another one. Both copy `call`. Its `done` is
  * called exactly once, and before they return only if memory is exhausted or the node is stopping. */
 void move_call_own(struct shards *shards, const struct iovec *argv, unsigned argc, const struct move_call *call);
-void move_call_shard(struct shards *shards, unsigned shard, const struct move_words *words,
-                     const struct move_call *call);
+void move_call_shard(struct shards *shards, unsigned shard, const struct move_args *args, const struct move_call *call);
 
 #endif

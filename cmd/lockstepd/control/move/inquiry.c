@@ -31,12 +31,12 @@ static void cancelled_cb(const struct move_call *call, const struct reply_elemen
 /* The store refuses this if the move was opened meanwhile. */
 static void cancel(struct move_inquiry *inquiry, uint64_t source, uint64_t epoch)
 {
-    struct move_words words;
+    struct move_args args;
 
-    move_words_init(&words, STORE_SLOTS_COMMAND, "cancel");
-    move_words_add_number(&words, source);
-    move_words_add_number(&words, epoch);
-    move_call_own(inquiry->shards, words.argv, words.argc, &(struct move_call){.done = cancelled_cb, .ctx = inquiry});
+    move_args_init(&args, STORE_SLOTS_COMMAND, "cancel");
+    move_args_add_number(&args, source);
+    move_args_add_number(&args, epoch);
+    move_call_own(inquiry->shards, args.argv, args.argc, &(struct move_call){.done = cancelled_cb, .ctx = inquiry});
 }
 
 static void answered_cb(const struct move_call *call, const struct reply_element *reply)
@@ -64,7 +64,7 @@ void move_inquiry_tick(struct move_inquiry *inquiry)
 {
     const struct store_move *move = store_move(group_store(shards_group(inquiry->shards)));
     const bool waits = move->stage == STORE_MOVE_EXPECTED || move->stage == STORE_MOVE_READY;
-    struct move_words words;
+    struct move_args args;
 
     inquiry->ticks = waits && !inquiry->is_calling ? inquiry->ticks + 1 : 0;
     if (inquiry->ticks < PERIOD_TICKS) {
@@ -77,8 +77,8 @@ void move_inquiry_tick(struct move_inquiry *inquiry)
         return;
     }
     const struct move_call call = {.done = answered_cb, .ctx = inquiry, .epoch = move->epoch, .number = move->source};
-    move_words_init(&words, SERVICE, NULL);
-    move_call_shard(inquiry->shards, move->source, &words, &call);
+    move_args_init(&args, SERVICE, NULL);
+    move_call_shard(inquiry->shards, move->source, &args, &call);
 }
 
 void move_inquiry_init(struct move_inquiry *inquiry, struct shards *shards)

@@ -64,7 +64,7 @@ static bool leads(const struct mover *mover)
 static void wake(struct mover *mover)
 {
     if (!mover->is_stopped) {
-        executor_turn_again(group_executor(group_of(mover)));
+        executor_schedule(group_executor(group_of(mover)));
     }
 }
 
@@ -79,12 +79,12 @@ static void replied_cb(const struct move_call *call, const struct reply_element 
 
 static void call_own(struct mover *mover, const char *verb)
 {
-    struct move_words words;
+    struct move_args args;
 
-    move_words_init(&words, STORE_SLOTS_COMMAND, verb);
-    move_words_add_number(&words, move_of(mover)->epoch);
+    move_args_init(&args, STORE_SLOTS_COMMAND, verb);
+    move_args_add_number(&args, move_of(mover)->epoch);
     mover->is_calling = true;
-    move_call_own(mover->shards, words.argv, words.argc, &(struct move_call){.done = replied_cb, .ctx = mover});
+    move_call_own(mover->shards, args.argv, args.argc, &(struct move_call){.done = replied_cb, .ctx = mover});
 }
 
 /* --- Beginning ---------------------------------------------------------------------------------------------------- */
@@ -126,7 +126,7 @@ static void serve_move_cb(void *ctx, struct shard_answer *answer, const struct i
 {
     struct mover *mover = ctx;
     const char *error = NULL;
-    struct move_words words;
+    struct move_args args;
     uint64_t target;
 
     /* A call may come late. A move to a shard that is then retired could never end. */
@@ -141,12 +141,12 @@ static void serve_move_cb(void *ctx, struct shard_answer *answer, const struct i
         answer_with(answer, &(struct reply_element){.kind = REPLY_ERROR, .text = arg_of(error)});
         return;
     }
-    move_words_init(&words, STORE_SLOTS_COMMAND, "begin");
-    move_words_add_number(&words, target);
-    move_words_add(&words, argv[2]);
+    move_args_init(&args, STORE_SLOTS_COMMAND, "begin");
+    move_args_add_number(&args, target);
+    move_args_add(&args, argv[2]);
     mover->answer = answer;
     mover->is_calling = true;
-    move_call_own(mover->shards, words.argv, words.argc,
+    move_call_own(mover->shards, args.argv, args.argc,
                   &(struct move_call){.done = begun_cb, .ctx = mover, .number = group_term(group_of(mover))});
 }
 
@@ -183,7 +183,7 @@ static void note_outcome(struct mover *mover, const struct store_move *move)
              move->target, why);
 }
 
-static void told_cb(const struct move_call *call, const struct reply_element *reply)
+static void outcome_sent_cb(const struct move_call *call, const struct reply_element *reply)
 {
     struct mover *mover = call->ctx;
     const bool rested = mover->rests;
@@ -203,22 +203,22 @@ static void told_cb(const struct move_call *call, const struct reply_element *re
     }
 }
 
-static void tell_outcome(struct mover *mover, const struct store_move *move)
+static void send_outcome(struct mover *mover, const struct store_move *move)
 {
-    const struct move_call call = {.done = told_cb, .ctx = mover, .epoch = move->epoch};
+    const struct move_call call = {.done = outcome_sent_cb, .ctx = mover, .epoch = move->epoch};
     const bool is_given = move->stage == STORE_MOVE_GIVEN || PLANT(PLANT_MOVE_OPEN_ABORTED);
-    struct move_words words;
+    struct move_args args;
 
-    move_words_init(&words, STORE_SLOTS_COMMAND, is_given ? "open" : "cancel");
-    move_words_add_number(&words, move->source);
-    move_words_add_number(&words, move->epoch);
+    move_args_init(&args, STORE_SLOTS_COMMAND, is_given ? "open" : "cancel");
+    move_args_add_number(&args, move->source);
+    move_args_add_number(&args, move->epoch);
     if (is_given) {
-        move_words_add_number(&words, move->revision);
-        move_words_add_number(&words, move->token);
-        move_words_add_number(&words, move->time_ms);
+        move_args_add_number(&args, move->revision);
+        move_args_add_number(&args, move->token);
+        move_args_add_number(&args, move->time_ms);
     }
     mover->is_calling = true;
-    move_call_shard(mover->shards, move->target, &words, &call);
+    move_call_shard(mover->shards, move->target, &args, &call);
 }
 
 static void dropped_cb(const struct move_call *call, const struct reply_element *reply)
@@ -242,7 +242,7 @@ static void drop_leftovers(struct mover *mover)
     }
     const uint64_t now_us = group_now_us(group_of(mover)), rate = node_config(mover->node)->shard_move_rate;
     if (now_us < mover->drop_due_us) {
-        executor_turn_at(group_executor(group_of(mover)), mover->drop_due_us);
+        executor_schedule_at(group_executor(group_of(mover)), mover->drop_due_us);
         return;
     }
     const bool goes_on = store_leftovers_next(store, found);
@@ -291,12 +291,12 @@ static void conclude(struct mover *mover, const struct store_move *move)
         if (mover->confirmed_epoch == move->epoch || may_forget(mover, move)) {
             call_own(mover, "finish");
         } else {
-            tell_outcome(mover, move);
+            send_outcome(mover, move);
         }
     }
 }
 
-static void turn_end_cb(void *ctx)
+static void iteration_end_cb(void *ctx)
 {
     struct mover *mover = ctx;
 
@@ -357,8 +357,12 @@ struct mover *mover_attach(struct shards *shards)
     mover->node = shards_node(shards);
     mover->shards = shards;
     mover->sender = (struct move_sender){.shards = shards, .stats = &mover->stats};
-    mover->module = (struct shards_module){
-        .ctx = mover, .changed = changed_cb, .turn_end = turn_end_cb, .tick = tick_cb, .stop = stop_cb, .free = free};
+    mover->module = (struct shards_module){.ctx = mover,
+                                           .changed = changed_cb,
+                                           .iteration_end = iteration_end_cb,
+                                           .tick = tick_cb,
+                                           .stop = stop_cb,
+                                           .free = free};
     mover->move_service = (struct shard_service){.name = MOVE_SERVICE, .ctx = mover, .serve = serve_move_cb};
     mover->time_service = (struct shard_service){.name = MOVE_TIME_SERVICE, .ctx = mover, .serve = serve_time_cb};
     shards_attach(shards, &mover->module);

@@ -41,7 +41,7 @@ static const struct store_move *move_of(const struct move_sender *sender)
     return store_move(group_store(group_of(sender)));
 }
 
-static void hold_writers(struct move_sender *sender, bool holds)
+static void throttle_writers(struct move_sender *sender, bool holds)
 {
     if (holds != sender->holds_writers) {
         sender->holds_writers = holds;
@@ -72,7 +72,7 @@ static struct move_sender *take_reply(const struct move_call *call, const struct
     if (sender->step == MOVE_IDLE || sender->step == MOVE_FAILED || sender->epoch != call->epoch) {
         return NULL;
     }
-    executor_turn_again(group_executor(group_of(sender)));
+    executor_schedule(group_executor(group_of(sender)));
     if (reply->kind == REPLY_ERROR) {
         fail(sender, reply->text);
         return NULL;
@@ -128,38 +128,38 @@ static void batch_replied_cb(const struct move_call *call, const struct reply_el
 
 /* --- Commands ----------------------------------------------------------------------------------------------------- */
 
-static void words_for_target(const struct move_sender *sender, struct move_words *words, const char *command,
-                             const char *verb)
+static void args_for_target(const struct move_sender *sender, struct move_args *args, const char *command,
+                            const char *verb)
 {
-    move_words_init(words, command, verb);
-    move_words_add_number(words, move_of(sender)->source);
-    move_words_add_number(words, sender->epoch);
+    move_args_init(args, command, verb);
+    move_args_add_number(args, move_of(sender)->source);
+    move_args_add_number(args, sender->epoch);
 }
 
-static void call_target(struct move_sender *sender, const struct move_words *words, move_call_cb *done, uint64_t number)
+static void call_target(struct move_sender *sender, const struct move_args *args, move_call_cb *done, uint64_t number)
 {
     const struct move_call call = {.done = done, .ctx = sender, .epoch = sender->epoch, .number = number};
 
-    move_call_shard(sender->shards, move_of(sender)->target, words, &call);
+    move_call_shard(sender->shards, move_of(sender)->target, args, &call);
 }
 
 /* A step at the target has two replies: it also compares the clocks. */
-static void step_at_target(struct move_sender *sender, enum move_step step, const struct move_words *words)
+static void step_at_target(struct move_sender *sender, enum move_step step, const struct move_args *args)
 {
-    struct move_words time;
+    struct move_args time;
 
     enter(sender, step, 2);
-    move_words_init(&time, MOVE_TIME_SERVICE, NULL);
+    move_args_init(&time, MOVE_TIME_SERVICE, NULL);
     call_target(sender, &time, time_replied_cb, replica_cluster_time(group_replica(group_of(sender))));
-    call_target(sender, words, step_replied_cb, 0);
+    call_target(sender, args, step_replied_cb, 0);
 }
 
-static void step_at_source(struct move_sender *sender, enum move_step step, const struct move_words *words)
+static void step_at_source(struct move_sender *sender, enum move_step step, const struct move_args *args)
 {
     const struct move_call call = {.done = step_replied_cb, .ctx = sender, .epoch = sender->epoch};
 
     enter(sender, step, 1);
-    move_call_own(sender->shards, words->argv, words->argc, &call);
+    move_call_own(sender->shards, args->argv, args->argc, &call);
 }
 
 static void expect(struct move_sender *sender)
@@ -167,7 +167,7 @@ static void expect(struct move_sender *sender)
     static char text[SLOT_SET_TEXT_MAX]; /* too large for the stack */
     const struct slot_set *slots = &move_of(sender)->slots;
     uint64_t keys = 0, bytes = 0;
-    struct move_words words;
+    struct move_args args;
 
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
         struct store_slot facts;
@@ -178,64 +178,64 @@ static void expect(struct move_sender *sender)
         }
     }
     sender->stats->move_bytes = bytes;
-    words_for_target(sender, &words, STORE_SLOTS_COMMAND, "expect");
-    move_words_add(&words, (struct iovec){.iov_base = text, .iov_len = slot_set_format(slots, text)});
-    move_words_add_number(&words, keys);
-    move_words_add_number(&words, bytes);
-    step_at_target(sender, MOVE_EXPECTING, &words);
+    args_for_target(sender, &args, STORE_SLOTS_COMMAND, "expect");
+    move_args_add(&args, (struct iovec){.iov_base = text, .iov_len = slot_set_format(slots, text)});
+    move_args_add_number(&args, keys);
+    move_args_add_number(&args, bytes);
+    step_at_target(sender, MOVE_EXPECTING, &args);
 }
 
 static void freeze(struct move_sender *sender)
 {
     struct replica *replica = group_replica(group_of(sender));
-    struct move_words words;
+    struct move_args args;
 
     sender->frozen_us = group_now_us(group_of(sender));
-    move_words_init(&words, STORE_SLOTS_COMMAND, "freeze");
-    move_words_add_number(&words, sender->epoch);
-    move_words_add_number(&words, replica_cluster_time(replica) + (uint64_t)2 * replica_election_timeout_ms(replica));
-    step_at_source(sender, MOVE_FREEZING, &words);
+    move_args_init(&args, STORE_SLOTS_COMMAND, "freeze");
+    move_args_add_number(&args, sender->epoch);
+    move_args_add_number(&args, replica_cluster_time(replica) + (uint64_t)2 * replica_election_timeout_ms(replica));
+    step_at_source(sender, MOVE_FREEZING, &args);
 }
 
 static void check(struct move_sender *sender)
 {
     const struct iovec merge_state = store_merge_state(group_store(group_of(sender)));
-    struct move_words words;
+    struct move_args args;
 
     assert(move_of(sender)->stage == STORE_MOVE_FROZEN);
-    words_for_target(sender, &words, STORE_SLOTS_COMMAND, "ready");
-    move_words_add_number(&words, sender->batches);
-    move_words_add_number(&words, move_of(sender)->checksum);
+    args_for_target(sender, &args, STORE_SLOTS_COMMAND, "ready");
+    move_args_add_number(&args, sender->batches);
+    move_args_add_number(&args, move_of(sender)->checksum);
     if (merge_state.iov_len > 0) {
-        move_words_add(&words, merge_state);
+        move_args_add(&args, merge_state);
     }
-    step_at_target(sender, MOVE_CHECKING, &words);
+    step_at_target(sender, MOVE_CHECKING, &args);
 }
 
 static void give(struct move_sender *sender)
 {
-    struct move_words words;
+    struct move_args args;
 
-    move_words_init(&words, STORE_SLOTS_COMMAND, "give");
-    move_words_add_number(&words, sender->epoch);
-    step_at_source(sender, MOVE_GIVING, &words);
+    move_args_init(&args, STORE_SLOTS_COMMAND, "give");
+    move_args_add_number(&args, sender->epoch);
+    step_at_source(sender, MOVE_GIVING, &args);
 }
 
 /* --- Batches ------------------------------------------------------------------------------------------------------ */
 
 static void send_batch(struct move_sender *sender, struct iovec batch)
 {
-    struct move_words words;
+    struct move_args args;
 
-    words_for_target(sender, &words, STORE_ARRIVE_COMMAND, NULL);
-    move_words_add_number(&words, ++sender->batches);
-    move_words_add(&words, batch);
+    args_for_target(sender, &args, STORE_ARRIVE_COMMAND, NULL);
+    move_args_add_number(&args, ++sender->batches);
+    move_args_add(&args, batch);
     sender->bytes_in_flight += batch.iov_len;
     sender->last_batch_bytes = batch.iov_len;
     sender->last_batch_us = group_now_us(group_of(sender));
     sender->stats->bytes_sent += batch.iov_len;
     sender->stats->move_bytes_sent += batch.iov_len;
-    call_target(sender, &words, batch_replied_cb, batch.iov_len);
+    call_target(sender, &args, batch_replied_cb, batch.iov_len);
     store_migration_clear(sender->migration);
 }
 
@@ -249,7 +249,7 @@ static bool may_send(const struct move_sender *sender)
     if (rate != 0 && !progress.has_walked && progress.backlog_bytes <= PACED_BACKLOG_BYTES_MAX) {
         const uint64_t due_us = sender->last_batch_us + sender->last_batch_bytes * 1000000 / rate;
         if (group_now_us(group_of(sender)) < due_us) {
-            executor_turn_at(group_executor(group_of(sender)), due_us);
+            executor_schedule_at(group_executor(group_of(sender)), due_us);
             return false;
         }
     }
@@ -280,7 +280,7 @@ static bool send_some(struct move_sender *sender, struct store_migration_progres
         send_batch(sender, batch);
     }
     if (has_room && !is_all) {
-        executor_turn_again(executor);
+        executor_schedule(executor);
     }
     return is_all && sender->step != MOVE_FAILED;
 }
@@ -298,7 +298,7 @@ static bool walk(struct move_sender *sender)
     }
     const bool lags = progress.backlog_bytes > BACKLOG_BYTES_MAX ||
                       (progress.has_walked && now_us - sender->walked_us > CATCH_UP_US_MAX);
-    hold_writers(sender, lags && now_us % SLOW_PERIOD_US < SLOW_HELD_US);
+    throttle_writers(sender, lags && now_us % SLOW_PERIOD_US < SLOW_HELD_US);
     return sender->step == MOVE_WALKING && progress.has_walked &&
            progress.backlog_bytes + sender->bytes_in_flight <= FREEZE_BATCHES_MAX * work_limits()->move_bytes;
 }
@@ -308,13 +308,13 @@ static bool walk(struct move_sender *sender)
 static void log_walk(struct move_sender *sender)
 {
     const struct move_call call = {.done = step_replied_cb, .ctx = sender, .epoch = sender->epoch};
-    struct move_words words;
+    struct move_args args;
 
-    move_words_init(&words, STORE_SLOTS_COMMAND, "walked");
-    move_words_add_number(&words, sender->epoch);
+    move_args_init(&args, STORE_SLOTS_COMMAND, "walked");
+    move_args_add_number(&args, sender->epoch);
     sender->has_logged_walk = true;
     sender->replies_due++;
-    move_call_own(sender->shards, words.argv, words.argc, &call);
+    move_call_own(sender->shards, args.argv, args.argc, &call);
 }
 
 /* Like walk, but waits for all regions. The slots stay open meanwhile, so a partition blocks no client. */
@@ -341,7 +341,7 @@ static bool walk_with_peers(struct move_sender *sender)
     }
     if (has_walked && !peers.may_freeze) {
         sender->walked_us = now_us; /* waiting is no reason to slow writers */
-        executor_turn_at(group_executor(group_of(sender)), now_us + PEERS_CHECK_US);
+        executor_schedule_at(group_executor(group_of(sender)), now_us + PEERS_CHECK_US);
     }
     return has_walked && peers.may_freeze;
 }
@@ -379,7 +379,7 @@ void move_sender_advance(struct move_sender *sender)
     }
     if (sender->step == MOVE_FREEZING) {
         enter(sender, MOVE_FLUSHING, 0);
-        hold_writers(sender, false);
+        throttle_writers(sender, false);
     }
     if (sender->step == MOVE_WALKING && walk_with_peers(sender)) {
         freeze(sender);
@@ -393,7 +393,7 @@ void move_sender_advance(struct move_sender *sender)
 
 void move_sender_end(struct move_sender *sender)
 {
-    hold_writers(sender, false);
+    throttle_writers(sender, false);
     if (sender->migration != NULL) {
         store_migration_end(sender->migration);
         sender->migration = NULL;

@@ -15,7 +15,7 @@
 
 #include "cmd/lockstepd/control/fanout.h"
 #include "cmd/lockstepd/errors/errors.h"
-#include "cmd/lockstepd/control/prefixes/giving.h"
+#include "cmd/lockstepd/control/prefixes/assignment.h"
 #include "cmd/lockstepd/control/prefixes/worker.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/topology/answer.h"
@@ -42,10 +42,10 @@ struct conversion {
     struct conversion_job job;
     enum conversion_phase phase;
     uint64_t term;
-    struct fanout workers;                          /* each phase is a round */
-    uint64_t command_round;                         /* of the giver's command that is on its way; 0: none is */
-    uint64_t facts[STORE_SHARDS_MAX][WORKER_FACTS]; /* what they have replied in this phase */
-    struct giving *giving;
+    struct fanout workers;                              /* each phase is a round */
+    uint64_t command_round;                             /* of the giver's command that is on its way; 0: none is */
+    uint64_t results[STORE_SHARDS_MAX][WORKER_RESULTS]; /* what they have replied in this phase */
+    struct assignment *assignment;
     uint64_t rests_until_us;
 };
 
@@ -85,12 +85,12 @@ static void enter(struct conversion *c, enum conversion_phase phase)
     assert(phase == PHASE_IDLE || phase > c->phase);
     c->phase = phase;
     c->workers.round++;
-    memset(c->facts, 0, sizeof c->facts);
-    if (phase == PHASE_IDLE && c->giving != NULL) {
-        giving_release(c->giving);
-        c->giving = NULL;
+    memset(c->results, 0, sizeof c->results);
+    if (phase == PHASE_IDLE && c->assignment != NULL) {
+        assignment_release(c->assignment);
+        c->assignment = NULL;
     }
-    executor_turn_again(group_executor(giver_of(c)));
+    executor_schedule(group_executor(giver_of(c)));
 }
 
 /* After the commit point, only the clean-up can fail. */
@@ -125,16 +125,16 @@ static void advance(struct conversion *c)
 static void replied_cb(void *ctx, const struct fanout_result *result)
 {
     struct conversion *c = ctx;
-    uint64_t *facts = c->facts[result->shard];
+    uint64_t *results = c->results[result->shard];
 
-    executor_turn_again(group_executor(giver_of(c)));
+    executor_schedule(group_executor(giver_of(c)));
     if (result->outcome == FANOUT_STALE) {
         return;
     }
-    if (!fanout_read_numbers(result, facts, WORKER_FACTS)) {
+    if (!fanout_read_numbers(result, results, WORKER_RESULTS)) {
         fail(c, result->outcome == FANOUT_FAILED ? result->first.text : arg_of(ERROR_CONVERSION_LEADER));
-    } else if (c->phase == PHASE_DRAIN && facts[WORKER_TIME_MS] > c->job.frozen_ms) {
-        c->job.frozen_ms = facts[WORKER_TIME_MS];
+    } else if (c->phase == PHASE_DRAIN && results[WORKER_TIME_MS] > c->job.frozen_ms) {
+        c->job.frozen_ms = results[WORKER_TIME_MS];
     }
 }
 
@@ -150,12 +150,12 @@ static void call_workers(struct conversion *c, uint64_t shards)
     (void)fanout_send(&c->workers, c->shards, shards, argv, sizeof argv / sizeof *argv);
 }
 
-static uint64_t sum_of(const struct conversion *c, enum worker_fact fact)
+static uint64_t sum_of(const struct conversion *c, enum worker_result fact)
 {
     uint64_t sum = 0;
 
     for (unsigned shard = 0; shard < STORE_SHARDS_MAX; shard++) {
-        sum += c->facts[shard][fact];
+        sum += c->results[shard][fact];
     }
     return sum;
 }
@@ -166,7 +166,7 @@ static void run_workers(struct conversion *c)
     uint64_t working = fanout_listed(c->shards) | fanout_bit(0);
 
     for (unsigned shard = 0; shard < STORE_SHARDS_MAX; shard++) {
-        working &= c->facts[shard][WORKER_IS_DONE] != 0 ? ~fanout_bit(shard) : UINT64_MAX;
+        working &= c->results[shard][WORKER_IS_DONE] != 0 ? ~fanout_bit(shard) : UINT64_MAX;
     }
     if (working != 0) {
         call_workers(c, working & ~fanout_busy(&c->workers, c->shards));
@@ -240,25 +240,26 @@ static void run_giving(struct conversion *c)
 {
     const char *error = ERROR_STOPPING;
 
-    if (c->giving == NULL) {
+    if (c->assignment == NULL) {
         const struct store_prefix row = {.prefix = job_prefix(&c->job), .group = arg_of(c->job.target)};
-        c->giving = giving_start_held(giver_of(c), c->shards, &row, c->job.to,
-                                      FREEZE_TIMEOUTS * replica_election_timeout_ms(group_replica(giver_of(c))));
+        c->assignment =
+            assignment_start_held(giver_of(c), c->shards, &row, c->job.to,
+                                  FREEZE_TIMEOUTS * replica_election_timeout_ms(group_replica(giver_of(c))));
     }
-    if (c->giving == NULL || (giving_is_done(c->giving, &error) && error[0] != '\0')) {
+    if (c->assignment == NULL || (assignment_is_done(c->assignment, &error) && error[0] != '\0')) {
         fail(c, arg_of(answer_of_error(error, strlen(error)) == ANSWER_THAWED ? ERROR_GIVE_LATE : error));
-    } else if (giving_is_held(c->giving) && c->phase == PHASE_GIVE) {
-        giving_resume(c->giving);
-    } else if (giving_is_held(c->giving) || giving_is_done(c->giving, &error)) {
+    } else if (assignment_is_held(c->assignment) && c->phase == PHASE_GIVE) {
+        assignment_resume(c->assignment);
+    } else if (assignment_is_held(c->assignment) || assignment_is_done(c->assignment, &error)) {
         advance(c);
     }
 }
 
-static void turn_end_cb(void *ctx)
+static void iteration_end_cb(void *ctx)
 {
     struct conversion *c = ctx;
 
-    worker_turn_end(c->worker);
+    worker_iteration_end(c->worker);
     if (c->phase == PHASE_IDLE) {
         return;
     }
@@ -429,7 +430,7 @@ bool conversion_attach(struct shards *shards)
         c->worker = worker;
         c->workers = (struct fanout){.ended = replied_cb, .ctx = c};
         c->module = (struct shards_module){
-            .ctx = c, .any_turn_end = turn_end_cb, .tick = tick_cb, .stop = stop_cb, .free = free};
+            .ctx = c, .any_iteration_end = iteration_end_cb, .tick = tick_cb, .stop = stop_cb, .free = free};
         shards_attach(shards, &c->module);
     }
     return c != NULL;

@@ -25,7 +25,7 @@ static void changed_cb(void *ctx, const struct reply_element *reply)
 }
 
 /* The first group gives no prefix to merge groups. If there are no others, its first row says that it has all keys. */
-static unsigned all_keys_words(struct iovec *argv)
+static unsigned all_keys_args(struct iovec *argv)
 {
     argv[1] = arg_of("copy");
     argv[2] = argv[3] = arg_of("");
@@ -33,7 +33,7 @@ static unsigned all_keys_words(struct iovec *argv)
 }
 
 /* Builds the command for the first prefixes of group `p->group`, and returns argc. `names` stores the prefixes. */
-static unsigned first_words(const struct opening *p, struct iovec *argv, char names[GROUPS_MAX][32])
+static unsigned first_args(const struct opening *p, struct iovec *argv, char names[GROUPS_MAX][32])
 {
     const unsigned n = node_groups(p->node);
     unsigned argc = 2;
@@ -52,14 +52,14 @@ static unsigned first_words(const struct opening *p, struct iovec *argv, char na
         argv[argc++] = arg_of("");
         argv[argc++] = arg_of(group_name(node_group(p->node, 0)));
     }
-    return argc > 2 ? argc : all_keys_words(argv);
+    return argc > 2 ? argc : all_keys_args(argv);
 }
 
 /* This node has one group, and leads it. If others were added while the node was away, the prefixes stay as they are:
  * they say which keys those groups own. A group without prefixes gets its first one, since nodes with all groups wait
  * for it. Only a cluster with regions has groups that were added. The dataset may also come from a backup of such a
  * cluster. */
-static unsigned lone_words(const struct opening *p, struct iovec *argv, char names[GROUPS_MAX][32])
+static unsigned only_group_args(const struct opening *p, struct iovec *argv, char names[GROUPS_MAX][32])
 {
     struct group *group = node_group(p->node, 0);
     const bool is_empty = store_prefixes_digest(group_store(group)) == 0;
@@ -74,7 +74,7 @@ static unsigned lone_words(const struct opening *p, struct iovec *argv, char nam
         return 0;
     }
     if (store_is_merge_group(a.name)) {
-        return all_keys_words(argv);
+        return all_keys_args(argv);
     }
     (void)snprintf(names[0], sizeof names[0], "%s:", a.name);
     (void)snprintf(names[1], sizeof names[1], "%s", a.name);
@@ -86,21 +86,21 @@ static unsigned lone_words(const struct opening *p, struct iovec *argv, char nam
 
 /* Copies some of a prefix's idempotency records before the prefix is opened. True: none are left to copy. `gift` is
  * unique for each handover of each group. */
-static bool has_receipts(struct opening *p, const struct store_prefix_opening *opening, struct iovec prefix,
-                         uint64_t gift)
+static bool has_idmp_records(struct opening *p, const struct store_prefix_opening *opening, struct iovec prefix,
+                             uint64_t gift)
 {
-    static struct store_prefix_receipts found; /* too large for the stack */
+    static struct store_prefix_idmp_records found; /* too large for the stack */
 
-    if (gift != p->receipts_of) {
-        p->receipts_of = gift;
+    if (gift != p->records_of) {
+        p->records_of = gift;
         p->cursor = 0;
         p->found_some = false;
     }
-    store_prefix_receipts_next(opening, prefix, &p->cursor, &found);
+    store_prefix_idmp_records_next(opening, prefix, &p->cursor, &found);
     p->found_some = p->found_some || found.argc > 0;
     if (found.argc > 0) {
-        p->changing = executor_take_receipts(group_executor(node_group(p->node, p->group)), found.argv, found.argc,
-                                             changed_cb, p);
+        p->changing = executor_import_idmp_records(group_executor(node_group(p->node, p->group)), found.argv,
+                                                   found.argc, changed_cb, p);
         return false;
     }
     p->again = p->cursor != 0 || p->found_some;
@@ -109,8 +109,8 @@ static bool has_receipts(struct opening *p, const struct store_prefix_opening *o
 }
 
 /* Builds the command that opens the prefixes which group `giver` has handed over to this one. */
-static unsigned open_words(struct opening *p, unsigned giver, struct iovec *argv,
-                           char numbers[2][STORE_PREFIX_NUMBER_BYTES])
+static unsigned open_args(struct opening *p, unsigned giver, struct iovec *argv,
+                          char numbers[2][STORE_PREFIX_NUMBER_BYTES])
 {
     struct group *from = node_group(p->node, giver), *to = node_group(p->node, p->group);
     const struct store_prefix_opening opening = {.giver = group_store(from),
@@ -120,7 +120,7 @@ static unsigned open_words(struct opening *p, unsigned giver, struct iovec *argv
 
     const unsigned argc = store_prefix_open_next(&opening, argv, numbers);
     const uint64_t gift = argc > 0 ? strtoull(numbers[0], NULL, 10) * GROUPS_MAX + giver : 0;
-    return argc > 0 && has_receipts(p, &opening, argv[2], gift) ? argc : 0;
+    return argc > 0 && has_idmp_records(p, &opening, argv[2], gift) ? argc : 0;
 }
 
 /* A dropped replica still has its prefixes, but neither keys nor idempotency records. A disputed one may be wrong. */
@@ -142,7 +142,7 @@ static bool has_open_prefix(const struct store *store)
 
 /* An added group needs the cluster's options and functions before its first prefix, which the command in `argv` opens.
  * From then on FUNCTION LOAD reaches it like any group. Gives the number of words to propose now. */
-static unsigned prepare_words(const struct opening *p, struct iovec *argv, unsigned argc)
+static unsigned prepare_args(const struct opening *p, struct iovec *argv, unsigned argc)
 {
     struct group *group = node_group(p->node, p->group);
     const struct store *store = group_store(group);
@@ -170,13 +170,13 @@ static unsigned prepare_words(const struct opening *p, struct iovec *argv, unsig
 static void forget_searches(struct openings *prefixes, unsigned giver)
 {
     for (unsigned i = 0; i < GROUPS_MAX; i++) {
-        if (prefixes->at[i].receipts_of % GROUPS_MAX == giver) {
+        if (prefixes->at[i].records_of % GROUPS_MAX == giver) {
             prefixes->at[i].cursor = 0;
         }
     }
 }
 
-static void look(struct opening *p)
+static void advance_opening(struct opening *p)
 {
     static struct iovec argv[STORE_PREFIX_OPENING_MAX]; /* too large for the stack */
     struct group *group = node_group(p->node, p->group);
@@ -188,11 +188,11 @@ static void look(struct opening *p)
         return;
     }
     if (node_groups(p->node) == 1) {
-        argc = lone_words(p, argv, names);
+        argc = only_group_args(p, argv, names);
     } else if (node_is_in_further_shard(p->node)) {
         return; /* it follows the first shard (control/prefixes/prefix_copy.h) */
     } else if (store_prefixes_digest(store) == 0 && store_keys(store) == 0 && !store_is_sharded(store)) {
-        argc = first_words(p, argv, names);
+        argc = first_args(p, argv, names);
     } else if (store_prefixes_digest(store) == 0 && p->group == 0 &&
                replica_feature_level(group_replica(group)) >= NAMING_LEVEL) {
         argv[argc++] = arg_of(STORE_PREFIX_COMMAND); /* other shards can follow only a table with a row */
@@ -202,10 +202,10 @@ static void look(struct opening *p)
     for (unsigned i = 0; i < node_groups(p->node) && may_open && argc == 0 && !p->changing; i++) {
         struct group *giver = node_group(p->node, i);
         /* Nobody knows all that a lost group has given away. */
-        argc = i != p->group && !group_is_retired(giver) && is_readable(giver) ? open_words(p, i, argv, numbers) : 0;
+        argc = i != p->group && !group_is_retired(giver) && is_readable(giver) ? open_args(p, i, argv, numbers) : 0;
     }
     if (argc > 0 && (arg_is(argv[1], "merge") || arg_is(argv[1], "receive"))) {
-        argc = prepare_words(p, argv, argc);
+        argc = prepare_args(p, argv, argc);
     }
     if (argc > 0) {
         p->changing = executor_change_prefixes(group_executor(group), argv, argc, changed_cb, p);
@@ -220,7 +220,7 @@ void openings_init(struct openings *prefixes, struct node *node)
     }
 }
 
-void openings_turn_end(struct openings *prefixes)
+void openings_iteration_end(struct openings *prefixes)
 {
     struct node *node = prefixes->at[0].node;
     const unsigned n = node_groups(node);
@@ -247,7 +247,7 @@ void openings_turn_end(struct openings *prefixes)
     successors_tick(node);
     endings_tick(node);
     for (unsigned i = 0; i < n; i++) {
-        look(&prefixes->at[i]);
+        advance_opening(&prefixes->at[i]);
     }
 }
 
@@ -255,6 +255,6 @@ void openings_tick(struct openings *prefixes)
 {
     prefixes->seen = 0;
     if (node_groups(prefixes->at[0].node) == 1) {
-        look(&prefixes->at[0]);
+        advance_opening(&prefixes->at[0]);
     }
 }

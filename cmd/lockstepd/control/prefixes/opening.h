@@ -22,7 +22,7 @@ struct opening {
     unsigned group;
     bool changing; /* a change has been submitted */
     /* The scan for the idempotency records of the prefix that is to be opened next (store/prefixes.h). */
-    uint64_t receipts_of; /* identifies the handover: its revision and the previous owner */
+    uint64_t records_of; /* identifies the handover: its revision and the previous owner */
     uint64_t cursor;
     bool found_some; /* this scan found records, so it is repeated until it finds none */
     bool again;      /* continue in the next loop iteration */
@@ -36,7 +36,7 @@ struct openings {
 
 void openings_init(struct openings *prefixes, struct node *node);
 /* Call at the end of each loop iteration. */
-void openings_turn_end(struct openings *prefixes);
+void openings_iteration_end(struct openings *prefixes);
 /* Call periodically, to retry a step that has failed. */
 void openings_tick(struct openings *prefixes);
 

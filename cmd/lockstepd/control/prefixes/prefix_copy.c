@@ -12,20 +12,20 @@
 #include "consensus/plant.h"
 #include "store/prefixes.h"
 
-/* The arguments of `lockstep.prefix follow` come after it. Replies the numbers of enum fact, or an error. */
+/* The arguments of `lockstep.prefix follow` come after it. Replies the numbers of enum result_field, or an error. */
 #define SERVICE "shard.prefixes"
-#define WORDS_MAX (5u + 2 * STORE_PREFIXES_MAX)
+#define ARGS_MAX (5u + 2 * STORE_PREFIXES_MAX)
 
-enum fact { FACT_SLOTS, FACT_REVISION, FACT_TOKEN, FACTS };
+enum result_field { RESULT_SLOTS, RESULT_REVISION, RESULT_TOKEN, RESULTS };
 
 /* A secondary shard, as the first shard's leader sees it. */
-struct follower {
+struct secondary {
     bool rests;              /* a call has failed: back off until the next tick */
     bool has_confirmed;      /* the last call, and `facts` is its reply */
     uint64_t digest;         /* of the table that was sent in the last call */
     uint64_t term, its_term; /* the terms of both shards at that call */
     uint64_t its_leader;     /* the receiver of that call: a recovered group may repeat a term */
-    uint64_t facts[FACTS];
+    uint64_t results[RESULTS];
 };
 
 struct prefix_copy {
@@ -33,7 +33,7 @@ struct prefix_copy {
     struct shards_module module;
     struct shard_service service;
     struct fanout calls;
-    struct follower followers[STORE_SHARDS_MAX];
+    struct secondary followers[STORE_SHARDS_MAX];
     bool is_due, is_stopped;
     /* Of prefix_copy_await */
     prefix_copy_cb *done; /* NULL: nobody waits */
@@ -83,7 +83,7 @@ static void followed_cb(void *ctx, const struct reply_element *outcome)
     if (outcome->kind == REPLY_ERROR) {
         reply->ops->error(reply, outcome->text.iov_base, outcome->text.iov_len);
     } else {
-        reply->ops->aggregate(reply, STORE_ARRAY, FACTS);
+        reply->ops->aggregate(reply, STORE_ARRAY, RESULTS);
         reply->ops->integer(reply, count_own_slots(store));
         reply->ops->integer(reply, (int64_t)store_revision(store));
         reply->ops->integer(reply, (int64_t)store_prefix_token(store));
@@ -94,10 +94,10 @@ static void followed_cb(void *ctx, const struct reply_element *outcome)
 
 static void serve_cb(void *ctx, struct shard_answer *answer, const struct iovec *argv, unsigned argc)
 {
-    static struct iovec words[WORDS_MAX]; /* too large for the stack */
+    static struct iovec words[ARGS_MAX]; /* too large for the stack */
     struct prefix_copy *copy = ctx;
 
-    if (copy->answer != NULL || copy->is_stopped || argc >= WORDS_MAX || !shards_is_further(copy->shards) ||
+    if (copy->answer != NULL || copy->is_stopped || argc >= ARGS_MAX || !shards_is_further(copy->shards) ||
         merge_group_lacks_origin(group_of(copy))) {
         shard_answer_end(answer);
         return;
@@ -121,20 +121,20 @@ static bool leads_first(const struct prefix_copy *copy)
 
 /* True if the last call to this shard sent the current table. Another leader may have sent it a newer table with the
  * same digest. */
-static bool is_current(const struct prefix_copy *copy, const struct follower *f)
+static bool is_current(const struct prefix_copy *copy, const struct secondary *f)
 {
     struct group *group = group_of(copy);
 
     return f->digest == store_prefixes_digest(group_store(group)) && f->term == group_term(group);
 }
 
-static void end_wait(struct prefix_copy *copy, const char *error, const uint64_t facts[FACTS])
+static void end_wait(struct prefix_copy *copy, const char *error, const uint64_t results[RESULTS])
 {
     prefix_copy_cb *done = copy->done;
 
     copy->done = NULL;
     if (done != NULL) {
-        done(copy->ctx, error, error == NULL ? facts[FACT_REVISION] : 0, error == NULL ? facts[FACT_TOKEN] : 0);
+        done(copy->ctx, error, error == NULL ? results[RESULT_REVISION] : 0, error == NULL ? results[RESULT_TOKEN] : 0);
     }
 }
 
@@ -157,7 +157,7 @@ bool prefix_copy_lacks_shard(const struct shards *shards, char error[PREFIX_COPY
 static void check_wait(struct prefix_copy *copy)
 {
     const struct store *store = group_store(group_of(copy));
-    uint64_t all[FACTS] = {[FACT_SLOTS] = store_is_sharded(store) ? count_own_slots(store) : KEY_SLOTS};
+    uint64_t all[RESULTS] = {[RESULT_SLOTS] = store_is_sharded(store) ? count_own_slots(store) : KEY_SLOTS};
     char error[PREFIX_COPY_ERROR_MAX];
     struct store_prefix row;
 
@@ -165,15 +165,15 @@ static void check_wait(struct prefix_copy *copy)
         end_wait(copy, ERROR_GIVE_LATE, NULL);
         return;
     }
-    for (const struct follower *f = copy->followers; f < copy->followers + STORE_SHARDS_MAX; f++) {
+    for (const struct secondary *f = copy->followers; f < copy->followers + STORE_SHARDS_MAX; f++) {
         if (f->has_confirmed && is_current(copy, f)) {
-            all[FACT_SLOTS] += f->facts[FACT_SLOTS];
-            for (unsigned i = FACT_REVISION; i < FACTS; i++) {
-                all[i] = f->facts[i] > all[i] ? f->facts[i] : all[i];
+            all[RESULT_SLOTS] += f->results[RESULT_SLOTS];
+            for (unsigned i = RESULT_REVISION; i < RESULTS; i++) {
+                all[i] = f->results[i] > all[i] ? f->results[i] : all[i];
             }
         }
     }
-    if (all[FACT_SLOTS] == KEY_SLOTS || PLANT(PLANT_PREFIX_GIVEN_ALONE)) {
+    if (all[RESULT_SLOTS] == KEY_SLOTS || PLANT(PLANT_PREFIX_GIVEN_ALONE)) {
         end_wait(copy, NULL, all);
     } else if (prefix_copy_lacks_shard(copy->shards, error)) {
         end_wait(copy, error, NULL);
@@ -185,19 +185,19 @@ static void check_wait(struct prefix_copy *copy)
 static void wake(struct prefix_copy *copy)
 {
     copy->is_due = true;
-    executor_turn_again(group_executor(group_of(copy)));
+    executor_schedule(group_executor(group_of(copy)));
 }
 
 static void replied_cb(void *ctx, const struct fanout_result *result)
 {
     struct prefix_copy *copy = ctx;
-    struct follower *f = &copy->followers[result->shard];
+    struct secondary *f = &copy->followers[result->shard];
     char error[PREFIX_COPY_ERROR_MAX];
 
     if (copy->is_stopped) {
         return;
     }
-    f->has_confirmed = fanout_read_numbers(result, f->facts, FACTS);
+    f->has_confirmed = fanout_read_numbers(result, f->results, RESULTS);
     f->rests = !f->has_confirmed;
     const struct shard *shard = shards_get(copy->shards, result->shard);
     if (result->outcome == FANOUT_FAILED && is_current(copy, f) && shard != NULL) {
@@ -210,7 +210,7 @@ static void replied_cb(void *ctx, const struct fanout_result *result)
 
 static void send_table(struct prefix_copy *copy, const struct shard *shard)
 {
-    static struct iovec argv[WORDS_MAX]; /* too large for the stack */
+    static struct iovec argv[ARGS_MAX]; /* too large for the stack */
     struct group *group = group_of(copy);
     const struct store *store = group_store(group);
     char revision[STORE_PREFIX_NUMBER_BYTES], token[STORE_PREFIX_NUMBER_BYTES];
@@ -229,10 +229,10 @@ static void send_table(struct prefix_copy *copy, const struct shard *shard)
             argv[argc++] = row.group;
         }
     }
-    copy->followers[shard->number] = (struct follower){.digest = store_prefixes_digest(store),
-                                                       .term = group_term(group),
-                                                       .its_term = shard->term,
-                                                       .its_leader = shard->leader};
+    copy->followers[shard->number] = (struct secondary){.digest = store_prefixes_digest(store),
+                                                        .term = group_term(group),
+                                                        .its_term = shard->term,
+                                                        .its_leader = shard->leader};
     (void)fanout_send(&copy->calls, copy->shards, fanout_bit(shard->number), argv, argc);
 }
 
@@ -243,7 +243,7 @@ static void send_tables(struct prefix_copy *copy)
 
     for (unsigned number = 1; number < STORE_SHARDS_MAX; number++) {
         const struct shard *shard = shards_get(copy->shards, number);
-        struct follower *f = &copy->followers[number];
+        struct secondary *f = &copy->followers[number];
         if (shard == NULL || !shard->is_led) {
             f->has_confirmed = false;
         } else if ((busy & fanout_bit(number)) == 0 &&
@@ -256,7 +256,7 @@ static void send_tables(struct prefix_copy *copy)
 
 /* --- The module --------------------------------------------------------------------------------------------------- */
 
-static void turn_end_cb(void *ctx)
+static void iteration_end_cb(void *ctx)
 {
     struct prefix_copy *copy = ctx;
 
@@ -289,7 +289,8 @@ static void reopen_held(struct prefix_copy *copy)
     char revision[STORE_PREFIX_NUMBER_BYTES];
     struct store_prefix row;
 
-    if (leads_first(copy) && find_frozen(group_store(group_of(copy)), &row) && row.until_ms == STORE_PREFIX_HELD) {
+    if (leads_first(copy) && find_frozen(group_store(group_of(copy)), &row) &&
+        row.until_ms == STORE_PREFIX_NO_TIMEOUT) {
         (void)snprintf(revision, sizeof revision, "%" PRIu64, row.revision);
         const struct iovec argv[] = {arg_of(STORE_PREFIX_COMMAND), arg_of("reopen"), row.prefix, arg_of(revision)};
         (void)executor_change_prefixes(group_executor(group_of(copy)), argv, 4, reopened_cb, NULL);
@@ -305,7 +306,7 @@ static void tick_cb(void *ctx)
     }
     reopen_held(copy);
     copy->is_due = true;
-    turn_end_cb(copy); /* shards may have been turned off during a wait */
+    iteration_end_cb(copy); /* shards may have been turned off during a wait */
 }
 
 void prefix_copy_await(struct shards *shards, uint64_t freeze, prefix_copy_cb *done, void *ctx)
@@ -345,7 +346,7 @@ bool prefix_copy_attach(struct shards *shards)
     *copy = (struct prefix_copy){.shards = shards,
                                  .module = {.ctx = copy,
                                             .changed = changed_cb,
-                                            .turn_end = turn_end_cb,
+                                            .iteration_end = iteration_end_cb,
                                             .tick = tick_cb,
                                             .stop = stop_cb,
                                             .free = free},

@@ -16,9 +16,9 @@
 #define BATCH_SERVICE "shard.stage"
 /* Nothing wakes a worker when a copy has applied an entry. */
 #define POLL_US 2000u
-/* An attempt fails after so many election timeouts without progress, but not before PATIENCE_US_MIN. */
-#define PATIENCE_TIMEOUTS 20u
-#define PATIENCE_US_MIN 10000000u
+/* An attempt fails after so many election timeouts without progress, but not before STALL_US_MIN. */
+#define STALL_TIMEOUTS 20u
+#define STALL_US_MIN 10000000u
 /* Locks and TTLs would end earlier by so much, as after a move of slots. */
 #define SKEW_MS_MAX 100u
 
@@ -49,7 +49,7 @@ struct worker {
 };
 
 /* A command to a group, or a batch to a worker. It may outlive its attempt. */
-struct errand {
+struct worker_call {
     struct exec_request request; /* first */
     struct reply_record reply;
     struct worker *worker;
@@ -88,20 +88,20 @@ static void fail(struct worker *w, struct iovec error)
 static void note_progress(struct worker *w)
 {
     w->progress_us = group_now_us(giver_of(w));
-    executor_turn_again(group_executor(giver_of(w)));
+    executor_schedule(group_executor(giver_of(w)));
 }
 
 /* --- Errands ------------------------------------------------------------------------------------------------------ */
 
-static struct errand *errand_new(struct worker *w, struct shard_answer *answer)
+static struct worker_call *errand_new(struct worker *w, struct shard_answer *answer)
 {
-    struct errand *e = malloc(sizeof *e);
+    struct worker_call *e = malloc(sizeof *e);
 
     if (e == NULL) {
         fail(w, arg_of(ERROR_NO_MEMORY));
         return NULL;
     }
-    *e = (struct errand){.worker = w, .attempt = w->job.attempt, .party = CONFIG_GROUPS_MAX, .answer = answer};
+    *e = (struct worker_call){.worker = w, .attempt = w->job.attempt, .party = CONFIG_GROUPS_MAX, .answer = answer};
     reply_record_init(&e->reply);
     w->pending += answer == NULL;
     return e;
@@ -109,7 +109,7 @@ static struct errand *errand_new(struct worker *w, struct shard_answer *answer)
 
 static void errand_ended_cb(void *ctx, struct reply_reader *reader)
 {
-    struct errand *e = ctx;
+    struct worker_call *e = ctx;
     struct worker *w = e->worker;
     struct reply_element reply = {.kind = REPLY_NULL};
 
@@ -143,12 +143,12 @@ static void errand_ended_cb(void *ctx, struct reply_reader *reader)
 
 static struct store_reply *request_begin_cb(struct exec_request *request)
 {
-    return &((struct errand *)request)->reply.reply;
+    return &((struct worker_call *)request)->reply.reply;
 }
 
 static void request_end_cb(struct exec_request *request)
 {
-    struct errand *e = (struct errand *)request;
+    struct worker_call *e = (struct worker_call *)request;
     struct reply_reader reader;
     const bool has_reply = !e->reply.failed && e->reply.len > 0;
 
@@ -159,7 +159,8 @@ static void request_end_cb(struct exec_request *request)
 }
 
 /* Sends COMMAND WORD PREFIX ATTEMPT LAST. Takes `e`, which may be NULL. */
-static void submit(struct errand *e, struct group *group, const char *command, struct iovec word, struct iovec last)
+static void submit(struct worker_call *e, struct group *group, const char *command, struct iovec word,
+                   struct iovec last)
 {
     static const struct exec_request_ops ops = {.begin = request_begin_cb, .end = request_end_cb};
     char attempt[STORE_PREFIX_NUMBER_BYTES];
@@ -177,14 +178,14 @@ static void submit(struct errand *e, struct group *group, const char *command, s
         party->session.is_internal = party->has_session = true;
     }
     exec_request_init(&e->request, &ops, 2);
-    e->request.reads_reply = e->request.is_look = true;
+    e->request.reads_reply = e->request.is_internal_read = true;
     e->request.only_here = group == giver_of(w);
     executor_submit(group_executor(group), &party->session, &e->request,
                     store_command_find(argv[0].iov_base, argv[0].iov_len), argv, 5);
 }
 
 /* Sends `action` to the groups of the conversion. In the first shard, the coordinator handles the giver. */
-static void tell_all(struct worker *w, const char *action, bool tells_giver)
+static void submit_to_all(struct worker *w, const char *action, bool tells_giver)
 {
     for (unsigned i = 0; i < node_groups(node_of(w)); i++) {
         struct group *group = node_group(node_of(w), i);
@@ -227,7 +228,7 @@ static void send_to(struct worker *w, struct group *receiver, struct iovec word,
         }
         const struct iovec part = store_pass_select(w->pass, is_for_cb, &d);
         const struct iovec argv[] = {arg_of(BATCH_SERVICE), arg_of(attempt), arg_of(group_name(receiver)), word, part};
-        struct errand *e = part.iov_len > 0 ? errand_new(w, NULL) : NULL;
+        struct worker_call *e = part.iov_len > 0 ? errand_new(w, NULL) : NULL;
         if (e != NULL && !shard_call(w->shards, d.shard, argv, 5, errand_ended_cb, e)) {
             errand_ended_cb(e, NULL);
         }
@@ -270,7 +271,7 @@ static bool owns(const struct store *store, unsigned slot)
 }
 
 /* The slots of the giver, and those that all receivers own. */
-static void count_slots(const struct worker *w, uint64_t facts[WORKER_FACTS])
+static void count_slots(const struct worker *w, uint64_t results[WORKER_RESULTS])
 {
     for (unsigned slot = 0, end; slot < KEY_SLOTS; slot = end) {
         bool is_merged = true;
@@ -281,8 +282,8 @@ static void count_slots(const struct worker *w, uint64_t facts[WORKER_FACTS])
             end = run_end < end ? run_end : end;
             is_merged = is_merged && (receiver_at(w, i) == NULL || owns(store, slot));
         }
-        facts[WORKER_GIVER_SLOTS] += owns(group_store(giver_of(w)), slot) ? end - slot : 0;
-        facts[WORKER_RECEIVER_SLOTS] += is_merged ? end - slot : 0;
+        results[WORKER_GIVER_SLOTS] += owns(group_store(giver_of(w)), slot) ? end - slot : 0;
+        results[WORKER_RECEIVER_SLOTS] += is_merged ? end - slot : 0;
     }
 }
 
@@ -350,13 +351,13 @@ static bool run_pass(struct worker *w, enum store_pass_kind kind, struct group *
     return status.is_drained && batch.iov_len == 0;
 }
 
-static bool tell_once(struct worker *w, const char *action)
+static bool submit_per_phase(struct worker *w, const char *action)
 {
     bool is_seen = true;
 
     if (!w->has_begun) {
         w->has_begun = true;
-        tell_all(w, action, w->phase == PHASE_MARK || w->phase == PHASE_UNMARK);
+        submit_to_all(w, action, w->phase == PHASE_MARK || w->phase == PHASE_UNMARK);
     }
     for (unsigned i = 0; i < node_groups(node_of(w)); i++) {
         is_seen = is_seen && store_revision(group_store(node_group(node_of(w), i))) >= w->parties[i].revision;
@@ -376,16 +377,16 @@ static bool clear(struct worker *w)
     return true;
 }
 
-static uint64_t stamp_in(struct group *group, uint32_t origin)
+static uint64_t timestamp_in(struct group *group, uint32_t origin)
 {
     struct store_merge_info info;
-    uint64_t stamp = 0;
+    uint64_t timestamp = 0;
 
     store_merge_info(group_store(group), &info);
     for (unsigned i = 0; i < info.n_origins; i++) {
-        stamp = info.origins[i].origin == origin ? info.origins[i].stamp : stamp;
+        timestamp = info.origins[i].origin == origin ? info.origins[i].timestamp : timestamp;
     }
-    return stamp;
+    return timestamp;
 }
 
 /* Notes the last write of each merge group, once its copy has this worker's commands. */
@@ -418,11 +419,11 @@ static bool await_merges(struct worker *w)
     }
     for (unsigned i = 0; i < n * n; i++) {
         struct group *from = receiver_at(w, i / n), *to = receiver_at(w, i % n);
-        const uint64_t stamp =
-            from != NULL && to != NULL ? stamp_in(to, store_merge_origin_of(group_uuid(from))) : UINT64_MAX;
-        if (stamp < w->parties[i / n].last_write) {
+        const uint64_t timestamp =
+            from != NULL && to != NULL ? timestamp_in(to, store_merge_origin_of(group_uuid(from))) : UINT64_MAX;
+        if (timestamp < w->parties[i / n].last_write) {
             is_merged = false;
-            stamps += stamp;
+            stamps += timestamp;
         }
     }
     if (stamps != w->merged_stamps) {
@@ -443,7 +444,7 @@ static bool compare_clocks(struct worker *w)
         w->asked_ms = now_ms;
         w->answered_ms = 0;
     }
-    if (!tell_once(w, w->phase == PHASE_DRAINED ? "complete" : "mark")) {
+    if (!submit_per_phase(w, w->phase == PHASE_DRAINED ? "complete" : "mark")) {
         return false;
     }
     if (w->answered_ms == 0) {
@@ -490,7 +491,7 @@ static bool unmark(struct worker *w)
             return false;
         }
     }
-    return tell_once(w, "end");
+    return submit_per_phase(w, "end");
 }
 
 static bool run_phase(struct worker *w)
@@ -501,7 +502,7 @@ static bool run_phase(struct worker *w)
     case PHASE_CHECK:
         return run_pass(w, STORE_PASS_CHECK, giver);
     case PHASE_MARK: /* PHASE_DRAIN must not take an earlier freeze for its own */
-        return tell_once(w, "mark") && !has_state(w, giver, STORE_PREFIX_FROZEN);
+        return submit_per_phase(w, "mark") && !has_state(w, giver, STORE_PREFIX_FROZEN);
     case PHASE_CLEAR:
         return clear(w);
     case PHASE_COPY:
@@ -521,7 +522,7 @@ static bool run_phase(struct worker *w)
 
 static void answer_coordinator(struct worker *w)
 {
-    uint64_t facts[WORKER_FACTS] = {[WORKER_IS_DONE] = w->is_done, [WORKER_KEYS] = w->keys};
+    uint64_t results[WORKER_RESULTS] = {[WORKER_IS_DONE] = w->is_done, [WORKER_KEYS] = w->keys};
 
     if (w->answer == NULL) {
         return;
@@ -530,11 +531,11 @@ static void answer_coordinator(struct worker *w)
     if (w->error[0] != '\0') {
         reply->ops->error(reply, w->error, strlen(w->error));
     } else {
-        count_slots(w, facts);
-        facts[WORKER_TIME_MS] = replica_cluster_time(group_replica(giver_of(w)));
-        reply->ops->aggregate(reply, STORE_ARRAY, WORKER_FACTS);
-        for (unsigned i = 0; i < WORKER_FACTS; i++) {
-            reply->ops->integer(reply, (int64_t)facts[i]);
+        count_slots(w, results);
+        results[WORKER_TIME_MS] = replica_cluster_time(group_replica(giver_of(w)));
+        reply->ops->aggregate(reply, STORE_ARRAY, WORKER_RESULTS);
+        for (unsigned i = 0; i < WORKER_RESULTS; i++) {
+            reply->ops->integer(reply, (int64_t)results[i]);
         }
     }
     shard_answer_end(w->answer);
@@ -555,13 +556,13 @@ static void check_health(struct worker *w)
         fail(w, arg_of(ERROR_CONVERSION_LEADER));
     } else if (w->phase > PHASE_MARK && w->phase < PHASE_UNMARK && (w->layout == 0 || layout_of(w) != w->layout)) {
         fail(w, arg_of(STORE_PREFIX_SLOTS_MOVE));
-    } else if (!w->is_done && idle_us > PATIENCE_US_MIN &&
-               idle_us > (uint64_t)PATIENCE_TIMEOUTS * 1000 * replica_election_timeout_ms(group_replica(giver))) {
+    } else if (!w->is_done && idle_us > STALL_US_MIN &&
+               idle_us > (uint64_t)STALL_TIMEOUTS * 1000 * replica_election_timeout_ms(group_replica(giver))) {
         fail(w, arg_of(ERROR_CONVERSION_STALLS));
     }
 }
 
-void worker_turn_end(struct worker *w)
+void worker_iteration_end(struct worker *w)
 {
     if (w->phase == PHASE_IDLE || (w->is_done && !streams(w) && w->answer == NULL)) {
         return;
@@ -578,14 +579,14 @@ void worker_turn_end(struct worker *w)
     if (w->error[0] != '\0' || (w->is_done && !streams(w))) {
         end_pass(w);
     } else {
-        executor_turn_at(group_executor(giver_of(w)), group_now_us(giver_of(w)) + POLL_US);
+        executor_schedule_at(group_executor(giver_of(w)), group_now_us(giver_of(w)) + POLL_US);
     }
     if (w->error[0] != '\0' || w->is_done) {
         answer_coordinator(w);
     }
 }
 
-static bool copy_word(struct iovec word, char *text, size_t size)
+static bool copy_arg(struct iovec word, char *text, size_t size)
 {
     return (size_t)snprintf(text, size, "%.*s", (int)word.iov_len, (const char *)word.iov_base) < size;
 }
@@ -599,7 +600,7 @@ static bool read_call(const struct iovec *argv, unsigned argc, struct conversion
     }
     job->prefix_len = argv[3].iov_len;
     memcpy(job->prefix, argv[3].iov_base, job->prefix_len);
-    return copy_word(argv[4], job->to, sizeof job->to) && copy_word(argv[5], job->target, sizeof job->target);
+    return copy_arg(argv[4], job->to, sizeof job->to) && copy_arg(argv[5], job->target, sizeof job->target);
 }
 
 static void begin_attempt(struct worker *w, const struct conversion_job *job)
@@ -651,7 +652,7 @@ static void serve_batch_cb(void *ctx, struct shard_answer *answer, const struct 
     struct group *receiver = argc == 5 ? node_group_named(node_of(w), argv[2]) : NULL;
     const bool is_expected = receiver != NULL && arg_digits(argv[1], &attempt) && attempt == w->job.attempt &&
                              w->phase >= PHASE_CLEARED && w->phase <= PHASE_DRAIN && w->error[0] == '\0';
-    struct errand *e = is_expected ? errand_new(w, answer) : NULL;
+    struct worker_call *e = is_expected ? errand_new(w, answer) : NULL;
 
     if (e != NULL) {
         submit(e, receiver, STORE_STAGE_COMMAND, argv[3], argv[4]);

@@ -4,7 +4,7 @@
  *
  *   WORKER_SERVICE ATTEMPT PHASE PREFIX TO TARGET FROZEN-MS
  *
- * with the fields of struct conversion_job. The reply is an error or the numbers of enum worker_fact, and
+ * with the fields of struct conversion_job. The reply is an error or the numbers of enum worker_result, and
  * comes when the phase is done, or with the next tick. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_CONTROL_PREFIXES_WORKER_H
 #define LOCKSTEP_LOCKSTEPD_CONTROL_PREFIXES_WORKER_H
@@ -35,13 +35,13 @@ enum conversion_phase {
     CONVERSION_PHASES
 };
 
-enum worker_fact {
+enum worker_result {
     WORKER_IS_DONE,
     WORKER_KEYS,
     WORKER_GIVER_SLOTS,
     WORKER_RECEIVER_SLOTS,
     WORKER_TIME_MS,
-    WORKER_FACTS
+    WORKER_RESULTS
 };
 
 /* What is converted. */
@@ -72,6 +72,6 @@ static inline struct iovec job_prefix(const struct conversion_job *job)
 
 /* For the group of `shards`, which frees it. NULL: out of memory. */
 struct worker *worker_attach(struct shards *shards);
-void worker_turn_end(struct worker *worker);
+void worker_iteration_end(struct worker *worker);
 
 #endif

@@ -8,7 +8,7 @@
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/groups/group_list.h"
 #include "cmd/lockstepd/node/groups/lost/successors.h"
-#include "cmd/lockstepd/control/regions/heirs.h"
+#include "cmd/lockstepd/control/regions/share_recipient.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "store/arg.h"
 #include "store/merge_slots.h"
@@ -81,7 +81,7 @@ static void retire_next(struct node *node, struct group *own)
 
 /* A node forwards its clients' writes until it learns that it was removed. While the group awaits an origin that it
  * does not have, it executes none of them. */
-static void fence_if_deserted(struct node *node, struct group *group)
+static void block_if_no_nodes(struct node *node, struct group *group)
 {
     const uint32_t origin = store_merge_origin_of(group_uuid(group)), other = origin == 1 ? 2 : 1;
 
@@ -89,7 +89,7 @@ static void fence_if_deserted(struct node *node, struct group *group)
 }
 
 /* The record of a removed group's end names the recipient of its shares, so no interruption can separate the two. */
-static void name_heirs(struct node *node, struct group *copy)
+static void propose_recipients(struct node *node, struct group *copy)
 {
     struct store_merge_info info;
     uint8_t uuid[16];
@@ -101,9 +101,9 @@ static void name_heirs(struct node *node, struct group *copy)
             continue;
         }
         uuid_of(copy, o->origin, uuid);
-        const uint32_t heir = successor_heir(node_first_group(node), uuid);
-        if (heir != 0 && !heir_find(node, o->origin, &decided)) {
-            heir_propose(node, o->origin, heir);
+        const uint32_t heir = successor_share_recipient(node_first_group(node), uuid);
+        if (heir != 0 && !share_recipient_find(node, o->origin, &decided)) {
+            share_recipient_propose(node, o->origin, heir);
         }
     }
 }
@@ -113,11 +113,11 @@ void endings_tick(struct node *node)
     for (unsigned i = 0; i < node_groups(node); i++) {
         struct group *group = node_group(node, i);
         if (group_merges(group) && !group_is_retired(group) && replica_is_leader(group_replica(group))) {
-            fence_if_deserted(node, group);
+            block_if_no_nodes(node, group);
             retire_next(node, group);
         }
         if (group_merges(group) && replica_is_leader(group_replica(node_first_group(node)))) {
-            name_heirs(node, group);
+            propose_recipients(node, group);
         }
     }
 }
@@ -142,7 +142,7 @@ static void origins_add(struct origins *all, uint32_t origin)
     }
 }
 
-bool ending_has_room(struct node *node, const char *name, const uint8_t uuid[16])
+bool ending_origin_fits(struct node *node, const char *name, const uint8_t uuid[16])
 {
     struct addition missing[CONFIG_GROUPS_MAX];
     const unsigned n_missing = additions_missing(node, missing);
@@ -187,9 +187,10 @@ bool ending_is_merged(struct group *from, struct group *into)
     store_merge_info(group_store(into), &target);
     for (unsigned i = 0; i < source.n_origins && covers; i++) {
         const struct store_merge_origin *entry = &source.origins[i];
-        const uint64_t needed =
-            entry->origin == source.origin && entry->stamp > source.last_write ? source.last_write : entry->stamp;
-        covers = needed == STORE_MERGE_SEALED || entry_of(&target, entry->origin).stamp >= needed;
+        const uint64_t needed = entry->origin == source.origin && entry->timestamp > source.last_write
+                                    ? source.last_write
+                                    : entry->timestamp;
+        covers = needed == STORE_MERGE_SEALED || entry_of(&target, entry->origin).timestamp >= needed;
     }
     return covers;
 }

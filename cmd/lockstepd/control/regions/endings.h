@@ -13,7 +13,7 @@ void endings_tick(struct node *node);
 
 /* True if the merge groups can track one more origin: that of `uuid`, for the group of this name. A group beyond the
  * limit would acknowledge writes that no other group can merge. */
-bool ending_has_room(struct node *node, const char *name, const uint8_t uuid[16]);
+bool ending_origin_fits(struct node *node, const char *name, const uint8_t uuid[16]);
 
 /* True if the merge group `into` has merged everything in this node's replica of `from`. If this node leads `from`,
  * that includes the entries that are not applied yet. */

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "cmd/files/content.h"
+#include "cmd/files/dataset.h"
 #include "store/arg.h"
 #include "store/merge.h"
 #include "store/prefixes.h"
@@ -168,14 +168,14 @@ static bool adapt(FILE *order, const char *group, struct store *copy, struct sto
     if (!store_is_merge_group(group)) {
         (void)store_succession_drop(copy);
     }
-    return store_succession_hold(copy);
+    return store_succession_freeze(copy);
 }
 
 bool inheritance_take(FILE *order, const char *group, struct store *store)
 {
-    struct content owners = {.store = NULL};
+    struct dataset owners = {.store = NULL};
 
-    const bool ok = content_empty(&owners) && adapt(order, group, store, owners.store);
-    content_fini(&owners);
+    const bool ok = dataset_empty(&owners) && adapt(order, group, store, owners.store);
+    dataset_fini(&owners);
     return ok;
 }

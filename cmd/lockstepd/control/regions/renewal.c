@@ -13,7 +13,7 @@
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/groups/group_list.h"
 #include "cmd/lockstepd/control/regions/inheritance.h"
-#include "cmd/lockstepd/node/groups/lost/stand_in.h"
+#include "cmd/lockstepd/node/groups/lost/placeholder.h"
 #include "cmd/lockstepd/control/regions/endings.h"
 #include "cmd/lockstepd/util/small_file.h"
 #include "cmd/lockstepd/util/uuid.h"
@@ -28,8 +28,8 @@
 #define MEMBERS_BYTES_MAX 65536u /* of a configuration entry */
 /* Each node gets a time slot of this length to restart automatically. It restarts early enough for the others to
  * notice. */
-#define TURN_MS 6000u
-#define TURN_BEGINS_MS 2000u
+#define RESTART_SLOT_MS 6000u
+#define RESTART_WINDOW_MS 2000u
 
 static const char order_name[] = "renewal";
 static const char first_line[] = "lockstep-renewal 1\n";
@@ -327,7 +327,7 @@ static bool has_votes(struct node *node)
 }
 
 /* A region's nodes restart one at a time, and only while another one is up, so that its clients always have a node. */
-static bool is_turn(struct node *node)
+static bool is_restart_slot(struct node *node)
 {
     struct group *first = node_first_group(node);
     struct env *env = group_env(first);
@@ -347,7 +347,8 @@ static bool is_turn(struct node *node)
         others += is_near && !is_self && info.peers[i].connected;
     }
     const uint64_t wall_ms = env->ops->wall_ms(env);
-    return n <= 1 || (others > 0 && wall_ms / TURN_MS % n == position && wall_ms % TURN_MS < TURN_BEGINS_MS);
+    return n <= 1 ||
+           (others > 0 && wall_ms / RESTART_SLOT_MS % n == position && wall_ms % RESTART_SLOT_MS < RESTART_WINDOW_MS);
 }
 
 /* True if this node only joins the next new group, and is not its source. Creating a group may fail, and the node would
@@ -376,7 +377,7 @@ static bool only_follows(struct node *node)
 
 bool renewal_needs_nobody(struct node *node)
 {
-    return !has_votes(node) && is_turn(node) && only_follows(node);
+    return !has_votes(node) && is_restart_slot(node) && only_follows(node);
 }
 
 /* --- At the start ------------------------------------------------------------------------------------------------- */
@@ -428,7 +429,7 @@ static bool read_head(struct renewal *r)
 }
 
 /* The new group begins with this node as its only voter. The leader brings the voters into line with the new home. */
-static bool write_group(const struct renewal *r, struct content *content, char *error)
+static bool write_group(const struct renewal *r, struct dataset *content, char *error)
 {
     struct configuration_server servers[REPLICA_SERVERS_MAX];
     struct configuration_settings settings;
@@ -460,12 +461,12 @@ static bool write_group(const struct renewal *r, struct content *content, char *
 }
 
 /* The dataset of a group that was added: no keys, and the members that the order names. */
-static bool begin_empty(const struct renewal *r, struct content *content, char *error)
+static bool begin_empty(const struct renewal *r, struct dataset *content, char *error)
 {
     size_t len = 0;
 
     (void)snprintf(error, POINT_ERROR_MAX, "the members are missing, or memory is exhausted");
-    if (!content_empty(content) || fscanf(r->order, "members %zu ", &len) != 1 || len > MEMBERS_BYTES_MAX) {
+    if (!dataset_empty(content) || fscanf(r->order, "members %zu ", &len) != 1 || len > MEMBERS_BYTES_MAX) {
         return false;
     }
     unsigned char *bytes = malloc(len + 1);
@@ -485,7 +486,7 @@ static bool begin_empty(const struct renewal *r, struct content *content, char *
 }
 
 /* The copy of a shard's group may have missed steps of moves. */
-static bool reconciles(const struct content *content)
+static bool reconciles(const struct dataset *content)
 {
     const struct snapshot_meta *meta = &content->meta;
     struct configuration_settings settings;
@@ -496,7 +497,7 @@ static bool reconciles(const struct content *content)
            settings.feature_level >= STORE_LEVEL_RECOVERY;
 }
 
-static bool begin_with_copy(struct renewal *r, struct content *content, char *error)
+static bool begin_with_copy(struct renewal *r, struct dataset *content, char *error)
 {
     const struct point newest = {.locked = true, .salvage = POINT_SALVAGE_KNOWN};
 
@@ -523,12 +524,12 @@ static bool is_empty(const struct renewal *r)
 
 static bool convert(struct renewal *r)
 {
-    struct content content = {.store = NULL};
+    struct dataset content = {.store = NULL};
     char error[POINT_ERROR_MAX];
 
     const bool ok = (is_empty(r) ? begin_empty(r, &content, error) : begin_with_copy(r, &content, error)) &&
                     write_group(r, &content, error);
-    content_fini(&content);
+    dataset_fini(&content);
     if (!ok) {
         say(r, LOG_LEVEL_ERROR, "can't make the new group: %s", error);
     }
@@ -587,7 +588,7 @@ static enum start_error make_folder(struct renewal *r)
     }
     error = node_dir_set(r->dir, r->group, r->name, r->number);
     if (error == START_OK && !r->is_added) {
-        stand_in_remove(r->from);
+        placeholder_remove(r->from);
         say(r, LOG_LEVEL_INFO, "this node has a new copy now. The files of the old one stay in %s", r->from);
     }
     return error;

@@ -7,7 +7,7 @@
 #include "store/arg.h"
 #include "store/cross_admission.h"
 #include "store/ledger_search.h"
-#include "store/once.h"
+#include "store/idmp.h"
 #include "store/prepared.h"
 #include "store/script.h"
 #include "store/search.h"
@@ -23,7 +23,7 @@ static_assert(BATCH_COMMAND_BYTES >= STORE_GROWTH_PLAIN_MORE, "the bytes of a ba
 /* --- The sum ------------------------------------------------------------------------------------------------------ */
 
 /* An upper bound on the dataset's size after all accepted writes, and any prepared batch, are applied. */
-static uint64_t expected(const struct executor *ex)
+static uint64_t expected_size(const struct executor *ex)
 {
     const struct admission *a = &ex->writes.admission;
     const struct store_prepared *prepared = ex->ownership.is_sharded ? store_prepared(ex->config.store) : NULL;
@@ -35,16 +35,16 @@ static uint64_t expected(const struct executor *ex)
 }
 
 /* How far the expected size of the dataset is below `bytes`. */
-static uint64_t room_below(const struct executor *ex, uint64_t bytes)
+static uint64_t free_below(const struct executor *ex, uint64_t bytes)
 {
-    const uint64_t used = expected(ex);
+    const uint64_t used = expected_size(ex);
 
     return used < bytes ? bytes - used : 0;
 }
 
 uint64_t admission_excess(const struct executor *ex, uint64_t bytes)
 {
-    const uint64_t limit = ex->writes.admission.limit_bytes, used = expected(ex) + bytes;
+    const uint64_t limit = ex->writes.admission.limit_bytes, used = expected_size(ex) + bytes;
 
     return limit != 0 && used > limit ? used - limit : 0;
 }
@@ -66,8 +66,8 @@ static bool evicts_later(const struct executor *ex, uint64_t bytes)
     if (ex->eviction.policy != STORE_NOEVICTION && store_prepared(ex->config.store) != NULL) {
         return true;
     }
-    return eviction_finds_keys(ex) || (eviction_takes_all_keys(ex) && store_charged_memory(ex->config.store) + bytes <=
-                                                                          a->limit_bytes + a->evicting_bytes);
+    return eviction_finds_keys(ex) || (eviction_covers_all_keys(ex) && store_charged_memory(ex->config.store) + bytes <=
+                                                                           a->limit_bytes + a->evicting_bytes);
 }
 
 bool admission_lags(const struct executor *ex)
@@ -77,7 +77,7 @@ bool admission_lags(const struct executor *ex)
 
 bool admission_is_paused(const struct executor *ex)
 {
-    return ex->writes.admission.pause_bytes != 0 && expected(ex) > ex->writes.admission.pause_bytes;
+    return ex->writes.admission.pause_bytes != 0 && expected_size(ex) > ex->writes.admission.pause_bytes;
 }
 
 /* Not if the excess is beyond the headroom: then the limit was lowered, and the wait could be long. Nor without disk
@@ -107,7 +107,7 @@ static void update(struct executor *ex)
     struct admission *a = &ex->writes.admission;
     const uint64_t queue_max = ex->config.queue_bytes_max + 1;
     const uint64_t next = ex->config.entry_bytes_max + BATCH_COMMAND_BYTES; /* the next command, at most */
-    const uint64_t used = expected(ex) - ex->writes.queue_bytes + next;
+    const uint64_t used = expected_size(ex) - ex->writes.queue_bytes + next;
     const uint64_t left = a->limit_bytes > used && !counts_all_writes(ex) ? a->limit_bytes - used : 0;
 
     if (a->proposed_bytes == 0) {
@@ -119,19 +119,19 @@ static void update(struct executor *ex)
 /* --- Single writes ------------------------------------------------------------------------------------------------ */
 
 /* Idempotency records may use at most 1/RECEIPTS_PART of the limit, since they can't be evicted before they expire. */
-#define RECEIPTS_PART 4u
+#define IDMP_RECORDS_PART 4u
 
-static bool receipts_are_full(const struct executor *ex)
+static bool idmp_records_are_full(const struct executor *ex)
 {
     const uint64_t limit = ex->writes.admission.limit_bytes;
 
-    return limit != 0 && store_receipt_bytes(ex->config.store) >= limit / RECEIPTS_PART;
+    return limit != 0 && store_idmp_record_bytes(ex->config.store) >= limit / IDMP_RECORDS_PART;
 }
 
 /* True if the request leaves an idempotency record that lasts longer than those of a node's own IDMP. */
-static bool leaves_receipt(const struct store_request *in)
+static bool leaves_idmp_record(const struct store_request *in)
 {
-    return store_request_keep_ms(in) > STORE_ONCE_KEEP_MS;
+    return store_request_keep_ms(in) > STORE_IDMP_KEEP_MS;
 }
 
 /* True if the command inside IDMP or CHECK, or its subcommand, has COMMAND_DENYOOM. SORT without STORE is a read. */
@@ -146,7 +146,7 @@ static bool adds_data(const struct store_command *command, const struct iovec *a
  * record. A short-lived record does not count, because a client must be able to delete keys. */
 static bool needs_memory(const struct store_request *in)
 {
-    bool needs = leaves_receipt(in);
+    bool needs = leaves_idmp_record(in);
 
     for (unsigned i = 0; i < store_request_count(in) && !needs; i++) {
         const struct store_request one = store_request_at(in, i);
@@ -191,7 +191,7 @@ static bool may_be_ledger(const struct store *store, unsigned database, struct i
            (store_is_sharded(store) && store_slot_state(store, store_key_slot(store, key)) == STORE_SLOT_AWAY);
 }
 
-static bool is_cure(const struct executor *ex, const char *name, const struct store_request *one)
+static bool is_reserve_command(const struct executor *ex, const char *name, const struct store_request *one)
 {
     const struct iovec key = one->argv[1];
 
@@ -213,7 +213,7 @@ static bool is_cure(const struct executor *ex, const char *name, const struct st
 /* True if the request has one of the reserve_commands, and no other command but DEL. */
 static bool is_for_reserve(const struct executor *ex, const struct store_request *in)
 {
-    bool has_cure = false;
+    bool has_reserve_command = false;
 
     for (unsigned i = 0; i < store_request_count(in); i++) {
         struct store_request one = store_request_at(in, i);
@@ -222,22 +222,22 @@ static bool is_for_reserve(const struct executor *ex, const struct store_request
         if (command == NULL || one.argc < 2) {
             continue;
         }
-        if (is_cure(ex, command->name, &one)) {
-            has_cure = true;
+        if (is_reserve_command(ex, command->name, &one)) {
+            has_reserve_command = true;
         } else if (command->id != COMMAND_ID_DEL) {
             return false;
         }
     }
-    return has_cure;
+    return has_reserve_command;
 }
 
 /* The reserve begins above all that other writes can take, or above the data if the limit was lowered below that.
  * Idempotency records can't be evicted, so requests with long-lived ones get only half of the reserve. */
-static bool reserve_fits(struct executor *ex, uint64_t bound, bool has_receipt)
+static bool reserve_fits(struct executor *ex, uint64_t bound, bool has_idmp_record)
 {
     struct admission *a = &ex->writes.admission;
-    const uint64_t used = expected(ex), most = a->limit_bytes + headroom(ex);
-    const uint64_t reserve = has_receipt ? RESERVE_BYTES / 2 : RESERVE_BYTES;
+    const uint64_t used = expected_size(ex), most = a->limit_bytes + headroom(ex);
+    const uint64_t reserve = has_idmp_record ? RESERVE_BYTES / 2 : RESERVE_BYTES;
 
     a->reserve_from = a->reserve_from == 0 || used < a->reserve_from ? used : a->reserve_from;
     return used + bound <= (a->reserve_from > most ? a->reserve_from : most) + reserve;
@@ -245,7 +245,7 @@ static bool reserve_fits(struct executor *ex, uint64_t bound, bool has_receipt)
 
 static bool reserve_admits(struct executor *ex, const struct store_request *in, uint64_t bound)
 {
-    return is_for_reserve(ex, in) && reserve_fits(ex, bound, leaves_receipt(in));
+    return is_for_reserve(ex, in) && reserve_fits(ex, bound, leaves_idmp_record(in));
 }
 
 static uint64_t argument_bytes(const struct store_request *in)
@@ -274,7 +274,7 @@ bool executor_is_full_for(struct executor *ex, const struct store_command *comma
     const uint64_t most = store_growth_bound(a->growth, &in, a->batches + 1);
     const uint64_t bound = store_growth_is_rough(a->growth) ? argument_bytes(&in) : most;
     store_growth_refused(a->growth);
-    return expected(ex) + bound > a->limit_bytes && !reserve_admits(ex, &in, bound);
+    return expected_size(ex) + bound > a->limit_bytes && !reserve_admits(ex, &in, bound);
 }
 
 /* As in Redis, the error for a transaction says that it was discarded. */
@@ -284,12 +284,13 @@ static enum error_code out_of_memory(const struct store_request *in)
 }
 
 /* Evict keys for a write that may add `bound` bytes, `above` of them over the limit. ERROR_NONE: it may be logged. */
-static enum error_code make_room(struct executor *ex, const struct store_request *in, uint64_t bound, uint64_t above)
+static enum error_code evict_for_write(struct executor *ex, const struct store_request *in, uint64_t bound,
+                                       uint64_t above)
 {
     if (bound > ex->writes.admission.limit_bytes) {
         return out_of_memory(in); /* evict nothing for a write that can never fit */
     }
-    const enum eviction_result result = eviction_make_room(ex, above < bound ? above : bound);
+    const enum eviction_result result = eviction_free_memory(ex, above < bound ? above : bound);
     const bool waits = result != EVICTION_DONE && admission_excess(ex, bound) > headroom(ex);
     if (result == EVICTION_NO_KEYS && (!evicts_later(ex, bound) || (waits && writes_are_idle(ex)))) {
         return out_of_memory(in);
@@ -299,21 +300,21 @@ static enum error_code make_room(struct executor *ex, const struct store_request
 
 /* Keys are evicted for a script's growth only after it has run. If eviction lags, memory for the script's arguments is
  * freed first, as for other writes. False: the script has to wait for that. */
-static bool make_room_for_script(struct executor *ex, const struct store_request *in)
+static bool evict_for_script(struct executor *ex, const struct store_request *in)
 {
     const uint64_t bytes = argument_bytes(in);
 
-    return eviction_make_room(ex, bytes) == EVICTION_DONE || admission_excess(ex, bytes) <= headroom(ex) ||
+    return eviction_free_memory(ex, bytes) == EVICTION_DONE || admission_excess(ex, bytes) <= headroom(ex) ||
            writes_are_idle(ex);
 }
 
 /* True if a loose bound can be reserved and leave most free memory to other writes. A full cache evicts a little. */
-static bool affords_rough(const struct executor *ex, uint64_t bound)
+static bool can_reserve_loose_bound(const struct executor *ex, uint64_t bound)
 {
     const struct admission *a = &ex->writes.admission;
     const uint64_t evictable = eviction_finds_keys(ex) ? a->limit_bytes / EVICTED_LATER_PART : 0;
 
-    return a->limit_bytes == 0 || a->expected_bytes + bound <= room_below(ex, a->limit_bytes) / 2 + evictable;
+    return a->limit_bytes == 0 || a->expected_bytes + bound <= free_below(ex, a->limit_bytes) / 2 + evictable;
 }
 
 /* The other regions get the keys of a move from their own source, and need not merge them. */
@@ -337,8 +338,8 @@ static uint64_t worst_bound(struct executor *ex, const struct store_request *in)
 {
     struct admission *a = &ex->writes.admission;
 
-    if (a->scripted_batches == 0 || a->limit_bytes == 0 || !admission_is_special(in) || store_request_has_script(in) ||
-        (in->command != NULL && (in->command->flags & COMMAND_INTERNAL) != 0)) {
+    if (a->scripted_batches == 0 || a->limit_bytes == 0 || !admission_has_growth_rule(in) ||
+        store_request_has_script(in) || (in->command != NULL && (in->command->flags & COMMAND_INTERNAL) != 0)) {
         return 0;
     }
     return store_growth_worst(a->growth, in, a->batches + 1);
@@ -352,7 +353,7 @@ enum error_code admission_check(struct executor *ex, const struct store_request 
     if (needs && !replica_accepts_growth(ex->replica)) {
         return ERROR_CODE(ERROR_NOSPACE);
     }
-    if (needs && receipts_are_full(ex) && leaves_receipt(in)) {
+    if (needs && idmp_records_are_full(ex) && leaves_idmp_record(in)) {
         return in->command == NULL ? ERROR_CODE(ERROR_EXEC_RECEIPTS) : ERROR_CODE(ERROR_RECEIPTS);
     }
     if (admission_is_paused(ex) && (needs || store_request_has_script(in)) && !is_batch_of_move(in)) {
@@ -361,17 +362,17 @@ enum error_code admission_check(struct executor *ex, const struct store_request 
     if (awaits_buffers(ex, in)) {
         return ERROR_CODE(ERROR_TRYAGAIN);
     }
-    if (evicts_later(ex, 0) && store_request_has_script(in) && admission_lags(ex) && !make_room_for_script(ex, in)) {
+    if (evicts_later(ex, 0) && store_request_has_script(in) && admission_lags(ex) && !evict_for_script(ex, in)) {
         return ERROR_CODE(ERROR_TRYAGAIN);
     }
     const uint64_t worst = worst_bound(ex, in);
     uint64_t bound = store_growth_bound(a->growth, in, a->batches + 1); /* or the batch before that */
-    const bool is_measured = store_growth_is_rough(a->growth) && !affords_rough(ex, bound);
+    const bool is_measured = store_growth_is_rough(a->growth) && !can_reserve_loose_bound(ex, bound);
     if (is_measured) {
         bound = needs ? argument_bytes(in) : 0;
-    } else if (worst > bound && !affords_rough(ex, worst)) {
+    } else if (worst > bound && !can_reserve_loose_bound(ex, worst)) {
         store_growth_refused(a->growth);
-        a->holds_scripts = true;
+        a->defers_scripts = true;
         return ERROR_CODE(ERROR_TRYAGAIN);
     } else if (worst > bound) {
         bound = worst;
@@ -381,7 +382,7 @@ enum error_code admission_check(struct executor *ex, const struct store_request 
     const uint64_t allowed = needs && !(is_measured && eviction_finds_keys(ex)) ? 0 : a->grace_bytes;
     if (above > allowed) {
         store_growth_refused(a->growth); /* the evictions below ask for bounds of their own */
-        const enum error_code error = make_room(ex, in, bound, above - allowed);
+        const enum error_code error = evict_for_write(ex, in, bound, above - allowed);
         if (error != ERROR_NONE && !reserve_admits(ex, in, bound)) {
             return error;
         }
@@ -392,12 +393,12 @@ enum error_code admission_check(struct executor *ex, const struct store_request 
         store_growth_refused(a->growth);
         return ERROR_CODE(ERROR_TRYAGAIN);
     }
-    const bool exceeds_bytes = admission_is_special(in) || counts_all_writes(ex); /* of the batch */
+    const bool exceeds_bytes = admission_has_growth_rule(in) || counts_all_writes(ex); /* of the batch */
     *admitted = (struct admitted){exceeds_bytes && !is_measured ? bound : 0, is_measured};
     return ERROR_NONE;
 }
 
-void admission_taken(struct executor *ex, const struct store_request *in, uint64_t growth)
+void admission_accepted(struct executor *ex, const struct store_request *in, uint64_t growth)
 {
     struct admission *a = &ex->writes.admission;
 
@@ -408,7 +409,7 @@ void admission_taken(struct executor *ex, const struct store_request *in, uint64
     }
 }
 
-void admission_not_taken(struct executor *ex)
+void admission_not_accepted(struct executor *ex)
 {
     store_growth_refused(ex->writes.admission.growth);
 }
@@ -424,7 +425,7 @@ uint64_t admission_left_max(const struct executor *ex)
         return UINT64_MAX;
     }
     /* Evictions may be behind these scripts in the queue, so the data must fit without them, too. */
-    const uint64_t now = store_charged_memory(ex->config.store), left = room_below(ex, most);
+    const uint64_t now = store_charged_memory(ex->config.store), left = free_below(ex, most);
     const uint64_t room = now >= most ? 0 : most - now < left ? most - now : left;
     const uint64_t least = evicts_later(ex, 0) ? limit / EVICTED_LATER_PART : 0;
     return room > least ? room : least;
@@ -433,14 +434,14 @@ uint64_t admission_left_max(const struct executor *ex)
 uint64_t admission_left(const struct executor *ex)
 {
     const uint64_t limit = ex->writes.admission.limit_bytes, most = admission_left_max(ex);
-    const uint64_t room = limit == 0 || evicts_later(ex, 0) ? most : room_below(ex, limit);
+    const uint64_t room = limit == 0 || evicts_later(ex, 0) ? most : free_below(ex, limit);
 
     return room < most ? room : most;
 }
 
 void admission_effect(struct executor *ex, const struct exec_batch *batch, const struct store_entry_reader *effect)
 {
-    if (effect->len > STORE_GROWTH_PLAIN_BYTES || admission_is_special(&effect->request)) {
+    if (effect->len > STORE_GROWTH_PLAIN_BYTES || admission_has_growth_rule(&effect->request)) {
         (void)store_growth_bound(ex->writes.admission.growth, &effect->request, batch->number);
     }
 }
@@ -473,7 +474,7 @@ static const char *refuse_record_cb(void *ctx, bool is_transaction, bool uses_re
     if (!replica_accepts_growth(ex->replica)) {
         return ERROR_NOSPACE;
     }
-    if (receipts_are_full(ex)) {
+    if (idmp_records_are_full(ex)) {
         return is_transaction ? ERROR_EXEC_RECEIPTS : ERROR_RECEIPTS;
     }
     if (admission_left(ex) > 0 || (uses_reserve && reserve_fits(ex, 0, true))) {
@@ -513,7 +514,7 @@ static void note_freed(struct executor *ex, const struct exec_batch *batch)
     const uint64_t before = a->memory_bytes + batch->bytes + batch->growth;
 
     a->memory_bytes = store_charged_memory(ex->config.store);
-    if (!store_growth_relies(a->growth)) {
+    if (!store_growth_relies_on_values(a->growth)) {
         a->freed_bytes = 0;
         a->freed_before_bytes = 0;
         return;
@@ -536,13 +537,13 @@ void admission_end(struct executor *ex, const struct exec_batch *batch)
     a->expected_bytes -= batch->growth;
     a->evicting_bytes -= batch->evicting;
     a->scripted_batches -= batch->is_scripted;
-    if (a->holds_scripts && a->scripted_batches == 0 && !ex->stopping) {
-        executor_turn_again(ex);
+    if (a->defers_scripts && a->scripted_batches == 0 && !ex->stopping) {
+        executor_schedule(ex);
     }
     if (batch->proposed) {
         assert(a->proposed_bytes >= batch->bytes);
         a->proposed_bytes -= batch->bytes;
-        store_growth_settled(a->growth, batch->number); /* proposals end in order */
+        store_growth_applied(a->growth, batch->number); /* proposals end in order */
         note_freed(ex, batch);
     }
 }

@@ -30,7 +30,7 @@ struct admission {
     /* public, read only */
     /* While writes.queue_bytes is below this, and there is disk space, a plain command needs no admission_check. */
     uint64_t plenty_bytes;
-    bool holds_scripts; /* new scripts are deferred: a write waits for earlier scripts */
+    bool defers_scripts; /* new scripts are deferred: a write waits for earlier scripts */
     /* private */
     struct store_growth *growth;
     unsigned scripted_batches; /* unapplied batches with scripts, whose growth has no bound */
@@ -42,8 +42,8 @@ struct admission {
     uint64_t proposed_bytes;   /* of batches that are proposed and not applied */
     uint64_t expected_bytes;   /* what batches that are not applied may add beyond their bytes */
     uint64_t memory_bytes;     /* store_memory after the last batch */
-    /* What batches have freed while later writes rely on it (store_growth_relies): of the batches since `freed_at`, and
-     * of those before. */
+    /* What batches have freed while later writes rely on it (store_growth_relies_on_values): of the batches since
+     * `freed_at`, and of those before. */
     uint64_t freed_bytes, freed_before_bytes;
     uint64_t freed_at;
     uint64_t batches; /* batches created so far; the source of exec_batch.number */
@@ -53,32 +53,33 @@ bool admission_init(struct executor *ex);
 void admission_fini(struct executor *ex);
 
 /* True for a transaction, or a command with a growth function (store_command.growth). Other commands are *plain*. */
-static inline bool admission_is_special(const struct store_request *input)
+static inline bool admission_has_growth_rule(const struct store_request *input)
 {
     return input->command == NULL || input->command->growth != NULL;
 }
 /* Call before parked requests are routed again, so that the write that waited gets ahead of the deferred scripts. */
-static inline void admission_turn(struct admission *admission)
+static inline void admission_poll(struct admission *admission)
 {
-    admission->holds_scripts = admission->holds_scripts && admission->scripted_batches > 0;
+    admission->defers_scripts = admission->defers_scripts && admission->scripted_batches > 0;
 }
 /* Call when a script or a cross-shard request is added to the batch. */
 void admission_scripted(struct executor *ex, struct exec_batch *batch);
 struct admitted {
-    uint64_t growth; /* for admission_taken */
+    uint64_t growth; /* for admission_accepted */
     bool is_measured;
 };
 /* ERROR_NONE: the write may go into the log, and `*admitted` is set. ERROR_TRYAGAIN: check again after entries were
  * applied. Any other code is the error for the client. */
 enum error_code admission_check(struct executor *ex, const struct store_request *input, struct admitted *admitted);
 /* Call after the write was added to the open batch, unless it is plain and at most STORE_GROWTH_PLAIN_BYTES long. */
-void admission_taken(struct executor *ex, const struct store_request *input, uint64_t growth);
-/* Call instead of admission_taken if the write was admitted with a `growth`, but did not fit into an entry. */
-void admission_not_taken(struct executor *ex);
+void admission_accepted(struct executor *ex, const struct store_request *input, uint64_t growth);
+/* Call instead of admission_accepted if the write was admitted with a `growth`, but did not fit into an entry. */
+void admission_not_accepted(struct executor *ex);
 /* The same rules for requests across shards, in their speculation. The context is the executor. */
 extern const struct store_cross_admission admission_across;
 
-/* Bytes that scripts may add to the data now: store_trial.memory_left and memory_max. UINT64_MAX: there is no limit. */
+/* Bytes that scripts may add to the data now: store_speculation.memory_left and memory_max. UINT64_MAX: there is no
+ * limit. */
 uint64_t admission_left(const struct executor *ex);
 uint64_t admission_left_max(const struct executor *ex);
 /* Record that the batch adds `growth` more bytes to the dataset, for example after its scripts have run. */

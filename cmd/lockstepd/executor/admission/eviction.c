@@ -8,13 +8,13 @@
 #include "store/merge_eviction.h"
 #include "store/prepared.h"
 
-/* Eviction keeps 1/ROOM_PART of the limit free, and at most ROOM_MAX. */
-#define ROOM_PART 256u
-#define ROOM_MAX ((uint64_t)4 * 1024 * 1024)
+/* Eviction keeps 1/ROOM_PART of the limit free, and at most HEADROOM_MAX. */
+#define HEADROOM_PART 256u
+#define HEADROOM_MAX ((uint64_t)4 * 1024 * 1024)
 /* If few keys are evictable, finding victims is slow. One call examines at most this many, in a few milliseconds. */
-#define LOOKED_AT_MAX 65536u
+#define EXAMINED_MAX 65536u
 /* Factor on the work per call while eviction lags far behind the writes. */
-#define HURRY 8u
+#define CATCH_UP_FACTOR 8u
 
 #define REPORT_LEVEL 8u /* the feature level from which on all nodes know the frame */
 #define REPORT_INTERVAL_US 100000u
@@ -28,7 +28,7 @@ void eviction_set_policy(struct executor *ex, enum store_policy policy)
     }
 }
 
-bool eviction_takes_all_keys(const struct executor *ex)
+bool eviction_covers_all_keys(const struct executor *ex)
 {
     return ex->eviction.policy >= STORE_ALLKEYS_LRU;
 }
@@ -63,7 +63,7 @@ static bool evict(struct executor *ex, const struct store_victim *victim)
 }
 
 /* Does `pace` times the usual work at most. A quarter of the queue is left to the writes that need the memory. */
-static enum eviction_result make_room(struct executor *ex, uint64_t bytes, unsigned pace)
+static enum eviction_result free_memory(struct executor *ex, uint64_t bytes, unsigned effort)
 {
     const uint64_t queue_max = ex->config.queue_bytes_max - ex->config.queue_bytes_max / 4;
     struct store_victim victim;
@@ -71,7 +71,8 @@ static enum eviction_result make_room(struct executor *ex, uint64_t bytes, unsig
     unsigned looked_at = 0;
 
     for (unsigned i = 0; freed < bytes; i++) {
-        if (i == pace * ex->limits.victims || looked_at >= pace * LOOKED_AT_MAX || ex->writes.queue_bytes > queue_max) {
+        if (i == effort * ex->limits.victims || looked_at >= effort * EXAMINED_MAX ||
+            ex->writes.queue_bytes > queue_max) {
             return EVICTION_PAUSED;
         }
         const bool again = ex->writes.admission.evicting_bytes > 0;
@@ -85,18 +86,18 @@ static enum eviction_result make_room(struct executor *ex, uint64_t bytes, unsig
     return EVICTION_DONE;
 }
 
-enum eviction_result eviction_make_room(struct executor *ex, uint64_t bytes)
+enum eviction_result eviction_free_memory(struct executor *ex, uint64_t bytes)
 {
     if (!may_evict(ex)) {
         return EVICTION_NO_KEYS;
     }
-    return make_room(ex, bytes, admission_lags(ex) ? HURRY : 1);
+    return free_memory(ex, bytes, admission_lags(ex) ? CATCH_UP_FACTOR : 1);
 }
 
-void eviction_look_ahead(struct executor *ex)
+void eviction_keep_headroom(struct executor *ex)
 {
     const uint64_t limit = ex->writes.admission.limit_bytes;
-    const uint64_t room = limit / ROOM_PART < ROOM_MAX ? limit / ROOM_PART : ROOM_MAX;
+    const uint64_t room = limit / HEADROOM_PART < HEADROOM_MAX ? limit / HEADROOM_PART : HEADROOM_MAX;
     const uint64_t missing = may_evict(ex) ? admission_excess(ex, room) : 0;
     /* Evictions that nobody waits for must not fill the queue: clients would be paused. */
     const bool hurries = admission_lags(ex) && ex->writes.queue_bytes < ex->config.queue_bytes_max / 8;
@@ -104,7 +105,7 @@ void eviction_look_ahead(struct executor *ex)
     if (missing == 0) {
         ex->eviction.is_exhausted = false;
     } else if (store_prepared(ex->config.store) == NULL || admission_lags(ex)) { /* the best victims may be locked */
-        (void)make_room(ex, missing, hurries ? HURRY : 1);
+        (void)free_memory(ex, missing, hurries ? CATCH_UP_FACTOR : 1);
     }
 }
 

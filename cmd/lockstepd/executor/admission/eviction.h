@@ -26,13 +26,13 @@ enum eviction_result {
 
 void eviction_set_policy(struct executor *ex, enum store_policy policy);
 /* True if the policy can evict any key, and so also those that are being written now. */
-bool eviction_takes_all_keys(const struct executor *ex);
+bool eviction_covers_all_keys(const struct executor *ex);
 /* True if there is an eviction policy, and it has found as many keys as were needed. */
 bool eviction_finds_keys(const struct executor *ex);
 /* Log the removal of keys with `bytes` in all. */
-enum eviction_result eviction_make_room(struct executor *ex, uint64_t bytes);
+enum eviction_result eviction_free_memory(struct executor *ex, uint64_t bytes);
 /* Call before the leader proposes. Evicts ahead of need, so that few writes wait and scripts find free memory. */
-void eviction_look_ahead(struct executor *ex);
+void eviction_keep_headroom(struct executor *ex);
 /* Send the report that is due: a sample of the keys that this node's clients have read. It goes to all voters, since
  * any of them may be the next leader. A report that is lost does no harm. */
 void eviction_report_uses(struct executor *ex);

@@ -26,32 +26,32 @@ enum store_readiness indexes_check(struct executor *ex, const struct store_reque
             readiness = store_search_prepare(ex->config.store, &one, in->command != NULL, since);
         }
     }
-    if (indexes_obstacle(readiness) != EXEC_UNDECIDED) {
+    if (indexes_park_reason(readiness) != EXEC_UNDECIDED) {
         ex->reads.await_index = true;
-        executor_turn_again(ex);
+        executor_schedule(ex);
     }
     return readiness;
 }
 
-enum exec_outcome indexes_judge_parked(struct executor *ex, const struct exec_request *read,
+enum exec_outcome indexes_check_parked(struct executor *ex, const struct exec_request *read,
                                        const struct store_request *in)
 {
     return read->outcome == EXEC_QUERY_RUNS || read->outcome == EXEC_INDEX_LAGS
-               ? indexes_obstacle(indexes_prepare(ex, in, read->since))
+               ? indexes_park_reason(indexes_prepare(ex, in, read->since))
                : EXEC_UNDECIDED;
 }
 
-enum exec_outcome indexes_judge_answer(struct executor *ex, struct exec_request *read, const struct store_request *in)
+enum exec_outcome indexes_check_answer(struct executor *ex, struct exec_request *read, const struct store_request *in)
 {
     const uint64_t now = store_search_moment(ex->config.store);
 
     read->since = read->since == 0 || read->since > now ? now : read->since;
-    return indexes_obstacle(indexes_check(ex, in, read->since));
+    return indexes_park_reason(indexes_check(ex, in, read->since));
 }
 
 /* A long query must not piggyback on a later write: inside the entry it could not start over. And writes must not take
  * the memory that an index needs to come back after a restart. */
-enum exec_outcome indexes_judge_at_leader(struct executor *ex, const struct exec_request *request,
+enum exec_outcome indexes_check_at_leader(struct executor *ex, const struct exec_request *request,
                                           const struct store_request *in)
 {
     struct exec_session *s = request->session;
@@ -63,15 +63,15 @@ enum exec_outcome indexes_judge_at_leader(struct executor *ex, const struct exec
     } else if (s->has_long_query) {
         return EXEC_BEHIND;
     } else if (ex->reads.unbuilt_bytes > 0 && !s->is_internal && admission_competes(ex, in, ex->reads.unbuilt_bytes)) {
-        ex->route.wakes_each_turn = true;
+        ex->route.wakes_each_iteration = true;
         return EXEC_INDEX_LAGS;
     }
     const enum store_readiness readiness = indexes_prepare(ex, in, request->since);
     s->has_long_query |= readiness == STORE_QUERY_IS_EARLY;
-    return indexes_obstacle(readiness);
+    return indexes_park_reason(readiness);
 }
 
-void indexes_turn(struct executor *ex)
+void indexes_poll(struct executor *ex)
 {
     if (ex->work.kind == WORK_ENTRY) {
         return;
@@ -80,7 +80,7 @@ void indexes_turn(struct executor *ex)
     ex->reads.has_indexes = store_has_indexes(ex->config.store);
     ex->reads.unbuilt_bytes = store_search_unbuilt_bytes(ex->config.store);
     if (backfill != STORE_BACKFILL_IDLE) {
-        executor_turn_again(ex);
+        executor_schedule(ex);
     }
     if (backfill != STORE_BACKFILL_BUSY && ex->reads.await_index) {
         ex->reads.await_index = false;

@@ -23,8 +23,8 @@ static inline enum store_readiness indexes_prepare(struct executor *ex, const st
     return indexes_concern(in) ? indexes_check(ex, in, since) : STORE_QUERY_READY;
 }
 
-/* Why the request should be parked, or EXEC_UNDECIDED. A query that has not begun goes on to indexes_judge_answer. */
-static inline enum exec_outcome indexes_obstacle(enum store_readiness readiness)
+/* Why the request should be parked, or EXEC_UNDECIDED. A query that has not begun goes on to indexes_check_answer. */
+static inline enum exec_outcome indexes_park_reason(enum store_readiness readiness)
 {
     return readiness == STORE_QUERY_RUNS   ? EXEC_QUERY_RUNS
            : readiness == STORE_QUERY_LAGS ? EXEC_INDEX_LAGS
@@ -32,15 +32,15 @@ static inline enum exec_outcome indexes_obstacle(enum store_readiness readiness)
 }
 
 /* Check a parked read before it is routed again. If released too early, it would be parked and released without end. */
-enum exec_outcome indexes_judge_parked(struct executor *ex, const struct exec_request *read,
+enum exec_outcome indexes_check_parked(struct executor *ex, const struct exec_request *read,
                                        const struct store_request *in);
 /* Check a request at the leader, before it enters a batch as a write or a piggybacked read. */
-enum exec_outcome indexes_judge_at_leader(struct executor *ex, const struct exec_request *request,
+enum exec_outcome indexes_check_at_leader(struct executor *ex, const struct exec_request *request,
                                           const struct store_request *in);
 /* Check a read that uses indexes and could otherwise be executed now. Sets its `since`. */
-enum exec_outcome indexes_judge_answer(struct executor *ex, struct exec_request *read, const struct store_request *in);
+enum exec_outcome indexes_check_answer(struct executor *ex, struct exec_request *read, const struct store_request *in);
 
 /* Once in each loop iteration. */
-void indexes_turn(struct executor *ex);
+void indexes_poll(struct executor *ex);
 
 #endif

@@ -34,14 +34,14 @@ void executor_installed(struct executor *ex, uint64_t index)
     (void)index;
     pending_keys_reset(&ex->local_reads.pending);
     recovery_installed(ex);
-    settlement_installed(ex);
-    exec_content_changed(ex);
+    in_doubt_installed(ex);
+    exec_dataset_changed(ex);
     ex->writes.tick_ms = 0;
 }
 
 /* --- Which reads can be answered here ----------------------------------------------------------------------------- */
 
-enum verdict { NO, NOW, WAIT, REFUSE };
+enum local_read_result { NO, NOW, WAIT, REFUSE };
 
 /* The input and the results of the check whether a read can be answered locally. */
 struct local_read {
@@ -54,7 +54,7 @@ struct local_read {
 };
 
 /* A stale read is allowed if this replica is known to have been up to date within the read's staleness bound. */
-static enum verdict judge_stale(struct executor *ex, struct local_read *read)
+static enum local_read_result check_stale_read(struct executor *ex, struct local_read *read)
 {
     const uint64_t fresh_us = replica_fresh_us(ex->replica);
 
@@ -69,7 +69,8 @@ static enum verdict judge_stale(struct executor *ex, struct local_read *read)
 }
 
 /* True if an entry that is received but not applied may change the result of the read. */
-static bool is_touched(struct executor *ex, const struct local_read *read, uint64_t applied, uint64_t received)
+static bool overlaps_unapplied_write(struct executor *ex, const struct local_read *read, uint64_t applied,
+                                     uint64_t received)
 {
     struct store *store = ex->config.store;
 
@@ -82,7 +83,7 @@ static bool is_touched(struct executor *ex, const struct local_read *read, uint6
     return touched;
 }
 
-static enum verdict judge(struct executor *ex, struct local_read *read)
+static enum local_read_result check_local_read(struct executor *ex, struct local_read *read)
 {
     const uint64_t applied = replica_applied(ex->replica);
     uint64_t received;
@@ -91,7 +92,7 @@ static enum verdict judge(struct executor *ex, struct local_read *read)
         return NO;
     }
     if (read->mode == EXEC_STALE) {
-        return judge_stale(ex, read);
+        return check_stale_read(ex, read);
     }
     if (ex->ownership.is_sharded && sharding_is_locked(ex, read->session, read->in, read->mode)) {
         return NO;
@@ -107,10 +108,10 @@ static enum verdict judge(struct executor *ex, struct local_read *read)
     if (ex->retired || ex->users_are_old || !replica_read_local(ex->replica, &received)) {
         return NO;
     }
-    if (ex->reclaims.is_needed && reclaims_hold_up_read(ex, read->in)) {
+    if (ex->reclaims.is_needed && reclaims_block_read(ex, read->in)) {
         return NO;
     }
-    if (received > applied && is_touched(ex, read, applied, received)) {
+    if (received > applied && overlaps_unapplied_write(ex, read, applied, received)) {
         read->index = received;
         read->counter = &ex->stats.reads_waited;
         return WAIT;
@@ -119,8 +120,8 @@ static enum verdict judge(struct executor *ex, struct local_read *read)
     return NOW;
 }
 
-static bool is_here(const struct executor *ex, const struct exec_session *s, const struct store_request *in,
-                    unsigned *slot)
+static bool owns_keys(const struct executor *ex, const struct exec_session *s, const struct store_request *in,
+                      unsigned *slot)
 {
     *slot = sharding_find_slot(ex, in);
     return (!s->has_declined || PLANT(PLANT_DECLINED_OVERTAKEN)) && *slot != STORE_SEVERAL_SLOTS &&
@@ -128,19 +129,19 @@ static bool is_here(const struct executor *ex, const struct exec_session *s, con
 }
 
 static inline bool answer_now(struct executor *ex, struct exec_session *s, const struct store_command *command,
-                              const struct iovec *argv, unsigned argc, struct store_reply *reply, bool is_look)
+                              const struct iovec *argv, unsigned argc, struct store_reply *reply, bool is_internal_read)
 {
     const struct store_request in = {.command = command, .argv = argv, .argc = argc, .database = s->database};
     struct local_read read = {.session = s, .mode = s->mode, .stale_max_us = s->stale_max_us, .in = &in};
-    const bool judges = ex->ownership.judges;
+    const bool needs_check = ex->ownership.needs_check;
     unsigned slot = STORE_NO_SLOT;
 
-    if (!list_empty(&s->queue) || ex->reads_wait || (judges && !is_here(ex, s, &in, &slot)) ||
-        judge(ex, &read) != NOW || indexes_prepare(ex, &in, 0) != STORE_QUERY_READY ||
-        !read_execute(ex, s, &in, reply, is_look)) {
+    if (!list_empty(&s->queue) || ex->reads_wait || (needs_check && !owns_keys(ex, s, &in, &slot)) ||
+        check_local_read(ex, &read) != NOW || indexes_prepare(ex, &in, 0) != STORE_QUERY_READY ||
+        !read_execute(ex, s, &in, reply, is_internal_read)) {
         return false;
     }
-    if (judges && !is_look) {
+    if (needs_check && !is_internal_read) {
         sharding_count(ex, &in, slot);
     }
     ++*read.counter;
@@ -154,8 +155,8 @@ bool executor_read_local(struct executor *ex, struct exec_session *s, const stru
     return answer_now(ex, s, command, argv, argc, reply, false);
 }
 
-bool executor_look(struct executor *ex, struct exec_session *s, const struct store_command *command,
-                   const struct iovec *argv, unsigned argc, struct store_reply *reply)
+bool executor_read_internal(struct executor *ex, struct exec_session *s, const struct store_command *command,
+                            const struct iovec *argv, unsigned argc, struct store_reply *reply)
 {
     return answer_now(ex, s, command, argv, argc, reply, true);
 }
@@ -194,23 +195,23 @@ bool local_read_submit(struct executor *ex, struct exec_request *request, const 
                               .mode = (enum exec_read_mode)request->mode,
                               .stale_max_us = request->stale_max_us,
                               .in = in};
-    const enum verdict verdict = judge(ex, &read);
+    const enum local_read_result result = check_local_read(ex, &read);
 
-    if (verdict == WAIT && leader_is_quicker(ex, request->session)) {
+    if (result == WAIT && leader_is_quicker(ex, request->session)) {
         ex->stats.reads_diverted++;
         return false;
     }
-    if (verdict == NO || !exec_keep_record(request, in)) {
+    if (result == NO || !exec_keep_record(request, in)) {
         return false;
     }
     *read.counter += request->since == 0; /* a long query comes again */
-    if (verdict == REFUSE) {
+    if (result == REFUSE) {
         queue_refuse(request, ERROR_TOO_STALE);
         return true;
     }
     request->deadline_us = exec_now_us(ex) + (uint64_t)ex->config.election_timeout_ms * 500;
     read_wait(ex, request, EXEC_LOCAL, read.index);
-    if (verdict == WAIT) {
+    if (result == WAIT) {
         replica_pull(ex->replica, request->number);
     }
     return true;
@@ -230,7 +231,7 @@ void local_reads_ask_for_newest(struct executor *ex)
     }
     const uint64_t now_us = exec_now_us(ex);
     if (now_us < l->asked_us + ASK_US) {
-        executor_turn_at(ex, l->asked_us + ASK_US);
+        executor_schedule_at(ex, l->asked_us + ASK_US);
         return;
     }
     l->asked = l->received;

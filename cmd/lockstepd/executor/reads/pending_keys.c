@@ -63,30 +63,30 @@ bool pending_keys_checked(const struct pending_keys *p, uint64_t index)
 }
 
 /* State of the callback that checks each key of a read. */
-struct look {
+struct key_check {
     const struct pending_keys *pending;
     const struct store *store;
     uint64_t applied;
     bool touched; /* an unapplied entry touches one of the keys */
 };
 
-static void look_cb(void *ctx, struct iovec key, unsigned use)
+static void check_key_cb(void *ctx, struct iovec key, unsigned use)
 {
-    struct look *look = ctx;
-    const struct pending_keys *p = look->pending;
-    const uint64_t hash = store_key_hash(look->store, key);
+    struct key_check *check = ctx;
+    const struct pending_keys *p = check->pending;
+    const uint64_t hash = store_key_hash(check->store, key);
 
     (void)use;
-    look->touched = look->touched || p->touched[hash & (PENDING_KEYS_SLOTS - 1)] > look->applied ||
-                    store_key_deadline_ms(look->store, key) <= p->time_ms;
+    check->touched = check->touched || p->touched[hash & (PENDING_KEYS_SLOTS - 1)] > check->applied ||
+                     store_key_deadline_ms(check->store, key) <= p->time_ms;
 }
 
 bool pending_keys_touch(const struct pending_keys *p, const struct store *store, uint64_t applied, uint64_t received,
                         const struct store_request *read)
 {
     const bool all_seen = p->checked_from <= applied + 1 && received <= p->checked_to;
-    struct look look = {.pending = p, .store = store, .applied = applied};
+    struct key_check check = {.pending = p, .store = store, .applied = applied};
 
     return !all_seen || p->touched_all > applied ||
-           !store_command_keys(read->command, read->argv, read->argc, look_cb, &look) || look.touched;
+           !store_command_keys(read->command, read->argv, read->argc, check_key_cb, &check) || check.touched;
 }

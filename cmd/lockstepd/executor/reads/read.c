@@ -33,13 +33,13 @@ static struct exec_request *take_oldest(struct exec_session *s)
     return read;
 }
 
-void reads_to_riders(struct exec_request *write)
+void reads_piggyback(struct exec_request *write)
 {
     struct exec_session *s = write->session;
 
     while (!list_empty(&s->reads)) {
         struct exec_request *read = take_oldest(s);
-        queue_hand_out(read, EXEC_RIDER);
+        queue_hand_out(read, EXEC_PIGGYBACKED);
         s->executor->stats.reads_riding++;
         list_push(&write->link, &read->link);
     }
@@ -116,10 +116,10 @@ static bool is_full(const struct exec_session *s)
     return s->backlog != NULL && !s->detached && s->backlog(s) > EXEC_BACKLOG_BYTES;
 }
 
-enum step { STEP_WAIT, STEP_ANSWER, STEP_PARK, STEP_ASK_LEADER };
+enum read_action { ACTION_WAIT, ACTION_ANSWER, ACTION_PARK, ACTION_ASK_LEADER };
 
 /* Decide what to do with the session's oldest waiting read. */
-static enum step next_step(const struct executor *ex, const struct exec_session *s)
+static enum read_action next_action(const struct executor *ex, const struct exec_session *s)
 {
     const struct exec_request *read = exec_first(&s->reads), *before = queue_unfinished_before(read);
     const bool is_local = read->state == EXEC_LOCAL, is_paused = work_is_paused(&ex->work);
@@ -128,35 +128,35 @@ static enum step next_step(const struct executor *ex, const struct exec_session 
         !is_refused && read->number <= (is_local ? replica_applied(ex->replica) : ex->reads.confirmed);
 
     if (before != NULL) {
-        return before->state == EXEC_PARKED ? STEP_PARK : STEP_WAIT;
+        return before->state == EXEC_PARKED ? ACTION_PARK : ACTION_WAIT;
     }
     if (is_ready && is_full(s)) {
-        return STEP_WAIT;
+        return ACTION_WAIT;
     }
     if (is_ready && !is_paused) {
-        return STEP_ANSWER;
+        return ACTION_ANSWER;
     }
     /* After a pause this node's copy will be readable again: giving up only helps if another node can answer. */
     const uint64_t leader = replica_leader(ex->replica);
     const bool may_give_up = is_local && (!is_paused || (leader != 0 && leader != ex->config.id));
-    return may_give_up && (is_refused || exec_now_us(ex) >= read->deadline_us) ? STEP_ASK_LEADER : STEP_WAIT;
+    return may_give_up && (is_refused || exec_now_us(ex) >= read->deadline_us) ? ACTION_ASK_LEADER : ACTION_WAIT;
 }
 
 /* True: some reads of the session wait no longer, and others still do. Ending the last one may free the session. */
 static bool advance(struct executor *ex, struct exec_session *s)
 {
-    enum step step;
+    enum read_action step;
     bool has_advanced = false;
 
-    while ((step = next_step(ex, s)) != STEP_WAIT) {
+    while ((step = next_action(ex, s)) != ACTION_WAIT) {
         struct exec_request *read = take_oldest(s);
         const bool is_last = list_empty(&s->reads);
-        if (step == STEP_ANSWER) {
+        if (step == ACTION_ANSWER) {
             ex->stats.reads_confirmed += read->state == EXEC_READ;
             read_answer(ex, read);
         } else {
-            read->asks_leader = step == STEP_ASK_LEADER;
-            queue_report(read, step == STEP_PARK ? EXEC_BEHIND : EXEC_NOT_LEADER);
+            read->asks_leader = step == ACTION_ASK_LEADER;
+            queue_report(read, step == ACTION_PARK ? EXEC_BEHIND : EXEC_NOT_LEADER);
         }
         if (is_last || list_empty(&s->reads)) {
             return false;
@@ -207,7 +207,7 @@ bool reads_are_due(const struct executor *ex)
     bool is_due = false;
 
     for (struct list *l = sessions->next; l != sessions && !is_due; l = l->next) {
-        is_due = next_step(ex, LIST_OWNER(l, struct exec_session, reads_link)) != STEP_WAIT;
+        is_due = next_action(ex, LIST_OWNER(l, struct exec_session, reads_link)) != ACTION_WAIT;
     }
     return is_due;
 }
@@ -226,10 +226,10 @@ __attribute__((noinline)) static void execute_with_clock(struct executor *ex, co
 }
 
 bool read_execute(struct executor *ex, struct exec_session *s, const struct store_request *in,
-                  struct store_reply *reply, bool is_look)
+                  struct store_reply *reply, bool is_internal_read)
 {
     struct store *store = ex->config.store;
-    struct meter *meter = is_look ? NULL : ex->config.meter;
+    struct meter *meter = is_internal_read ? NULL : ex->config.meter;
 
     if (meter != NULL) {
         exec_meter_begin(ex, s, in->command, reply);
@@ -254,7 +254,7 @@ bool read_execute(struct executor *ex, struct exec_session *s, const struct stor
     }
     exec_session_saw(s, store_revision(store));
     if (gave_up) {
-        store_read_given_up(store);
+        store_read_aborted(store);
         ex->work.gave_up = false;
     }
     return !gave_up;
@@ -263,7 +263,7 @@ bool read_execute(struct executor *ex, struct exec_session *s, const struct stor
 void read_answer(struct executor *ex, struct exec_request *request)
 {
     if (replica_reads_refused(ex->replica)) {
-        queue_report(request, replica_lacks_content(ex->replica) ? EXEC_NOT_LEADER : EXEC_DISPUTED);
+        queue_report(request, replica_lacks_dataset(ex->replica) ? EXEC_NOT_LEADER : EXEC_DISPUTED);
     } else if (request->session->detached) {
         queue_answered(request, EXEC_EXECUTED);
     } else if (ex->work.kind == WORK_ENTRY) { /* a piggybacked read: the entry is being applied right now */
@@ -284,11 +284,11 @@ void read_answer_now(struct executor *ex, struct exec_request *request)
     if (!exec_is_permitted(request, in)) {
         return;
     }
-    if (ex->ownership.judges && !ownership_allow_read(ex, in)) {
+    if (ex->ownership.needs_check && !ownership_allow_read(ex, in)) {
         queue_refuse(request, ERROR_GIVING);
         return;
     }
-    if (ex->ownership.judges && !sharding_allow_read(ex, in, sharding_slot_of(ex, request, in))) {
+    if (ex->ownership.needs_check && !sharding_allow_read(ex, in, sharding_slot_of(ex, request, in))) {
         ownership_slot_closed(request);
         return;
     }
@@ -301,15 +301,15 @@ void read_answer_now(struct executor *ex, struct exec_request *request)
         queue_refuse(request, ERROR_TOO_STALE);
         return;
     }
-    enum exec_outcome obstacle = indexes_concern(in) ? indexes_judge_answer(ex, request, in) : EXEC_UNDECIDED;
+    enum exec_outcome obstacle = indexes_concern(in) ? indexes_check_answer(ex, request, in) : EXEC_UNDECIDED;
     if (obstacle == EXEC_UNDECIDED && ex->reclaims.is_needed) {
-        obstacle = reclaims_judge_answer(ex, request, in);
+        obstacle = reclaims_check_answer(ex, request, in);
     }
     if (obstacle != EXEC_UNDECIDED) {
         queue_report(request, obstacle);
         return;
     }
-    if (ex->ownership.judges && sharding_is_partial(ex, request->session, in)) {
+    if (ex->ownership.needs_check && sharding_is_partial(ex, request->session, in)) {
         queue_refuse(request, ERROR_TRYAGAIN);
         return;
     }
@@ -317,7 +317,8 @@ void read_answer_now(struct executor *ex, struct exec_request *request)
     ex->work.request = request;
     ex->work.shed.sink = reply;
     store_search_set_since(ex->config.store, request->since);
-    (void)read_execute(ex, request->session, in, reply, request->is_look); /* if given up, nobody takes the rest */
+    (void)read_execute(ex, request->session, in, reply,
+                       request->is_internal_read); /* if given up, nobody takes the rest */
     store_search_set_since(ex->config.store, 0);
     shed_end(ex, &ex->work.shed, request);
     ex->work.request = NULL;

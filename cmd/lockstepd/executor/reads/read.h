@@ -27,7 +27,7 @@ void read_submit(struct executor *ex, struct exec_request *request, const struct
 /* Queue a read, which must have a record, in `state` until the confirmation round or log index `number`. */
 void read_wait(struct executor *ex, struct exec_request *request, enum exec_state state, uint64_t number);
 /* Call after adding `write` to a batch: the waiting reads of its session are piggybacked in front of it. */
-void reads_to_riders(struct exec_request *write);
+void reads_piggyback(struct exec_request *write);
 /* Answer the waiting reads that are ready. */
 void reads_answer(struct executor *ex);
 /* True if reads_answer has work to do. */
@@ -37,10 +37,10 @@ void reads_confirm(struct executor *ex);
 /* Report `outcome` for the reads in `state`. Confirmed reads of this node's clients stay, unless the node stops. */
 void reads_give_back(struct executor *ex, enum exec_state state, enum exec_outcome outcome);
 
-/* Execute a read on the store as it is now. `is_look`: exec_request.is_look. False: the read was given up, and its
- * reply is incomplete. */
+/* Execute a read on the store as it is now. `is_internal_read`: exec_request.is_internal_read. False: the read was
+ * given up, and its reply is incomplete. */
 bool read_execute(struct executor *ex, struct exec_session *session, const struct store_request *in,
-                  struct store_reply *reply, bool is_look);
+                  struct store_reply *reply, bool is_internal_read);
 /* Answer a read that has waited. */
 void read_answer(struct executor *ex, struct exec_request *request);
 /* The last part of read_answer, which may pause. */

@@ -16,7 +16,7 @@ const char *read_mode_name(enum exec_read_mode mode)
 }
 
 /* True if the argument is meant as a number, valid or not. */
-static bool looks_numeric(struct iovec word)
+static bool is_meant_as_number(struct iovec word)
 {
     const char *c = word.iov_base;
 
@@ -51,7 +51,7 @@ unsigned read_mode_parse(const struct iovec *argv, unsigned argc, struct read_mo
             mode->token = argv[1];
             return 2;
         }
-        if (i == EXEC_LINEARIZABLE || argc < 2 || !looks_numeric(argv[1])) {
+        if (i == EXEC_LINEARIZABLE || argc < 2 || !is_meant_as_number(argv[1])) {
             return 1;
         }
         return take_number(argv[1], mode, error) ? 2 : 0;

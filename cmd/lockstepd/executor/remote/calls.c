@@ -4,7 +4,7 @@
 #include "store/reply_record.h"
 
 /* A name and a subcommand are enough to count a call. */
-#define NAME_WORDS 2u
+#define NAME_ARGS 2u
 #define NAME_BYTES_MAX 64u
 #define RELAYED_BYTES_MAX ((size_t)256 * 1024) /* of the words in a report through a tunnel */
 
@@ -35,7 +35,7 @@ void calls_report(const struct exec_session *s, const struct exec_request *reque
                   const struct iovec *argv, unsigned argc)
 {
     const bool is_single = !call.is_scripted && (request == NULL || request->command != NULL);
-    const bool is_shown = call.is_scripted ? (s->wants & WIRE_WANTS_WORDS) != 0 : call.ns > 0;
+    const bool is_shown = call.is_scripted ? (s->wants & WIRE_WANTS_ARGS) != 0 : call.ns > 0;
 
     if (is_single && call.ns == 0) {
         return;
@@ -43,7 +43,7 @@ void calls_report(const struct exec_session *s, const struct exec_request *reque
     if (is_single && s->is_proxy) {
         argc = 0; /* its node has the words */
     } else if (!is_shown || !fits(argv, argc, s->is_proxy ? WIRE_FRAME_BYTES : RELAYED_BYTES_MAX)) {
-        argc = argc >= NAME_WORDS && fits(argv, NAME_WORDS, NAME_BYTES_MAX) ? NAME_WORDS : 1;
+        argc = argc >= NAME_ARGS && fits(argv, NAME_ARGS, NAME_BYTES_MAX) ? NAME_ARGS : 1;
         call.is_cut = true;
     }
     if (s->is_proxy) {
@@ -84,7 +84,7 @@ unsigned calls_wanted(const struct exec_session *s, const struct store_request *
     }
     const bool may_script = in->command == NULL || (in->command->flags & (COMMAND_SCRIPT | COMMAND_GUARD)) != 0;
     const bool shown = may_script && node != NULL && node->is_monitored(node->ctx);
-    return (timed ? WIRE_WANTS_TIMES : 0u) | (shown ? WIRE_WANTS_WORDS : 0u);
+    return (timed ? WIRE_WANTS_TIMES : 0u) | (shown ? WIRE_WANTS_ARGS : 0u);
 }
 
 /* A call that another node has executed. `request` may be NULL unless the session reports. */
@@ -127,12 +127,12 @@ static void count_single(struct executor *ex, const struct exec_request *request
     }
 }
 
-static void take_words(const struct exec_session *s, const struct exec_request *request, const struct wire_call *call)
+static void take_args(const struct exec_session *s, const struct exec_request *request, const struct wire_call *call)
 {
-    struct iovec few[NAME_WORDS], *argv = call->argc <= NAME_WORDS ? few : malloc(call->argc * sizeof *argv);
+    struct iovec few[NAME_ARGS], *argv = call->argc <= NAME_ARGS ? few : malloc(call->argc * sizeof *argv);
 
     if (argv != NULL) {
-        wire_call_words(call, argv);
+        wire_call_args(call, argv);
         take_call(s, request, call, argv, call->argc);
     }
     if (argv != few) {
@@ -150,7 +150,7 @@ bool calls_receive(struct executor *ex, uint64_t from, struct wire_reader *reade
             continue;
         }
         if (call.argc > 0) {
-            take_words(request->session, request, &call);
+            take_args(request->session, request, &call);
         } else if (request->command != NULL && !request->is_counted) {
             count_single(ex, request, &call);
         }
@@ -159,8 +159,8 @@ bool calls_receive(struct executor *ex, uint64_t from, struct wire_reader *reade
     return wire_is_complete(reader);
 }
 
-bool calls_need_words(const struct exec_session *s, const struct store_command *command, size_t request_bytes,
-                      size_t reply_bytes)
+bool calls_need_args(const struct exec_session *s, const struct store_command *command, size_t request_bytes,
+                     size_t reply_bytes)
 {
     const struct meter *meter = s->executor->config.meter;
 
@@ -198,7 +198,7 @@ void calls_answered(struct executor *ex, const struct exec_request *request, con
     if (!exec_is_metered(ex, request) || in.command == NULL || request->session->reports) {
         return;
     }
-    if (calls_need_words(request->session, in.command, request->record->len, reply->len) &&
+    if (calls_need_args(request->session, in.command, request->record->len, reply->len) &&
         store_request_read(reader, request->record->bytes)) {
         in = reader->request;
         weigh(request->session, &in, reply->len);
@@ -214,7 +214,7 @@ void calls_answered(struct executor *ex, const struct exec_request *request, con
 void calls_relay(struct exec_session *s, unsigned wants)
 {
     s->reports = true;
-    s->wants = (uint8_t)(wants | (list_empty(&s->queue) ? 0 : s->wants & WIRE_WANTS_WORDS));
+    s->wants = (uint8_t)(wants | (list_empty(&s->queue) ? 0 : s->wants & WIRE_WANTS_ARGS));
 }
 
 bool calls_take_report(struct exec_session *s, struct iovec report)
@@ -223,7 +223,7 @@ bool calls_take_report(struct exec_session *s, struct iovec report)
     const bool is_valid = wire_read_call(report, &call) && call.argc > 0;
 
     if (is_valid && s->executor->config.meter != NULL) {
-        take_words(s, NULL, &call);
+        take_args(s, NULL, &call);
     }
     return is_valid;
 }

@@ -33,10 +33,10 @@ void calls_answered(struct executor *ex, const struct exec_request *request, con
 void calls_relay(struct exec_session *session, unsigned wants);
 /* Count such a report for the client's session. False: malformed. */
 bool calls_take_report(struct exec_session *session, struct iovec report);
-/* Count a single command by its reply, which is RESP. Its arguments may be missing unless calls_need_words. */
+/* Count a single command by its reply, which is RESP. Its arguments may be missing unless calls_need_args. */
 void calls_take_reply(struct exec_session *session, const struct store_request *input, enum exec_outcome outcome,
                       struct iovec reply);
-bool calls_need_words(const struct exec_session *session, const struct store_command *command, size_t request_bytes,
-                      size_t reply_bytes);
+bool calls_need_args(const struct exec_session *session, const struct store_command *command, size_t request_bytes,
+                     size_t reply_bytes);
 
 #endif

@@ -154,7 +154,7 @@ void forward_submit(struct executor *ex, struct exec_request *request, const str
 }
 
 /* An empty transaction, whose reply nobody waits for. */
-void forward_fence(struct executor *ex, uint64_t leader)
+void forward_barrier(struct executor *ex, uint64_t leader)
 {
     struct forward *f = &ex->forward;
     struct store_record *record = store_record_new(&(struct store_request){.command = NULL});
@@ -164,7 +164,7 @@ void forward_fence(struct executor *ex, uint64_t leader)
                                          0};
         choose_frame(ex, &route, record->len);
         wire_request_append(&f->frame, &(struct wire_request){.number = recovery_next_number(&ex->recovery),
-                                                              .session = f->fences,
+                                                              .session = f->barrier_session,
                                                               .proto = 2,
                                                               .form = WIRE_RECORD,
                                                               .bytes = record->bytes,
@@ -229,7 +229,7 @@ static void answered(struct executor *ex, struct exec_request *request, const st
     }
     calls_answered(ex, request, reply);
     give_reply(request, reply);
-    stops_look_at(ex, s);
+    stops_check_backlog(ex, s);
     queue_answered(request, reply->outcome);
 }
 
@@ -306,14 +306,14 @@ void forward_peer_works(struct executor *ex, uint64_t peer)
 static bool is_late(const struct executor *ex, const struct exec_request *request, uint64_t now_us)
 {
     const struct exec_session *s = request->session;
-    const uint64_t patience_us = (uint64_t)ex->config.forward_timeout_ms * 1000;
+    const uint64_t parked_until_us = (uint64_t)ex->config.forward_timeout_ms * 1000;
     const uint64_t awaited = is_numbered(request->number) ? route_leader(ex) : s->route.node;
 
     if (now_us < request->deadline_us ||
-        (ex->forward.busy_peer == awaited && now_us < ex->forward.busy_us + patience_us)) {
+        (ex->forward.busy_peer == awaited && now_us < ex->forward.busy_us + parked_until_us)) {
         return false;
     }
-    return !is_at_leader(ex, request) || (!stops_apply_to(s) && now_us >= s->alive_us + patience_us);
+    return !is_at_leader(ex, request) || (!stops_apply_to(s) && now_us >= s->alive_us + parked_until_us);
 }
 
 static void check_deadlines(struct executor *ex, const struct ring *ring, uint64_t now_us)
@@ -385,12 +385,12 @@ void forward_leader_changed(struct executor *ex)
     recovery_doubt(ex);
 }
 
-void forward_turn_end(struct executor *ex)
+void forward_iteration_end(struct executor *ex)
 {
     struct forward *f = &ex->forward;
 
     send_frame(ex);
-    stops_turn_end(ex);
+    stops_iteration_end(ex);
     if (ring_is_empty(&f->plain) && ring_is_empty(&ex->recovery.open)) {
         return;
     }
@@ -400,7 +400,7 @@ void forward_turn_end(struct executor *ex)
         check_deadlines(ex, &f->plain, now_us);
         check_deadlines(ex, &ex->recovery.open, now_us);
     }
-    executor_turn_at(ex, f->check_us);
+    executor_schedule_at(ex, f->check_us);
 }
 
 void forward_stop(struct executor *ex)
@@ -423,7 +423,7 @@ void forward_init(struct executor *ex)
     struct env *env = ex->config.env;
 
     f->next = (env->ops->random(env) >> 2) + 1;
-    f->fences = ++ex->next_session_id;
+    f->barrier_session = ++ex->next_session_id;
     resp_buffer_init(&f->frame);
 }
 

@@ -24,7 +24,7 @@ struct forward {
     uint64_t replied_us;                  /* when the last frame of replies came */
     uint64_t busy_peer, busy_us;          /* the node that said last that it works on something long, and when */
     uint64_t check_us;                    /* when deadlines are checked next */
-    uint64_t fences;                      /* the pseudo session id under which barriers are sent (recovery.h) */
+    uint64_t barrier_session;             /* the pseudo session id under which barriers are sent (recovery.h) */
 };
 
 void forward_init(struct executor *ex);
@@ -42,7 +42,7 @@ struct exec_request *forward_find(struct executor *ex, uint64_t peer, uint64_t n
 void forward_replies_lost(struct executor *ex, uint64_t peer);
 void forward_leader_changed(struct executor *ex);
 /* Time out overdue requests, and send those that were submitted in this loop iteration. */
-void forward_turn_end(struct executor *ex);
+void forward_iteration_end(struct executor *ex);
 /* Give up all requests. */
 void forward_stop(struct executor *ex);
 
@@ -50,6 +50,6 @@ void forward_stop(struct executor *ex);
 void forward_remove(struct executor *ex, const struct exec_request *request);
 /* Route the reads again that a former leader has. */
 void forward_take_back_reads(struct executor *ex);
-void forward_fence(struct executor *ex, uint64_t leader);
+void forward_barrier(struct executor *ex, uint64_t leader);
 
 #endif

@@ -2,8 +2,8 @@
 
 #include "cmd/lockstepd/executor/internal.h"
 
-#define TELL_LEVEL 8u /* the feature level from which on all nodes know the frame */
-#define TELLS_PER_TIMEOUT 4u
+#define NOTICE_LEVEL 8u /* the feature level from which on all nodes know the frame */
+#define NOTICES_PER_TIMEOUT 4u
 #define KIND_BITS 2u /* of the frame's subject; the others are milliseconds */
 
 static uint64_t timeout_us(const struct executor *ex)
@@ -11,7 +11,7 @@ static uint64_t timeout_us(const struct executor *ex)
     return (uint64_t)ex->config.election_timeout_ms * 1000;
 }
 
-static void tell_members(struct executor *ex, uint64_t subject)
+static void notify_members(struct executor *ex, uint64_t subject)
 {
     struct replica_info info;
 
@@ -23,22 +23,22 @@ static void tell_members(struct executor *ex, uint64_t subject)
     }
 }
 
-void long_script_tell(struct executor *ex)
+void long_script_notify(struct executor *ex)
 {
     struct long_script *l = &ex->long_script;
     uint64_t since_us;
     const enum exec_script kind = scripts_running(ex, &since_us);
 
-    if ((kind == EXEC_NO_SCRIPT && l->told_since_us == 0) || replica_feature_level(ex->replica) < TELL_LEVEL) {
+    if ((kind == EXEC_NO_SCRIPT && l->notified_since_us == 0) || replica_feature_level(ex->replica) < NOTICE_LEVEL) {
         return;
     }
     const uint64_t now_us = exec_now_us(ex);
-    if (since_us == l->told_since_us && now_us < l->told_us + timeout_us(ex) / TELLS_PER_TIMEOUT) {
+    if (since_us == l->notified_since_us && now_us < l->notified_us + timeout_us(ex) / NOTICES_PER_TIMEOUT) {
         return;
     }
-    l->told_since_us = since_us;
-    l->told_us = now_us;
-    tell_members(ex, kind == EXEC_NO_SCRIPT ? 0 : (now_us - since_us) / 1000 << KIND_BITS | kind);
+    l->notified_since_us = since_us;
+    l->notified_us = now_us;
+    notify_members(ex, kind == EXEC_NO_SCRIPT ? 0 : (now_us - since_us) / 1000 << KIND_BITS | kind);
 }
 
 bool long_script_receive(struct executor *ex, uint64_t from, const struct wire_reader *reader)
@@ -51,7 +51,7 @@ bool long_script_receive(struct executor *ex, uint64_t from, const struct wire_r
     }
     l->kind = (enum exec_script)kind;
     l->leader = from;
-    l->heard_us = exec_now_us(ex);
+    l->received_us = exec_now_us(ex);
     l->ran_ms = reader->subject >> KIND_BITS;
     return true;
 }
@@ -68,6 +68,6 @@ enum exec_script executor_long_script(const struct executor *ex, uint64_t ms)
     if (l->kind == EXEC_NO_SCRIPT || l->leader != route_leader(ex)) {
         return EXEC_NO_SCRIPT;
     }
-    const uint64_t age_us = exec_now_us(ex) - l->heard_us;
+    const uint64_t age_us = exec_now_us(ex) - l->received_us;
     return age_us < timeout_us(ex) && l->ran_ms + age_us / 1000 >= ms ? l->kind : EXEC_NO_SCRIPT;
 }

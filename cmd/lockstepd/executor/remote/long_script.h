@@ -8,15 +8,15 @@
 
 struct long_script {
     /* At the leader. */
-    uint64_t told_since_us; /* start of the script that the others were notified of; 0: none */
-    uint64_t told_us;
+    uint64_t notified_since_us; /* start of the script that the others were notified of; 0: none */
+    uint64_t notified_us;
     /* At the others. */
     enum exec_script kind;
-    uint64_t leader, heard_us, ran_ms;
+    uint64_t leader, received_us, ran_ms;
 };
 
 /* Send the notifications that are due. Call it before sending replies: a client with its reply must not get -BUSY. */
-void long_script_tell(struct executor *ex);
+void long_script_notify(struct executor *ex);
 /* Handle such a notification. False: it is malformed. */
 bool long_script_receive(struct executor *ex, uint64_t from, const struct wire_reader *reader);
 

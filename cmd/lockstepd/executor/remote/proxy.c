@@ -81,7 +81,7 @@ static struct proxy *proxy_get(struct executor *ex, struct reply_queue *out, uin
     if (p != NULL) {
         return p;
     }
-    p = spares_get(&ex->proxies.spare_sessions, sizeof *p);
+    p = block_pool_get(&ex->proxies.spare_sessions, sizeof *p);
     if (p != NULL) {
         *p = (struct proxy){.remote_id = id, .out = out, .item = SIZE_MAX};
         exec_session_init(ex, &p->session);
@@ -101,7 +101,7 @@ static void proxy_free(struct proxy *p)
 
     p->out->sessions--;
     buckets_remove(&proxies->sessions, &p->place);
-    spares_put(&proxies->spare_sessions, p);
+    block_pool_put(&proxies->spare_sessions, p);
 }
 
 static void free_if_idle(struct proxy *p)
@@ -111,14 +111,14 @@ static void free_if_idle(struct proxy *p)
     }
 }
 
-void proxy_hold_back(struct exec_session *session)
+void proxy_decline_later(struct exec_session *session)
 {
     assert(session->is_proxy);
     session->has_declined = true;
     list_move(&session->executor->proxies.holding, &((struct proxy *)session)->holding);
 }
 
-static void end_holding(struct proxy *p)
+static void end_declining(struct proxy *p)
 {
     list_remove(&p->holding);
     free_if_idle(p);
@@ -129,7 +129,7 @@ void proxies_parked(struct executor *ex, uint64_t peer, uint64_t session)
     struct proxy *p = proxy_find(&ex->proxies, peer, session);
 
     if (p != NULL) {
-        end_holding(p);
+        end_declining(p);
     }
 }
 
@@ -220,7 +220,7 @@ static void replace_reply(struct proxy *p, struct exec_request *request)
     frame->failed = frame->full = false;
     frame->max = 0;
     wire_reply_clear(frame, p->item);
-    resp_buffer_cut(frame, frame->len);
+    resp_buffer_truncate(frame, frame->len);
     if (request->reads_reply) {
         reply_record_clear(&p->record);
         p->record.reply.ops->error(&p->record.reply, text, strlen(text));
@@ -304,7 +304,7 @@ static void end_cb(struct exec_request *request)
     if (p->item != SIZE_MAX) {
         reply_end(ex, p, (struct proxy_request *)request, is_timed ? &phases : NULL);
     }
-    spares_put(&ex->proxies.spare_requests, request);
+    block_pool_put(&ex->proxies.spare_requests, request);
     free_if_idle(p);
 }
 
@@ -335,8 +335,8 @@ static const uint8_t *record_of(const struct wire_request *wire, struct store_re
     return *old != NULL ? (*old)->bytes : NULL;
 }
 
-static enum exec_outcome judge_user(const struct executor *ex, const struct proxy_request *q,
-                                    const struct store_request *in)
+static enum exec_outcome check_user_rules(const struct executor *ex, const struct proxy_request *q,
+                                          const struct store_request *in)
 {
     const struct exec_user *user = &q->request.user;
     const bool can_retry = q->route.node_session != 0; /* other nodes name a user for its scripts only */
@@ -353,20 +353,20 @@ static enum exec_outcome judge_user(const struct executor *ex, const struct prox
 
 /* A request in the coordinator's backlog would lose its position with each move of any slot, if it went back to its
  * node. So this node judges its keys alone, until a request of the session does go back. */
-static enum exec_outcome judge_ownership(struct executor *ex, struct proxy_request *q, const struct store_request *in)
+static enum exec_outcome check_ownership(struct executor *ex, struct proxy_request *q, const struct store_request *in)
 {
     struct proxy *p = (struct proxy *)q->request.session;
     const bool judges_alone = q->has_agreed && p->busy_due_us != 0 && !p->is_outdated && ex->ownership.is_sharded &&
                               ownership_allow_read(ex, in);
     const enum exec_outcome outcome =
-        ownership_judge_forwarded(ex, &q->request, in, judges_alone ? ex->ownership.digest : q->route.prefixes);
+        ownership_check_forwarded(ex, &q->request, in, judges_alone ? ex->ownership.digest : q->route.prefixes);
 
     q->has_agreed = q->has_agreed || outcome == EXEC_UNDECIDED;
     p->is_outdated = p->is_outdated || outcome == EXEC_OTHER_PREFIXES;
     return outcome;
 }
 
-enum exec_outcome proxy_judge(struct executor *ex, struct exec_request *request, const struct store_request *in,
+enum exec_outcome proxy_check(struct executor *ex, struct exec_request *request, const struct store_request *in,
                               const struct exec_route *route)
 {
     struct proxy_request *q = (struct proxy_request *)request;
@@ -393,8 +393,8 @@ enum exec_outcome proxy_judge(struct executor *ex, struct exec_request *request,
         return EXEC_NOT_READY;
     }
     const enum exec_outcome outcome =
-        ex->ownership.judges || q->route.prefixes != 0 ? judge_ownership(ex, q, in) : EXEC_UNDECIDED;
-    return outcome == EXEC_UNDECIDED ? judge_user(ex, q, in) : outcome;
+        ex->ownership.needs_check || q->route.prefixes != 0 ? check_ownership(ex, q, in) : EXEC_UNDECIDED;
+    return outcome == EXEC_UNDECIDED ? check_user_rules(ex, q, in) : outcome;
 }
 
 uint64_t proxy_arrival_us(const struct exec_request *request)
@@ -428,7 +428,7 @@ static void execute(struct executor *ex, const struct arrival *frame, const stru
                     const struct store_request *in)
 {
     static const struct exec_request_ops ops = {.begin = begin_cb, .pause = pause_cb, .go_on = go_on_cb, .end = end_cb};
-    struct proxy_request *q = frame->out != NULL ? spares_get(&ex->proxies.spare_requests, sizeof *q) : NULL;
+    struct proxy_request *q = frame->out != NULL ? block_pool_get(&ex->proxies.spare_requests, sizeof *q) : NULL;
     struct proxy *p = q != NULL ? proxy_get(ex, frame->out, wire->session) : NULL;
 
     if (p == NULL) { /* no answer: the other node gives the request up at its deadline */
@@ -451,7 +451,7 @@ static void execute(struct executor *ex, const struct arrival *frame, const stru
     p->session.user = wire->user;
     p->session.reports = q->route.node_session != 0;
     p->session.wants =
-        (uint8_t)(q->route.wants | (list_empty(&p->session.queue) ? 0 : p->session.wants & WIRE_WANTS_WORDS));
+        (uint8_t)(q->route.wants | (list_empty(&p->session.queue) ? 0 : p->session.wants & WIRE_WANTS_ARGS));
     queue_add(&p->session, &q->request, in->command);
     if (q->route.node_session != 0 && exec_is_logged(&q->request)) {
         p->session.node_session = q->route.node_session;
@@ -521,7 +521,7 @@ void proxies_go(struct executor *ex, uint64_t peer)
         struct proxy *p = LIST_OWNER(l, struct proxy, holding);
         next = l->next;
         if (p->session.peer == peer) {
-            end_holding(p);
+            end_declining(p);
         }
     }
 }
@@ -544,7 +544,7 @@ void proxies_frame_arriving(struct executor *ex, uint64_t peer)
 }
 
 /* A script or a large command takes long: the nodes that wait for replies must not give up. */
-static void tell_busy(struct executor *ex)
+static void notify_busy(struct executor *ex)
 {
     struct proxies *proxies = &ex->proxies;
 
@@ -569,19 +569,19 @@ static void tell_busy(struct executor *ex)
 
 void proxies_flush(struct executor *ex)
 {
-    tell_busy(ex);
-    long_script_tell(ex);
+    notify_busy(ex);
+    long_script_notify(ex);
     for (unsigned i = 0; i < ex->proxies.n_replies; i++) {
         reply_queue_flush(&ex->proxies.replies[i], &ex->config);
     }
 }
 
-bool proxies_have_room(const struct executor *ex)
+bool proxies_can_send(const struct executor *ex)
 {
     bool has_room = false;
 
     for (unsigned i = 0; i < ex->proxies.n_replies; i++) {
-        has_room = has_room || reply_queue_has_room(&ex->proxies.replies[i], &ex->config);
+        has_room = has_room || reply_queue_can_send(&ex->proxies.replies[i], &ex->config);
     }
     return has_room;
 }
@@ -608,6 +608,6 @@ void proxies_fini(struct executor *ex)
     }
     store_request_reader_fini(&ex->proxies.reader);
     resp_buffer_fini(&ex->proxies.report);
-    spares_fini(&ex->proxies.spare_sessions);
-    spares_fini(&ex->proxies.spare_requests);
+    block_pool_fini(&ex->proxies.spare_sessions);
+    block_pool_fini(&ex->proxies.spare_requests);
 }

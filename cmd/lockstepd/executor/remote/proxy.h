@@ -11,7 +11,7 @@
 #include "cmd/lockstepd/executor/remote/reply_queue.h"
 #include "cmd/lockstepd/executor/remote/wire.h"
 #include "cmd/lockstepd/util/buckets.h"
-#include "cmd/lockstepd/util/spares.h"
+#include "cmd/lockstepd/util/block_pool.h"
 
 /* The maximum number of members of a cluster, and the same number of former members whose requests are still
  * unfinished. */
@@ -21,8 +21,8 @@ struct proxies {
     struct buckets sessions; /* struct proxy, by node and session */
     struct reply_queue replies[PROXY_PEERS_MAX];
     unsigned n_replies;
-    struct list holding; /* proxies between proxy_hold_back and proxies_parked */
-    struct spares spare_sessions, spare_requests;
+    struct list holding; /* proxies between proxy_decline_later and proxies_parked */
+    struct block_pool spare_sessions, spare_requests;
     uint64_t busy_us;                   /* when this node became busy, or last reported that; 0: it is not */
     struct store_request_reader reader; /* scratch for requests as they arrive */
     struct resp_buffer report;          /* scratch for calls.c */
@@ -33,7 +33,7 @@ void proxies_fini(struct executor *ex);
 /* Execute the requests of a frame. False: malformed. */
 bool proxies_receive_requests(struct executor *ex, uint64_t from, struct wire_reader *reader);
 /* Returns why this node can't execute a proxy's request now, or EXEC_UNDECIDED. */
-enum exec_outcome proxy_judge(struct executor *ex, struct exec_request *request, const struct store_request *input,
+enum exec_outcome proxy_check(struct executor *ex, struct exec_request *request, const struct store_request *input,
                               const struct exec_route *route);
 uint64_t proxy_arrival_us(const struct exec_request *request);
 /* While a proxy's request waits for another shard, keep its node from timing out. Returns when to call again. */
@@ -42,7 +42,7 @@ uint64_t proxy_await_shard(const struct exec_request *request, uint64_t now_us);
 void proxy_report(const struct exec_request *request, struct wire_call call, const struct iovec *argv, unsigned argc);
 /* Call when a request of this proxy is returned to its node. Later requests, which may be in flight, are returned too,
  * until that node reports that it has parked the session, or its link is reset. */
-void proxy_hold_back(struct exec_session *session);
+void proxy_decline_later(struct exec_session *session);
 void proxies_parked(struct executor *ex, uint64_t peer, uint64_t session);
 /* Handle a STOP or GO for a session of `peer` (stops.h). */
 void proxies_stop(struct executor *ex, uint64_t peer, uint64_t session, bool stop);
@@ -55,7 +55,7 @@ void proxies_frame_arriving(struct executor *ex, uint64_t peer);
 /* Send the replies that were given. */
 void proxies_flush(struct executor *ex);
 /* True if replies wait for a link that can take them now. */
-bool proxies_have_room(const struct executor *ex);
+bool proxies_can_send(const struct executor *ex);
 /* The size of all replies that wait for a link. */
 uint64_t proxies_reply_bytes(const struct executor *ex);
 

@@ -5,7 +5,7 @@
 #include "cmd/lockstepd/executor/internal.h"
 #include "consensus/plant.h"
 #include "store/reply_record.h"
-#include "store/stamps.h"
+#include "store/request_ids.h"
 
 void recovery_init(struct executor *ex)
 {
@@ -72,7 +72,7 @@ void recovery_doubt(struct executor *ex)
         }
     }
     r->floor = r->next;
-    r->fenced_us = 0;
+    r->barrier_us = 0;
     if (!recovery_has_doubts(r) || PLANT(PLANT_RETRY_UNFENCED)) {
         end_doubts(ex);
     }
@@ -84,7 +84,7 @@ static bool has_applied_all(const struct executor *ex)
     return replica_is_leader(ex->replica) && replica_term(ex->replica) > ex->recovery.newest_term;
 }
 
-void recovery_turn_end(struct executor *ex)
+void recovery_iteration_end(struct executor *ex)
 {
     struct recovery *r = &ex->recovery;
 
@@ -92,12 +92,12 @@ void recovery_turn_end(struct executor *ex)
         return;
     }
     const uint64_t leader = route_leader(ex), now_us = exec_now_us(ex);
-    const uint64_t again_us = r->fenced_us + (uint64_t)ex->config.election_timeout_ms * 1000; /* it may be refused */
+    const uint64_t again_us = r->barrier_us + (uint64_t)ex->config.election_timeout_ms * 1000; /* it may be refused */
     if (has_applied_all(ex)) {
         end_doubts(ex);
-    } else if (leader != 0 && leader != ex->config.id && (r->fenced_us == 0 || now_us >= again_us)) {
-        r->fenced_us = now_us;
-        forward_fence(ex, leader);
+    } else if (leader != 0 && leader != ex->config.id && (r->barrier_us == 0 || now_us >= again_us)) {
+        r->barrier_us = now_us;
+        forward_barrier(ex, leader);
     }
 }
 
@@ -127,21 +127,21 @@ static void claim_reads(struct executor *ex, const struct exec_request *write, u
         if (read->state == EXEC_REMOTE) {
             forward_remove(ex, read);
         }
-        queue_hand_out(read, EXEC_RIDER);
-        read->is_look = read->is_look || read->is_counted;
+        queue_hand_out(read, EXEC_PIGGYBACKED);
+        read->is_internal_read = read->is_internal_read || read->is_counted;
         read->number = record;
         list_push(before, &read->link);
         before = &read->link;
     }
 }
 
-static void claim(struct executor *ex, struct exec_request *write, const struct store_stamp *stamp,
+static void claim(struct executor *ex, struct exec_request *write, const struct store_request_id *stamp,
                   struct list *claimed)
 {
     const uint32_t record = stamp->record + (uint32_t)(write->number - stamp->number);
 
     write->clears = stamp->notes;
-    if (stamp->kind == STORE_STAMP_REPLY_LOST || replica_reads_refused(ex->replica)) {
+    if (stamp->kind == STORE_REQUEST_ID_REPLY_LOST || replica_reads_refused(ex->replica)) {
         write->may_be_executed = true; /* only the leader has a reply that can be trusted */
         return;
     }
@@ -150,7 +150,7 @@ static void claim(struct executor *ex, struct exec_request *write, const struct 
     queue_hand_out(write, EXEC_WRITE);
     write->may_be_executed = false;
     write->number = record;
-    write->is_answered = stamp->kind == STORE_STAMP_REPLY;
+    write->is_answered = stamp->kind == STORE_REQUEST_ID_REPLY;
     if (write->is_answered) { /* others are counted when they are applied */
         const struct iovec reply = stamp->reply;
         calls_answered(
@@ -168,11 +168,11 @@ static void claim(struct executor *ex, struct exec_request *write, const struct 
 void recovery_claim(struct executor *ex, const void *data, size_t len, struct list *claimed)
 {
     const struct recovery *r = &ex->recovery;
-    struct store_stamp_reader reader;
-    struct store_stamp stamp;
+    struct store_request_id_reader reader;
+    struct store_request_id stamp;
 
-    store_stamp_reader_init(&reader, data, len);
-    while (!ring_is_empty(&r->open) && store_stamp_next(&reader, &stamp) && !PLANT(PLANT_TAKEN_TWICE)) {
+    store_request_id_reader_init(&reader, data, len);
+    while (!ring_is_empty(&r->open) && store_request_id_next(&reader, &stamp) && !PLANT(PLANT_TAKEN_TWICE)) {
         for (uint32_t i = 0; stamp.session == r->session && i < stamp.count; i++) {
             struct exec_request *write = ring_get(&r->open, stamp.number + i);
             if (write != NULL) {
@@ -185,12 +185,12 @@ void recovery_claim(struct executor *ex, const void *data, size_t len, struct li
 void recovery_applied(struct executor *ex, const void *data, size_t len)
 {
     struct recovery *r = &ex->recovery;
-    struct store_stamp_reader reader;
-    struct store_stamp stamp;
+    struct store_request_id_reader reader;
+    struct store_request_id stamp;
 
     r->applied_ms = store_time_ms(ex->config.store);
-    store_stamp_reader_init(&reader, data, len);
-    while (recovery_has_doubts(r) && store_stamp_next(&reader, &stamp)) {
+    store_request_id_reader_init(&reader, data, len);
+    while (recovery_has_doubts(r) && store_request_id_next(&reader, &stamp)) {
         if (stamp.session == r->session && stamp.number + stamp.count > r->floor) {
             end_doubts(ex);
         }
@@ -208,5 +208,5 @@ void recovery_installed(struct executor *ex)
         }
     }
     r->applied_ms = store_time_ms(ex->config.store);
-    r->fenced_us = 0; /* the snapshot may hold the fence */
+    r->barrier_us = 0; /* the snapshot may hold the fence */
 }

@@ -1,9 +1,9 @@
 /* Inside the executor: the node session, by which each write of this node's clients is executed exactly once, whatever
  * becomes of leaders and links (docs/internals/PROOFS.md, section Executed once).
  *
- * Writes get rising numbers, and the leader logs them as request ids (store/stamps.h). This node applies the same log.
- * If it meets one of its open writes there, it gives the reply of its own execution. If the leader's reply comes first,
- * that one counts.
+ * Writes get rising numbers, and the leader logs them as request ids (store/request_ids.h). This node applies the same
+ * log. If it meets one of its open writes there, it gives the reply of its own execution. If the leader's reply comes
+ * first, that one counts.
  *
  * When replies may be lost, all open writes are *in doubt*, and the *floor* rises above their numbers. Every frame
  * names the floor, and from then on a leader logs no write below it. Then this node sends a *barrier*: an empty write
@@ -27,7 +27,7 @@ struct recovery {
     /* private */
     uint64_t next;        /* the number of the next write */
     uint64_t newest_term; /* the newest term in which an open write may have been logged */
-    uint64_t fenced_us;   /* when a barrier was sent for this floor; 0: none was */
+    uint64_t barrier_us;  /* when a barrier was sent for this floor; 0: none was */
     uint64_t applied_ms;  /* cluster time of the last entry that this node has seen */
 };
 
@@ -56,6 +56,6 @@ void recovery_applied(struct executor *ex, const void *data, size_t len);
 /* Call after a snapshot was installed. */
 void recovery_installed(struct executor *ex);
 /* Send a barrier if one is due. */
-void recovery_turn_end(struct executor *ex);
+void recovery_iteration_end(struct executor *ex);
 
 #endif

@@ -74,16 +74,16 @@ bool reply_queue_is_full(const struct reply_queue *q)
     return reply_queue_bytes(q) >= FULL_BYTES;
 }
 
-static bool link_takes(const struct executor_config *config, const struct reply_queue *q, size_t len)
+static bool link_accepts(const struct executor_config *config, const struct reply_queue *q, size_t len)
 {
     const uint64_t queued = config->link_bytes != NULL ? config->link_bytes(config->ctx, q->peer) : 0;
 
     return queued == 0 || (queued < LINK_BYTES && len <= SHARING_BYTES_MAX);
 }
 
-bool reply_queue_has_room(const struct reply_queue *q, const struct executor_config *config)
+bool reply_queue_can_send(const struct reply_queue *q, const struct executor_config *config)
 {
-    return reply_queue_waits(q) && link_takes(config, q, oldest(q)->bytes.len);
+    return reply_queue_waits(q) && link_accepts(config, q, oldest(q)->bytes.len);
 }
 
 static bool may_grow(const struct executor_config *config, const struct reply_queue *q)
@@ -115,7 +115,7 @@ static bool frame_send(const struct executor_config *config, struct reply_queue 
     if (q->frame.failed) {
         return false;
     }
-    if (!reply_queue_waits(q) && link_takes(config, q, q->frame.len)) {
+    if (!reply_queue_waits(q) && link_accepts(config, q, q->frame.len)) {
         return wire_send(config->env, q->peer, WIRE_REPLY, 0, q->frame_count, &q->frame);
     }
     return waiting_add(config, q);
@@ -126,7 +126,7 @@ void reply_queue_send_calls(struct reply_queue *q, const struct executor_config 
     if (q->calls_count == 0) {
         return;
     }
-    if (!q->calls.failed && link_takes(config, q, q->calls.len)) {
+    if (!q->calls.failed && link_accepts(config, q, q->calls.len)) {
         (void)wire_send(config->env, q->peer, WIRE_CALLS, 0, q->calls_count, &q->calls);
     }
     q->calls_count = 0;
@@ -136,7 +136,7 @@ void reply_queue_send_calls(struct reply_queue *q, const struct executor_config 
 void reply_queue_flush(struct reply_queue *q, const struct executor_config *config)
 {
     reply_queue_send_calls(q, config);
-    while (reply_queue_has_room(q, config)) {
+    while (reply_queue_can_send(q, config)) {
         if (wire_send(config->env, q->peer, WIRE_REPLY, 0, oldest(q)->count, &oldest(q)->bytes)) {
             oldest_free(q);
         } else {

@@ -34,7 +34,7 @@ void reply_queue_drop(struct reply_queue *queue);
 /* True if complete frames wait for the link. */
 bool reply_queue_waits(const struct reply_queue *queue);
 /* True if the link would take a waiting frame now. */
-bool reply_queue_has_room(const struct reply_queue *queue, const struct executor_config *config);
+bool reply_queue_can_send(const struct reply_queue *queue, const struct executor_config *config);
 uint64_t reply_queue_bytes(const struct reply_queue *queue);
 /* True if the queue is so long that replies should be deferred where possible. */
 bool reply_queue_is_full(const struct reply_queue *queue);

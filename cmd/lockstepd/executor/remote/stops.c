@@ -26,7 +26,7 @@ static void stop_free(struct stop *stop)
     free(stop);
 }
 
-void stops_look_at(struct executor *ex, struct exec_session *s)
+void stops_check_backlog(struct executor *ex, struct exec_session *s)
 {
     if (s->stop != NULL || s->detached || s->away <= 1 || s->backlog == NULL || s->backlog(s) <= STOP_BYTES) {
         return;
@@ -68,7 +68,7 @@ static void go(struct executor *ex, struct stop *stop)
     stop_free(stop);
 }
 
-void stops_turn_end(struct executor *ex)
+void stops_iteration_end(struct executor *ex)
 {
     for (struct list *l = ex->stops.all.next, *next; l != &ex->stops.all; l = next) {
         struct stop *stop = LIST_OWNER(l, struct stop, link);

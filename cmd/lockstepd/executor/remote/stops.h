@@ -16,11 +16,11 @@ void stops_init(struct executor *ex);
 void stops_fini(struct executor *ex);
 
 /* Call after a reply from the leader: sends a STOP if the session's client has too much unread output. */
-void stops_look_at(struct executor *ex, struct exec_session *session);
+void stops_check_backlog(struct executor *ex, struct exec_session *session);
 /* True if a STOP is in force at the node that has the session's requests, so that no reply is expected. */
 bool stops_apply_to(const struct exec_session *session);
 /* Send each GO that is due. */
-void stops_turn_end(struct executor *ex);
+void stops_iteration_end(struct executor *ex);
 bool stops_are_due(const struct executor *ex);
 /* The owner of the session is gone. */
 void stops_session_ends(struct executor *ex, struct exec_session *session);

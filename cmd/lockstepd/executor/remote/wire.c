@@ -7,7 +7,7 @@
 #include "cmd/lockstepd/executor/executor.h"
 #include "cmd/lockstepd/observe/trace.h"
 #include "store/reply_record.h"
-#include "store/stamps.h"
+#include "store/request_ids.h"
 
 #define VERSION 1u
 #define REACH_SHIFT 4u  /* in the byte of the protocol */
@@ -83,7 +83,7 @@ enum {
     CALL_SAMPLE = 1u << 0,
     CALL_FAILED = 1u << 1,
     CALL_SCRIPTED = 1u << 2,
-    CALL_CUT = 1u << 3,
+    CALL_TRUNCATED = 1u << 3,
     CALL_UNCOUNTED = 1u << 4
 };
 
@@ -186,10 +186,10 @@ void wire_call_append(struct resp_buffer *items, const struct wire_call *call, c
 {
     struct call_item item = {.number = call->number,
                              .ns = call->ns,
-                             .flags =
-                                 (uint8_t)((call->is_sample ? CALL_SAMPLE : 0) | (call->failed ? CALL_FAILED : 0) |
-                                           (call->is_scripted ? CALL_SCRIPTED : 0) | (call->is_cut ? CALL_CUT : 0) |
-                                           (call->is_uncounted ? CALL_UNCOUNTED : 0)),
+                             .flags = (uint8_t)((call->is_sample ? CALL_SAMPLE : 0) | (call->failed ? CALL_FAILED : 0) |
+                                                (call->is_scripted ? CALL_SCRIPTED : 0) |
+                                                (call->is_cut ? CALL_TRUNCATED : 0) |
+                                                (call->is_uncounted ? CALL_UNCOUNTED : 0)),
                              .database = call->database};
 
     for (unsigned i = 0; i < argc; i++) {
@@ -217,23 +217,23 @@ bool wire_send(struct env *env, uint64_t peer, enum wire_type type, uint64_t sub
 }
 
 /* The words of struct wire_route that follow the head in a frame of this type. */
-static size_t route_words(enum wire_type type)
+static size_t route_fields(enum wire_type type)
 {
-    return type == WIRE_NUMBERED ? 3 : type == WIRE_JUDGED ? 1 : 0;
+    return type == WIRE_NUMBERED ? 3 : type == WIRE_WITH_PREFIXES ? 1 : 0;
 }
 
 bool wire_send_requests(struct env *env, uint64_t peer, const struct wire_route *route, uint32_t count,
                         const struct resp_buffer *items)
 {
     const enum wire_type type = route->node_session != 0 ? WIRE_NUMBERED
-                                : route->prefixes != 0   ? WIRE_JUDGED
+                                : route->prefixes != 0   ? WIRE_WITH_PREFIXES
                                                          : WIRE_REQUEST;
     struct {
         struct head head;
         uint64_t words[3];
     } front = {{EXECUTOR_CHANNEL, VERSION, (uint8_t)type, (uint8_t)route->wants, count, route->term},
                {route->prefixes, route->node_session, route->floor}};
-    const struct iovec pieces[2] = {{&front, sizeof front.head + route_words(type) * sizeof(uint64_t)},
+    const struct iovec pieces[2] = {{&front, sizeof front.head + route_fields(type) * sizeof(uint64_t)},
                                     {items->data, items->len}};
 
     return env->ops->send(env, peer, pieces, 2);
@@ -255,7 +255,7 @@ bool wire_reader_init(struct wire_reader *reader, const void *frame, size_t len)
                                    .at = (const uint8_t *)frame + sizeof head,
                                    .left = len - sizeof head};
     uint64_t words[3] = {0};
-    const size_t bytes = route_words(reader->type) * sizeof words[0];
+    const size_t bytes = route_fields(reader->type) * sizeof words[0];
     if (reader->left < bytes) {
         return false;
     }
@@ -376,7 +376,7 @@ bool wire_next_call(struct wire_reader *reader, struct wire_call *call)
                                .is_sample = (item.flags & CALL_SAMPLE) != 0,
                                .failed = (item.flags & CALL_FAILED) != 0,
                                .is_scripted = (item.flags & CALL_SCRIPTED) != 0,
-                               .is_cut = (item.flags & CALL_CUT) != 0,
+                               .is_cut = (item.flags & CALL_TRUNCATED) != 0,
                                .is_uncounted = (item.flags & CALL_UNCOUNTED) != 0,
                                .database = item.database,
                                .words = at};
@@ -401,7 +401,7 @@ bool wire_read_call(struct iovec item, struct wire_call *call)
     return wire_next_call(&reader, call) && wire_is_complete(&reader);
 }
 
-void wire_call_words(const struct wire_call *call, struct iovec *argv)
+void wire_call_args(const struct wire_call *call, struct iovec *argv)
 {
     const uint8_t *at = call->words;
 

@@ -22,22 +22,22 @@
 enum wire_type {
     WIRE_REQUEST = 1, /* commands for the leader of the term in the head */
     WIRE_REPLY,
-    WIRE_RESET,    /* replies may have been lost */
-    WIRE_STOP,     /* the client of the session in the head does not read its replies */
-    WIRE_GO,       /* that client reads its replies again */
-    WIRE_JUDGED,   /* as WIRE_REQUEST, in a group with prefixes */
-    WIRE_BUSY,     /* the leader works on something long, and will answer. Since feature level 3 */
-    WIRE_NUMBERED, /* as WIRE_JUDGED, with a node session. Since feature level 8 */
-    WIRE_USES,     /* keys that a follower has read. Since feature level 8 */
-    WIRE_CALLS,    /* commands that the leader has executed for requests (calls.h). Since feature level 8 */
-    WIRE_SCRIPT,   /* how long the leader's script has run (long_script.h). Since feature level 8 */
-    WIRE_PARKED    /* the session in the head sends nothing until its requests are back. Since feature level 9 */
+    WIRE_RESET,         /* replies may have been lost */
+    WIRE_STOP,          /* the client of the session in the head does not read its replies */
+    WIRE_GO,            /* that client reads its replies again */
+    WIRE_WITH_PREFIXES, /* as WIRE_REQUEST, in a group with prefixes */
+    WIRE_BUSY,          /* the leader works on something long, and will answer. Since feature level 3 */
+    WIRE_NUMBERED,      /* as WIRE_WITH_PREFIXES, with a node session. Since feature level 8 */
+    WIRE_USES,          /* keys that a follower has read. Since feature level 8 */
+    WIRE_CALLS,         /* commands that the leader has executed for requests (calls.h). Since feature level 8 */
+    WIRE_SCRIPT,        /* how long the leader's script has run (long_script.h). Since feature level 8 */
+    WIRE_PARKED         /* the session in the head sends nothing until its requests are back. Since feature level 9 */
 };
 
 /* What the sender of numbered requests wants reported in WIRE_CALLS. */
 enum wire_wants {
     WIRE_WANTS_TIMES = 1u << 0, /* of all calls, not only of samples and long ones */
-    WIRE_WANTS_WORDS = 1u << 1  /* all arguments of what scripts call */
+    WIRE_WANTS_ARGS = 1u << 1   /* all arguments of what scripts call */
 };
 
 /* How a request is written. */
@@ -96,7 +96,7 @@ struct wire_call {
     bool is_uncounted; /* in a tunnel: only its time is reported, since its reply counts it */
     /* Set only by the receiver. 0: the call is the request itself. */
     uint32_t argc;
-    const uint8_t *words; /* for wire_call_words */
+    const uint8_t *words; /* for wire_call_args */
 };
 
 /* --- Sending ------------------------------------------------------------------------------------------------------ */
@@ -143,7 +143,7 @@ bool wire_next_call(struct wire_reader *reader, struct wire_call *call);
 /* The same for one item without a frame. */
 bool wire_read_call(struct iovec item, struct wire_call *call);
 /* Fills `call.argc` arguments, which are borrowed from the frame. */
-void wire_call_words(const struct wire_call *call, struct iovec *argv);
+void wire_call_args(const struct wire_call *call, struct iovec *argv);
 /* True if the whole frame has been read, and was well-formed. */
 bool wire_is_complete(const struct wire_reader *reader);
 

@@ -20,7 +20,7 @@ void ownership_update(struct executor *ex, int changes)
     o->digest = digest_of(ex->config.store);
     o->is_sharded = store_is_sharded(ex->config.store);
     o->was_sharded = o->was_sharded || o->is_sharded;
-    o->judges =
+    o->needs_check =
         o->digest != 0 || o->changes > 0 || ex->config.find_key != NULL || o->was_sharded || ex->sharding.seen != NULL;
     queues_wake(&ex->queues);
 }
@@ -46,7 +46,7 @@ static bool is_unprepared(const struct executor *ex)
 /* --- Judging ------------------------------------------------------------------------------------------------------ */
 
 /* Returns why all requests of clients must wait for a change of prefixes or slots, or EXEC_UNDECIDED. */
-static enum exec_outcome judge_change(const struct executor *ex)
+static enum exec_outcome check_change(const struct executor *ex)
 {
     if (ex->ownership.changes == 0 && !is_unprepared(ex)) {
         return EXEC_UNDECIDED;
@@ -54,7 +54,7 @@ static enum exec_outcome judge_change(const struct executor *ex)
     return ownership_is_by_slots(ex) ? EXEC_SLOT_MOVES : EXEC_FROZEN;
 }
 
-static enum exec_outcome judge_prefixes(const struct executor *ex, const struct store_request *in)
+static enum exec_outcome check_prefixes(const struct executor *ex, const struct store_request *in)
 {
     struct store_prefix row;
     struct iovec key;
@@ -65,7 +65,7 @@ static enum exec_outcome judge_prefixes(const struct executor *ex, const struct 
     if (row.state == STORE_PREFIX_FROZEN || ex->config.find_key == NULL) {
         return EXEC_FROZEN;
     }
-    const enum executor_place place = ex->config.find_key(ex->config.ctx, key);
+    const enum executor_key_location place = ex->config.find_key(ex->config.ctx, key);
     return place == EXECUTOR_HERE ? EXEC_FROZEN : place == EXECUTOR_NOWHERE ? EXEC_NO_GROUP : EXEC_OTHER_GROUP;
 }
 
@@ -74,11 +74,12 @@ static bool misses_group(const struct exec_request *request, const struct store_
 {
     const struct exec_session *s = request->session;
 
-    return (in->command == NULL || (in->command->flags & COMMAND_ALL_KEYS) != 0) && !request->is_look &&
+    return (in->command == NULL || (in->command->flags & COMMAND_ALL_KEYS) != 0) && !request->is_internal_read &&
            s->owner != NULL && s->owner->misses_group != NULL && s->owner->misses_group(s, in);
 }
 
-enum exec_outcome ownership_judge(struct executor *ex, struct exec_request *request, const struct store_request *in)
+enum exec_outcome ownership_check_request(struct executor *ex, struct exec_request *request,
+                                          const struct store_request *in)
 {
     const struct exec_session *s = request->session;
 
@@ -88,17 +89,17 @@ enum exec_outcome ownership_judge(struct executor *ex, struct exec_request *requ
     if (s->has_declined && !PLANT(PLANT_DECLINED_OVERTAKEN)) {
         return s->declined_slot != KEY_SLOTS ? EXEC_OTHER_SHARD : EXEC_OTHER_GROUP;
     }
-    enum exec_outcome outcome = misses_group(request, in) ? EXEC_NO_GROUP : judge_change(ex);
-    outcome = outcome == EXEC_UNDECIDED ? judge_prefixes(ex, in) : outcome;
-    return outcome == EXEC_UNDECIDED ? sharding_judge(ex, request, in) : outcome;
+    enum exec_outcome outcome = misses_group(request, in) ? EXEC_NO_GROUP : check_change(ex);
+    outcome = outcome == EXEC_UNDECIDED ? check_prefixes(ex, in) : outcome;
+    return outcome == EXEC_UNDECIDED ? sharding_check(ex, request, in) : outcome;
 }
 
 /* The leader checks the slot too, since it may throttle writes to the slot, and counts the slot's load. */
-enum exec_outcome ownership_judge_forwarded(struct executor *ex, struct exec_request *request,
+enum exec_outcome ownership_check_forwarded(struct executor *ex, struct exec_request *request,
                                             const struct store_request *in, uint64_t digest)
 {
     const struct ownership *o = &ex->ownership;
-    const enum exec_outcome change = judge_change(ex);
+    const enum exec_outcome change = check_change(ex);
 
     if (change != EXEC_UNDECIDED) {
         return change;
@@ -106,7 +107,7 @@ enum exec_outcome ownership_judge_forwarded(struct executor *ex, struct exec_req
     if (digest != o->digest && !PLANT(PLANT_LATE_COPY)) {
         return EXEC_OTHER_PREFIXES;
     }
-    const enum exec_outcome outcome = o->is_sharded ? sharding_judge(ex, request, in) : EXEC_UNDECIDED;
+    const enum exec_outcome outcome = o->is_sharded ? sharding_check(ex, request, in) : EXEC_UNDECIDED;
     return outcome == EXEC_OTHER_SHARD ? EXEC_OTHER_PREFIXES : outcome;
 }
 

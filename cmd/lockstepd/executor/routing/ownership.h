@@ -16,9 +16,9 @@
 
 struct ownership {
     /* public, read only. All as of the newest entry */
-    bool judges;     /* requests must be checked; false on a node with one group, in a cluster with one shard */
-    bool is_sharded; /* the store has a table of slots */
-    uint64_t digest; /* of the store's prefixes and slots; 0: there are none */
+    bool needs_check; /* requests must be checked; false on a node with one group, in a cluster with one shard */
+    bool is_sharded;  /* the store has a table of slots */
+    uint64_t digest;  /* of the store's prefixes and slots; 0: there are none */
     /* private */
     unsigned changes; /* changes of prefixes or slots that were submitted here and have not ended */
     bool was_sharded; /* a session may still have declined a request */
@@ -34,9 +34,11 @@ void ownership_applied(struct executor *ex);
 bool ownership_is_by_slots(const struct executor *ex);
 
 /* Returns why a request of this node can't proceed, or EXEC_UNDECIDED, which is always the case unless `judges`. */
-enum exec_outcome ownership_judge(struct executor *ex, struct exec_request *request, const struct store_request *input);
-/* Like ownership_judge, for a request that another node has checked against prefixes and slots with this digest. */
-enum exec_outcome ownership_judge_forwarded(struct executor *ex, struct exec_request *request,
+enum exec_outcome ownership_check_request(struct executor *ex, struct exec_request *request,
+                                          const struct store_request *input);
+/* Like ownership_check_request, for a request that another node has checked against prefixes and slots with this
+ * digest. */
+enum exec_outcome ownership_check_forwarded(struct executor *ex, struct exec_request *request,
                                             const struct store_request *input, uint64_t digest);
 /* True if the prefixes allow the read to be executed now. */
 bool ownership_allow_read(const struct executor *ex, const struct store_request *read);

@@ -6,10 +6,10 @@
 #include "cmd/lockstepd/executor/reads/indexes.h"
 #include "consensus/plant.h"
 #include "store/merge.h"
-#include "store/once.h"
+#include "store/idmp.h"
 #include "store/slots.h"
 
-#define BYSTANDER_BYTES_MAX 4096u
+#define EXEMPT_BYTES_MAX 4096u
 
 void route_init(struct executor *ex)
 {
@@ -54,7 +54,7 @@ bool route_awaits_log(const struct executor *ex)
 {
     return ex->writes.user_changes > 0 ||
            ((!replica_is_leader(ex->replica) || ex->users_are_old || route_awaits_origin(ex)) &&
-            (!replica_reads_refused(ex->replica) || replica_lacks_content(ex->replica)) && !PLANT(PLANT_SKIP_BARRIER));
+            (!replica_reads_refused(ex->replica) || replica_lacks_dataset(ex->replica)) && !PLANT(PLANT_SKIP_BARRIER));
 }
 
 bool executor_has_leader(const struct executor *ex)
@@ -62,7 +62,7 @@ bool executor_has_leader(const struct executor *ex)
     return route_leader(ex) != 0;
 }
 
-uint64_t route_patience_us(const struct executor *ex)
+uint64_t route_timeout_us(const struct executor *ex)
 {
     const uint64_t long_ms =
         ex->config.settings.waits_long ? (uint64_t)ex->config.election_timeout_ms * RECOVERY_TIMEOUTS : 0;
@@ -77,7 +77,7 @@ uint64_t executor_leaderless_us(const struct executor *ex)
 
 uint64_t route_leaderless_deadline_us(const struct executor *ex)
 {
-    return ex->route.leaderless_us + route_patience_us(ex);
+    return ex->route.leaderless_us + route_timeout_us(ex);
 }
 
 bool executor_awaits_leader(const struct executor *ex)
@@ -109,21 +109,21 @@ void route_declined(struct executor *ex, uint64_t leader, uint64_t term)
 /* --- Routing ------------------------------------------------------------------------------------------------------ */
 
 /* Each session may park one small request, however much others have parked. */
-static bool is_bystander(const struct exec_request *request, const struct store_request *in)
+static bool is_exempt_from_limit(const struct exec_request *request, const struct store_request *in)
 {
-    return request->session->parked == 0 && store_request_bytes(in) <= BYSTANDER_BYTES_MAX;
+    return request->session->parked == 0 && store_request_bytes(in) <= EXEMPT_BYTES_MAX;
 }
 
 /* Park a request that can't be executed now, or refuse it. */
-static void put_off(struct executor *ex, struct exec_request *request, const struct store_request *in,
-                    enum exec_outcome reason)
+static void park_or_refuse(struct executor *ex, struct exec_request *request, const struct store_request *in,
+                           enum exec_outcome reason)
 {
     if (reason == EXEC_NO_LEADER && !ex->stopping && replica_is_removed(ex->replica)) {
         queue_refuse(request, ERROR_REMOVED);
         return;
     }
     if (request->state == EXEC_NEW && ex->queues.parked_bytes > ex->config.queue_bytes_max &&
-        !is_bystander(request, in)) {
+        !is_exempt_from_limit(request, in)) {
         queue_report(request, EXEC_REFUSED);
         return;
     }
@@ -132,7 +132,7 @@ static void put_off(struct executor *ex, struct exec_request *request, const str
     }
     if (reason == EXEC_NOT_READY || reason == EXEC_LEVEL_UNKNOWN || reason == EXEC_STALE_USER ||
         reason == EXEC_LEADER_LACKS_USER) {
-        ex->route.wakes_each_turn = true;
+        ex->route.wakes_each_iteration = true;
     }
     (void)exec_keep_record(request, in);
     queue_report(request, reason);
@@ -169,7 +169,7 @@ static uint32_t level_of(const struct store_request *in)
 }
 
 /* Check that all nodes know these commands. A node that doesn't would stop when it applies the entry. */
-static enum exec_outcome judge_level(const struct executor *ex, const struct store_request *in, uint64_t leader)
+static enum exec_outcome check_level(const struct executor *ex, const struct store_request *in, uint64_t leader)
 {
     const uint32_t needed = level_of(in);
 
@@ -230,9 +230,9 @@ static void decline(struct executor *ex, struct exec_request *request, const str
     char error[EXEC_MOVED_BYTES];
 
     if (s->away > 0) {
-        put_off(ex, request, in, EXEC_BEHIND);
+        park_or_refuse(ex, request, in, EXEC_BEHIND);
     } else if (is_slot && !sharding_find_owner(request, error)) {
-        put_off(ex, request, in, EXEC_SLOT_MOVES);
+        park_or_refuse(ex, request, in, EXEC_SLOT_MOVES);
     } else if (is_slot && !s->declines_later) {
         queue_redirect(request, error);
     } else if (is_first && !is_slot && in->n_watches > 0) {
@@ -252,39 +252,41 @@ static void route_one(struct executor *ex, struct exec_request *request, const s
     const uint64_t leader = route_leader(ex);
     const struct exec_route route = route_of(ex, request, leader);
     const bool is_write = exec_is_logged(request);
-    enum exec_outcome obstacle = s->is_proxy            ? proxy_judge(ex, request, in, &route)
-                                 : ex->ownership.judges ? ownership_judge(ex, request, in)
-                                                        : EXEC_UNDECIDED;
+    enum exec_outcome park_reason = s->is_proxy                 ? proxy_check(ex, request, in, &route)
+                                    : ex->ownership.needs_check ? ownership_check_request(ex, request, in)
+                                                                : EXEC_UNDECIDED;
 
-    if (obstacle == EXEC_OTHER_SHARD || obstacle == EXEC_OTHER_GROUP) {
-        decline(ex, request, in, obstacle);
+    if (park_reason == EXEC_OTHER_SHARD || park_reason == EXEC_OTHER_GROUP) {
+        decline(ex, request, in, park_reason);
         return;
     }
-    if (obstacle == EXEC_UNDECIDED && replica_feature_level(ex->replica) < STORE_LEVEL_MAX) {
-        obstacle = judge_level(ex, in, leader);
+    if (park_reason == EXEC_UNDECIDED && replica_feature_level(ex->replica) < STORE_LEVEL_MAX) {
+        park_reason = check_level(ex, in, leader);
     }
-    if (obstacle == EXEC_UNDECIDED && request->state == EXEC_PARKED && !is_write) {
-        obstacle = indexes_judge_parked(ex, request, in);
+    if (park_reason == EXEC_UNDECIDED && request->state == EXEC_PARKED && !is_write) {
+        park_reason = indexes_check_parked(ex, request, in);
     }
-    if (obstacle == EXEC_UNDECIDED && !is_write && route_to_own_copy(ex, request, in, leader)) {
+    if (park_reason == EXEC_UNDECIDED && !is_write && route_to_own_copy(ex, request, in, leader)) {
         return;
     }
-    if (leader == 0 && (obstacle == EXEC_UNDECIDED || obstacle == EXEC_FROZEN || obstacle == EXEC_SLOT_MOVES)) {
-        obstacle = EXEC_NO_LEADER; /* and without one, prefixes and slots stay as they are */
-    } else if (obstacle == EXEC_UNDECIDED && s->away > 0 && is_other_route(ex, s, route)) {
-        obstacle = EXEC_BEHIND;
-    } else if (obstacle == EXEC_UNDECIDED && request->only_here && leader != ex->config.id) {
-        obstacle = EXEC_NOT_LEADER;
-    } else if (obstacle == EXEC_UNDECIDED && leader == ex->config.id && !s->is_internal && !s->is_proxy &&
+    if (leader == 0 &&
+        (park_reason == EXEC_UNDECIDED || park_reason == EXEC_FROZEN || park_reason == EXEC_SLOT_MOVES)) {
+        park_reason = EXEC_NO_LEADER; /* and without one, prefixes and slots stay as they are */
+    } else if (park_reason == EXEC_UNDECIDED && s->away > 0 && is_other_route(ex, s, route)) {
+        park_reason = EXEC_BEHIND;
+    } else if (park_reason == EXEC_UNDECIDED && request->only_here && leader != ex->config.id) {
+        park_reason = EXEC_NOT_LEADER;
+    } else if (park_reason == EXEC_UNDECIDED && leader == ex->config.id && !s->is_internal && !s->is_proxy &&
                route_awaits_log(ex)) {
-        obstacle = EXEC_NOT_READY; /* proxy_judge has asked, too */
-    } else if (obstacle == EXEC_UNDECIDED && leader == ex->config.id) {
-        obstacle = ex->reads.has_indexes ? indexes_judge_at_leader(ex, request, in)
-                                         : indexes_obstacle(indexes_prepare(ex, in, request->since));
-        obstacle = obstacle == EXEC_UNDECIDED && ex->reclaims.is_needed ? reclaims_judge(ex, request, in) : obstacle;
+        park_reason = EXEC_NOT_READY; /* proxy_check has asked, too */
+    } else if (park_reason == EXEC_UNDECIDED && leader == ex->config.id) {
+        park_reason = ex->reads.has_indexes ? indexes_check_at_leader(ex, request, in)
+                                            : indexes_park_reason(indexes_prepare(ex, in, request->since));
+        park_reason =
+            park_reason == EXEC_UNDECIDED && ex->reclaims.is_needed ? reclaims_check(ex, request, in) : park_reason;
     }
-    if (obstacle != EXEC_UNDECIDED) {
-        put_off(ex, request, in, obstacle);
+    if (park_reason != EXEC_UNDECIDED) {
+        park_or_refuse(ex, request, in, park_reason);
         return;
     }
     s->route = route;
@@ -293,10 +295,10 @@ static void route_one(struct executor *ex, struct exec_request *request, const s
     } else if (!is_write) {
         read_submit(ex, request, in);
     } else {
-        obstacle = write_submit(ex, request, in);
+        park_reason = write_submit(ex, request, in);
     }
-    if (obstacle != EXEC_UNDECIDED) {
-        put_off(ex, request, in, obstacle);
+    if (park_reason != EXEC_UNDECIDED) {
+        park_or_refuse(ex, request, in, park_reason);
     }
 }
 
@@ -308,7 +310,7 @@ void route_request(struct executor *ex, struct exec_request *request, const stru
     if (ex->draining) {
         queue_refuse(request, ex->retired ? ERROR_RETIRED : ERROR_STOPPING);
     } else if (request->session->parked > 0) {
-        put_off(ex, request, in, EXEC_BEHIND);
+        park_or_refuse(ex, request, in, EXEC_BEHIND);
     } else {
         route_one(ex, request, in);
     }
@@ -324,7 +326,7 @@ static bool would_be_declined(const struct executor *ex, const struct exec_reque
             request->outcome == EXEC_NOT_SENT) &&
            request->session->away == 0 &&
            !is_other_route(ex, request->session, route_of(ex, request, route_leader(ex))) &&
-           exec_now_us(ex) < request->patience_us;
+           exec_now_us(ex) < request->parked_until_us;
 }
 
 static void release_one(struct executor *ex, struct exec_request *request)
@@ -344,13 +346,13 @@ static void release_one(struct executor *ex, struct exec_request *request)
         request->session->has_declined = request->session->declines_later;
         queue_report(request, EXEC_SEVERAL_SHARDS);
     } else if (would_be_declined(ex, request)) {
-        put_off(ex, request, in, (enum exec_outcome)request->outcome);
+        park_or_refuse(ex, request, in, (enum exec_outcome)request->outcome);
     } else {
         route_one(ex, request, in);
     }
 }
 
-static void settle(struct executor *ex, struct exec_session *s)
+static void advance_session(struct executor *ex, struct exec_session *s)
 {
     if (s->away == 0 && s->parked > 0) {
         queue_restore_order(s);
@@ -371,21 +373,21 @@ static void settle(struct executor *ex, struct exec_session *s)
     }
 }
 
-void route_turn(struct executor *ex)
+void route_poll(struct executor *ex)
 {
     struct queues *queues = &ex->queues;
 
-    if (ex->route.wakes_each_turn || (queues->wake_us != UINT64_MAX && exec_now_us(ex) >= queues->wake_us)) {
-        ex->route.wakes_each_turn = false;
+    if (ex->route.wakes_each_iteration || (queues->wake_us != UINT64_MAX && exec_now_us(ex) >= queues->wake_us)) {
+        ex->route.wakes_each_iteration = false;
         queues_wake(queues);
     }
 }
 
-void route_settle(struct executor *ex)
+void route_advance(struct executor *ex)
 {
     while (!list_empty(&ex->queues.due)) {
         struct exec_session *s = LIST_OWNER(ex->queues.due.next, struct exec_session, link);
         list_remove(&s->link);
-        settle(ex, s);
+        advance_session(ex, s);
     }
 }

@@ -13,7 +13,7 @@ struct route {
     uint64_t declined_id, declined_term; /* a node that has said that it no longer leads in that term */
     /* A request waits for something of which the executor gets no notice, such as the users of another group. The event
      * still wakes the loop, so the request is routed again in the next iteration. */
-    bool wakes_each_turn;
+    bool wakes_each_iteration;
     struct store_request_reader reader; /* scratch for parked requests */
 };
 
@@ -23,7 +23,7 @@ void route_fini(struct executor *ex);
 /* The node that executes requests; 0: none is known. */
 uint64_t route_leader(const struct executor *ex);
 /* For how long requests wait for a leader. */
-uint64_t route_patience_us(const struct executor *ex);
+uint64_t route_timeout_us(const struct executor *ex);
 /* While no leader is known: the time until which requests wait for one. */
 uint64_t route_leaderless_deadline_us(const struct executor *ex);
 /* On a leader: true if unapplied entries may change users or prefixes. Another node may already have acknowledged those
@@ -39,8 +39,8 @@ void route_declined(struct executor *ex, uint64_t leader, uint64_t term);
 /* The replica knows a leader, or lost it; or a link came up or went down. */
 void route_leader_changed(struct executor *ex);
 /* Once in each loop iteration: wake the sessions whose deadline has come. */
-void route_turn(struct executor *ex);
+void route_poll(struct executor *ex);
 /* For each session that is due, deliver finished replies and route parked requests again. */
-void route_settle(struct executor *ex);
+void route_advance(struct executor *ex);
 
 #endif

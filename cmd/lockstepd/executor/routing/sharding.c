@@ -31,18 +31,18 @@ bool sharding_is_changed_by(const struct store_request *in)
 
 /* --- What the node says ------------------------------------------------------------------------------------------- */
 
-static void judge_again(struct executor *ex)
+static void wake_parked(struct executor *ex)
 {
     if (!list_empty(&ex->queues.waiting)) {
         queues_wake(&ex->queues);
-        executor_turn_again(ex);
+        executor_schedule(ex);
     }
 }
 
 void executor_follow_shards(struct executor *ex, uint32_t *load)
 {
     ex->sharding.load = load;
-    judge_again(ex);
+    wake_parked(ex);
 }
 
 void executor_slow_slots(struct executor *ex, const struct slot_set *slots)
@@ -50,7 +50,7 @@ void executor_slow_slots(struct executor *ex, const struct slot_set *slots)
     if (slots != NULL) {
         ex->sharding.slowed = *slots;
     } else if (ex->sharding.slows) {
-        judge_again(ex);
+        wake_parked(ex);
     }
     ex->sharding.slows = slots != NULL;
 }
@@ -171,7 +171,7 @@ void sharding_count(const struct executor *ex, const struct store_request *in, u
     }
 }
 
-static inline enum exec_outcome judge_slot(const struct executor *ex, const struct store_request *in, unsigned slot)
+static inline enum exec_outcome check_slot(const struct executor *ex, const struct store_request *in, unsigned slot)
 {
     switch (store_slot_state(ex->config.store, slot)) {
     case STORE_SLOT_OPEN:
@@ -190,17 +190,17 @@ static inline enum exec_outcome judge_slot(const struct executor *ex, const stru
 }
 
 /* The result of checking several slots of a request. A slot that is away takes precedence over one that is moving. */
-struct verdict {
+struct slot_check {
     const struct executor *executor;
     const struct store_request *in;
     enum exec_outcome outcome;
     unsigned slot;
 };
 
-static void judge_slot_cb(void *ctx, unsigned slot)
+static void check_slot_cb(void *ctx, unsigned slot)
 {
-    struct verdict *v = ctx;
-    const enum exec_outcome outcome = judge_slot(v->executor, v->in, slot);
+    struct slot_check *v = ctx;
+    const enum exec_outcome outcome = check_slot(v->executor, v->in, slot);
 
     if (outcome != EXEC_UNDECIDED && v->outcome != EXEC_OTHER_SHARD) {
         v->outcome = outcome;
@@ -208,12 +208,12 @@ static void judge_slot_cb(void *ctx, unsigned slot)
     }
 }
 
-static struct verdict judge_slots(const struct executor *ex, const struct store_request *in)
+static struct slot_check check_slots(const struct executor *ex, const struct store_request *in)
 {
-    struct verdict verdict = {.executor = ex, .in = in, .outcome = EXEC_UNDECIDED};
+    struct slot_check check = {.executor = ex, .in = in, .outcome = EXEC_UNDECIDED};
 
-    store_request_each_slot(ex->config.store, in, judge_slot_cb, &verdict);
-    return verdict;
+    store_request_each_slot(ex->config.store, in, check_slot_cb, &check);
+    return check;
 }
 
 bool sharding_allow_read(const struct executor *ex, const struct store_request *in, unsigned slot)
@@ -222,11 +222,11 @@ bool sharding_allow_read(const struct executor *ex, const struct store_request *
         return true;
     }
     return slot < KEY_SLOTS ? store_slot_state(ex->config.store, slot) == STORE_SLOT_OPEN
-                            : judge_slots(ex, in).outcome == EXEC_UNDECIDED;
+                            : check_slots(ex, in).outcome == EXEC_UNDECIDED;
 }
 
 /* Check the request for locked slots. A write would overtake a piggybacked read of its session that meets a lock. */
-static enum exec_outcome judge_locks(const struct executor *ex, const struct exec_request *request,
+static enum exec_outcome check_locks(const struct executor *ex, const struct exec_request *request,
                                      const struct store_request *in)
 {
     if (sharding_is_locked(ex, request->session, in, (enum exec_read_mode)request->mode)) {
@@ -235,21 +235,21 @@ static enum exec_outcome judge_locks(const struct executor *ex, const struct exe
     return exec_is_write(in->command) && !list_empty(&request->session->reads) ? EXEC_BEHIND : EXEC_UNDECIDED;
 }
 
-static enum exec_outcome judge_keys(const struct executor *ex, struct exec_request *request,
+static enum exec_outcome check_keys(const struct executor *ex, struct exec_request *request,
                                     const struct store_request *in, unsigned slot)
 {
     if (slot != STORE_SEVERAL_SLOTS) {
-        return slot != STORE_NO_SLOT ? judge_slot(ex, in, slot) : EXEC_UNDECIDED;
+        return slot != STORE_NO_SLOT ? check_slot(ex, in, slot) : EXEC_UNDECIDED;
     }
-    const struct verdict verdict = judge_slots(ex, in);
-    if (verdict.outcome == EXEC_OTHER_SHARD) {
-        request->slot = (uint16_t)verdict.slot; /* for sharding_find_owner */
+    const struct slot_check check = check_slots(ex, in);
+    if (check.outcome == EXEC_OTHER_SHARD) {
+        request->slot = (uint16_t)check.slot; /* for sharding_find_owner */
         request->has_slot = false;
     }
-    return verdict.outcome;
+    return check.outcome;
 }
 
-enum exec_outcome sharding_judge(struct executor *ex, struct exec_request *request, const struct store_request *in)
+enum exec_outcome sharding_check(struct executor *ex, struct exec_request *request, const struct store_request *in)
 {
     if (request->reach == EXEC_REACH_CLUSTER) {
         return EXEC_UNDECIDED; /* its speculation checks the slots */
@@ -265,9 +265,9 @@ enum exec_outcome sharding_judge(struct executor *ex, struct exec_request *reque
         request->slot = (uint16_t)seal_slot_for(ex, in);
         return EXEC_OTHER_SHARD;
     }
-    enum exec_outcome outcome = judge_keys(ex, request, in, slot);
+    enum exec_outcome outcome = check_keys(ex, request, in, slot);
     if (outcome == EXEC_UNDECIDED && store_prepared(ex->config.store) != NULL && replica_is_leader(ex->replica)) {
-        outcome = judge_locks(ex, request, in);
+        outcome = check_locks(ex, request, in);
     }
     if (outcome != EXEC_UNDECIDED) {
         return outcome;
@@ -276,7 +276,7 @@ enum exec_outcome sharding_judge(struct executor *ex, struct exec_request *reque
         store_request_waits_for_move(ex->config.store, in)) {
         return EXEC_SLOT_MOVES;
     }
-    if (request->state == EXEC_NEW && !request->is_look) {
+    if (request->state == EXEC_NEW && !request->is_internal_read) {
         sharding_count(ex, in, slot);
     }
     return EXEC_UNDECIDED;

@@ -32,7 +32,7 @@ void sharding_init(struct sharding *sharding);
 bool sharding_is_changed_by(const struct store_request *input);
 
 /* Returns why the state of its slots keeps the request from proceeding, or EXEC_UNDECIDED. */
-enum exec_outcome sharding_judge(struct executor *ex, struct exec_request *request, const struct store_request *input);
+enum exec_outcome sharding_check(struct executor *ex, struct exec_request *request, const struct store_request *input);
 /* Write the -MOVED error for a request with the outcome EXEC_OTHER_SHARD, as exec_owner.find_shard does. */
 bool sharding_find_owner(const struct exec_request *request, char error[EXEC_MOVED_BYTES]);
 

@@ -32,7 +32,7 @@ static struct txn_head head_for(const struct executor *ex, unsigned shard, enum 
                              .committed = store_committed(ex->config.store, shard)};
 }
 
-static void tell(struct executor *ex, unsigned shard, uint64_t node, enum txn_kind kind)
+static void notify(struct executor *ex, unsigned shard, uint64_t node, enum txn_kind kind)
 {
     struct txn_head head = head_for(ex, shard, kind);
 
@@ -41,18 +41,18 @@ static void tell(struct executor *ex, unsigned shard, uint64_t node, enum txn_ki
     }
 }
 
-static void tell_participants(struct executor *ex)
+static void notify_participants(struct executor *ex)
 {
     const struct coordinator *c = &ex->transactions->coordinator;
 
     for (uint64_t left = c->participants; left != 0; left &= left - 1) {
-        tell(ex, txn_first(left), c->parts[txn_first(left)].node, TXN_OUTCOME);
+        notify(ex, txn_first(left), c->parts[txn_first(left)].node, TXN_OUTCOME);
     }
 }
 
 void coordinator_probe(struct executor *ex, unsigned shard)
 {
-    tell(ex, shard, txn_leader(ex, shard), TXN_PROBE);
+    notify(ex, shard, txn_leader(ex, shard), TXN_PROBE);
 }
 
 void coordinator_batch_ends(struct executor *ex)
@@ -69,7 +69,7 @@ void coordinator_batch_ends(struct executor *ex)
     }
     c->batch = NULL;
     c->decided++;
-    tell_participants(ex);
+    notify_participants(ex);
     for (; c->participants != 0; c->participants &= c->participants - 1) {
         resp_buffer_clear(&c->parts[txn_first(c->participants)].reply);
     }
@@ -106,14 +106,14 @@ static void blame_size(struct executor *ex)
 /* Requests that name keys of a silent shard have left the batch. Others show only now that they need it. */
 static bool may_send(struct executor *ex, const struct store_frame *frames, unsigned n)
 {
-    if (ex->scripts.has_script && obstacles_is_resting(ex)) {
+    if (ex->scripts.has_script && blocked_writes_is_throttled(ex)) {
         blame_first(ex, (struct store_failure){.kind = STORE_FAILURE_BROKEN, .shard = 0});
         return false;
     }
     for (unsigned i = 0; i < n; i++) {
         assert(frames[i].shard > 0);
         assert(frames[i].shard < STORE_SHARDS_MAX);
-        if (obstacles_is_silent(ex, frames[i].shard)) {
+        if (blocked_writes_is_unreachable(ex, frames[i].shard)) {
             blame_first(ex, (struct store_failure){.kind = STORE_FAILURE_BROKEN, .shard = frames[i].shard});
             return false;
         }
@@ -125,12 +125,13 @@ static bool may_send(struct executor *ex, const struct store_frame *frames, unsi
     return true;
 }
 
-/* After store_trial_flush: the batch needs no locks. */
+/* After store_speculation_flush: the batch needs no locks. */
 static bool releases(const struct executor *ex)
 {
     const struct coordinator *c = &ex->transactions->coordinator;
 
-    return store_trial_only_reads(ex->scripts.engine) && c->writers == 0 && !one_time_is_unlogged(ex, &c->time);
+    return store_speculation_only_reads(ex->scripts.engine) && c->writers == 0 &&
+           !common_time_is_unlogged(ex, &c->time);
 }
 
 static void send_frame(struct executor *ex, const struct store_frame *frame, bool is_last)
@@ -191,11 +192,11 @@ static bool exchange_cb(void *ctx, struct store_frame *frames, unsigned n, bool 
     for (unsigned i = 0; i < n; i++) {
         send_frame(ex, &frames[i], is_last);
     }
-    executor_turn_at(ex, c->alive_us);
+    executor_schedule_at(ex, c->alive_us);
     const bool is_complete = c->failed == 0 && scripts_wait(ex) && c->failed == 0;
     c->awaited = 0;
     if (!is_complete) {
-        obstacles_add_silent(ex, c->failed);
+        blocked_writes_add_unreachable(ex, c->failed);
         scripts_fail(ex, &(struct store_failure){.kind = STORE_FAILURE_AGAIN});
         return false;
     }
@@ -230,14 +231,15 @@ bool coordinator_begin(struct executor *ex)
     assert(c->participants == 0);
     c->voted = c->failed = c->writers = c->holding_up = 0;
     c->round_trips = c->requests = 0;
-    store_trial_coordinate(ex->scripts.engine, &(struct store_cross_host){.owner = owner_cb,
-                                                                          .shards = shards_cb,
-                                                                          .exchange = exchange_cb,
-                                                                          .ctx = ex,
-                                                                          .copy_bytes_max = ex->config.entry_bytes_max,
-                                                                          .no_memory = ERROR_OOM,
-                                                                          .no_space = ERROR_NOSPACE});
-    one_time_begin(ex, &c->time);
+    store_speculation_coordinate(ex->scripts.engine,
+                                 &(struct store_cross_host){.owner = owner_cb,
+                                                            .shards = shards_cb,
+                                                            .exchange = exchange_cb,
+                                                            .ctx = ex,
+                                                            .copy_bytes_max = ex->config.entry_bytes_max,
+                                                            .no_memory = ERROR_OOM,
+                                                            .no_space = ERROR_NOSPACE});
+    common_time_begin(ex, &c->time);
     return true;
 }
 
@@ -246,7 +248,7 @@ bool coordinator_is_full(const struct executor *ex)
     const struct coordinator *c = &ex->transactions->coordinator;
 
     return c->batch != NULL && (c->round_trips >= ex->limits.round_trips || exec_now_us(ex) >= c->full_us ||
-                                c->batch->replies.len >= STORE_STAMPS_BYTES_MAX / 4);
+                                c->batch->replies.len >= STORE_REQUEST_IDS_BYTES_MAX / 4);
 }
 
 /* All reads must be done before the first participant is released. False: they must run again. */
@@ -254,28 +256,28 @@ static bool finish_reads(struct executor *ex)
 {
     struct coordinator *c = &ex->transactions->coordinator;
 
-    return !store_trial_flush(ex->scripts.engine) || c->participants == 0 ||
-           one_time_accepts(ex, &c->time, c->participants);
+    return !store_speculation_flush(ex->scripts.engine) || c->participants == 0 ||
+           common_time_accepts(ex, &c->time, c->participants);
 }
 
 static void collect_votes(struct executor *ex, struct store_batch *effects)
 {
     struct coordinator *c = &ex->transactions->coordinator;
-    struct store_batch_step step;
+    struct store_batch_op step;
 
-    if (store_trial_only_reads(ex->scripts.engine) && !finish_reads(ex)) {
+    if (store_speculation_only_reads(ex->scripts.engine) && !finish_reads(ex)) {
         scripts_fail(ex, &(struct store_failure){.kind = STORE_FAILURE_AGAIN});
         return;
     }
-    if (!store_trial_finish(ex->scripts.engine, &ex->scripts.batch->replies)) {
-        scripts_fail(ex, store_trial_failure(ex->scripts.engine));
+    if (!store_speculation_finish(ex->scripts.engine, &ex->scripts.batch->replies)) {
+        scripts_fail(ex, store_speculation_failure(ex->scripts.engine));
     } else if (c->voted != c->participants) {
-        obstacles_add_silent(ex, c->participants & ~c->voted);
+        blocked_writes_add_unreachable(ex, c->participants & ~c->voted);
         scripts_fail(ex, &(struct store_failure){.kind = STORE_FAILURE_AGAIN});
-    } else if (c->participants != 0 && !one_time_accepts(ex, &c->time, c->participants)) {
+    } else if (c->participants != 0 && !common_time_accepts(ex, &c->time, c->participants)) {
         scripts_fail(ex, &(struct store_failure){.kind = STORE_FAILURE_AGAIN});
     } else if (c->participants != 0 && !releases(ex)) {
-        store_step_commit(&step, c->id, c->participants);
+        store_batch_op_commit(&step, c->id, c->participants);
         if (store_batch_add_request(effects, &step.request) != STORE_OK) {
             blame_size(ex);
         }
@@ -292,8 +294,8 @@ void coordinator_finish(struct executor *ex, struct store_batch *effects)
     }
     /* Without its vote, it is unknown what has waited at a participant. */
     if (open_us > txn_timeout_us(ex) / 2 && c->failed == 0 &&
-        (c->holding_up != 0 || c->voted != c->participants || txn_holds_up_work(ex))) {
-        obstacles_rest(ex, open_us);
+        (c->holding_up != 0 || c->voted != c->participants || txn_blocks_work(ex))) {
+        blocked_writes_throttle(ex, open_us);
     }
 }
 
@@ -318,7 +320,7 @@ static void take_answer(struct executor *ex, unsigned shard, const struct txn_he
         part->frames++;
         c->time.anticipates = c->time.anticipates || (head->flags & TXN_ANTICIPATES) != 0;
         c->writers |= (head->flags & TXN_ONLY_READS) == 0 ? txn_bit(shard) : 0;
-        c->holding_up |= (head->flags & TXN_HOLDS_UP) != 0 ? txn_bit(shard) : 0;
+        c->holding_up |= (head->flags & TXN_BLOCKS_WORK) != 0 ? txn_bit(shard) : 0;
         c->awaited &= ~txn_bit(shard);
         c->voted |= head->kind == TXN_VOTE ? txn_bit(shard) : 0;
         c->failed |= part->reply.failed ? txn_bit(shard) : 0;
@@ -336,9 +338,9 @@ void coordinator_receive(struct executor *ex, unsigned shard, uint64_t node, con
     const struct coordinator *c = &ex->transactions->coordinator;
 
     if (head->kind == TXN_ASK) {
-        tell(ex, shard, node, TXN_OUTCOME);
+        notify(ex, shard, node, TXN_OUTCOME);
     } else if (head->kind == TXN_READY) {
-        obstacles_shard_is_ready(ex, shard);
+        blocked_writes_shard_is_ready(ex, shard);
     } else if (awaits(c, shard, node) && store_batch_id_compare(head->id, c->id) == 0) {
         take_answer(ex, shard, head, body);
     }
@@ -351,7 +353,7 @@ void coordinator_link_lost(struct executor *ex, unsigned shard, uint64_t node)
     c->failed |= awaits(c, shard, node) ? txn_bit(shard) : 0;
 }
 
-void coordinator_turn(struct executor *ex)
+void coordinator_poll(struct executor *ex)
 {
     struct coordinator *c = &ex->transactions->coordinator;
 
@@ -363,10 +365,10 @@ void coordinator_turn(struct executor *ex)
         if (exec_now_us(ex) >= c->parts[shard].deadline_us || txn_leader(ex, shard) != c->parts[shard].node) {
             c->failed |= txn_bit(shard);
         }
-        executor_turn_at(ex, c->parts[shard].deadline_us);
+        executor_schedule_at(ex, c->parts[shard].deadline_us);
     }
     if (txn_repeat_is_due(ex, &c->alive_us)) {
-        tell_participants(ex);
+        notify_participants(ex);
     }
     if (c->awaited == 0 || c->failed != 0) {
         scripts_wake(ex);

@@ -7,7 +7,7 @@
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_COORDINATOR_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_COORDINATOR_H
 
-#include "cmd/lockstepd/executor/transactions/one_time.h"
+#include "cmd/lockstepd/executor/transactions/common_time.h"
 #include "cmd/lockstepd/executor/writes/batch.h"
 #include "net/resp.h"
 
@@ -38,14 +38,14 @@ struct coordinator {
     unsigned round_trips, requests;
     uint64_t full_us;  /* the end of the round; 0: none has begun */
     uint64_t alive_us; /* when the participants are next notified that the batch still runs */
-    struct one_time time;
+    struct common_time time;
     struct coordinator_part parts[STORE_SHARDS_MAX];
 };
 
 /* --- On the scripts' stack ---------------------------------------------------------------------------------------- */
 
-/* After store_trial_begin. False: this node is no coordinator, and the next two must not be called. Otherwise the
- * speculation may have failed already (one_time.h). */
+/* After store_speculation_begin. False: this node is no coordinator, and the next two must not be called. Otherwise the
+ * speculation may have failed already (common_time.h). */
 bool coordinator_begin(struct executor *ex);
 /* True if the speculation should take no further request. */
 bool coordinator_is_full(const struct executor *ex);
@@ -58,7 +58,7 @@ void coordinator_finish(struct executor *ex, struct store_batch *effects);
 void coordinator_receive(struct executor *ex, unsigned shard, uint64_t node, const struct txn_head *head,
                          struct iovec body);
 void coordinator_link_lost(struct executor *ex, unsigned shard, uint64_t node);
-void coordinator_turn(struct executor *ex);
+void coordinator_poll(struct executor *ex);
 void coordinator_batch_ends(struct executor *ex);
 /* Call between two batches. True, once, if the round is over and a backlog is left. */
 bool coordinator_ends_round(struct executor *ex);

@@ -32,9 +32,9 @@ enum txn_flags {
     TXN_DOUBTED = 1u << 0,   /* store_commit_is_doubted of `committed` */
     TXN_LOGS_TIME = 1u << 1, /* an invited participant logs its time before it runs frame 1 */
     /* In a reply or vote. */
-    TXN_ONLY_READS = 1u << 2,  /* store_trial_only_reads */
-    TXN_ANTICIPATES = 1u << 3, /* store_trial_anticipates */
-    TXN_HOLDS_UP = 1u << 4     /* writes or a move wait for the speculation */
+    TXN_ONLY_READS = 1u << 2,  /* store_speculation_only_reads */
+    TXN_ANTICIPATES = 1u << 3, /* store_speculation_expired_early */
+    TXN_BLOCKS_WORK = 1u << 4  /* writes or a move wait for the speculation */
 };
 
 struct txn_head {
@@ -51,7 +51,7 @@ struct txn_clock {
     uint64_t trial_ms, now_ms;
 };
 
-/* From STORE_LEVEL_LIFESPANS on (one_time.h). */
+/* From STORE_LEVEL_LIFESPANS on (common_time.h). */
 union txn_times {
     struct txn_clock clock;   /* in frames 0 and 1 */
     struct lifespan lifespan; /* in a reply or vote */

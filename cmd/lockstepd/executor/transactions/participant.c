@@ -37,7 +37,7 @@ static void answer(struct executor *ex, enum txn_kind kind)
     (void)txn_send(ex, 0, p->node, head,
                    (struct txn_body){.times.lifespan = p->lifespan, .bytes = {p->reply.data, p->reply.len}});
     p->deadline_us = txn_deadline_us(ex, p->reply.len);
-    executor_turn_at(ex, p->deadline_us);
+    executor_schedule_at(ex, p->deadline_us);
     reply_record_clear(&p->reply);
 }
 
@@ -49,13 +49,13 @@ static bool may_take_part(const struct executor *ex)
 
 /* --- On the scripts' stack ---------------------------------------------------------------------------------------- */
 
-static uint8_t flags_of_trial(const struct executor *ex)
+static uint8_t flags_of_speculation(const struct executor *ex)
 {
     const struct store_scripts *engine = ex->scripts.engine;
 
-    return (uint8_t)((store_trial_only_reads(engine) ? TXN_ONLY_READS : 0) |
-                     (store_trial_anticipates(engine) ? TXN_ANTICIPATES : 0) |
-                     (txn_holds_up_work(ex) ? TXN_HOLDS_UP : 0));
+    return (uint8_t)((store_speculation_only_reads(engine) ? TXN_ONLY_READS : 0) |
+                     (store_speculation_expired_early(engine) ? TXN_ANTICIPATES : 0) |
+                     (txn_blocks_work(ex) ? TXN_BLOCKS_WORK : 0));
 }
 
 /* True: the last frame has run, and its reply waits for the vote. */
@@ -66,19 +66,19 @@ static bool run_frames(struct executor *ex, struct store_batch *effects)
     do {
         const bool is_last = p->head.kind != TXN_RUN;
         if (p->head.number == 1 && p->began_empty &&
-            !one_time_follow(ex, p->origin_ms, (p->head.flags & TXN_LOGS_TIME) != 0)) {
+            !common_time_follow(ex, p->origin_ms, (p->head.flags & TXN_LOGS_TIME) != 0)) {
             return false;
         }
         reply_record_clear(&p->reply);
         p->reply.max = TXN_BODY_BYTES_MAX;
-        const bool has_run = store_trial_serve(ex->scripts.engine, (struct iovec){p->frame.data, p->frame.len}, is_last,
-                                               effects, &p->reply);
-        if (store_trial_is_postponed(ex->scripts.engine)) {
+        const bool has_run = store_speculation_serve(ex->scripts.engine, (struct iovec){p->frame.data, p->frame.len},
+                                                     is_last, effects, &p->reply);
+        if (store_speculation_is_postponed(ex->scripts.engine)) {
             return false;
         }
         resp_buffer_clear(&p->frame);
-        p->flags = flags_of_trial(ex);
-        p->lifespan = store_trial_lifespan(ex->scripts.engine);
+        p->flags = flags_of_speculation(ex);
+        p->lifespan = store_speculation_lifespan(ex->scripts.engine);
         if (ex->scripts.gives_up || p->reply.failed) {
             return false;
         }
@@ -95,9 +95,9 @@ static bool add_prepare(struct executor *ex, struct store_batch *effects, struct
 {
     const struct scripts *s = &ex->scripts;
     struct store_prepared prepared = {.id = ex->transactions->participant.head.id,
-                                      .locks = *store_trial_locks(s->engine),
-                                      .growth = store_trial_growth(s->engine)};
-    struct store_batch_step step;
+                                      .locks = *store_speculation_locks(s->engine),
+                                      .growth = store_speculation_growth(s->engine)};
+    struct store_batch_op step;
 
     if (store_batch_seal(effects, s->time_ms, s->level, &prepared.effects.iov_base, &prepared.effects.iov_len) !=
         STORE_OK) {
@@ -106,7 +106,7 @@ static bool add_prepare(struct executor *ex, struct store_batch *effects, struct
     if (ex->config.settings.compresses) {
         store_entry_compress(&prepared.effects.iov_base, &prepared.effects.iov_len);
     }
-    store_step_prepare(&step, &prepared);
+    store_batch_op_prepare(&step, &prepared);
     const bool is_added = store_batch_add_request(entry, &step.request) == STORE_OK;
     free(prepared.effects.iov_base);
     return is_added;
@@ -136,7 +136,7 @@ bool participant_run(struct executor *ex, struct store_batch *entry)
     if (prepares) {
         set_state(p, PARTICIPANT_PREPARING);
         p->may_pass = true;
-        p->locks = releases ? NULL : store_trial_locks(ex->scripts.engine); /* valid until `prepare` is applied */
+        p->locks = releases ? NULL : store_speculation_locks(ex->scripts.engine); /* valid until `prepare` is applied */
         queues_wake(&ex->queues);
     }
     if (prepares && PLANT(releases ? PLANT_RELEASE_UNCONFIRMED : PLANT_VOTE_EARLY)) {
@@ -148,8 +148,8 @@ bool participant_run(struct executor *ex, struct store_batch *entry)
 /* --- The speculation ---------------------------------------------------------------------------------------------- */
 
 /* A write carries the waiting reads of its session as piggybacked reads, which may meet the locks, too. */
-bool participant_holds_back(const struct executor *ex, const struct exec_request *request,
-                            const struct store_request *in)
+bool participant_blocks_write(const struct executor *ex, const struct exec_request *request,
+                              const struct store_request *in)
 {
     const struct participant *p = &ex->transactions->participant;
 
@@ -191,8 +191,9 @@ void participant_vote(struct executor *ex)
     struct participant *p = &ex->transactions->participant;
     const struct store_prepared *prepared = store_prepared(ex->config.store);
     const bool is_prepared = prepared != NULL && store_batch_id_compare(prepared->id, p->head.id) == 0;
-    const bool may_commit = p->state == PARTICIPANT_PREPARING &&
-                            (p->head.kind == TXN_RELEASE || (is_prepared && store_trial_rehearse(ex->scripts.engine)));
+    const bool may_commit =
+        p->state == PARTICIPANT_PREPARING &&
+        (p->head.kind == TXN_RELEASE || (is_prepared && store_speculation_verify(ex->scripts.engine)));
 
     if (may_commit && p->state == PARTICIPANT_PREPARING) {
         answer(ex, TXN_VOTE);
@@ -213,7 +214,7 @@ void participant_batch_ends(struct executor *ex)
     queues_wake(&ex->queues);
 }
 
-bool participant_takes_merges(struct executor *ex)
+bool participant_accepts_merges(struct executor *ex)
 {
     struct participant *p = &ex->transactions->participant;
 
@@ -232,8 +233,8 @@ static bool may_follow_finish(const struct executor *ex)
 {
     const struct participant *p = &ex->transactions->participant;
 
-    return p->finish_us != 0 && p->head.kind == TXN_PREPARE && early_is_on(ex) && list_empty(&ex->queues.waiting) &&
-           exec_now_us(ex) >= p->gaps_until_us &&
+    return p->finish_us != 0 && p->head.kind == TXN_PREPARE && pipelining_is_on(ex) &&
+           list_empty(&ex->queues.waiting) && exec_now_us(ex) >= p->gaps_until_us &&
            !store_marker_next(ex->config.store, &(unsigned){0}, &(struct store_marker){0});
 }
 
@@ -247,11 +248,11 @@ static void begin_if_free(struct executor *ex)
         return;
     }
     if (p->holds_merges) { /* they go first, or a stream of batches would starve them */
-        executor_turn_again(ex);
+        executor_schedule(ex);
         return;
     }
-    eviction_look_ahead(ex);
-    p->batch = writes_add_trial(ex);
+    eviction_keep_headroom(ex);
+    p->batch = writes_add_speculation(ex);
     if (p->batch != NULL) {
         p->batch->drains = p->head.kind != TXN_PREPARE; /* the speculation will stay open */
         set_state(p, PARTICIPANT_RUNNING);
@@ -280,7 +281,7 @@ static void take_frame(struct executor *ex, uint64_t node, const struct txn_head
         return;
     }
     if (head->number == 0 || (head->number == 1 && p->began_empty)) {
-        p->origin_ms = has_times ? one_time_origin_ms(ex, times.clock) : 0;
+        p->origin_ms = has_times ? common_time_origin_ms(ex, times.clock) : 0;
     }
     p->node = node;
     p->head = *head;
@@ -335,7 +336,7 @@ static bool is_working(const struct executor *ex)
            exec_now_us(ex) - p->frame_us < TXN_COMMIT_TIMEOUTS * txn_timeout_us(ex);
 }
 
-static void advance_trial(struct executor *ex)
+static void advance_speculation(struct executor *ex)
 {
     struct participant *p = &ex->transactions->participant;
 
@@ -343,7 +344,7 @@ static void advance_trial(struct executor *ex)
         drop(ex);
         return;
     }
-    executor_turn_at(ex, p->deadline_us);
+    executor_schedule_at(ex, p->deadline_us);
     if (p->batch != NULL && ex->scripts.batch == p->batch) {
         ex->transactions->busy_us = exec_now_us(ex);
     }
@@ -359,7 +360,7 @@ static void advance_trial(struct executor *ex)
 
 /* --- Finishing ---------------------------------------------------------------------------------------------------- */
 
-void participant_content_changed(struct executor *ex)
+void participant_dataset_changed(struct executor *ex)
 {
     struct participant *p = &ex->transactions->participant;
     const struct store_prepared *prepared = store_prepared(ex->config.store);
@@ -373,18 +374,18 @@ void participant_content_changed(struct executor *ex)
         p->ask_us = exec_now_us(ex) + txn_timeout_us(ex) / TXN_REPEATS;
         p->finish_us = 0;
         queues_wake(&ex->queues);
-        executor_turn_again(ex);
+        executor_schedule(ex);
     }
 }
 
 static void log_finish(struct executor *ex, struct store_batch_id horizon)
 {
     const struct participant *p = &ex->transactions->participant;
-    struct store_batch_step step;
+    struct store_batch_op step;
 
-    store_step_finish(&step, horizon, p->committed);
+    store_batch_op_finish(&step, horizon, p->committed);
     if (p->is_doubted && replica_feature_level(ex->replica) >= STORE_LEVEL_CHECKSUMS) {
-        store_step_doubt(&step);
+        store_batch_op_doubt(&step);
     }
     (void)executor_command(ex, step.request.argv, step.request.argc, EXECUTOR_DROP);
 }
@@ -412,10 +413,10 @@ static bool is_ready(const struct executor *ex)
     const struct participant *p = &ex->transactions->participant;
 
     return may_take_part(ex) && p->batch == NULL && store_may_prepare(ex->config.store, p->horizon) &&
-           ex->writes.held_until_us == 0 && (writes_are_idle(ex) || replica_applied(ex->replica) > p->dropped_index);
+           ex->writes.paused_until_us == 0 && (writes_are_idle(ex) || replica_applied(ex->replica) > p->dropped_index);
 }
 
-void participant_turn(struct executor *ex)
+void participant_poll(struct executor *ex)
 {
     struct participant *p = &ex->transactions->participant;
     const struct store_prepared *prepared = store_prepared(ex->config.store);
@@ -424,7 +425,7 @@ void participant_turn(struct executor *ex)
         resolve(ex, prepared->id);
     }
     if (p->state != PARTICIPANT_IDLE) {
-        advance_trial(ex);
+        advance_speculation(ex);
     }
     if (p->prober != 0 && is_ready(ex)) {
         notify(ex, p->prober, TXN_READY, p->horizon);

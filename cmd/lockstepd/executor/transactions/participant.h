@@ -7,8 +7,8 @@
  * An invited participant first finishes its prepared batch, and lets the requests that have waited for it into the log.
  * Then the speculation joins the queue as a batch without requests, whose effects become the `prepare` entry. So it
  * runs like scripts do (writes/scripts.h). Its locks are unknown until it has ended, so new writes of clients are
- * parked meanwhile. A speculation of a single frame may be pipelined (writes/early.h), and then need not wait until
- * `finish` is applied. After TXN_RELEASE, an empty entry takes the place of `prepare`.
+ * parked meanwhile. A speculation of a single frame may be pipelined (writes/pipelining.h), and then need not wait
+ * until `finish` is applied. After TXN_RELEASE, an empty entry takes the place of `prepare`.
  *
  * Finishing is independent of these states: whoever leads with a prepared batch asks for its outcome. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_PARTICIPANT_H
@@ -31,8 +31,8 @@ struct participant {
     uint64_t node;                /* the coordinator */
     struct txn_head head;         /* of the last frame that was accepted; ids only rise */
     uint64_t frame_us;            /* when it arrived */
-    uint64_t origin_ms;           /* one_time_origin_ms of the batch */
-    bool began_empty;             /* frame 0 was an invitation, so frame 1 brings the time (one_time.h) */
+    uint64_t origin_ms;           /* common_time_origin_ms of the batch */
+    bool began_empty;             /* frame 0 was an invitation, so frame 1 brings the time (common_time.h) */
     struct lifespan lifespan;     /* of the speculation, as of the last frame that has run */
     uint8_t flags;                /* enum txn_flags, as of that frame */
     bool may_pass;                /* `batch` has its entry, so writes that avoid `locks` may follow */
@@ -49,30 +49,30 @@ struct participant {
     struct store_batch_id prepared;           /* as of the last entry */
     uint64_t ask_us, finish_us;
     uint64_t gaps_until_us; /* until then, no speculation begins before `finish` is applied */
-    bool holds_merges;      /* participant_takes_merges has last returned false */
+    bool holds_merges;      /* participant_accepts_merges has last returned false */
 };
 
-/* On the scripts' stack, after store_trial_begin: run the frames, and add `prepare` to `entry`. False: the speculation
- * was dropped. */
+/* On the scripts' stack, after store_speculation_begin: run the frames, and add `prepare` to `entry`. False: the
+ * speculation was dropped. */
 bool participant_run(struct executor *ex, struct store_batch *entry);
 
 /* True if this write of a client has to wait for the speculation, or for the locks that it is about to get. */
-bool participant_holds_back(const struct executor *ex, const struct exec_request *request,
-                            const struct store_request *input);
+bool participant_blocks_write(const struct executor *ex, const struct exec_request *request,
+                              const struct store_request *input);
 
 /* --- Events (state.h) --------------------------------------------------------------------------------------------- */
 
 void participant_receive(struct executor *ex, uint64_t node, const struct txn_head *head, struct iovec body);
 void participant_link_lost(struct executor *ex, uint64_t node);
-void participant_turn(struct executor *ex);
+void participant_poll(struct executor *ex);
 /* On the stack that applies entries: the batch's `prepare` is applied. Pauses. */
 void participant_vote(struct executor *ex);
 void participant_batch_ends(struct executor *ex);
 /* Call after an entry was applied or a snapshot installed. */
-void participant_content_changed(struct executor *ex);
+void participant_dataset_changed(struct executor *ex);
 /* Leave gaps between batches for a change of settings, which may be ignored (and retried) while one is prepared. */
 void participant_leave_gaps(struct executor *ex);
 /* False from the beginning of a speculation until `finish`. */
-bool participant_takes_merges(struct executor *ex);
+bool participant_accepts_merges(struct executor *ex);
 
 #endif

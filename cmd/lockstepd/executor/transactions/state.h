@@ -4,7 +4,7 @@
 
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/transactions/coordinator.h"
-#include "cmd/lockstepd/executor/transactions/obstacles.h"
+#include "cmd/lockstepd/executor/transactions/blocked_writes.h"
 #include "cmd/lockstepd/executor/transactions/participant.h"
 #include "cmd/lockstepd/executor/transactions/transactions.h"
 
@@ -21,7 +21,7 @@ struct transactions {
         busy_us; /* until then, requests have waited for an open speculation or a rest, and not for a missing shard */
     struct coordinator coordinator;
     struct participant participant;
-    struct obstacles obstacles;
+    struct blocked_writes blocked_writes;
 };
 
 static inline bool transactions_are_on(const struct executor *ex)
@@ -51,7 +51,7 @@ uint64_t txn_deadline_us(const struct executor *ex, size_t bytes);
 /* True TXN_REPEATS times per election timeout, and at once if `*next_us` is 0. Sets a wake-up for the next time. */
 bool txn_repeat_is_due(struct executor *ex, uint64_t *next_us);
 /* True if other clients' writes or a move wait for this shard's open speculation. */
-bool txn_holds_up_work(const struct executor *ex);
+bool txn_blocks_work(const struct executor *ex);
 /* As in struct transaction_links. Sending to node 0 fails. */
 uint64_t txn_leader(const struct executor *ex, unsigned shard);
 struct txn_body {
@@ -61,7 +61,7 @@ struct txn_body {
 bool txn_send(struct executor *ex, unsigned shard, uint64_t node, struct txn_head head, struct txn_body body);
 
 /* While transactions are on: in each loop iteration, after parked requests were routed and before proposing. */
-void transactions_turn(struct executor *ex);
+void transactions_poll(struct executor *ex);
 /* For a batch with exec_batch.is_shared: it is about to be freed, or its speculation is void. */
 void transactions_batch_ends(struct exec_batch *batch);
 void transactions_free(struct executor *ex);

@@ -18,12 +18,12 @@ bool txn_repeat_is_due(struct executor *ex, uint64_t *next_us)
     if (is_due) {
         *next_us = now_us + txn_timeout_us(ex) / TXN_REPEATS;
     }
-    executor_turn_at(ex, *next_us);
+    executor_schedule_at(ex, *next_us);
     return is_due;
 }
 
 /* Scripts across shards don't count, since they would rest, too. */
-static bool has_bystander(const struct exec_batch *batch, const struct exec_session *served)
+static bool has_other_writer(const struct exec_batch *batch, const struct exec_session *served)
 {
     for (const struct exec_request *write = NULL; batch != NULL && (write = batch_next_write(batch, write)) != NULL;) {
         const bool would_rest = write->reach == EXEC_REACH_CLUSTER && write->command != NULL &&
@@ -35,15 +35,15 @@ static bool has_bystander(const struct exec_batch *batch, const struct exec_sess
     return false;
 }
 
-bool txn_holds_up_work(const struct executor *ex)
+bool txn_blocks_work(const struct executor *ex)
 {
     const struct store *store = ex->config.store;
     const struct writes *w = &ex->writes;
-    bool holds_up = store_move(store)->stage != STORE_MOVE_NONE || has_bystander(w->open, ex->scripts.session) ||
+    bool holds_up = store_move(store)->stage != STORE_MOVE_NONE || has_other_writer(w->open, ex->scripts.session) ||
                     (store_shard(store) != 0 && !list_empty(&ex->queues.waiting));
 
     for (struct list *l = w->queue.next; l != &w->queue && !holds_up; l = l->next) {
-        holds_up = has_bystander(LIST_OWNER(l, struct exec_batch, link), ex->scripts.session);
+        holds_up = has_other_writer(LIST_OWNER(l, struct exec_batch, link), ex->scripts.session);
     }
     return holds_up;
 }
@@ -100,23 +100,23 @@ void transactions_directory_changed(struct executor *ex)
 {
     if (transactions_are_on(ex)) {
         ex->transactions->participant.ask_us = 0;
-        obstacles_directory_changed(ex);
+        blocked_writes_directory_changed(ex);
     }
 }
 
-bool transactions_take_merges(struct executor *ex)
+bool transactions_accept_merges(struct executor *ex)
 {
-    return !transactions_are_on(ex) || participant_takes_merges(ex);
+    return !transactions_are_on(ex) || participant_accepts_merges(ex);
 }
 
-void transactions_turn(struct executor *ex)
+void transactions_poll(struct executor *ex)
 {
     if (store_shard(ex->config.store) == 0) {
-        coordinator_turn(ex);
+        coordinator_poll(ex);
     } else {
-        participant_turn(ex);
+        participant_poll(ex);
     }
-    obstacles_turn(ex);
+    blocked_writes_poll(ex);
 }
 
 void transactions_batch_ends(struct exec_batch *batch)
@@ -131,7 +131,7 @@ void transactions_batch_ends(struct exec_batch *batch)
         coordinator_batch_ends(ex);
     }
     batch->is_shared = false;
-    executor_turn_again(ex);
+    executor_schedule(ex);
 }
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
@@ -149,7 +149,7 @@ bool transactions_open(struct executor *ex, const struct transaction_links *link
 
 void transactions_stop(struct executor *ex)
 {
-    scripts_give_up(ex);
+    scripts_abort(ex);
     ex->transactions->is_stopped = true;
 }
 

@@ -4,7 +4,7 @@
  *   coordinator   the first shard's leader: exchanges frames for a speculation, and decides its batch
  *   participant   another shard's leader: runs these frames, prepares, votes and finishes
  *   obstacles     which requests have to wait for a slot or a shard
- *   one_time      a common time for the speculations of all shards
+ *   common_time      a common time for the speculations of all shards
  *   frames        what they send each other */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_TRANSACTIONS_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_TRANSACTIONS_H
@@ -42,6 +42,6 @@ void transactions_link_lost(struct executor *executor, unsigned shard, uint64_t 
 void transactions_directory_changed(struct executor *executor);
 /* Commands of the merger must wait while this leader takes part in a batch. After false, the next batch waits for
  * another call. */
-bool transactions_take_merges(struct executor *executor);
+bool transactions_accept_merges(struct executor *executor);
 
 #endif

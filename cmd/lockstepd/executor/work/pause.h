@@ -7,6 +7,6 @@
 struct executor;
 
 /* True while an entry is half applied, or a read half done. A speculation hides nothing: it writes to an overlay. */
-bool executor_hides_store(const struct executor *executor);
+bool executor_store_is_busy(const struct executor *executor);
 
 #endif

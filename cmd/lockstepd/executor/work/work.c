@@ -7,7 +7,7 @@
 #include "cmd/lockstepd/executor/writes/apply.h"
 #include "store/coroutine.h"
 
-#define TURN_US_DEFAULT 5000u
+#define TIME_SLICE_US_DEFAULT 5000u
 
 /* --- Pausing ------------------------------------------------------------------------------------------------------ */
 
@@ -37,12 +37,12 @@ void exec_switch_stack(struct executor *ex, struct coroutine *coroutine)
     }
 }
 
-static bool turn_is_over(struct work *w, uint64_t now_us)
+static bool time_slice_is_over(struct work *w, uint64_t now_us)
 {
     if (w->began_us == 0) {
         w->began_us = now_us;
     }
-    return now_us - w->began_us >= w->turn_us;
+    return now_us - w->began_us >= w->time_slice_us;
 }
 
 /* False: nobody takes the rest of the reply. */
@@ -75,7 +75,7 @@ static bool ask_cb(void *ctx)
         w->gave_up = true;
         return false;
     }
-    if (!turn_is_over(w, now_us)) {
+    if (!time_slice_is_over(w, now_us)) {
         return true;
     }
     if (!coroutine_is_running(w->coroutine)) {
@@ -127,7 +127,7 @@ bool executor_apply(struct executor *ex, uint64_t index, const void *data, size_
     if (timing_is_busy(&ex->timing)) {
         timing_committed(ex, index);
     }
-    scripts_make_way(ex, proposal != NULL);
+    scripts_before_apply(ex, proposal != NULL);
     w->entry = (struct work_entry){index, data, len, proposal};
     w->entry_waits = w->kind == WORK_READ;
     return !w->entry_waits && run(ex, WORK_ENTRY, apply_main);
@@ -165,24 +165,24 @@ void executor_work(struct executor *ex)
 {
     ex->work.began_us = 0;
     if (work_is_paused(&ex->work)) {
-        executor_turn_again(ex);
+        executor_schedule(ex);
         go_on(ex);
     }
-    scripts_go_on(ex);
-    executor_check_room(ex);
+    scripts_resume(ex);
+    executor_check_buffers(ex);
 }
 
-bool executor_hides_store(const struct executor *ex)
+bool executor_store_is_busy(const struct executor *ex)
 {
     return work_is_paused(&ex->work);
 }
 
-void executor_set_turn_us(struct executor *ex, uint64_t turn_us)
+void executor_set_time_slice_us(struct executor *ex, uint64_t time_slice_us)
 {
-    ex->work.turn_us = turn_us > 0 ? turn_us : TURN_US_DEFAULT;
+    ex->work.time_slice_us = time_slice_us > 0 ? time_slice_us : TIME_SLICE_US_DEFAULT;
 }
 
-void work_hurry(struct executor *ex)
+void work_stop_pausing(struct executor *ex)
 {
     ex->work.hurries = true;
     while (work_is_paused(&ex->work)) {
@@ -197,7 +197,7 @@ bool work_init(struct executor *ex)
     struct work *w = &ex->work;
     const struct store_pause pause = {.ask = ask_cb, .ctx = ex};
 
-    w->turn_us = TURN_US_DEFAULT;
+    w->time_slice_us = TIME_SLICE_US_DEFAULT;
     w->coroutine = coroutine_new(COROUTINE_COMMAND_BYTES);
     store_set_pause(ex->config.store, &pause);
     return w->coroutine != NULL;

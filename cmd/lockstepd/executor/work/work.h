@@ -37,8 +37,8 @@ struct work {
     bool gave_up;                 /* the current read was aborted; read_execute clears this */
     /* private */
     struct coroutine *coroutine;
-    uint64_t turn_us;  /* for how long the store may take in one loop iteration */
-    uint64_t began_us; /* when the store first took long in this loop iteration; 0: it did not */
+    uint64_t time_slice_us; /* for how long the store may take in one loop iteration */
+    uint64_t began_us;      /* when the store first took long in this loop iteration; 0: it did not */
     struct work_entry entry;
     bool entry_waits; /* `entry` waits for a paused read to end */
     bool hurries;     /* the node stops: no more pauses */
@@ -55,6 +55,6 @@ static inline bool work_is_paused(const struct work *work)
     return work->kind != WORK_NOTHING;
 }
 /* The node stops: finish what is paused, and don't pause any more. */
-void work_hurry(struct executor *ex);
+void work_stop_pausing(struct executor *ex);
 
 #endif

@@ -10,22 +10,22 @@
 
 struct applying {
     struct executor *executor;
-    struct exec_batch *batch;      /* NULL: the entry is of another leader, and only some records have requests */
-    struct list *requests;         /* writes and piggybacked reads that are not answered yet */
-    struct reply_reader answers;   /* batch.replies */
-    struct exec_request *request;  /* the request of the current record; NULL: it has none */
-    uint64_t revision;             /* the store's revision before the current record */
-    bool is_metered;               /* the record counts as a command of a client */
-    bool has_mismatch;             /* the speculation's remaining replies may be wrong */
-    struct settlement_entry *tags; /* NULL: the entry has none */
+    struct exec_batch *batch;     /* NULL: the entry is of another leader, and only some records have requests */
+    struct list *requests;        /* writes and piggybacked reads that are not answered yet */
+    struct reply_reader answers;  /* batch.replies */
+    struct exec_request *request; /* the request of the current record; NULL: it has none */
+    uint64_t revision;            /* the store's revision before the current record */
+    bool is_metered;              /* the record counts as a command of a client */
+    bool has_mismatch;            /* the speculation's remaining replies may be wrong */
+    struct in_doubt_entry *tags;  /* NULL: the entry has none */
 };
 
 /* Execute the piggybacked reads in front of the next write. Returns that write. */
-static struct exec_request *run_riders(const struct applying *a)
+static struct exec_request *run_piggybacked_reads(const struct applying *a)
 {
     struct exec_request *request = exec_first(a->requests);
 
-    for (; request != NULL && request->state == EXEC_RIDER; request = exec_first(a->requests)) {
+    for (; request != NULL && request->state == EXEC_PIGGYBACKED; request = exec_first(a->requests)) {
         list_remove(&request->link);
         read_answer(a->executor, request);
     }
@@ -45,7 +45,7 @@ static inline struct exec_request *request_of(const struct applying *a, unsigned
         return NULL; /* `prepare` or `commit` */
     }
     assert(first != NULL);
-    return first->state == EXEC_RIDER ? run_riders(a) : first;
+    return first->state == EXEC_PIGGYBACKED ? run_piggybacked_reads(a) : first;
 }
 
 static inline struct store_reply *begin_request(struct applying *a, unsigned i)
@@ -63,7 +63,7 @@ static inline struct store_reply *begin_request(struct applying *a, unsigned i)
     /* The effects of scripts are not what clients have sent. A follower may apply a request of its own before the
      * leader has reported it. */
     a->is_metered = (a->batch != NULL || !request->is_counted) && !request->is_answered && exec_is_metered(ex, request);
-    ex->work.shed.sink = request->is_answered && !settlement_is_fence(request) ? NULL : queue_reply(request);
+    ex->work.shed.sink = request->is_answered && !in_doubt_is_barrier(request) ? NULL : queue_reply(request);
     ex->work.request = request;
     return ex->work.shed.sink;
 }
@@ -73,7 +73,7 @@ static struct store_reply *begin_cb(void *ctx, unsigned i)
     struct applying *a = ctx;
     struct store_reply *sink = begin_request(a, i);
 
-    return a->tags != NULL ? settlement_record_begins(a->tags, i, sink) : sink;
+    return a->tags != NULL ? in_doubt_record_begins(a->tags, i, sink) : sink;
 }
 
 static void executes_cb(void *ctx, const struct store_command *command)
@@ -129,17 +129,17 @@ static bool answer_fits(const struct applying *a, const struct exec_request *req
 }
 
 /* Reply to a script that ran speculatively. In another leader's entry, the request already has the logged reply. */
-static void answer_from_trial(struct applying *a, struct exec_request *request)
+static void answer_from_speculation(struct applying *a, struct exec_request *request)
 {
-    const bool is_fence = settlement_is_fence(request);
+    const bool is_barrier = in_doubt_is_barrier(request);
 
-    if (a->batch != NULL && a->answers.left >= ACCOUNT_LARGE_BYTES && !is_fence && !answer_fits(a, request)) {
+    if (a->batch != NULL && a->answers.left >= ACCOUNT_LARGE_BYTES && !is_barrier && !answer_fits(a, request)) {
         give_answer(a, NULL);
         queue_replace_reply(request, queue_reply_lost(request));
     } else if (a->batch != NULL) {
-        give_answer(a, is_fence || a->has_mismatch ? NULL : queue_reply(request));
+        give_answer(a, is_barrier || a->has_mismatch ? NULL : queue_reply(request));
     }
-    if (a->has_mismatch && !is_fence) {
+    if (a->has_mismatch && !is_barrier) {
         queue_replace_reply(request, ERROR_MISMATCH);
     }
 }
@@ -150,7 +150,7 @@ static void end_cb(void *ctx, unsigned i)
     struct exec_request *request = a->request;
 
     if (a->tags != NULL) {
-        settlement_record_ends(a->tags, i, a->has_mismatch);
+        in_doubt_record_ends(a->tags, i, a->has_mismatch);
     }
     if (request == NULL) {
         return;
@@ -158,7 +158,7 @@ static void end_cb(void *ctx, unsigned i)
     shed_end(a->executor, &a->executor->work.shed, request);
     a->executor->work.request = NULL;
     if (request->is_answered) {
-        answer_from_trial(a, request);
+        answer_from_speculation(a, request);
     }
     list_remove(&request->link);
     const uint64_t revision = store_revision(a->executor->config.store);
@@ -203,20 +203,20 @@ static void apply_requests(struct applying *a, const struct work_entry *entry)
                                             .mismatched = mismatched_cb};
 
     store_apply(a->executor->config.store, entry->data, entry->len, &hooks);
-    const struct exec_request *left = run_riders(a);
+    const struct exec_request *left = run_piggybacked_reads(a);
     assert(left == NULL);
     (void)left;
 }
 
 static void apply_own(struct executor *ex, struct exec_batch *batch, const struct work_entry *entry,
-                      struct settlement_entry *tags)
+                      struct in_doubt_entry *tags)
 {
     struct applying a = {.executor = ex, .batch = batch, .requests = &batch->requests, .tags = tags};
     const struct exec_batch *open = ex->writes.open;
 
     assert(batch->proposed && !batch->is_applied);
-    assert(ex->writes.gather.entries > 0);
-    gather_applied(&ex->writes.gather, batch->clients, open != NULL ? open->clients : 0, exec_now_us(ex));
+    assert(ex->writes.group_commit.entries > 0);
+    group_commit_applied(&ex->writes.group_commit, batch->clients, open != NULL ? open->clients : 0, exec_now_us(ex));
     reply_reader_init(&a.answers, batch->replies.data, batch->replies.len);
     apply_requests(&a, entry);
     batch->is_applied = true;
@@ -226,7 +226,7 @@ static void apply_own(struct executor *ex, struct exec_batch *batch, const struc
     batch_free(batch);
 }
 
-static void apply_other(struct executor *ex, const struct work_entry *entry, struct settlement_entry *tags)
+static void apply_other(struct executor *ex, const struct work_entry *entry, struct in_doubt_entry *tags)
 {
     struct list claimed;
 
@@ -269,8 +269,8 @@ void apply_entry(struct executor *ex, const struct work_entry *logged)
         return; /* further parts follow */
     }
     const uint64_t mismatches = store_mismatches(ex->config.store);
-    struct settlement_entry cursor;
-    struct settlement_entry *tags = settlement_entry_init(&cursor, ex, entry.data, entry.len) ? &cursor : NULL;
+    struct in_doubt_entry cursor;
+    struct in_doubt_entry *tags = in_doubt_entry_init(&cursor, ex, entry.data, entry.len) ? &cursor : NULL;
     if (entry.proposal != NULL) {
         apply_own(ex, entry.proposal->data, &entry, tags);
     } else {
@@ -281,5 +281,5 @@ void apply_entry(struct executor *ex, const struct work_entry *logged)
     }
     recovery_applied(ex, entry.data, entry.len);
     free(whole.iov_base);
-    exec_content_changed(ex);
+    exec_dataset_changed(ex);
 }

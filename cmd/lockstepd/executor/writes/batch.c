@@ -6,7 +6,7 @@
 
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
-#include "store/once.h"
+#include "store/idmp.h"
 #include "store/script.h"
 #include "store/settings.h"
 
@@ -54,7 +54,7 @@ static uint64_t earlier(uint64_t a_us, uint64_t b_us)
     return a_us == 0 || b_us < a_us ? b_us : a_us;
 }
 
-/* True if the request's client may soon send its next command (gather.h). */
+/* True if the request's client may soon send its next command (group_commit.h). */
 static bool is_from_client(const struct executor *ex, const struct exec_request *request)
 {
     return request->session != &ex->own && !request->has_waited;
@@ -69,13 +69,13 @@ enum store_status batch_add(struct exec_batch *batch, struct exec_request *reque
         return status;
     }
     batch->bytes += batch->commands.len - before + BATCH_COMMAND_BYTES;
-    if (batch_needs_trial(request, in)) {
+    if (batch_needs_speculation(request, in)) {
         batch->scripts++;
         if (!request->is_measured || store_request_has_script(in)) {
             admission_scripted(batch->executor, batch);
         }
         batch->drains = batch->drains || request->reach == EXEC_REACH_CLUSTER || request->is_measured ||
-                        (request->session->wants & WIRE_WANTS_WORDS) != 0;
+                        (request->session->wants & WIRE_WANTS_ARGS) != 0;
     }
     batch->changes_users = batch->changes_users || store_changes_users(in->command);
     if (in->command == batch->executor->sharding.command && !batch->changes_slots && sharding_is_changed_by(in)) {
@@ -169,20 +169,20 @@ static bool rewrite_command(const struct executor *ex, const struct exec_request
                             const struct store_request *in, struct rewritten *to)
 {
     const bool is_late = exec_is_expired(ex, request);
-    struct store_recall recall;
+    struct store_idmp_lookup recall;
 
-    if (is_late && store_recall_init(&recall, in, ERROR_UNKNOWN)) {
+    if (is_late && store_idmp_lookup_init(&recall, in, ERROR_UNKNOWN)) {
         in = &recall.request;
     }
     enum store_status status = store_batch_add_request(&to->commands, in);
     if (status == STORE_TOO_BIG && in == &recall.request) {
-        store_recall_shorten(&recall);
+        store_idmp_lookup_shorten(&recall);
         status = store_batch_add_request(&to->commands, in);
     }
     if (status != STORE_OK) {
         return false;
     }
-    to->scripts += batch_needs_trial(request, in) ? 1 : 0;
+    to->scripts += batch_needs_speculation(request, in) ? 1 : 0;
     if (request->expires_us != 0 && !is_late) {
         to->expires_us = earlier(to->expires_us, request->expires_us);
     }
@@ -201,7 +201,7 @@ static void rewrite(const struct exec_batch *batch, struct rewritten *to)
     store_entry_reader_fini(&reader);
 }
 
-bool batch_recall_expired(struct exec_batch *batch)
+bool batch_replace_expired_idmp(struct exec_batch *batch)
 {
     struct executor *ex = batch->executor;
     struct rewritten to = {.scripts = 0};
@@ -271,7 +271,7 @@ static void end_write(struct exec_request *write, const struct store_entry_reade
     if (outcome == EXEC_REFUSED) {
         /* With a full disk, the leader can't check whether an earlier try of a request with an id was executed. */
         const bool is_open =
-            error == ERROR_CODE(ERROR_NOSPACE) && (record == NULL || store_request_has_id(&record->request));
+            error == ERROR_CODE(ERROR_NOSPACE) && (record == NULL || store_request_is_deduplicated(&record->request));
         queue_refuse(write, is_open ? ERROR_UNKNOWN : error_code_text(error));
     } else if (outcome == EXEC_NOT_LEADER) {
         (void)copy_record(write, record);
@@ -296,7 +296,7 @@ static void end_all(struct exec_batch *batch, enum exec_outcome outcome, enum er
         if (request->state == EXEC_WRITE) {
             end_write(request, store_entry_next(&reader) ? &reader : NULL, outcome, error);
         } else {
-            assert(request->state == EXEC_RIDER);
+            assert(request->state == EXEC_PIGGYBACKED);
             queue_report(request, outcome == EXEC_REFUSED ? EXEC_BEHIND : EXEC_NOT_LEADER);
         }
     }

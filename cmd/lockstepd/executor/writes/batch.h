@@ -30,7 +30,7 @@ struct exec_batch {
     unsigned clients;    /* the commands among them whose clients may soon send the next one */
     unsigned tags;       /* the commands with exec_request.tag */
     uint64_t expires_us; /* the earliest exec_request.expires_us; 0: there is none */
-    uint64_t position;   /* sequence number among proposed batches (early.h) */
+    uint64_t position;   /* sequence number among proposed batches (pipelining.h) */
     size_t entry_len;    /* length of the proposed entry, with its request ids */
     bool proposed, is_applied;
     bool is_shared; /* part of a two-phase commit with other shards (transactions/state.h) */
@@ -59,7 +59,7 @@ static inline struct exec_request *batch_next_write(const struct exec_batch *bat
     return NULL;
 }
 
-static inline bool batch_needs_trial(const struct exec_request *request, const struct store_request *input)
+static inline bool batch_needs_speculation(const struct exec_request *request, const struct store_request *input)
 {
     return request->reach == EXEC_REACH_CLUSTER || request->is_measured || store_request_has_script(input);
 }
@@ -78,7 +78,7 @@ bool batch_seal(struct exec_batch *batch, uint64_t time_ms, unsigned feature_lev
 /* An IDMP command may have waited so long that the idempotency record of an earlier run has expired, so it could run
  * twice. Replace such commands with a lookup of the earlier reply, which gives -UNKNOWN if there is none. The batch
  * must be out of the queue, and its scripts not begun. False: out of memory, and nothing has changed. */
-bool batch_recall_expired(struct exec_batch *batch);
+bool batch_replace_expired_idmp(struct exec_batch *batch);
 /* Discard the effects and replies of the batch's scripts, which will run again. */
 void batch_forget_effects(struct exec_batch *batch);
 /* Move all commands but the first `n`, and the piggybacked reads behind those, to the empty batch `to`. The batch is

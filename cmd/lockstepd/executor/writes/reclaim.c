@@ -17,9 +17,9 @@
 struct reclaim {
     struct exec_request request; /* first: a transaction of expiry ops */
     struct list link;
-    unsigned steps;    /* expiry ops in `request`; 0: it is not submitted */
-    uint64_t time_ms;  /* everything due by this cluster time must expire */
-    bool is_for_trial; /* retention must catch up too */
+    unsigned steps;          /* expiry ops in `request`; 0: it is not submitted */
+    uint64_t time_ms;        /* everything due by this cluster time must expire */
+    bool is_for_speculation; /* retention must catch up too */
     uint64_t retry_us;
     unsigned database;
     struct iovec name; /* its bytes follow the struct */
@@ -33,7 +33,7 @@ static uint64_t entry_time_ms(const struct executor *ex)
     return ex->reclaims.batch_ms > applied_ms ? ex->reclaims.batch_ms : applied_ms;
 }
 
-void reclaims_content_changed(struct executor *ex)
+void reclaims_dataset_changed(struct executor *ex)
 {
     struct reclaims *all = &ex->reclaims;
     const struct store *store = ex->config.store;
@@ -55,12 +55,12 @@ static struct reclaim *find(const struct reclaims *all, unsigned database, struc
     return NULL;
 }
 
-static bool has_one_for_trial(const struct reclaims *all)
+static bool has_one_for_speculation(const struct reclaims *all)
 {
     bool has = false;
 
     for (struct list *l = all->keys.next; l != &all->keys && !has; l = l->next) {
-        has = LIST_OWNER(l, struct reclaim, link)->is_for_trial;
+        has = LIST_OWNER(l, struct reclaim, link)->is_for_speculation;
     }
     return has;
 }
@@ -81,7 +81,7 @@ static struct reclaim *find_or_add(struct executor *ex, unsigned database, struc
         all->progress_us = exec_now_us(ex);
     }
     all->is_needed = true;
-    executor_turn_again(ex);
+    executor_schedule(ex);
     return r;
 }
 
@@ -103,7 +103,7 @@ void reclaims_fini(struct executor *ex)
 
 /* --- Which requests wait ------------------------------------------------------------------------------------------ */
 
-struct verdict {
+struct backlog_check {
     struct executor *executor;
     uint64_t time_ms;
     uint64_t overdue_max;
@@ -111,15 +111,15 @@ struct verdict {
     bool waits;
 };
 
-static void judge_key_cb(void *ctx, unsigned database, struct iovec name)
+static void check_key_cb(void *ctx, unsigned database, struct iovec name)
 {
-    struct verdict *v = ctx;
+    struct backlog_check *v = ctx;
     struct executor *ex = v->executor;
     const struct store_backlog backlog = store_key_backlog(ex->config.store, database, name, v->time_ms);
     const struct reclaim *known = v->needs_trial ? find(&ex->reclaims, database, name) : NULL;
     const bool is_large = backlog.is_unknown || backlog.overdue > v->overdue_max;
 
-    if ((is_large && (!backlog.is_hash || v->inspects)) || (known != NULL && known->is_for_trial)) {
+    if ((is_large && (!backlog.is_hash || v->inspects)) || (known != NULL && known->is_for_speculation)) {
         v->waits = true;
         if (v->adds_keys) {
             (void)find_or_add(ex, database, name, v->time_ms);
@@ -132,11 +132,11 @@ static bool inspects(const struct store_command *command)
     return command != NULL && (command->flags & COMMAND_INSPECTS) != 0;
 }
 
-static bool judge_keys(struct verdict *v, const struct store_request *in)
+static bool check_keys(struct backlog_check *v, const struct store_request *in)
 {
     v->inspects = v->overdue_max == 0 && inspects(in->command);
     if (v->inspects || store_may_have_ledgers(v->executor->config.store)) {
-        store_request_each_key(in, judge_key_cb, v);
+        store_request_each_key(in, check_key_cb, v);
     }
     return v->waits;
 }
@@ -147,9 +147,9 @@ static bool may_wait(const struct exec_request *request)
     return !request->session->is_internal && !request->only_here;
 }
 
-enum exec_outcome reclaims_judge(struct executor *ex, struct exec_request *request, const struct store_request *in)
+enum exec_outcome reclaims_check(struct executor *ex, struct exec_request *request, const struct store_request *in)
 {
-    struct verdict v = {.executor = ex, .adds_keys = true};
+    struct backlog_check v = {.executor = ex, .adds_keys = true};
 
     if (!may_wait(request)) {
         return EXEC_UNDECIDED;
@@ -157,44 +157,44 @@ enum exec_outcome reclaims_judge(struct executor *ex, struct exec_request *reque
     if (exec_is_logged(request)) {
         v.time_ms = entry_time_ms(ex);
         v.overdue_max = (uint64_t)store_budgets()->backlog_steps * store_budgets()->step_legs;
-        v.needs_trial = batch_needs_trial(request, in);
+        v.needs_trial = batch_needs_speculation(request, in);
         /* The script may not have declared the ledger. */
-        v.waits = request->has_met_backlog = request->has_met_backlog && has_one_for_trial(&ex->reclaims);
+        v.waits = request->has_met_backlog = request->has_met_backlog && has_one_for_speculation(&ex->reclaims);
     } else if (request->overdue_ms != 0) {
         v.time_ms = request->overdue_ms; /* or holds that keep timing out would starve it */
     } else {
-        v.time_ms = request->state == EXEC_RIDER ? entry_time_ms(ex) : store_time_ms(ex->config.store);
+        v.time_ms = request->state == EXEC_PIGGYBACKED ? entry_time_ms(ex) : store_time_ms(ex->config.store);
     }
-    if (judge_keys(&v, in) && !exec_is_logged(request)) {
+    if (check_keys(&v, in) && !exec_is_logged(request)) {
         request->overdue_ms = v.time_ms;
     }
     return v.waits ? EXEC_BACKLOG : EXEC_UNDECIDED;
 }
 
-bool reclaims_hold_up_read(struct executor *ex, const struct store_request *in)
+bool reclaims_block_read(struct executor *ex, const struct store_request *in)
 {
-    struct verdict v = {.executor = ex, .time_ms = store_time_ms(ex->config.store)};
+    struct backlog_check v = {.executor = ex, .time_ms = store_time_ms(ex->config.store)};
 
-    return judge_keys(&v, in);
+    return check_keys(&v, in);
 }
 
-enum exec_outcome reclaims_judge_answer(struct executor *ex, struct exec_request *read, const struct store_request *in)
+enum exec_outcome reclaims_check_answer(struct executor *ex, struct exec_request *read, const struct store_request *in)
 {
-    if (read->state == EXEC_RIDER || read->mode != EXEC_LINEARIZABLE || !may_wait(read)) {
+    if (read->state == EXEC_PIGGYBACKED || read->mode != EXEC_LINEARIZABLE || !may_wait(read)) {
         return EXEC_UNDECIDED;
     }
     if (replica_is_leader(ex->replica)) {
-        return reclaims_judge(ex, read, in);
+        return reclaims_check(ex, read, in);
     }
-    read->asks_leader = reclaims_hold_up_read(ex, in);
+    read->asks_leader = reclaims_block_read(ex, in);
     return read->asks_leader ? EXEC_NOT_LEADER : EXEC_UNDECIDED;
 }
 
-bool reclaims_hold_up_rider(struct executor *ex, struct exec_request *rider)
+bool reclaims_block_piggybacked(struct executor *ex, struct exec_request *piggybacked)
 {
     struct store_request_reader reader = {0};
-    const bool waits = store_request_read(&reader, rider->record->bytes) &&
-                       reclaims_judge(ex, rider, &reader.request) != EXEC_UNDECIDED;
+    const bool waits = store_request_read(&reader, piggybacked->record->bytes) &&
+                       reclaims_check(ex, piggybacked, &reader.request) != EXEC_UNDECIDED;
 
     store_request_reader_fini(&reader);
     return waits;
@@ -210,7 +210,7 @@ static bool may_have_to_wait(const struct executor *ex, const struct exec_batch 
     return may;
 }
 
-bool reclaims_hold_up_batch(struct executor *ex, struct exec_batch *batch)
+bool reclaims_block_batch(struct executor *ex, struct exec_batch *batch)
 {
     struct store_entry_reader reader;
     bool waits = false;
@@ -225,9 +225,9 @@ bool reclaims_hold_up_batch(struct executor *ex, struct exec_batch *batch)
     store_entry_reader_init(&reader, batch->data, batch->len);
     for (struct list *l = batch->requests.next; !waits && !reader.no_memory && l != &batch->requests; l = l->next) {
         struct exec_request *request = LIST_OWNER(l, struct exec_request, link);
-        waits = request->state == EXEC_RIDER
-                    ? reclaims_hold_up_rider(ex, request)
-                    : store_entry_next(&reader) && reclaims_judge(ex, request, &reader.request) != EXEC_UNDECIDED;
+        waits = request->state == EXEC_PIGGYBACKED
+                    ? reclaims_block_piggybacked(ex, request)
+                    : store_entry_next(&reader) && reclaims_check(ex, request, &reader.request) != EXEC_UNDECIDED;
     }
     store_entry_reader_fini(&reader);
     return waits && ex->reclaims.is_needed;
@@ -240,20 +240,20 @@ bool reclaims_take_backlog(struct executor *ex, const struct exec_request *reque
         request == NULL || may_wait(request) ? find_or_add(ex, database, name, ex->scripts.time_ms) : NULL;
 
     if (r != NULL) {
-        r->is_for_trial = true;
+        r->is_for_speculation = true;
     }
     return r != NULL;
 }
 
 /* --- Logging steps ------------------------------------------------------------------------------------------------ */
 
-static struct store_reply *steps_begin_cb(struct exec_request *request)
+static struct store_reply *expiry_begin_cb(struct exec_request *request)
 {
     (void)request;
     return NULL;
 }
 
-static void steps_end_cb(struct exec_request *request)
+static void expiry_end_cb(struct exec_request *request)
 {
     struct reclaim *r = (struct reclaim *)request;
     struct executor *ex = request->session->executor;
@@ -266,15 +266,15 @@ static void steps_end_cb(struct exec_request *request)
         r->retry_us = exec_now_us(ex) + (uint64_t)ex->config.election_timeout_ms * 1000 / BACKOFF_PART;
     }
     list_move(&ex->reclaims.keys, &r->link);
-    executor_turn_again(ex);
+    executor_schedule(ex);
 }
 
 /* Submits up to `wanted` expiry ops, as far as the budget and the size of an entry allow. */
-static void submit_steps(struct executor *ex, struct reclaim *r, uint64_t wanted, bool is_hash)
+static void submit_expiry_ops(struct executor *ex, struct reclaim *r, uint64_t wanted, bool is_hash)
 {
-    static const struct exec_request_ops ops = {.begin = steps_begin_cb, .end = steps_end_cb};
-    struct iovec argv[STORE_STEP_WORDS_MAX];
-    const struct store_request step = store_overdue_step(argv, r->database, r->name, is_hash);
+    static const struct exec_request_ops ops = {.begin = expiry_begin_cb, .end = expiry_end_cb};
+    struct iovec argv[STORE_EXPIRY_OP_ARGS_MAX];
+    const struct store_request step = store_overdue_op(argv, r->database, r->name, is_hash);
     const uint64_t fitting = 1 + ex->config.entry_bytes_max / 4 / store_request_bytes(&step);
     unsigned n = store_budgets()->backlog_steps - ex->reclaims.steps;
 
@@ -304,20 +304,20 @@ static void advance(struct executor *ex, struct reclaim *r)
     const struct store_backlog backlog = store_key_backlog(store, r->database, r->name, r->time_ms);
     /* A backlog of retention is always due at the time of the last expiry op. */
     const bool trims =
-        r->is_for_trial && (backlog.trims || store_key_backlog(store, r->database, r->name, applied_ms).trims);
+        r->is_for_speculation && (backlog.trims || store_key_backlog(store, r->database, r->name, applied_ms).trims);
 
     if (!replica_is_leader(ex->replica) || ex->draining || (!backlog.is_unknown && backlog.overdue == 0 && !trims)) {
         forget(&ex->reclaims, r);
         queues_wake(&ex->queues);
     } else if (exec_now_us(ex) < r->retry_us) {
-        executor_turn_at(ex, r->retry_us);
+        executor_schedule_at(ex, r->retry_us);
     } else {
         /* A hold with many legs takes a whole expiry op. */
-        submit_steps(ex, r, trims ? UINT64_MAX : backlog.overdue, backlog.is_hash);
+        submit_expiry_ops(ex, r, trims ? UINT64_MAX : backlog.overdue, backlog.is_hash);
     }
 }
 
-void reclaims_turn(struct executor *ex)
+void reclaims_poll(struct executor *ex)
 {
     for (struct list *l = ex->reclaims.keys.next, *next; l != &ex->reclaims.keys; l = next) {
         struct reclaim *r = LIST_OWNER(l, struct reclaim, link);

@@ -23,25 +23,25 @@ struct reclaims {
 };
 
 /* At the leader: EXEC_BACKLOG, or EXEC_UNDECIDED if the request may go on. */
-enum exec_outcome reclaims_judge(struct executor *ex, struct exec_request *request, const struct store_request *in);
-/* At any node: true if a linearizable read must go to the leader's reclaims_judge. */
-bool reclaims_hold_up_read(struct executor *ex, const struct store_request *in);
+enum exec_outcome reclaims_check(struct executor *ex, struct exec_request *request, const struct store_request *in);
+/* At any node: true if a linearizable read must go to the leader's reclaims_check. */
+bool reclaims_block_read(struct executor *ex, const struct store_request *in);
 /* At any node: check a waiting read again, since entries may have advanced the time. EXEC_UNDECIDED: answer it. */
-enum exec_outcome reclaims_judge_answer(struct executor *ex, struct exec_request *read, const struct store_request *in);
+enum exec_outcome reclaims_check_answer(struct executor *ex, struct exec_request *read, const struct store_request *in);
 /* True if a piggybacked read must leave its batch. It can't wait after the proposal, so the entry's time counts. */
-bool reclaims_hold_up_rider(struct executor *ex, struct exec_request *rider);
+bool reclaims_block_piggybacked(struct executor *ex, struct exec_request *piggybacked);
 
 /* Check the batch that is proposed next, which this may seal. True: expiry work has become due since one of its
  * requests was checked, and the batch must be rebuilt (rerun.h). */
-bool reclaims_hold_up_batch(struct executor *ex, struct exec_batch *batch);
+bool reclaims_block_batch(struct executor *ex, struct exec_batch *batch);
 /* As store_script_host.has_backlog. `request` is NULL at a participant. */
 bool reclaims_take_backlog(struct executor *ex, const struct exec_request *request, unsigned database,
                            struct iovec name);
 
 /* Call in each loop iteration while `keys` is not empty, before proposing. */
-void reclaims_turn(struct executor *ex);
+void reclaims_poll(struct executor *ex);
 /* An entry was applied, or a snapshot installed. */
-void reclaims_content_changed(struct executor *ex);
+void reclaims_dataset_changed(struct executor *ex);
 void reclaims_fini(struct executor *ex);
 
 #endif

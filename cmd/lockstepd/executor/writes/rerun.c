@@ -4,7 +4,7 @@
 
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "consensus/plant.h"
-#include "store/once.h"
+#include "store/idmp.h"
 
 /* True if an earlier request of the session has left its batch, and may be executed later. */
 static bool would_overtake(const struct exec_request *request)
@@ -26,13 +26,13 @@ static enum exec_outcome outcome_of(struct executor *ex, struct exec_request *wr
         return EXEC_REFUSED;
     case STORE_FAILURE_FOREIGN:
         if (write->session->is_proxy && !PLANT(PLANT_BATCH_OVERTAKES)) {
-            proxy_hold_back(write->session);
+            proxy_decline_later(write->session);
         }
         return EXEC_FOREIGN_KEY;
     case STORE_FAILURE_BUSY:
-        return obstacles_await_slot(ex, write, failure->slot);
+        return blocked_writes_await_slot(ex, write, failure->slot);
     case STORE_FAILURE_BROKEN:
-        return obstacles_await_shard(ex, write, failure->shard);
+        return blocked_writes_await_shard(ex, write, failure->shard);
     case STORE_FAILURE_BACKLOG:
         write->has_met_backlog = true;
         return EXEC_BACKLOG;
@@ -45,11 +45,11 @@ static enum exec_outcome outcome_of(struct executor *ex, struct exec_request *wr
 static void refuse(struct exec_batch *to, struct exec_request *write, const struct store_request *in, const char *error)
 {
     const enum error_code code = error_code_find(error);
-    const bool is_oom = code == ERROR_CODE(ERROR_OOM), lacks_room = is_oom || code == ERROR_CODE(ERROR_NOSPACE);
-    struct store_recall recall;
+    const bool is_oom = code == ERROR_CODE(ERROR_OOM), lacks_space = is_oom || code == ERROR_CODE(ERROR_NOSPACE);
+    struct store_idmp_lookup recall;
 
     error = is_oom && in->command == NULL ? ERROR_EXEC_OOM : error;
-    if (!lacks_room || write->reach != EXEC_REACH_CLUSTER || !store_recall_init(&recall, in, error)) {
+    if (!lacks_space || write->reach != EXEC_REACH_CLUSTER || !store_idmp_lookup_init(&recall, in, error)) {
         queue_refuse(write, error);
     } else if (batch_add(to, write, &recall.request) != STORE_OK) {
         queue_refuse(write, ERROR_NO_MEMORY);
@@ -57,8 +57,8 @@ static void refuse(struct exec_batch *to, struct exec_request *write, const stru
 }
 
 /* Move the write to the batch `to`, or else park or refuse it. `failure` is NULL unless this write caused it. */
-static void sift_write(struct exec_batch *to, struct exec_request *write, const struct store_request *in,
-                       const struct store_failure *failure)
+static void keep_or_park_write(struct exec_batch *to, struct exec_request *write, const struct store_request *in,
+                               const struct store_failure *failure)
 {
     struct executor *ex = to->executor;
     enum exec_outcome outcome = would_overtake(write) ? EXEC_BEHIND
@@ -66,10 +66,10 @@ static void sift_write(struct exec_batch *to, struct exec_request *write, const 
                                                       : EXEC_UNDECIDED;
 
     if (outcome == EXEC_UNDECIDED && write->reach == EXEC_REACH_CLUSTER) {
-        outcome = obstacles_judge(ex, write, in);
+        outcome = blocked_writes_check(ex, write, in);
     }
     if (outcome == EXEC_UNDECIDED && ex->reclaims.is_needed) {
-        outcome = reclaims_judge(ex, write, in);
+        outcome = reclaims_check(ex, write, in);
     }
     write->clears = 0;
     write->is_answered = false;
@@ -86,7 +86,7 @@ static void sift_write(struct exec_batch *to, struct exec_request *write, const 
 /* A node's own commands can't be parked. */
 static bool may_requeue(const struct exec_request *write, const struct store_request *in)
 {
-    return write->reach != EXEC_REACH_SLOT && batch_needs_trial(write, in) && !write->session->is_internal &&
+    return write->reach != EXEC_REACH_SLOT && batch_needs_speculation(write, in) && !write->session->is_internal &&
            !write->only_here && !PLANT(PLANT_BATCH_OVERTAKES);
 }
 
@@ -99,7 +99,7 @@ static void requeue(struct exec_request *write, const struct store_request *in, 
     if (write->session->is_proxy) {
         (void)proxy_await_shard(write, exec_now_us(write->session->executor));
     }
-    write->patience_us = write->awaited != 0 ? write->patience_us : 0;
+    write->parked_until_us = write->awaited != 0 ? write->parked_until_us : 0;
     write->clears = 0;
     (void)exec_keep_record(write, in);
     queue_report(write, EXEC_BEHIND);
@@ -107,7 +107,7 @@ static void requeue(struct exec_request *write, const struct store_request *in, 
 
 /* Rebuild the sealed batch from the requests that stay. If `firsts` is not NULL, requests that may cross shards leave,
  * and the first of each session is added to that list. */
-static void sift(struct exec_batch *batch, const struct store_failure *failure, struct list *firsts)
+static void rebuild_batch(struct exec_batch *batch, const struct store_failure *failure, struct list *firsts)
 {
     struct store_entry_reader reader;
     struct exec_request *request;
@@ -121,12 +121,12 @@ static void sift(struct exec_batch *batch, const struct store_failure *failure, 
     batch->scripts = batch->clients = batch->tags = 0;
     for (unsigned i = 0; (request = exec_first(&requests)) != NULL;) {
         list_remove(&request->link);
-        if (request->state == EXEC_RIDER && would_overtake(request)) {
+        if (request->state == EXEC_PIGGYBACKED && would_overtake(request)) {
             queue_report(request, EXEC_BEHIND);
-        } else if (request->state == EXEC_RIDER && batch->executor->reclaims.is_needed &&
-                   reclaims_hold_up_rider(batch->executor, request)) {
+        } else if (request->state == EXEC_PIGGYBACKED && batch->executor->reclaims.is_needed &&
+                   reclaims_block_piggybacked(batch->executor, request)) {
             queue_report(request, EXEC_BACKLOG);
-        } else if (request->state == EXEC_RIDER) {
+        } else if (request->state == EXEC_PIGGYBACKED) {
             list_push(&batch->requests, &request->link);
         } else if (reader.no_memory || !store_entry_next(&reader)) {
             queue_refuse(request, ERROR_NO_MEMORY);
@@ -134,14 +134,14 @@ static void sift(struct exec_batch *batch, const struct store_failure *failure, 
             requeue(request, &reader.request, firsts);
         } else {
             const bool is_blamed = failure != NULL && (i++ == failure->request || PLANT(PLANT_REFUSAL_SPREADS));
-            sift_write(batch, request, &reader.request, is_blamed ? failure : NULL);
+            keep_or_park_write(batch, request, &reader.request, is_blamed ? failure : NULL);
         }
     }
     store_entry_reader_fini(&reader);
     free(data);
 }
 
-static void sift_all(struct executor *ex, const struct store_failure *failure, struct list *firsts)
+static void rebuild_queue(struct executor *ex, const struct store_failure *failure, struct list *firsts)
 {
     struct writes *w = &ex->writes;
 
@@ -158,7 +158,7 @@ static void sift_all(struct executor *ex, const struct store_failure *failure, s
             batch_fail(batch, ERROR_CODE(ERROR_NO_MEMORY));
             continue;
         }
-        sift(batch, failure, firsts);
+        rebuild_batch(batch, failure, firsts);
         w->queue_bytes += batch->bytes;
         if (list_empty(&batch->requests)) {
             writes_withdraw(ex, batch);
@@ -171,7 +171,7 @@ void rerun_prepare(struct executor *ex, const struct store_failure *failure)
     assert(!list_empty(&ex->writes.queue));
     LIST_OWNER(ex->writes.queue.next, struct exec_batch, link)->run_max =
         failure->kind == STORE_FAILURE_LATER ? failure->request : 0;
-    sift_all(ex, failure, NULL);
+    rebuild_queue(ex, failure, NULL);
 }
 
 void rerun_requeue(struct executor *ex)
@@ -181,7 +181,7 @@ void rerun_requeue(struct executor *ex)
 
     assert(ex->scripts.batch == NULL);
     list_init(&firsts);
-    sift_all(ex, NULL, &firsts);
+    rebuild_queue(ex, NULL, &firsts);
     while ((first = exec_first(&firsts)) != NULL) {
         list_remove(&first->link);
         queue_make_due(first->session);

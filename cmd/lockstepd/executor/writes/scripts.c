@@ -12,15 +12,15 @@
 #include "store/parts.h"
 
 /* The time slice of scripts in one iteration of the event loop. */
-#define TURN_US 5000u
+#define TIME_SLICE_US 5000u
 /* Admission control processes this many effects between two checks of the clock. */
-#define EFFECTS_PER_STEP 1024u
+#define EFFECTS_PER_CLOCK_CHECK 1024u
 
 /* --- On the scripts' stack ---------------------------------------------------------------------------------------- */
 
 static void pause_if_due(struct executor *ex, uint64_t now_us)
 {
-    if (!ex->scripts.gives_up && now_us - ex->scripts.began_us >= TURN_US) {
+    if (!ex->scripts.gives_up && now_us - ex->scripts.began_us >= TIME_SLICE_US) {
         exec_switch_stack(ex, ex->scripts.coroutine);
         account_claim_resume(ex->config.account, &ex->scripts.claim);
     }
@@ -62,7 +62,7 @@ static const char *ask_cb(void *ctx)
         return ERROR_SCRIPT_KILLED;
     }
     if (s->is_early && replica_apply_is_due(ex->replica)) {
-        return store_trial_postponed;
+        return store_speculation_postponed;
     }
     if (s->request != NULL && !fits) {
         return ERROR_NO_MEMORY;
@@ -141,16 +141,16 @@ static bool is_load(const struct store_request *request)
 }
 
 /* Run one request speculatively. Requests after the batch's last script are only copied to `effects`. */
-static enum store_trial_result run_one(struct scripts *s, const struct store_request *request, unsigned scripts_left,
-                                       struct store_batch *effects)
+static enum store_speculation_result run_one(struct scripts *s, const struct store_request *request,
+                                             unsigned scripts_left, struct store_batch *effects)
 {
     if (s->request->is_measured && !s->has_script) {
-        return store_trial_measure(s->engine, request, effects, &s->batch->replies);
+        return store_speculation_measure(s->engine, request, effects, &s->batch->replies);
     }
     if (scripts_left > 0) {
-        return store_trial_run(s->engine, request, effects, &s->batch->replies);
+        return store_speculation_run(s->engine, request, effects, &s->batch->replies);
     }
-    return store_batch_add_request(effects, request) == STORE_OK ? STORE_TRIAL_LOGGED : STORE_TRIAL_LATER;
+    return store_batch_add_request(effects, request) == STORE_OK ? STORE_SPECULATION_LOGGED : STORE_SPECULATION_LATER;
 }
 
 /* The commands of a transaction are not timed one by one here. */
@@ -169,8 +169,8 @@ static void count_transaction(struct meter *meter, const struct exec_request *ow
 
 /* Like run_one, but counts and times a command whose reply is final. Others are counted when the entry is applied, or
  * when the batch runs again. */
-static enum store_trial_result run_metered(struct executor *ex, const struct store_request *request,
-                                           unsigned scripts_left, struct store_batch *effects)
+static enum store_speculation_result run_metered(struct executor *ex, const struct store_request *request,
+                                                 unsigned scripts_left, struct store_batch *effects)
 {
     struct scripts *s = &ex->scripts;
     const struct exec_session *session = s->request->session;
@@ -183,8 +183,8 @@ static enum store_trial_result run_metered(struct executor *ex, const struct sto
         exec_meter_begin(ex, session, store_command_measured(request->command, request->argv, request->argc),
                          &s->batch->replies.reply);
     }
-    const enum store_trial_result result = run_one(s, request, scripts_left, effects);
-    const bool is_done = result == STORE_TRIAL_ANSWERED && !s->gives_up;
+    const enum store_speculation_result result = run_one(s, request, scripts_left, effects);
+    const bool is_done = result == STORE_SPECULATION_ANSWERED && !s->gives_up;
     if (is_done && request->command == NULL) {
         count_transaction(meter, s->request, request);
     } else if (is_done) {
@@ -204,7 +204,7 @@ static void admit_effects(struct executor *ex, const struct exec_batch *batch)
     store_entry_reader_init(&reader, batch->effects, batch->effects_len);
     for (unsigned n = 1; !ex->scripts.gives_up && store_entry_next_command(&reader); n++) {
         admission_effect(ex, batch, &reader);
-        if (n % EFFECTS_PER_STEP == 0) {
+        if (n % EFFECTS_PER_CLOCK_CHECK == 0) {
             pause_if_due(ex, exec_now_us(ex));
         }
     }
@@ -227,7 +227,7 @@ bool scripts_wait(struct executor *ex)
 
 static bool is_drained(const struct executor *ex)
 {
-    return ex->writes.gather.entries == 0 && ex->work.kind != WORK_ENTRY;
+    return ex->writes.group_commit.entries == 0 && ex->work.kind != WORK_ENTRY;
 }
 
 static bool is_time_logged(const struct executor *ex)
@@ -241,9 +241,9 @@ bool scripts_log_time(struct executor *ex, uint64_t deadline_us)
 
     assert(!s->is_early);
     s->logs_time = true;
-    executor_turn_again(ex);
+    executor_schedule(ex);
     while (!is_time_logged(ex) && exec_now_us(ex) < deadline_us && scripts_wait(ex)) {
-        executor_turn_at(ex, deadline_us);
+        executor_schedule_at(ex, deadline_us);
     }
     s->logs_time = false;
     return !s->gives_up && is_time_logged(ex);
@@ -285,7 +285,7 @@ static void begin_request(struct executor *ex, struct exec_request *request, con
     }
 }
 
-static bool takes_more(const struct executor *ex, const struct store_batch *effects, bool coordinates)
+static bool accepts_more(const struct executor *ex, const struct store_batch *effects, bool coordinates)
 {
     const struct scripts *s = &ex->scripts;
 
@@ -305,23 +305,23 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
     const bool coordinates = !s->is_early && coordinator_begin(ex);
 
     store_entry_reader_init(&reader, s->batch->data, s->batch->len);
-    while (takes_more(ex, effects, coordinates) && store_entry_next(&reader)) {
+    while (accepts_more(ex, effects, coordinates) && store_entry_next(&reader)) {
         request = batch_next_write(s->batch, request);
         assert(request != NULL); /* each record of the entry has a request */
         begin_request(ex, request, &reader.request);
-        store_trial_reach(s->engine, reach_of(ex, request, coordinates));
+        store_speculation_reach(s->engine, reach_of(ex, request, coordinates));
         trace_enter(request->trace, PHASE_EXECUTION);
-        const enum store_trial_result result = run_metered(ex, &reader.request, scripts_left, effects);
+        const enum store_speculation_result result = run_metered(ex, &reader.request, scripts_left, effects);
         trace_enter(request->trace, ex->timing.unproposed_phase);
-        if (result == STORE_TRIAL_FAILED) {
-            scripts_fail(ex, store_trial_failure(s->engine));
+        if (result == STORE_SPECULATION_FAILED) {
+            scripts_fail(ex, store_speculation_failure(s->engine));
         }
-        if (result == STORE_TRIAL_LATER || result == STORE_TRIAL_FAILED) {
+        if (result == STORE_SPECULATION_LATER || result == STORE_SPECULATION_FAILED) {
             request->clears = 0;
             break;
         }
-        request->is_answered = result == STORE_TRIAL_ANSWERED;
-        request->checksum = store_trial_checksum(s->engine);
+        request->is_answered = result == STORE_SPECULATION_ANSWERED;
+        request->checksum = store_speculation_checksum(s->engine);
         scripts_left -= s->has_script || request->is_measured || request->reach == EXEC_REACH_CLUSTER ? 1 : 0;
         s->n_run++;
         if (coordinates && (request->reach == EXEC_REACH_CLUSTER || s->has_crossed)) {
@@ -347,25 +347,26 @@ static void run_main(void *ctx)
     const bool takes_part = batch->is_shared; /* the coordinator shares a batch with its first frame */
 
     store_batch_init(&effects, s->level >= STORE_LEVEL_PARTS ? STORE_WHOLE_BYTES_MAX : ex->config.entry_bytes_max);
-    const struct store_trial trial = {.data = takes_part ? NULL : batch->data,
-                                      .len = batch->len,
-                                      .time_ms = s->time_ms,
-                                      .origin_ms = takes_part ? ex->transactions->participant.origin_ms : 0,
-                                      .level = s->level,
-                                      .is_early = s->is_early,
-                                      .memory_left = admission_left(ex),
-                                      .memory_max = admission_left_max(ex),
-                                      .not_here = is_sharded ? ERROR_SLOT_MOVING : ERROR_GIVING,
-                                      .other_group = is_sharded ? ERROR_CROSS_SLOTS : ERROR_CROSSSLOT,
-                                      .all_groups = is_sharded ? ERROR_ALL_SHARDS_ALONE : ERROR_ALL_GROUPS,
-                                      .no_memory = replica_accepts_growth(ex->replica) ? ERROR_OOM : ERROR_NOSPACE};
-    store_trial_begin(s->engine, &trial);
+    const struct store_speculation trial = {.data = takes_part ? NULL : batch->data,
+                                            .len = batch->len,
+                                            .time_ms = s->time_ms,
+                                            .origin_ms = takes_part ? ex->transactions->participant.origin_ms : 0,
+                                            .level = s->level,
+                                            .is_early = s->is_early,
+                                            .memory_left = admission_left(ex),
+                                            .memory_max = admission_left_max(ex),
+                                            .not_here = is_sharded ? ERROR_SLOT_MOVING : ERROR_GIVING,
+                                            .other_group = is_sharded ? ERROR_CROSS_SLOTS : ERROR_CROSSSLOT,
+                                            .all_groups = is_sharded ? ERROR_ALL_SHARDS_ALONE : ERROR_ALL_GROUPS,
+                                            .no_memory =
+                                                replica_accepts_growth(ex->replica) ? ERROR_OOM : ERROR_NOSPACE};
+    store_speculation_begin(s->engine, &trial);
     const bool has_run = takes_part ? participant_run(ex, &effects) : run_requests(ex, &effects);
-    if (s->is_early && store_trial_is_postponed(s->engine)) {
-        early_conflicted(batch);
+    if (s->is_early && store_speculation_is_postponed(s->engine)) {
+        pipelining_conflicted(batch);
     }
-    s->growth = store_trial_growth(s->engine);
-    store_trial_end(s->engine);
+    s->growth = store_speculation_growth(s->engine);
+    store_speculation_end(s->engine);
     account_claim_end(ex->config.account, &s->claim);
     if (!has_run || s->gives_up ||
         store_batch_seal(&effects, s->time_ms, s->level, &batch->effects, &batch->effects_len) != STORE_OK) {
@@ -387,15 +388,15 @@ static void run(struct executor *ex, bool begins)
     s->began_us = exec_now_us(ex);
     s->done = begins ? coroutine_run(s->coroutine, run_main, ex) : coroutine_resume(s->coroutine);
     if (!s->done && !s->waits) {
-        executor_turn_again(ex);
+        executor_schedule(ex);
     }
 }
 
-void scripts_go_on(struct executor *ex)
+void scripts_resume(struct executor *ex)
 {
     if (scripts_are_running(ex) && !ex->scripts.waits) {
         run(ex, false);
-        executor_turn_again(ex);
+        executor_schedule(ex);
     }
 }
 
@@ -423,7 +424,7 @@ bool scripts_are_running(const struct executor *ex)
     return ex->scripts.batch != NULL && !ex->scripts.done;
 }
 
-void scripts_give_up(struct executor *ex)
+void scripts_abort(struct executor *ex)
 {
     struct scripts *s = &ex->scripts;
 
@@ -445,23 +446,23 @@ bool executor_may_apply(const struct executor *ex)
     return !scripts_are_running(ex) || !ex->scripts.is_early;
 }
 
-void scripts_make_way(struct executor *ex, bool is_own)
+void scripts_before_apply(struct executor *ex, bool is_own)
 {
     if (!is_own || (scripts_are_running(ex) && !ex->scripts.logs_time)) {
-        scripts_give_up(ex);
+        scripts_abort(ex);
     }
 }
 
 enum exec_script scripts_running(const struct executor *ex, uint64_t *since_us)
 {
     const struct scripts *s = &ex->scripts;
-    const bool runs = s->has_script && !s->killed && (!s->waits || exec_now_us(ex) - s->request_us >= TURN_US);
+    const bool runs = s->has_script && !s->killed && (!s->waits || exec_now_us(ex) - s->request_us >= TIME_SLICE_US);
 
     *since_us = runs ? s->request_us : 0;
     return !runs ? EXEC_NO_SCRIPT : store_scripts_run_function(s->engine) ? EXEC_FUNCTION : EXEC_SCRIPT;
 }
 
-bool scripts_answer_at_once(struct executor *ex, struct exec_request *request, const struct store_request *in)
+bool scripts_answer_immediately(struct executor *ex, struct exec_request *request, const struct store_request *in)
 {
     struct scripts *s = &ex->scripts;
     uint64_t since_us;
@@ -479,13 +480,13 @@ bool scripts_answer_at_once(struct executor *ex, struct exec_request *request, c
     if (reply != NULL) {
         store_scripts_describe(s->engine, (exec_now_us(ex) - since_us) / 1000, reply);
     }
-    queue_answered_at_once(request);
+    queue_answered_immediately(request);
     return true;
 }
 
 bool scripts_may_run(const struct exec_batch *batch)
 {
-    return is_drained(batch->executor) || early_may_try(batch);
+    return is_drained(batch->executor) || pipelining_may_begin(batch);
 }
 
 static bool begin(struct executor *ex, struct exec_batch *batch)
@@ -499,7 +500,7 @@ static bool begin(struct executor *ex, struct exec_batch *batch)
     ex->stats.early_trials += s->is_early;
     s->time_ms = replica_cluster_time(ex->replica);
     if (batch->is_shared) {
-        s->time_ms = one_time_trial_ms(ex, ex->transactions->participant.origin_ms, s->time_ms);
+        s->time_ms = common_time_speculation_ms(ex, ex->transactions->participant.origin_ms, s->time_ms);
     }
     s->level = level < STORE_LEVEL_MAX ? level : STORE_LEVEL_MAX;
     if (!batch_seal(batch, s->time_ms, s->level)) {
@@ -521,7 +522,7 @@ bool scripts_run(struct executor *ex, struct exec_batch *batch)
         return true; /* the scripts have run, but the proposal was refused */
     }
     if (s->batch != NULL && s->term != replica_term(ex->replica)) {
-        scripts_give_up(ex);
+        scripts_abort(ex);
     }
     if (s->batch == NULL && (!scripts_may_run(batch) || !begin(ex, batch))) {
         return false;
@@ -537,7 +538,7 @@ bool scripts_run(struct executor *ex, struct exec_batch *batch)
     s->batch = NULL;
     if (batch->effects == NULL && s->is_early && batch->drains) { /* a participant keeps its frame */
         reply_record_clear(&batch->replies);
-        executor_turn_again(ex);
+        executor_schedule(ex);
         return false;
     }
     if (batch->effects == NULL) {
@@ -592,7 +593,7 @@ bool scripts_init(struct executor *ex)
                                            .called = called_cb,
                                            .check_user = check_user_cb,
                                            .has_backlog = has_backlog_cb,
-                                           .is_pending = early_is_pending_cb,
+                                           .is_pending = pipelining_is_pending_cb,
                                            .ctx = ex};
     struct scripts *s = &ex->scripts;
 

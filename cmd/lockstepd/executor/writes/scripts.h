@@ -1,7 +1,7 @@
 /* Inside the executor: *speculation*. The leader runs a batch's scripts on an overlay, and logs only their effects
  * (store/script.h). Scripts must see all earlier entries, so they run when all proposals are applied, unless they are
- * pipelined (early.h), and nothing more is proposed until their effects are. Consensus and reads go on meanwhile: after
- * 5 ms a script pauses, and goes on in the next iteration of the event loop.
+ * pipelined (pipelining.h), and nothing more is proposed until their effects are. Consensus and reads go on meanwhile:
+ * after 5 ms a script pauses, and goes on in the next iteration of the event loop.
  *
  * Requests across shards run in the same speculation, which also pauses to wait for other shards (transactions/). */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_SCRIPTS_H
@@ -58,14 +58,15 @@ bool scripts_run(struct executor *ex, struct exec_batch *batch);
  * REPLICA_OK: the last part is proposed, with the batch's proposal. */
 enum replica_status scripts_propose_parts(struct executor *ex, struct exec_batch *batch, size_t len);
 /* Resume scripts that have paused at the end of their time slice. */
-void scripts_go_on(struct executor *ex);
+void scripts_resume(struct executor *ex);
 /* On the scripts' stack: pause until scripts_wake. False: the speculation is being aborted. */
 bool scripts_wait(struct executor *ex);
 /* On the scripts' stack, before the speculation has used a key: log its time in an empty entry, and wait until that is
- * applied. store_trial_move must follow. False: the speculation is being aborted, or the deadline has passed. */
+ * applied. store_speculation_set_time must follow. False: the speculation is being aborted, or the deadline has passed.
+ */
 bool scripts_log_time(struct executor *ex, uint64_t deadline_us);
 /* Call before an entry is applied (`is_own`: this leader proposed it). Aborts a speculation that this invalidates. */
-void scripts_make_way(struct executor *ex, bool is_own);
+void scripts_before_apply(struct executor *ex, bool is_own);
 /* Resume the scripts if they are in scripts_wait. */
 void scripts_wake(struct executor *ex);
 /* Mark the oldest batch as failed: it can't be proposed as it is. Only the first failure is kept. */
@@ -73,10 +74,10 @@ void scripts_fail(struct executor *ex, const struct store_failure *failure);
 /* Call after scripts_run has returned false. True, once, if the batch failed and must be rebuilt (rerun.h). */
 bool scripts_take_failure(struct executor *ex, struct store_failure *failure);
 /* Abort the running speculation, which leaves no effect. */
-void scripts_give_up(struct executor *ex);
+void scripts_abort(struct executor *ex);
 /* SCRIPT KILL and FUNCTION KILL don't queue behind the script that they are to end, nor does FUNCTION
  * STATS wait for the function that it is to show. True: the request is one of these, and is answered. */
-bool scripts_answer_at_once(struct executor *ex, struct exec_request *request, const struct store_request *input);
+bool scripts_answer_immediately(struct executor *ex, struct exec_request *request, const struct store_request *input);
 /* The kind of script that is running and has not been killed. `*since_us`: when its request began, or 0. */
 enum exec_script scripts_running(const struct executor *ex, uint64_t *since_us);
 /* True while a speculation is unfinished, and so uses the store. */

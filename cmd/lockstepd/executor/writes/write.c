@@ -7,9 +7,9 @@
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "cmd/lockstepd/executor/writes/rerun.h"
-#include "cmd/lockstepd/executor/writes/stamp.h"
+#include "cmd/lockstepd/executor/writes/request_ids.h"
 #include "store/merge.h"
-#include "store/once.h"
+#include "store/idmp.h"
 #include "store/script.h"
 
 /* Deadlines of keys are compared with the cluster time, which may run a little faster or slower than the timer: so the
@@ -49,8 +49,9 @@ static enum store_status add(struct executor *ex, struct exec_request *request, 
         }
         struct exec_batch *batch = w->open;
         const size_t before = batch->bytes;
-        const bool is_full = batch->commands.count + batch->tags + (request->tag != NULL) >= STORE_STAMPS_RECORDS_MAX ||
-                             (batch->commands.count > 0 && batch->commands.len >= ex->config.batch_bytes_max);
+        const bool is_full =
+            batch->commands.count + batch->tags + (request->tag != NULL) >= STORE_REQUEST_IDS_RECORDS_MAX ||
+            (batch->commands.count > 0 && batch->commands.len >= ex->config.batch_bytes_max);
         status = is_full ? STORE_FULL : batch_add(batch, request, in);
         bytes = batch->bytes - before;
         if (status == STORE_FULL) {
@@ -59,7 +60,7 @@ static enum store_status add(struct executor *ex, struct exec_request *request, 
     }
     w->queue_bytes += bytes;
     if (status == STORE_OK && (bytes > STORE_GROWTH_PLAIN_BYTES || growth > 0)) {
-        admission_taken(ex, in, growth);
+        admission_accepted(ex, in, growth);
     } else if (list_empty(&w->open->requests)) {
         batch_free(w->open); /* don't propose an empty entry */
         w->open = NULL;
@@ -75,12 +76,12 @@ static enum error_code refusal_of(const struct store_request *in, enum error_cod
 
 /* Admission control: returns an error if memory or disk space is lacking. But if the command may have been executed
  * before, this succeeds, and points `*in` to a request in `recall` that only looks up the first reply. */
-static enum error_code admit(struct executor *ex, const struct store_request **in, struct store_recall *recall,
+static enum error_code admit(struct executor *ex, const struct store_request **in, struct store_idmp_lookup *recall,
                              struct admitted *admitted)
 {
     const struct writes *w = &ex->writes;
 
-    if (w->queue_bytes < w->admission.plenty_bytes && !admission_is_special(*in) &&
+    if (w->queue_bytes < w->admission.plenty_bytes && !admission_has_growth_rule(*in) &&
         replica_accepts_growth(ex->replica)) {
         return ERROR_NONE;
     }
@@ -89,7 +90,7 @@ static enum error_code admit(struct executor *ex, const struct store_request **i
     }
     const enum error_code error = admission_check(ex, *in, admitted);
     if (error != ERROR_NONE && error != ERROR_CODE(ERROR_TRYAGAIN) &&
-        store_recall_init(recall, *in, error_code_text(error))) {
+        store_idmp_lookup_init(recall, *in, error_code_text(error))) {
         *in = &recall->request;
         return ERROR_NONE;
     }
@@ -106,22 +107,23 @@ static enum error_code admit_across(const struct executor *ex)
 
 enum exec_outcome write_submit(struct executor *ex, struct exec_request *request, const struct store_request *in)
 {
-    struct store_recall recall;
+    struct store_idmp_lookup recall;
     struct admitted admitted = {0};
 
-    if (request->tag != NULL && !settlement_admit(ex, request->tag)) {
-        queue_report(request, EXEC_FENCED);
+    if (request->tag != NULL && !in_doubt_admit(ex, request->tag)) {
+        queue_report(request, EXEC_TUNNEL_CLOSED);
         return EXEC_UNDECIDED;
     }
-    if (in->command != NULL && (in->command->flags & COMMAND_SCRIPT) != 0 && scripts_answer_at_once(ex, request, in)) {
+    if (in->command != NULL && (in->command->flags & COMMAND_SCRIPT) != 0 &&
+        scripts_answer_immediately(ex, request, in)) {
         return EXEC_UNDECIDED;
     }
     const bool is_sharded = transactions_are_on(ex);
-    const enum exec_outcome obstacle = is_sharded ? obstacles_judge(ex, request, in) : EXEC_UNDECIDED;
-    if (obstacle != EXEC_UNDECIDED) {
-        return obstacle;
+    const enum exec_outcome park_reason = is_sharded ? blocked_writes_check(ex, request, in) : EXEC_UNDECIDED;
+    if (park_reason != EXEC_UNDECIDED) {
+        return park_reason;
     }
-    if (ex->writes.admission.holds_scripts && request->session != &ex->own &&
+    if (ex->writes.admission.defers_scripts && request->session != &ex->own &&
         (request->reach == EXEC_REACH_CLUSTER || store_request_has_script(in))) {
         return EXEC_NOT_READY;
     }
@@ -140,7 +142,7 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
         store_growth_measured(ex->writes.admission.growth);
     }
     if (status != STORE_OK && admitted.growth > 0) {
-        admission_not_taken(ex);
+        admission_not_accepted(ex);
     }
     if (status != STORE_OK) {
         queue_refuse(request, status == STORE_NO_MEMORY ? ERROR_NO_MEMORY
@@ -149,7 +151,7 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
         return EXEC_UNDECIDED;
     }
     if (!list_empty(&request->session->reads)) {
-        reads_to_riders(request); /* they must not see this command */
+        reads_piggyback(request); /* they must not see this command */
     }
     if (ex->added != NULL) {
         ex->added(ex->added_ctx, ex, in);
@@ -181,8 +183,8 @@ static void unknown_cb(struct proposal *proposal)
 {
     struct exec_batch *batch = proposal->data;
 
-    assert(batch->executor->writes.gather.entries > 0);
-    gather_lost(&batch->executor->writes.gather, batch->clients);
+    assert(batch->executor->writes.group_commit.entries > 0);
+    group_commit_lost(&batch->executor->writes.group_commit, batch->clients);
     batch_lose(batch);
 }
 
@@ -201,7 +203,7 @@ static bool propose_one(struct executor *ex, struct exec_batch *batch)
         store_entry_compress(data, data_len);
     }
     const size_t records = *data_len;
-    const size_t len = batch->effects_sent == 0 ? stamp_batch(batch, data, records) : records;
+    const size_t len = batch->effects_sent == 0 ? request_ids_add_to_batch(batch, data, records) : records;
     if (len == 0) {
         batch_fail(batch, ERROR_CODE(ERROR_NO_MEMORY));
         return true;
@@ -211,17 +213,17 @@ static bool propose_one(struct executor *ex, struct exec_batch *batch)
                                            ? scripts_propose_parts(ex, batch, len)
                                            : replica_propose(ex->replica, *data, len, &batch->proposal);
     if (status != REPLICA_OK && batch->effects_sent == 0) {
-        store_entry_unstamp(*data);
+        store_entry_strip_request_ids(*data);
     }
     switch (status) {
     case REPLICA_OK:
         batch->proposed = true;
         batch->entry_len = len;
-        early_proposed(batch);
+        pipelining_proposed(batch);
         ex->writes.user_changes += batch->changes_users;
         admission_proposed(ex, batch);
         timing_proposed(ex, batch);
-        gather_proposed(&ex->writes.gather, batch->clients, exec_now_us(ex));
+        group_commit_proposed(&ex->writes.group_commit, batch->clients, exec_now_us(ex));
         note_proposed(&ex->stats, batch->count);
         return true;
     case REPLICA_BUSY:
@@ -257,10 +259,10 @@ static bool run_and_propose(struct executor *ex, struct exec_batch *batch)
 {
     const bool has_begun = batch->effects != NULL || ex->scripts.batch == batch;
 
-    if (!has_begun && !batch_recall_expired(batch)) {
+    if (!has_begun && !batch_replace_expired_idmp(batch)) {
         return false;
     }
-    if (!has_begun && reclaims_hold_up_batch(ex, batch)) {
+    if (!has_begun && reclaims_block_batch(ex, batch)) {
         scripts_fail(ex, &(struct store_failure){.kind = STORE_FAILURE_AGAIN});
         return false;
     }
@@ -311,11 +313,11 @@ static void rerun_if_failed(struct executor *ex)
         if (failure.kind != STORE_FAILURE_LATER) { /* a batch that was split must run as it is */
             requeue_if_lagging(ex);
         }
-        executor_turn_again(ex);
+        executor_schedule(ex);
     }
 }
 
-struct exec_batch *writes_add_trial(struct executor *ex)
+struct exec_batch *writes_add_speculation(struct executor *ex)
 {
     struct exec_batch *batch = batch_new(ex);
 
@@ -336,7 +338,7 @@ void writes_withdraw(struct executor *ex, struct exec_batch *batch)
 {
     assert(!batch->proposed);
     if (ex->scripts.batch == batch) {
-        scripts_give_up(ex);
+        scripts_abort(ex);
     }
     list_remove(&batch->link);
     ex->writes.queue_bytes -= batch->bytes;
@@ -349,7 +351,7 @@ static bool may_close(const struct executor *ex)
     return ex->writes.open->scripts == 0 || scripts_may_run(ex->writes.open);
 }
 
-bool executor_takes_merges(const struct executor *ex)
+bool executor_accepts_merges(const struct executor *ex)
 {
     return ex->writes.open == NULL || may_close(ex);
 }
@@ -366,7 +368,7 @@ static void tick_if_due(struct executor *ex)
     const uint64_t time_ms = replica_cluster_time(ex->replica);
     if (deadline_ms > time_ms) {
         const uint64_t wait_ms = deadline_ms - time_ms < TICK_WAIT_MS_MAX ? deadline_ms - time_ms : TICK_WAIT_MS_MAX;
-        executor_turn_at(ex, exec_now_us(ex) + wait_ms * 1000);
+        executor_schedule_at(ex, exec_now_us(ex) + wait_ms * 1000);
         ex->writes.tick_ms = deadline_ms;
     } else {
         (void)open_batch(ex); /* without memory, the next iteration tries again */
@@ -377,13 +379,13 @@ static bool open_waits_no_longer(struct executor *ex)
 {
     struct writes *w = &ex->writes;
 
-    return w->open != NULL && may_close(ex) && gather_is_over(&w->gather, w->open->clients, exec_now_us(ex));
+    return w->open != NULL && may_close(ex) && group_commit_is_due(&w->group_commit, w->open->clients, exec_now_us(ex));
 }
 
-void executor_hold_writes(struct executor *ex, uint32_t ms)
+void executor_pause_writes(struct executor *ex, uint32_t ms)
 {
-    ex->writes.held_until_us = ms > 0 ? exec_now_us(ex) + ms * UINT64_C(1000) : 0;
-    executor_turn_again(ex);
+    ex->writes.paused_until_us = ms > 0 ? exec_now_us(ex) + ms * UINT64_C(1000) : 0;
+    executor_schedule(ex);
 }
 
 void writes_propose(struct executor *ex)
@@ -393,16 +395,17 @@ void writes_propose(struct executor *ex)
     if (ex->replica == NULL || !replica_is_leader(ex->replica)) {
         return;
     }
-    if (w->held_until_us != 0 && exec_now_us(ex) < w->held_until_us) {
-        executor_turn_at(ex, w->held_until_us);
+    if (w->paused_until_us != 0 && exec_now_us(ex) < w->paused_until_us) {
+        executor_schedule_at(ex, w->paused_until_us);
         return;
     }
-    w->held_until_us = 0;
+    w->paused_until_us = 0;
     tick_if_due(ex);
     if (!route_awaits_origin(ex)) {
-        eviction_look_ahead(ex);
+        eviction_keep_headroom(ex);
     }
-    while (w->gather.entries < ex->limits.entries_in_flight && (!list_empty(&w->queue) || open_waits_no_longer(ex))) {
+    while (w->group_commit.entries < ex->limits.entries_in_flight &&
+           (!list_empty(&w->queue) || open_waits_no_longer(ex))) {
         if (list_empty(&w->queue)) {
             close_open(w);
         }
@@ -414,8 +417,9 @@ void writes_propose(struct executor *ex)
         }
         requeue_if_lagging(ex);
     }
-    if (w->open != NULL && list_empty(&w->queue) && w->gather.entries < ex->limits.entries_in_flight && may_close(ex)) {
-        executor_turn_at(ex, gather_until_us(&w->gather)); /* should nothing else happen until then */
+    if (w->open != NULL && list_empty(&w->queue) && w->group_commit.entries < ex->limits.entries_in_flight &&
+        may_close(ex)) {
+        executor_schedule_at(ex, group_commit_until_us(&w->group_commit)); /* should nothing else happen until then */
     }
 }
 
@@ -424,7 +428,7 @@ void writes_route_again(struct executor *ex)
     struct writes *w = &ex->writes;
     struct exec_batch *batch;
 
-    scripts_give_up(ex);
+    scripts_abort(ex);
     if (w->open != NULL) {
         close_open(w);
     }
@@ -452,7 +456,7 @@ bool writes_are_idle(const struct executor *ex)
 {
     const struct writes *w = &ex->writes;
 
-    return w->gather.entries == 0 && w->open == NULL && list_empty(&w->queue);
+    return w->group_commit.entries == 0 && w->open == NULL && list_empty(&w->queue);
 }
 
 bool writes_init(struct executor *ex)
@@ -460,8 +464,8 @@ bool writes_init(struct executor *ex)
     struct writes *w = &ex->writes;
 
     list_init(&w->queue);
-    gather_init(&w->gather);
-    early_init(&ex->early);
+    group_commit_init(&w->group_commit);
+    pipelining_init(&ex->pipelining);
     return admission_init(ex);
 }
 
@@ -469,6 +473,6 @@ void writes_fini(struct executor *ex)
 {
     assert(ex->writes.open == NULL);
     assert(list_empty(&ex->writes.queue));
-    store_stamps_fini(&ex->writes.stamps);
+    store_request_ids_fini(&ex->writes.stamps);
     admission_fini(ex);
 }

@@ -5,20 +5,20 @@
 
 #include "cmd/lockstepd/executor/admission/admission.h"
 #include "cmd/lockstepd/executor/writes/batch.h"
-#include "cmd/lockstepd/executor/writes/gather.h"
+#include "cmd/lockstepd/executor/writes/group_commit.h"
 #include "cmd/lockstepd/executor/work/work.h"
-#include "store/stamps.h"
+#include "store/request_ids.h"
 
 struct writes {
-    struct exec_batch *open;    /* takes further commands; NULL: there is none */
-    struct list queue;          /* full batches, oldest first */
-    uint64_t queue_bytes;       /* of the open batch and those in the queue */
-    struct admission admission; /* what may go into the log */
-    struct gather gather;       /* when the open batch is to be proposed */
-    struct store_stamps stamps; /* scratch for stamp.c */
-    uint64_t tick_ms;           /* the deadline of a key, by which the executor's timer will fire; 0: there is none */
-    uint64_t held_until_us;     /* end of the pause set by executor_hold_writes; 0: none */
-    unsigned user_changes;      /* proposed batches that change users */
+    struct exec_batch *open;          /* takes further commands; NULL: there is none */
+    struct list queue;                /* full batches, oldest first */
+    uint64_t queue_bytes;             /* of the open batch and those in the queue */
+    struct admission admission;       /* what may go into the log */
+    struct group_commit group_commit; /* when the open batch is to be proposed */
+    struct store_request_ids stamps;  /* scratch for request_ids.c */
+    uint64_t tick_ms;         /* the deadline of a key, by which the executor's timer will fire; 0: there is none */
+    uint64_t paused_until_us; /* end of the pause set by executor_pause_writes; 0: none */
+    unsigned user_changes;    /* proposed batches that change users */
 };
 
 bool writes_init(struct executor *ex);
@@ -35,7 +35,7 @@ void writes_route_again(struct executor *ex);
 /* Split a batch that has left the queue: it keeps its first `n` commands, and the others become the next batch. */
 void writes_split(struct executor *ex, struct exec_batch *batch, unsigned n);
 /* Queue a batch for a participant's speculation, after all others. NULL: out of memory. */
-struct exec_batch *writes_add_trial(struct executor *ex);
+struct exec_batch *writes_add_speculation(struct executor *ex);
 /* Free a batch of the queue that has no requests. */
 void writes_withdraw(struct executor *ex, struct exec_batch *batch);
 /* Try to propose an empty entry with this time, ahead of the queue. */

@@ -86,15 +86,15 @@ static void broadcast(struct notices *n)
 {
     for (unsigned version = repositories_version(&n->list); version > 0; version--) {
         n->frame[0] = version > 1 ? REHEARSALS_CHANNEL : REPOSITORIES_CHANNEL;
-        node_tell(n->node, n->frame, 1 + repositories_format(&n->list, version, n->frame + 1) + 1);
+        node_broadcast(n->node, n->frame, 1 + repositories_format(&n->list, version, n->frame + 1) + 1);
     }
 }
 
 /* Keep the list when an upgrade first draws the history id, and when a region is recovered, in which the backup service
  * may have died. A restored cluster begins in empty directories, and so without a list. */
-static void follow_history(struct notices *n)
+static void follow_history_id(struct notices *n)
 {
-    const struct group_history *own = group_history(node_first_group(n->node));
+    const struct history_id *own = group_history_id(node_first_group(n->node));
 
     if (own->id == 0 || own->id == n->list.history) {
         return;
@@ -109,7 +109,7 @@ static void follow_history(struct notices *n)
 
 const struct repositories *notices_list(struct notices *n)
 {
-    follow_history(n);
+    follow_history_id(n);
     return &n->list;
 }
 
@@ -135,7 +135,7 @@ bool notices_receive(struct notices *n, const void *frame, size_t len)
     if (len < 2 || len > sizeof n->frame || bytes[len - 1] != '\0' || !repositories_parse(&n->received, bytes + 1)) {
         return false;
     }
-    follow_history(n);
+    follow_history_id(n);
     if (repositories_merge(&n->list, &n->received)) {
         save(n);
     }
@@ -146,7 +146,7 @@ bool notices_receive(struct notices *n, const void *frame, size_t len)
 bool notices_is_own(const struct notices *n, uint64_t history, uint64_t point_ms)
 {
     struct group *first = node_first_group(n->node);
-    const struct group_history *own = group_history(first);
+    const struct history_id *own = group_history_id(first);
     uint64_t restored_ms;
 
     if (history != 0) {
@@ -159,14 +159,14 @@ bool notices_is_own(const struct notices *n, uint64_t history, uint64_t point_ms
 
 uint64_t notices_change(struct notices *n, const struct known_repository *change)
 {
-    follow_history(n);
+    follow_history_id(n);
     repositories_set(&n->list, change, wall_clock_us() / 1000);
     broadcast(n);
     save(n);
     return n->changed;
 }
 
-bool notices_is_settled(const struct notices *n, uint64_t change)
+bool notices_write_has_ended(const struct notices *n, uint64_t change)
 {
     return n->settled >= change;
 }

@@ -23,10 +23,10 @@ bool notices_receive(struct notices *notices, const void *frame, size_t len);
 const struct repositories *notices_list(struct notices *notices);
 /* True if a restore point with this history id (0: none) belongs to this cluster. The first group must be current. */
 bool notices_is_own(const struct notices *notices, uint64_t history, uint64_t point_ms);
-/* Apply a change to the list. Returns the change's number, for notices_is_settled. */
+/* Apply a change to the list. Returns the change's number, for notices_write_has_ended. */
 uint64_t notices_change(struct notices *notices, const struct known_repository *change);
 /* True if the attempt to write this change to disk has ended. After a failure, the node logs a warning and retries. */
-bool notices_is_settled(const struct notices *notices, uint64_t change);
+bool notices_write_has_ended(const struct notices *notices, uint64_t change);
 
 /* In a secondary shard: record the times that the first shard has reported. */
 void notices_set_reported(struct notices *notices, uint64_t point_s, uint64_t rehearsal_s);

@@ -162,12 +162,12 @@ static bool take_number(const char **at, char separator, uint64_t max, uint64_t 
     return *number <= max;
 }
 
-static bool take_place(const char **at, char place[REPOSITORIES_PLACE_BYTES])
+static bool parse_location(const char **at, char place[REPOSITORIES_LOCATION_BYTES])
 {
     const char *text = *at;
     const size_t len = strspn(text, digits) / 2;
 
-    if (len == 0 || len >= REPOSITORIES_PLACE_BYTES || text[2 * len] != '\n') {
+    if (len == 0 || len >= REPOSITORIES_LOCATION_BYTES || text[2 * len] != '\n') {
         return false;
     }
     for (size_t i = 0; i < len; i++) {
@@ -194,7 +194,7 @@ bool repositories_parse(struct repositories *list, const char *text)
              take_number(&text, ' ', INT64_MAX, &r.age_ms_max) && take_number(&text, ' ', 1, &is_forgotten) &&
              (version == 1 || (take_number(&text, ' ', INT64_MAX, &r.rehearsal_ms) &&
                                take_number(&text, ' ', INT64_MAX, &r.rehearsal_deadline_ms))) &&
-             take_place(&text, r.place);
+             parse_location(&text, r.place);
         if (ok) {
             r.is_forgotten = is_forgotten != 0;
             (void)insert(list, &r);

@@ -12,8 +12,8 @@
 #define REHEARSALS_CHANNEL 12u           /* carries the same list, in version 2 of its format */
 #define REPOSITORIES_REHEARSAL_FAILED 1u /* a value of rehearsal_deadline_ms */
 #define REPOSITORIES_MAX 8u
-#define REPOSITORIES_PLACE_BYTES 4096u /* with the NUL */
-#define REPOSITORIES_TEXT_BYTES (64u + REPOSITORIES_MAX * (120u + 2u * REPOSITORIES_PLACE_BYTES))
+#define REPOSITORIES_LOCATION_BYTES 4096u /* with the NUL */
+#define REPOSITORIES_TEXT_BYTES (64u + REPOSITORIES_MAX * (120u + 2u * REPOSITORIES_LOCATION_BYTES))
 
 struct known_repository {
     uint64_t version;               /* ms since 1970, or above all earlier versions */
@@ -22,7 +22,7 @@ struct known_repository {
     uint64_t rehearsal_ms;          /* the point of its last good rehearsal; 0: none */
     uint64_t rehearsal_deadline_ms; /* of the next one, since 1970; 0: none is expected */
     bool is_forgotten;              /* a tombstone, for nodes that are down */
-    char place[REPOSITORIES_PLACE_BYTES];
+    char place[REPOSITORIES_LOCATION_BYTES];
 };
 
 struct repositories {

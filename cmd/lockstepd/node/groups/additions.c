@@ -195,7 +195,7 @@ static bool is_silent(struct group *first, uint64_t id)
         if (info.servers[i].id == id) {
             const struct replica_peer_info *peer = &info.peers[i];
             return !peer->connected &&
-                   peer->echo_age_us > 2000 * (uint64_t)replica_election_timeout_ms(group_replica(first));
+                   peer->ack_age_us > 2000 * (uint64_t)replica_election_timeout_ms(group_replica(first));
         }
     }
     return true; /* it does not belong to the cluster any more */
@@ -287,8 +287,8 @@ static uint64_t silence_us(struct group *first, uint64_t id)
 
     replica_info(group_replica(first), &info);
     for (unsigned i = 0; i < info.n_servers; i++) {
-        if (info.servers[i].id == id && info.peers[i].echo_age_us != UINT64_MAX) {
-            return info.peers[i].echo_age_us > timeout_us / 2 ? info.peers[i].echo_age_us - timeout_us / 2 : 0;
+        if (info.servers[i].id == id && info.peers[i].ack_age_us != UINT64_MAX) {
+            return info.peers[i].ack_age_us > timeout_us / 2 ? info.peers[i].ack_age_us - timeout_us / 2 : 0;
         }
     }
     return timeout_us;
@@ -333,7 +333,7 @@ static uint64_t find_suspect(struct group *first, const struct addition *known)
     replica_info(group_replica(first), &info);
     for (unsigned i = 0; i < info.n_servers; i++) {
         const uint64_t id = info.servers[i].id;
-        if (id != info.id && id != known->source && info.peers[i].echo_age_us > patience_us) {
+        if (id != info.id && id != known->source && info.peers[i].ack_age_us > patience_us) {
             return id;
         }
     }

@@ -5,10 +5,10 @@
 
 #include "store/snapshot.h"
 
-static_assert((int)REPLICA_CUT_MORE == (int)STORE_SNAPSHOT_MORE, "states are the store's");
-static_assert((int)REPLICA_CUT_DONE == (int)STORE_SNAPSHOT_DONE, "states are the store's");
-static_assert((int)REPLICA_CUT_OVERFLOW == (int)STORE_SNAPSHOT_OVERFLOW, "states are the store's");
-static_assert((int)REPLICA_CUT_BROKEN == (int)STORE_SNAPSHOT_BROKEN, "states are the store's");
+static_assert((int)REPLICA_VIEW_MORE == (int)STORE_SNAPSHOT_MORE, "states are the store's");
+static_assert((int)REPLICA_VIEW_DONE == (int)STORE_SNAPSHOT_DONE, "states are the store's");
+static_assert((int)REPLICA_VIEW_OVERFLOW == (int)STORE_SNAPSHOT_OVERFLOW, "states are the store's");
+static_assert((int)REPLICA_VIEW_BROKEN == (int)STORE_SNAPSHOT_BROKEN, "states are the store's");
 
 /* A store that is being filled. */
 struct fsm_load {
@@ -18,7 +18,7 @@ struct fsm_load {
 };
 
 /* A snapshot that is being taken. */
-struct fsm_cut {
+struct fsm_view {
     struct fsm_snapshot *fsm;
     struct store_snapshot *snapshot;
     uint64_t revision;
@@ -39,11 +39,11 @@ static uint64_t overhead_bytes(const struct store *store)
     return footprint.overhead_bytes;
 }
 
-static void *cut_begin(void *ctx, struct replica_cut *cut)
+static void *view_begin(void *ctx, struct replica_view *cut)
 {
     struct fsm_snapshot *fsm = ctx;
-    struct fsm_cut *taken = malloc(sizeof *taken);
-    struct store_cut shown;
+    struct fsm_view *taken = malloc(sizeof *taken);
+    struct store_view shown;
 
     if (taken == NULL) {
         return NULL;
@@ -54,8 +54,8 @@ static void *cut_begin(void *ctx, struct replica_cut *cut)
         free(taken);
         return NULL;
     }
-    store_snapshot_cut(taken->snapshot, &shown);
-    *cut = (struct replica_cut){shown.revision, shown.time_ms, shown.digest};
+    store_snapshot_view(taken->snapshot, &shown);
+    *cut = (struct replica_view){shown.revision, shown.time_ms, shown.digest};
     taken->revision = shown.revision;
     taken->overhead_bytes = overhead_bytes(fsm->store);
     if (fsm->taking != NULL) {
@@ -65,7 +65,7 @@ static void *cut_begin(void *ctx, struct replica_cut *cut)
 }
 
 /* The store bounds the strings that it keeps, but not shared trees, nor what FLUSHALL hands over. */
-static uint64_t kept_bytes(const struct fsm_cut *taken)
+static uint64_t kept_bytes(const struct fsm_view *taken)
 {
     const uint64_t now = overhead_bytes(taken->fsm->store);
 
@@ -80,40 +80,40 @@ static uint64_t allowed_bytes(const struct fsm_snapshot *fsm)
     return part > KEPT_BYTES ? part : KEPT_BYTES;
 }
 
-static enum replica_cut_state cut_step(void *cut, size_t bytes_max,
-                                       void (*emit)(void *emit_ctx, const void *data, size_t len), void *emit_ctx)
+static enum replica_view_state view_step(void *cut, size_t bytes_max,
+                                         void (*emit)(void *emit_ctx, const void *data, size_t len), void *emit_ctx)
 {
-    const struct fsm_cut *taken = cut;
+    const struct fsm_view *taken = cut;
     struct fsm_snapshot *fsm = taken->fsm;
 
     if (fsm->is_short && fsm->given_up < KEPT_DOUBLINGS && kept_bytes(taken) > allowed_bytes(fsm) << fsm->given_up) {
         fsm->given_up++;
-        return REPLICA_CUT_OVERFLOW;
+        return REPLICA_VIEW_OVERFLOW;
     }
     const enum store_snapshot_state state = store_snapshot_step(taken->snapshot, bytes_max, emit, emit_ctx);
     if (state != STORE_SNAPSHOT_DONE) {
-        return (enum replica_cut_state)state;
+        return (enum replica_view_state)state;
     }
     if (fsm->is_durable != NULL && !fsm->is_durable(fsm->ctx, taken->revision)) {
-        return REPLICA_CUT_WAITS;
+        return REPLICA_VIEW_WAITS;
     }
     fsm->given_up = 0;
-    return REPLICA_CUT_DONE;
+    return REPLICA_VIEW_DONE;
 }
 
 /* Writing a snapshot does not free copied trees at once, and a growing dataset looks the same. So pinned bytes speed
  * the snapshot up only when they exceed half of what is allowed. */
-static size_t cut_pending(const void *cut)
+static size_t view_pending(const void *cut)
 {
-    const struct fsm_cut *taken = cut;
+    const struct fsm_view *taken = cut;
     const uint64_t kept = kept_bytes(taken), calm = allowed_bytes(taken->fsm) / 2;
 
     return store_snapshot_pending(taken->snapshot) + (size_t)(kept > calm ? kept - calm : 0);
 }
 
-static void cut_end(void *cut)
+static void view_end(void *cut)
 {
-    struct fsm_cut *taken = cut;
+    struct fsm_view *taken = cut;
 
     store_snapshot_end(taken->snapshot);
     free(taken);
@@ -157,14 +157,14 @@ static bool load_feed(void *handle, const void *data, size_t len)
     return store_loader_feed(load->loader, data, len) == STORE_OK;
 }
 
-static bool load_finish(void *handle, struct replica_cut *cut)
+static bool load_finish(void *handle, struct replica_view *cut)
 {
     const struct fsm_load *load = handle;
 
     if (store_loader_finish(load->loader) != STORE_OK) {
         return false;
     }
-    *cut = (struct replica_cut){store_revision(load->store), store_time_ms(load->store), store_digest(load->store)};
+    *cut = (struct replica_view){store_revision(load->store), store_time_ms(load->store), store_digest(load->store)};
     return true;
 }
 
@@ -204,7 +204,7 @@ static void load_abort(void *handle)
     free(load);
 }
 
-static uint64_t content_bytes(void *ctx)
+static uint64_t dataset_bytes(void *ctx)
 {
     return store_memory(((const struct fsm_snapshot *)ctx)->store);
 }
@@ -224,11 +224,11 @@ static uint64_t replay_bytes(void *ctx)
 struct replica_fsm_snapshots fsm_snapshot_vtable(struct fsm_snapshot *fsm)
 {
     return (struct replica_fsm_snapshots){.ctx = fsm,
-                                          .cut_begin = cut_begin,
-                                          .cut_step = cut_step,
-                                          .cut_pending = cut_pending,
-                                          .cut_end = cut_end,
-                                          .content_bytes = content_bytes,
+                                          .view_begin = view_begin,
+                                          .view_step = view_step,
+                                          .view_pending = view_pending,
+                                          .view_end = view_end,
+                                          .dataset_bytes = dataset_bytes,
                                           .is_shrinking = is_shrinking,
                                           .replay_bytes = replay_bytes,
                                           .load_begin = load_begin,

@@ -21,7 +21,7 @@
 #include "consensus/members/founding.h"
 #include "consensus/messages/message.h"
 #include "store/settings.h"
-#include "store/stamps.h"
+#include "store/request_ids.h"
 #include "cmd/files/merge_uuid.h"
 #include "cmd/files/shard_uuid.h"
 #include "store/search.h"
@@ -35,7 +35,7 @@ struct group {
     struct group_config config;
     char name[CONFIG_REGION_MAX + 1];
     struct identity identity;
-    struct group_history history;
+    struct history_id history;
     struct env *env;
     struct store *store;
     struct feed *feed;
@@ -75,7 +75,7 @@ static void group_log(const struct group *group, int level, const char *format, 
 
 /* --- The state machine's vtable ----------------------------------------------------------------------------------- */
 
-static void look_at_settings(struct group *group)
+static void check_settings(struct group *group)
 {
     const uint64_t settings = store_settings_digest(group->store);
 
@@ -97,14 +97,14 @@ static bool is_limited(const struct group *group)
 }
 
 /* Measures a group's work between begin_work() and end_work(), if its CPU time is limited. */
-struct work_piece {
+struct work_slice {
     struct share *share; /* NULL: not limited. The group's role may change meanwhile */
     uint64_t began_us, applied_us;
 };
 
-static struct work_piece begin_work(const struct group *group)
+static struct work_slice begin_work(const struct group *group)
 {
-    struct work_piece piece = {.share = is_limited(group) ? group->config.share : NULL};
+    struct work_slice piece = {.share = is_limited(group) ? group->config.share : NULL};
 
     if (piece.share != NULL) {
         piece.began_us = cpu_clock_us();
@@ -114,7 +114,7 @@ static struct work_piece begin_work(const struct group *group)
 }
 
 /* Entries that were applied meanwhile are counted by fsm_apply. */
-static void end_work(const struct work_piece *piece)
+static void end_work(const struct work_slice *piece)
 {
     if (piece->share != NULL) {
         const uint64_t applied_us = piece->share->taken_us[SHARE_APPLYING] - piece->applied_us;
@@ -332,7 +332,7 @@ static void count_unreadable(struct group *group)
     }
 }
 
-static enum start_error judge_unreadable(struct group *group)
+static enum start_error check_unreadable(struct group *group)
 {
     const uint32_t s = failures_unreadable_s(&group->failures);
 
@@ -394,7 +394,7 @@ static enum start_error open_failures(struct group *group)
     }
     group->opened_ms = uv_now(group->config.loop);
     if (!group->config.gives_up || failures_count(&group->failures) < FAILURES_MAX) {
-        return judge_unreadable(group);
+        return check_unreadable(group);
     }
     group_log(group, LOG_LEVEL_ERROR,
               "this group has ended the process %u times in a row: the log says why. To try again, remove the file "
@@ -495,7 +495,7 @@ static struct replica_config replica_config_of(struct group *group)
                                 .join = !group->identity.bootstraps,
                                 .is_alone = !has_met_others(group),
                                 .founding = group->config.founding,
-                                .founds_implicitly = group->config.founds_implicitly,
+                                .bootstraps_implicitly = group->config.bootstraps_implicitly,
                                 .election_timeout_ms = s->election_timeout_ms,
                                 .heartbeat_ms = s->heartbeat_ms,
                                 .rho_ppm = s->clock_rate_error_ppm,
@@ -504,7 +504,7 @@ static struct replica_config replica_config_of(struct group *group)
                                 .rebuild_off = !s->rebuild,
                                 .keeps_leading = !s->hand_over_when_slow,
                                 .entry_bytes_max = s->entry_bytes_max,
-                                .entry_bytes_extra = STORE_STAMPS_BYTES_MAX,
+                                .entry_bytes_extra = STORE_REQUEST_IDS_BYTES_MAX,
                                 .inflight_bytes_max = s->inflight_bytes_max,
                                 /* 0 would stand for the replica's default */
                                 .tail_bytes_max = s->log_tail_bytes > 0 ? s->log_tail_bytes : 1,
@@ -577,7 +577,7 @@ static enum start_error open_retired(struct group *group)
     return START_OK;
 }
 
-static enum start_error open_history(struct group *group)
+static enum start_error open_history_id(struct group *group)
 {
     if (!replica_is_empty(group->replica)) { /* else the file is left over from data that is gone */
         group->history = history_file_read(group->config.dir);
@@ -588,7 +588,7 @@ static enum start_error open_history(struct group *group)
 enum start_error group_open(const struct group_config *config, struct group **out)
 {
     static enum start_error (*const steps[])(struct group *) = {
-        open_env, open_identity, open_failures, open_executor, open_replica, open_known, open_history, open_retired};
+        open_env, open_identity, open_failures, open_executor, open_replica, open_known, open_history_id, open_retired};
     struct group *group = calloc(1, sizeof *group);
     enum start_error error = START_OK;
 
@@ -603,7 +603,7 @@ enum start_error group_open(const struct group_config *config, struct group **ou
     }
     if (error == START_IO && group->env != NULL) {
         count_unreadable(group);
-        error = judge_unreadable(group) != START_OK ? START_CORRUPT : error;
+        error = check_unreadable(group) != START_OK ? START_CORRUPT : error;
     }
     return error;
 }
@@ -667,7 +667,7 @@ void group_close(struct group *group, void (*closed)(void *ctx), void *ctx)
 bool group_receive(struct group *group, uint64_t from, uint64_t connection, const void *frame, size_t len)
 {
     const uint8_t channel = len > 0 ? *(const uint8_t *)frame : 0;
-    const struct work_piece piece = begin_work(group);
+    const struct work_slice piece = begin_work(group);
     bool is_good = false;
 
     if (channel == MESSAGE_CHANNEL) {
@@ -679,9 +679,9 @@ bool group_receive(struct group *group, uint64_t from, uint64_t connection, cons
     return is_good;
 }
 
-static void follow_history(struct group *group)
+static void follow_history_id(struct group *group)
 {
-    const struct group_history *committed = replica_history(group->replica);
+    const struct history_id *committed = replica_history_id(group->replica);
 
     if (committed->id != 0 && committed->id != group->history.id) {
         group->history = *committed;
@@ -692,18 +692,18 @@ static void follow_history(struct group *group)
     }
 }
 
-void group_turn_end(struct group *group)
+void group_iteration_end(struct group *group)
 {
-    const struct work_piece piece = begin_work(group);
+    const struct work_slice piece = begin_work(group);
 
-    follow_history(group);
-    look_at_settings(group);
+    follow_history_id(group);
+    check_settings(group);
     if (!executor_uses_store(group->executor)) {
         feed_follow(group->feed);
     }
-    executor_turn_end(group->executor);
-    replica_turn_end(group->replica);
-    look_at_settings(group); /* of entries applied just now: once answered, a new limit holds for the next request */
+    executor_iteration_end(group->executor);
+    replica_iteration_end(group->replica);
+    check_settings(group); /* of entries applied just now: once answered, a new limit holds for the next request */
     executor_flush(group->executor);
     end_work(&piece);
 }
@@ -716,17 +716,17 @@ static void tidy_store(struct group *group)
 
 void group_work(struct group *group)
 {
-    const struct work_piece piece = begin_work(group);
+    const struct work_slice piece = begin_work(group);
 
     failures_blame(&group->failures);
-    executor_set_turn_us(group->executor, is_limited(group) ? SHARE_US_MIN : 0);
+    executor_set_time_slice_us(group->executor, is_limited(group) ? SHARE_US_MIN : 0);
     executor_work(group->executor);
     failures_blame(NULL);
     if (group->is_untidy) {
         tidy_store(group);
     }
     if (replica_apply_is_due(group->replica) || (group->is_untidy && !executor_uses_store(group->executor))) {
-        executor_turn_again(group->executor);
+        executor_schedule(group->executor);
     }
     end_work(&piece);
 }
@@ -872,7 +872,7 @@ const uint8_t *group_uuid(const struct group *group)
     return group->identity.cluster;
 }
 
-const struct group_history *group_history(const struct group *group)
+const struct history_id *group_history_id(const struct group *group)
 {
     return &group->history;
 }

@@ -13,7 +13,7 @@
 #include "cmd/lockstepd/node/groups/identity.h"
 #include "cmd/lockstepd/node/links/known_nodes.h"
 #include "cmd/lockstepd/node/start_error.h"
-#include "consensus/members/history.h"
+#include "consensus/members/history_id.h"
 #include "consensus/replica.h"
 #include "store/store.h"
 
@@ -56,7 +56,7 @@ struct group_hooks {
     /* The executor accepts requests again after executor_congested. */
     void (*relieved)(void *ctx);
     /* Where a key belongs, seen from this group. NULL: it is the only group. */
-    enum executor_place (*find_key)(void *ctx, struct iovec key);
+    enum executor_key_location (*find_key)(void *ctx, struct iovec key);
     const struct store_script_node *script_node; /* as in executor_config */
     struct meter *meter; /* counts and times the commands of all groups; borrowed. NULL: nobody does */
     /* Check whether this user (acl/user.h) may call the command from a script. Returns NULL, or the error text. */
@@ -76,7 +76,7 @@ struct group_config {
     bool gives_up;
     struct identity_config identity;
     enum replica_founding founding; /* until replica_set_founding */
-    bool founds_implicitly;         /* with an empty folder, this node does not wait for `lockstep init` */
+    bool bootstraps_implicitly;     /* with an empty folder, this node does not wait for `lockstep init` */
     struct config_member self;      /* this node, and where it listens */
     struct group_settings settings;
     struct group_hooks hooks;
@@ -96,7 +96,7 @@ bool group_receive(struct group *group, uint64_t from, uint64_t connection, cons
 /* True if the group has used up its CPU share of this loop iteration, so that its frames should wait. */
 bool group_is_busy(const struct group *group);
 /* Call it at the end of each loop iteration: proposes the clients' writes, confirms reads, and writes the log. */
-void group_turn_end(struct group *group);
+void group_iteration_end(struct group *group);
 /* Continue long-running commands. Call it after the frames of this loop iteration have been sent. */
 void group_work(struct group *group);
 /* Do background maintenance. Call it every 100 ms or so. */
@@ -142,7 +142,7 @@ const char *group_dir(const struct group *group);     /* its folder */
 const char *group_name(const struct group *group);    /* "": the cluster has no regions */
 const uint8_t *group_uuid(const struct group *group); /* 16 bytes */
 /* The history id is 0 until this node knows it to be committed, and while below HISTORY_FEATURE_LEVEL. */
-const struct group_history *group_history(const struct group *group);
+const struct history_id *group_history_id(const struct group *group);
 /* True if this node did not bootstrap the group, but learns from a leader who the members are. */
 bool group_is_joined(const struct group *group);
 /* 0 until the replica is open, and for NULL. */

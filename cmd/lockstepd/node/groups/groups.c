@@ -11,7 +11,7 @@
 #include "cmd/lockstepd/node/groups/group_list.h"
 #include "cmd/lockstepd/node/groups/membership.h"
 #include "cmd/lockstepd/node/groups/share.h"
-#include "cmd/lockstepd/node/groups/lost/stand_in.h"
+#include "cmd/lockstepd/node/groups/lost/placeholder.h"
 #include "cmd/lockstepd/node/groups/lost/successors.h"
 #include "cmd/lockstepd/util/uuid.h"
 #include "consensus/members/founding.h"
@@ -19,24 +19,24 @@
 #include "store/merge.h"
 
 /* A group as its node keeps it. */
-struct place {
+struct group_slot {
     struct groups *owner;
     struct group *group;
     struct node_links *links;
-    bool servers_changed; /* the links are updated at the end of the loop iteration */
-    uint8_t renewed[16];  /* the uuid of a group that began while the cluster ran (renewal.h) */
-    uint8_t uuid[16];     /* of the damaged group for which `group` is a placeholder */
-    char *stand_in_dir;   /* the placeholder's folder; NULL: the group is not damaged */
+    bool servers_changed;  /* the links are updated at the end of the loop iteration */
+    uint8_t renewed[16];   /* the uuid of a group that began while the cluster ran (renewal.h) */
+    uint8_t uuid[16];      /* of the damaged group for which `group` is a placeholder */
+    char *placeholder_dir; /* the placeholder's folder; NULL: the group is not damaged */
 };
 
 struct groups {
     struct groups_config config;
-    struct place places[GROUPS_MAX];
+    struct group_slot places[GROUPS_MAX];
     struct restarts restarts;
-    struct founding founding;
+    struct bootstrap_state founding;
     bool is_founded; /* no group is empty */
     bool is_twin;
-    char founding_logged[FOUNDING_TEXT_BYTES];
+    char founding_logged[BOOTSTRAP_TEXT_BYTES];
     struct share share;       /* for groups in which this node has no vote */
     struct share merge_share; /* for the merge groups among those */
     unsigned n;               /* of `places` */
@@ -52,28 +52,28 @@ struct groups {
 
 static bool send_cb(void *ctx, uint64_t peer, const struct iovec *pieces, unsigned n)
 {
-    const struct place *place = ctx;
+    const struct group_slot *place = ctx;
 
     return place->links != NULL && node_links_send(place->links, peer, pieces, n);
 }
 
 static uint64_t link_bytes_cb(void *ctx, uint64_t peer)
 {
-    const struct place *place = ctx;
+    const struct group_slot *place = ctx;
 
     return place->links != NULL ? node_links_bytes(place->links, peer) : 0;
 }
 
-static bool figures_cb(void *ctx, uint64_t peer, const void *frame, size_t len)
+static bool metrics_cb(void *ctx, uint64_t peer, const void *frame, size_t len)
 {
-    const struct groups_config *c = &((struct place *)ctx)->owner->config;
+    const struct groups_config *c = &((struct group_slot *)ctx)->owner->config;
 
     return c->figures(c->ctx, peer, frame, len);
 }
 
 static bool waiter_cb(void *ctx, uint64_t peer, const void *frame, size_t len)
 {
-    const struct place *place = ctx;
+    const struct group_slot *place = ctx;
     const struct groups_config *c = &place->owner->config;
 
     return c->waiter(c->ctx, place->group, peer, frame, len);
@@ -81,7 +81,7 @@ static bool waiter_cb(void *ctx, uint64_t peer, const void *frame, size_t len)
 
 static void linked_cb(void *ctx, uint64_t peer, bool connected)
 {
-    const struct place *place = ctx;
+    const struct group_slot *place = ctx;
     const struct groups_config *c = &place->owner->config;
 
     c->linked(c->ctx, place->group, peer, connected);
@@ -99,7 +99,7 @@ static void flush_links(struct groups *groups)
 /* One group is busy for a while: frames of the others don't wait for it either. */
 static void flush_cb(void *ctx)
 {
-    struct groups *groups = ((struct place *)ctx)->owner;
+    struct groups *groups = ((struct group_slot *)ctx)->owner;
 
     if (!groups->stopping) {
         flush_links(groups);
@@ -108,7 +108,7 @@ static void flush_cb(void *ctx)
 
 static void changed_cb(void *ctx)
 {
-    const struct groups_config *c = &((struct place *)ctx)->owner->config;
+    const struct groups_config *c = &((struct group_slot *)ctx)->owner->config;
 
     c->changed(c->ctx);
 }
@@ -116,13 +116,13 @@ static void changed_cb(void *ctx)
 /* This may be called inside a frame's callback, where links must not be closed. */
 static void servers_changed_cb(void *ctx)
 {
-    ((struct place *)ctx)->servers_changed = true;
+    ((struct group_slot *)ctx)->servers_changed = true;
     changed_cb(ctx);
 }
 
 static void settings_changed_cb(void *ctx)
 {
-    const struct place *place = ctx;
+    const struct group_slot *place = ctx;
     const struct groups_config *c = &place->owner->config;
 
     if (place == &place->owner->places[0]) {
@@ -132,28 +132,28 @@ static void settings_changed_cb(void *ctx)
 
 static void relieved_cb(void *ctx)
 {
-    const struct groups_config *c = &((struct place *)ctx)->owner->config;
+    const struct groups_config *c = &((struct group_slot *)ctx)->owner->config;
 
     c->relieved(c->ctx);
 }
 
 static const char *check_user_cb(void *ctx, uint64_t user, const struct iovec *argv, unsigned argc)
 {
-    const struct groups_config *c = &((struct place *)ctx)->owner->config;
+    const struct groups_config *c = &((struct group_slot *)ctx)->owner->config;
 
     return c->check_user(c->ctx, user, argv, argc);
 }
 
 static enum executor_rules compare_user_cb(void *ctx, uint64_t user, uint16_t mark, uint64_t since_us)
 {
-    const struct groups_config *c = &((struct place *)ctx)->owner->config;
+    const struct groups_config *c = &((struct group_slot *)ctx)->owner->config;
 
     return c->compare_user(c->ctx, user, mark, since_us);
 }
 
-static enum executor_place find_key_cb(void *ctx, struct iovec key)
+static enum executor_key_location find_key_cb(void *ctx, struct iovec key)
 {
-    const struct place *place = ctx;
+    const struct group_slot *place = ctx;
     const struct groups_config *c = &place->owner->config;
 
     return c->find_key(c->ctx, place->group, key);
@@ -162,9 +162,9 @@ static enum executor_place find_key_cb(void *ctx, struct iovec key)
 /* --- Bootstrap ---------------------------------------------------------------------------------------------------- */
 
 /* A damaged or retired replica had data, so it does not count as empty. */
-static bool is_empty(const struct place *place)
+static bool is_empty(const struct group_slot *place)
 {
-    return place->stand_in_dir == NULL && !group_is_retired(place->group) &&
+    return place->placeholder_dir == NULL && !group_is_retired(place->group) &&
            replica_is_empty(group_replica(place->group));
 }
 
@@ -179,32 +179,32 @@ static void note_data(struct groups *groups)
     groups->is_founded = n_empty == 0;
 }
 
-static void follow_founding(struct groups *groups)
+static void follow_bootstrap(struct groups *groups)
 {
     note_data(groups);
     for (unsigned i = 0; i < groups->n; i++) {
-        const struct place *place = &groups->places[i];
+        const struct group_slot *place = &groups->places[i];
         if (is_empty(place)) {
-            const struct founding_links seen = node_links_founding(place->links);
-            const enum founding_stage stage = founding_stage(&groups->founding, &seen, uv_now(groups->config.loop));
-            replica_set_founding(group_replica(place->group), founding_rule(stage));
+            const struct bootstrap_links seen = node_links_bootstrap(place->links);
+            const enum bootstrap_stage stage = bootstrap_stage(&groups->founding, &seen, uv_now(groups->config.loop));
+            replica_set_founding(group_replica(place->group), bootstrap_rule(stage));
         }
     }
 }
 
-enum founding_stage groups_founding_stage(struct groups *groups, char text[FOUNDING_TEXT_BYTES])
+enum bootstrap_stage groups_bootstrap_stage(struct groups *groups, char text[BOOTSTRAP_TEXT_BYTES])
 {
     const uint64_t now_ms = uv_now(groups->config.loop);
-    enum founding_stage earliest = FOUNDING_OVER;
+    enum bootstrap_stage earliest = BOOTSTRAP_OVER;
 
     text[0] = '\0';
     for (unsigned i = 0; i < groups->n; i++) {
         if (is_empty(&groups->places[i])) {
-            const struct founding_links seen = node_links_founding(groups->places[i].links);
-            const enum founding_stage stage = founding_stage(&groups->founding, &seen, now_ms);
+            const struct bootstrap_links seen = node_links_bootstrap(groups->places[i].links);
+            const enum bootstrap_stage stage = bootstrap_stage(&groups->founding, &seen, now_ms);
             if (stage < earliest) {
                 earliest = stage;
-                founding_explain(&groups->founding, &seen, now_ms, text);
+                bootstrap_explain(&groups->founding, &seen, now_ms, text);
             }
         }
     }
@@ -212,12 +212,12 @@ enum founding_stage groups_founding_stage(struct groups *groups, char text[FOUND
 }
 
 /* Log the bootstrap stage, if it is one that needs an operator. */
-static void log_founding(struct groups *groups)
+static void log_bootstrap(struct groups *groups)
 {
-    char text[FOUNDING_TEXT_BYTES];
-    const enum founding_stage stage = groups_founding_stage(groups, text);
+    char text[BOOTSTRAP_TEXT_BYTES];
+    const enum bootstrap_stage stage = groups_bootstrap_stage(groups, text);
 
-    if (stage != FOUNDING_LISTENING && stage < FOUNDING_ELECTING && strcmp(text, groups->founding_logged) != 0) {
+    if (stage != BOOTSTRAP_LISTENING && stage < BOOTSTRAP_ELECTING && strcmp(text, groups->founding_logged) != 0) {
         log_write(groups->config.log, LOG_LEVEL_WARNING, 0, text);
         memcpy(groups->founding_logged, text, sizeof text);
     }
@@ -235,7 +235,7 @@ static void damaged_closed_cb(void *ctx)
 }
 
 /* The other groups must not wait for one that is damaged. */
-static enum start_error replace_damaged(struct place *place, const struct group_config *gc)
+static enum start_error replace_damaged(struct group_slot *place, const struct group_config *gc)
 {
     struct group *damaged = place->group;
     char text[512];
@@ -248,7 +248,7 @@ static enum start_error replace_damaged(struct place *place, const struct group_
         "the group has a leader, repair this copy: lockstep group repair %s %llu. Otherwise: lockstep region recover",
         gc->name, gc->name, (unsigned long long)gc->identity.id);
     log_write(place->owner->config.log, LOG_LEVEL_ERROR, 0, text);
-    const enum start_error error = stand_in_open(gc, place->uuid, &place->stand_in_dir, &place->group);
+    const enum start_error error = placeholder_open(gc, place->uuid, &place->placeholder_dir, &place->group);
     place->owner->n_open += place->group != NULL ? 1 : 0;
     return error;
 }
@@ -264,7 +264,7 @@ static struct share *share_of(struct groups *groups, unsigned i)
 static enum start_error open_group(struct groups *groups, unsigned i)
 {
     const struct config *c = groups->config.config;
-    struct place *place = &groups->places[i];
+    struct group_slot *place = &groups->places[i];
     struct group_config gc = {.loop = groups->config.loop,
                               .share = share_of(groups, i),
                               .log = groups->config.log,
@@ -278,7 +278,7 @@ static enum start_error open_group(struct groups *groups, unsigned i)
                                            .joined = i < c->n_joined ? c->joined[i].uuid : NULL,
                                            .shard_of = c->shard_of != NULL ? c->shard_cluster[i] : NULL},
                               .founding = REPLICA_ABSTAINS,
-                              .founds_implicitly = !c->wait_for_init,
+                              .bootstraps_implicitly = !c->wait_for_init,
                               .self = {.id = c->id, .port = config_client_port(c), .peer_port = c->peer_port},
                               .settings = groups->config.settings,
                               .hooks = {.ctx = place,
@@ -383,7 +383,7 @@ static void twin_cb(void *ctx, const struct twin_witness *witness)
 
 static void log_cb(void *ctx, int level, const char *text)
 {
-    struct place *place = ctx;
+    struct group_slot *place = ctx;
     const char *name = group_name(place->group);
     char line[LOG_LINE_MAX];
 
@@ -393,19 +393,19 @@ static void log_cb(void *ctx, int level, const char *text)
 
 static size_t query_cb(void *ctx, const void *frame, size_t len, const struct tls *tls, void *answer)
 {
-    const struct groups_config *config = &((struct place *)ctx)->owner->config;
+    const struct groups_config *config = &((struct group_slot *)ctx)->owner->config;
 
     return config->query(config->ctx, frame, len, tls, answer);
 }
 
 static enum start_error open_links(struct groups *groups, unsigned i)
 {
-    struct place *place = &groups->places[i];
+    struct group_slot *place = &groups->places[i];
     const char *error = NULL;
     const struct node_links_config lc = {.loop = groups->config.loop,
                                          .config = groups->config.config,
                                          .group = place->group,
-                                         .is_stand_in = place->stand_in_dir != NULL,
+                                         .is_placeholder = place->placeholder_dir != NULL,
                                          .is_in_further_shard =
                                              shard_uuid_is_further(group_uuid(groups->places[0].group)),
                                          .restarts = &groups->restarts,
@@ -418,7 +418,7 @@ static enum start_error open_links(struct groups *groups, unsigned i)
                                          .twin = twin_cb,
                                          .groups_ctx = groups,
                                          .ctx = place,
-                                         .figures = figures_cb,
+                                         .figures = metrics_cb,
                                          .waiter = waiter_cb,
                                          .query = i == 0 ? query_cb : NULL,
                                          .first = groups->places[0].group,
@@ -451,8 +451,8 @@ enum start_error groups_open(const struct groups_config *config, struct groups *
         error = open_group(groups, i);
     }
     if (error == START_OK) {
-        founding_init(&groups->founding, config->config, !group_is_joined(groups->places[0].group),
-                      uv_now(config->loop));
+        bootstrap_init(&groups->founding, config->config, !group_is_joined(groups->places[0].group),
+                       uv_now(config->loop));
         note_data(groups);
     }
     for (unsigned i = 0; i < n && error == START_OK; i++) {
@@ -469,7 +469,7 @@ static void try_unreadable_again(const struct groups *groups, unsigned i)
 {
     struct failures failures;
 
-    if (groups->ran && groups->places[i].stand_in_dir != NULL) {
+    if (groups->ran && groups->places[i].placeholder_dir != NULL) {
         (void)failures_open(&failures, node_dir_group(groups->config.dir, i));
         if (failures_unreadable_s(&failures) >= FAILURES_UNREADABLE_S) {
             failures_try_once_more(&failures);
@@ -491,7 +491,7 @@ void groups_stop(struct groups *groups)
 
 static void group_closed_cb(void *ctx)
 {
-    struct place *place = ctx;
+    struct group_slot *place = ctx;
     struct groups *groups = place->owner;
 
     place->group = NULL;
@@ -502,7 +502,7 @@ static void group_closed_cb(void *ctx)
 
 static void links_closed_cb(void *ctx)
 {
-    struct place *place = ctx;
+    struct group_slot *place = ctx;
 
     if (place->group != NULL) {
         group_close(place->group, group_closed_cb, place);
@@ -518,7 +518,7 @@ void groups_close(struct groups *groups, void (*closed)(void *ctx), void *ctx)
         return;
     }
     for (unsigned i = groups->n; i-- > 0;) { /* the first one, which has the port, goes last */
-        struct place *place = &groups->places[i];
+        struct group_slot *place = &groups->places[i];
         if (place->links != NULL) {
             node_links_close(place->links, links_closed_cb, place);
         } else {
@@ -534,7 +534,7 @@ void groups_free(struct groups *groups)
         if (groups->places[i].links != NULL) {
             node_links_free(groups->places[i].links);
         }
-        free(groups->places[i].stand_in_dir);
+        free(groups->places[i].placeholder_dir);
     }
     free(groups);
 }
@@ -542,7 +542,7 @@ void groups_free(struct groups *groups)
 /* --- Running ------------------------------------------------------------------------------------------------------ */
 
 /* Call the function for the groups in which this node votes, then for the others. */
-static void in_turn(struct groups *groups, void (*function)(struct group *group))
+static void each_voting_first(struct groups *groups, void (*function)(struct group *group))
 {
     for (unsigned i = 0; i < groups->n; i++) {
         if (replica_is_voter(group_replica(groups->places[i].group))) {
@@ -556,23 +556,23 @@ static void in_turn(struct groups *groups, void (*function)(struct group *group)
     }
 }
 
-void groups_turn_end(struct groups *groups, uint64_t busy_us)
+void groups_iteration_end(struct groups *groups, uint64_t busy_us)
 {
     share_renew(&groups->share, busy_us);
     share_renew(&groups->merge_share, busy_us);
     if (!groups->is_founded) {
-        follow_founding(groups);
+        follow_bootstrap(groups);
     }
-    in_turn(groups, group_turn_end);
+    each_voting_first(groups, group_iteration_end);
     for (unsigned i = 0; i < groups->n; i++) {
-        struct place *place = &groups->places[i];
+        struct group_slot *place = &groups->places[i];
         const bool changed = place->servers_changed;
         place->servers_changed = false;
         node_links_update(place->links, changed);
     }
     /* Frames go before the replies to clients: those take a system call each, and no other node waits for them. */
     flush_links(groups);
-    in_turn(groups, group_work);
+    each_voting_first(groups, group_work);
 }
 
 static void replace_members(struct groups *groups)
@@ -582,7 +582,7 @@ static void replace_members(struct groups *groups)
     static_assert(GROUPS_MAX <= sizeof others.list / sizeof others.list[0], "all groups fit");
     for (unsigned i = 1; i < groups->n; i++) {
         struct group *group = groups->places[i].group;
-        if (groups->places[i].stand_in_dir != NULL) {
+        if (groups->places[i].placeholder_dir != NULL) {
             others.list[others.n++] = (struct replacement_group){.replica = NULL};
         } else if (!group_is_retired(group)) {
             others.list[others.n++] = (struct replacement_group){group_replica(group), group_is_current(group)};
@@ -596,7 +596,7 @@ void groups_tidy(struct groups *groups)
     struct group *first = groups->places[0].group;
 
     groups->ran = true;
-    log_founding(groups);
+    log_bootstrap(groups);
     for (unsigned i = 0; i < groups->n; i++) {
         struct group *group = groups->places[i].group;
         group_tidy(group);
@@ -646,7 +646,7 @@ const struct restarts *groups_restarts(const struct groups *groups)
     return &groups->restarts;
 }
 
-struct founding *groups_founding(struct groups *groups)
+struct bootstrap_state *groups_bootstrap(struct groups *groups)
 {
     return &groups->founding;
 }

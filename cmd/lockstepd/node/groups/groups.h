@@ -24,7 +24,7 @@ struct groups_config {
     /* The executor of a group is no longer congested. */
     void (*relieved)(void *ctx);
     /* Where a key belongs, seen from this group. Only asked if there are several. */
-    enum executor_place (*find_key)(void *ctx, const struct group *group, struct iovec key);
+    enum executor_key_location (*find_key)(void *ctx, const struct group *group, struct iovec key);
     const struct store_script_node *script_node; /* as in executor_config */
     struct meter *meter;                         /* as in group_hooks */
     /* Check whether this user (acl/user.h) may call the command from a script. Returns NULL, or the error text. */
@@ -50,7 +50,7 @@ void groups_free(struct groups *groups);
 
 /* Call it at the end of a loop iteration, which took `busy_us` of CPU time. Proposes, confirms reads, writes logs,
  * sends frames and continues long-running commands. Groups in which this node votes go first. */
-void groups_turn_end(struct groups *groups, uint64_t busy_us);
+void groups_iteration_end(struct groups *groups, uint64_t busy_us);
 /* Call it every 100 ms or so. */
 void groups_tidy(struct groups *groups);
 void groups_configure(struct groups *groups, const struct group_settings *settings);
@@ -63,9 +63,9 @@ unsigned groups_n(const struct groups *groups);
 struct group *groups_at(struct groups *groups, unsigned i);
 struct node_links *groups_links(struct groups *groups, unsigned i);
 const struct restarts *groups_restarts(const struct groups *groups);
-struct founding *groups_founding(struct groups *groups);
-/* The bootstrap stage of the empty group that is furthest from an election. `text` is "" for FOUNDING_OVER. */
-enum founding_stage groups_founding_stage(struct groups *groups, char text[FOUNDING_TEXT_BYTES]);
+struct bootstrap_state *groups_bootstrap(struct groups *groups);
+/* The bootstrap stage of the empty group that is furthest from an election. `text` is "" for BOOTSTRAP_OVER. */
+enum bootstrap_stage groups_bootstrap_stage(struct groups *groups, char text[BOOTSTRAP_TEXT_BYTES]);
 /* True if this node has found its cluster to be a twin (twin.h). Its groups are retired, and the process must end. */
 bool groups_are_twin(const struct groups *groups);
 /* True while a snapshot of some group is being taken. */

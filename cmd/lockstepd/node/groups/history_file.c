@@ -11,7 +11,7 @@
 
 static const char file_name[] = "history";
 
-static void format(const struct group_history *h, char text[TEXT_BYTES])
+static void format(const struct history_id *h, char text[TEXT_BYTES])
 {
     const size_t len = (size_t)snprintf(text, TEXT_BYTES, "%016" PRIx64 " %016" PRIx64 " %" PRIu64 " %08" PRIx32 " %d",
                                         h->id, h->parent, h->index, h->founders, h->is_implicit);
@@ -19,13 +19,13 @@ static void format(const struct group_history *h, char text[TEXT_BYTES])
     (void)snprintf(text + len, TEXT_BYTES - len, " %016" PRIx64 "\n", (uint64_t)XXH3_64bits(text, len));
 }
 
-struct group_history history_file_read(const char *dir)
+struct history_id history_file_read(const char *dir)
 {
     char text[TEXT_BYTES], expected[TEXT_BYTES], *rest = text;
-    struct group_history h;
+    struct history_id h;
 
     if (!small_file_read(dir, file_name, text, sizeof text)) {
-        return (struct group_history){0};
+        return (struct history_id){0};
     }
     h.id = strtoull(rest, &rest, 16);
     h.parent = strtoull(rest, &rest, 16);
@@ -33,10 +33,10 @@ struct group_history history_file_read(const char *dir)
     h.founders = (uint32_t)strtoul(rest, &rest, 16);
     h.is_implicit = strtoul(rest, &rest, 10) != 0;
     format(&h, expected);
-    return strcmp(text, expected) == 0 ? h : (struct group_history){0};
+    return strcmp(text, expected) == 0 ? h : (struct history_id){0};
 }
 
-bool history_file_write(const char *dir, const struct group_history *history)
+bool history_file_write(const char *dir, const struct history_id *history)
 {
     char text[TEXT_BYTES];
 

@@ -1,14 +1,14 @@
-/* The file `history` of a group's folder: a copy of the group's history (consensus/members/history.h), written once
+/* The file `history` of a group's folder: a copy of the group's history (consensus/members/history_id.h), written once
  * that is committed. With it a node that has just started knows its history before it has loaded a snapshot, and
  * without a quorum. Blocking. Format: docs/internals/FORMATS.md, section Data directory. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_GROUPS_HISTORY_FILE_H
 #define LOCKSTEP_LOCKSTEPD_NODE_GROUPS_HISTORY_FILE_H
 
-#include "consensus/members/history.h"
+#include "consensus/members/history_id.h"
 
 /* The result's id is 0 if the file is missing or damaged. */
-struct group_history history_file_read(const char *dir);
+struct history_id history_file_read(const char *dir);
 /* False: errno says why. */
-bool history_file_write(const char *dir, const struct group_history *history);
+bool history_file_write(const char *dir, const struct history_id *history);
 
 #endif

@@ -25,7 +25,7 @@ bool read_barrier_is_passed(struct read_barrier *barrier, struct group *group)
 {
     struct replica *replica = group_replica(group);
 
-    if (group_is_retired(group) || replica_is_loading(replica) || replica_lacks_content(replica)) {
+    if (group_is_retired(group) || replica_is_loading(replica) || replica_lacks_dataset(replica)) {
         return false;
     }
     const uint64_t index = find_index(barrier, replica);

@@ -83,7 +83,7 @@ unsigned routing_merge_rules(struct node *node, struct iovec key, size_t *prefix
     return store_merge_rules_of(row.group);
 }
 
-enum executor_place routing_place(struct node *node, const struct group *group, struct iovec key)
+enum executor_key_location routing_locate(struct node *node, const struct group *group, struct iovec key)
 {
     struct store_prefix row;
     bool missing;

@@ -12,7 +12,7 @@ unsigned routing_find(struct node *node, struct iovec key);
 /* Like routing_find. `*rules` gets the rules of the key's merge prefix (store/merge.h), or 0. */
 unsigned routing_find_with_rules(struct node *node, struct iovec key, unsigned *rules);
 /* Whether the key belongs to `group`, to another group, or to a group that this node does not have. */
-enum executor_place routing_place(struct node *node, const struct group *group, struct iovec key);
+enum executor_key_location routing_locate(struct node *node, const struct group *group, struct iovec key);
 /* The rules (store/merge.h) and the length of the merge prefix that the key belongs to; 0: it belongs to none. */
 unsigned routing_merge_rules(struct node *node, struct iovec key, size_t *prefix_len);
 /* Find a region's merge group that has not opened this merge prefix, by this node's replica. NULL: all have. */

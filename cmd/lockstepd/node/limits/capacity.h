@@ -1,5 +1,5 @@
 /* How much data a node with a given configuration can hold on this machine. A member limits its data by it (memory.h),
- * and a node that is to join reports it (node/admission/profile.h). Any thread. */
+ * and a node that is to join reports it (node/join/profile.h). Any thread. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_LIMITS_CAPACITY_H
 #define LOCKSTEP_LOCKSTEPD_NODE_LIMITS_CAPACITY_H
 

@@ -102,7 +102,7 @@ void node_memory_init(struct node_memory *m, struct node *node, unsigned n_group
 /* A group that has dropped its dataset will soon have as much again, so its last measurements stay. */
 static bool is_measurable(struct group *group)
 {
-    return !replica_lacks_content(group_replica(group));
+    return !replica_lacks_dataset(group_replica(group));
 }
 
 static uint64_t logical_bytes(struct node_memory *m, unsigned i)
@@ -289,7 +289,7 @@ void node_memory_resize(struct node_memory *m, uint64_t now_ms)
     }
 }
 
-void node_memory_turn_end(struct node_memory *m)
+void node_memory_iteration_end(struct node_memory *m)
 {
     if (m->is_shared != replica_feature_level_may_be(group_replica(node_first_group(m->node)), LEVEL_SHARED)) {
         m->is_shared = !m->is_shared;
@@ -389,7 +389,8 @@ bool node_memory_inherit(struct node_memory *m)
     return true;
 }
 
-static void tell_own(const struct node_memory *m, bool exceeds, unsigned long long limit_mb, unsigned long long safe_mb)
+static void log_own_limit(const struct node_memory *m, bool exceeds, unsigned long long limit_mb,
+                          unsigned long long safe_mb)
 {
     const unsigned long long memory_mb = m->budget.bytes >> 20;
 
@@ -407,8 +408,8 @@ static void tell_own(const struct node_memory *m, bool exceeds, unsigned long lo
     }
 }
 
-static void tell_other(const struct node_memory *m, bool exceeds, unsigned long long limit_mb,
-                       unsigned long long safe_mb)
+static void log_member_limit(const struct node_memory *m, bool exceeds, unsigned long long limit_mb,
+                             unsigned long long safe_mb)
 {
     const unsigned long long id = m->least_id;
 
@@ -426,7 +427,7 @@ static void tell_other(const struct node_memory *m, bool exceeds, unsigned long 
     }
 }
 
-void node_memory_tell(struct node_memory *m)
+void node_memory_log_limit(struct node_memory *m)
 {
     const struct config *config = node_config(m->node);
     const uint64_t safe = config->maxmemory_safe;
@@ -439,5 +440,5 @@ void node_memory_tell(struct node_memory *m)
     m->told_limit = limit;
     m->told_least = m->least_id;
     const bool is_due_to_other = m->least_id != config->id && (exceeds || config->maxmemory == 0);
-    (is_due_to_other ? tell_other : tell_own)(m, exceeds, limit >> 20, safe >> 20);
+    (is_due_to_other ? log_member_limit : log_own_limit)(m, exceeds, limit >> 20, safe >> 20);
 }

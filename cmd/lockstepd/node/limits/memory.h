@@ -49,12 +49,12 @@ void node_memory_resize(struct node_memory *memory, uint64_t now_ms);
 /* Give executors and clients the limits that follow from the configuration and from what the groups hold. */
 void node_memory_enforce(struct node_memory *memory);
 /* Call it before the groups propose. */
-void node_memory_turn_end(struct node_memory *memory);
+void node_memory_iteration_end(struct node_memory *memory);
 /* Version 0.1.0 had no default limit, and stored no settings. If its data exceeds today's default, `maxmemory` becomes
  * what fits into memory at all, and the cluster keeps that value when its feature level is raised. Call it before
  * writes are admitted. True: the configuration has changed. */
 bool node_memory_inherit(struct node_memory *memory);
 /* Log the limit for data, unless the same limit was logged before. */
-void node_memory_tell(struct node_memory *memory);
+void node_memory_log_limit(struct node_memory *memory);
 
 #endif

@@ -1,5 +1,5 @@
 /* The hello: the first message that two nodes exchange on a connection. It names the group that the connection is for,
- * and the copies of the group at both ends. Pure functions. greeting.c decides which hellos to accept. Format:
+ * and the copies of the group at both ends. Pure functions. handshake.c decides which hellos to accept. Format:
  * docs/internals/FORMATS.md, section Hello. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_LINKS_HELLO_H
 #define LOCKSTEP_LOCKSTEPD_NODE_LINKS_HELLO_H
@@ -16,10 +16,10 @@
 #define HELLO_OTHER_CLUSTER "it belongs to another cluster"
 #define HELLO_OTHER_NODE "it looks for another node at this address"
 
-enum hello_takes {
-    HELLO_FIGURES = 1,       /* FIGURES_CHANNEL (observe/figures.h) */
+enum hello_channels {
+    HELLO_METRICS = 1,       /* NODE_METRICS_CHANNEL (observe/node_metrics.h) */
     HELLO_WAITERS = 2,       /* WAITERS_CHANNEL (waiter_message.h) */
-    HELLO_CENSUS = 4,        /* CENSUS_CHANNEL (node/census.h) */
+    HELLO_SUBSCRIBERS = 4,   /* SUBSCRIBERS_CHANNEL (node/subscriber_counts.h) */
     HELLO_HANDOVER = 8,      /* HANDOVER_CHANNEL (handover.h) */
     HELLO_RESTART = 16,      /* RESTART_CHANNEL (restarts.h) */
     HELLO_REPOSITORIES = 32, /* REPOSITORIES_CHANNEL (node/backups/repositories.h) */
@@ -37,10 +37,10 @@ struct hello {
     uint32_t feature_level;      /* the highest that the sender understands */
     char host[HELLO_HOST_BYTES]; /* where the sender can be dialled */
     uint32_t port;
-    uint16_t takes;         /* frames that the sender understands: bits of hello_takes */
+    uint16_t takes;         /* frames that the sender understands: bits of hello_channels */
     uint16_t sentinel_port; /* of the sender; 0: none */
     uint16_t redirect_port; /* that the sender opens once there are shards; 0: it does not say */
-    uint64_t history;       /* id and founders of the group's history (consensus/members/history.h); 0: unknown */
+    uint64_t history;       /* id and founders of the group's history (consensus/members/history_id.h); 0: unknown */
     uint32_t founders;
 };
 

@@ -5,7 +5,7 @@
  * must not count under its old id.
  *
  * Any process can claim to be a member, and an entry here is permanent. So the caller only adds nodes that have proved
- * to be members (greeting.h).
+ * to be members (handshake.h).
  *
  * A node that replaces its copy of the group comes back with the next copy number and a new incarnation. From then on
  * older copies are refused. When a copy is met for the first time, the caller waits until a file of a few KiB is

@@ -28,7 +28,7 @@ struct linked {
     struct known_node answer;     /* who answered at the node's address; copy 0: nobody */
     uint64_t history;             /* of `caller`; 0: it did not know one */
     uint32_t feature_level;       /* the highest that `answer` understands */
-    uint32_t takes;               /* enum hello_takes, of `answer` */
+    uint32_t takes;               /* enum hello_channels, of `answer` */
     unsigned sentinel_port;       /* of `answer`; 0: none */
     unsigned redirect_port;       /* of `answer`; 0: none */
     bool counts;                  /* frames from `caller` are accepted */

@@ -7,10 +7,10 @@
 #include <string.h>
 
 #include "cmd/lockstepd/node/backups/repositories.h"
-#include "cmd/lockstepd/node/census.h"
+#include "cmd/lockstepd/node/subscriber_counts.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/links/deliver.h"
-#include "cmd/lockstepd/node/links/greeting.h"
+#include "cmd/lockstepd/node/links/handshake.h"
 #include "cmd/lockstepd/node/links/handover.h"
 #include "cmd/lockstepd/node/links/linked.h"
 #include "cmd/lockstepd/node/links/waiter_message.h"
@@ -33,7 +33,7 @@
 
 struct node_links {
     struct node_links_config config;
-    struct greeting greeting;
+    struct link_handshake handshake;
     struct peers *peers; /* NULL: closing */
     /* The only member of a cluster keeps its peer port closed. But after an empty start it listens for a while and
      * refuses all connections, to detect a cluster that has grown from an earlier disk. NULL: it is not listening. */
@@ -62,7 +62,7 @@ static uint64_t random_cb(void *ctx)
 
 static size_t hello_cb(void *ctx, uint64_t peer_id, void *buf, size_t capacity)
 {
-    const struct hello hello = greeting_own(&((struct node_links *)ctx)->greeting, peer_id);
+    const struct hello hello = handshake_own_hello(&((struct node_links *)ctx)->handshake, peer_id);
 
     assert(capacity >= HELLO_BYTES);
     hello_encode(&hello, buf);
@@ -87,7 +87,7 @@ static void drop_link(struct node_links *l, struct linked *linked)
 /* --- Strangers ---------------------------------------------------------------------------------------------------- */
 
 /* Free an entry by dropping a stranger whose link is not up. For a member, any stranger may be dropped. */
-static void make_place(struct node_links *l, bool for_member)
+static void evict_stranger(struct node_links *l, bool for_member)
 {
     struct linked *goes = NULL;
 
@@ -108,9 +108,9 @@ static void make_place(struct node_links *l, bool for_member)
 }
 
 /* Add a node that this node's log does not know. It is dialled with the next update. NULL: the table is full. */
-static struct linked *place_stranger(struct node_links *l, const struct config_member *address)
+static struct linked *track_stranger(struct node_links *l, const struct config_member *address)
 {
-    make_place(l, false);
+    evict_stranger(l, false);
     struct linked *linked = linked_add(&l->nodes, address->id);
 
     if (linked != NULL) {
@@ -133,7 +133,7 @@ static struct linked *add_stranger(struct node_links *l, const struct hello *hel
         return NULL;
     }
     memcpy(address.host, hello->host, len);
-    struct linked *linked = place_stranger(l, &address);
+    struct linked *linked = track_stranger(l, &address);
     if (linked == NULL) {
         *why = "too many nodes are connected here that are not members: try again later";
     }
@@ -141,7 +141,7 @@ static struct linked *add_stranger(struct node_links *l, const struct hello *hel
 }
 
 /* If the logs of all members are damaged before they were added, none would dial another. */
-static void place_repair_servers(struct node_links *l)
+static void add_repair_servers(struct node_links *l)
 {
     const struct replica_server *servers;
     const unsigned n = replica_repair_servers(group_replica(l->config.group), &servers);
@@ -149,8 +149,8 @@ static void place_repair_servers(struct node_links *l)
     for (unsigned i = 0; i < n; i++) {
         struct config_member address = {0};
         if (servers[i].id != l->config.config->id && linked_find(&l->nodes, servers[i].id) == NULL &&
-            greeting_address(&l->greeting, &servers[i], &address)) {
-            (void)place_stranger(l, &address);
+            handshake_address(&l->handshake, &servers[i], &address)) {
+            (void)track_stranger(l, &address);
         }
     }
 }
@@ -190,9 +190,9 @@ static void note_answer(struct node_links *l, const struct linked *linked)
 {
     const bool may_be_member = replica_is_repairing(group_replica(l->config.group));
 
-    if (linked->answer.copy != 0 && (greeting_is_member(&l->greeting, linked->id) || may_be_member)) {
-        if (!l->greeting.waits_for_init) {
-            (void)greeting_settle(&l->greeting, &linked->answer, &linked->answer);
+    if (linked->answer.copy != 0 && (handshake_is_member(&l->handshake, linked->id) || may_be_member)) {
+        if (!l->handshake.waits_for_init) {
+            (void)handshake_verify_caller(&l->handshake, &linked->answer, &linked->answer);
         }
         replica_peer_supports(group_replica(l->config.group), linked->id, linked->feature_level);
     }
@@ -201,7 +201,7 @@ static void note_answer(struct node_links *l, const struct linked *linked)
 static void link_to(struct node_links *l, uint64_t id, const char *host, unsigned port)
 {
     if (linked_find(&l->nodes, id) == NULL) {
-        make_place(l, true);
+        evict_stranger(l, true);
         if (linked_add(&l->nodes, id) == NULL) {
             return; /* two changes at once: the next one tries again */
         }
@@ -219,7 +219,8 @@ static void link_members(struct node_links *l, const struct replica_info *info)
 {
     for (unsigned i = 0; i < info->n_servers; i++) {
         struct config_member member = {0};
-        if (info->servers[i].id != l->config.config->id && greeting_address(&l->greeting, &info->servers[i], &member)) {
+        if (info->servers[i].id != l->config.config->id &&
+            handshake_address(&l->handshake, &info->servers[i], &member)) {
             link_to(l, member.id, member.host, member.peer_port);
         }
     }
@@ -227,13 +228,13 @@ static void link_members(struct node_links *l, const struct replica_info *info)
 
 /* --- Lost data ---------------------------------------------------------------------------------------------------- */
 
-struct founding_links node_links_founding(const struct node_links *l)
+struct bootstrap_links node_links_bootstrap(const struct node_links *l)
 {
-    struct founding_links seen = {0};
+    struct bootstrap_links seen = {0};
 
     for (unsigned i = 0; i < l->nodes.n && l->peers != NULL; i++) {
         const struct linked *linked = &l->nodes.list[i];
-        if (greeting_is_member(&l->greeting, linked->id)) {
+        if (handshake_is_member(&l->handshake, linked->id)) {
             seen.objects = linked->objects ? linked->id : seen.objects;
             seen.is_silent = !linked->was_heard ? linked->id : seen.is_silent;
             seen.is_unlinked = !peers_connected(l->peers, linked->id) ? linked->id : seen.is_unlinked;
@@ -262,14 +263,15 @@ static bool begins(const char *text, const char *prefix)
  * group. */
 static bool shows_cluster(const struct node_links *l, const char *why)
 {
-    return begins(why, GREETING_LOST_DATA) || (replica_is_empty(group_replica(l->config.group)) &&
-                                               (begins(why, GREETING_REMOVED) || begins(why, HELLO_OTHER_NODE) ||
-                                                (l->config.config->spare != NULL && begins(why, HELLO_OTHER_CLUSTER))));
+    return begins(why, HANDSHAKE_LOST_DATA) ||
+           (replica_is_empty(group_replica(l->config.group)) &&
+            (begins(why, HANDSHAKE_REMOVED) || begins(why, HELLO_OTHER_NODE) ||
+             (l->config.config->spare != NULL && begins(why, HELLO_OTHER_CLUSTER))));
 }
 
 static void heed_witness(struct node_links *l, struct twin_witness witness)
 {
-    if (twin_is_shown(group_history(l->config.group), &witness)) {
+    if (twin_is_detected(group_history_id(l->config.group), &witness)) {
         l->config.twin(l->config.groups_ctx, &witness);
     }
 }
@@ -280,8 +282,8 @@ static void heed_caller(struct node_links *l, const struct hello *hello)
     struct config_member caller = {.id = hello->id, .peer_port = hello->port};
 
     (void)snprintf(caller.host, sizeof caller.host, "%.119s", hello->host);
-    founding_hear(l->config.founding, greeting_claim(&l->greeting, hello), &caller, now_ms(l));
-    heed_witness(l, greeting_witness(&l->greeting, hello));
+    bootstrap_record_claim(l->config.founding, handshake_claim(&l->handshake, hello), &caller, now_ms(l));
+    heed_witness(l, handshake_witness(&l->handshake, hello));
 }
 
 /* A node that rejoins by itself takes any refusal for an objection, since waiting costs it nothing. */
@@ -290,24 +292,24 @@ static void heed_refusal(struct node_links *l, struct linked *linked, const char
     struct config_member claimant = linked->address;
 
     claimant.id = linked->id;
-    linked->lost_data = begins(why, GREETING_LOST_DATA) ? LOST_DATA_HERE : LOST_DATA_NONE;
+    linked->lost_data = begins(why, HANDSHAKE_LOST_DATA) ? LOST_DATA_HERE : LOST_DATA_NONE;
     linked->was_heard = true;
     linked->objects = shows_cluster(l, why) || (l->config.config->spare != NULL && l->config.config->n_members > 0);
     if (shows_cluster(l, why)) {
-        founding_hear(l->config.founding, CLAIM_CERTAIN, &claimant, now_ms(l));
+        bootstrap_record_claim(l->config.founding, CLAIM_CERTAIN, &claimant, now_ms(l));
     }
 }
 
 /* The wait for `lockstep init` ends, or the history becomes known, while links are up. */
 static void follow_founding(struct node_links *l)
 {
-    const bool waits = founding_needs_init(l->config.founding);
-    const uint64_t history = group_history(l->config.group)->id;
+    const bool waits = bootstrap_needs_init(l->config.founding);
+    const uint64_t history = group_history_id(l->config.group)->id;
 
-    if (waits == l->greeting.waits_for_init && history == l->history) {
+    if (waits == l->handshake.waits_for_init && history == l->history) {
         return;
     }
-    l->greeting.waits_for_init = waits;
+    l->handshake.waits_for_init = waits;
     l->history = history;
     for (unsigned i = 0; i < l->nodes.n; i++) {
         l->nodes.list[i].counts = false;
@@ -317,7 +319,7 @@ static void follow_founding(struct node_links *l)
 
 /* --- Events ------------------------------------------------------------------------------------------------------- */
 
-static uint64_t judge_cb(void *ctx, uint64_t expected_id, const void *bytes, size_t len, const char **why)
+static uint64_t check_hello_cb(void *ctx, uint64_t expected_id, const void *bytes, size_t len, const char **why)
 {
     struct node_links *l = ctx;
     struct hello hello = {0};
@@ -325,21 +327,21 @@ static uint64_t judge_cb(void *ctx, uint64_t expected_id, const void *bytes, siz
     if (l->config.find_witness != NULL && hello_decode(bytes, len, &hello) == NULL) {
         struct group *witness = l->config.find_witness(l->config.groups_ctx, hello.group);
         if (witness != NULL) {
-            *why = greeting_refuse_lost(&l->greeting, witness);
+            *why = handshake_refuse_lost(&l->handshake, witness);
             return 0;
         }
     }
-    if (l->config.is_stand_in) {
+    if (l->config.is_placeholder) {
         *why = "this node can't use its copy of the group";
         return 0;
     }
     if (expected_id == 0 && hello_decode(bytes, len, &hello) == NULL) {
         heed_caller(l, &hello);
     }
-    *why = greeting_judge(&l->greeting, expected_id, bytes, len, &hello);
+    *why = handshake_check_hello(&l->handshake, expected_id, bytes, len, &hello);
     struct linked *linked = linked_find(&l->nodes, hello.id);
     if (*why != NULL) {
-        if (linked != NULL && expected_id != 0 && begins(*why, GREETING_LOST_DATA)) {
+        if (linked != NULL && expected_id != 0 && begins(*why, HANDSHAKE_LOST_DATA)) {
             linked->lost_data = LOST_DATA_THERE;
         }
         return 0;
@@ -380,7 +382,7 @@ static uint64_t lookout_cb(void *ctx, uint64_t expected_id, const void *bytes, s
 
 static const char *certified_cb(void *ctx, const void *hello, size_t len, const struct tls *tls)
 {
-    return greeting_certified(&((struct node_links *)ctx)->greeting, hello, len, tls);
+    return handshake_check_certificate(&((struct node_links *)ctx)->handshake, hello, len, tls);
 }
 
 static size_t query_cb(void *ctx, const void *frame, size_t len, const struct tls *tls, void *answer)
@@ -397,7 +399,7 @@ static bool counts(struct node_links *l, uint64_t id)
 
     if (linked != NULL && !linked->counts) {
         linked->counts = !history_ids_differ(linked->history, l->history) &&
-                         greeting_settle(&l->greeting, &linked->caller, &linked->answer);
+                         handshake_verify_caller(&l->handshake, &linked->caller, &linked->answer);
     }
     return linked != NULL && linked->counts;
 }
@@ -409,7 +411,7 @@ static bool frame_cb(void *ctx, uint64_t peer_id, uint64_t connection, const voi
     if (len == 0) {
         return false;
     }
-    if (l->greeting.waits_for_init && *(const uint8_t *)frame != MESSAGE_CHANNEL) {
+    if (l->handshake.waits_for_init && *(const uint8_t *)frame != MESSAGE_CHANNEL) {
         return true; /* not worth recording the sender's disk for */
     }
     if (*(const uint8_t *)frame == RESTART_CHANNEL) { /* it is about the node, so a retired group carries it, too */
@@ -469,7 +471,7 @@ static bool is_lost_to_most(const struct node_links *l)
 
     replica_info(group_replica(l->config.group), &info);
     for (unsigned i = 0; i < l->nodes.n; i++) {
-        n += l->nodes.list[i].says_lost && greeting_is_member(&l->greeting, l->nodes.list[i].id);
+        n += l->nodes.list[i].says_lost && handshake_is_member(&l->handshake, l->nodes.list[i].id);
     }
     return info.n_servers > 0 && 2 * n > info.n_servers;
 }
@@ -493,7 +495,7 @@ static bool is_believed(struct node_links *l)
 
 /* One node may be wrong, or lie. So after a restart this copy is used again, unless most members say the same, or
  * another group has recorded it (successors.h). */
-static void told_lost(struct node_links *l, uint64_t peer_id, const struct known_node *by)
+static void handle_lost_report(struct node_links *l, uint64_t peer_id, const struct known_node *by)
 {
     const bool is_sure = is_lost_to_most(l);
 
@@ -517,18 +519,18 @@ static void refused_cb(void *ctx, uint64_t peer_id, const char *why)
     struct known_node by;
     const char *words;
 
-    if (greeting_removes(&l->greeting, peer_id, why, &words)) {
-        replica_told_removed(group_replica(l->config.group), peer_id);
+    if (handshake_says_removed(&l->handshake, peer_id, why, &words)) {
+        replica_report_removal(group_replica(l->config.group), peer_id);
     }
-    const bool says_lost = greeting_says_lost(why, &by, &words);
-    heed_witness(l, greeting_witness_of_refusal(&l->greeting, peer_id, why, &words));
+    const bool says_lost = handshake_says_lost(why, &by, &words);
+    heed_witness(l, handshake_witness_of_refusal(&l->handshake, peer_id, why, &words));
     if (linked != NULL) {
         linked->says_lost = says_lost;
         (void)snprintf(linked->refusal, sizeof linked->refusal, "%s", words);
         heed_refusal(l, linked, why);
     }
     if (says_lost) {
-        told_lost(l, peer_id, &by);
+        handle_lost_report(l, peer_id, &by);
     }
 }
 
@@ -564,7 +566,7 @@ static struct peers *open_peers(struct node_links *l, bool is_lookout)
                                     .ctx = l,
                                     .random = random_cb,
                                     .hello = hello_cb,
-                                    .judge = is_lookout ? lookout_cb : judge_cb,
+                                    .judge = is_lookout ? lookout_cb : check_hello_cb,
                                     .owner = is_lookout ? NULL : owner_cb,
                                     .query = l->config.query != NULL && !is_lookout ? query_cb : NULL,
                                     .frame = frame_cb,
@@ -593,7 +595,7 @@ static void open_lookout(struct node_links *l)
     const char *error;
 
     l->lookout = open_peers(l, true);
-    l->lookout_until_ms = now_ms(l) + FOUNDING_CLAIM_MS;
+    l->lookout_until_ms = now_ms(l) + BOOTSTRAP_CLAIM_MS;
     if (l->lookout != NULL &&
         peers_listen(l->lookout, l->config.config->addresses, l->config.config->peer_port, &error) != 0) {
         close_lookout(l);
@@ -611,10 +613,10 @@ struct node_links *node_links_new(const struct node_links_config *config, const 
         return NULL;
     }
     l->config = *config;
-    l->greeting = (struct greeting){.config = c,
-                                    .group = config->group,
-                                    .first = config->first,
-                                    .is_in_further_shard = config->is_in_further_shard};
+    l->handshake = (struct link_handshake){.config = c,
+                                           .group = config->group,
+                                           .first = config->first,
+                                           .is_in_further_shard = config->is_in_further_shard};
     l->peers = open_peers(l, false);
     if (l->peers == NULL) {
         free(l);
@@ -650,7 +652,7 @@ static void note_roles(struct node_links *l, const struct replica_info *info)
 {
     for (unsigned i = 0; i < l->nodes.n; i++) {
         struct linked *linked = &l->nodes.list[i];
-        const bool is_member = greeting_is_member(&l->greeting, linked->id);
+        const bool is_member = handshake_is_member(&l->handshake, linked->id);
         const bool was_stranger = linked->is_stranger;
 
         linked->counts = false; /* a member's disk has to be known */
@@ -723,7 +725,7 @@ void node_links_update(struct node_links *l, bool changed)
     }
     if (now_ms(l) >= l->sweep_ms) {
         sweep_strangers(l);
-        place_repair_servers(l);
+        add_repair_servers(l);
     }
     if (l->lookout != NULL && now_ms(l) >= l->lookout_until_ms) {
         close_lookout(l);
@@ -751,16 +753,16 @@ bool node_links_send(struct node_links *l, uint64_t peer, const struct iovec *pi
            && !group_is_retired(l->config.group) && peers_send(l->peers, peer, pieces, n);
 }
 
-void node_links_tell(struct node_links *l, const void *frame, size_t len)
+void node_links_broadcast(struct node_links *l, const void *frame, size_t len)
 {
     const struct iovec piece = {(void *)(uintptr_t)frame, len};
     const uint8_t channel = *(const uint8_t *)frame;
     const uint32_t needs = channel == REPOSITORIES_CHANNEL ? HELLO_REPOSITORIES
                            : channel == REHEARSALS_CHANNEL ? HELLO_REHEARSALS
-                                                           : HELLO_FIGURES;
+                                                           : HELLO_METRICS;
 
     for (unsigned i = 0; i < l->nodes.n && l->peers != NULL; i++) {
-        if ((l->nodes.list[i].takes & needs) != 0 && greeting_is_member(&l->greeting, l->nodes.list[i].id)) {
+        if ((l->nodes.list[i].takes & needs) != 0 && handshake_is_member(&l->handshake, l->nodes.list[i].id)) {
             (void)peers_send(l->peers, l->nodes.list[i].id, &piece, 1);
         }
     }
@@ -770,7 +772,7 @@ bool node_links_send_waiter(struct node_links *l, uint64_t peer, struct iovec fr
 {
     const struct linked *linked = linked_find(&l->nodes, peer);
     static const uint32_t needs[] = {[WAITERS_CHANNEL] = HELLO_WAITERS,
-                                     [CENSUS_CHANNEL] = HELLO_CENSUS,
+                                     [SUBSCRIBERS_CHANNEL] = HELLO_SUBSCRIBERS,
                                      [HANDOVER_CHANNEL] = HELLO_HANDOVER,
                                      [JOBS_CHANNEL] = HELLO_JOBS};
     const uint8_t channel = *(const uint8_t *)frame.iov_base;

@@ -6,8 +6,8 @@
 #include <uv.h>
 
 #include "cmd/lockstepd/config/config.h"
-#include "cmd/lockstepd/node/founding/founding.h"
-#include "cmd/lockstepd/node/founding/twin.h"
+#include "cmd/lockstepd/node/bootstrap/bootstrap.h"
+#include "cmd/lockstepd/node/bootstrap/twin.h"
 #include "cmd/lockstepd/node/groups/group.h"
 #include "cmd/lockstepd/node/links/linked.h"
 #include "cmd/lockstepd/node/links/restarts.h"
@@ -20,10 +20,10 @@ struct node_links_config {
     const struct config *config;
     struct group *group; /* whose frames the links carry */
     struct group *first; /* of the node: it has the cluster's settings */
-    bool is_stand_in;    /* `group` is only a placeholder (groups/lost/stand_in.h): no node may link to it */
+    bool is_placeholder; /* `group` is only a placeholder (groups/lost/placeholder.h): no node may link to it */
     bool is_in_further_shard;
-    struct restarts *restarts; /* borrowed until node_links_free */
-    struct founding *founding; /* borrowed until node_links_free; the links report claims to it */
+    struct restarts *restarts;        /* borrowed until node_links_free */
+    struct bootstrap_state *founding; /* borrowed until node_links_free; the links report claims to it */
     /* Links of several groups share the peer port. One of them listens, and passes a new connection on to the links of
      * the group that the connection is for; `links_of` returns NULL if this node has no such group. */
     bool shares_port;                                                  /* the links of another group listen */
@@ -40,9 +40,10 @@ struct node_links_config {
     void *groups_ctx; /* passed to the five callbacks above */
     void *ctx;
     void (*log)(void *ctx, int level, const char *text);
-    /* Called with a member's node metrics (observe/figures.h). Returns false if the frame is malformed. */
+    /* Called with a member's node metrics (observe/node_metrics.h). Returns false if the frame is malformed. */
     bool (*figures)(void *ctx, uint64_t peer, const void *frame, size_t len);
-    /* Called with a frame about blocked clients (waiter_message.h) or subscribers (node/census.h). False: malformed. */
+    /* Called with a frame about blocked clients (waiter_message.h) or subscribers (node/subscriber_counts.h). False:
+     * malformed. */
     bool (*waiter)(void *ctx, uint64_t peer, const void *frame, size_t len);
     /* As peers_config.query. Optional. */
     size_t (*query)(void *ctx, const void *frame, size_t len, const struct tls *tls, void *answer);
@@ -64,7 +65,7 @@ void node_links_update(struct node_links *links, bool changed);
 /* False: the frame was dropped. */
 bool node_links_send(struct node_links *links, uint64_t peer, const struct iovec *pieces, unsigned n);
 /* Send a frame of node metrics to all members whose version understands it. */
-void node_links_tell(struct node_links *links, const void *frame, size_t len);
+void node_links_broadcast(struct node_links *links, const void *frame, size_t len);
 /* Send a frame about waiting clients, subscribers, a job or a handover. False: the member is not connected, or its
  * version takes no such frames. */
 bool node_links_send_waiter(struct node_links *links, uint64_t peer, struct iovec frame);
@@ -78,7 +79,7 @@ uint64_t node_links_bytes(const struct node_links *links, uint64_t peer);
 /* How many members refuse this node's hello. `*why` is what one of them says, "" if none does: valid until the next
  * event of the loop. */
 unsigned node_links_refusals(const struct node_links *links, const char **why);
-struct founding_links node_links_founding(const struct node_links *links);
+struct bootstrap_links node_links_bootstrap(const struct node_links *links);
 /* Returns which end of the link to this member, if any, has lost its data. */
 enum lost_data node_links_lost_data(const struct node_links *links, uint64_t member);
 /* Send queued frames now, instead of later in this loop iteration. */

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cmd/lockstepd/node/admission/removed_keys.h"
+#include "cmd/lockstepd/node/join/removed_certs.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/limits/descriptors.h"
 #include "cmd/lockstepd/node/links/shard_hello.h"
@@ -74,7 +74,7 @@ static struct remote *add(struct shard_links *l, const struct shard_node *node)
     struct remote *remote = find(l, &(struct shard_node){.id = 0});
 
     if (remote == NULL) {
-        struct remote *remotes = array_with_room(l->remotes, l->n, &l->capacity, sizeof *remotes);
+        struct remote *remotes = array_reserve(l->remotes, l->n, &l->capacity, sizeof *remotes);
         if (remotes == NULL) {
             return NULL;
         }
@@ -130,12 +130,12 @@ static size_t hello_cb(void *ctx, uint64_t peer_id, void *buf, size_t capacity)
 static void heed_caller(const struct shard_links *l, const struct shard_hello *hello)
 {
     if (hello->shard_name[0] != '\0' && hello->to.id != 0 && node_config(l->node)->wait_for_init) {
-        founding_hear(node_founding(l->node), CLAIM_POSSIBLE, &(struct config_member){.id = hello->from.id},
-                      uv_now(l->loop));
+        bootstrap_record_claim(node_bootstrap(l->node), CLAIM_POSSIBLE, &(struct config_member){.id = hello->from.id},
+                               uv_now(l->loop));
     }
 }
 
-static uint64_t judge_cb(void *ctx, uint64_t expected_id, const void *bytes, size_t len, const char **why)
+static uint64_t check_hello_cb(void *ctx, uint64_t expected_id, const void *bytes, size_t len, const char **why)
 {
     struct shard_links *l = ctx;
     const struct shard_node own = own_node(l);
@@ -186,7 +186,7 @@ static bool is_for_known_host(const struct shard_links *l, const struct tls *tls
     return is;
 }
 
-/* As for the links of groups (greeting.h): what a node says of its own host proves nothing. */
+/* As for the links of groups (handshake.h): what a node says of its own host proves nothing. */
 static const char *certified_cb(void *ctx, const void *bytes, size_t len, const struct tls *tls)
 {
     struct shard_links *l = ctx;
@@ -199,8 +199,8 @@ static const char *certified_cb(void *ctx, const void *bytes, size_t len, const 
     }
     const struct remote *remote = find(l, &hello.from);
     const bool is_known = remote != NULL && remote->is_wanted, is_further = shard_uuid_is_further(hello.from.uuid);
-    if (!is_known && removed_keys_refuse(node_first_group(l->node), node_config(l->node), tls)) {
-        return REMOVED_KEYS_REFUSAL;
+    if (!is_known && removed_certs_refuse(node_first_group(l->node), node_config(l->node), tls)) {
+        return REMOVED_CERTS_REFUSAL;
     }
     const char *shard_name = is_known ? remote->shard_name : hello.shard_name;
     (void)snprintf(name, sizeof name, "node-%" PRIu64 "%s%s", hello.from.id, is_further ? "." : "",
@@ -263,7 +263,7 @@ static bool open_peers(struct shard_links *l)
                                     .ctx = l,
                                     .random = random_cb,
                                     .hello = hello_cb,
-                                    .judge = judge_cb,
+                                    .judge = check_hello_cb,
                                     .frame = frame_cb,
                                     .state = state_cb,
                                     .log = log_cb,

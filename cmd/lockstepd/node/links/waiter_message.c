@@ -10,7 +10,7 @@ struct head {
     uint8_t channel, version, type, took;
     uint32_t n_names;
     uint64_t term, ticket;
-    /* WAITER_STANDS; else 0 */
+    /* WAITER_BLOCKED; else 0 */
     uint32_t database, kind;
 };
 static_assert(sizeof(struct head) == 32, "wire format");
@@ -37,7 +37,7 @@ void waiter_message_encode(const struct waiter_message *m, struct resp_buffer *f
 
     assert(m->n_names <= WAITER_KEYS_MAX);
     resp_buffer_append(frame, &head, sizeof head);
-    if (m->type == WAITER_STANDS) {
+    if (m->type == WAITER_BLOCKED) {
         append_name(frame, m->consumers);
     }
     for (uint32_t i = 0; i < m->n_names; i++) {
@@ -82,8 +82,8 @@ bool waiter_message_decode(const void *frame, size_t len, struct waiter_message 
         return false;
     }
     memcpy(&head, frame, sizeof head);
-    const bool stands = head.type == WAITER_STANDS;
-    if (head.channel != WAITERS_CHANNEL || head.version != VERSION || head.type < WAITER_STANDS ||
+    const bool stands = head.type == WAITER_BLOCKED;
+    if (head.channel != WAITERS_CHANNEL || head.version != VERSION || head.type < WAITER_BLOCKED ||
         head.type > WAITER_REFUSED || head.n_names > WAITER_KEYS_MAX || (head.n_names > 0) != stands) {
         return false;
     }

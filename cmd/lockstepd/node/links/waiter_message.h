@@ -16,11 +16,11 @@
 #define WAITER_BYTES_MAX 65536u /* of all names */
 
 enum waiter_message_type {
-    WAITER_STANDS = 1, /* to the leader: a client has found nothing, and is blocked */
-    WAITER_LEAVES,     /* to the leader: the client is no longer blocked */
-    WAITER_CALL,       /* from the leader: this client is first in the queue, and should retry */
-    WAITER_REPEAT,     /* from the leader: it knows no client of this node; register them all again */
-    WAITER_REFUSED     /* from the leader: it has no capacity for this client */
+    WAITER_BLOCKED = 1, /* to the leader: a client has found nothing, and is blocked */
+    WAITER_LEAVES,      /* to the leader: the client is no longer blocked */
+    WAITER_WAKE,        /* from the leader: this client is first in the queue, and should retry */
+    WAITER_REPEAT,      /* from the leader: it knows no client of this node; register them all again */
+    WAITER_REFUSED      /* from the leader: it has no capacity for this client */
 };
 
 struct waiter_message {
@@ -28,7 +28,7 @@ struct waiter_message {
     uint64_t term;   /* of the group */
     uint64_t ticket; /* names the client among all that ever waited at its node; 0 in WAITER_REPEAT */
     bool took;       /* WAITER_LEAVES: the client has received an element */
-    /* The remaining fields are for WAITER_STANDS. */
+    /* The remaining fields are for WAITER_BLOCKED. */
     uint8_t kind; /* enum waits_for */
     uint32_t database;
     struct iovec consumers; /* XREADGROUP: the name of the consumer group; else NULL */

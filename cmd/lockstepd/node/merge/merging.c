@@ -16,9 +16,9 @@ static_assert(CONFIG_GROUPS_MAX <= STORE_MERGER_COPIES_MAX + 1, "the merger take
 /* A command of this size is applied in about a millisecond, for which later commands of clients wait. */
 #define COMMAND_BYTES_MAX ((size_t)64 * 1024)
 /* Far below the 4 GiB that a payload allows. */
-#define STEP_BYTES_MAX ((uint64_t)1 << 30)
+#define DELTA_BYTES_MAX ((uint64_t)1 << 30)
 /* The shortest interval between two log lines about refused commands. */
-#define TELL_US 10000000u
+#define LOG_INTERVAL_US 10000000u
 /* The interval at which the log repeats that a merge waits for memory. */
 #define WARN_US 60000000u
 /* A region is missed after so long without contact, which is longer than an election there. */
@@ -27,7 +27,7 @@ static_assert(CONFIG_GROUPS_MAX <= STORE_MERGER_COPIES_MAX + 1, "the merger take
 #define START_US 10000000u
 
 /* A merge group on this node. */
-struct place {
+struct merge_slot {
     struct merging *owner;
     struct group *group;
     uint32_t origin;            /* of its uuid */
@@ -43,9 +43,9 @@ struct place {
 struct merging {
     struct node *node;
     struct merging_limits limits;
-    struct place places[CONFIG_GROUPS_MAX];
+    struct merge_slot places[CONFIG_GROUPS_MAX];
     unsigned n_places;
-    struct place *own;           /* NULL: the region is not known yet, or has no merge group */
+    struct merge_slot *own;      /* NULL: the region is not known yet, or has no merge group */
     struct store_merger *merger; /* of `own` */
     uint64_t progress;           /* progress_of, when the merger was last asked */
     uint64_t ended;              /* the number of commands that have ended */
@@ -70,7 +70,7 @@ static enum store_copy_state fate_of(struct node *node, struct group *group)
 }
 
 /* A replica that replays its log is stale, but has a complete dataset. */
-static bool lacks_content(struct group *group)
+static bool lacks_dataset(struct group *group)
 {
     struct replica *replica = group_replica(group);
     struct replica_loading_info loading = {.replaying = true};
@@ -81,24 +81,24 @@ static bool lacks_content(struct group *group)
     return !loading.replaying || replica_reads_refused(replica);
 }
 
-static bool has_origin(const struct place *place)
+static bool has_origin(const struct merge_slot *place)
 {
     return store_merge_origin(group_store(place->group)) == place->origin;
 }
 
-static enum store_copy_state state_of(const struct place *place)
+static enum store_copy_state state_of(const struct merge_slot *place)
 {
     if (group_is_retired(place->group)) {
         return place->fate;
     }
-    if (lacks_content(place->group) || !has_origin(place)) {
+    if (lacks_dataset(place->group) || !has_origin(place)) {
         return STORE_COPY_ABSENT;
     }
     return executor_uses_store(group_executor(place->group)) ? STORE_COPY_BUSY : STORE_COPY_READY;
 }
 
 /* After a start, large copies wait until the size of the own group is known, unless that finds no leader. */
-static bool waits_for_own(const struct place *copy)
+static bool waits_for_own(const struct merge_slot *copy)
 {
     const struct merging *m = copy->owner;
     struct replica *own = group_replica(m->own->group);
@@ -111,24 +111,24 @@ static bool waits_for_own(const struct place *copy)
 /* A replica that has no dataset must not be paused, since it only gets one back by continuing. */
 static bool is_held_cb(void *ctx)
 {
-    const struct place *place = ctx;
+    const struct merge_slot *place = ctx;
 
-    return (store_merger_holds(place->owner->merger, place->copy) ||
+    return (store_merger_pins_copy(place->owner->merger, place->copy) ||
             place->owner->loads[1 + place->copy].missing_bytes > 0 || waits_for_own(place)) &&
-           !lacks_content(place->group) && has_origin(place);
+           !lacks_dataset(place->group) && has_origin(place);
 }
 
 /* --- Memory ------------------------------------------------------------------------------------------------------- */
 
-static bool has_backlog(const struct place *place)
+static bool has_backlog(const struct merge_slot *place)
 {
     const struct replica *replica = group_replica(place->group);
 
-    return !lacks_content(place->group) && replica_applied(replica) < replica_committed(replica);
+    return !lacks_dataset(place->group) && replica_applied(replica) < replica_committed(replica);
 }
 
 /* The group's memory without staged chunks. Those are freed only when their merge ends, which an overflow prevents. */
-static uint64_t lasting_bytes(struct place *place)
+static uint64_t lasting_bytes(struct merge_slot *place)
 {
     const struct store *store = group_store(place->group);
     const uint64_t bytes = store_memory(store);
@@ -143,7 +143,7 @@ static uint64_t lasting_bytes(struct place *place)
 
 static void check_overflow(struct merging *m)
 {
-    for (struct place *place = m->places; place < m->places + m->n_places; place++) {
+    for (struct merge_slot *place = m->places; place < m->places + m->n_places; place++) {
         struct merge_load *load = &m->loads[place == m->own ? 0 : 1 + place->copy];
         const bool counts = !group_is_retired(place->group);
         *load = (struct merge_load){.bytes = counts ? lasting_bytes(place) : 0,
@@ -196,7 +196,7 @@ void merging_set_memory(struct merging *m, const struct merge_memory *memory)
     }
 }
 
-static uint64_t missing_bytes_of(const struct place *copy)
+static uint64_t missing_bytes_of(const struct merge_slot *copy)
 {
     struct store_merger_stats stats;
 
@@ -204,7 +204,7 @@ static uint64_t missing_bytes_of(const struct place *copy)
     return stats.copies[copy->copy].missing_bytes + copy->owner->loads[1 + copy->copy].missing_bytes;
 }
 
-static void log_shortage(struct place *copy)
+static void log_shortage(struct merge_slot *copy)
 {
     const struct merging *m = copy->owner;
     const char *own = group_name(m->own->group), *other = group_name(copy->group);
@@ -224,12 +224,12 @@ static void log_shortage(struct place *copy)
 
 /* --- Commands ----------------------------------------------------------------------------------------------------- */
 
-static bool leads(const struct place *place)
+static bool leads(const struct merge_slot *place)
 {
     return replica_is_leader(group_replica(place->group)) && !executor_is_draining(group_executor(place->group));
 }
 
-static bool is_refusal(const struct place *place, const struct reply_element *reply)
+static bool is_refusal(const struct merge_slot *place, const struct reply_element *reply)
 {
     struct merging *m = place->owner;
 
@@ -237,7 +237,7 @@ static bool is_refusal(const struct place *place, const struct reply_element *re
         return false;
     }
     if (m->n_places > 0 && leads(place) && group_now_us(place->group) >= m->tell_us) {
-        m->tell_us = group_now_us(place->group) + TELL_US;
+        m->tell_us = group_now_us(place->group) + LOG_INTERVAL_US;
         node_log(m->node, LOG_LEVEL_INFO, "%s: a merge is tried again: %.*s", group_name(place->group),
                  (int)reply->text.iov_len, (const char *)reply->text.iov_base);
     }
@@ -246,12 +246,12 @@ static bool is_refusal(const struct place *place, const struct reply_element *re
 
 static void become_ended_cb(void *ctx, const struct reply_element *reply)
 {
-    struct place *place = ctx;
+    struct merge_slot *place = ctx;
 
     place->is_becoming = place->was_refused = is_refusal(place, reply);
 }
 
-static void become(struct place *place)
+static void become(struct merge_slot *place)
 {
     char origin[16];
 
@@ -290,8 +290,9 @@ static struct store_merger_view view_of(const struct merging *m)
     const bool merges = leads(m->own) && has_origin(m->own) && replica_accepts_growth(replica) && !m->overflows;
     struct store_merger_view view = {.leads = merges ? replica_term(replica) : 0,
                                      .now_ms = merges ? replica_cluster_time(replica) : store_time_ms(group_store(own)),
-                                     .is_busy = !transactions_take_merges(executor) || executor_uses_store(executor) ||
-                                                lacks_content(own) || !executor_takes_merges(executor),
+                                     .is_busy = !transactions_accept_merges(executor) ||
+                                                executor_uses_store(executor) || lacks_dataset(own) ||
+                                                !executor_accepts_merges(executor),
                                      .misses_region = m->misses_region,
                                      .memory_max = m->limits.memory.merged_bytes_max,
                                      .peak_max = m->limits.memory.fatal_bytes};
@@ -321,23 +322,23 @@ static void merge(struct merging *m)
         }
     }
     if (next == STORE_MERGER_AGAIN) {
-        executor_turn_again(executor);
+        executor_schedule(executor);
     }
 }
 
 /* --- The merger --------------------------------------------------------------------------------------------------- */
 
-static void hold_copies(struct merging *m, bool (*is_held)(void *ctx))
+static void pause_copies(struct merging *m, bool (*is_held)(void *ctx))
 {
     for (unsigned i = 0; i < m->n_places; i++) {
         if (&m->places[i] != m->own) {
-            replica_hold_content(group_replica(m->places[i].group), is_held, &m->places[i]);
+            replica_pause_apply(group_replica(m->places[i].group), is_held, &m->places[i]);
         }
     }
 }
 
 /* Without memory, the next loop iteration tries again. */
-static void open_merger(struct merging *m, struct place *own)
+static void open_merger(struct merging *m, struct merge_slot *own)
 {
     struct store_merger_config config = {.own = group_store(own->group),
                                          .command_bytes_max = m->limits.command_bytes_max,
@@ -357,7 +358,7 @@ static void open_merger(struct merging *m, struct place *own)
     if (m->merger != NULL) {
         m->own = own;
         m->opened_us = group_now_us(own->group);
-        hold_copies(m, is_held_cb);
+        pause_copies(m, is_held_cb);
         limit_clients(m);
     }
 }
@@ -374,14 +375,14 @@ static void find_own(struct merging *m)
 
 /* --- The loop ----------------------------------------------------------------------------------------------------- */
 
-void merging_turn_end(struct merging *m)
+void merging_iteration_end(struct merging *m)
 {
     if (m == NULL) {
         return;
     }
     find_own(m);
     for (unsigned i = 0; i < m->n_places; i++) {
-        struct place *place = &m->places[i];
+        struct merge_slot *place = &m->places[i];
         if (!has_origin(place) && !place->is_becoming && leads(place)) {
             become(place);
         }
@@ -396,11 +397,11 @@ void merging_turn_end(struct merging *m)
 void merging_check(struct merging *m)
 {
     if (m != NULL && m->merger != NULL && leads(m->own) && progress_of(m) != m->progress) {
-        executor_turn_again(group_executor(m->own->group));
+        executor_schedule(group_executor(m->own->group));
     }
 }
 
-static bool is_missed(struct place *copy)
+static bool is_missed(struct merge_slot *copy)
 {
     const uint64_t now_us = group_now_us(copy->group);
 
@@ -417,7 +418,7 @@ void merging_tick(struct merging *m)
     }
     m->misses_region = false;
     for (unsigned i = 0; i < m->n_places; i++) {
-        struct place *place = &m->places[i];
+        struct merge_slot *place = &m->places[i];
         place->is_becoming = place->is_becoming && !place->was_refused;
         place->was_refused = false;
         if (group_is_retired(place->group)) {
@@ -442,7 +443,7 @@ struct merging_limits merging_limits_of(const struct config *config)
     return (struct merging_limits){.command_bytes_max = half_entry < COMMAND_BYTES_MAX ? half_entry : COMMAND_BYTES_MAX,
                                    .queue_bytes_max =
                                        (size_t)(config->inflight_bytes < most ? config->inflight_bytes : most),
-                                   .step_bytes_max = (size_t)(most < STEP_BYTES_MAX ? most : STEP_BYTES_MAX)};
+                                   .step_bytes_max = (size_t)(most < DELTA_BYTES_MAX ? most : DELTA_BYTES_MAX)};
 }
 
 bool merging_new(struct node *node, const struct merging_limits *limits, struct merging **out)
@@ -462,7 +463,7 @@ bool merging_new(struct node *node, const struct merging_limits *limits, struct 
         if (group_merges(group)) {
             const uint32_t origin = store_merge_origin_of(group_uuid(group));
             m->places[m->n_places++] =
-                (struct place){.owner = m, .group = group, .origin = origin, .fate = STORE_COPY_ABSENT};
+                (struct merge_slot){.owner = m, .group = group, .origin = origin, .fate = STORE_COPY_ABSENT};
             executor_await_origin(group_executor(group), origin);
             replica_announce_commits(group_replica(group));
         }
@@ -477,7 +478,7 @@ void merging_stop(struct merging *m)
         return;
     }
     if (m->merger != NULL) {
-        hold_copies(m, NULL);
+        pause_copies(m, NULL);
         store_merger_free(m->merger);
     }
     m->merger = NULL;
@@ -494,11 +495,11 @@ void merging_free(struct merging *m)
 /* --- Status ------------------------------------------------------------------------------------------------------- */
 
 /* Returns NULL if the group has merged no delta of that origin, or has sealed the origin. */
-static const struct store_merge_origin *find_heard(const struct store_merge_info *info, uint32_t origin)
+static const struct store_merge_origin *find_merged_origin(const struct store_merge_info *info, uint32_t origin)
 {
     for (unsigned i = 0; i < info->n_origins; i++) {
         const struct store_merge_origin *o = &info->origins[i];
-        if (o->origin == origin && o->stamp != 0 && o->stamp != STORE_MERGE_SEALED) {
+        if (o->origin == origin && o->timestamp != 0 && o->timestamp != STORE_MERGE_SEALED) {
             return o;
         }
     }
@@ -508,15 +509,15 @@ static const struct store_merge_origin *find_heard(const struct store_merge_info
 /* A delta is merged after it was made, so its origin's clock is at least as far ahead as its timestamp. */
 static int64_t ahead_ms(const struct store_merge_origin *o)
 {
-    const uint64_t made_ms = o != NULL ? o->stamp >> STORE_MERGE_STAMP_SHIFT : 0;
+    const uint64_t made_ms = o != NULL ? o->timestamp >> STORE_MERGE_TIMESTAMP_SHIFT : 0;
 
     return o != NULL && made_ms > o->heard_ms ? (int64_t)(made_ms - o->heard_ms) : 0;
 }
 
-static void describe_lag(const struct merging *m, const struct store_merge_info *own, const struct place *place,
+static void describe_lag(const struct merging *m, const struct store_merge_info *own, const struct merge_slot *place,
                          struct merging_peer *peer)
 {
-    const struct store_merge_origin *heard = find_heard(own, place->origin);
+    const struct store_merge_origin *heard = find_merged_origin(own, place->origin);
     const uint64_t now_ms = replica_time_left_from(group_replica(m->own->group));
     struct store_merge_info theirs;
 
@@ -526,7 +527,7 @@ static void describe_lag(const struct merging *m, const struct store_merge_info 
     store_merge_info(group_store(place->group), &theirs);
     peer->is_heard = true;
     peer->lag_ms = now_ms > heard->heard_ms ? now_ms - heard->heard_ms : 0;
-    peer->skew_ms = ahead_ms(heard) > 0 ? ahead_ms(heard) : -ahead_ms(find_heard(&theirs, m->own->origin));
+    peer->skew_ms = ahead_ms(heard) > 0 ? ahead_ms(heard) : -ahead_ms(find_merged_origin(&theirs, m->own->origin));
 }
 
 void merging_status(struct merging *m, struct merging_status *status)
@@ -540,7 +541,7 @@ void merging_status(struct merging *m, struct merging_status *status)
     store_merge_info(group_store(status->own), &status->info);
     store_merger_stats(m->merger, &status->stats);
     for (unsigned i = 0; i < m->n_places; i++) {
-        const struct place *place = &m->places[i];
+        const struct merge_slot *place = &m->places[i];
         if (place != m->own) {
             struct merging_peer *peer = &status->peers[status->n_peers++];
             *peer = (struct merging_peer){.group = place->group,

@@ -33,7 +33,7 @@ void merging_set_memory(struct merging *merging, const struct merge_memory *memo
 
 /* Call these two in each loop iteration, before and after the groups end it. The first submits commands. The second
  * lets the loop go on if the groups have applied entries since. */
-void merging_turn_end(struct merging *merging);
+void merging_iteration_end(struct merging *merging);
 void merging_check(struct merging *merging);
 /* Call it every 100 ms or so. */
 void merging_tick(struct merging *merging);

@@ -258,7 +258,7 @@ static void execute(struct shard_calls *calls, struct shard_answer *answer, cons
         calls->internal.is_internal = true;
     }
     exec_request_init(&answer->request, &ops, 2);
-    answer->request.reads_reply = answer->request.only_here = answer->request.is_look = true;
+    answer->request.reads_reply = answer->request.only_here = answer->request.is_internal_read = true;
     executor_submit(executor, (command->flags & COMMAND_INTERNAL) != 0 ? &calls->internal : &calls->ordinary,
                     &answer->request, command, argv, argc);
 }
@@ -284,8 +284,8 @@ static void serve_held(struct shard_calls *calls)
     }
 }
 
-static void hold(struct shard_answer *answer, const struct shard_service *service, const struct iovec *argv,
-                 unsigned argc)
+static void defer_answer(struct shard_answer *answer, const struct shard_service *service, const struct iovec *argv,
+                         unsigned argc)
 {
     answer->service = service;
     answer->barrier = read_barrier_begin(shards_group(answer->calls->shards));
@@ -317,7 +317,7 @@ static void serve(struct shard_calls *calls, struct shard_peer from, uint64_t nu
     if (service == NULL) {
         execute(calls, answer, argv, argc);
     } else if (service->is_linearizable) {
-        hold(answer, service, argv, argc);
+        defer_answer(answer, service, argv, argc);
     } else {
         service->serve(service->ctx, answer, argv, argc);
     }
@@ -384,7 +384,7 @@ static void changed_cb(void *ctx)
     end_lost_calls(ctx);
 }
 
-static void turn_end_cb(void *ctx)
+static void iteration_end_cb(void *ctx)
 {
     serve_held(ctx);
 }
@@ -428,7 +428,7 @@ struct shard_calls *shard_calls_attach(struct shards *shards)
                                            .frame = frame_cb,
                                            .linked = linked_cb,
                                            .changed = changed_cb,
-                                           .turn_end = turn_end_cb,
+                                           .iteration_end = iteration_end_cb,
                                            .tick = tick_cb,
                                            .free = free_cb};
     list_init(&calls->outgoing);

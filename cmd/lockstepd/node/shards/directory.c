@@ -148,7 +148,7 @@ void shards_learn(struct shards *shards, unsigned slot, unsigned owner, uint64_t
 /* --- Members and leaders ------------------------------------------------------------------------------------------ */
 
 /* Returns the index of member `id`, or n_members if there is none. */
-static unsigned place_of(const struct shard *shard, uint64_t id)
+static unsigned member_index(const struct shard *shard, uint64_t id)
 {
     unsigned i = 0;
 
@@ -161,7 +161,7 @@ static unsigned place_of(const struct shard *shard, uint64_t id)
 struct contact *directory_contact(const struct shards *shards, struct shard_peer peer)
 {
     const struct shard *shard = shards->own != SHARD_UNLISTED ? shards_get(shards, peer.shard) : NULL;
-    const unsigned i = shard != NULL ? place_of(shard, peer.id) : 0;
+    const unsigned i = shard != NULL ? member_index(shard, peer.id) : 0;
 
     return shard != NULL && i < shard->n_members ? &shards->directory->contacts[peer.shard][i] : NULL;
 }
@@ -231,7 +231,8 @@ void directory_review(struct shards *shards, unsigned number)
     review_leader(shards, shard, contacts);
     for (unsigned i = 0; i < shard->n_members; i++) {
         if ((flipped >> i & 1) != 0) {
-            shards_tell_linked(shards, (struct shard_peer){number, shard->members[i].id}, shard->members[i].is_linked);
+            shards_notify_linked(shards, (struct shard_peer){number, shard->members[i].id},
+                                 shard->members[i].is_linked);
         }
     }
 }
@@ -265,13 +266,13 @@ static void replace_members(struct shards *shards, unsigned number, const struct
     bool loses = false;
 
     for (unsigned i = 0; i < shard->n_members; i++) {
-        if (place_of(from, shard->members[i].id) == from->n_members) {
+        if (member_index(from, shard->members[i].id) == from->n_members) {
             unlink_member(shards, number, i);
             loses = true;
         }
     }
     for (unsigned i = 0; i < from->n_members; i++) {
-        const unsigned old = place_of(shard, from->members[i].id);
+        const unsigned old = member_index(shard, from->members[i].id);
         const bool stays = old < shard->n_members;
         members[i] = from->members[i];
         members[i].is_linked = stays && shard->members[old].is_linked;
@@ -285,7 +286,7 @@ static void replace_members(struct shards *shards, unsigned number, const struct
     shard->n_members = from->n_members;
     d->addresses_changed = true;
     if (loses) {
-        directory_tell_transport(shards); /* at once, so that a node which is wanted again gets a new link */
+        directory_update_transport(shards); /* at once, so that a node which is wanted again gets a new link */
     }
     note_change(shards);
 }
@@ -315,7 +316,7 @@ void directory_take_members(struct shards *shards, unsigned number, const struct
 }
 
 /* The link to that leader may not be up yet. */
-static bool has_heard_leader(const struct directory *d, unsigned number)
+static bool has_leader_contact(const struct directory *d, unsigned number)
 {
     bool has = false;
 
@@ -330,11 +331,11 @@ void directory_take_addresses(struct shards *shards, unsigned number, const stru
     const struct directory *d = shards->directory;
     struct shard known = d->list.rows[number].shard;
 
-    if (has_heard_leader(d, number)) {
+    if (has_leader_contact(d, number)) {
         return;
     }
     for (unsigned i = 0; i < known.n_members; i++) {
-        const unsigned told = place_of(from, known.members[i].id);
+        const unsigned told = member_index(from, known.members[i].id);
         if (told < from->n_members && !d->contacts[number][i].is_up) {
             known.members[i] = from->members[told];
         }
@@ -400,7 +401,7 @@ static void forget_shards(struct shards *shards, const struct shard_list *list)
     shards->own = stays ? shards->own : SHARD_UNLISTED;
     memset(d->guests, 0, sizeof d->guests);
     d->addresses_changed = true;
-    directory_tell_transport(shards); /* so that a node which is wanted again gets a new link */
+    directory_update_transport(shards); /* so that a node which is wanted again gets a new link */
 }
 
 /* `led` has a bit for each shard whose first group has a leader, which knows the members better. */
@@ -447,7 +448,7 @@ void directory_take_list(struct shards *shards, const struct shard_list *list)
         return;
     }
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
-        led |= (uint64_t)has_heard_leader(shards->directory, number) << number;
+        led |= (uint64_t)has_leader_contact(shards->directory, number) << number;
     }
     for (struct shards *at = shards; at != NULL; at = at->next) {
         take_list(at, list, led);
@@ -527,7 +528,7 @@ static void follow_list(struct shards *shards)
 static void keep_hosts(struct shard *own, const struct shard *listed)
 {
     for (struct shard_member *m = own->members; m < own->members + own->n_members; m++) {
-        const unsigned i = place_of(listed, m->id);
+        const unsigned i = member_index(listed, m->id);
         if (address_is_wildcard(m->host) && i < listed->n_members) {
             memcpy(m->host, listed->members[i].host, sizeof m->host);
         }
@@ -608,7 +609,7 @@ static unsigned list_addresses(const struct shards *shards, struct shard_address
     return n;
 }
 
-void directory_tell_transport(struct shards *shards)
+void directory_update_transport(struct shards *shards)
 {
     struct directory *d = shards->directory;
     struct shard_address *addresses =

@@ -382,7 +382,7 @@ static void put_row(struct shard_list *plan, const struct shard *shard)
 static void plan_changed(struct shards *shards)
 {
     shards->log.is_due = true;
-    executor_turn_again(group_executor(shards_group(shards)));
+    executor_schedule(group_executor(shards_group(shards)));
 }
 
 static bool has_setting(struct shards *shards, const char *name)

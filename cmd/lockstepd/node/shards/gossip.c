@@ -310,7 +310,7 @@ static bool receive_state(struct shards *shards, const struct shard_node *from, 
     }
     memcpy(&state, frame, sizeof state);
     if (shards_has_list(shards) && state.list_version > 0 && shard_uuid_is_further(from->uuid)) {
-        rollback_hear_list(shards);
+        rollback_note_list(shards);
     }
     if (d == NULL) {
         return true;
@@ -344,7 +344,7 @@ static bool receive_list(struct shards *shards, const uint8_t *frame, size_t len
     if (ok && shards_has_list(shards) && shards_is_further(shards)) {
         directory_take_list(shards, list);
     } else if (ok && shards_has_list(shards)) {
-        rollback_hear_successor(shards, list);
+        rollback_note_successor(shards, list);
     }
     free(list);
     return ok;
@@ -373,7 +373,7 @@ static bool receive_owners(struct shards *shards, const struct shard_node *from,
             end = end < next ? end : next;
             directory_learn(shards, slot, end, run.owner, run.epoch);
             if (run.owner != shards->own) {
-                rollback_hear_owner(shards, slot, end, run.epoch);
+                rollback_note_owner(shards, slot, end, run.epoch);
             }
         }
     }

@@ -4,7 +4,7 @@
 #include "consensus/plant.h"
 #include "store/recovery.h"
 
-void rollback_hear_list(struct shards *shards)
+void rollback_note_list(struct shards *shards)
 {
     if (!shards->rollback.has_list) {
         shards->rollback.has_list = true;
@@ -18,7 +18,7 @@ static void leave(struct shards *shards, const char *why)
     node_log(shards->node, LOG_LEVEL_ERROR, "%s", why);
 }
 
-void rollback_hear_successor(struct shards *shards, const struct shard_list *list)
+void rollback_note_successor(struct shards *shards, const struct shard_list *list)
 {
     const uint8_t *own = shards_uuid(shards);
 
@@ -28,7 +28,7 @@ void rollback_hear_successor(struct shards *shards, const struct shard_list *lis
     }
 }
 
-void rollback_hear_owner(struct shards *shards, unsigned first, unsigned end, uint64_t epoch)
+void rollback_note_owner(struct shards *shards, unsigned first, unsigned end, uint64_t epoch)
 {
     struct rollback *r = &shards->rollback;
 

@@ -26,11 +26,11 @@ struct rollback {
 };
 
 /* Record that a secondary shard has reported a list of shards. */
-void rollback_hear_list(struct shards *shards);
+void rollback_note_list(struct shards *shards);
 /* In the first shard: check a received list, which may name a recovered shard as the replacement of this one. */
-void rollback_hear_successor(struct shards *shards, const struct shard_list *list);
+void rollback_note_successor(struct shards *shards, const struct shard_list *list);
 /* Record gossip that another shard owns this range of slots at this epoch. The directory has learned it already. */
-void rollback_hear_owner(struct shards *shards, unsigned first, unsigned end, uint64_t epoch);
+void rollback_note_owner(struct shards *shards, unsigned first, unsigned end, uint64_t epoch);
 /* Call it when the directory has another epoch for the slots. That may come from a refusal, which proves nothing. */
 void rollback_forget_owner(struct shards *shards, unsigned first, unsigned end);
 /* True if a rollback was detected in any group of the node. */

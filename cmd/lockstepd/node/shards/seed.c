@@ -7,7 +7,7 @@
 #include "store/arg.h"
 
 #define ATTEMPT_TICKS 15u /* longer than an attempt to connect */
-#define PLACES (STORE_SHARDS_MAX * REPLICA_SERVERS_MAX)
+#define CANDIDATES (STORE_SHARDS_MAX * REPLICA_SERVERS_MAX)
 
 /* Returns the port; 0: the text is not HOST:PORT. */
 static unsigned parse(const char *text, char host[SHARD_HOST_MAX + 1])
@@ -39,7 +39,7 @@ static bool is_up(const struct shards *shards, struct shard_peer peer)
 
 static bool is_needed(const struct shards *shards, const char *host, unsigned port)
 {
-    for (unsigned place = 0; place < PLACES; place++) {
+    for (unsigned place = 0; place < CANDIDATES; place++) {
         const struct shard_member *m = member_at(shards, place);
         if (m != NULL && ((m->port == port && strcmp(m->host, host) == 0) ||
                           (place < REPLICA_SERVERS_MAX && is_up(shards, (struct shard_peer){0, m->id})))) {
@@ -52,7 +52,7 @@ static bool is_needed(const struct shards *shards, const char *host, unsigned po
 /* After the last candidate comes an attempt without one, so that a single node is also dialled at its own address. */
 static void choose_next(const struct shards *shards, struct seed *seed, unsigned port)
 {
-    for (unsigned place = seed->next; place < PLACES; place++) {
+    for (unsigned place = seed->next; place < CANDIDATES; place++) {
         const struct shard_member *m = member_at(shards, place);
         if (m == NULL) {
             continue;

@@ -8,7 +8,7 @@
 /* As on a link: a single frame may be larger. */
 #define LOOPBACK_BYTES_MAX (UINT64_C(64) * 1024 * 1024)
 
-#define PIECES_MAX 8u /* of a frame that needs no allocation */
+#define CHUNKS_MAX 8u /* of a frame that needs no allocation */
 
 /* The header of each frame of a group other than the first. */
 struct wire_group {
@@ -154,7 +154,7 @@ bool shards_is_surely_outside(const struct shards *shards)
 {
     struct group *group = shards_group(shards);
 
-    if (!shards_is_outside(shards) || replica_lacks_content(group_replica(group))) {
+    if (!shards_is_outside(shards) || replica_lacks_dataset(group_replica(group))) {
         return false;
     }
     if (!store_is_sharded(group_store(group))) {
@@ -216,7 +216,7 @@ static void log_standing(struct shards *shards)
 
     if (!shards_has_list(shards) || standing == shards->standing || shards->rollback.is_proven ||
         store_is_recovering(group_store(shards_group(shards))) ||
-        replica_lacks_content(group_replica(shards_group(shards)))) {
+        replica_lacks_dataset(group_replica(shards_group(shards)))) {
         return;
     }
     shards->standing = standing;
@@ -248,7 +248,7 @@ bool shards_transmit(struct shards *shards, const struct shard_node *to, const s
         return shard_transport_send(shards->node, to, pieces, n);
     }
     struct wire_group head = wire_group_of(shards);
-    struct iovec few[PIECES_MAX], *all = n < PIECES_MAX ? few : malloc((n + 1) * sizeof *all);
+    struct iovec few[CHUNKS_MAX], *all = n < CHUNKS_MAX ? few : malloc((n + 1) * sizeof *all);
     if (all == NULL) {
         return false;
     }
@@ -283,7 +283,7 @@ static bool send_to_self(struct shards *shards, const struct iovec *pieces, unsi
     }
     list_push(&shards->loopback, &frame->link);
     shards->loopback_bytes += len;
-    executor_turn_again(group_executor(shards_group(shards)));
+    executor_schedule(group_executor(shards_group(shards)));
     return true;
 }
 
@@ -393,7 +393,7 @@ void shards_link_state(struct shards *shards, const struct shard_node *to, bool 
     }
 }
 
-void shards_tell_linked(struct shards *shards, struct shard_peer peer, bool connected)
+void shards_notify_linked(struct shards *shards, struct shard_peer peer, bool connected)
 {
     for (struct shards_module *m = shards->modules; m != NULL; m = m->next) {
         if (m->linked != NULL) {
@@ -404,14 +404,14 @@ void shards_tell_linked(struct shards *shards, struct shard_peer peer, bool conn
 
 /* --- The loop ----------------------------------------------------------------------------------------------------- */
 
-static void end_turn(struct shards *shards)
+static void end_iteration(struct shards *shards)
 {
     if (directory_is_stale(shards)) {
         directory_follow(shards);
     }
     if (shards->directory != NULL) {
         confirmation_follow(shards);
-        directory_tell_transport(shards);
+        directory_update_transport(shards);
         gossip_flush(shards);
     }
     if (shards->has_changed) {
@@ -423,18 +423,18 @@ static void end_turn(struct shards *shards)
         deliver_loopback(shards);
     }
     if (shards->own != SHARD_UNLISTED || shards_are_on(shards)) {
-        EACH_MODULE(shards, turn_end)
+        EACH_MODULE(shards, iteration_end)
     }
-    EACH_MODULE(shards, any_turn_end)
+    EACH_MODULE(shards, any_iteration_end)
     if (shards->log.is_due) {
         directory_log_write(shards);
     }
 }
 
-void shards_turn_end(struct shards *shards)
+void shards_iteration_end(struct shards *shards)
 {
     for (struct shards *at = shards; at != NULL && !at->is_stopped; at = at->next) {
-        end_turn(at);
+        end_iteration(at);
     }
 }
 
@@ -442,7 +442,7 @@ void shards_check(struct shards *shards)
 {
     for (struct shards *at = shards; at != NULL && !at->is_stopped; at = at->next) {
         if (at->directory != NULL && (at->has_changed || directory_is_stale(at))) {
-            executor_turn_again(group_executor(shards_group(at)));
+            executor_schedule(group_executor(shards_group(at)));
         }
     }
 }

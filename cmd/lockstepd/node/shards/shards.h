@@ -130,11 +130,11 @@ struct shards_module {
     void (*linked)(void *ctx, struct shard_peer peer, bool connected);
     /* Shards were turned on or off, or the list, a leader, an owner, an own slot or a prefix has changed. */
     void (*changed)(void *ctx);
-    void (*turn_end)(void *ctx);     /* before the group proposes; only while shards are on, or this one is listed */
-    void (*any_turn_end)(void *ctx); /* after that, also while shards are off */
-    void (*tick)(void *ctx);         /* every 100 ms or so, also while shards are off */
-    bool (*is_busy)(void *ctx);      /* the node is about to stop: should it wait for this module? */
-    void (*stop)(void *ctx);         /* the node stops, and the group is still there. Only `free` follows */
+    void (*iteration_end)(void *ctx); /* before the group proposes; only while shards are on, or this one is listed */
+    void (*any_iteration_end)(void *ctx); /* after that, also while shards are off */
+    void (*tick)(void *ctx);              /* every 100 ms or so, also while shards are off */
+    bool (*is_busy)(void *ctx);           /* the node is about to stop: should it wait for this module? */
+    void (*stop)(void *ctx);              /* the node stops, and the group is still there. Only `free` follows */
     void (*free)(void *ctx);
     /* private */
     struct shards_module *next;
@@ -160,9 +160,9 @@ uint64_t shards_link_bytes(const struct shards *shards, struct shard_peer to);
 struct shards *shards_new(struct node *node);
 /* For each further group, before a module is attached. False: out of memory. */
 bool shards_add_group(struct shards *shards, struct group *group);
-/* Call it before groups_turn_end. */
-void shards_turn_end(struct shards *shards);
-/* Call it after groups_turn_end. If that has changed something, this schedules another loop iteration. */
+/* Call it before groups_iteration_end. */
+void shards_iteration_end(struct shards *shards);
+/* Call it after groups_iteration_end. If that has changed something, this schedules another loop iteration. */
 void shards_check(struct shards *shards);
 /* Call it every 100 ms or so. */
 void shards_tick(struct shards *shards);

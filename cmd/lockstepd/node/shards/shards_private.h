@@ -127,7 +127,7 @@ static inline unsigned shards_redirect_port(const struct shards *shards)
 
 /* shard_transport_send, to the object of the same group. */
 bool shards_transmit(struct shards *shards, const struct shard_node *to, const struct iovec *pieces, unsigned n);
-void shards_tell_linked(struct shards *shards, struct shard_peer peer, bool connected);
+void shards_notify_linked(struct shards *shards, struct shard_peer peer, bool connected);
 
 /* --- directory.c -------------------------------------------------------------------------------------------------- */
 
@@ -154,7 +154,7 @@ void directory_review(struct shards *shards, unsigned number);
 bool directory_is_stale(const struct shards *shards);
 /* Update the directory from the state of this node's group. */
 void directory_follow(struct shards *shards);
-void directory_tell_transport(struct shards *shards);
+void directory_update_transport(struct shards *shards);
 
 /* --- gossip.c ----------------------------------------------------------------------------------------------------- */
 

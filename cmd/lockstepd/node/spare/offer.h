@@ -25,7 +25,7 @@ struct offer_answer {
     char members[OFFER_MEMBERS_BYTES]; /* lines HOST:PORT:PEERPORT, the leader first; "": no leader is known */
 };
 
-/* Store the sender's process number (node/admission/profile.h). Version 0.4.0 accepts no larger offer, but ignores the
+/* Store the sender's process number (node/join/profile.h). Version 0.4.0 accepts no larger offer, but ignores the
  * bytes after the address, so as many bytes of the number as fit go there. */
 void offer_set_process(struct offer *offer, uint64_t process);
 /* 0: the sender runs version 0.4.0. */

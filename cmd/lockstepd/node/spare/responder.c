@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/lockstepd/node/admission/profile.h"
+#include "cmd/lockstepd/node/join/profile.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/limits/capacity.h"
 #include "cmd/lockstepd/node/limits/machine_memory.h"

@@ -1,4 +1,4 @@
-/* Answers challenges (node/admission/profile.h) on the peer port while a spare waits. The spare's offers block the main
+/* Answers challenges (node/join/profile.h) on the peer port while a spare waits. The spare's offers block the main
  * thread for seconds if a member hangs, so this has a thread and a loop of its own. Call it from the main thread. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_SPARE_RESPONDER_H
 #define LOCKSTEP_LOCKSTEPD_NODE_SPARE_RESPONDER_H

@@ -10,12 +10,12 @@
 #include <unistd.h>
 
 #include "cmd/lockstepd/node/address.h"
-#include "cmd/lockstepd/node/admission/newcomer.h"
-#include "cmd/lockstepd/node/admission/profile.h"
+#include "cmd/lockstepd/node/join/joining_node.h"
+#include "cmd/lockstepd/node/join/profile.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/folder.h"
-#include "cmd/lockstepd/node/join.h"
-#include "cmd/lockstepd/node/question.h"
+#include "cmd/lockstepd/node/join/join.h"
+#include "cmd/lockstepd/node/sync_request.h"
 #include "cmd/lockstepd/node/spare/offer.h"
 #include "cmd/lockstepd/node/spare/responder.h"
 #include "cmd/lockstepd/util/small_file.h"
@@ -85,15 +85,15 @@ static bool ask(struct waiting *w, const char *address, struct offer_answer *ans
 {
     _Alignas(FRAME_ALIGN) char frame[FRAME_HEADER_BYTES + sizeof w->offer];
     char reply[FRAME_HEADER_BYTES + sizeof *answer + 1];
-    const struct question q = {.option = "spare",
-                               .address = address,
-                               .keys = certificates_for_nodes(w->config->certificates),
-                               .plain_too = w->config->peer_auth == TLS_AUTH_OPTIONAL,
-                               .request = {frame, sizeof frame},
-                               .is_complete = is_complete};
+    const struct sync_request q = {.option = "spare",
+                                   .address = address,
+                                   .keys = certificates_for_nodes(w->config->certificates),
+                                   .plain_too = w->config->peer_auth == TLS_AUTH_OPTIONAL,
+                                   .request = {frame, sizeof frame},
+                                   .is_complete = is_complete};
 
     frame_write(frame, FRAME_HELLO, &(struct iovec){&w->offer, sizeof w->offer}, 1, sizeof w->offer);
-    const size_t len = question_ask(&q, reply, sizeof reply, error);
+    const size_t len = sync_request_send(&q, reply, sizeof reply, error);
     if (len > 0 && read_answer(reply, len, answer) != FRAME_OK) {
         (void)snprintf(error, CONFIG_ERROR_MAX, "%s is not the peer port of a Lockstep node", address);
         return false;
@@ -259,7 +259,7 @@ static bool wait_for_id(struct config *config, struct node_dir *dir)
         }
         log_state(&w);
     }
-    newcomer_admit();
+    joining_node_admit();
     (void)snprintf(text, sizeof text, "this spare joins the cluster as node %" PRIu64, w.id);
     log_write(config->log, LOG_LEVEL_INFO, 0, text);
     (void)snprintf(text, sizeof text, "%" PRIu64 "\n", w.id);
@@ -358,7 +358,7 @@ static bool has_data(struct group *group)
 bool spare_is_due(struct node *node, uint64_t now_ms)
 {
     const bool is_refused = replica_is_removed(group_replica(node_first_group(node))) ||
-                            founding_claim(node_founding(node), now_ms) == CLAIM_CERTAIN;
+                            bootstrap_claim(node_bootstrap(node), now_ms) == CLAIM_CERTAIN;
 
     return node_config(node)->spare != NULL && is_refused && node_count_groups(node, has_data) == 0;
 }

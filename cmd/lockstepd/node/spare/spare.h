@@ -4,7 +4,7 @@
  * not depend on the node that `join` names.
  *
  * A node with member lines and an empty directory can't know whether the cluster is new. So it starts as an initial
- * member, and becomes a spare if a node of that cluster claims its address (founding/founding.h). */
+ * member, and becomes a spare if a node of that cluster claims its address (bootstrap/bootstrap.h). */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_SPARE_SPARE_H
 #define LOCKSTEP_LOCKSTEPD_NODE_SPARE_SPARE_H
 

@@ -6,7 +6,7 @@
 #include "cmd/lockstepd/executor/is_write.h"
 #include "cmd/lockstepd/node/merge/autonomy.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
-#include "cmd/lockstepd/session/gather/gather.h"
+#include "cmd/lockstepd/session/scatter_gather/scatter_gather.h"
 #include "cmd/lockstepd/session/multi.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/waiting/block.h"
@@ -119,7 +119,7 @@ static struct choice choose(struct session *s, struct client_request *request)
     if (s->in_multi) {
         return (entry->row->flags & COMMAND_IN_MULTI) != 0 ? choose_for_exec(s, request) : (struct choice){0};
     }
-    if (gather_spans_groups(s, entry->row) || store_command_has(entry->row, TRAIT_EXEC)) {
+    if (scatter_gather_spans_groups(s, entry->row) || store_command_has(entry->row, TRAIT_EXEC)) {
         return (struct choice){0};
     }
     request->refusal = keys_check(s, request, &group);
@@ -147,7 +147,7 @@ static bool await_election(struct session *s, struct client_request *request)
         return false;
     }
     s->wait->is_ready = has_leader_cb;
-    s->wait->looks = true; /* the client is not blocked */
+    s->wait->is_not_yet_blocked = true; /* the client is not blocked */
     s->wait->deadline_ms = uv_now(s->owner->loop) + autonomy_grace_ms(s->at->group);
     return true;
 }

@@ -7,11 +7,11 @@
 #include "cmd/lockstepd/executor/is_write.h"
 #include "cmd/lockstepd/executor/reads/read_token.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
-#include "cmd/lockstepd/session/gather/gather.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/scatter_gather/scatter_gather.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/forward/remote.h"
-#include "cmd/lockstepd/session/shards/forward/strays.h"
+#include "cmd/lockstepd/session/shards/forward/misrouted.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 #include "cmd/lockstepd/session/submit.h"
 #include "cmd/lockstepd/session/watch.h"
@@ -33,7 +33,7 @@ static const char *check_again_cb(struct exec_session *exec, const struct store_
     if (s->wait != NULL && !wait_is_permitted(s->wait)) {
         return ERROR_RULES_CHANGED;
     }
-    return rights_check_waited(s->owner->rights, request, user);
+    return permissions_check_waited(s->owner->permissions, request, user);
 }
 
 static bool find_shard_cb(struct exec_session *exec, unsigned slot, char error[EXEC_MOVED_BYTES])
@@ -44,12 +44,12 @@ static bool find_shard_cb(struct exec_session *exec, unsigned slot, char error[E
     if (exec->declines_later) { /* a decline needs no address. If this shard is the owner, this replica lags */
         return shards_owner(shards_of(shards, part->group), slot, NULL) != shards_own(shards);
     }
-    return !strays_keep(part) && redirect_find_shard(part->session, part->group, slot, error);
+    return !misrouted_keep(part) && redirect_find_shard(part->session, part->group, slot, error);
 }
 
 static bool misses_group_cb(const struct exec_session *exec, const struct store_request *request)
 {
-    return gather_misses_group(((const struct session_part *)exec)->session, request);
+    return scatter_gather_misses_group(((const struct session_part *)exec)->session, request);
 }
 
 static void report_cb(const struct exec_session *exec, struct iovec report)
@@ -159,7 +159,7 @@ static unsigned token_count(struct iovec token)
     return n;
 }
 
-static void present(struct session_part *part, uint64_t revision)
+static void note_token_revision(struct session_part *part, uint64_t revision)
 {
     part->presented = revision > part->presented ? revision : part->presented;
     exec_session_saw(&part->exec, revision);
@@ -180,7 +180,7 @@ static bool take_token(struct session *s, struct iovec token)
             return false;
         }
         if (token_find(token, part->group, &revision)) {
-            present(part, merge_group_is_foreign(node, part->group) ? 0 : revision);
+            note_token_revision(part, merge_group_is_foreign(node, part->group) ? 0 : revision);
             unknown--;
         }
     }
@@ -192,7 +192,7 @@ static bool take_token(struct session *s, struct iovec token)
 }
 
 /* True if this node's replicas have applied every revision that the client has seen at other nodes. */
-static bool copies_have_presented(struct session *s)
+static bool replicas_have_token_revisions(struct session *s)
 {
     bool all = true;
 
@@ -219,7 +219,7 @@ bool parts_adapt_read_mode(struct session *s, const struct store_command *comman
     if (modes->n > 0 && !s->read_mode_is_chosen) {
         mode = prefix_modes_find(modes, command, argv, argc, &own);
     }
-    if (as_new_as_watched(s, mode->mode) == EXEC_SESSION && !copies_have_presented(s)) {
+    if (as_new_as_watched(s, mode->mode) == EXEC_SESSION && !replicas_have_token_revisions(s)) {
         mode = &linearizable;
     }
     if (mode != &own) {
@@ -236,7 +236,7 @@ bool parts_set_read_mode(struct session *s, const struct read_mode *mode)
     for (struct session_part *part = &s->first; part != NULL; part = part->next) {
         part->is_unnamed = false;
     }
-    present(&s->first, mode->revision);
+    note_token_revision(&s->first, mode->revision);
     const bool ok = mode->token.iov_len == 0 || take_token(s, mode->token);
     parts_update(s);
     return ok;

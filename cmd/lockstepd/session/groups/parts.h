@@ -15,7 +15,7 @@ struct session_part {
     struct group *group;
     struct executor *executor; /* of the group */
     uint64_t flushed_lock;     /* lock_age.number: the client has cached no key of that lock since its last flush */
-    bool has_copies;           /* CLIENT TRACKING: the client may cache keys of the group (cut_off.h) */
+    bool has_copies;           /* CLIENT TRACKING: the client may cache keys of the group (missed_changes.h) */
     /* From READMODE session */
     bool is_unnamed;           /* the client's token does not name the group: reads in it stay linearizable */
     uint64_t presented;        /* the revision in the client's token, until this replica has it; 0: none */

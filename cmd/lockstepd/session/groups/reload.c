@@ -7,7 +7,7 @@
 
 /* True if some group has no leader and all replicas have the library. If one lacks it, an earlier load failed half-way
  * and its retry must not succeed. A replica that has had no leader since the start proves nothing. */
-static bool is_redundant_in_cut(struct node *node, struct iovec text)
+static bool is_redundant_in_partition(struct node *node, struct iovec text)
 {
     bool is_cut_off = false;
 
@@ -23,7 +23,7 @@ static bool is_redundant_in_cut(struct node *node, struct iovec text)
     return is_cut_off;
 }
 
-bool reload_answers(struct session *s, const struct client_request *r, struct resp_buffer *out)
+bool reload_answer_if_redundant(struct session *s, const struct client_request *r, struct resp_buffer *out)
 {
     const bool replaces = r->argc == 4 && arg_is(r->argv[2], "replace");
     const struct iovec text = r->argv[r->argc - 1];
@@ -34,7 +34,7 @@ bool reload_answers(struct session *s, const struct client_request *r, struct re
         return false;
     }
     struct group *own = autonomy_group(s->owner->node);
-    if (own == NULL || !group_is_current(own) || !is_redundant_in_cut(s->owner->node, text)) {
+    if (own == NULL || !group_is_current(own) || !is_redundant_in_partition(s->owner->node, text)) {
         return false;
     }
     for (unsigned cursor = 0; !found && store_library_next(group_store(own), &cursor, &library);) {

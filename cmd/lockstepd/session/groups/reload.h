@@ -6,6 +6,6 @@
 #include "cmd/lockstepd/session/dispatch.h"
 
 /* Call just before executing a valid, permitted request. True: it is such a FUNCTION LOAD, and is answered. */
-bool reload_answers(struct session *session, const struct client_request *request, struct resp_buffer *out);
+bool reload_answer_if_redundant(struct session *session, const struct client_request *request, struct resp_buffer *out);
 
 #endif

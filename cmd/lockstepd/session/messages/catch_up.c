@@ -37,7 +37,7 @@ static void watch(struct session *s)
     struct replica *replica = group_replica(c->group);
 
     s->wait->is_ready = is_ready_cb;
-    s->wait->looks = true; /* the client is not blocked */
+    s->wait->is_not_yet_blocked = true; /* the client is not blocked */
     s->wait->deadline_ms = uv_now(s->owner->loop) + replica_election_timeout_ms(replica) / 2; /* as for a read */
     if (!replica_is_leader(replica)) {
         replica_pull(replica, c->index);
@@ -58,7 +58,7 @@ static bool is_needed(const struct session *s, const struct client_request *requ
            (arg_is(request->argv[0], "info") && s->at->exec.revision > store_revision(group_store(s->at->group)));
 }
 
-bool catch_up_takes(struct session *s, struct client_request *request)
+bool catch_up_defers(struct session *s, struct client_request *request)
 {
     struct catch_up *c = &s->catch_up;
     struct replica *replica = group_replica(s->at->group);

@@ -23,7 +23,7 @@ struct catch_up {
 };
 
 /* True: the request is deferred until the follower has caught up, and is then dispatched again. */
-bool catch_up_takes(struct session *session, struct client_request *request);
+bool catch_up_defers(struct session *session, struct client_request *request);
 /* As wait_pass_on, for a command that has blocked: notifications up to the change that woke it are sent first. */
 void catch_up_pass_on(struct wait *wait, struct reply_view *reply);
 

@@ -9,7 +9,7 @@
 #define LISTENER_WORK 1024u
 
 /* Changes in another region's merge group recur in this region's, so they can be skipped. Messages don't recur. */
-static bool is_heard(const struct listening_group *g, enum store_event event)
+static bool is_wanted(const struct listening_group *g, enum store_event event)
 {
     return g->listening->wants_all || !merge_group_is_foreign(g->listening->node, g->group) ||
            (g->listening->wants_messages &&
@@ -20,13 +20,13 @@ static void changed_cb(void *ctx, const struct store_change *change)
 {
     const struct listening_group *g = ctx;
 
-    if (is_heard(g, change->event)) {
+    if (is_wanted(g, change->event)) {
         g->listening->changed(g->listening->ctx, g->group, change);
         store_add_work(change->store, (uint64_t)g->listening->n * LISTENER_WORK);
     }
 }
 
-static void settled_cb(void *ctx)
+static void command_ended_cb(void *ctx)
 {
     const struct listening_group *g = ctx;
 
@@ -44,7 +44,7 @@ void listen_begin(struct listening *l, struct node *node)
     for (unsigned i = 0; i < node_groups(node); i++) {
         struct group *group = node_group(node, i);
         l->groups[i] = (struct listening_group){.observer = {.changed = changed_cb,
-                                                             .settled = l->settled != NULL ? settled_cb : NULL,
+                                                             .settled = l->settled != NULL ? command_ended_cb : NULL,
                                                              .ctx = &l->groups[i]},
                                                 .listening = l,
                                                 .group = group};

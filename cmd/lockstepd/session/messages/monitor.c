@@ -36,7 +36,7 @@ static void put_special(struct resp_buffer *out, unsigned char byte)
     resp_buffer_append(out, text, (size_t)len);
 }
 
-static void put_word(struct resp_buffer *out, struct iovec word)
+static void put_arg(struct resp_buffer *out, struct iovec word)
 {
     const unsigned char *bytes = word.iov_base;
 
@@ -64,7 +64,7 @@ static void put_line(struct resp_buffer *out, unsigned database, const char *fro
         snprintf(text, sizeof text, "+%lld.%06ld [%u %s]", (long long)now.tv_sec, now.tv_nsec / 1000, database, from);
     resp_buffer_append(out, text, (size_t)len);
     for (unsigned i = 0; i < argc; i++) {
-        put_word(out, arg_is_secret(argv, argc, i) ? (struct iovec){"(redacted)", 10} : argv[i]);
+        put_arg(out, arg_is_secret(argv, argc, i) ? (struct iovec){"(redacted)", 10} : argv[i]);
     }
     resp_buffer_append(out, "\r\n", 2);
 }

@@ -6,10 +6,10 @@
 #include "store/store.h"
 
 /* The most messages that one change produces. */
-#define NOTIFY_PLACES 12u
+#define NOTIFY_MESSAGES_MAX 12u
 
-/* `place` numbers the messages of one change in rising order, below NOTIFY_PLACES, whichever events are enabled. All
- * arguments are borrowed until return. */
+/* `place` numbers the messages of one change in rising order, below NOTIFY_MESSAGES_MAX, whichever events are enabled.
+ * All arguments are borrowed until return. */
 typedef void notify_cb(void *ctx, unsigned place, struct iovec channel, struct iovec message);
 
 /* `events`: config.keyspace_events. */

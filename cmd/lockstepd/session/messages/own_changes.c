@@ -48,14 +48,14 @@ static void message_free(struct message *m)
     free(m);
 }
 
-static void message_tell(struct message *m)
+static void message_send(struct message *m)
 {
     struct session *s = m->own->session;
 
     if (s->conn != NULL && m->names.failed) {
         conn_close(s->conn, NO_MEMORY);
     } else if (s->conn != NULL) {
-        tracking_tell(s, m->n_names, m->names.data, m->names.len);
+        tracking_invalidate(s, m->n_names, m->names.data, m->names.len);
     }
     message_free(m);
 }
@@ -124,7 +124,7 @@ static void made_add(struct own_changes *own, struct group *group, uint64_t revi
 {
     (void)made_take(own, group, store_revision(group_store(group)));
     struct made *made =
-        own->n_made < MADE_MAX ? array_with_room(own->made, own->n_made, &own->made_capacity, sizeof *made) : NULL;
+        own->n_made < MADE_MAX ? array_reserve(own->made, own->n_made, &own->made_capacity, sizeof *made) : NULL;
     if (made != NULL) {
         own->made = made;
         made[own->n_made++] = (struct made){group, revision};
@@ -147,7 +147,7 @@ bool own_changes_are_coming(const struct own_changes *own, const struct group *g
     return own->n_made > 0 || busy_until(own->session, group) != 0;
 }
 
-void own_changes_settled(struct list *open, struct group *group)
+void own_changes_command_ended(struct list *open, struct group *group)
 {
     const uint64_t revision = store_revision(group_store(group));
 
@@ -163,7 +163,7 @@ void own_changes_settled(struct list *open, struct group *group)
         if (made_take(m->own, group, revision)) {
             message_free(m);
         } else if (m->until == 0) {
-            message_tell(m);
+            message_send(m);
         }
     }
 }
@@ -185,7 +185,7 @@ static void answered_cb(struct exec_session *exec, uint64_t revision)
             found = true;
             message_free(m);
         } else if (m->until <= exec->ended) {
-            message_tell(m);
+            message_send(m);
         } else if (m->revision > revision) {
             break; /* the others are younger */
         }
@@ -222,7 +222,7 @@ void own_changes_free(struct own_changes *own)
     own->session->first.exec.answered = NULL;
     parts_update(own->session);
     while (!list_empty(&own->messages)) {
-        message_tell(LIST_OWNER(own->messages.next, struct message, link));
+        message_send(LIST_OWNER(own->messages.next, struct message, link));
     }
     free(own->made);
     free(own);

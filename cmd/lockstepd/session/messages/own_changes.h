@@ -30,6 +30,6 @@ bool own_changes_are_coming(const struct own_changes *own, const struct group *g
  * messages about the command or transaction that each group is executing. */
 void own_changes_add(struct own_changes *own, struct list *open, const struct group *group, struct iovec name);
 /* Call when the group has finished executing a command or transaction. */
-void own_changes_settled(struct list *open, struct group *group);
+void own_changes_command_ended(struct list *open, struct group *group);
 
 #endif

@@ -18,7 +18,7 @@ struct resp_buffer *push_body(struct shared **body)
 
 void push_send(struct session *to, const struct push_head *head, struct shared *body)
 {
-    const struct reply_place place = replies_place(to);
+    const struct reply_position place = replies_reserve(to);
 
     if (body == NULL || body->bytes.failed) {
         conn_close(to->conn, "out of memory");

@@ -6,19 +6,19 @@
 
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/errors/errors.h"
-#include "cmd/lockstepd/node/census.h"
+#include "cmd/lockstepd/node/subscriber_counts.h"
 #include "cmd/lockstepd/node/merge/autonomy.h"
 #include "cmd/lockstepd/session/dispatch.h"
-#include "cmd/lockstepd/session/messages/cut_off.h"
+#include "cmd/lockstepd/session/messages/missed_changes.h"
 #include "cmd/lockstepd/session/messages/listen.h"
 #include "cmd/lockstepd/session/messages/notify.h"
 #include "cmd/lockstepd/session/messages/push.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/submit.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
-#include "cmd/lockstepd/session/waiting/again.h"
+#include "cmd/lockstepd/session/waiting/rerun.h"
 #include "consensus/plant.h"
 #include "store/glob.h"
 
@@ -32,7 +32,7 @@
 /* The longest that SUBSCRIBE waits for the node to catch up after a start. */
 #define CATCH_UP_MS_MAX 5000u
 /* The longest that PUBSUB waits for the subscriber counts of other nodes. */
-#define CENSUS_MS_MAX 1000u
+#define COUNTS_MS_MAX 1000u
 
 static_assert(SUBSCRIPTION_KINDS == TOPIC_KINDS, "a kind of topic for each kind of subscription");
 
@@ -40,8 +40,8 @@ struct subscriptions {
     struct sessions *sessions;
     struct listening listening;
     struct interests here; /* of session->subscriptions */
-    struct census *census;
-    struct step step;                        /* of the census */
+    struct subscriber_counts *census;
+    struct deferred_call step;               /* of the census */
     bool lacks_groups;                       /* when the last client subscribed, some groups had not caught up */
     const struct subscriptions_relay *relay; /* NULL: there is none */
     size_t n_relayed;                        /* subscriptions that get messages of other shards */
@@ -65,19 +65,19 @@ static bool send_cb(void *ctx, uint64_t peer, struct iovec frame)
 /* A node sends frames before replies, so other nodes learn of a subscription before its client gets the reply. */
 static void report(struct subscriptions *all)
 {
-    if (census_work(all->census)) {
-        step_schedule(&all->sessions->steps, &all->step);
+    if (subscriber_counts_work(all->census)) {
+        deferred_schedule(&all->sessions->steps, &all->step);
     }
 }
 
-static void step_cb(struct step *step)
+static void step_cb(struct deferred_call *step)
 {
     report(LIST_OWNER(step, struct subscriptions, step));
 }
 
 bool subscriptions_receive(struct subscriptions *all, uint64_t peer, const void *frame, size_t len)
 {
-    const bool is_valid = census_receive(all->census, peer, frame, len);
+    const bool is_valid = subscriber_counts_receive(all->census, peer, frame, len);
 
     report(all);
     return is_valid;
@@ -85,13 +85,13 @@ bool subscriptions_receive(struct subscriptions *all, uint64_t peer, const void 
 
 void subscriptions_linked(struct subscriptions *all, uint64_t peer, bool connected)
 {
-    census_linked(all->census, peer, connected);
-    step_schedule(&all->sessions->steps, &all->step);
+    subscriber_counts_linked(all->census, peer, connected);
+    deferred_schedule(&all->sessions->steps, &all->step);
 }
 
 void subscriptions_tick(struct subscriptions *all)
 {
-    census_tick(all->census);
+    subscriber_counts_tick(all->census);
     report(all);
 }
 
@@ -105,10 +105,10 @@ static bool fits(const struct topic *pattern, struct iovec name, size_t *more)
     struct glob glob;
 
     glob_begin(&glob, topic_name(pattern), name);
-    enum glob_result result = glob_go_on(&glob, GLOB_STEPS_PER_BYTE * (pattern->len + name.iov_len + 1));
+    enum glob_result result = glob_continue(&glob, GLOB_STEPS_PER_BYTE * (pattern->len + name.iov_len + 1));
     while (result == GLOB_MORE && *more > least) {
         *more -= *more < at_once ? *more : at_once;
-        result = glob_go_on(&glob, at_once);
+        result = glob_continue(&glob, at_once);
     }
     return result == GLOB_YES;
 }
@@ -178,15 +178,15 @@ static void notify_here_cb(void *all, unsigned place, struct iovec channel, stru
 
 static void count_cb(void *n, const struct topic *topic)
 {
-    *(uint64_t *)n += census_count(topic);
+    *(uint64_t *)n += subscriber_counts_of(topic);
 }
 
 unsigned subscriptions_receivers(const struct subscriptions *all, const struct iovec *argv)
 {
     uint64_t n = 0;
 
-    each_topic(census_topics(all->census), arg_is(argv[0], "spublish") ? SUBSCRIBE_SHARD : SUBSCRIBE_CHANNEL, argv[1],
-               count_cb, &n);
+    each_topic(subscriber_counts_topics(all->census), arg_is(argv[0], "spublish") ? SUBSCRIBE_SHARD : SUBSCRIBE_CHANNEL,
+               argv[1], count_cb, &n);
     return (unsigned)n;
 }
 
@@ -272,7 +272,7 @@ static bool enter(struct session *s, enum subscription_kind kind, struct iovec n
     if (sub == NULL || sub->value != 0) {
         return sub != NULL;
     }
-    if (!census_add(all->census, kind, name)) {
+    if (!subscriber_counts_add(all->census, kind, name)) {
         interest_remove(&all->here, sub);
         return false;
     }
@@ -289,7 +289,7 @@ static void leave(struct session *s, const struct interest *sub)
 {
     struct subscriptions *all = s->owner->subscriptions;
 
-    census_remove(all->census, sub->topic->kind, topic_name(sub->topic));
+    subscriber_counts_remove(all->census, sub->topic->kind, topic_name(sub->topic));
     s->subscription_bytes -= 2 * interest_bytes(sub);
     s->n_subscriptions[sub->topic->kind]--;
     all->n_relayed -= is_relayed(s, sub->topic->kind, topic_name(sub->topic));
@@ -303,7 +303,7 @@ static void reply_subscription(const struct call *call, enum subscription_kind k
     struct session *s = call->session;
     const unsigned *n = s->n_subscriptions;
     const bool is_push = call->out == &s->owner->scratch && !call->in_exec;
-    const struct reply_place place = replies_place(s);
+    const struct reply_position place = replies_reserve(s);
     struct resp_buffer *out = is_push ? place.out : call->out;
 
     resp_write_push(out, call->proto, 3);
@@ -334,18 +334,19 @@ static bool all_have_caught_up(struct sessions *owner, uint64_t since_us)
  * from subscribing to the others. */
 static bool may_subscribe(struct call *call)
 {
-    static const struct again again = {.is_ready = all_have_caught_up, .ms_max = CATCH_UP_MS_MAX};
+    static const struct rerun_condition again = {.is_ready = all_have_caught_up, .ms_max = CATCH_UP_MS_MAX};
     struct sessions *owner = call->session->owner;
     const unsigned behind = node_groups(owner->node) - node_count_groups(owner->node, has_caught_up);
     const char *error;
 
-    if (cut_off_for_good(owner)) {
+    if (missed_changes_are_permanent(owner)) {
         call_error(call, ERROR_REMOVED);
-    } else if (!all_have_caught_up(owner, 0) && again_later(call, &again)) {
+    } else if (!all_have_caught_up(owner, 0) && rerun_later(call, &again)) {
         return false;
     } else if (behind == node_groups(owner->node)) {
         call_error(call, ERROR_LOADING);
-    } else if (call->is_last_try && (error = rights_check_kept(call->session, call->argv, call->argc)) != NULL) {
+    } else if (call->is_last_try &&
+               (error = permissions_check_deferred(call->session, call->argv, call->argc)) != NULL) {
         call_error(call, "%s", error);
     } else {
         owner->subscriptions->lacks_groups = behind > 0;
@@ -396,7 +397,7 @@ static void withdraw_cb(struct wait *wait)
     struct subscriptions *all = wait->session->owner->subscriptions;
 
     for (unsigned i = 0; i < a->n_counted; i++) {
-        census_remove(all->census, a->kind, wait->argv[1 + i]);
+        subscriber_counts_remove(all->census, a->kind, wait->argv[1 + i]);
     }
     list_remove(&a->link);
     report(all);
@@ -438,7 +439,7 @@ static bool announce(struct call *call, enum subscription_kind kind)
     }
     a->kind = kind;
     list_push(&all->announcements, &a->link);
-    while (a->n_counted + 1 < call->argc && census_add(all->census, kind, call->argv[1 + a->n_counted])) {
+    while (a->n_counted + 1 < call->argc && subscriber_counts_add(all->census, kind, call->argv[1 + a->n_counted])) {
         a->n_counted++;
     }
     if (a->n_counted + 1 < call->argc) {
@@ -450,7 +451,7 @@ static bool announce(struct call *call, enum subscription_kind kind)
     a->wait.answer = announced_cb;
     a->wait.release = withdraw_cb;
     a->wait.deadline_ms = uv_now(owner->loop) + CATCH_UP_MS_MAX;
-    a->wait.looks = true;
+    a->wait.is_not_yet_blocked = true;
     session_wait(call->session, &a->wait);
     return true;
 }
@@ -481,9 +482,9 @@ static bool is_of_other_shard(struct call *call)
         return false;
     }
     /* If no other owner is known, this replica has not applied the end of a move. */
-    const struct again again = {
+    const struct rerun_condition again = {
         .is_ready = is_fresh_since, .since_us = group_now_us(s->owner->first_group), .ms_max = CATCH_UP_MS_MAX};
-    if (!redirect_refuses_slot(s, slot, call->out) && !again_later(call, &again)) {
+    if (!redirect_refuses_slot(s, slot, call->out) && !rerun_later(call, &again)) {
         call_error(call, ERROR_SLOT_MOVING);
     }
     return true;
@@ -510,7 +511,7 @@ void run_subscribe(struct call *call)
     if (s->wait == NULL || s->wait->release != withdraw_cb) { /* else the client is still counted twice */
         report(s->owner->subscriptions);
     }
-    session_update_slow(s);
+    session_update_conditions(s);
 }
 
 void run_unsubscribe(struct call *call)
@@ -541,7 +542,7 @@ void run_unsubscribe(struct call *call)
         reply_subscription(call, kind, &call->argv[i]);
     }
     report(all);
-    session_update_slow(s);
+    session_update_conditions(s);
 }
 
 void subscribe_reset(struct session *s)
@@ -614,7 +615,8 @@ static bool waits_for_subscriber(struct call *call)
     for (struct list *l = all->prev; l != all && call->session->reply_mode == SESSION_REPLY_ON; l = l->prev) {
         const struct announcement *a = LIST_OWNER(l, struct announcement, link);
         if (may_want(a, call->argv[1])) {
-            return again_later(call, &(struct again){has_subscribed, conn_id(a->wait.session->conn), CATCH_UP_MS_MAX});
+            return rerun_later(
+                call, &(struct rerun_condition){has_subscribed, conn_id(a->wait.session->conn), CATCH_UP_MS_MAX});
         }
     }
     return false;
@@ -623,7 +625,7 @@ static bool waits_for_subscriber(struct call *call)
 void run_publish(struct call *call)
 {
     struct session *s = call->session;
-    const char *error = call->is_last_try ? rights_check_kept(s, call->argv, call->argc) : NULL;
+    const char *error = call->is_last_try ? permissions_check_deferred(s, call->argv, call->argc) : NULL;
 
     if (error != NULL) {
         call_error(call, "%s", error);
@@ -651,7 +653,7 @@ void subscriptions_set_relay(struct subscriptions *all, const struct subscriptio
     all->relay = relay;
 }
 
-struct census *subscriptions_census(struct subscriptions *all)
+struct subscriber_counts *subscriptions_subscriber_counts(struct subscriptions *all)
 {
     report(all);
     return all->census;
@@ -665,7 +667,7 @@ static enum subscription_kind subscription_for(enum message_kind kind)
 void subscriptions_match(const struct subscriptions *all, enum message_kind kind, struct iovec channel,
                          void (*visit)(void *ctx, const struct topic *topic), void *ctx)
 {
-    each_topic(census_topics(all->census), subscription_for(kind), channel, visit, ctx);
+    each_topic(subscriber_counts_topics(all->census), subscription_for(kind), channel, visit, ctx);
 }
 
 bool subscriptions_need_relay(const struct subscriptions *all, bool or_soon)
@@ -695,7 +697,7 @@ static void unsubscribe_moved(struct session *s, struct interest *sub)
     push_send(s, &(struct push_head){3, "sunsubscribe", topic_name(sub->topic)}, body);
     shared_release(body);
     interest_remove(&s->owner->subscriptions->here, sub);
-    session_update_slow(s);
+    session_update_conditions(s);
 }
 
 void subscriptions_follow_slots(struct subscriptions *all)
@@ -720,21 +722,22 @@ void subscriptions_follow_slots(struct subscriptions *all)
 
 static bool is_answered(struct sessions *owner, uint64_t question)
 {
-    return census_is_answered(owner->subscriptions->census, question);
+    return subscriber_counts_is_answered(owner->subscriptions->census, question);
 }
 
 /* The subscriptions of all nodes' clients. NULL: the command runs again when the other nodes have confirmed them. */
 static const struct interests *ask_all_nodes(struct call *call)
 {
-    struct census *census = call->session->owner->subscriptions->census;
+    struct subscriber_counts *census = call->session->owner->subscriptions->census;
 
     if (!call->in_exec && !call->is_last_try) {
-        const struct again again = {.is_ready = is_answered, .since_us = census_ask(census), .ms_max = CENSUS_MS_MAX};
-        if (!census_is_answered(census, again.since_us) && again_later(call, &again)) {
+        const struct rerun_condition again = {
+            .is_ready = is_answered, .since_us = subscriber_counts_ask(census), .ms_max = COUNTS_MS_MAX};
+        if (!subscriber_counts_is_answered(census, again.since_us) && rerun_later(call, &again)) {
             return NULL;
         }
     }
-    return census_topics(census);
+    return subscriber_counts_topics(census);
 }
 
 void run_pubsub_channels(struct call *call)
@@ -781,7 +784,7 @@ void run_pubsub_numsub(struct call *call)
     resp_write_array(call->out, 2 * (size_t)(call->argc - 2));
     for (unsigned i = 2; i < call->argc; i++) {
         resp_write_bulk(call->out, call->argv[i].iov_base, call->argv[i].iov_len);
-        resp_write_integer(call->out, (int64_t)census_count(topic_find(all, kind, call->argv[i])));
+        resp_write_integer(call->out, (int64_t)subscriber_counts_of(topic_find(all, kind, call->argv[i])));
     }
 }
 
@@ -804,7 +807,7 @@ unsigned subscriptions_count(const struct subscriptions *all, enum subscription_
 struct subscriptions *subscriptions_new(struct sessions *sessions)
 {
     struct subscriptions *all = malloc(sizeof *all);
-    struct census *census = all != NULL ? census_new(send_cb, sessions) : NULL;
+    struct subscriber_counts *census = all != NULL ? subscriber_counts_new(send_cb, sessions) : NULL;
 
     if (census == NULL) {
         free(all);
@@ -814,7 +817,7 @@ struct subscriptions *subscriptions_new(struct sessions *sessions)
                                   .listening = {.changed = changed_cb, .wants_messages = true, .ctx = all},
                                   .census = census,
                                   .step = {.run = step_cb}};
-    step_init(&all->step);
+    deferred_init(&all->step);
     list_init(&all->announcements);
     interests_init(&all->here);
     return all;
@@ -824,8 +827,8 @@ void subscriptions_free(struct subscriptions *all)
 {
     assert(all == NULL || all->listening.n == 0);
     if (all != NULL) {
-        step_cancel(&all->step);
-        census_free(all->census);
+        deferred_cancel(&all->step);
+        subscriber_counts_free(all->census);
         interests_fini(&all->here);
         free(all);
     }

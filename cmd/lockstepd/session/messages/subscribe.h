@@ -10,7 +10,7 @@
 
 #include "net/resp.h"
 
-struct census;
+struct subscriber_counts;
 struct command_entry;
 struct session;
 struct sessions;
@@ -28,8 +28,8 @@ void subscriptions_free(struct subscriptions *subscriptions);
 /* The number of distinct channels or patterns to which clients of this node subscribe. */
 unsigned subscriptions_count(const struct subscriptions *subscriptions, enum subscription_kind kind);
 
-/* Events for the cluster-wide subscriber counts (node/census.h): a frame has arrived (false: it is malformed); a link
- * of the first group came up or went down; a second has passed. */
+/* Events for the cluster-wide subscriber counts (node/subscriber_counts.h): a frame has arrived (false: it is
+ * malformed); a link of the first group came up or went down; a second has passed. */
 bool subscriptions_receive(struct subscriptions *subscriptions, uint64_t peer, const void *frame, size_t len);
 void subscriptions_linked(struct subscriptions *subscriptions, uint64_t peer, bool connected);
 void subscriptions_tick(struct subscriptions *subscriptions);
@@ -61,7 +61,7 @@ struct subscriptions_relay {
 /* Borrows `relay`. NULL: there is none any more. */
 void subscriptions_set_relay(struct subscriptions *subscriptions, const struct subscriptions_relay *relay);
 /* The subscriber counts, after sending all pending updates of them. */
-struct census *subscriptions_census(struct subscriptions *subscriptions);
+struct subscriber_counts *subscriptions_subscriber_counts(struct subscriptions *subscriptions);
 /* Visits the topics in the subscriber counts that match a message of this kind and channel. */
 void subscriptions_match(const struct subscriptions *subscriptions, enum message_kind kind, struct iovec channel,
                          void (*visit)(void *ctx, const struct topic *topic), void *ctx);

@@ -49,7 +49,7 @@ static struct session *receiver_of(const struct tracking *t)
 }
 
 /* `keys`: an array of their names, or null. */
-static void tell(const struct tracking *t, struct shared *keys)
+static void send_invalidation(const struct tracking *t, struct shared *keys)
 {
     static const struct push_head invalidate = {.n = 2, .word = "invalidate"},
                                   broken = {.n = 2, .word = "tracking-redir-broken"},
@@ -67,23 +67,23 @@ static void tell(const struct tracking *t, struct shared *keys)
 }
 
 /* Any key may have changed. */
-static void tell_null(const struct tracking *t)
+static void send_null_invalidation(const struct tracking *t)
 {
     const struct session *to = receiver_of(t);
     struct shared *null = NULL;
 
     resp_write_null(push_body(&null), to != NULL ? push_proto(to) : 3);
-    tell(t, null);
+    send_invalidation(t, null);
     shared_release(null);
 }
 
-void tracking_tell(struct session *s, uint64_t n, const void *names, size_t len)
+void tracking_invalidate(struct session *s, uint64_t n, const void *names, size_t len)
 {
     struct shared *keys = NULL;
 
     resp_write_array(push_body(&keys), n);
     resp_buffer_append(push_body(&keys), names, len);
-    tell(s->tracking, keys);
+    send_invalidation(s->tracking, keys);
     shared_release(keys);
 }
 
@@ -115,11 +115,11 @@ static unsigned key_changed(struct trackings *all, struct topic *key, const stru
         const struct tracking *t = LIST_OWNER(read->party, struct reader, reads)->tracking;
         bool stays = false;
         next = l->next != &key->interests ? l->next : NULL;
-        if (t != NULL && !t->hears_all && t->own != NULL && group != NULL) {
+        if (t != NULL && !t->gets_all_invalidations && t->own != NULL && group != NULL) {
             own_changes_add(t->own, &all->open, group, name);
             stays = (read->value & READ_FOLLOWS_OWN) != 0 && own_changes_are_coming(t->own, group);
-        } else if (t != NULL && !t->hears_all) {
-            tell(t, keys);
+        } else if (t != NULL && !t->gets_all_invalidations) {
+            send_invalidation(t, keys);
         }
         if (!stays) {
             read_forget(all, read); /* the last one frees the key */
@@ -164,11 +164,11 @@ void trackings_trim(struct trackings *all)
         }
     }
     if (n >= FORGET_MAX) {
-        step_schedule(&all->sessions->steps, &all->step);
+        deferred_schedule(&all->sessions->steps, &all->step);
     }
 }
 
-static void step_cb(struct step *step)
+static void step_cb(struct deferred_call *step)
 {
     trackings_trim(LIST_OWNER(step, struct trackings, step));
 }
@@ -181,7 +181,7 @@ static void leave_reads(struct trackings *all, struct tracking *t)
         list_push(&all->left, &t->reader->link);
         t->reader = NULL;
         t->bytes = t->prefix_bytes;
-        step_schedule(&all->sessions->steps, &all->step);
+        deferred_schedule(&all->sessions->steps, &all->step);
     }
 }
 
@@ -214,7 +214,7 @@ static bool remember(struct trackings *all, struct tracking *t, struct iovec nam
         list_move(&all->reads.of_kind[kind], &read->topic->link);
     }
     if (is_full(all, kind)) { /* later, so that a message about what was just read follows the reply */
-        step_schedule(&all->sessions->steps, &all->step);
+        deferred_schedule(&all->sessions->steps, &all->step);
     }
     return read != NULL;
 }
@@ -239,7 +239,7 @@ static bool reads_keys(const struct store_command *command)
 }
 
 /* Keeps (`stay`) or drops the reads that the client's latest command has added. */
-static void settle_new_reads(const struct session *s, bool stay)
+static void keep_or_drop_new_reads(const struct session *s, bool stay)
 {
     struct reader *reader = s->tracking != NULL ? s->tracking->reader : NULL;
 
@@ -255,7 +255,7 @@ static void settle_new_reads(const struct session *s, bool stay)
 
 void tracking_read_nothing(struct session *s)
 {
-    settle_new_reads(s, false);
+    keep_or_drop_new_reads(s, false);
 }
 
 /* False: the command reads no keys, or the client does not track single keys. */
@@ -294,11 +294,11 @@ static void disown_key(void *session, struct iovec name, unsigned use)
     (void)use;
     resp_write_array(push_body(&keys), 1);
     resp_write_bulk(push_body(&keys), name.iov_base, name.iov_len);
-    tell(((struct session *)session)->tracking, keys);
+    send_invalidation(((struct session *)session)->tracking, keys);
     shared_release(keys);
 }
 
-void tracking_tell_reads(struct session *s, const struct store_request *in)
+void tracking_invalidate_reads(struct session *s, const struct store_request *in)
 {
     for (unsigned i = 0; i < store_request_count(in); i++) {
         const struct store_request one = store_request_at(in, i);
@@ -308,7 +308,7 @@ void tracking_tell_reads(struct session *s, const struct store_request *in)
     }
 }
 
-bool tracking_takes_next(const struct session *s)
+bool tracking_covers_request(const struct session *s)
 {
     const struct tracking *t = s->tracking;
 
@@ -317,12 +317,12 @@ bool tracking_takes_next(const struct session *s)
 
 void tracking_read(struct session *s, const struct store_command *command, const struct iovec *argv, unsigned argc)
 {
-    settle_new_reads(s, true);
-    if (tracking_takes_next(s)) {
+    keep_or_drop_new_reads(s, true);
+    if (tracking_covers_request(s)) {
         tracking_read_again(s, command, argv, argc);
     }
     if ((command->flags & COMMAND_SCRIPT) == 0) {
-        settle_new_reads(s, true);
+        keep_or_drop_new_reads(s, true);
     }
 }
 
@@ -358,7 +358,7 @@ struct broadcast {
 };
 
 /* One message about all changed keys with this prefix, if there are any. */
-static void tell_prefix(const struct tracking *t, struct iovec prefix, struct broadcast *last)
+static void invalidate_prefix(const struct tracking *t, struct iovec prefix, struct broadcast *last)
 {
     const struct resp_buffer *names = &t->session->owner->trackings->names;
     struct iovec name;
@@ -379,11 +379,11 @@ static void tell_prefix(const struct tracking *t, struct iovec prefix, struct br
         }
     }
     if (last->n > 0) {
-        tell(t, last->keys);
+        send_invalidation(t, last->keys);
     }
 }
 
-static void tell_names(struct trackings *all)
+static void invalidate_names(struct trackings *all)
 {
     struct resp_buffer *names = &all->names;
     struct broadcast last = {.n = 0};
@@ -397,12 +397,12 @@ static void tell_names(struct trackings *all)
             continue; /* its remote session in this shard gets the invalidation */
         }
         if (names->failed) {
-            tell_null(t); /* out of memory: it is not known which keys have changed */
-        } else if (t->hears_all && t->own == NULL) {
-            tell_prefix(t, (struct iovec){"", 0}, &last);
+            send_null_invalidation(t); /* out of memory: it is not known which keys have changed */
+        } else if (t->gets_all_invalidations && t->own == NULL) {
+            invalidate_prefix(t, (struct iovec){"", 0}, &last);
         }
         for (unsigned i = 0; i < t->scope.n_prefixes && !names->failed && t->own == NULL; i++) {
-            tell_prefix(t, t->scope.prefixes[i], &last);
+            invalidate_prefix(t, t->scope.prefixes[i], &last);
         }
     }
     shared_release(last.keys);
@@ -411,7 +411,7 @@ static void tell_names(struct trackings *all)
 }
 
 /* Sends an invalidation of all keys, after which the client caches nothing. */
-static void tell_all(struct trackings *all, struct tracking *t)
+static void invalidate_all(struct trackings *all, struct tracking *t)
 {
     struct session_part *part = &t->session->first;
 
@@ -422,10 +422,10 @@ static void tell_all(struct trackings *all, struct tracking *t)
     if (t->own != NULL) {
         own_changes_drop(t->own);
     }
-    tell_null(t);
+    send_null_invalidation(t);
     leave_reads(all, t);
-    all->n_hear_all -= t->hears_all;
-    t->hears_all = false;
+    all->n_get_all_invalidations -= t->gets_all_invalidations;
+    t->gets_all_invalidations = false;
     if (t->scope.mode != TRACKING_BCAST) {
         list_remove(&t->unread_link);
     }
@@ -436,15 +436,15 @@ bool tracking_is_bcast(const struct session *s)
     return s->tracking != NULL && s->tracking->scope.mode == TRACKING_BCAST;
 }
 
-void tracking_tell_all(struct session *s)
+void tracking_invalidate_all(struct session *s)
 {
-    tell_all(s->owner->trackings, s->tracking);
+    invalidate_all(s->owner->trackings, s->tracking);
 }
 
-void trackings_tell_all(struct trackings *all)
+void trackings_invalidate_all(struct trackings *all)
 {
     for (struct list *l = all->all.next; l != &all->all; l = l->next) {
-        tell_all(all, LIST_OWNER(l, struct tracking, link));
+        invalidate_all(all, LIST_OWNER(l, struct tracking, link));
     }
     resp_buffer_clear(&all->names);
     all->n_names = 0;
@@ -455,7 +455,7 @@ static void add_unread(struct trackings *all, const struct group *group, struct 
 {
     for (const struct list *l = all->unread.next; l != &all->unread; l = l->next) {
         const struct tracking *t = LIST_OWNER(l, struct tracking, unread_link);
-        bool wants = t->hears_all;
+        bool wants = t->gets_all_invalidations;
         for (unsigned i = 0; i < t->scope.n_prefixes && !wants && t->own != NULL; i++) {
             wants = arg_begins_with(name, t->scope.prefixes[i]);
         }
@@ -481,8 +481,8 @@ static void changed(struct trackings *all, const struct group *group, struct iov
             key_changed(all, key, group);
         }
     }
-    if (all->n_names * (all->n_prefixes + all->n_hear_all) >= COMPARED_MAX) {
-        tell_names(all);
+    if (all->n_names * (all->n_prefixes + all->n_get_all_invalidations) >= COMPARED_MAX) {
+        invalidate_names(all);
     }
 }
 
@@ -502,23 +502,23 @@ static void changed_cb(void *ctx, struct group *group, const struct store_change
         if (change->name.iov_base != NULL) {
             changed(ctx, group, change->name);
         } else {
-            trackings_tell_all(ctx);
+            trackings_invalidate_all(ctx);
         }
     }
 }
 
-static void flush_copies_of(struct trackings *all, const struct group *group)
+static void flush_caches_of(struct trackings *all, const struct group *group)
 {
     for (struct list *l = all->all.next; l != &all->all; l = l->next) {
         struct tracking *t = LIST_OWNER(l, struct tracking, link);
-        bool has_copies = t->scope.mode == TRACKING_BCAST || t->hears_all;
+        bool has_copies = t->scope.mode == TRACKING_BCAST || t->gets_all_invalidations;
         const struct session_part *part = &t->session->first;
         do {
             has_copies = has_copies || (part->has_copies && part->group == group);
             part = part->next;
         } while (part != NULL);
         if (has_copies) {
-            tell_all(all, t);
+            invalidate_all(all, t);
         }
     }
 }
@@ -531,7 +531,7 @@ static void expired_cb(void *ctx, struct iovec name)
 }
 
 /* While expiry has a backlog, keys expire before the store reports them, so they are invalidated here. */
-static void tell_unreported_expiry(struct trackings *all, struct group *group)
+static void invalidate_unreported_expiry(struct trackings *all, struct group *group)
 {
     const struct store *store = group_store(group);
     const bool is_checked = group == all->checked_group && store_time_ms(store) == all->checked_ms;
@@ -539,17 +539,17 @@ static void tell_unreported_expiry(struct trackings *all, struct group *group)
     all->checked_group = group;
     all->checked_ms = store_time_ms(store);
     if (!is_checked && !store_each_unreported_expiry(store, expired_cb, all)) {
-        flush_copies_of(all, group);
+        flush_caches_of(all, group);
     }
 }
 
-static void settled_cb(void *ctx, struct group *group)
+static void command_ended_cb(void *ctx, struct group *group)
 {
     struct trackings *all = ctx;
 
-    tell_unreported_expiry(all, group);
-    tell_names(all);
-    own_changes_settled(&all->open, group);
+    invalidate_unreported_expiry(all, group);
+    invalidate_names(all);
+    own_changes_command_ended(&all->open, group);
 }
 
 /* --- Begin and end ------------------------------------------------------------------------------------------------ */
@@ -561,10 +561,10 @@ struct trackings *trackings_new(struct sessions *sessions)
     if (all != NULL) {
         all->sessions = sessions;
         all->listening.changed = changed_cb;
-        all->listening.settled = settled_cb;
+        all->listening.settled = command_ended_cb;
         all->listening.ctx = all;
         all->step.run = step_cb;
-        step_init(&all->step);
+        deferred_init(&all->step);
         list_init(&all->all);
         list_init(&all->unread);
         list_init(&all->left);
@@ -577,7 +577,7 @@ struct trackings *trackings_new(struct sessions *sessions)
 void trackings_free(struct trackings *all)
 {
     if (all != NULL) {
-        step_cancel(&all->step);
+        deferred_cancel(&all->step);
         while (!list_empty(&all->left)) {
             (void)reader_forget(all, LIST_OWNER(all->left.next, struct reader, link), UINT_MAX);
         }
@@ -648,7 +648,7 @@ void tracking_end(struct session *s)
     }
     free(t->scope.prefixes);
     all->n_prefixes -= t->scope.n_prefixes;
-    all->n_hear_all -= t->hears_all;
+    all->n_get_all_invalidations -= t->gets_all_invalidations;
     list_remove(&t->link);
     list_remove(&t->unread_link);
     list_remove(&t->to_link);
@@ -691,7 +691,7 @@ int64_t tracking_redirect(const struct session *s)
 static bool add_prefix(struct trackings *all, struct tracking *t, struct iovec prefix)
 {
     struct iovec *prefixes =
-        array_with_room(t->scope.prefixes, t->scope.n_prefixes, &t->prefixes_capacity, sizeof *prefixes);
+        array_reserve(t->scope.prefixes, t->scope.n_prefixes, &t->prefixes_capacity, sizeof *prefixes);
     void *copy = malloc(prefix.iov_len + 1);
 
     t->scope.prefixes = prefixes != NULL ? prefixes : t->scope.prefixes;
@@ -771,7 +771,7 @@ void tracking_mirror(struct session *s, const struct store_request *in, bool is_
             (void)each_read_key(s, one, mirror_key);
         }
     }
-    settle_new_reads(s, true);
+    keep_or_drop_new_reads(s, true);
 }
 
 /* `keys` is an array of names, as RESP. */
@@ -798,11 +798,11 @@ void tracking_pass_on(struct session *s, struct iovec keys)
 
     if (s->tracking != NULL && arg_begins_with(keys, arg_of("*"))) {
         resp_buffer_append(push_body(&body), keys.iov_base, keys.iov_len);
-        tell(s->tracking, body);
+        send_invalidation(s->tracking, body);
         shared_release(body);
         forget_keys(s, keys);
     } else if (s->tracking != NULL) {
-        tracking_tell_all(s);
+        tracking_invalidate_all(s);
     }
 }
 

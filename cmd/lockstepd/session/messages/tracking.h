@@ -40,7 +40,7 @@ void trackings_stats(const struct trackings *trackings, struct tracking_stats *s
 void trackings_trim(struct trackings *trackings);
 
 /* Sends every tracking client an invalidation of all keys. */
-void trackings_tell_all(struct trackings *trackings);
+void trackings_invalidate_all(struct trackings *trackings);
 
 /* Turn tracking on, or add prefixes. False: out of memory, and tracking is off. */
 bool tracking_begin(struct session *session, const struct tracking_scope *scope, bool noloop);
@@ -55,9 +55,9 @@ void tracking_read_nothing(struct session *session);
 /* Call after dispatching a command: CLIENT CACHING applies only to the next command or transaction. */
 void tracking_routed(struct session *session, const struct command_entry *entry);
 /* Sends the client an invalidation of these keys: `names` has `n` bulk strings. */
-void tracking_tell(struct session *session, uint64_t n, const void *names, size_t len);
+void tracking_invalidate(struct session *session, uint64_t n, const void *names, size_t len);
 /* Sends the client an invalidation of all keys, so that it flushes its cache. */
-void tracking_tell_all(struct session *session);
+void tracking_invalidate_all(struct session *session);
 /* True if the session has tracking on, with BCAST. */
 bool tracking_is_bcast(const struct session *session);
 /* Turns tracking off for the client. */
@@ -78,13 +78,13 @@ int64_t tracking_redirect(const struct session *session);
 /* The mode and prefixes of a client that has tracking on. Borrowed. */
 const struct tracking_scope *tracking_scope_of(const struct session *session);
 /* True if the keys that the current request reads will be tracked. */
-bool tracking_takes_next(const struct session *session);
+bool tracking_covers_request(const struct session *session);
 /* Passes a remote session's invalidation on to the client: an array of key names, or null, as RESP3. */
 void tracking_pass_on(struct session *session, struct iovec keys);
 /* A remote session of another node has answered the request. Its keys count for this node's limit and statistics. */
 void tracking_mirror(struct session *session, const struct store_request *request, bool is_tracked);
 /* For a remote session: invalidate the keys that its latest request reads, after the reply. */
-void tracking_tell_reads(struct session *session, const struct store_request *request);
+void tracking_invalidate_reads(struct session *session, const struct store_request *request);
 /* For a remote session: sets whether the keys of its next request are tracked. */
 void tracking_set_next(struct session *session, bool is_tracked);
 

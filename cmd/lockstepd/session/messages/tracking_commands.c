@@ -7,15 +7,15 @@
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "cmd/lockstepd/session/waiting/since.h"
 
-static void continue_copies(struct call *call, struct tracking *t, const struct since_position *since)
+static void resume_cache(struct call *call, struct tracking *t, const struct since_position *since)
 {
     const struct iovec all = {.iov_base = "", .iov_len = 0};
     struct trackings *trackings = call->session->owner->trackings;
     const bool bcast = t->scope.mode == TRACKING_BCAST;
 
-    if (!bcast && !since->is_now && !t->hears_all) {
-        t->hears_all = true;
-        trackings->n_hear_all++;
+    if (!bcast && !since->is_now && !t->gets_all_invalidations) {
+        t->gets_all_invalidations = true;
+        trackings->n_get_all_invalidations++;
         list_push(&trackings->unread, &t->unread_link);
     }
     since_begin(call, since, bcast ? t->scope.prefixes : &all, bcast ? t->scope.n_prefixes : 1);
@@ -49,7 +49,7 @@ static void turn_on(struct call *call, struct tracking_options *options)
     }
     forward_tracking_on(s, was_on);
     if (options->has_since) {
-        continue_copies(call, t, &options->since);
+        resume_cache(call, t, &options->since);
     } else if (options->bcast && session_forwards(s)) {
         forward_block_for_tracking(call);
     } else {
@@ -85,7 +85,7 @@ void run_client_tracking(struct call *call)
     } else if (tracking_options_check(call, &options, t != NULL ? &t->scope : NULL)) {
         turn_on(call, &options);
     }
-    session_update_slow(call->session);
+    session_update_conditions(call->session);
 }
 
 void run_client_caching(struct call *call)

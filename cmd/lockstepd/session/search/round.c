@@ -139,7 +139,7 @@ void search_round_begin(struct search_round *round, struct wait *wait, enum sear
 }
 
 /* This node may lag, and so know neither of a new group nor of a merge prefix. */
-static const char *check_gifts(const struct search_round *round, const char *names, size_t len)
+static const char *check_prefix_moves(const struct search_round *round, const char *names, size_t len)
 {
     struct node *node = round->wait->session->owner->node;
 
@@ -171,7 +171,7 @@ const char *search_round_find_gap(struct search_round *round, bool *may_retry)
             return ERROR_SLOT_MOVING;
         }
         const char *gap =
-            check_gifts(round, (const char *)slots.text.iov_base + sizeof own, slots.text.iov_len - sizeof own);
+            check_prefix_moves(round, (const char *)slots.text.iov_base + sizeof own, slots.text.iov_len - sizeof own);
         if (gap != NULL) {
             *may_retry = false;
             return gap;

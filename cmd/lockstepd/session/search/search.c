@@ -4,7 +4,7 @@
 
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/multi.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/search/merger.h"
 #include "cmd/lockstepd/session/search/round.h"
 #include "cmd/lockstepd/session/session.h"
@@ -232,7 +232,7 @@ static bool admit(struct search *x, struct store_index *index)
         error = ERROR_NOT_YET; /* some group could not take its copy */
     }
     for (unsigned i = 0; index != NULL && i < index->n_prefixes && error == NULL; i++) {
-        error = rights_check_prefix(wait->session, wait->argv, wait->argc, index->prefixes[i]);
+        error = permissions_check_prefix(wait->session, wait->argv, wait->argc, index->prefixes[i]);
         if (error == NULL && uses_keys && overlaps_merge_prefix(owner_of(x)->node, index->prefixes[i])) {
             error = ERROR_NOMERGE_INDEX;
         }
@@ -263,7 +263,7 @@ static bool is_listed(const struct search *x, const struct store_index *index)
 static void start(struct search *x)
 {
     const struct sessions *owner = owner_of(x);
-    const char *error = rights_check_kept(x->wait.session, x->wait.argv, x->wait.argc);
+    const char *error = permissions_check_deferred(x->wait.session, x->wait.argv, x->wait.argc);
 
     if (x->until_ms == 0) {
         x->began_ns = uv_hrtime();
@@ -547,12 +547,12 @@ static const char *begin(struct session *s, const struct client_request *r)
     x->entry = r->entry;
     x->wait.run = run_cb;
     x->wait.release = release_cb;
-    x->wait.looks = true;
+    x->wait.is_not_yet_blocked = true;
     session_wait(s, &x->wait);
     return NULL;
 }
 
-bool search_takes(struct session *s, const struct client_request *r, struct resp_buffer *out)
+bool search_takes_over(struct session *s, const struct client_request *r, struct resp_buffer *out)
 {
     const struct iovec *argv = r->argv;
     unsigned argc = r->argc;
@@ -560,7 +560,7 @@ bool search_takes(struct session *s, const struct client_request *r, struct resp
     const bool has_one_store = !s->owner->is_sharded && node_groups(s->owner->node) == 1;
 
     if (command == NULL || (command->categories & CATEGORY_SEARCH) == 0 ||
-        (has_one_store && rights_allow(s, r->entry, r->argv, r->argc))) {
+        (has_one_store && permissions_allow(s, r->entry, r->argv, r->argc))) {
         return false;
     }
     const bool is_alone = command == r->entry->row && !s->in_multi;

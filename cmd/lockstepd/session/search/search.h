@@ -15,6 +15,6 @@ static inline bool search_may_concern(const struct store_command *command)
 }
 /* Call for a valid request if search_may_concern holds, also in a transaction. True: the request is handled here, with
  * an error in `out` or a later reply. False: it takes the ordinary path. */
-bool search_takes(struct session *session, const struct client_request *request, struct resp_buffer *out);
+bool search_takes_over(struct session *session, const struct client_request *request, struct resp_buffer *out);
 
 #endif

@@ -250,7 +250,7 @@ static void count(struct shard_check *check, const struct finding *f)
     }
 }
 
-static void look_at(struct shard_check *check, const struct store_request *request)
+static void check_request(struct shard_check *check, const struct store_request *request)
 {
     const struct finding f = find_in_request(group_store(check->sessions->first_group), request);
 
@@ -306,13 +306,13 @@ void shard_check_script(struct shard_check *check, const struct store_command *c
 
 void shard_check_blocking(struct shard_check *check, const struct store_request *request)
 {
-    look_at(check, request);
+    check_request(check, request);
 }
 
 static void seen_cb(void *ctx, const struct store_request *request)
 {
     if (request->command == NULL || (request->command->flags & COMMAND_BLOCKING) == 0) {
-        look_at(ctx, request);
+        check_request(ctx, request);
     }
 }
 

@@ -5,7 +5,7 @@
 #include "cmd/lockstepd/session/multi.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
-#include "cmd/lockstepd/session/waiting/again.h"
+#include "cmd/lockstepd/session/waiting/rerun.h"
 
 #define WAIT_ELECTIONS 10u
 #define WAIT_MS_MIN 2000u
@@ -15,7 +15,7 @@ static bool is_wait_over(struct sessions *owner, uint64_t unused)
 {
     (void)unused;
     return !owner->is_outside || shards_is_surely_outside(owner->shards) || confirmation_is_overdue(owner->shards) ||
-           owner->redirects->way_back.port != 0 || executor_is_draining(owner->executor) ||
+           owner->redirects->first_shard_contact.port != 0 || executor_is_draining(owner->executor) ||
            (!executor_has_leader(owner->executor) && !executor_awaits_leader(owner->executor));
 }
 
@@ -49,13 +49,13 @@ static void run_cb(struct wait *wait)
     }
 }
 
-bool outside_takes(struct session *s, struct client_request *request)
+bool outside_defers(struct session *s, struct client_request *request)
 {
     if (is_wait_over(s->owner, 0) || !command_needs_data(request->entry) || !dispatch_later(s, request, run_cb)) {
         return false;
     }
     s->wait->is_ready = is_ready_cb;
-    s->wait->looks = true; /* the client is not blocked */
+    s->wait->is_not_yet_blocked = true; /* the client is not blocked */
     s->wait->deadline_ms = uv_now(s->owner->loop) + wait_ms(s->owner);
     return true;
 }
@@ -65,7 +65,7 @@ const char *outside_refusal(const struct session *s, const struct client_request
     return s->owner->is_outside && command_needs_data(request->entry) ? outside_error(s->owner) : NULL;
 }
 
-bool outside_stops(struct call *call)
+bool outside_defers_or_refuses(struct call *call)
 {
     struct sessions *owner = call->session->owner;
 
@@ -73,7 +73,7 @@ bool outside_stops(struct call *call)
         return false;
     }
     if (is_wait_over(owner, 0) ||
-        !again_later(call, &(struct again){.is_ready = is_wait_over, .ms_max = wait_ms(owner)})) {
+        !rerun_later(call, &(struct rerun_condition){.is_ready = is_wait_over, .ms_max = wait_ms(owner)})) {
         call_error(call, "%s", outside_error(owner));
     }
     return true;

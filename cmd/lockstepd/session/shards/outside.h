@@ -11,10 +11,10 @@ struct sessions;
 /* The error that such a node replies. It says that the shard is outside the cluster only if that is certain. */
 const char *outside_error(const struct sessions *sessions);
 /* True: the request is deferred until the replica is current, and is then dispatched again. */
-bool outside_takes(struct session *session, struct client_request *request);
+bool outside_defers(struct session *session, struct client_request *request);
 /* NULL, or the error for a request that was not deferred. */
 const char *outside_refusal(const struct session *session, const struct client_request *request);
 /* Defers or refuses a node command that needs the cluster. True: it runs again later, or has got the error. */
-bool outside_stops(struct call *call);
+bool outside_defers_or_refuses(struct call *call);
 
 #endif

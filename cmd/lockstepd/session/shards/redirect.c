@@ -98,7 +98,7 @@ unsigned redirect_port_here(const struct session *s, const struct member *member
 /* --- Refusing ----------------------------------------------------------------------------------------------------- */
 
 /* True if -MOVED may be sent before the executor has decided. Not to a remote session, nor to a non-cluster client. */
-static bool takes_early_redirects(const struct session *s)
+static bool accepts_early_redirects(const struct session *s)
 {
     return s->is_routed && s->remote == NULL;
 }
@@ -109,7 +109,7 @@ bool redirect_refuses_slot(const struct session *s, unsigned slot, struct resp_b
     const enum store_slot_state state = store_is_sharded(store) ? store_slot_state(store, slot) : STORE_SLOT_OPEN;
     char error[EXEC_MOVED_BYTES];
 
-    if ((state != STORE_SLOT_AWAY && state != STORE_SLOT_ARRIVING) || !takes_early_redirects(s) ||
+    if ((state != STORE_SLOT_AWAY && state != STORE_SLOT_ARRIVING) || !accepts_early_redirects(s) ||
         !redirect_find_shard(s, s->at->group, slot, error)) {
         return false;
     }
@@ -119,10 +119,10 @@ bool redirect_refuses_slot(const struct session *s, unsigned slot, struct resp_b
 
 bool redirect_from_outside(const struct session *s, const struct store_request *request, char error[CALL_ERROR_MAX])
 {
-    const struct shard_member *member = &s->owner->redirects->way_back;
+    const struct shard_member *member = &s->owner->redirects->first_shard_contact;
     const unsigned slot = store_request_slot(group_store(s->owner->first_group), request);
 
-    if (!takes_early_redirects(s) || member->port == 0 || slot >= KEY_SLOTS) {
+    if (!accepts_early_redirects(s) || member->port == 0 || slot >= KEY_SLOTS) {
         return false;
     }
     snprintf(error, CALL_ERROR_MAX, ERROR_MOVED, slot, member->host, redirect_port_at(member));
@@ -173,7 +173,7 @@ static bool sends_to_leader(const struct session *s, const struct store_request 
         return false; /* without a live leader the request waits for one, as any does */
     }
     const unsigned slot = store_key_slot(store, key);
-    if (store_is_sharded(store) && (!takes_early_redirects(s) || store_slot_state(store, slot) != STORE_SLOT_OPEN)) {
+    if (store_is_sharded(store) && (!accepts_early_redirects(s) || store_slot_state(store, slot) != STORE_SLOT_OPEN)) {
         return false;
     }
     const int n = snprintf(text, sizeof text, ERROR_MOVED, slot, member.host, redirect_port_here(s, &member));
@@ -183,7 +183,7 @@ static bool sends_to_leader(const struct session *s, const struct store_request 
 
 bool redirect_checks_together(const struct session *s)
 {
-    return takes_early_redirects(s) && s->owner->redirects != NULL && s->owner->redirects->has_together;
+    return accepts_early_redirects(s) && s->owner->redirects != NULL && s->owner->redirects->has_together;
 }
 
 struct together_search {
@@ -244,11 +244,11 @@ static void changed_cb(void *ctx)
     if (r->has_together != (store_together(group_store(sessions->first_group))->n > 0)) {
         r->has_together = !r->has_together;
         for (struct session *s = sessions_first(sessions); s != NULL; s = sessions_next(s)) {
-            session_update_slow(s);
+            session_update_conditions(s);
         }
     }
     if (contact != NULL) {
-        r->way_back = *contact;
+        r->first_shard_contact = *contact;
     }
     for (struct shards *at = sessions->shards; at != NULL; at = shards_next(at)) {
         executor_follow_shards(group_executor(shards_group(at)), shards_load(at));

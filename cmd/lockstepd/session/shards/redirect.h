@@ -24,7 +24,7 @@ struct redirects {
     struct shards_module modules[CONFIG_GROUPS_MAX];
     uint64_t slots; /* store_slots_digest of all groups when blocked clients were last checked */
     /* A node of the first shard, from when this shard was last in the cluster. Its port is 0 if it never was. */
-    struct shard_member way_back;
+    struct shard_member first_shard_contact;
 };
 
 /* Sets sessions.redirects, which the node's shards module frees. False: out of memory. */

@@ -10,14 +10,14 @@
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/dispatch.h"
 #include "cmd/lockstepd/session/groups/keys.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/waiting/shards/registrations.h"
 #include "cmd/lockstepd/session/waiting/waiter.h"
-#include "cmd/lockstepd/session/waiting/words.h"
+#include "cmd/lockstepd/session/waiting/block_args.h"
 #include "store/blocking.h"
 #include "store/slots.h"
 
@@ -48,9 +48,9 @@ struct blocked {
     };
     const struct command_entry *entry;
     const struct store_command *command;
-    struct iovec *look;         /* the probe: a read that checks whether any key has data */
-    uint64_t n_tries;           /* of the command itself. INFO commandstats has the first one */
-    struct picked_words picked; /* with argc 0, the next try has all keys */
+    struct iovec *probe;       /* the probe: a read that checks whether any key has data */
+    uint64_t n_tries;          /* of the command itself. INFO commandstats has the first one */
+    struct picked_args picked; /* with argc 0, the next try has all keys */
     enum stage stage;
     struct list registrations; /* with wait.spans_shards, instead of a position in this node's queues */
     const char *refusal;       /* of the last try, if nobody has answered */
@@ -86,9 +86,9 @@ static void stop_yielding(struct blocked *b)
 }
 
 /* True if a probe can be trusted. A stale read could miss data, so then the command itself is tried. */
-static bool can_look(const struct blocked *b)
+static bool can_probe(const struct blocked *b)
 {
-    return b->look != NULL && (b->wait.spans_shards || b->wait.session->read_mode == EXEC_LINEARIZABLE);
+    return b->probe != NULL && (b->wait.spans_shards || b->wait.session->read_mode == EXEC_LINEARIZABLE);
 }
 
 static void leave(struct blocked *b)
@@ -108,7 +108,7 @@ static void release_cb(struct wait *wait)
     if (wait_has_begun(wait)) {
         leave(b);
     }
-    free(b->look);
+    free(b->probe);
     free(b->picked.argv);
     free(b->ids);
     wait_free(wait);
@@ -133,7 +133,7 @@ static void end_with(struct blocked *b, const char *error)
 }
 
 /* Queues the client on its keys, which may have moved to another group. False: it could not be queued. */
-static bool stand(struct blocked *b)
+static bool enter_queues(struct blocked *b)
 {
     const struct session *s = b->wait.session;
 
@@ -144,7 +144,7 @@ static bool stand(struct blocked *b)
         remote_waiters_leave(&b->waiter);
         b->waiter.group = s->at->group;
     }
-    remote_waiters_tell(&b->waiter);
+    remote_waiters_register(&b->waiter);
     return true;
 }
 
@@ -180,7 +180,7 @@ static void wait_on(struct blocked *b, bool was_told)
     }
     if (b->wait.late && b->wait.event != WAIT_CHANGED) {
         if (was_told) {
-            wait_rest(&b->wait); /* else there may be data, and the next client checks */
+            wait_park_without_timer(&b->wait); /* else there may be data, and the next client checks */
         }
         end_with(b, b->wait.error != NULL ? b->wait.error : has_waited(b) ? NULL : b->refusal);
         return;
@@ -188,7 +188,7 @@ static void wait_on(struct blocked *b, bool was_told)
     if (again) {
         b->waiter.more = false;
     }
-    if (!was_told || (!again && !stand(b))) {
+    if (!was_told || (!again && !enter_queues(b))) {
         wait_retry(&b->wait, false);
     } else if (b->waiter.claims && !b->wait.spans_shards) {
         wait_park_for(&b->wait, waiter_claim_poll_ms(&b->waiter), again);
@@ -228,7 +228,7 @@ static bool must_span_shards(const struct blocked *b)
 static void enter(struct blocked *b)
 {
     b->wait.spans_shards = must_span_shards(b);
-    b->waiter.found = !has_waited(b) && words_need_first_try(&b->waiter, b->command);
+    b->waiter.found = !has_waited(b) && block_args_need_first_try(&b->waiter, b->command);
     b->waiter.early = b->waiter.more = false;
     if (!b->wait.spans_shards) {
         b->waiter.came = ++b->waiter.blocks->last_came;
@@ -304,7 +304,7 @@ static void try_next(struct blocked *b)
 }
 
 /* Send a command that reads all keys of the client. */
-static void ask_about_keys(struct blocked *b, const char *command, struct wait_question question)
+static void ask_about_keys(struct blocked *b, const char *command, struct wait_request question)
 {
     struct iovec *argv = waiter_name_keys(&b->waiter, command);
 
@@ -342,7 +342,7 @@ static bool has_gone(struct blocked *b, const struct reply_view *error)
     if (waiter_is_consumer(&b->waiter) && is_other_type) {
         end_with(b, no_stream_error);
     } else if (waiter_is_consumer(&b->waiter) && wait_reply_is(error, "NOGROUP ")) {
-        ask_about_keys(b, "EXISTS", (struct wait_question){.reader = read_exists, .is_look = true});
+        ask_about_keys(b, "EXISTS", (struct wait_request){.reader = read_exists, .is_internal_read = true});
     } else if (is_other_type && (b->command->keys[1].use & KEY_INSERT) == 0) { /* else it may be the destination */
         set_stage(b, STAGE_PICKING);
         b->waiter.found = false;
@@ -366,7 +366,7 @@ static void read_types(struct wait *wait, struct reply_view *reply)
     b->picked.argv =
         b->picked.argv != NULL ? b->picked.argv : malloc((wait->argc + b->waiter.n_keys) * sizeof *b->picked.argv);
     b->waiter.found =
-        b->picked.argv != NULL && is_answer && words_pick(&b->picked, &b->waiter, b->command, &reply->rest);
+        b->picked.argv != NULL && is_answer && block_args_pick(&b->picked, &b->waiter, b->command, &reply->rest);
     if (b->picked.argv == NULL) {
         end_with(b, ERROR_NO_MEMORY);
     } else if (b->waiter.found) {
@@ -387,14 +387,15 @@ static bool finds(const struct blocked *b, const struct reply_element *reply)
 }
 
 /* Probes the keys in this node's replica, which usually suffices. False: the probe must be submitted as a request. */
-static bool look_at_once(struct blocked *b)
+static bool probe_locally(struct blocked *b)
 {
-    const struct store_command *command = store_command_find(b->look->iov_base, b->look->iov_len);
+    const struct store_command *command = store_command_find(b->probe->iov_base, b->probe->iov_len);
     const struct session *s = b->wait.session;
     struct reply_record *record = &b->waiter.blocks->looked;
 
     reply_record_clear(record);
-    if (!executor_look(s->at->executor, &s->at->exec, command, b->look, b->waiter.n_keys + 1, &record->reply) ||
+    if (!executor_read_internal(s->at->executor, &s->at->exec, command, b->probe, b->waiter.n_keys + 1,
+                                &record->reply) ||
         record->failed) {
         return false;
     }
@@ -428,7 +429,7 @@ static void read_reply(struct wait *wait, struct reply_view *reply)
     if (kind == REPLY_NULL || kind == REPLY_NULL_ARRAY) {
         pin_empty_streams(b);
         wait_on(b, true);
-    } else if (kind != REPLY_ERROR && can_look(b) && !b->waiter.found) {
+    } else if (kind != REPLY_ERROR && can_probe(b) && !b->waiter.found) {
         b->waiter.found = finds(b, &reply->first);
         if (b->waiter.found) {
             try_next(b);
@@ -514,25 +515,26 @@ static bool ask_for_end(struct blocked *b)
         return false;
     }
     const struct iovec info[] = {arg_of("XINFO"), arg_of("STREAM"), b->keys[key].name};
-    wait_ask(&b->wait, &(struct wait_question){.reader = read_last_id, .argv = info, .argc = 3, .is_look = true});
+    wait_ask(&b->wait,
+             &(struct wait_request){.reader = read_last_id, .argv = info, .argc = 3, .is_internal_read = true});
     return true;
 }
 
 /* Submits the probe, or the command itself. It counts as one command, however often it is tried. */
-static void ask(struct blocked *b, bool looks)
+static void ask(struct blocked *b, bool is_not_yet_blocked)
 {
-    struct wait_question question = {.reader = read_reply,
-                                     .argv = b->look,
-                                     .argc = b->waiter.n_keys + 1,
-                                     .is_look = looks || b->n_tries > 0,
-                                     .has_waited = has_waited(b)};
+    struct wait_request question = {.reader = read_reply,
+                                    .argv = b->probe,
+                                    .argc = b->waiter.n_keys + 1,
+                                    .is_internal_read = is_not_yet_blocked || b->n_tries > 0,
+                                    .has_waited = has_waited(b)};
 
-    if (!looks) {
+    if (!is_not_yet_blocked) {
         b->n_tries++;
         question.argv = b->picked.argc > 0 ? b->picked.argv : b->wait.argv;
         question.argc = b->picked.argc > 0 ? b->picked.argc : b->wait.argc;
     }
-    if (!looks && !b->wait.spans_shards) {
+    if (!is_not_yet_blocked && !b->wait.spans_shards) {
         tracking_read_again(b->wait.session, b->command, b->wait.argv, b->wait.argc);
     }
     wait_ask(&b->wait, &question);
@@ -548,7 +550,7 @@ static bool is_over(const struct blocked *b)
  * is no data, the client tries at its timeout, as nil could be wrong. False: the client may try at once. */
 static bool waits_behind(struct blocked *b)
 {
-    const bool knows = can_look(b) && look_at_once(b);
+    const bool knows = can_probe(b) && probe_locally(b);
 
     if (knows && b->waiter.found && replica_is_leader(group_replica(b->waiter.group)) &&
         !waiter_is_overtaking(&b->waiter)) {
@@ -581,7 +583,7 @@ static void try_cb(struct wait *wait)
     const char *error = wait->error;
 
     if (error == NULL && has_waited(b)) {
-        error = rights_check_kept(wait->session, wait->argv, wait->argc);
+        error = permissions_check_deferred(wait->session, wait->argv, wait->argc);
     }
     if (error != NULL) {
         end_with(b, error);
@@ -607,7 +609,7 @@ static void try_cb(struct wait *wait)
     if (b->stage == STAGE_PICKING && !b->waiter.found) {
         /* This replica may lag: the types must be those that the command will find. */
         ask_about_keys(b, "lockstep.types",
-                       (struct wait_question){.reader = read_types, .is_look = true, .is_linearizable = true});
+                       (struct wait_request){.reader = read_types, .is_internal_read = true, .is_linearizable = true});
         return;
     }
     /* Another consumer has read, and may have left nothing. That read would go through the log. */
@@ -616,17 +618,18 @@ static void try_cb(struct wait *wait)
         wait_on(b, true);
         return;
     }
-    const bool looks = can_look(b) && !b->waiter.found, knows = looks && is_here && look_at_once(b);
+    const bool is_not_yet_blocked = can_probe(b) && !b->waiter.found,
+               knows = is_not_yet_blocked && is_here && probe_locally(b);
     if (knows && (!b->waiter.found || is_for_others(b))) {
         wait_on(b, true);
     } else {
-        ask(b, looks && !knows);
+        ask(b, is_not_yet_blocked && !knows);
     }
 }
 
 /* True if a new client would take what is due to an earlier waiter: others wait for the same lock, or a client of
  * another node has just been woken. */
-static bool stands_in_line(struct blocked *b)
+static bool queues_without_trying(struct blocked *b)
 {
     struct waiter *first = waiter_first(&b->waiter);
 
@@ -644,7 +647,7 @@ static void begin_cb(struct wait *wait)
     struct blocked *b = (struct blocked *)wait;
 
     enter(b);
-    if (!wait->spans_shards && stands_in_line(b)) {
+    if (!wait->spans_shards && queues_without_trying(b)) {
         set_stage(b, STAGE_NEW_BEHIND);
     }
     b->epoch = epoch_now(b);
@@ -673,14 +676,14 @@ static void key_cb(void *ctx, struct iovec name, unsigned use)
 }
 
 /* False: out of memory. */
-static bool make_look(struct blocked *b)
+static bool make_probe(struct blocked *b)
 {
     if (b->waiter.kind == WAITS_FOR_STREAM || b->waiter.n_keys == 0) {
         return true;
     }
-    b->look =
+    b->probe =
         waiter_name_keys(&b->waiter, b->waiter.n_keys == 1 && b->waiter.kind != WAITS_FOR_LOCK ? "TYPE" : "EXISTS");
-    return b->look != NULL;
+    return b->probe != NULL;
 }
 
 /* NULL: the error has been replied. */
@@ -705,11 +708,11 @@ static struct blocked *blocked_new(struct call *call)
     b->wait.begin = begin_cb;
     b->wait.run = try_cb;
     b->wait.release = release_cb;
-    b->wait.bytes += 4 * sizeof b->look[0] * count.n;
-    words_find_kind(&b->waiter, command);
+    b->wait.bytes += 4 * sizeof b->probe[0] * count.n;
+    block_args_find_kind(&b->waiter, command);
     struct key_list list = {.b = b, .is_lock = count.is_lock};
     (void)store_command_keys(command, b->wait.argv, b->wait.argc, key_cb, &list);
-    if (!make_look(b)) {
+    if (!make_probe(b)) {
         wait_free(&b->wait);
         call_error(call, ERROR_NO_MEMORY);
         return NULL;
@@ -739,7 +742,7 @@ void run_blocking(struct call *call)
     if (b == NULL) {
         return;
     }
-    (void)wait_as_asked(&b->wait, b->command); /* valid: block_is_wanted */
+    (void)wait_set_blocking(&b->wait, b->command); /* valid: block_is_wanted */
     session_wait(s, &b->wait);
     /* Not before those who wait. */
     if (wait_has_begun(&b->wait) &&

@@ -3,7 +3,7 @@
  *   a read finds none of the keys          the client waits, and nothing comes into the log
  *   one of them exists                     the command is executed, as any write
  *   it found nothing: others were faster   the client waits again, in its old position
- *   a key changes, or is about to          the client that has waited for longest is next (turns.c)
+ *   a key changes, or is about to          the client that has waited for longest is next (waiter.c)
  *
  * A non-cluster client whose keys are in several slots does the same through the router, and has proxy waiters in the
  * queues of their shards (shards/registrations.h).

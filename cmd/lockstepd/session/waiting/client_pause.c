@@ -14,24 +14,25 @@
 
 /* --- What a pause of writes holds --------------------------------------------------------------------------------- */
 
-enum hold { HOLD_NOT, HOLD_BY_FLAGS /* of a script, which the leader knows */, HOLD };
+enum pause_rule { PAUSE_EXEMPT, PAUSE_BY_SCRIPT_FLAGS /* of a script, which the leader knows */, PAUSE_APPLIES };
 
 /* As in Redis, PFCOUNT counts as a write: its key is specified so. */
-static enum hold hold_of_command(struct store_queued words)
+static enum pause_rule pause_rule_of_command(struct store_queued words)
 {
     const struct store_command *command = store_command_find(words.argv[0].iov_base, words.argv[0].iov_len);
 
     if (command == NULL || !store_command_arity_ok(command, words.argc)) {
-        return HOLD_NOT;
+        return PAUSE_EXEMPT;
     }
     command = store_command_as_read(command, words.argv, words.argc);
     if ((command->flags & COMMAND_SCRIPT) == 0) {
-        return exec_may_change(command) || (command->keys[0].use & KEY_RW) != 0 ? HOLD : HOLD_NOT;
+        return exec_may_change(command) || (command->keys[0].use & KEY_RW) != 0 ? PAUSE_APPLIES : PAUSE_EXEMPT;
     }
     if (command->keys[0].use != 0) {
-        return exec_may_change(command) ? HOLD_BY_FLAGS : HOLD_NOT;
+        return exec_may_change(command) ? PAUSE_BY_SCRIPT_FLAGS : PAUSE_EXEMPT;
     }
-    return (store_command_measured(command, words.argv, words.argc)->flags & COMMAND_WRITE) != 0 ? HOLD : HOLD_NOT;
+    return (store_command_measured(command, words.argv, words.argc)->flags & COMMAND_WRITE) != 0 ? PAUSE_APPLIES
+                                                                                                 : PAUSE_EXEMPT;
 }
 
 static bool is_exec(const struct store_queued *request)
@@ -49,12 +50,12 @@ static struct store_queued command_at(const struct session *s, const struct stor
     return is_exec(request) ? multi_command(s, i) : *request;
 }
 
-static enum hold hold_of(const struct session *s, const struct store_queued *request)
+static enum pause_rule pause_rule_of(const struct session *s, const struct store_queued *request)
 {
-    enum hold most = HOLD_NOT;
+    enum pause_rule most = PAUSE_EXEMPT;
 
-    for (unsigned i = 0; i < count_commands(s, request) && most != HOLD; i++) {
-        const enum hold hold = hold_of_command(command_at(s, request, i));
+    for (unsigned i = 0; i < count_commands(s, request) && most != PAUSE_APPLIES; i++) {
+        const enum pause_rule hold = pause_rule_of_command(command_at(s, request, i));
         most = hold > most ? hold : most;
     }
     return most;
@@ -99,12 +100,13 @@ static void ask_for_flags_cb(struct wait *wait)
     }
     for (unsigned i = 0; i < n && argv != NULL; i++) {
         const struct store_queued words = command_at(wait->session, &request, i);
-        if (hold_of_command(words) == HOLD_BY_FLAGS) {
+        if (pause_rule_of_command(words) == PAUSE_BY_SCRIPT_FLAGS) {
             argv[argc++] = words.argv[0];
             argv[argc++] = words.argv[1];
         }
     }
-    wait_ask(wait, &(struct wait_question){.reader = read_flags_cb, .argv = argv, .argc = argc, .is_look = true});
+    wait_ask(wait,
+             &(struct wait_request){.reader = read_flags_cb, .argv = argv, .argc = argc, .is_internal_read = true});
     free(argv);
 }
 
@@ -116,23 +118,24 @@ static bool ends_pauses(const struct client_request *request)
            (request->argc == 2 && arg_is(request->argv[0], "client") && arg_is(request->argv[1], "unpause"));
 }
 
-bool client_pause_takes(struct session *s, struct client_request *request)
+bool client_pause_defers(struct session *s, struct client_request *request)
 {
     const struct client_pause *pause = &s->owner->pause;
 
     if (pause->end_ms == 0 || ends_pauses(request)) {
         return false;
     }
-    const enum hold hold =
-        pause->all ? HOLD : hold_of(s, &(struct store_queued){.argv = request->argv, .argc = request->argc});
-    if (hold == HOLD_BY_FLAGS) {
+    const enum pause_rule hold =
+        pause->all ? PAUSE_APPLIES
+                   : pause_rule_of(s, &(struct store_queued){.argv = request->argv, .argc = request->argc});
+    if (hold == PAUSE_BY_SCRIPT_FLAGS) {
         const bool asks = pause->passes != s && dispatch_later(s, request, ask_for_flags_cb);
         if (asks) {
-            s->wait->looks = true;
+            s->wait->is_not_yet_blocked = true;
         }
         return asks;
     }
-    return hold == HOLD && dispatch_later(s, request, try_cb);
+    return hold == PAUSE_APPLIES && dispatch_later(s, request, try_cb);
 }
 
 /* --- The pause ---------------------------------------------------------------------------------------------------- */
@@ -143,7 +146,7 @@ static void end(struct sessions *owner)
     owner->pause.all = false;
     timeout_clear(&owner->timeouts, &owner->pause.timeout);
     for (struct session *s = sessions_first(owner); s != NULL; s = sessions_next(s)) {
-        session_update_slow(s);
+        session_update_conditions(s);
         if (s->wait != NULL && wait_has_begun(s->wait) && s->wait->run == try_cb) {
             wait_wake(s->wait);
         }
@@ -185,7 +188,7 @@ void run_client_pause(struct call *call)
     pause->timeout.fired = fired_cb;
     timeout_set(&owner->timeouts, &pause->timeout, pause->end_ms);
     for (struct session *s = sessions_first(owner); s != NULL; s = sessions_next(s)) {
-        session_update_slow(s);
+        session_update_conditions(s);
     }
     call_ok(call);
 }

@@ -18,6 +18,6 @@ struct client_pause {
 };
 
 /* True: the request is deferred, and is dispatched again after the pause. */
-bool client_pause_takes(struct session *session, struct client_request *request);
+bool client_pause_defers(struct session *session, struct client_request *request);
 
 #endif

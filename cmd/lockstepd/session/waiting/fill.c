@@ -10,7 +10,7 @@
 #include "cmd/lockstepd/session/messages/listen.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/util/name_hash.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 #include "store/fill.h"
@@ -45,7 +45,7 @@ struct filler {
 
 /* Call when no client asks for the lease any more, or the lease has ended. Wakes one client to read the key again, and
  * those that only wait to learn whether another client got the lease. */
-static void next_turn(struct missing *m)
+static void wake_next(struct missing *m)
 {
     bool found = false;
 
@@ -61,7 +61,7 @@ static void next_turn(struct missing *m)
 
 static void lease_ends_cb(struct timeout *timeout)
 {
-    next_turn(LIST_OWNER(timeout, struct missing, lease_ends));
+    wake_next(LIST_OWNER(timeout, struct missing, lease_ends));
 }
 
 static struct missing *missing_find(const struct fillers *all, unsigned database, struct iovec name, uint64_t hash)
@@ -163,7 +163,7 @@ static void leave(struct filler *f)
         buckets_remove(&all->missing, &m->place);
         free(m);
     } else if (was_asking || f->looks_for_all) {
-        next_turn(m);
+        wake_next(m);
     }
 }
 
@@ -239,7 +239,7 @@ static bool is_final(const struct outcome *outcome)
            (has_value && outcome->number > 0);
 }
 
-static void looked(struct wait *wait, struct reply_view *reply)
+static void value_read_cb(struct wait *wait, struct reply_view *reply)
 {
     struct filler *f = (struct filler *)wait;
     struct sessions *owner = wait->session->owner;
@@ -274,7 +274,7 @@ static void looked(struct wait *wait, struct reply_view *reply)
 }
 
 /* The lease may have ended a moment ago by this node's clock, but not yet by the cluster's. */
-static void asked(struct wait *wait, struct reply_view *reply)
+static void lease_reply_cb(struct wait *wait, struct reply_view *reply)
 {
     struct filler *f = (struct filler *)wait;
     const struct outcome outcome = outcome_read(*reply);
@@ -283,7 +283,7 @@ static void asked(struct wait *wait, struct reply_view *reply)
     if (is_for_later(wait) || (has_lost && wait->is_blocking && !wait->late)) {
         f->missing->asks = NULL;
         wait_retry(wait, wait->event == WAIT_CHANGED);
-        next_turn(f->missing);
+        wake_next(f->missing);
     } else {
         end_with(f, &outcome, outcome.number);
     }
@@ -293,13 +293,13 @@ static void try_cb(struct wait *wait)
 {
     struct filler *f = (struct filler *)wait;
     struct session *s = wait->session;
-    const char *error = wait->error != NULL ? wait->error : rights_check_kept(s, wait->argv, wait->argc);
-    const struct wait_question question = {.reader = f->asks ? asked : looked,
-                                           .command =
-                                               f->asks ? store_command_find("GETFILL", 7) : s->owner->fillers->look,
-                                           .argv = wait->argv,
-                                           .argc = wait->argc,
-                                           .is_look = !f->asks};
+    const char *error = wait->error != NULL ? wait->error : permissions_check_deferred(s, wait->argv, wait->argc);
+    const struct wait_request question = {.reader = f->asks ? lease_reply_cb : value_read_cb,
+                                          .command =
+                                              f->asks ? store_command_find("GETFILL", 7) : s->owner->fillers->look,
+                                          .argv = wait->argv,
+                                          .argc = wait->argc,
+                                          .is_internal_read = !f->asks};
 
     if (error != NULL) {
         wait_fail(wait, error);
@@ -352,7 +352,7 @@ void run_getfill(struct call *call)
     if (wait == NULL) {
         return;
     }
-    (void)wait_as_asked(wait, call->command->row); /* the store reports an invalid timeout */
+    (void)wait_set_blocking(wait, call->command->row); /* the store reports an invalid timeout */
     wait->begin = begin_cb;
     wait->run = try_cb;
     wait->release = release_cb;
@@ -367,7 +367,7 @@ struct fillers *fillers_new(struct sessions *sessions)
 
     if (all != NULL) {
         all->sessions = sessions;
-        all->look = store_command_find(STORE_FILL_LOOK, strlen(STORE_FILL_LOOK));
+        all->look = store_command_find(STORE_FILL_PROBE, strlen(STORE_FILL_PROBE));
         all->listening = (struct listening){.changed = changed_cb, .ctx = all};
     }
     return all;

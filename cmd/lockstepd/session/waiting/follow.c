@@ -9,7 +9,7 @@
 #include "cmd/lockstepd/feed/name.h"
 #include "cmd/lockstepd/feed/reader.h"
 #include "cmd/lockstepd/node/groups/group.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/waiting/block.h"
 #include "cmd/lockstepd/session/waiting/source.h"
@@ -18,7 +18,7 @@
 /* The approximate limit of a reply, however many events the client asks for. */
 #define REPLY_BYTES ((size_t)1024 * 1024)
 
-struct follower {
+struct feed_client {
     struct wait wait; /* first */
     struct feed_listener listener;
     struct executor *awaits; /* executor_await_changes; NULL: the client has not waited yet */
@@ -49,7 +49,7 @@ bool follow_is_wanted(const struct command_entry *entry, const struct iovec *arg
 
 /* --- Answers ------------------------------------------------------------------------------------------------------ */
 
-static void follower_free(struct follower *f)
+static void feed_client_free(struct feed_client *f)
 {
     resp_buffer_fini(&f->reader.search.entries);
     wait_free(&f->wait);
@@ -57,7 +57,7 @@ static void follower_free(struct follower *f)
 
 static void release_cb(struct wait *wait)
 {
-    struct follower *f = (struct follower *)wait;
+    struct feed_client *f = (struct feed_client *)wait;
 
     list_remove(&f->listener.link);
     if (f->awaits != NULL) {
@@ -65,12 +65,12 @@ static void release_cb(struct wait *wait)
     }
     f->has_gone = true;
     if (feed_reader_stop(&f->reader)) {
-        follower_free(f);
+        feed_client_free(f);
     }
 }
 
 /* Ends the command with an error, because the client's position is no longer in the feed. */
-static void end_too_old(struct follower *f, uint64_t gone, uint64_t now)
+static void end_too_old(struct feed_client *f, uint64_t gone, uint64_t now)
 {
     char text[160];
 
@@ -99,12 +99,12 @@ static void write_mark(struct resp_buffer *out, uint64_t revision)
 }
 
 /* True if nothing was found, but the client can resume from a later position. After $ it has none yet. */
-static bool has_moved(const struct follower *f)
+static bool has_moved(const struct feed_client *f)
 {
     return f->wait.is_blocking && (!f->has_place || f->reader.search.position.revision > f->from);
 }
 
-static void answer(struct follower *f)
+static void answer(struct feed_client *f)
 {
     const struct call call = wait_call(&f->wait);
     const uint64_t n = f->reader.search.count;
@@ -138,17 +138,17 @@ static void answer(struct follower *f)
 
 static void searched_cb(struct feed_reader *reader)
 {
-    struct follower *f = LIST_OWNER(reader, struct follower, reader);
+    struct feed_client *f = LIST_OWNER(reader, struct feed_client, reader);
 
     if (f->has_gone) {
         (void)feed_reader_stop(reader);
-        follower_free(f);
+        feed_client_free(f);
     } else {
         wait_go(&f->wait);
     }
 }
 
-static void wait_on(struct follower *f)
+static void wait_on(struct feed_client *f)
 {
     if (f->reader.search.count > 0 || !f->wait.is_blocking || f->wait.late) {
         answer(f);
@@ -163,10 +163,11 @@ static void wait_on(struct follower *f)
 }
 
 /* NULL, or why the client can't follow here. */
-static const char *find_refusal(struct follower *f)
+static const char *find_refusal(struct feed_client *f)
 {
     struct session *s = f->wait.session;
-    const char *error = f->wait.error != NULL ? f->wait.error : rights_check_kept(s, f->wait.argv, f->wait.argc);
+    const char *error =
+        f->wait.error != NULL ? f->wait.error : permissions_check_deferred(s, f->wait.argv, f->wait.argc);
 
     f->group = node_group_of_key(s->owner->node, f->prefix);
     if (error != NULL) {
@@ -190,12 +191,12 @@ static const char *find_refusal(struct follower *f)
     return source_is_divided(s->owner->node, f->group, f->prefix) ? ERROR_FEED_DIVIDED : NULL;
 }
 
-static void look(struct follower *f)
+static void poll_feed(struct feed_client *f)
 {
     struct feed *feed = group_feed(f->group);
-    struct feed_figures figures;
+    struct feed_status figures;
 
-    feed_figures(feed, &figures);
+    feed_status(feed, &figures);
     if (!figures.is_on) {
         wait_fail(&f->wait, ERROR_FEED_OFF);
         return;
@@ -233,26 +234,26 @@ static void look(struct follower *f)
 
 static void try_cb(struct wait *wait)
 {
-    struct follower *f = (struct follower *)wait;
+    struct feed_client *f = (struct feed_client *)wait;
 
     list_remove(&f->listener.link);
     const char *error = find_refusal(f);
     if (error != NULL) {
         wait_fail(&f->wait, error);
     } else {
-        look(f);
+        poll_feed(f);
     }
 }
 
 static void ready_cb(struct feed_listener *listener)
 {
-    wait_wake(&LIST_OWNER(listener, struct follower, listener)->wait);
+    wait_wake(&LIST_OWNER(listener, struct feed_client, listener)->wait);
 }
 
 /* --- The command -------------------------------------------------------------------------------------------------- */
 
 /* "$", "REVISION", which stands for all its parts, or "REVISION-PART". */
-static bool parse_position(struct follower *f, struct iovec text)
+static bool parse_position(struct feed_client *f, struct iovec text)
 {
     struct feed_position *position = &f->reader.search.position;
     const char *dash = text.iov_len > 0 ? memchr(text.iov_base, '-', text.iov_len) : NULL;
@@ -276,7 +277,7 @@ static bool parse_position(struct follower *f, struct iovec text)
 }
 
 /* NULL, or the text of an error. */
-static const char *parse(struct follower *f, unsigned keys, unsigned n)
+static const char *parse(struct feed_client *f, unsigned keys, unsigned n)
 {
     int64_t count;
 
@@ -305,7 +306,7 @@ static const char *parse(struct follower *f, unsigned keys, unsigned n)
 
 static void follow(struct call *call)
 {
-    struct follower *f = wait_new_for(call, sizeof *f);
+    struct feed_client *f = wait_new_for(call, sizeof *f);
     unsigned n = 0;
 
     if (f == NULL) {
@@ -317,11 +318,11 @@ static void follow(struct call *call)
     const unsigned keys = store_command_streams(f->wait.argv, f->wait.argc, &n);
     const char *error = parse(f, keys, n);
     if (error == NULL) {
-        error = wait_as_asked(&f->wait, call->command->row);
+        error = wait_set_blocking(&f->wait, call->command->row);
     }
     if (error != NULL) {
         call_error(call, "%s", error);
-        follower_free(f);
+        feed_client_free(f);
         return;
     }
     f->wait.run = try_cb;

@@ -81,7 +81,7 @@ static bool describe(const struct waiter *w, struct waiter_message *m)
     if (w->kind == WAITS_FOR_STREAM && !waiter_is_consumer(w)) {
         return false; /* takes nothing from others */
     }
-    *m = (struct waiter_message){.type = WAITER_STANDS,
+    *m = (struct waiter_message){.type = WAITER_BLOCKED,
                                  .term = replica_term(group_replica(w->group)),
                                  .ticket = w->came,
                                  .kind = (uint8_t)w->kind,
@@ -97,54 +97,54 @@ static bool describe(const struct waiter *w, struct waiter_message *m)
     return m->n_names > 0; /* without keys, as in BLMPOP 1 0, the leader would take the frame for malformed */
 }
 
-void remote_waiters_tell(struct waiter *w)
+void remote_waiters_register(struct waiter *w)
 {
     const uint64_t leader = replica_leader(group_replica(w->group));
     struct waiter_message m;
 
-    w->is_told = false;
+    w->is_registered = false;
     if (leader == 0 || leads(w->blocks, w->group) || w->is_refused) {
         return;
     }
     if (!w->has_ticket) {
         give_ticket(w);
     }
-    w->is_told = describe(w, &m) && send_to(w->blocks, w->group, leader, &m);
+    w->is_registered = describe(w, &m) && send_to(w->blocks, w->group, leader, &m);
 }
 
 /* No wake-up has come in time. The leader may have lost the registration, or other clients were faster. */
 static void uncalled_cb(struct timeout *timeout)
 {
-    struct waiter *w = LIST_OWNER(timeout, struct waiter, patience);
+    struct waiter *w = LIST_OWNER(timeout, struct waiter, wakeup_timeout);
 
     if (w->wait.state == WAIT_PARKED) {
-        remote_waiters_tell(w);
-        if (!w->is_told) {
+        remote_waiters_register(w);
+        if (!w->is_registered) {
             wait_go(&w->wait);
         }
     }
 }
 
-bool remote_waiters_expect_call(struct waiter *w)
+bool remote_waiters_expect_wakeup(struct waiter *w)
 {
     struct sessions *sessions = w->blocks->sessions;
 
-    if (w->is_told && !w->patience.is_set) {
-        w->patience.fired = uncalled_cb;
-        timeout_set(&sessions->timeouts, &w->patience, uv_now(sessions->loop) + CALL_MS);
+    if (w->is_registered && !w->wakeup_timeout.is_set) {
+        w->wakeup_timeout.fired = uncalled_cb;
+        timeout_set(&sessions->timeouts, &w->wakeup_timeout, uv_now(sessions->loop) + CALL_MS);
     }
-    return w->is_told;
+    return w->is_registered;
 }
 
 void remote_waiters_leave(struct waiter *w)
 {
-    if (w->is_told) {
+    if (w->is_registered) {
         const struct waiter_message m = {
             .type = WAITER_LEAVES, .term = replica_term(group_replica(w->group)), .ticket = w->came, .took = w->took};
         (void)send_to(w->blocks, w->group, replica_leader(group_replica(w->group)), &m);
-        w->is_told = false;
+        w->is_registered = false;
     }
-    timeout_clear(&w->blocks->sessions->timeouts, &w->patience);
+    timeout_clear(&w->blocks->sessions->timeouts, &w->wakeup_timeout);
     if (w->has_ticket) {
         buckets_remove(&w->blocks->remote.by_ticket, &w->by_ticket);
         w->has_ticket = false;
@@ -153,15 +153,15 @@ void remote_waiters_leave(struct waiter *w)
 
 /* Registers this node's waiters again, as the leader is new or has forgotten them. If this node leads now, there may be
  * data for which the last leader woke nobody. */
-static void tell_all(struct blocks *blocks, const struct group *group)
+static void register_all(struct blocks *blocks, const struct group *group)
 {
     for (struct list *l = blocks->all.next; l != &blocks->all; l = l->next) {
         struct waiter *w = LIST_OWNER(l, struct waiter, link);
         if (w->node == 0 && w->group == group && w->wait.state == WAIT_PARKED) {
             w->is_refused = false;
-            remote_waiters_tell(w);
+            remote_waiters_register(w);
             if (leads(blocks, w->group) && !PLANT(PLANT_CALL_MISSED) && waiter_may_take(w)) {
-                waiter_call_first(w);
+                waiter_wake_first(w);
             }
         }
     }
@@ -173,7 +173,7 @@ static void refused(const struct blocks *blocks, const struct group *group, uint
     struct waiter *w = find(blocks, group, 0, ticket);
 
     if (w != NULL) {
-        w->is_told = false;
+        w->is_registered = false;
         w->is_refused = true;
         wait_wake(&w->wait);
     }
@@ -192,8 +192,8 @@ static void called(const struct blocks *blocks, struct group *group, uint64_t le
     if (w->wait.state != WAIT_PARKED) {
         return; /* it tries already */
     }
-    const bool is_there = w->patience.is_set; /* this replica has the change already */
-    timeout_clear(&blocks->sessions->timeouts, &w->patience);
+    const bool is_there = w->wakeup_timeout.is_set; /* this replica has the change already */
+    timeout_clear(&blocks->sessions->timeouts, &w->wakeup_timeout);
     w->found = w->early = true;
     wait_go(&w->wait);
     w->wait.event = is_there ? WAIT_CHANGED : WAIT_NOTHING;
@@ -234,7 +234,7 @@ static void forget_all(struct blocks *blocks, const struct group *group, uint64_
 /* A node did not answer a wake-up in time. Drop all its waiters, and ask it to register them again. */
 static void unanswered_cb(struct timeout *timeout)
 {
-    const struct waiter *w = LIST_OWNER(timeout, struct waiter, patience);
+    const struct waiter *w = LIST_OWNER(timeout, struct waiter, wakeup_timeout);
     struct blocks *blocks = w->blocks;
     struct group *group = w->group;
     const uint64_t node = w->node;
@@ -254,9 +254,9 @@ static void call(struct waiter *w)
 {
     struct sessions *sessions = w->blocks->sessions;
     const struct waiter_message m = {
-        .type = WAITER_CALL, .term = ((const struct remote_waiter *)w)->term, .ticket = w->came};
+        .type = WAITER_WAKE, .term = ((const struct remote_waiter *)w)->term, .ticket = w->came};
 
-    timeout_set(&sessions->timeouts, &w->patience, uv_now(sessions->loop) + remote_waiters_answer_ms(w));
+    timeout_set(&sessions->timeouts, &w->wakeup_timeout, uv_now(sessions->loop) + remote_waiters_answer_ms(w));
     (void)send_to(w->blocks, w->group, w->node, &m);
 }
 
@@ -268,7 +268,7 @@ static void try_cb(struct wait *wait)
     if (w->early || waiter_may_take(w)) {
         call(w);
     } else {
-        wait_rest(wait);
+        wait_park_without_timer(wait);
         w->early = w->more = false;
     }
 }
@@ -301,7 +301,7 @@ static struct waiter *remote_waiter_new(struct blocks *blocks, struct group *gro
                                 .n_keys = m->n_names,
                                 .node = node,
                                 .came = m->ticket,
-                                .patience.fired = unanswered_cb};
+                                .wakeup_timeout.fired = unanswered_cb};
     if (m->consumers.iov_base != NULL) {
         r->waiter.consumers =
             (struct iovec){memcpy(to, m->consumers.iov_base, m->consumers.iov_len), m->consumers.iov_len};
@@ -318,7 +318,7 @@ static struct waiter *remote_waiter_new(struct blocks *blocks, struct group *gro
 }
 
 /* Handles the registration of another node's client, which is new or has found nothing in its last try. */
-static void stands(struct blocks *blocks, struct group *group, uint64_t node, const struct waiter_message *m)
+static void take_registration(struct blocks *blocks, struct group *group, uint64_t node, const struct waiter_message *m)
 {
     struct waiter *w = find(blocks, group, node, m->ticket);
     const bool is_new = w == NULL;
@@ -334,12 +334,12 @@ static void stands(struct blocks *blocks, struct group *group, uint64_t node, co
     } else if (w->wait.state == WAIT_DUE) {
         return; /* a repeated registration; it will be woken in this loop iteration */
     }
-    timeout_clear(&blocks->sessions->timeouts, &w->patience);
+    timeout_clear(&blocks->sessions->timeouts, &w->wakeup_timeout);
     const bool changed = w->wait.event == WAIT_CHANGED;
-    wait_rest(&w->wait);
+    wait_park_without_timer(&w->wait);
     w->found = w->early = w->more = false;
     if (changed || waiter_may_take(w)) {
-        waiter_call_first(w);
+        waiter_wake_first(w);
     }
 }
 
@@ -358,8 +358,8 @@ static void left(const struct blocks *blocks, const struct group *group, uint64_
 
 static bool is_sane(const struct waiter_message *m)
 {
-    return m->type != WAITER_STANDS || (m->kind < WAITS_FOR_KINDS && m->database < STORE_DATABASES &&
-                                        (m->kind == WAITS_FOR_STREAM) == (m->consumers.iov_base != NULL));
+    return m->type != WAITER_BLOCKED || (m->kind < WAITS_FOR_KINDS && m->database < STORE_DATABASES &&
+                                         (m->kind == WAITS_FOR_STREAM) == (m->consumers.iov_base != NULL));
 }
 
 bool remote_waiters_receive(struct blocks *blocks, struct group *group, uint64_t from, const void *frame, size_t len)
@@ -373,22 +373,22 @@ bool remote_waiters_receive(struct blocks *blocks, struct group *group, uint64_t
         return true;
     }
     switch (m.type) {
-    case WAITER_STANDS:
+    case WAITER_BLOCKED:
         if (leads(blocks, group) && replica_term(group_replica(group)) == m.term) {
-            stands(blocks, group, from, &m);
+            take_registration(blocks, group, from, &m);
         }
         break;
     case WAITER_LEAVES:
         left(blocks, group, from, &m);
         break;
-    case WAITER_CALL:
+    case WAITER_WAKE:
         called(blocks, group, from, &m);
         break;
     case WAITER_REFUSED:
         refused(blocks, group, m.ticket);
         break;
     case WAITER_REPEAT:
-        tell_all(blocks, group);
+        register_all(blocks, group);
         break;
     }
     return true;
@@ -404,7 +404,7 @@ void remote_waiters_linked(struct blocks *blocks, struct group *group, uint64_t 
         ask_who_waits(blocks, group, node);
     }
     if (replica_leader(group_replica(group)) == node) {
-        tell_all(blocks, group);
+        register_all(blocks, group);
     }
 }
 
@@ -421,7 +421,7 @@ void remote_waiters_leaders_changed(struct blocks *blocks)
             blocks->remote.groups[i].term = term;
             forget_all(blocks, group, 0, leads(blocks, group) ? term : 0);
             if (!PLANT(PLANT_LINE_UNTOLD)) {
-                tell_all(blocks, group);
+                register_all(blocks, group);
             }
         }
     }

@@ -34,9 +34,9 @@ void remote_waiters_stop(struct blocks *blocks);
 /* --- For clients of this node ------------------------------------------------------------------------------------- */
 
 /* Registers a client that has begun to block with the leader, if another node leads. */
-void remote_waiters_tell(struct waiter *waiter);
+void remote_waiters_register(struct waiter *waiter);
 /* Call when a key changes for which the client waits. True: the leader decides who is next, so await its wake-up. */
-bool remote_waiters_expect_call(struct waiter *waiter);
+bool remote_waiters_expect_wakeup(struct waiter *waiter);
 /* Unregisters the client, and reports to the leader whether it has got an element (waiter.took). */
 void remote_waiters_leave(struct waiter *waiter);
 

@@ -18,7 +18,7 @@
 #define WAIT_MS_MAX 5000u
 #define MESSAGE_BYTES ((size_t)256 * 1024)
 /* With more bytes of changed names than this, invalidating all keys is less work. */
-#define TOLD_BYTES_MAX ((size_t)8 * 1024 * 1024)
+#define INVALIDATED_BYTES_MAX ((size_t)8 * 1024 * 1024)
 #define SEEN 1024u
 
 struct since {
@@ -91,20 +91,20 @@ static void write_position(struct resp_buffer *out, const struct group *group, u
 /* The revision up to which tracking clients have been sent their invalidations. */
 static uint64_t present_of(struct group *group)
 {
-    struct feed_figures figures = {.end = 0};
+    struct feed_status figures = {.end = 0};
 
     if (group != NULL) {
-        feed_figures(group_feed(group), &figures);
+        feed_status(group_feed(group), &figures);
     }
     return figures.end;
 }
 
-static void tell_names(struct since *s)
+static void invalidate_names(struct since *s)
 {
     struct resp_buffer *names = &s->reader.search.entries;
 
     if (s->n_names > 0) {
-        tracking_tell(s->wait.session, s->n_names, names->data, names->len);
+        tracking_invalidate(s->wait.session, s->n_names, names->data, names->len);
         s->told_bytes += names->len;
         s->n_names = 0;
         resp_buffer_clear(names);
@@ -120,7 +120,7 @@ static bool end_at(struct since *s, uint64_t revision)
 
 static bool end_with_all(struct since *s)
 {
-    tracking_tell_all(s->wait.session);
+    tracking_invalidate_all(s->wait.session);
     return end_at(s, present_of(s->group));
 }
 
@@ -132,7 +132,7 @@ static void take_cb(struct feed_search *search, struct iovec name)
     struct since *s = LIST_OWNER(LIST_OWNER(search, struct feed_reader, search), struct since, reader);
     struct resp_buffer *names = &search->entries;
 
-    if (name.iov_base == NULL || names->len > TOLD_BYTES_MAX) {
+    if (name.iov_base == NULL || names->len > INVALIDATED_BYTES_MAX) {
         s->all = true;
     }
     if (s->all) {
@@ -205,11 +205,11 @@ static bool answer_cb(struct wait *wait, bool late)
     if (outcome == FEED_IN_FILES) {
         return false;
     }
-    if (s->all || s->reader.search.entries.failed || outcome == FEED_GONE || s->told_bytes > TOLD_BYTES_MAX) {
+    if (s->all || s->reader.search.entries.failed || outcome == FEED_GONE || s->told_bytes > INVALIDATED_BYTES_MAX) {
         return end_with_all(s);
     }
     if (outcome == FEED_AT_END || s->reader.search.entries.len > MESSAGE_BYTES) {
-        tell_names(s);
+        invalidate_names(s);
     }
     if (outcome != FEED_AT_END) {
         watchers_again(&wait->session->owner->watchers);
@@ -281,6 +281,6 @@ void since_begin(struct call *call, const struct since_position *position, const
     s->wait.answer = answer_cb;
     s->wait.release = release_cb;
     s->wait.deadline_ms = uv_now(session->owner->loop) + WAIT_MS_MAX;
-    s->wait.looks = true;
+    s->wait.is_not_yet_blocked = true;
     session_wait(session, &s->wait);
 }

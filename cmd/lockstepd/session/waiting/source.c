@@ -55,9 +55,9 @@ uint64_t source_came_at(struct group *group, struct iovec prefix)
 bool source_is_loading(struct group *group)
 {
     struct replica *replica = group_replica(group);
-    struct feed_figures figures;
+    struct feed_status figures;
 
-    feed_figures(group_feed(group), &figures);
+    feed_status(group_feed(group), &figures);
     return replica_is_loading(replica) || replica_fresh_us(replica) == 0 || figures.is_behind;
 }
 

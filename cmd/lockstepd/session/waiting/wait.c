@@ -9,7 +9,7 @@
 #include "cmd/lockstepd/router/legacy.h"
 #include "cmd/lockstepd/session/dispatch.h"
 #include "cmd/lockstepd/session/groups/keys.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "cmd/lockstepd/session/submit.h"
@@ -32,9 +32,9 @@ static void set_state(struct wait *wait, enum wait_state state)
     wait->state = state;
     if (wait_is_scheduled(wait)) {
         wait->event = WAIT_NOTHING;
-        step_schedule(&wait->sessions->steps, &wait->step);
+        deferred_schedule(&wait->sessions->steps, &wait->step);
     } else {
-        step_cancel(&wait->step);
+        deferred_cancel(&wait->step);
     }
 }
 
@@ -60,7 +60,7 @@ struct call wait_call(struct wait *wait)
 
 void wait_stop(struct wait *wait)
 {
-    step_cancel(&wait->step);
+    deferred_cancel(&wait->step);
     timeout_clear(&wait->sessions->timeouts, &wait->timeout);
     list_remove(&wait->watcher.link);
 }
@@ -165,7 +165,7 @@ void wait_wake(struct wait *wait)
     }
 }
 
-void wait_rest(struct wait *wait)
+void wait_park_without_timer(struct wait *wait)
 {
     set_state(wait, WAIT_PARKED);
     wait->event = WAIT_NOTHING;
@@ -183,10 +183,10 @@ static void park_until(struct wait *wait, uint64_t at_ms, bool again)
 
 static void become_blocked(struct wait *wait)
 {
-    if (wait->looks && wait->session != NULL && wait->session->remote != NULL) {
+    if (wait->is_not_yet_blocked && wait->session != NULL && wait->session->remote != NULL) {
         remote_blocked(wait->session->remote);
     }
-    wait->looks = false;
+    wait->is_not_yet_blocked = false;
 }
 
 void wait_park(struct wait *wait, bool again)
@@ -261,7 +261,7 @@ static void forward_again(struct wait *wait)
     free(old); /* only now: `release` needs the names of the keys */
 }
 
-static void step_cb(struct step *step)
+static void step_cb(struct deferred_call *step)
 {
     struct wait *wait = LIST_OWNER(step, struct wait, step);
 
@@ -311,7 +311,7 @@ bool session_unblock(struct session *s, bool with_error)
 
 bool session_is_blocked(const struct session *s)
 {
-    return s->wait != NULL ? !s->wait->looks : s->remote != NULL && remote_has_stand_in(s->remote);
+    return s->wait != NULL ? !s->wait->is_not_yet_blocked : s->remote != NULL && remote_has_proxy_waiter(s->remote);
 }
 
 /* --- Questions ---------------------------------------------------------------------------------------------------- */
@@ -347,12 +347,13 @@ static void ask_shards(struct session *s, struct exec_request *request, const st
     input.mode = EXEC_LINEARIZABLE;
     input.head.read_mode = EXEC_LINEARIZABLE;
     input.head.flags &= (uint8_t)~FORWARD_TRACKS;
-    input.head.flags |= FORWARD_MODE_CHOSEN | (tracks ? FORWARD_TRACKS : 0) | (request->is_look ? FORWARD_LOOK : 0);
+    input.head.flags |=
+        FORWARD_MODE_CHOSEN | (tracks ? FORWARD_TRACKS : 0) | (request->is_internal_read ? FORWARD_INTERNAL_READ : 0);
     input.head.options |= request->is_impatient ? FORWARD_IMPATIENT : 0;
     submit_routed(s, request, &input);
 }
 
-void wait_ask(struct wait *wait, const struct wait_question *q)
+void wait_ask(struct wait *wait, const struct wait_request *q)
 {
     struct exec_request *request = q->argv != NULL ? replies_expect(wait->session, read_reply) : NULL;
     struct exec_session *exec = &wait->session->at->exec;
@@ -372,7 +373,7 @@ void wait_ask(struct wait *wait, const struct wait_question *q)
     wait->reader = q->reader;
     wait->no_memory = exec_may_change(command) ? ERROR_UNKNOWN : wait->no_memory;
     request->data = request;
-    request->is_look = q->is_look;
+    request->is_internal_read = q->is_internal_read;
     request->has_waited = q->has_waited;
     request->is_impatient = wait->is_blocking;
     const struct store_request in = {
@@ -436,7 +437,7 @@ void *wait_new_for(struct call *call, size_t size)
     return wait;
 }
 
-const char *wait_as_asked(struct wait *wait, const struct store_command *command)
+const char *wait_set_blocking(struct wait *wait, const struct store_command *command)
 {
     uint64_t ms = 0;
     bool is_asked;
@@ -445,7 +446,7 @@ const char *wait_as_asked(struct wait *wait, const struct store_command *command
 
     wait->deadline_ms = waits && ms > 0 ? uv_now(wait->session->owner->loop) + ms + 1 : WAIT_NO_DEADLINE;
     wait->endless = wait->is_blocking = waits;
-    wait->looks = true;
+    wait->is_not_yet_blocked = true;
     return error;
 }
 
@@ -454,7 +455,7 @@ void wait_init(struct wait *wait, struct sessions *sessions)
     wait->sessions = sessions;
     wait->state = WAIT_PARKED;
     wait->step.run = step_cb;
-    step_init(&wait->step);
+    deferred_init(&wait->step);
     wait->timeout = (struct timeout){.fired = timeout_cb};
     wait->watcher.check = check_cb;
     list_init(&wait->watcher.link);
@@ -465,7 +466,7 @@ bool wait_is_permitted(const struct wait *wait)
     const struct session *s = wait->session;
 
     return wait->command == NULL || !wait_has_begun(wait) ||
-           (s->is_trusted && rights_permit(s->owner->rights, s->user, wait->command, wait->subcommand));
+           (s->is_trusted && permissions_permit(s->owner->permissions, s->user, wait->command, wait->subcommand));
 }
 
 void wait_begin(struct wait *wait)

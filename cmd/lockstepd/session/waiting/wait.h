@@ -65,7 +65,7 @@ struct wait {
     bool endless;
     bool is_blocking; /* CLIENT UNBLOCK can end it */
     /* The client does not count as blocked: the wait is internal, or it is not known yet whether it must block. */
-    bool looks;
+    bool is_not_yet_blocked;
     /* public */
     enum wait_event event;
     bool spans_shards; /* wait_ask goes to whichever shards own the keys, and is linearizable */
@@ -79,7 +79,7 @@ struct wait {
     unsigned argc;
     /* private */
     struct sessions *sessions;
-    struct step step;
+    struct deferred_call step;
     struct timeout timeout;
     struct watcher watcher;
     wait_reader *reader;
@@ -107,7 +107,7 @@ void *wait_new_for(struct call *call, size_t size);
 /* Makes the wait a blocking command with the timeout in its arguments (store_block_time). If they ask for no blocking,
  * or the timeout is invalid, the client gets the reply of the first try that is not refused. Returns the error text for
  * an invalid timeout, else NULL. */
-const char *wait_as_asked(struct wait *wait, const struct store_command *command);
+const char *wait_set_blocking(struct wait *wait, const struct store_command *command);
 /* Take over the answer of the command that is running: it writes nothing to call->out. Borrows `wait` until `release`.
  */
 void session_wait(struct session *session, struct wait *wait);
@@ -132,22 +132,22 @@ void wait_park(struct wait *wait, bool again);
 /* As wait_park, but the wait retries after `ms` at the latest. */
 void wait_park_for(struct wait *wait, uint64_t ms, bool again);
 /* Parks the wait without setting a timer, after a try that has found nothing and missed no change. */
-void wait_rest(struct wait *wait);
+void wait_park_without_timer(struct wait *wait);
 /* Parks the wait after its request was refused. Whether there is data is unknown, so it retries soon in any case. */
 void wait_retry(struct wait *wait, bool again);
 
 /* A request that the session makes for the command, in the group `session.at`. */
-struct wait_question {
+struct wait_request {
     wait_reader *reader;
     const struct iovec *argv; /* borrowed until return. NULL: out of memory */
     unsigned argc;
     const struct store_command *command; /* NULL: the one that argv[0] names */
-    bool is_look, has_waited;            /* as in struct exec_request */
+    bool is_internal_read, has_waited;   /* as in struct exec_request */
     bool is_linearizable;                /* whatever the session's read mode is */
     struct exec_user user;               /* with an id: instead of the session's */
 };
 /* Submits a request for the command. If memory runs out, now or for the reply, the wait ends with an error. */
-void wait_ask(struct wait *wait, const struct wait_question *question);
+void wait_ask(struct wait *wait, const struct wait_request *question);
 /* True if the reply is an error with this prefix. For errors such as WRONGTYPE; refusals are in wait.outcome. */
 bool wait_reply_is(const struct reply_view *reply, const char *error);
 /* The static error text if the outcome means that the request was not executed, but a retry may succeed; else NULL. */

@@ -1,4 +1,4 @@
-/* The queues of clients that are blocked on keys, and who is woken when a key changes (turns.c). The leader of the
+/* The queues of clients that are blocked on keys, and who is woken when a key changes (waiter.c). The leader of the
  * keys' group queues the waiters of the whole cluster: its own, and other nodes' (remote_waiters.c). Loop thread
  * only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_WAITING_WAITER_H
@@ -26,7 +26,8 @@ struct blocks {
     struct remote_waiters remote;
 };
 
-/* A blocked client of this node (block.c) or another, or a proxy waiter (shards/stand_in.h). Embedded by its owner. */
+/* A blocked client of this node (block.c) or another, or a proxy waiter (shards/proxy_waiter.h). Embedded by its owner.
+ */
 struct waiter {
     /* public: set before waiter_enter */
     struct wait wait; /* first. Each try attempts to pop an element */
@@ -51,10 +52,10 @@ struct waiter {
     struct list link; /* in blocks->all */
     /* remote_waiters.c */
     struct hashed by_ticket;
-    bool has_ticket;         /* `came` names this client in messages */
-    struct timeout patience; /* until the leader's wake-up, or until the client's node answers one */
-    bool is_told;            /* this node's client is registered with the leader, which will wake it */
-    bool is_refused;         /* the leader has no memory to queue this client, so it competes with the others */
+    bool has_ticket;               /* `came` names this client in messages */
+    struct timeout wakeup_timeout; /* until the leader's wake-up, or until the client's node answers one */
+    bool is_registered;            /* this node's client is registered with the leader, which will wake it */
+    bool is_refused;               /* the leader has no memory to queue this client, so it competes with the others */
 };
 
 /* The entry of one waiter in the queue of one key. */
@@ -90,7 +91,7 @@ void waiter_enter(struct waiter *waiter);
 /* Removes the waiter from its queues. If it was woken and has taken nothing, the next waiter is woken. */
 void waiter_leave(struct waiter *waiter);
 /* Wakes the clients that have waited longest for this waiter's keys. */
-void waiter_call_first(const struct waiter *waiter);
+void waiter_wake_first(const struct waiter *waiter);
 /* The client that has waited longest for this waiter's first key; for a consumer, within its consumer group. Returns
  * `waiter` itself if its command is malformed and has no keys. */
 struct waiter *waiter_first(struct waiter *waiter);

@@ -179,7 +179,7 @@ static void rebuild(struct loss *loss)
                                                     .now_ms = SIM_EPOCH_MS + s->world.now_us / 1000};
         struct store *store = loss->copies[k];
         const bool is_begun = shard_succession_begin(store, &succession) &&
-                              (store_prefixes_digest(store) == 0 || store_succession_hold(store));
+                              (store_prefixes_digest(store) == 0 || store_succession_freeze(store));
         assert(is_begun);
         memcpy(uuid, cluster_of(loss, k)->nodes[0].group->uuid, sizeof uuid);
         uuid[NETWORK_LIFE_BYTE] = loss->uuid[NETWORK_LIFE_BYTE];

@@ -49,11 +49,11 @@ struct store *rebuild_copy(const struct sim_cluster *cluster, struct store *of)
 
 static void write_disk(struct sim_node *node, const struct new_group *group, struct store *store)
 {
-    struct content content = {.store = store, .meta = {.index = FIRST_INDEX, .term = 1}};
+    struct dataset dataset = {.store = store, .meta = {.index = FIRST_INDEX, .term = 1}};
     char error[NEW_GROUP_ERROR_MAX];
     struct env *env = envs_on_disk(&node->disk);
 
-    if (!new_group_write(group, &content, env, error)) {
+    if (!new_group_write(group, &dataset, env, error)) {
         sim_world_violation(node->world, "recovery", "the new group can't be written: %s", error);
     }
     file_env_free(env);

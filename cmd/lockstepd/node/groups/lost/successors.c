@@ -19,12 +19,12 @@ static const char *const steps[] = {
 
 /* --- Records ------------------------------------------------------------------------------------------------------ */
 
-static void name_of(enum successor_step step, const char *uuid, char name[NAME_BYTES])
+static void name_of(enum successor_stage step, const char *uuid, char name[NAME_BYTES])
 {
     (void)snprintf(name, NAME_BYTES, "%s%s", steps[step], uuid);
 }
 
-static bool read_record(struct group *group, enum successor_step step, const uint8_t uuid[16], char value[VALUE_BYTES])
+static bool read_record(struct group *group, enum successor_stage step, const uint8_t uuid[16], char value[VALUE_BYTES])
 {
     char name[NAME_BYTES], text[UUID_TEXT_BYTES];
     struct store_setting setting;
@@ -50,7 +50,7 @@ struct decision {
 
 /* How much a group's record counts. A group that was lost has an old copy of its records. A new group that has begun
  * already has to stay. */
-static unsigned weigh(struct node *node, struct group *group, enum successor_step step, const char *value)
+static unsigned weigh(struct node *node, struct group *group, enum successor_stage step, const char *value)
 {
     unsigned weight = group_is_retired(group) ? 1 : 2;
     char uuid_text[UUID_TEXT_BYTES], source[VALUE_BYTES];
@@ -70,7 +70,7 @@ static unsigned weigh(struct node *node, struct group *group, enum successor_ste
 /* Several operators may recover a group at once. Then the groups may have recorded different values, and none of them
  * ever changes. So when each group has a record, all nodes see the same records, and choose the same one: the heaviest,
  * and of several the one whose text comes first. Group `i`, which is the lost one, is left out. */
-static struct decision find_decision(struct node *node, unsigned i, enum successor_step step, const uint8_t uuid[16])
+static struct decision find_decision(struct node *node, unsigned i, enum successor_stage step, const uint8_t uuid[16])
 {
     struct decision d = {.by_all = true};
     char value[VALUE_BYTES];
@@ -148,7 +148,7 @@ bool successor_comes_after(struct node *node, const uint8_t early[16], const uin
     return true;
 }
 
-bool successor_record(struct node *node, struct group *group, enum successor_step step, const char *uuid,
+bool successor_record(struct node *node, struct group *group, enum successor_stage step, const char *uuid,
                       const char *value)
 {
     char name[NAME_BYTES];
@@ -174,13 +174,13 @@ bool successor_is_recorded(struct group *group, const uint8_t uuid[16])
     return read_record(group, SUCCESSOR_CLOSE, uuid, value);
 }
 
-uint32_t successor_heir(struct group *group, const uint8_t uuid[16])
+uint32_t successor_share_recipient(struct group *group, const uint8_t uuid[16])
 {
     char value[VALUE_BYTES];
     uint32_t heir = 0;
 
     if (read_record(group, SUCCESSOR_CLOSE, uuid, value) && merge_uuid_text_is_tombstone(value)) {
-        (void)sscanf(value, "%*32s " MERGE_TOMBSTONE_HEIR "%8" SCNx32, &heir);
+        (void)sscanf(value, "%*32s " MERGE_TOMBSTONE_RECIPIENT "%8" SCNx32, &heir);
     }
     return heir;
 }

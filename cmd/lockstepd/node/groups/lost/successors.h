@@ -31,7 +31,7 @@ bool successor_find(struct node *node, unsigned i, struct successor *successor);
 /* True if the settings of `group` record that the group with this uuid was lost. */
 bool successor_is_recorded(struct group *group, const uint8_t uuid[16]);
 /* The origin that receives the shares of the ended merge group `uuid`, by the settings of `group`; 0: none. */
-uint32_t successor_heir(struct group *group, const uint8_t uuid[16]);
+uint32_t successor_share_recipient(struct group *group, const uint8_t uuid[16]);
 /* True if the settings of `group` record that the group `uuid`, or one of its successors, has ended. */
 bool successor_is_tombstone(struct group *group, const uint8_t uuid[16]);
 /* Replace `uuid`, `home` and `source` by those of the newest successor that the settings of `group` record. They stay
@@ -44,11 +44,11 @@ bool successor_comes_after(struct node *node, const uint8_t early[16], const uin
 /* Retire this node's replicas of lost groups. Call it periodically, and before a group opens a prefix. */
 void successors_tick(struct node *node);
 
-enum successor_step { SUCCESSOR_CLOSE, SUCCESSOR_SOURCE, SUCCESSOR_FOLLOW };
+enum successor_stage { SUCCESSOR_CLOSE, SUCCESSOR_SOURCE, SUCCESSOR_FOLLOW };
 /* Record a step in `group`, which this node leads. `uuid` is that of the old group for SUCCESSOR_CLOSE, and of the new
  * one otherwise. A step that is recorded already stays as it is. If other groups have recorded another value, that one
  * is recorded here, too. False: this node is stopping, or out of memory. */
-bool successor_record(struct node *node, struct group *group, enum successor_step step, const char *uuid,
+bool successor_record(struct node *node, struct group *group, enum successor_stage step, const char *uuid,
                       const char *value);
 
 #endif

@@ -14,7 +14,7 @@
 /* FORWARD_UNBLOCK is repeated at this interval, since it is lost while the command moves to another node. */
 #define UNBLOCK_AGAIN_MS 20u
 
-struct far_wait {
+struct forwarded_wait {
     struct wait wait; /* first */
     struct router_operation operation;
     const struct store_command *command;
@@ -27,14 +27,14 @@ bool forward_block_is_wanted(const struct store_request *in)
     return (in->command->flags & COMMAND_BLOCKING) != 0 && block_is_wanted(in->command, in->argv, in->argc);
 }
 
-static struct store_request command_of(const struct far_wait *w)
+static struct store_request command_of(const struct forwarded_wait *w)
 {
     return (struct store_request){.command = w->command, .argv = w->wait.argv, .argc = w->wait.argc};
 }
 
 static void read_probe(struct wait *wait, struct iovec reply)
 {
-    struct far_wait *w = (struct far_wait *)wait;
+    struct forwarded_wait *w = (struct forwarded_wait *)wait;
     const struct store_request in = command_of(w);
 
     struct iovec *pinned = positions_pin(&in, reply);
@@ -50,7 +50,7 @@ static void read_probe(struct wait *wait, struct iovec reply)
 
 static void take_cb(struct router_operation *operation, enum exec_outcome outcome, struct iovec reply)
 {
-    struct far_wait *w = LIST_OWNER(operation, struct far_wait, operation);
+    struct forwarded_wait *w = LIST_OWNER(operation, struct forwarded_wait, operation);
 
     (void)outcome;
     if (w->stage == FAR_UNPINNED && !arg_begins_with(reply, arg_of("-"))) {
@@ -61,16 +61,16 @@ static void take_cb(struct router_operation *operation, enum exec_outcome outcom
     }
 }
 
-static bool send_words(struct far_wait *w, const struct store_request *in)
+static bool send_args(struct forwarded_wait *w, const struct store_request *in)
 {
     /* Only a record can say that the probe must not count as a command. */
-    const bool is_look = w->stage == FAR_UNPINNED && forward_spans(w->wait.session);
-    struct router_input input = submit_input(w->wait.session, is_look ? FORWARD_RECORD : FORWARD_COMMAND, in,
+    const bool is_internal_read = w->stage == FAR_UNPINNED && forward_spans(w->wait.session);
+    struct router_input input = submit_input(w->wait.session, is_internal_read ? FORWARD_RECORD : FORWARD_COMMAND, in,
                                              store_request_slot(group_store(w->wait.session->owner->first_group), in));
 
     input.flags = ROUTER_NEEDS_SESSION | (w->stage == FAR_SENT ? ROUTER_BLOCKS : 0u);
     input.head.flags &= (uint8_t)~FORWARD_TRACKS;
-    input.head.flags |= is_look ? FORWARD_LOOK : 0;
+    input.head.flags |= is_internal_read ? FORWARD_INTERNAL_READ : 0;
     if (w->stage == FAR_SENT && w->is_tracked) {
         input.head.flags |= FORWARD_TRACKS;
     }
@@ -78,7 +78,7 @@ static bool send_words(struct far_wait *w, const struct store_request *in)
 }
 
 /* Sends the probe that pins the ids of XREAD (positions.h). Until its reply, the client does not count as blocked. */
-static void send_probe(struct far_wait *w)
+static void send_probe(struct forwarded_wait *w)
 {
     const struct store_request in = command_of(w);
     unsigned argc;
@@ -86,24 +86,24 @@ static void send_probe(struct far_wait *w)
     const struct store_request probe = {
         .command = w->command, .argv = argv, .argc = argc, .database = w->wait.session->database};
 
-    if (argv == NULL || !send_words(w, &probe)) {
+    if (argv == NULL || !send_args(w, &probe)) {
         wait_fail(&w->wait, ERROR_NO_MEMORY);
     }
     free(argv);
 }
 
-static bool send_command(struct far_wait *w)
+static bool send_command(struct forwarded_wait *w)
 {
     const struct store_request in = command_of(w);
 
     w->stage = FAR_SENT;
-    return send_words(w, &in);
+    return send_args(w, &in);
 }
 
 /* Only the remote session knows whether the command has taken an element, so even a timeout is left to it. */
 static void try_cb(struct wait *wait)
 {
-    struct far_wait *w = (struct far_wait *)wait;
+    struct forwarded_wait *w = (struct forwarded_wait *)wait;
 
     if (w->stage == FAR_UNPINNED) {
         send_probe(w);
@@ -114,23 +114,23 @@ static void try_cb(struct wait *wait)
         wait->deadline_ms = WAIT_NO_DEADLINE;
         wait_park_for(wait, UNBLOCK_AGAIN_MS, false);
     } else {
-        const bool looks = wait->looks; /* until the remote session has blocked */
+        const bool is_not_yet_blocked = wait->is_not_yet_blocked; /* until the remote session has blocked */
         wait_park(wait, false);
-        wait->looks = looks;
+        wait->is_not_yet_blocked = is_not_yet_blocked;
     }
 }
 
 static void release_cb(struct wait *wait)
 {
-    router_operation_end(&((struct far_wait *)wait)->operation);
+    router_operation_end(&((struct forwarded_wait *)wait)->operation);
     wait_free(wait);
 }
 
 /* NULL: out of memory. */
-static struct far_wait *far_wait_new(struct session *s, const struct iovec *argv, unsigned argc)
+static struct forwarded_wait *forwarded_wait_new(struct session *s, const struct iovec *argv, unsigned argc)
 {
     struct router_queue *queue = submit_queue(s);
-    struct far_wait *w = queue != NULL ? wait_new(s, sizeof *w, argv, argc) : NULL;
+    struct forwarded_wait *w = queue != NULL ? wait_new(s, sizeof *w, argv, argc) : NULL;
 
     if (w != NULL) {
         router_operation_begin(&w->operation, queue);
@@ -151,16 +151,16 @@ void forward_block_start(struct session *s, const struct store_request *in, stru
                            .argc = in->argc});
         return;
     }
-    struct far_wait *w = far_wait_new(s, in->argv, in->argc);
+    struct forwarded_wait *w = forwarded_wait_new(s, in->argv, in->argc);
     if (w == NULL) {
         resp_write_error(out, ERROR_NO_MEMORY, sizeof ERROR_NO_MEMORY - 1);
         return;
     }
     w->command = in->command;
     w->stage = positions_count(in) > 0 && !PLANT(PLANT_DOLLAR_RESENT) ? FAR_UNPINNED : FAR_UNSENT;
-    w->is_tracked = tracking_takes_next(s);
-    (void)wait_as_asked(&w->wait, in->command); /* block_is_wanted has validated the timeout */
-    w->wait.endless = false;                    /* forward_input_ended handles a client that has gone */
+    w->is_tracked = tracking_covers_request(s);
+    (void)wait_set_blocking(&w->wait, in->command); /* block_is_wanted has validated the timeout */
+    w->wait.endless = false;                        /* forward_input_ended handles a client that has gone */
     w->wait.run = try_cb;
     w->operation.take = take_cb;
     session_wait(s, &w->wait);
@@ -172,7 +172,7 @@ void forward_block_start(struct session *s, const struct store_request *in, stru
 /* For a shard that can't be reached, the client gets invalidations of all keys. */
 static void pinged_cb(struct router_operation *operation, enum exec_outcome outcome, struct iovec reply)
 {
-    struct wait *wait = &LIST_OWNER(operation, struct far_wait, operation)->wait;
+    struct wait *wait = &LIST_OWNER(operation, struct forwarded_wait, operation)->wait;
 
     (void)outcome, (void)reply;
     if (operation->n_pending == 0) {
@@ -190,7 +190,7 @@ static void ping_cb(struct wait *wait)
     ping.flags = ROUTER_NEEDS_SESSION;
     for (ping.to.shard = 0; ping.to.shard < STORE_SHARDS_MAX && has_memory; ping.to.shard++) {
         has_memory = (shards >> ping.to.shard & 1) == 0 ||
-                     router_operation_add(&((struct far_wait *)wait)->operation, &ping, false);
+                     router_operation_add(&((struct forwarded_wait *)wait)->operation, &ping, false);
     }
     if (!has_memory) {
         conn_close(wait->session->conn, "out of memory");
@@ -199,7 +199,7 @@ static void ping_cb(struct wait *wait)
 
 void forward_block_for_tracking(struct call *call)
 {
-    struct far_wait *w = far_wait_new(call->session, call->argv, call->argc);
+    struct forwarded_wait *w = forwarded_wait_new(call->session, call->argv, call->argc);
 
     if (w == NULL) {
         conn_close(call->session->conn, "out of memory");
@@ -208,6 +208,6 @@ void forward_block_for_tracking(struct call *call)
     (void)router_open_tunnels(&call->session->routing->queue, true); /* now, or the next tick treats them as lost */
     w->operation.take = pinged_cb;
     w->wait.run = ping_cb;
-    w->wait.looks = true;
+    w->wait.is_not_yet_blocked = true;
     session_wait(call->session, &w->wait);
 }

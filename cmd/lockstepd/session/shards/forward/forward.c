@@ -10,11 +10,11 @@
 #include "cmd/lockstepd/router/upstream.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/session.h"
-#include "cmd/lockstepd/session/gather/gather.h"
+#include "cmd/lockstepd/session/scatter_gather/scatter_gather.h"
 #include "cmd/lockstepd/session/shards/forward/block.h"
-#include "cmd/lockstepd/session/shards/forward/strays.h"
+#include "cmd/lockstepd/session/shards/forward/misrouted.h"
 #include "cmd/lockstepd/session/waiting/follow.h"
-#include "cmd/lockstepd/session/waiting/spend.h"
+#include "cmd/lockstepd/session/waiting/bounded_decrement.h"
 
 #define TICKS_PER_SECOND 10u
 
@@ -43,14 +43,14 @@ unsigned forward_slot_of(const struct session *s, const struct store_request *in
 }
 
 /* Sets `slot`, `is_forwarded` and `refusal` for a command of the store outside a transaction. */
-static void find_way(const struct session *s, struct client_request *r)
+static void classify_store_command(const struct session *s, struct client_request *r)
 {
     const struct store_request in = {.command = r->entry->row, .argv = r->argv, .argc = r->argc};
-    const char *refusal = gather_shards_refusal(s, &in);
+    const char *refusal = scatter_gather_shards_refusal(s, &in);
 
     r->slot = forward_slot_of(s, &in);
-    r->is_forwarded = r->slot != STORE_NO_SLOT || gather_spans_shards(in.command) || gather_needs_coordinator(&in) ||
-                      (router_script_of(&in).iov_len > 0 && forward_spans(s));
+    r->is_forwarded = r->slot != STORE_NO_SLOT || scatter_gather_spans_shards(in.command) ||
+                      scatter_gather_needs_coordinator(&in) || (router_script_of(&in).iov_len > 0 && forward_spans(s));
     if (r->slot == STORE_SEVERAL_SLOTS && !forward_spans(s)) {
         r->refusal = ERROR_SLOTS_NOT_YET;
     } else if (refusal != NULL) {
@@ -67,7 +67,7 @@ void forward_classify(const struct session *s, struct client_request *r)
     if (s->routing != NULL && s->routing->queue.is_broken) {
         r->refusal = ERROR_AFTER_LOST;
     } else if (session_forwards(s) && r->entry->stored && !needs_no_order(s, r)) {
-        find_way(s, r);
+        classify_store_command(s, r);
     }
 }
 
@@ -88,8 +88,8 @@ void forward_command(struct session *s, const struct client_request *r, bool nee
     struct store_request in = {.command = r->entry->row, .argv = r->argv, .argc = r->argc, .database = s->database};
 
     assert(r->is_forwarded);
-    if (r->slot == STORE_NO_SLOT && gather_spans_shards(in.command)) {
-        gather_start(s, r, out);
+    if (r->slot == STORE_NO_SLOT && scatter_gather_spans_shards(in.command)) {
+        scatter_gather_start(s, r, out);
         return;
     }
     if (forward_block_is_wanted(&in)) {
@@ -103,7 +103,7 @@ void forward_command(struct session *s, const struct client_request *r, bool nee
     }
     in.command = store_command_as_read(in.command, in.argv, in.argc);
     struct router_input input = submit_input(s, FORWARD_COMMAND, &in, r->slot);
-    input.flags |= needs_session || spend_may_wait(s, r) ? ROUTER_NEEDS_SESSION : 0u;
+    input.flags |= needs_session || bounded_decrement_may_wait(s, r) ? ROUTER_NEEDS_SESSION : 0u;
     submit_routed(s, request, &input);
 }
 
@@ -112,7 +112,7 @@ void forward_command(struct session *s, const struct client_request *r, bool nee
 void forward_tracking_changed(struct session *s)
 {
     if (s->routing != NULL && router_close_tunnels(&s->routing->queue) && s->tracking != NULL) {
-        tracking_tell_all(s);
+        tracking_invalidate_all(s);
     }
 }
 
@@ -148,11 +148,11 @@ static void client_tick(const struct forwarding *all, struct session *s)
     } else if (submit_count_routed(s) == 0 && s->paused == 0 && !queue->is_broken) {
         list_remove(&s->routing->link);
         router_queue_close(queue);
-        session_update_slow(s);
+        session_update_conditions(s);
         misses_changes = s->tracking != NULL;
     }
     if (misses_changes) {
-        tracking_tell_all(s);
+        tracking_invalidate_all(s);
     }
 }
 
@@ -171,7 +171,7 @@ static void follow_own_slots(struct forwarding *all, const struct store *store, 
         has_lost = (slot_set_put(away, slot, end, is_away) && is_away) || has_lost;
     }
     if (has_lost) {
-        trackings_tell_all(all->sessions->trackings);
+        trackings_invalidate_all(all->sessions->trackings);
     }
 }
 
@@ -217,7 +217,7 @@ static void changed_cb(void *ctx)
     }
     for (struct session *s = is_on != was_on ? sessions_first(sessions) : NULL; s != NULL; s = sessions_next(s)) {
         if (s->tracking != NULL && !s->is_routed) { /* its invalidations have another source from now on */
-            tracking_tell_all(s);
+            tracking_invalidate_all(s);
         }
         if (is_on && tracking_is_bcast(s) && !s->is_routed && submit_queue(s) == NULL) {
             conn_close(s->conn, "out of memory");
@@ -236,7 +236,7 @@ static void tick_cb(void *ctx)
     if (all->sessions->is_sharded) {
         renew_leases(all);
     }
-    strays_reroute(all->sessions);
+    misrouted_reroute(all->sessions);
     remotes_tick(&all->remotes);
     for (struct list *l = all->clients.next, *next; l != &all->clients; l = next) {
         next = l->next;

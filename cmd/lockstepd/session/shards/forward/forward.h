@@ -22,7 +22,7 @@ struct forwarding {
     struct router *router;
     struct remotes remotes;
     struct list clients; /* session_routing */
-    bool has_strays;     /* strays.c */
+    bool has_misrouted;  /* misrouted.c */
     /* private */
     struct sessions *sessions;
     struct shards_module modules[CONFIG_GROUPS_MAX];

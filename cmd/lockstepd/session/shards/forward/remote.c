@@ -8,39 +8,39 @@
 #include "cmd/lockstepd/executor/is_write.h"
 #include "cmd/lockstepd/executor/outcome.h"
 #include "cmd/lockstepd/executor/remote/calls.h"
-#include "cmd/lockstepd/executor/remote/settlement.h"
+#include "cmd/lockstepd/executor/remote/in_doubt.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/router/destination.h"
 #include "cmd/lockstepd/router/legacy.h"
-#include "cmd/lockstepd/session/crowd.h"
+#include "cmd/lockstepd/session/client_memory.h"
 #include "cmd/lockstepd/session/dispatch.h"
-#include "cmd/lockstepd/session/messages/cut_off.h"
+#include "cmd/lockstepd/session/messages/missed_changes.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/messages/tracking_options.h"
-#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/forward/reports.h"
-#include "cmd/lockstepd/session/waiting/shards/stand_in.h"
+#include "cmd/lockstepd/session/waiting/shards/proxy_waiter.h"
 #include "consensus/plant.h"
 
 #define REMOTES_MAX ((size_t)256 * 1024)
 #define MESSAGES_AT_ONCE 128u
 #define REPORTS_PART 16u /* reports may fill 1/REPORTS_PART of the client's output limit */
-#define FEW_WORDS 16u
+#define STACK_ARGS_MAX 16u
 
 struct remote {
     struct remotes *all;
     struct tunnel *tunnel;
     struct conn_carrier carrier;
     struct session *session; /* NULL before FORWARD_OPEN */
-    struct stand_in *stand_in;
+    struct proxy_waiter *proxy_waiter;
     struct store_tag tag;
     struct list link;      /* in all->ending, once it accepts no further request */
     struct tunnel_end end; /* why it is ending */
     uint8_t protocol, reach;
     enum exec_outcome outcome; /* for the next reply in the connection's output */
     bool is_declining;         /* it has declined the last request */
-    struct resp_buffer own;    /* the buffer of remote_place */
+    struct resp_buffer own;    /* the buffer of remote_reply_buffer */
     struct resp_buffer held;   /* declined replies that legacy_reply_write holds back */
     struct phase_reports phases;
 };
@@ -127,7 +127,7 @@ static void flush_if_idle(struct remote *r)
 static void send_in_order(struct remote *r, enum forward_reply_kind kind, struct iovec resp)
 {
     const struct forward_reply reply = {kind, EXEC_UNDECIDED, resp};
-    const struct reply_place place = replies_next(r->session);
+    const struct reply_position place = replies_next(r->session);
 
     if (place.waits) {
         forward_reply_write(place.out, &reply);
@@ -178,7 +178,7 @@ void remote_blocked(struct remote *r)
     }
 }
 
-struct resp_buffer *remote_place(struct remote *r)
+struct resp_buffer *remote_reply_buffer(struct remote *r)
 {
     return &r->own;
 }
@@ -206,9 +206,9 @@ uint8_t remote_reach(const struct remote *r)
     return r->reach;
 }
 
-bool remote_has_stand_in(const struct remote *r)
+bool remote_has_proxy_waiter(const struct remote *r)
 {
-    return r->stand_in != NULL;
+    return r->proxy_waiter != NULL;
 }
 
 /* True if this node can serve tunnels. Merge keys don't need the first group, which may load only after a partition. */
@@ -216,8 +216,8 @@ static bool is_fit(const struct sessions *owner)
 {
     return !executor_is_draining(owner->executor) &&
            (owner->has_merge_groups || !replica_is_loading(group_replica(owner->first_group))) &&
-           !owner->rights->is_ignorant &&
-           ((!owner->is_outside && !cut_off_for_good(owner)) || PLANT(PLANT_RETIRED_DENIES));
+           !owner->permissions->users_unknown &&
+           ((!owner->is_outside && !missed_changes_are_permanent(owner)) || PLANT(PLANT_RETIRED_DENIES));
 }
 
 static bool is_served(struct group *group)
@@ -265,17 +265,17 @@ static bool enter_group(struct remote *r, const struct forward_head *head)
 static bool take_settings(struct session *s, const struct forward_head *head)
 {
     if (s->user->id != head->user || !s->is_trusted) {
-        struct acl_user *user = acl_users_find_id(&s->owner->rights->users, head->user);
+        struct acl_user *user = acl_users_find_id(&s->owner->permissions->users, head->user);
         if (user == NULL) {
             return false;
         }
         s->user = user;
         s->logins++;
         s->is_trusted = true;
-        s->first.exec.user = rights_version(s->owner->rights, user);
-        session_update_slow(s);
+        s->first.exec.user = permissions_version(s->owner->permissions, user);
+        session_update_conditions(s);
     }
-    if ((head->flags & FORWARD_DOUBTFUL) != 0 && !acl_user_fits_mark(s->user, head->password_mark)) {
+    if ((head->flags & FORWARD_PROVISIONAL) != 0 && !acl_user_check_fingerprint(s->user, head->password_mark)) {
         return false;
     }
     s->last_ms = uv_now(s->owner->loop);
@@ -304,7 +304,7 @@ static bool is_allowed(const struct session *s, const struct iovec *argv, unsign
                                                                        : argv[0];
     const struct command_entry *entry = command_table_find(s->owner->commands, name.iov_base, name.iov_len);
     return entry == NULL || (entry->row->flags & COMMAND_INTERNAL) != 0 || !store_command_arity_ok(entry->row, argc) ||
-           rights_allow(s, entry, argv, argc);
+           permissions_allow(s, entry, argv, argc);
 }
 
 /* Denies a request that the client's node allowed: one of them has old users. A follower leaves it to the leader. */
@@ -318,24 +318,25 @@ static void forbid(struct remote *r)
 }
 
 /* Invalidates what the coordinator reads for a tracking client: this replica won't see other shards' changes. */
-static void disown_reads(const struct remote *r, const struct forward_head *head, const struct store_request *in)
+static void invalidate_coordinated_reads(const struct remote *r, const struct forward_head *head,
+                                         const struct store_request *in)
 {
     if (r->reach == EXEC_REACH_CLUSTER && (head->flags & FORWARD_TRACKS) != 0 && !PLANT(PLANT_BATCH_UNTRACKED)) {
-        tracking_tell_reads(r->session, in);
+        tracking_invalidate_reads(r->session, in);
     }
 }
 
 /* A blocked client needs no permission for the reads with which its node checks its keys. */
-static bool needs_permission(const struct store_command *command, bool is_look)
+static bool needs_permission(const struct store_command *command, bool is_internal_read)
 {
-    return !is_look || exec_is_write(command) || (command->flags & COMMAND_BLOCKING) != 0;
+    return !is_internal_read || exec_is_write(command) || (command->flags & COMMAND_BLOCKING) != 0;
 }
 
 static void serve_record(struct remote *r, const struct forward_head *head, struct iovec body)
 {
     struct session *s = r->session;
     const struct store_request *in = &r->all->reader.request;
-    const bool is_look = (head->flags & FORWARD_LOOK) != 0;
+    const bool is_internal_read = (head->flags & FORWARD_INTERNAL_READ) != 0;
 
     if (store_record_check(body.iov_base, body.iov_len) != STORE_OK) {
         end_soon(r, TUNNEL_LOST);
@@ -347,7 +348,7 @@ static void serve_record(struct remote *r, const struct forward_head *head, stru
     }
     for (unsigned i = 0; i < store_request_count(in); i++) {
         const struct store_request one = store_request_at(in, i);
-        if (needs_permission(one.command, is_look) && !is_allowed(s, one.argv, one.argc)) {
+        if (needs_permission(one.command, is_internal_read) && !is_allowed(s, one.argv, one.argc)) {
             forbid(r);
             return;
         }
@@ -365,12 +366,12 @@ static void serve_record(struct remote *r, const struct forward_head *head, stru
         }
     }
     s->in_multi = false;
-    request->is_look =
-        in->command != NULL ? (in->command->flags & COMMAND_INTERNAL) != 0 : settlement_is_fence(request);
-    request->is_look = request->is_look || is_look;
+    request->is_internal_read =
+        in->command != NULL ? (in->command->flags & COMMAND_INTERNAL) != 0 : in_doubt_is_barrier(request);
+    request->is_internal_read = request->is_internal_read || is_internal_read;
     request->is_impatient = head->protocol != 0 && (head->options & FORWARD_IMPATIENT) != 0;
     executor_submit_as(&s->at->exec, request, s->at->exec.user, s->at->exec.mode, in);
-    disown_reads(r, head, in);
+    invalidate_coordinated_reads(r, head, in);
     dispatch_check_load(s);
 }
 
@@ -387,17 +388,17 @@ static void serve(struct remote *r, const struct forward_head *head, struct iove
         forbid(r);
     } else if (r->reach == EXEC_REACH_CLUSTER && !shards_have_transactions(shards_of(s->owner->shards, s->at->group))) {
         replies_error(s, ERROR_SLOTS_NOT_YET);
-    } else if (head->kind == FORWARD_COMMAND && arg_equal(words[0], arg_of(STAND_IN_COMMAND))) {
-        stand_in_serve(&r->stand_in, s, words, head->n_words);
+    } else if (head->kind == FORWARD_COMMAND && arg_equal(words[0], arg_of(PROXY_WAITER_COMMAND))) {
+        proxy_waiter_serve(&r->proxy_waiter, s, words, head->n_words);
     } else if (head->kind == FORWARD_COMMAND) {
         (void)dispatch_request(s, s->conn, words, head->n_words);
-        disown_reads(
+        invalidate_coordinated_reads(
             r, head,
             &(struct store_request){.commands = &(struct store_queued){words, head->n_words, 0}, .n_commands = 1});
     } else if (head->kind == FORWARD_RECORD) {
         serve_record(r, head, body);
     } else {
-        const struct reply_place place = replies_place(s);
+        const struct reply_position place = replies_reserve(s);
         resp_write_status(place.out, "OK");
         replies_written(s, &place);
     }
@@ -447,25 +448,25 @@ static bool open_session(struct remote *r, const struct forward_head *head, stru
     r->protocol = head->protocol;
     s->remote = r;
     s->is_routed = true;
-    s->is_doubtful = false;
+    s->is_provisional = false;
     if ((head->flags & FORWARD_TRACKS) != 0 && !take_tracking(s, head, words)) {
         return false;
     }
     if (s->tracking != NULL && (head->flags & FORWARD_INVALIDATES) != 0) {
-        tracking_tell_all(s);
+        tracking_invalidate_all(s);
     }
-    session_update_slow(s);
+    session_update_conditions(s);
     return true;
 }
 
 static void take_message(struct remote *r, const struct forward_head *head, struct iovec body)
 {
-    struct iovec few[FEW_WORDS];
-    struct iovec *words = head->n_words <= FEW_WORDS ? few : malloc(head->n_words * sizeof *words);
+    struct iovec few[STACK_ARGS_MAX];
+    struct iovec *words = head->n_words <= STACK_ARGS_MAX ? few : malloc(head->n_words * sizeof *words);
 
     if (words == NULL) {
         end_soon(r, TUNNEL_UNFIT);
-    } else if ((head->n_words > 0 && !forward_words_read(body, words, head->n_words)) || !is_expected(r, head) ||
+    } else if ((head->n_words > 0 && !forward_args_read(body, words, head->n_words)) || !is_expected(r, head) ||
                (head->kind == FORWARD_OPEN && head->n_words > 1 + TRACKING_PREFIXES_MAX)) {
         end_soon(r, TUNNEL_LOST);
     } else if (head->kind == FORWARD_OPEN) {
@@ -480,12 +481,12 @@ static void take_message(struct remote *r, const struct forward_head *head, stru
             wait_input_ended(r->session->wait);
         }
     } else {
-        struct pace *pace = &r->all->sessions->observer.pace;
+        struct latency_sampler *sampler = &r->all->sessions->observer.sampler;
         if (r->protocol != 0 && (head->options & FORWARD_TIMED) != 0) {
-            phase_reports_begin(&r->phases, pace);
+            phase_reports_begin(&r->phases, sampler);
         }
         serve(r, head, body, words);
-        pace_routed(pace);
+        sampler_routed(sampler);
         flush_if_idle(r);
     }
     if (words != few) {
@@ -493,7 +494,7 @@ static void take_message(struct remote *r, const struct forward_head *head, stru
     }
 }
 
-static bool takes_requests(const struct remote *r)
+static bool accepts_requests(const struct remote *r)
 {
     return r->session == NULL || (r->session->paused == 0 && conn_backlog(r->session->conn) <= EXEC_BACKLOG_BYTES);
 }
@@ -507,7 +508,7 @@ static bool take_messages(struct remote *r)
         const enum forward_parsed parsed = forward_head_read(input, &head);
         if (parsed == FORWARD_MALFORMED || input.iov_len > 2 * FORWARD_MESSAGE_BYTES_MAX) {
             end_soon(r, TUNNEL_LOST);
-        } else if (parsed == FORWARD_PARTIAL || (head.kind >= FORWARD_COMMAND && !takes_requests(r))) {
+        } else if (parsed == FORWARD_PARTIAL || (head.kind >= FORWARD_COMMAND && !accepts_requests(r))) {
             return false;
         } else if (n == MESSAGES_AT_ONCE) {
             return true;
@@ -528,7 +529,7 @@ static void remote_free(struct remote *r)
     phase_reports_fini(&r->phases);
     if (s != NULL) {
         struct conn *conn = s->conn;
-        stand_in_free(r->stand_in);
+        proxy_waiter_free(r->proxy_waiter);
         s->remote = NULL;
         session_closed(s, conn, "the tunnel has ended");
         conn_free_carried(conn);
@@ -554,7 +555,7 @@ static void count_memory(struct remote *r)
 {
     if (r->session != NULL && !PLANT(PLANT_REMOTE_UNCOUNTED)) {
         r->carrier.memory =
-            is_dropped(r) ? 0 : crowd_memory(r->session) + r->carrier.output.capacity + tunnel_bytes(r->tunnel);
+            is_dropped(r) ? 0 : client_memory_bytes(r->session) + r->carrier.output.capacity + tunnel_bytes(r->tunnel);
         conn_count(r->session->conn);
     }
 }
@@ -578,7 +579,7 @@ static bool work_cb(void *ctx)
     }
     if (r->carrier.unsent_bytes > tunnel_unsent(r->tunnel)) { /* reads may be waiting for output space */
         r->carrier.unsent_bytes = tunnel_unsent(r->tunnel);
-        executor_check_room(r->session != NULL ? r->session->at->executor : r->all->sessions->executor);
+        executor_check_buffers(r->session != NULL ? r->session->at->executor : r->all->sessions->executor);
     }
     flush_if_idle(r);
     const bool again = take_messages(r);

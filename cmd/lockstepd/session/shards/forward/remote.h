@@ -34,14 +34,14 @@ bool remotes_accept(void *remotes, struct tunnel *tunnel);
 /* Call it every 100 ms or so. */
 void remotes_tick(struct remotes *remotes);
 
-/* Evicts the client (crowd.c): drops the unsent replies now, and has the client's node disconnect it. */
+/* Evicts the client (client_memory.c): drops the unsent replies now, and has the client's node disconnect it. */
 void remote_evict(struct remote *remote);
 /* For replies.c: the tag of the session's latest request. All tries of a blocking command share it. */
 const struct store_tag *remote_tag(const struct remote *remote);
 /* The enum exec_reach of the session's latest request. */
 uint8_t remote_reach(const struct remote *remote);
-/* True if the session has a proxy waiter for a blocked client (waiting/shards/stand_in.h). */
-bool remote_has_stand_in(const struct remote *remote);
+/* True if the session has a proxy waiter for a blocked client (waiting/shards/proxy_waiter.h). */
+bool remote_has_proxy_waiter(const struct remote *remote);
 /* For exec_owner.report. Reports are dropped while the tunnel is congested. */
 void remote_report(struct remote *remote, struct iovec report);
 /* For wait.c: reports to the client's node that the command has begun to block. */
@@ -54,8 +54,8 @@ void remote_invalidate(struct remote *remote, struct iovec keys);
 /* Notes the outcome of a request. Call remote_flush once its reply, if any, is in the connection's output. */
 void remote_request_ended(struct remote *remote, enum exec_outcome outcome);
 void remote_flush(struct remote *remote);
-/* As replies_place and replies_written. */
-struct resp_buffer *remote_place(struct remote *remote);
+/* As replies_reserve and replies_written. */
+struct resp_buffer *remote_reply_buffer(struct remote *remote);
 void remote_written(struct remote *remote);
 /* Sends replies that were written at replies_next, now that the earlier requests have been answered. */
 void remote_release(struct remote *remote, struct iovec replies);

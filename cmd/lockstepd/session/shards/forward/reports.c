@@ -35,17 +35,17 @@ static void done_cb(struct trace *trace)
     free(timed);
 }
 
-void phase_reports_begin(struct phase_reports *reports, struct pace *pace)
+void phase_reports_begin(struct phase_reports *reports, struct latency_sampler *sampler)
 {
     struct timed_request *timed = malloc(sizeof *timed);
 
-    assert(pace->current == NULL);
+    assert(sampler->current == NULL);
     reports->n_requests++;
     if (timed != NULL) {
         timed->reports = reports;
         timed->number = reports->n_requests;
         list_push(&reports->open, &timed->link);
-        trace_start(&timed->trace, &pace->lingering, done_cb);
-        pace->current = &timed->trace;
+        trace_start(&timed->trace, &sampler->lingering, done_cb);
+        sampler->current = &timed->trace;
     }
 }

@@ -3,7 +3,7 @@
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_SHARDS_FORWARD_REPORTS_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_SHARDS_FORWARD_REPORTS_H
 
-#include "cmd/lockstepd/observe/pace.h"
+#include "cmd/lockstepd/observe/latency_sampler.h"
 #include "cmd/lockstepd/router/wire.h"
 
 /* Embedded by its owner. */
@@ -19,6 +19,6 @@ void phase_reports_init(struct phase_reports *reports,
 /* Requests that have not ended will report nothing. */
 void phase_reports_fini(struct phase_reports *reports);
 /* A request with FORWARD_TIMED is about to be routed. Sets `pace->current`, if there is memory. */
-void phase_reports_begin(struct phase_reports *reports, struct pace *pace);
+void phase_reports_begin(struct phase_reports *reports, struct latency_sampler *sampler);
 
 #endif

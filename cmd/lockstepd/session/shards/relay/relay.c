@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/lockstepd/node/census.h"
+#include "cmd/lockstepd/node/subscriber_counts.h"
 #include "cmd/lockstepd/node/merge/autonomy.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/messages/subscribe.h"
@@ -20,7 +20,8 @@
 /* For how long a sealed mark counts: the removal may be stopped, and the shard be used again. */
 #define SEALED_MS 2000u
 
-static_assert(STORE_SHARDS_MAX * PEERS + 2 * REPLICA_SERVERS_MAX <= CENSUS_PEERS_MAX, "the census knows all nodes");
+static_assert(STORE_SHARDS_MAX * PEERS + 2 * REPLICA_SERVERS_MAX <= SUBSCRIBERS_PEERS_MAX,
+              "the census knows all nodes");
 
 /* A node of another shard. */
 struct peer {
@@ -56,7 +57,7 @@ struct relay {
 
 /* --- The nodes of other shards ------------------------------------------------------------------------------------ */
 
-static struct peer *peer_by_census_id(const struct relay *r, uint64_t id)
+static struct peer *peer_by_counts_id(const struct relay *r, uint64_t id)
 {
     const uint64_t place = id & ~SUBSCRIPTIONS_FAR_PEER;
     struct far_shard *far = place != id ? r->shards[place / PEERS] : NULL;
@@ -67,7 +68,7 @@ static struct peer *peer_by_census_id(const struct relay *r, uint64_t id)
 static void peer_forget(struct relay *r, struct peer *peer)
 {
     if (r == r->first) {
-        subscriptions_linked(r->sessions->subscriptions, peer->stream.census_id, false);
+        subscriptions_linked(r->sessions->subscriptions, peer->stream.counts_id, false);
     }
     relay_stream_close(&peer->stream);
     peer->stream.to.id = peer->answered = 0;
@@ -117,7 +118,7 @@ static struct far_shard *far_shard_of(struct relay *r, unsigned number)
     }
     memcpy(far->uuid, shard->uuid, sizeof far->uuid);
     for (unsigned i = 0; i < PEERS; i++) {
-        far->peers[i].stream.census_id = SUBSCRIPTIONS_FAR_PEER | (number * PEERS + i);
+        far->peers[i].stream.counts_id = SUBSCRIPTIONS_FAR_PEER | (number * PEERS + i);
         list_init(&far->peers[i].stream.link);
     }
     return far;
@@ -175,12 +176,12 @@ static void changed_cb(void *ctx)
 
 /* --- Asking ------------------------------------------------------------------------------------------------------- */
 
-static void ask_peer(struct relay *r, struct peer *peer, uint64_t census_frame)
+static void ask_peer(struct relay *r, struct peer *peer, uint64_t counts_frame)
 {
     struct relay_head head = relay_head_of(r->is_asking ? RELAY_ASK : RELAY_STOP);
 
     head.question = r->question;
-    head.census_frame = census_frame;
+    head.counts_frame = counts_frame;
     (void)shards_send(r->own, peer->stream.to, &(struct iovec){&head, sizeof head}, 1);
     peer->silent_ticks = peer->is_asked ? peer->silent_ticks : 0;
     peer->is_asked = r->is_asking;
@@ -189,13 +190,14 @@ static void ask_peer(struct relay *r, struct peer *peer, uint64_t census_frame)
 /* A node that could not answer the last question is asked again in any case. */
 static void ask_peers(struct relay *r, bool all)
 {
-    const uint64_t census_frame = census_reported(subscriptions_census(r->sessions->subscriptions));
+    const uint64_t counts_frame =
+        subscriber_counts_reported(subscriptions_subscriber_counts(r->sessions->subscriptions));
 
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
         for (unsigned i = 0; r->shards[number] != NULL && i < PEERS; i++) {
             struct peer *peer = &r->shards[number]->peers[i];
             if (peer->is_linked && (all || (peer->answered != r->question && peer->silent_ticks < SHARD_TICKS))) {
-                ask_peer(r, peer, census_frame);
+                ask_peer(r, peer, counts_frame);
             }
         }
     }
@@ -263,20 +265,20 @@ static void linked_cb(void *ctx, struct shard_peer who, bool connected)
     peer->is_asked = false;
     peer->silent_ticks = 0;
     if (r == r->first) {
-        subscriptions_linked(r->sessions->subscriptions, peer->stream.census_id, connected);
+        subscriptions_linked(r->sessions->subscriptions, peer->stream.counts_id, connected);
     }
     if (connected && r->is_asking) {
-        ask_peer(r, peer, census_reported(subscriptions_census(r->sessions->subscriptions)));
+        ask_peer(r, peer, subscriber_counts_reported(subscriptions_subscriber_counts(r->sessions->subscriptions)));
     }
 }
 
 /* --- Frames ------------------------------------------------------------------------------------------------------- */
 
-static bool send_census_cb(void *ctx, uint64_t id, struct iovec frame)
+static bool send_counts_cb(void *ctx, uint64_t id, struct iovec frame)
 {
     const struct relay *r = ctx;
-    const struct peer *peer = peer_by_census_id(r, id);
-    struct relay_head head = relay_head_of(RELAY_CENSUS);
+    const struct peer *peer = peer_by_counts_id(r, id);
+    struct relay_head head = relay_head_of(RELAY_SUBSCRIBER_COUNTS);
     const struct iovec pieces[] = {{&head, sizeof head}, frame};
 
     return peer != NULL && shards_send(r->own, peer->stream.to, pieces, 2);
@@ -332,9 +334,9 @@ static bool frame_cb(void *ctx, struct shard_peer from, const uint8_t *frame, si
     if (peer == NULL || counted == NULL) {
         return true;
     }
-    peer->stream.census_id = counted->stream.census_id;
-    if (head.type == RELAY_CENSUS) {
-        return subscriptions_receive(r->sessions->subscriptions, peer->stream.census_id, frame, len);
+    peer->stream.counts_id = counted->stream.counts_id;
+    if (head.type == RELAY_SUBSCRIBER_COUNTS) {
+        return subscriptions_receive(r->sessions->subscriptions, peer->stream.counts_id, frame, len);
     }
     if (head.type == RELAY_ASK) {
         relay_source_ask(&r->source, &peer->stream, &head);
@@ -397,10 +399,10 @@ static void tick_cb(void *ctx)
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
 
-static struct relay_stream *find_cb(void *ctx, uint64_t census_id)
+static struct relay_stream *find_cb(void *ctx, uint64_t counts_id)
 {
     const struct relay *r = ctx;
-    const struct peer *counted = peer_by_census_id(r->first, census_id);
+    const struct peer *counted = peer_by_counts_id(r->first, counts_id);
     struct far_shard *far = counted != NULL ? r->shards[counted->stream.to.shard] : NULL;
 
     for (unsigned i = 0; far != NULL && i < PEERS; i++) {
@@ -450,7 +452,7 @@ static struct relay *attach(struct sessions *sessions, struct shards *shards, ui
                    .tick = tick_cb,
                    .stop = stop_cb,
                    .free = free_cb},
-        .hooks = {.send = send_census_cb, .ask = ask_cb, .is_answered = is_answered_cb, .rely = rely_cb, .ctx = r},
+        .hooks = {.send = send_counts_cb, .ask = ask_cb, .is_answered = is_answered_cb, .rely = rely_cb, .ctx = r},
         .question = question,
         .required = question};
     relay_source_init(&r->source, sessions, shards);

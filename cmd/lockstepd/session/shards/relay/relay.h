@@ -1,8 +1,8 @@
 /* Relays pub/sub messages between shards (docs/internals/SHARDS.md). A message goes through the log of one shard. A
  * node with subscribers asks all nodes of the other shards for messages. Each of them sends, as it applies its log,
- * those that match the asking node's subscriber counts (node/census.h). So a message arrives once from each replica,
- * and none is lost while one of them stays. If some may be, the subscribers are disconnected. Each group has its own
- * log, and so its own relay. That of the first group also carries those counts.
+ * those that match the asking node's subscriber counts (node/subscriber_counts.h). So a message arrives once from each
+ * replica, and none is lost while one of them stays. If some may be, the subscribers are disconnected. Each group has
+ * its own log, and so its own relay. That of the first group also carries those counts.
  *
  *   relay          the nodes of other shards; asking them, and delivering what they send
  *   relay_merge    makes one stream of those of a shard's nodes

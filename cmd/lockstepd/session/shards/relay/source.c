@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/executor/routing/seal.h"
-#include "cmd/lockstepd/node/census.h"
+#include "cmd/lockstepd/node/subscriber_counts.h"
 #include "cmd/lockstepd/node/shards/shard_list.h"
 #include "cmd/lockstepd/session/messages/notify.h"
 #include "cmd/lockstepd/session/messages/subscribe.h"
@@ -12,7 +12,7 @@
 
 /* A stream closes if its node has sent no RELAY_ASK for this long. */
 #define IDLE_TICKS (RELAY_SILENT_TICKS + 50u)
-#define NEWCOMER_TICKS 300u
+#define JOINING_TICKS 300u
 #define SEALED_LEVEL 9u /* below it, a leader may log messages until its shard is retired */
 /* Messages are dropped while the link has more than this to send. The receiver sees the gap. */
 #define LINK_BYTES_MAX ((uint64_t)32 * 1024 * 1024)
@@ -24,15 +24,15 @@ bool relay_head_read(const uint8_t *frame, size_t len, struct relay_head *head)
     }
     memcpy(head, frame, sizeof *head);
     const size_t body_bytes = len - sizeof *head;
-    return head->version == RELAY_VERSION && head->type >= RELAY_CENSUS && head->type <= RELAY_MESSAGE &&
+    return head->version == RELAY_VERSION && head->type >= RELAY_SUBSCRIBER_COUNTS && head->type <= RELAY_MESSAGE &&
            head->kind < MESSAGE_KINDS && head->channel_bytes <= body_bytes &&
-           (body_bytes == 0 || head->type == RELAY_CENSUS || head->type == RELAY_MESSAGE) &&
+           (body_bytes == 0 || head->type == RELAY_SUBSCRIBER_COUNTS || head->type == RELAY_MESSAGE) &&
            !relay_is_before(head->last, head->after);
 }
 /* Ordinals for the messages of each change. Part of the format. */
-#define PLACES 16u
+#define ORDINALS_PER_CHANGE 16u
 
-static_assert(NOTIFY_PLACES <= PLACES, "each notification has a position");
+static_assert(NOTIFY_MESSAGES_MAX <= ORDINALS_PER_CHANGE, "each notification has a position");
 
 /* The position after all messages so far, and before all later ones. */
 static struct relay_position now(const struct relay_source *s)
@@ -42,7 +42,8 @@ static struct relay_position now(const struct relay_source *s)
     if (applying == 0) {
         return (struct relay_position){replica_applied(group_replica(shards_group(s->shards))) + 1, 0};
     }
-    return (struct relay_position){applying, applying == s->index ? s->n_changes * PLACES + PLACES - 1 : 0};
+    return (struct relay_position){
+        applying, applying == s->index ? s->n_changes * ORDINALS_PER_CHANGE + ORDINALS_PER_CHANGE - 1 : 0};
 }
 
 void relay_stream_close(struct relay_stream *stream)
@@ -65,7 +66,7 @@ static void match_cb(void *ctx, const struct topic *topic)
 
     for (const struct list *l = topic->interests.next; l != &topic->interests; l = l->next) {
         struct relay_stream *stream =
-            s->find(s->ctx, census_peer_of(s->census, LIST_OWNER(l, struct interest, topic_link)));
+            s->find(s->ctx, subscriber_counts_peer_of(s->census, LIST_OWNER(l, struct interest, topic_link)));
         if (stream != NULL) {
             stream->is_matched = true;
         }
@@ -79,14 +80,14 @@ static void send_message(struct relay_source *s, enum message_kind kind, unsigne
     struct relay_head head = relay_head_of(RELAY_MESSAGE);
     const struct iovec pieces[] = {{&head, sizeof head}, channel, text};
 
-    s->newest = (struct relay_position){s->index, s->n_changes * PLACES + place};
+    s->newest = (struct relay_position){s->index, s->n_changes * ORDINALS_PER_CHANGE + place};
     head.kind = (uint8_t)kind;
     head.channel_bytes = (uint32_t)channel.iov_len;
     head.last = s->newest;
     subscriptions_match(s->sessions->subscriptions, kind, channel, match_cb, s);
     for (struct list *l = s->streams.next; l != &s->streams; l = l->next) {
         struct relay_stream *stream = LIST_OWNER(l, struct relay_stream, link);
-        if (stream->is_matched || !stream->has_topics || stream->losses != census_losses(s->census)) {
+        if (stream->is_matched || !stream->has_topics || stream->losses != subscriber_counts_losses(s->census)) {
             head.question = stream->question;
             head.after = stream->after;
             if (shards_link_bytes(s->shards, stream->to) < LINK_BYTES_MAX) {
@@ -128,7 +129,7 @@ static void changed_cb(void *ctx, struct group *group, const struct store_change
 /* --- Streams ------------------------------------------------------------------------------------------------------ */
 
 /* True if this shard has yet to join the cluster, and so has had no client. */
-static bool is_newcomer(const struct relay_source *s)
+static bool is_joining(const struct relay_source *s)
 {
     return shards_is_outside(s->shards) && !store_is_sharded(group_store(shards_group(s->shards)));
 }
@@ -151,7 +152,7 @@ static bool listen_if_ready(struct relay_source *s)
     }
     s->listens = true;
     s->has_skipped = false;
-    s->newest = is_newcomer(s) ? (struct relay_position){0, 0} : now(s);
+    s->newest = is_joining(s) ? (struct relay_position){0, 0} : now(s);
     return true;
 }
 
@@ -199,8 +200,8 @@ void relay_source_ask(struct relay_source *s, struct relay_stream *stream, const
         stream->is_matched = false;
         send_mark(s, stream);
     }
-    stream->has_topics = census_has_report(s->census, stream->census_id, ask->census_frame);
-    stream->losses = census_losses(s->census);
+    stream->has_topics = subscriber_counts_has_report(s->census, stream->counts_id, ask->counts_frame);
+    stream->losses = subscriber_counts_losses(s->census);
     stream->idle_ticks = 0;
 }
 
@@ -226,10 +227,10 @@ void relay_source_tick(struct relay_source *s)
             send_mark(s, stream); /* the shard may be retired before the next question */
         }
     }
-    if (is_newcomer(s) && listen_if_ready(s)) {
-        s->newcomer_ticks = NEWCOMER_TICKS;
-    } else if (s->newcomer_ticks > 0) {
-        s->newcomer_ticks--;
+    if (is_joining(s) && listen_if_ready(s)) {
+        s->joining_ticks = JOINING_TICKS;
+    } else if (s->joining_ticks > 0) {
+        s->joining_ticks--;
     } else if (list_empty(&s->streams)) {
         stop_listening(s);
     }
@@ -240,7 +241,7 @@ void relay_source_init(struct relay_source *s, struct sessions *sessions, struct
 {
     *s = (struct relay_source){.sessions = sessions,
                                .shards = shards,
-                               .census = subscriptions_census(sessions->subscriptions),
+                               .census = subscriptions_subscriber_counts(sessions->subscriptions),
                                .listening = {.changed = changed_cb, .wants_all = true, .ctx = s}};
     list_init(&s->streams);
 }

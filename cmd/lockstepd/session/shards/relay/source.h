@@ -9,7 +9,7 @@
 #include "cmd/lockstepd/session/messages/listen.h"
 #include "cmd/lockstepd/session/shards/relay/merge.h"
 
-struct census;
+struct subscriber_counts;
 struct sessions;
 
 #define RELAY_VERSION 1u
@@ -17,8 +17,8 @@ struct sessions;
 #define RELAY_SEALED 1u
 
 enum relay_type {
-    RELAY_CENSUS = 1, /* a frame of subscriber counts follows */
-    RELAY_ASK,        /* asks for messages from now on, and for a RELAY_MARK at once */
+    RELAY_SUBSCRIBER_COUNTS = 1, /* a frame of subscriber counts follows */
+    RELAY_ASK,                   /* asks for messages from now on, and for a RELAY_MARK at once */
     RELAY_STOP,
     RELAY_MARK,   /* a span without a message */
     RELAY_MESSAGE /* the channel and the text follow */
@@ -30,7 +30,7 @@ struct relay_head {
     uint32_t channel_bytes; /* RELAY_MESSAGE */
     /* RELAY_ASK: rises with each new topic. A span: that of the last RELAY_ASK before its messages were chosen. */
     uint64_t question;
-    uint64_t census_frame; /* RELAY_ASK: census_reported */
+    uint64_t counts_frame; /* RELAY_ASK: subscriber_counts_reported */
     struct relay_position after, last;
 };
 static_assert(sizeof(struct relay_head) == 56, "wire format");
@@ -47,13 +47,13 @@ bool relay_head_read(const uint8_t *frame, size_t len, struct relay_head *head);
 struct relay_stream {
     /* public */
     struct shard_peer to;
-    uint64_t census_id;
+    uint64_t counts_id;
     /* private */
     struct list link; /* in relay_source.streams while it is open */
     uint64_t question;
     struct relay_position after; /* of the next span */
     bool has_topics;             /* the subscriber counts had all topics of the node */
-    uint64_t losses;             /* census_losses when `has_topics` was set */
+    uint64_t losses;             /* subscriber_counts_losses when `has_topics` was set */
     bool is_matched;             /* by the message that is being sent */
     unsigned idle_ticks;
 };
@@ -66,19 +66,19 @@ static inline bool relay_stream_is_open(const struct relay_stream *stream)
 /* Embedded by its owner. */
 struct relay_source {
     /* public: set after relay_source_init. NULL: the id is of no node of another shard */
-    struct relay_stream *(*find)(void *ctx, uint64_t census_id);
+    struct relay_stream *(*find)(void *ctx, uint64_t counts_id);
     void *ctx;
     /* private */
     struct sessions *sessions;
     struct shards *shards; /* of the group whose messages it sends */
-    struct census *census;
+    struct subscriber_counts *census;
     struct listening listening;
     bool listens;
     bool is_sealed;               /* as of the last tick */
     bool has_skipped;             /* a snapshot has replaced entries since `newest` */
     uint64_t index, n_changes;    /* the last entry that changed something, and its changes so far */
     struct relay_position newest; /* no message has come since */
-    unsigned newcomer_ticks;      /* remaining ticks in which a new shard's node listens unasked */
+    unsigned joining_ticks;       /* remaining ticks in which a new shard's node listens unasked */
     struct list streams;
 };
 

@@ -8,7 +8,7 @@
 #define RUN_PARTS_MAX (ROUTER_SUBREQUESTS_MAX - STORE_SHARDS_MAX)
 
 /* The kinds of run in which a request may still take part. Each failure narrows the choice. */
-enum staged_company { STAGED_ANY_RUN, STAGED_OWN_RUN, STAGED_NO_RUN };
+enum staged_eligibility { STAGED_ANY_RUN, STAGED_OWN_RUN, STAGED_NO_RUN };
 
 struct staged {
     struct list link;
@@ -17,7 +17,7 @@ struct staged {
     struct store_request_reader reader; /* the decoded request, which borrows `copy` */
     void *copy;                         /* the arguments, or the record of a transaction */
     size_t bytes;
-    enum staged_company company;
+    enum staged_eligibility eligibility;
     unsigned n_failures; /* of runs of its own */
 };
 

@@ -17,8 +17,8 @@
 
 static void schedule(struct staging *st)
 {
-    if (st->session->conn != NULL && !step_is_scheduled(&st->step)) {
-        step_schedule(&st->session->owner->steps, &st->step);
+    if (st->session->conn != NULL && !deferred_is_scheduled(&st->step)) {
+        deferred_schedule(&st->session->owner->steps, &st->step);
     }
 }
 
@@ -71,7 +71,7 @@ void staging_fall_back(struct staging *st)
                                                    ++at->n_failures < OWN_RUNS_MAX);
 
     for (unsigned i = 0; i < st->n_running; i++, at = staged_after(&at->link)) {
-        at->company = tries_alone ? STAGED_OWN_RUN : STAGED_NO_RUN;
+        at->eligibility = tries_alone ? STAGED_OWN_RUN : STAGED_NO_RUN;
     }
     end_run(st);
 }
@@ -96,11 +96,11 @@ struct run {
 
 static bool may_join(const struct staged *first, const struct staged *next)
 {
-    if (next->company == STAGED_NO_RUN) {
+    if (next->eligibility == STAGED_NO_RUN) {
         return false;
     }
     return next == first ||
-           (first->company == STAGED_ANY_RUN && next->company == STAGED_ANY_RUN &&
+           (first->eligibility == STAGED_ANY_RUN && next->eligibility == STAGED_ANY_RUN &&
             next->input.to.group == first->input.to.group && next->input.head.database == first->input.head.database);
 }
 
@@ -167,7 +167,7 @@ static bool awaits_input(struct staging *st)
            st->request_bytes < RUN_BYTES_MAX;
 }
 
-static void step_cb(struct step *step)
+static void step_cb(struct deferred_call *step)
 {
     struct staging *st = LIST_OWNER(step, struct staging, step);
 
@@ -237,7 +237,7 @@ bool staging_reserve(struct staging *st)
     return st->n_requests == 0 || reserve(st);
 }
 
-bool staging_takes(struct staging *st, struct exec_request *request, const struct router_input *input)
+bool staging_takes_over(struct staging *st, struct exec_request *request, const struct router_input *input)
 {
     const bool may_share = may_share_run(st, input);
 
@@ -251,7 +251,7 @@ bool staging_takes(struct staging *st, struct exec_request *request, const struc
     new->input.refusal = copy_request(new, input->in);
     new->input.in = new->input.refusal == NULL ? &new->reader.request : NULL;
     new->input.held_since_us = group_now_us(st->session->first.group);
-    new->company = may_share &&new->input.refusal == NULL ? STAGED_ANY_RUN : STAGED_NO_RUN;
+    new->eligibility = may_share &&new->input.refusal == NULL ? STAGED_ANY_RUN : STAGED_NO_RUN;
     request->command = input->in->command;
     request->clears = 0;
     list_push(&st->requests, &new->link);
@@ -270,7 +270,7 @@ void staging_init(struct staging *st, struct session *session)
 {
     *st = (struct staging){.session = session, .step.run = step_cb};
     list_init(&st->requests);
-    step_init(&st->step);
+    deferred_init(&st->step);
 }
 
 void staging_fini(struct staging *st)
@@ -279,6 +279,6 @@ void staging_fini(struct staging *st)
         staging_answer(st, EXEC_REFUSED, (struct iovec){.iov_len = 0});
     }
     validated_free(st);
-    step_cancel(&st->step);
+    deferred_cancel(&st->step);
     free(st->reserved);
 }

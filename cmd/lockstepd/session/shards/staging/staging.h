@@ -24,7 +24,7 @@ struct staging {
     struct list requests; /* struct staged, oldest first */
     struct staged *reserved;
     unsigned last_shard; /* of the last request that was not held */
-    struct step step;
+    struct deferred_call step;
     bool has_grown;     /* since the last step */
     unsigned n_running; /* the run is this many of the oldest requests; 0: there is none */
     struct router_operation operation;
@@ -37,6 +37,6 @@ void staging_fini(struct staging *staging);
 /* As router_reserve. */
 bool staging_reserve(struct staging *staging);
 /* As router_submit, if the request is to be held back. False: the caller submits it to the router. */
-bool staging_takes(struct staging *staging, struct exec_request *request, const struct router_input *input);
+bool staging_takes_over(struct staging *staging, struct exec_request *request, const struct router_input *input);
 
 #endif

@@ -68,7 +68,7 @@ static bool needs_split(const struct staging *st, const struct router_input *who
 /* XREAD is split into a part for each stream. Outside its transaction, it might block. */
 static bool is_xread(const struct store_request *one)
 {
-    return one->command->keys[0].last == KEYS_BEHIND_STREAMS;
+    return one->command->keys[0].last == KEYS_AFTER_STREAMS;
 }
 
 unsigned validated_parts(const struct staging *st, const struct router_input *input)
@@ -149,7 +149,7 @@ static bool ask_for_read(struct staging *st, const struct read *read)
         const struct router_input input =
             part_of(st, read->request, read->split != NULL ? &read->split->parts[i].request : &read->in,
                     is_stale(read->request) ? EXEC_STALE : EXEC_LINEARIZABLE);
-        has_memory = router_operation_add(&st->operation, &input, !read->request->request->is_look);
+        has_memory = router_operation_add(&st->operation, &input, !read->request->request->is_internal_read);
     }
     return has_memory;
 }
@@ -333,7 +333,7 @@ static void key_cb(void *st, struct iovec key, unsigned use)
     struct validated *v = ((struct staging *)st)->validated;
     const unsigned shard = shard_cb(st, key);
     struct validation *to = &v->validations[shard];
-    struct iovec *argv = array_with_room(to->argv, to->argc, &to->capacity, sizeof *argv);
+    struct iovec *argv = array_reserve(to->argv, to->argc, &to->capacity, sizeof *argv);
 
     (void)use;
     if (argv == NULL) {

@@ -5,7 +5,7 @@
 #include "cmd/lockstepd/node/groups/group.h"
 #include "cmd/lockstepd/router/operation.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
-#include "cmd/lockstepd/session/waiting/shards/stand_in.h"
+#include "cmd/lockstepd/session/waiting/shards/proxy_waiter.h"
 #include "cmd/lockstepd/util/name_hash.h"
 
 struct registration {
@@ -32,7 +32,7 @@ static void take_cb(struct router_operation *operation, enum exec_outcome outcom
 {
     struct registration *r = (struct registration *)operation;
     struct waiter *w = r->waiter;
-    const bool is_called = outcome < EXEC_NOT_KNOWN && arg_equal(reply, arg_of(STAND_IN_CALL));
+    const bool is_called = outcome < EXEC_NOT_KNOWN && arg_equal(reply, arg_of(PROXY_WAITER_WAKEUP));
 
     if (w == NULL || !is_called) {
         registration_free(r);
@@ -44,7 +44,7 @@ static void take_cb(struct router_operation *operation, enum exec_outcome outcom
 }
 
 /* For the router it is a read without keys, which may be sent again at any time. */
-static bool send_words(struct registration *r, const struct iovec *words, unsigned n)
+static bool send_args(struct registration *r, const struct iovec *words, unsigned n)
 {
     const struct store_request in = {.command = store_command_find("dbsize", 6), .argv = words, .argc = n};
     struct router_input input = submit_input(r->waiter->wait.session, FORWARD_COMMAND, &in, r->to.slot);
@@ -58,27 +58,27 @@ static bool send_words(struct registration *r, const struct iovec *words, unsign
 static bool send_keys(struct registration *r, const uint8_t *owners)
 {
     const struct waiter *w = r->waiter;
-    struct stand_in_head head = {.idle_min_ms = w->idle_min_ms,
-                                 .kind = (uint8_t)w->kind,
-                                 .is_consumer = waiter_is_consumer(w),
-                                 .claims = w->claims};
-    struct iovec *words = malloc((STAND_IN_KEYS + 2 * (size_t)w->n_keys) * sizeof *words);
+    struct proxy_waiter_head head = {.idle_min_ms = w->idle_min_ms,
+                                     .kind = (uint8_t)w->kind,
+                                     .is_consumer = waiter_is_consumer(w),
+                                     .claims = w->claims};
+    struct iovec *words = malloc((PROXY_WAITER_KEYS + 2 * (size_t)w->n_keys) * sizeof *words);
     const bool has_ids = w->kind == WAITS_FOR_STREAM && !waiter_is_consumer(w);
-    unsigned n = STAND_IN_KEYS;
+    unsigned n = PROXY_WAITER_KEYS;
 
     if (words == NULL) {
         return false;
     }
-    words[0] = arg_of(STAND_IN_COMMAND);
-    words[STAND_IN_HEAD] = (struct iovec){&head, sizeof head};
-    words[STAND_IN_CONSUMERS] = w->consumers;
+    words[0] = arg_of(PROXY_WAITER_COMMAND);
+    words[PROXY_WAITER_HEAD] = (struct iovec){&head, sizeof head};
+    words[PROXY_WAITER_CONSUMERS] = w->consumers;
     for (unsigned i = 0; i < w->n_keys; i++) {
         if (owners[i] == r->to.shard) {
             words[n++] = w->keys[i].name;
             words[n++] = has_ids ? w->wait.argv[w->wait.argc - w->n_keys + i] : arg_of("");
         }
     }
-    const bool is_sent = send_words(r, words, n);
+    const bool is_sent = send_args(r, words, n);
     free(words);
     return is_sent;
 }
@@ -142,12 +142,12 @@ bool registrations_renew(struct list *all, struct waiter *w)
  * would be woken for the same element. */
 void registrations_end(struct list *all)
 {
-    const struct iovec settle = arg_of(STAND_IN_COMMAND);
+    const struct iovec settle = arg_of(PROXY_WAITER_COMMAND);
 
     for (struct list *l = all->next, *next; l != all; l = next) {
         struct registration *r = LIST_OWNER(l, struct registration, link);
         next = l->next;
-        if (r->operation.n_pending == 0 && r->waiter->found && send_words(r, &settle, 1)) {
+        if (r->operation.n_pending == 0 && r->waiter->found && send_args(r, &settle, 1)) {
             r->waiter = NULL;
             list_remove(&r->link);
         } else {

@@ -1,6 +1,6 @@
 /* The registrations of one blocked client whose keys may be in any shards: one for each shard that owns some of them.
- * Each is a detached operation, whose tunnel holds a proxy waiter (stand_in.h). They only decide when the client tries,
- * so no element depends on them. Loop thread only. */
+ * Each is a detached operation, whose tunnel holds a proxy waiter (proxy_waiter.h). They only decide when the client
+ * tries, so no element depends on them. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_WAITING_SHARDS_REGISTRATIONS_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_WAITING_SHARDS_REGISTRATIONS_H
 

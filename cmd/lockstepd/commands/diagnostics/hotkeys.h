@@ -1,0 +1,10 @@
+/* The samples that HOTKEYS collects (services.collection). Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_COMMANDS_DIAGNOSTICS_HOTKEYS_H
+#define LOCKSTEP_LOCKSTEPD_COMMANDS_DIAGNOSTICS_HOTKEYS_H
+
+struct sessions;
+
+/* Does nothing if there is no collection. */
+void hotkeys_free(struct sessions *sessions);
+
+#endif

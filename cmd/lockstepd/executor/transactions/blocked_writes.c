@@ -1,0 +1,194 @@
+#include <assert.h>
+
+#include "cmd/lockstepd/executor/transactions/state.h"
+#include "consensus/plant.h"
+
+/* An aborted move changes no owner, so nothing announces its end. The backoff is this part of an election timeout. */
+#define BACKOFF_PART 8u
+
+/* Of exec_request.awaited: the slot or the shard is added. */
+enum { AWAITS_SLOT = 1, AWAITS_SHARD = AWAITS_SLOT + STORE_NO_SLOT + 1 };
+
+bool blocked_writes_is_unreachable(const struct executor *ex, unsigned shard)
+{
+    return (ex->transactions->blocked_writes.silent & txn_bit(shard)) != 0 || txn_leader(ex, shard) == 0;
+}
+
+bool blocked_writes_is_throttled(const struct executor *ex)
+{
+    return ex->transactions->blocked_writes.rests_until_us != 0;
+}
+
+static enum exec_outcome check_slot(const struct executor *ex, unsigned slot)
+{
+    const struct transactions *t = ex->transactions;
+    const struct store *store = ex->config.store;
+
+    if (slot == STORE_NO_SLOT) {
+        return t->blocked_writes.closed_until_us != 0 ? EXEC_SLOT_MOVES : EXEC_UNDECIDED;
+    }
+    const enum store_slot_state state = store_slot_state(store, slot);
+    if (state == STORE_SLOT_FROZEN || state == STORE_SLOT_READY || slot_set_has(&t->blocked_writes.closed, slot)) {
+        return EXEC_SLOT_MOVES;
+    }
+    if (state == STORE_SLOT_OPEN || store_shard(store) != 0) {
+        return store_slot_is_locked(store, slot) ? EXEC_SLOT_LOCKED : EXEC_UNDECIDED;
+    }
+    const unsigned owner = t->links.owner(t->links.ctx, slot);
+    return owner == 0 ? EXEC_SLOT_MOVES : blocked_writes_is_unreachable(ex, owner) ? EXEC_SHARD_SILENT : EXEC_UNDECIDED;
+}
+
+static enum exec_outcome check_awaited(const struct executor *ex, unsigned awaited)
+{
+    const struct transaction_links *links = &ex->transactions->links;
+
+    if (awaited < AWAITS_SHARD) {
+        return check_slot(ex, awaited - AWAITS_SLOT);
+    }
+    const unsigned shard = awaited - AWAITS_SHARD;
+    if (shard == 0) {
+        return blocked_writes_is_throttled(ex) ? EXEC_SLOT_LOCKED : EXEC_UNDECIDED;
+    }
+    if ((links->shards(links->ctx) & txn_bit(shard)) == 0) {
+        return check_slot(ex, STORE_NO_SLOT);
+    }
+    return blocked_writes_is_unreachable(ex, shard) ? EXEC_SHARD_SILENT : EXEC_UNDECIDED;
+}
+
+struct slot_check {
+    const struct executor *executor;
+    enum exec_outcome outcome;
+};
+
+static void check_slot_cb(void *ctx, unsigned slot)
+{
+    struct slot_check *v = ctx;
+
+    if (v->outcome == EXEC_UNDECIDED) {
+        v->outcome = check_slot(v->executor, slot);
+    }
+}
+
+enum exec_outcome blocked_writes_check(const struct executor *ex, const struct exec_request *request,
+                                       const struct store_request *in)
+{
+    /* Commands of nodes, such as SCRIPT LOAD for all shards, can't be parked. They queue behind the speculation. */
+    const bool is_of_node = request->session->is_internal || request->only_here;
+
+    if (!is_of_node && participant_blocks_write(ex, request, in)) {
+        return EXEC_SLOT_LOCKED;
+    }
+    struct slot_check v = {ex, request->awaited != 0 ? check_awaited(ex, request->awaited) : EXEC_UNDECIDED};
+    if (request->reach != EXEC_REACH_CLUSTER) {
+        return v.outcome;
+    }
+    if (store_shard(ex->config.store) != 0 || replica_feature_level(ex->replica) < STORE_LEVEL_PREPARED) {
+        return EXEC_SEVERAL_SLOTS;
+    }
+    if (blocked_writes_is_throttled(ex) && !is_of_node && store_request_has_script(in)) {
+        return EXEC_SLOT_LOCKED;
+    }
+    store_request_each_slot(ex->config.store, in, check_slot_cb, &v);
+    return v.outcome;
+}
+
+/* --- They come ---------------------------------------------------------------------------------------------------- */
+
+static void back_off(struct executor *ex)
+{
+    struct blocked_writes *o = &ex->transactions->blocked_writes;
+
+    if (o->closed_until_us == 0) {
+        o->closed_until_us = exec_now_us(ex) + txn_timeout_us(ex) / BACKOFF_PART;
+    }
+}
+
+enum exec_outcome blocked_writes_await_slot(struct executor *ex, struct exec_request *request, unsigned slot)
+{
+    assert(slot <= STORE_NO_SLOT);
+    request->awaited = (uint16_t)(AWAITS_SLOT + slot);
+    if (check_slot(ex, slot) == EXEC_UNDECIDED) {
+        back_off(ex);
+        if (slot != STORE_NO_SLOT) {
+            slot_set_add(&ex->transactions->blocked_writes.closed, slot);
+        }
+    }
+    return check_slot(ex, slot);
+}
+
+enum exec_outcome blocked_writes_await_shard(struct executor *ex, struct exec_request *request, unsigned shard)
+{
+    if (shard == 0 && blocked_writes_is_throttled(ex)) {
+        request->awaited = AWAITS_SHARD;
+        return EXEC_SLOT_LOCKED;
+    }
+    if (shard == 0 || shard >= STORE_SHARDS_MAX) {
+        return blocked_writes_await_slot(ex, request, STORE_NO_SLOT);
+    }
+    request->awaited = (uint16_t)(AWAITS_SHARD + shard);
+    blocked_writes_add_unreachable(ex, txn_bit(shard));
+    back_off(ex); /* for a shard that is not listed */
+    return EXEC_SHARD_SILENT;
+}
+
+void blocked_writes_add_unreachable(struct executor *ex, uint64_t shards)
+{
+    ex->transactions->blocked_writes.silent |= shards;
+}
+
+void blocked_writes_throttle(struct executor *ex, uint64_t duration_us)
+{
+    struct transactions *t = ex->transactions;
+
+    if (!PLANT(PLANT_NO_REST)) {
+        t->blocked_writes.rests_until_us = t->busy_us = exec_now_us(ex) + duration_us;
+    }
+}
+
+/* --- They pass ---------------------------------------------------------------------------------------------------- */
+
+static void end_backoff(struct executor *ex)
+{
+    struct blocked_writes *o = &ex->transactions->blocked_writes;
+
+    o->closed = (struct slot_set){{0}};
+    o->closed_until_us = 0;
+    queues_wake(&ex->queues);
+}
+
+void blocked_writes_shard_is_ready(struct executor *ex, unsigned shard)
+{
+    ex->transactions->blocked_writes.silent &= ~txn_bit(shard);
+    queues_wake(&ex->queues);
+}
+
+void blocked_writes_directory_changed(struct executor *ex)
+{
+    struct transactions *t = ex->transactions;
+
+    t->blocked_writes.silent &= t->links.shards(t->links.ctx);
+    t->blocked_writes.probe_us = 0;
+    end_backoff(ex);
+}
+
+void blocked_writes_poll(struct executor *ex)
+{
+    struct blocked_writes *o = &ex->transactions->blocked_writes;
+
+    if (o->closed_until_us != 0 && exec_now_us(ex) >= o->closed_until_us) {
+        end_backoff(ex);
+    } else if (o->closed_until_us != 0) {
+        executor_schedule_at(ex, o->closed_until_us);
+    }
+    if (o->rests_until_us != 0 && exec_now_us(ex) >= o->rests_until_us) {
+        o->rests_until_us = 0;
+        queues_wake(&ex->queues);
+    } else if (o->rests_until_us != 0) {
+        executor_schedule_at(ex, o->rests_until_us);
+    }
+    if (o->silent != 0 && replica_is_leader(ex->replica) && txn_repeat_is_due(ex, &o->probe_us)) {
+        for (uint64_t left = o->silent; left != 0; left &= left - 1) {
+            coordinator_probe(ex, txn_first(left));
+        }
+    }
+}

@@ -1,0 +1,64 @@
+/* Probes nodes that want to join: dials their peer ports, and asks for their profiles (node/join/profile.h). A
+ * result thus also shows that the node is reachable at that address. Owns the connections and the newest results. Loop
+ * thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_JOIN_PROBES_H
+#define LOCKSTEP_LOCKSTEPD_JOIN_PROBES_H
+
+#include "cmd/lockstepd/node/join/profile.h"
+#include "net/peer.h"
+
+/* The timeout of a probe. It is shorter than the command line's timeout for a reply. */
+#define JOIN_PROBE_MS 1200u
+#define JOIN_PROBES_MAX 48u
+
+enum join_probe_outcome {
+    JOIN_PROBE_ABSENT, /* the connection fails */
+    JOIN_PROBE_LATE,   /* the connection succeeds, but there is no answer in time */
+    JOIN_PROBE_FAILED, /* the answer is a refusal, or an error of TLS */
+    JOIN_PROBE_OLD,    /* a node of a version before 0.5.0 */
+    JOIN_PROBE_ANSWERED
+};
+
+struct join_probe_result {
+    enum join_probe_outcome outcome;
+    uint64_t begun_ms; /* scale of uv_now */
+    uint8_t nonce[PROOF_BYTES];
+    struct profile profile;
+    char key[TLS_KEY_ID_BYTES]; /* of its certificate; "": not known */
+    char failure[128];
+};
+
+/* Embedded by its owner. */
+struct join_probes {
+    /* private */
+    uv_loop_t *loop;
+    const struct config *config;
+    unsigned n_groups;
+    bool is_closed;
+    struct peers *peers;        /* NULL: not needed yet */
+    char key[TLS_KEY_ID_BYTES]; /* of the node whose answer is being read */
+    struct join_probe {
+        struct config_member node; /* no host: this entry is free */
+        enum { JOIN_PROBE_IDLE, JOIN_PROBE_DIALS, JOIN_PROBE_ENDS } state;
+        bool has_result;
+        struct join_probe_result result, next;
+        struct join_decision verdict;
+    } list[JOIN_PROBES_MAX];
+};
+
+/* `config` is borrowed. */
+void probes_init(struct join_probes *probes, uv_loop_t *loop, const struct config *config, unsigned n_groups);
+/* No probe starts after this call. */
+void probes_close(struct join_probes *probes);
+/* Call it every 100 ms or so. */
+void probes_tick(struct join_probes *probes);
+
+/* Starts a probe of `node`, replacing one in progress. `node` has an id if peer-via may name it. `verdict` may be
+ * NULL. */
+void probes_begin(struct join_probes *probes, const struct config_member *node, const struct join_decision *verdict);
+bool probes_is_under_way(struct join_probes *probes, const struct config_member *node);
+/* The newest result, if its probe began at `since_ms` or later; else NULL. Borrowed until the next event. */
+const struct join_probe_result *probes_result(struct join_probes *probes, const struct config_member *node,
+                                              uint64_t since_ms);
+
+#endif

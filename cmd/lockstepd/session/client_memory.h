@@ -1,0 +1,13 @@
+/* Bounds the memory of all clients together: their unfinished requests, transactions, and replies that they have not
+ * taken. Above the limit the node disconnects the client that holds most, then the next one, as Redis does with
+ * maxmemory-clients. Clients that have sent CLIENT NO-EVICT stay. Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_SESSION_CLIENT_MEMORY_H
+#define LOCKSTEP_LOCKSTEPD_SESSION_CLIENT_MEMORY_H
+
+#include <stddef.h>
+
+/* The callbacks of server_config. */
+size_t client_memory_bytes(const void *session);
+void client_memory_evict(void *sessions);
+
+#endif

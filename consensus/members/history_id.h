@@ -1,0 +1,44 @@
+/* A group's history id. A uuid is made from the configuration, so two groups that were bootstrapped from the same files
+ * share it. The history id tells them apart: the first leader draws it, and every configuration entry repeats it. A
+ * restore or a recovery begins a new history, which names its parent. Pure. */
+#ifndef LOCKSTEP_CONSENSUS_MEMBERS_HISTORY_ID_H
+#define LOCKSTEP_CONSENSUS_MEMBERS_HISTORY_ID_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define HISTORY_FEATURE_LEVEL 10u
+#define HISTORY_TEXT_BYTES 17u
+
+struct history_id {
+    /* 0: unknown. The upper half is the time at which it was drawn, in seconds since 1970; the lower half is random. */
+    uint64_t id;
+    uint64_t parent; /* 0: none, or its id was unknown */
+    uint64_t index;  /* with a parent, the last entry that both have; otherwise the entry that has drawn the id */
+    /* A hash of the first members' addresses. 0: the group began with data, or before HISTORY_FEATURE_LEVEL. */
+    uint32_t founders;
+    bool is_implicit; /* empty nodes bootstrapped it without `lockstep init` */
+};
+
+enum history_relation {
+    HISTORY_SAME,
+    HISTORY_DESCENDANT, /* it continues the other one from `index` on */
+    HISTORY_DIFFERENT,
+    HISTORY_UNKNOWN /* one of them has no id. This never permits deleting data, or reporting success in silence */
+};
+
+/* How `history` is related to the one with the id `earlier`. Only its parent counts as an ancestor. */
+enum history_relation history_id_compare(const struct history_id *history, uint64_t earlier);
+/* True if both ids are known, and differ. */
+bool history_ids_differ(uint64_t a, uint64_t b);
+/* When an id was drawn, in seconds since 1970, by the clock of that leader. */
+uint64_t history_id_created_s(uint64_t id);
+/* The history of a new group that begins with the data of `from` after entry `index`. Its first leader draws the id. */
+struct history_id history_id_fork(const struct history_id *from, uint64_t index);
+
+/* 16 hexadecimal digits; "" for 0. */
+void history_id_format(uint64_t id, char text[HISTORY_TEXT_BYTES]);
+/* 0: `text` is NULL, or not such an id. */
+uint64_t history_id_parse(const char *text);
+
+#endif

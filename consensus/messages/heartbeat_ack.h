@@ -1,0 +1,48 @@
+/* Heartbeat responses. The leader puts its send time, read from its own clock, on its frames. A peer echoes that time
+ * at once, without waiting for its disk. So the leader knows that the peer was still in the leader's term after that
+ * time. The response also reports the peer's state. Leases, ReadIndex and the comparison of digests depend on it. */
+#ifndef LOCKSTEP_CONSENSUS_MESSAGES_HEARTBEAT_ACK_H
+#define LOCKSTEP_CONSENSUS_MESSAGES_HEARTBEAT_ACK_H
+
+#include "consensus/replica.h"
+#include "consensus/messages/message.h"
+
+struct replica_peer;
+
+/* What the leader heard from one peer in this term. */
+struct peer_heartbeat_ack {
+    /* public: changed by heartbeat_ack.c alone */
+    uint64_t send_time; /* the latest send time that the peer has echoed, 0: none */
+    uint64_t us;        /* when the newest heartbeat response arrived, 0: none */
+    uint64_t applied;
+    uint64_t rtt_us;     /* smoothed, 0: unknown */
+    uint64_t rtt_min_us; /* the recent minimum: what the network alone takes. 0: unknown */
+    /* private */
+    uint64_t asked;        /* newest send time sent */
+    uint64_t append_asked; /* newest send time sent on an AppendEntries: leases need the heartbeat responses of those */
+};
+
+struct replica_heartbeat_ack {
+    /* public: changed by heartbeat_ack.c alone */
+    uint64_t last_send_time; /* the latest send time issued */
+};
+
+/* A new send time: the current time, but greater than all earlier send times. */
+uint64_t replica_heartbeat_ack_send_time(struct replica *r);
+/* The send time for an AppendEntries that leaves now, 0: it needs none. */
+uint64_t replica_heartbeat_ack_request(struct replica *r, struct replica_peer *peer, uint64_t now_us,
+                                       bool with_entries);
+/* Ask all voters to echo `stamp`. */
+void replica_heartbeat_ack_request_all(struct replica *r, uint64_t send_time);
+/* The largest send time that a majority of voters has echoed, this node included; UINT64_MAX if it is the only voter.
+ */
+uint64_t replica_heartbeat_ack_quorum(const struct replica *r);
+void replica_heartbeat_ack_receive(struct replica *r, struct replica_peer *peer, const struct message *m);
+void replica_heartbeat_ack_lead_begins(struct replica *r);
+
+/* Follower: send a heartbeat response that echoes `stamp`. `accepted`: libraft took the AppendEntries that brought it.
+ * `with_delays`: the leader wants to know this node's delays. */
+void replica_heartbeat_ack_send(struct replica *r, const struct replica_peer *peer, uint64_t send_time, bool accepted,
+                                bool with_delays);
+
+#endif

@@ -1,0 +1,30 @@
+/* Inside store/: how an overlay (store/script/overlay.h) sees the keys that it has not copied from its base store.
+ * Commands that count or scan all keys see them in addition to the overlay's own. All refers to the selected
+ * database. */
+#ifndef LOCKSTEP_STORE_KEYSPACE_OVERLAY_BASE_H
+#define LOCKSTEP_STORE_KEYSPACE_OVERLAY_BASE_H
+
+#include "store/keyspace/databases/deadline.h"
+#include "store/keyspace/databases/table.h"
+
+struct overlay_base {
+    /* Returns the base table (NULL: none), which has the overlay's seed, and the number of its keys not hidden. */
+    const struct table *(*table)(void *ctx, uint64_t *n_keys);
+    const struct deadlines *(*deadlines)(void *ctx); /* of that table's keys */
+    /* True if the overlay shadows this key of the base table. */
+    bool (*hides)(void *ctx, const struct key *key);
+    void *ctx;
+    const struct store *store; /* for its prefixes and slots */
+    /* Set while a command runs that the speculation may still refuse: see overlay_base_admits. */
+    bool (*admits)(void *speculation, uint64_t bytes);
+    void *speculation;
+};
+
+/* A write calls this before it allocates far more memory than its arguments have. False: the speculation has refused
+ * the request, and the write must end with any error. `beneath` is NULL while an entry is applied. */
+static inline bool overlay_base_admits(const struct overlay_base *beneath, uint64_t bytes)
+{
+    return beneath == NULL || beneath->admits == NULL || beneath->admits(beneath->speculation, bytes);
+}
+
+#endif

@@ -1,0 +1,227 @@
+/* Who owns each slot after a loss (store/recovery.h). A slot stays with a living shard that has it open, or that the
+ * highest epoch names. Any other slot is an orphan, and goes to the newest complete copy of its keys.
+ * tests/model/recovery.pml checks these rules. */
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "store/arg.h"
+#include "store/entry/format.h"
+#include "store/plant.h"
+#include "store/recovery.h"
+#include "store/slots/table.h"
+#include "store/succession.h"
+
+/* Exceeds any epoch that the lost shards may have used unnoticed. Epochs follow the cluster time, in ms. */
+#define EPOCH_MARGIN 1000u
+
+struct store_recovery_plan {
+    struct store_recovery_round round;
+    uint64_t heard; /* a bit for each shard that has reported */
+    uint64_t epoch, revision, token, time_ms;
+    uint64_t living_revision;   /* the highest of a living shard; those of the others are lifted already */
+    struct slots table;         /* only owners and epochs */
+    struct slot_set served;     /* by living shards */
+    struct slot_set own;        /* complete in the copy of the shard that resumes */
+    uint64_t ranks[KEY_SLOTS];  /* of the newest complete copy; 0: there is none */
+    uint8_t holders[KEY_SLOTS]; /* of that copy */
+    struct store_move pending[STORE_SHARDS_MAX]; /* given or ready, between this living shard and a lost one */
+    /* For a coordinator that resumes. By shard: the batch that it has prepared last, the one that it has applied last,
+     * and the one that the coordinator has committed for it. */
+    struct store_batch_id prepared[STORE_SHARDS_MAX], applied[STORE_SHARDS_MAX], committed[STORE_SHARDS_MAX];
+    char numbers[5][24];
+    char operand[SLOTS_BYTES_MAX];
+};
+static_assert(SLOT_SET_TEXT_MAX <= SLOTS_BYTES_MAX, "both operands fit");
+
+static uint64_t max_of(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+static bool is_lost(const struct store_recovery_plan *v, unsigned shard)
+{
+    return (v->round.lost >> shard & 1) != 0;
+}
+
+static bool lives(const struct store_recovery_plan *v, unsigned shard)
+{
+    return (v->round.listed >> shard & 1) != 0 && !is_lost(v, shard);
+}
+
+struct store_recovery_plan *store_recovery_plan_new(const struct store_recovery_round *round)
+{
+    struct store_recovery_plan *v = calloc(1, sizeof *v);
+
+    if (v != NULL) {
+        v->round = *round;
+    }
+    return v;
+}
+
+/* Orders the copies of a slot by age. For the move with epoch e: its source until it knows of an abort, 2e - 1; its
+ * ready target, 2e; whoever owns the slot afterwards, 2e + 1. */
+static uint64_t rank_of(const struct slots *from, unsigned slot)
+{
+    if (slot_set_has(&from->move.slots, slot)) {
+        return 2 * from->move.epoch - (from->move.stage != STORE_MOVE_READY);
+    }
+    return 2 * max_of(from->epochs[slot], from->begun) + 1;
+}
+
+static void hear_owner(struct store_recovery_plan *v, const struct slots *from, unsigned slot)
+{
+    const unsigned owner = from->owners[slot];
+    const uint64_t epoch = from->epochs[slot];
+    const bool serves = !from->is_recovering && owner == from->shard && epoch > 0;
+    const bool is_served = slot_set_has(&v->served, slot);
+
+    if (from->is_recovering && lives(v, owner)) {
+        return; /* that shard knows better, and an old copy may mean an earlier one with its number */
+    }
+    if (serves == is_served ? epoch > v->table.epochs[slot] : serves) {
+        v->table.owners[slot] = (uint8_t)owner;
+        v->table.epochs[slot] = epoch;
+    }
+    if (serves) {
+        slot_set_add(&v->served, slot);
+    }
+}
+
+static void hear_table(struct store_recovery_plan *v, const struct slots *from)
+{
+    struct store_move *pending = &v->pending[from->shard];
+
+    if (!from->is_recovering && slots_move_is_complete(from) && is_lost(v, slots_partner(from))) {
+        *pending = from->move;
+    }
+    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
+        const bool offers = from->is_recovering ? slots_has_all_keys(from, slot) : slot_set_has(&pending->slots, slot);
+        hear_owner(v, from, slot);
+        if (offers && rank_of(from, slot) > v->ranks[slot] &&
+            (from->is_recovering || !STORE_PLANT(STORE_PLANT_RECOVERY_IGNORES_MOVE))) {
+            v->ranks[slot] = rank_of(from, slot);
+            v->holders[slot] = (uint8_t)from->shard;
+        }
+        if (offers && from->shard == v->round.shard) {
+            slot_set_add(&v->own, slot);
+        }
+        v->epoch = max_of(v->epoch, from->epochs[slot]);
+    }
+    for (unsigned source = 0; source < STORE_SHARDS_MAX; source++) {
+        v->epoch = max_of(v->epoch, from->ended[source]);
+    }
+    v->epoch = max_of(v->epoch, max_of(from->begun, from->move.epoch));
+}
+
+static void hear_batches(struct store_recovery_plan *v, unsigned shard, const uint8_t *bytes)
+{
+    struct batch_ids ids;
+
+    memcpy(&ids, bytes, sizeof ids);
+    v->prepared[shard] = ids.last;
+    v->applied[shard] = ids.committed[shard];
+    v->epoch = max_of(v->epoch, max_of(ids.era, ids.last.era)); /* the new epoch is the coordinator's era */
+    if (shard == 0) {
+        memcpy(v->committed, ids.committed, sizeof v->committed);
+    }
+}
+
+/* The coordinator's copy may lack a commit. A batch that one participant has applied is committed for all. */
+static void decide_batches(struct store_recovery_plan *v)
+{
+    for (unsigned shard = 1; shard < STORE_SHARDS_MAX; shard++) {
+        for (unsigned other = 1; other < STORE_SHARDS_MAX; other++) {
+            if (store_batch_id_compare(v->prepared[shard], v->applied[other]) == 0) {
+                v->committed[shard] = v->prepared[shard];
+            }
+        }
+    }
+}
+
+bool store_recovery_plan_add_report(struct store_recovery_plan *v, unsigned shard, struct iovec report)
+{
+    const uint8_t *bytes = report.iov_base;
+    struct slots *from = report.iov_len > SLOTS_REPORT_HEAD_BYTES
+                             ? slots_decode(bytes + SLOTS_REPORT_HEAD_BYTES, report.iov_len - SLOTS_REPORT_HEAD_BYTES)
+                             : NULL;
+    const bool fits = from != NULL && from->shard == shard && from->ballot == v->round.ballot &&
+                      from->is_recovering == is_lost(v, shard);
+
+    if (fits) {
+        v->heard |= UINT64_C(1) << shard;
+        v->revision = max_of(v->revision, entry_load64(bytes));
+        v->living_revision = max_of(v->living_revision, from->is_recovering ? 0 : entry_load64(bytes));
+        v->time_ms = max_of(v->time_ms, entry_load64(bytes + 16));
+        v->token = max_of(v->token, entry_load64(bytes + 8));
+        v->epoch = max_of(v->epoch, entry_load64(bytes + 16));
+        hear_table(v, from);
+        hear_batches(v, shard, bytes + SLOTS_REPORT_IDS_AT);
+    }
+    slots_free(from);
+    return fits;
+}
+
+/* A slot that a lost source has given is an orphan, too: nobody is left to open it. */
+static bool is_orphan(const struct store_recovery_plan *v, unsigned slot)
+{
+    const unsigned owner = v->table.owners[slot];
+
+    return !slot_set_has(&v->served, slot) && (!lives(v, owner) || slot_set_has(&v->pending[owner].slots, slot));
+}
+
+struct store_recovery_summary store_recovery_plan_decide(struct store_recovery_plan *v)
+{
+    struct store_recovery_summary summary = {0};
+
+    assert(v->heard == v->round.listed);
+    v->epoch += EPOCH_MARGIN;
+    v->revision = max_of(v->revision, store_succession_revision(v->living_revision, v->time_ms, v->time_ms));
+    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
+        uint8_t *owner = &v->table.owners[slot];
+        if (is_orphan(v, slot) || (STORE_PLANT(STORE_PLANT_RECOVERY_TRUSTS_COPY) && slot_set_has(&v->own, slot))) {
+            *owner = v->ranks[slot] > 0 ? v->holders[slot] : is_lost(v, *owner) ? *owner : (uint8_t)v->round.shard;
+            v->table.epochs[slot] = v->epoch;
+        }
+        const bool owns = *owner == v->round.shard, has_keys = slot_set_has(&v->own, slot);
+        summary.kept += owns && has_keys;
+        summary.empty += owns && !has_keys;
+        summary.left += !owns && has_keys;
+    }
+    decide_batches(v);
+    return summary;
+}
+
+static size_t format_taken(struct store_recovery_plan *v, unsigned shard)
+{
+    struct slot_set taken = v->pending[shard].slots;
+
+    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
+        if (v->table.owners[slot] != shard) {
+            slot_set_remove(&taken, slot);
+        }
+    }
+    return slot_set_format(&taken, v->operand);
+}
+
+unsigned store_recovery_plan_command(struct store_recovery_plan *v, unsigned shard,
+                                     struct iovec argv[STORE_RECOVERY_PLAN_ARGS])
+{
+    const uint64_t numbers[] = {v->round.ballot, v->epoch, v->revision, v->token, v->pending[shard].epoch};
+    const bool resumes = shard == v->round.shard;
+    unsigned argc = 0;
+
+    argv[argc++] = arg_of(STORE_SLOTS_COMMAND);
+    argv[argc++] = arg_of(resumes ? "resume" : "settle");
+    for (unsigned i = 0; i < (resumes ? 4u : 5u); i++) {
+        (void)snprintf(v->numbers[i], sizeof v->numbers[i], "%" PRIu64, numbers[i]);
+        argv[argc++] = arg_of(v->numbers[i]);
+    }
+    const size_t len = resumes ? slots_encode((uint8_t *)v->operand, &v->table) : format_taken(v, shard);
+    argv[argc++] = (struct iovec){v->operand, len};
+    if (resumes && shard == 0) {
+        argv[argc++] = (struct iovec){v->committed, sizeof v->committed};
+    }
+    return argc;
+}
