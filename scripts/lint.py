@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import layers
 import lint_tools
+import retired_words
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 FUNCTION_LINES_MAX = 70
@@ -354,6 +355,9 @@ def main():
             check_functions(path, lines)
     findings.extend(layers.check({path: read_text(path) for path in tracked_files()
                                   if path.startswith(layers.SERVER) and path.endswith((".c", ".h", ".def"))}))
+    sources = {path: read_text(path) for path in tracked_files()
+               if path.startswith(retired_words.SOURCES) and path.endswith((".c", ".h", ".def"))}
+    findings.extend(retired_words.check(sources, "scripts/retired_names.txt", read_text("scripts/retired_names.txt")))
     cores = len(os.sched_getaffinity(0))
     with ThreadPoolExecutor(cores) as pool:
         list(pool.map(check_format, (c_paths[first::cores] for first in range(cores))))
