@@ -92,7 +92,7 @@ static bool take_cursor(struct reply_reader *reader, uint64_t *cursor)
     return element.kind == REPLY_BULK && arg_digits(element.text, cursor);
 }
 
-/* Replies with the names of an array whose positions are from `from` up to `to`, and returns their number. */
+/* Replies with the array's names whose scan positions are from `from` up to `to`, and returns their number. */
 static size_t give_names(const struct cross_call *call, struct reply_reader reader, uint64_t from, uint64_t to)
 {
     struct store_reply *reply = &call->reply->reply;
@@ -124,7 +124,7 @@ static void merge_keys(const struct cross_call *call, struct tickets t)
     reply->ops->close(reply, STORE_ARRAY, n);
 }
 
-/* Merges the shards' replies to SCAN. The lowest cursor counts: keys beyond it come with a later call. */
+/* Merges the shards' replies to SCAN. The lowest cursor is returned: keys beyond it are left to a later call. */
 static void merge_scan(const struct cross_call *call, struct tickets t)
 {
     struct store_reply *reply = &call->reply->reply;
@@ -155,7 +155,7 @@ static void merge_scan(const struct cross_call *call, struct tickets t)
 
 /* --- The others --------------------------------------------------------------------------------------------------- */
 
-/* A shard's key is chosen in proportion to the shard's size. The sizes follow the tickets of the keys. */
+/* For RANDOMKEY: picks a shard's ticket, weighted by the shard's size. The tickets after `t` have these sizes. */
 static size_t choose_key(struct store_scripts *s, struct tickets t)
 {
     size_t chosen = t.first;
@@ -170,7 +170,7 @@ static size_t choose_key(struct store_scripts *s, struct tickets t)
     return chosen;
 }
 
-/* No shard may flush if one has a protected ledger. */
+/* Checks that no shard has a protected ledger, which forbids the flush in all shards. */
 static bool may_flush(const struct cross_call *call)
 {
     const struct iovec argv[] = {arg_of("lockstep.flushable"), arg_of(call->request.command->name)};

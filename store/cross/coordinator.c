@@ -80,7 +80,7 @@ unsigned cross_shard_of(void *scripts, struct iovec key)
 
 struct route {
     struct store_scripts *scripts;
-    uint64_t shards, growing; /* of all keys, and of those that may gain data */
+    uint64_t shards, growing; /* shard bitmaps: of all keys, and of keys that may gain data */
 };
 
 static void route_cb(void *ctx, struct iovec key, unsigned use)

@@ -180,7 +180,7 @@ static void write_back(const struct copy *c, const struct written *w)
 static void execute(struct copy *c)
 {
     const struct store_request *r = &c->call->request;
-    const bool computes = (r->command->categories & CATEGORY_KEYSPACE) == 0; /* unlike RENAME and COPY */
+    const bool computes = (r->command->categories & CATEGORY_KEYSPACE) == 0; /* false for RENAME, COPY, etc. */
     struct store_observer observer = {.changed = changed_cb, .ctx = c};
     store_observe(c->scratch, &observer);
     const bool ok = scratch_execute(c->scratch, r, &c->call->reply->reply);
@@ -189,7 +189,7 @@ static void execute(struct copy *c)
         if (w->has_changed) {
             write_back(c, w);
         } else if (computes && keyspace_find_in(c->scratch, w->database, w->name) == NULL) {
-            const struct iovec argv[] = {arg_of("del"), w->name}; /* an empty result ends the fill of an absent key */
+            const struct iovec argv[] = {arg_of("del"), w->name}; /* an empty result must end a pending cache fill */
             cross_send(c->call, operation_of(OPERATION_RUN, argv, 2, w->database), OPERATION_QUIET);
         }
     }

@@ -44,7 +44,7 @@ static void *reserve(struct store_scripts *s, void *array, size_t *capacity, siz
 
 /* --- Sending ------------------------------------------------------------------------------------------------------ */
 
-/* Takes `reply`, whose memory is NULL if there was none. */
+/* Stores the reply in its ticket, which takes ownership. A NULL base means that allocating the reply failed. */
 static void answer(struct store_scripts *s, struct exchange_ticket *ticket, struct iovec reply)
 {
     struct exchange *x = &s->cross.exchange;

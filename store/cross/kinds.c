@@ -123,8 +123,8 @@ static bool parts_would_succeed(const struct cross_call *call)
     return ok;
 }
 
-/* A part of a valid write fails only on a protected ledger, or in JSON.MSET. That is rare, so it is checked only after
- * it has happened. */
+/* A part of a valid write fails only on a protected ledger, or in JSON.MSET. That is rare, so the parts are checked in
+ * advance only in the retry after such a failure (`checks_first`). */
 static void run_split(const struct cross_call *call)
 {
     const struct store_request *r = &call->request;
@@ -287,7 +287,7 @@ void cross_spread(const struct cross_call *call)
 {
     const struct store_command *command = call->request.command;
     const char *refusal = store_merge_refusal(call->scripts->store, &call->request);
-    if (refusal != NULL) { /* the shards would see only parts, which may be allowed */
+    if (refusal != NULL) { /* checked here: a shard sees only its part, which alone may be allowed */
         eval_reply_error(call->reply, refusal);
         return;
     }

@@ -85,14 +85,14 @@ bool operation_is_valid(const struct operation *operation, unsigned level)
 
 /* --- Commands ----------------------------------------------------------------------------------------------------- */
 
-/* RENAME and SMOVE are allowed when memory is full, but across shards they add data to the destination's. The
- * speculation's slack for internal commands is not meant for such a value. */
+/* RENAME and SMOVE are allowed when memory is full, but across shards they add data to the destination's shard. So
+ * CROSS_PUT_COMMAND must not use the extra memory that a speculation allows other internal commands. */
 static uint64_t memory_needed(const struct store_scripts *s, const struct operation *operation)
 {
     const struct store_request *r = &operation->request;
     const bool puts = (r->command->flags & COMMAND_INTERNAL) != 0 && arg_is(r->argv[0], CROSS_PUT_COMMAND);
     if (puts && r->argc == 3) {
-        return UINT64_MAX; /* it removes the key */
+        return UINT64_MAX; /* a put without a value removes the key */
     }
     return (operation->flags & OPERATION_CHECKS_MEMORY) != 0 ? s->speculation.memory_left
            : puts                                            ? s->speculation.memory_max
@@ -135,7 +135,7 @@ static void run(struct store_scripts *s, const struct operation *operation, stru
         overlay_run(&s->overlay, request->command, &words, s->speculation.level, &reply->reply);
         effects_log_ok(s, request); /* the overlay does not count it as a change */
     } else {
-        s->speculation.memory_max = is_full ? UINT64_MAX : memory_max; /* the reserve is above it */
+        s->speculation.memory_max = is_full ? UINT64_MAX : memory_max; /* lifts the limit, to use the reserve */
         speculation_command(s, request->command, &words, &reply->reply);
         s->speculation.memory_max = memory_max;
     }

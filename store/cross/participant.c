@@ -83,7 +83,7 @@ static unsigned run_operation(struct store_scripts *s, const struct operation *o
         speculation_fail(s, STORE_FAILURE_LATER);
     }
     reply->len = is_quiet ? begin : reply->len;
-    s->overlay.reads = false; /* the pause has no command to give up */
+    s->overlay.reads = false; /* no read is running that the pause below could cancel */
     (void)keyspace_should_continue(s->overlay.store, KEYSPACE_WORK_KEY);
     return !is_quiet;
 }

@@ -52,7 +52,7 @@ static void append(struct store_request *part, const struct iovec *words, unsign
     part->argc += n;
 }
 
-/* Until now, `argc` of each part has counted its keys. */
+/* Builds each part's arguments in `words`. On entry, a part's `argc` is the number of its keys. */
 static void write_parts(struct store_split *split, const struct store_request *r, const struct layout *l,
                         struct iovec *words, char *counts)
 {
@@ -87,7 +87,7 @@ struct store_split *store_split_new(const struct store_request *command,
     const size_t of_keys = (size_t)l.n_keys * l.width, n_words = parts_max * (command->argc - of_keys) + of_keys;
     const size_t bytes = sizeof(struct store_split) + parts_max * (sizeof(struct store_split_part) + COUNT_BYTES) +
                          n_words * sizeof(struct iovec) + l.n_keys * sizeof(unsigned);
-    unsigned part_of_shard[STORE_SHARDS_MAX] = {0}; /* plus one */
+    unsigned part_of_shard[STORE_SHARDS_MAX] = {0}; /* the part's index plus 1; 0: none yet */
     assert(l.n_keys > 0);
     struct store_split *split = n_words <= ARGS_MAX ? malloc(bytes) : NULL;
     if (split == NULL) {
@@ -119,7 +119,7 @@ static struct reply_element peek(struct reply_reader reader)
     return element;
 }
 
-/* A stream without new entries has no row. */
+/* Merges the replies to a read of several streams, in which a stream without new entries has no row. */
 static bool merge_rows(const struct store_split *split, struct reply_reader *replies, struct store_reply *to)
 {
     struct reply_element head;

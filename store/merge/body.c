@@ -12,7 +12,7 @@
 #define CHUNK_ELEMENTS 64u
 #define CHUNK_BYTES ((size_t)64 * 1024)
 
-/* --- The shelf ---------------------------------------------------------------------------------------------------- */
+/* --- Expired bodies ----------------------------------------------------------------------------------------------- */
 
 static uint64_t expired_body_ms(uint64_t deadline_ms)
 {
@@ -231,7 +231,7 @@ bool body_edit(struct merge *merge, enum keyspace_type type, uint64_t deadline_m
     }
     const bool is_shelved = is_hidden || (old != NULL && old != shown);
     const struct iovec name = select_body_database(merge, is_shelved);
-    edit_all(merge, name, type, true); /* first, so that the key is not removed for being empty in between */
+    edit_all(merge, name, type, true); /* puts come first, so that the key is never empty in between */
     edit_all(merge, name, type, false);
     buffer_clear(&merge->edits);
     struct key *body = keyspace_find(store, name);

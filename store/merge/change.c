@@ -173,7 +173,7 @@ void change_deadline(struct merge *merge, uint64_t deadline_ms, struct incarnati
     if (merge->store->level >= INCARNATION_LEVEL) {
         incarnation_record(deadline, incarnation);
     }
-    for (unsigned i = 0; i < head->n; i++) { /* a life of this delta carries its last deadline */
+    for (unsigned i = 0; i < head->n; i++) { /* update the deadline in this delta's VERSION_LIFE, if any */
         struct version *v = &head->at[i];
         if (v->kind == VERSION_LIFE && v->dot.origin == dot.origin && v->dot.timestamp == dot.timestamp) {
             v->number = number_of(deadline_ms);

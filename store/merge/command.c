@@ -15,7 +15,7 @@ void cmd_merge(struct store_call *call);
 
 /* --- Origins ------------------------------------------------------------------------------------------------------ */
 
-/* False: it is no number of 32 bits. */
+/* Parses an origin. False: the argument is not a 32-bit number. */
 static bool origin_parse(struct iovec arg, uint32_t *origin)
 {
     uint64_t number = 0;
@@ -30,7 +30,7 @@ static void retire(struct merge *merge, uint32_t origin)
     struct store_merge_origin *known = merge_origin_add(merge, origin);
     if (!known->is_retired) {
         known->is_retired = true;
-        merge->sweep = merge->store->revision + 1; /* it counts the frozen units, too */
+        merge->sweep = merge->store->revision + 1; /* request a sweep, which also counts the frozen units */
     }
     if (merge->comparison.source == origin) {
         merge->comparison = (struct merge_comparison){0};
@@ -72,7 +72,7 @@ static const char *run_retire(struct store_call *call)
     unsigned n = merge->n_origins;
     uint32_t origin;
     if (call->store->slots != NULL && store_move(call->store)->stage == STORE_MOVE_FROZEN) {
-        return SLOTS_BUSY; /* the target has been sent the retired origins */
+        return SLOTS_BUSY; /* the move's target has already been sent the list of retired origins */
     }
     for (unsigned i = 2; i < call->argc; i++) {
         if (!origin_parse(call->argv[i], &origin) || origin == 0) {

@@ -9,7 +9,7 @@
 /* Far in the future, but low enough that time and counter stay below STORE_MERGE_SEALED. */
 #define TIMESTAMP_TIME_MS_MAX (UINT64_C(1) << 43)
 
-/* In `touched`, a key is in the group of its database. Its labels are in a group behind those, and are chained. */
+/* The name_set group in `touched` for the labels of the key with this index. Lower groups hold keys, by database. */
 static uint32_t labels_group(uint32_t key)
 {
     return STORE_DATABASES + key;
@@ -29,10 +29,10 @@ static void touch(struct merge *merge, unsigned database, struct iovec name, con
     const struct merge_sink *sink = merge->store->merge_sink;
     struct name_set *touched = &merge->touched;
     if (sink == NULL || merge->touched_too_much) {
-        return; /* nobody will ask */
+        return; /* no delta with cells will be encoded */
     }
     const uint32_t key = name_set_add(touched, database, name), n = touched->n;
-    merge->touched_too_much = name_set_bytes(touched) / 4 > sink->bytes_max; /* the delta takes more than that */
+    merge->touched_too_much = name_set_bytes(touched) / 4 > sink->bytes_max; /* the delta would be too large */
     if (label == NULL) {
         touched->at[key].is_marked = true;
     } else if (label->iov_len > 0 && !touched->at[key].is_marked &&
@@ -81,7 +81,7 @@ void crdt_delta_wrote(struct merge *merge, struct iovec label)
     touch(merge, merge->key.database, merge->key.name, &label);
 }
 
-/* --- Writing it down ---------------------------------------------------------------------------------------------- */
+/* --- Encoding ----------------------------------------------------------------------------------------------------- */
 
 static void header_write(struct buffer *to, const struct vector *before, const struct vector *needs,
                          const struct vector *after)
@@ -115,7 +115,8 @@ void crdt_delta_header_skip(struct reader *r)
     }
 }
 
-/* A move's contexts last while any region is partitioned. The others share them, and so can merge deltas. */
+/* A move's contexts can't be dropped while any region is partitioned. The connected regions all have these contexts, so
+ * a delta is also mergeable if they cover what each of its records needs. */
 bool crdt_delta_is_mergeable(const struct crdt_delta_header *header, struct reader records, const struct vector *vector,
                              const struct contexts *contexts)
 {

@@ -107,7 +107,7 @@ uint64_t merge_victim_bytes(const struct store *store, const struct store_victim
     uint8_t name[256];
     uint64_t bytes = 0;
     if (victim->name.iov_len >= sizeof name) {
-        return KEYSPACE_KEY_BYTES + victim->name.iov_len; /* at least; not worth a copy */
+        return KEYSPACE_KEY_BYTES + victim->name.iov_len; /* a lower bound; not worth allocating a copy of the name */
     }
     memcpy(name + 1, victim->name.iov_base, victim->name.iov_len);
     for (unsigned kind = HIDDEN_HEAD; kind <= HIDDEN_ELEMENTS; kind++) {
@@ -148,7 +148,7 @@ bool merge_key_is_valid(const struct store *store, const struct key *key)
     const unsigned type = key_type_exact(key);
     if (store->slots != NULL && (slots_key_is(store->slots, DATABASE_CELLS, name, STORE_SLOT_ARRIVING) ||
                                  slots_key_is(store->slots, DATABASE_CELLS, name, STORE_SLOT_AWAY))) {
-        return true; /* only a part may have arrived, and nothing reads it */
+        return true; /* the slot's keys may be incomplete, and nothing reads them */
     }
     if (name.iov_len == 0 || key_has_deadline(key) != (hidden_kind_of(name) == HIDDEN_EXPIRED_BODY)) {
         return false;

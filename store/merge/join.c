@@ -181,7 +181,7 @@ static void join_listed(struct join *j)
     struct value_change elements;
     struct iovec label, theirs;
     change_elements_begin(merge, &elements);
-    /* A label that comes twice is behind the others in the set. */
+    /* Skip a label that the record repeats: `listed` has each label once, in the record's order. */
     for (uint32_t i = 0; i < merge->listed.n && record_next(&r, &label, &theirs);) {
         struct body_value old;
         struct element_cursor at;
@@ -236,7 +236,7 @@ static void reconcile_string(struct join *j, uint64_t deadline_ms)
     }
     const struct iovec value = cell_show(head, KEYSPACE_STRING, &merge->text);
     const bool counts = (cell_kinds(head) & KINDS_LIVE) != KIND(VERSION_VALUE);
-    change_head_encode(merge); /* an assignment that has lost may still be in the body */
+    change_head_encode(merge); /* first: a losing assignment may borrow its bytes from the old body */
     body_set_string(merge, value, deadline_ms, counts ? STORE_EVENT_INCRBY : STORE_EVENT_SET);
     change_head_store(merge);
 }
@@ -367,7 +367,7 @@ static void join_head(struct join *j, struct iovec bytes)
             keep_value(j, &mine, merged_body(&merge->key), no_label);
         }
     }
-    /* Only a delete removes a deadline without writing another. */
+    /* Count a write that has survived a concurrent delete: only a delete leaves a head without a deadline version. */
     merge->conflicts[STORE_CONFLICT_UPDATE_WON] +=
         (kinds & KINDS_OF_KEY) == KIND(VERSION_LIFE) && (cell_kinds(&mine) & KINDS_OF_KEY) != KIND(VERSION_LIFE);
     merge->key.head = *joined;

@@ -29,7 +29,7 @@ uint64_t payload_checksum(struct iovec payload)
 
 /* --- Checks before anything changes ------------------------------------------------------------------------------- */
 
-/* All origins that the group knows, as a vector, and then those that a command names. */
+/* Collects the origins that the group knows and those that a payload names, to check that they fit into a vector. */
 struct origin_set {
     struct vector origins;
     const char *error;
@@ -49,7 +49,7 @@ static void origin_set_add(struct origin_set *census, const struct merge *merge,
     if (!vector_join(&census->origins, vector)) {
         census->error = CROWDED;
     } else if (vector_get(vector, merge->origin) > vector_get(&merge->vector, merge->origin)) {
-        census->error = GAP; /* the sender has sealed this group, or has seen writes that it has lost */
+        census->error = GAP; /* the sender has sealed this group, or has seen writes that this group has lost */
     }
 }
 
@@ -91,7 +91,7 @@ static const char *take_source(const struct merge *merge, struct reader *r, uint
     return !r->ok || *source == merge->origin ? MALFORMED : merge_is_retired(merge, *source) ? RETIRED : NULL;
 }
 
-/* --- Steps -------------------------------------------------------------------------------------------------------- */
+/* --- Deltas ------------------------------------------------------------------------------------------------------- */
 
 static const char *apply_delta(struct merge *merge, struct iovec step)
 {
@@ -196,8 +196,8 @@ static const char *apply_begin(struct merge *merge, struct reader *r)
 struct batch {
     uint64_t from, to; /* positions */
     struct vector seen, source;
-    struct contexts inherited; /* the source's */
-    struct contexts after;     /* this group's */
+    struct contexts inherited; /* the source's contexts */
+    struct contexts after;     /* this group's contexts after the batch */
 };
 
 /* Reads up to the records. NULL, or the error. */
@@ -300,7 +300,7 @@ static const char *apply_seal(struct merge *merge, struct reader *r)
 struct listed {
     unsigned database;
     struct iovec name;
-    uint64_t revision; /* of its head */
+    uint64_t revision; /* the revision of the key's head */
 };
 
 static bool listed_next(struct reader *r, struct listed *key)

@@ -74,7 +74,7 @@ static void refine_delex(struct rule *rule, const struct iovec *argv, unsigned a
     rule->flags |= argc > 2 ? ONE_WINNER : 0u;
 }
 
-/* Without REPLACE, the first of two copies wins. */
+/* Without the option REPLACE, only the first of two concurrent writes may succeed, so the command needs one winner. */
 static void read_replace(struct rule *rule, const struct iovec *argv, unsigned argc, unsigned i)
 {
     while (i < argc && !arg_is(argv[i], "REPLACE")) {
@@ -129,7 +129,7 @@ static void refine_zadd(struct rule *rule, const struct iovec *argv, unsigned ar
     }
     rule->first = i + rule->step - 1;
     if (rule->follow == FOLLOW_COUNT && i < argc && number_parse_double(argv[i], &by) && isinf(by)) {
-        rule->follow = FOLLOW_REFUSED; /* no later increment or marker could take it back */
+        rule->follow = FOLLOW_REFUSED; /* no later increment or reset could undo an infinite increment */
     }
 }
 
@@ -288,7 +288,7 @@ static const char *command_refusal(const struct merge *merge, struct store_reque
     }
     if (one.command == NULL || (one.command->flags & COMMAND_GUARD) != 0 ||
         !store_command_arity_ok(one.command, one.argc)) {
-        return NULL; /* it gets another error, or is the guard of a transaction */
+        return NULL; /* the command fails anyway, or is the guard of a transaction */
     }
     struct rule rule = rule_of(merge, &one);
     rule.flags &= ~waived;
@@ -352,7 +352,7 @@ const char *store_merge_regional_refusal(const struct store *store, const struct
 
 /* The size of the versions that one write adds to a cell, with the number that a counter's assignment then stores. */
 #define CELL_BYTES 96u
-/* An element of 2 bytes gets a cell of 15, and its name again. */
+/* How much a copied collection may grow by its cells: an element of 2 bytes gets a cell of 15, and its name again. */
 #define COPIED_TIMES 9u
 
 static void count_written_cb(void *ctx, struct iovec name, unsigned use)

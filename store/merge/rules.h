@@ -43,8 +43,8 @@ struct rule rule_of(const struct merge *merge, const struct store_request *reque
 /* The keys that a command writes. Most write one, which need not be looked up twice. */
 struct written {
     unsigned n;
-    struct iovec name; /* of the last */
-    unsigned rules;    /* of its prefix */
+    struct iovec name; /* the name of the last key */
+    unsigned rules;    /* the merge rules of that key's prefix */
 };
 /* Returns the error if a merge prefix does not allow the write, else NULL. */
 const char *rule_refusal(const struct merge *merge, const struct rule *rule, const struct store_request *request,

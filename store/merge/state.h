@@ -49,7 +49,7 @@ struct merge {
     struct buffer uses;
 
     /* Reusable scratch memory */
-    struct merged key;    /* the one that is being changed */
+    struct merged key;    /* the key that is being changed */
     struct cell cells[3]; /* mine, theirs, and their join */
     struct cell_text text, kept;
     struct buffer encoded, label, noted, edits, step;

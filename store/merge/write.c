@@ -11,7 +11,7 @@
 #include "store/merge/rules.h"
 #include "store/plant.h"
 
-/* APPEND and SETRANGE assign the whole string. A longer one travels once for all of an entry's edits. */
+/* APPEND and SETRANGE assign the whole string. Above this size, an entry's deltas are coalesced to send it once. */
 #define EDITED_BYTES_MAX 1024u
 
 /* The state of one write command, from before it runs until its cells have been updated. */
@@ -21,9 +21,9 @@ struct write {
     struct rule rule;
     struct written written;
     unsigned database; /* of the keys that it writes */
-    uint64_t revision; /* before it */
-    bool has_changed;  /* any key */
-    int64_t by;        /* of a bounded counter */
+    uint64_t revision; /* the store's revision before the command */
+    bool has_changed;  /* the command has changed some key */
+    int64_t by;        /* the signed increment, if the key is a bounded counter */
 };
 
 static const struct iovec no_label;
@@ -38,7 +38,7 @@ void merge_note_removed(struct store *store, struct iovec name)
 void merge_note_range(struct store *store, const struct value *value, uint64_t rank, uint64_t n)
 {
     struct cursor cursor;
-    /* If all elements are removed, so is the key. */
+    /* If all elements are removed, none is noted: the whole key is removed. */
     for (bool more = n < value->count && value_at(value, rank, &cursor); more && n-- > 0; more = cursor_next(&cursor)) {
         merge_note_removed(store, body_element_name(value->type->type, cursor.element));
         (void)keyspace_should_continue(store, KEYSPACE_WORK_ELEMENT);
@@ -51,7 +51,7 @@ static bool needs_old_values(const struct rule *rule)
            (rule->follow == FOLLOW_PUT && rule->type == KEYSPACE_ZSET && (rule->flags & RULE_CONDITIONAL) != 0);
 }
 
-/* An absent value is noted as empty. Neither that nor a long one is a number, so the command fails on those. */
+/* Saves the value before an increment. A value that is absent, or too long to be a number, is saved as empty. */
 static void note_old_value(const struct write *w, const struct key *body, struct iovec element)
 {
     struct body_value old;
@@ -81,10 +81,10 @@ struct following {
     enum follow follow;
     struct value_change elements;
     struct reader noted;
-    bool has_written; /* a value */
+    bool has_written; /* some element has been given a value */
 };
 
-/* False: the cell stays as it is. */
+/* Records the write in one element's cell. False: the cell is unchanged. */
 static bool follow_cell(struct following *f, struct cell *cell, struct iovec element)
 {
     struct merge *merge = f->write->merge;
@@ -339,7 +339,7 @@ static const char *bounded_refusal(struct write *w)
         escrow_refusal(w->merge, merged_is_hidden(key) ? &(struct cell){0} : &key->head, w->by, &has_demand);
     if (has_demand) {
         crdt_delta_wrote(w->merge, no_label);
-        (void)change_tidy(w->merge, &key->head, no_label); /* an older demand may need what the group has */
+        (void)change_tidy(w->merge, &key->head, no_label); /* may transfer units to a region with an older demand */
         change_head(w->merge);
         database_select(call->store, w->database);
     }
@@ -378,7 +378,7 @@ void merge_execute(struct store_call *call)
                       .rule = {.follow = FOLLOW_NOTHING},
                       .database = selected,
                       .revision = store->revision};
-    /* A command that is wrapped in a guard passes through here again by itself. */
+    /* A guard such as IDMP is only checked here; the command that it wraps enters this function again. */
     const char *error =
         (call->command->flags & COMMAND_GUARD) != 0 ? rules_refusal(w.merge, &request) : prepare(&w, &request);
     if (error != NULL) {

@@ -55,7 +55,7 @@ static const char *put_whole(struct store *store, const struct batch_record *r, 
         .type = (enum keyspace_type)r->type, .deadline_ms = r->deadline_ms, .pieces = &r->body, .n = 1};
 
     if (r->type == KEYSPACE_STRING) {
-        value.large = chunks_type(store, r->body.iov_len) != KEYSPACE_STRING; /* one bit, for both */
+        value.large = chunks_type(store, r->body.iov_len) != KEYSPACE_STRING; /* that bit also marks chunked strings */
     } else if (r->type == KEY_COMPRESSED && store->level >= STORE_LEVEL_COMPRESSION) {
         if (store->merge != NULL || !compressed_is_valid(r->body)) {
             return "a compressed string is not valid";
@@ -73,7 +73,7 @@ static const char *put_whole(struct store *store, const struct batch_record *r, 
         return "an element lacks the deadline that its value tells of";
     }
     if (key != NULL && keyspace_is_dead(store, key)) {
-        remove_if_any(store, key); /* it must not count as expired */
+        remove_if_any(store, key); /* explicitly, so that the key does not count as expired */
     }
     put_new(store, r->name, &value, EVENT);
     return NULL;

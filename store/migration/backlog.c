@@ -29,7 +29,7 @@ void backlog_fini(struct backlog *backlog)
 
 static struct tracked **bucket_of(const struct backlog *backlog, uint64_t hash)
 {
-    return &backlog->buckets[(hash >> 32) & (backlog->n_buckets - 1)]; /* the walk goes by the low bits */
+    return &backlog->buckets[(hash >> 32) & (backlog->n_buckets - 1)]; /* the table scan orders keys by the low bits */
 }
 
 static void link_in(struct backlog *backlog, struct tracked *tracked)

@@ -29,10 +29,10 @@
 #define CHUNK_BYTES_MAX ((size_t)128 * 1024)
 /* No progress is tracked for values below this size: a change sends them again in full. */
 #define REMEMBERED_BYTES_MIN ((uint64_t)32 * 1024)
-/* The walk leaves every other step to a longer backlog, and all steps to more large values that it has met. */
+/* Above this backlog, the walk yields every other step to it. With UNWALKED_MAX large values unsent, the walk waits. */
 #define BACKLOG_BYTES_SHORT ((uint64_t)1024 * 1024)
 #define UNWALKED_MAX 64u
-/* Fewer changes of a large value are left to the backlog. */
+/* If fewer bytes of a large value changed during a pass, they go to the backlog instead of another pass. */
 #define PASS_BYTES_MIN ((uint64_t)128 * 1024)
 /* The target enlarges its table for so many keys or more. */
 #define RESERVE_KEYS_MIN 1024u
@@ -42,7 +42,7 @@ struct store_migration {
     struct store *store;
     struct slot_set slots;
     uint64_t epoch;                 /* of the move */
-    struct migration_choice choice; /* in place of these two, if it has `wants` */
+    struct migration_choice choice; /* replaces `slots` and `epoch` if its `wants` is set */
     bool is_broken, is_sealed;
     /* Scripts */
     bool has_scripts; /* all were encoded */
@@ -50,7 +50,7 @@ struct store_migration {
     char last_script[SCRIPT_SHA_BYTES];
     /* Indexes */
     uint64_t indexes_digest;
-    unsigned indexes_left; /* records */
+    unsigned indexes_left; /* index definitions that are still to be encoded */
     /* The walk */
     uint64_t position;   /* a database, above a cursor in it. Keys below have been walked */
     uint64_t n_unwalked; /* tracked keys with unwalked_bytes */
@@ -376,7 +376,7 @@ static bool script_is_unsent(const struct store_migration *m, unsigned i)
            memcmp(script.name.iov_base, m->last_script, SCRIPT_SHA_BYTES) > 0;
 }
 
-/* Texts are in the order of their names, and those before the next one may have gone since the last step. */
+/* Encodes the next loaded scripts, in the order of their names. Removals since the last step may have shifted them. */
 static void scripts_step(struct store_migration *m)
 {
     struct batch_record record = record_of(BATCH_SCRIPT, 0, (struct iovec){0});

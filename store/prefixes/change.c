@@ -18,7 +18,7 @@
 
 /* From this feature level on, a shard takes merge prefixes. */
 #define SHARDED_MERGE_LEVEL 9u
-/* From this one on, `follow` keeps the revisions of received prefixes. */
+/* From this feature level on, `follow` keeps the revisions of received prefixes. */
 #define KEPT_REVISIONS_LEVEL 9u
 
 /* --- What a change depends on ------------------------------------------------------------------------------------- */
@@ -122,7 +122,8 @@ static bool has_keys(struct store *store, struct iovec prefix)
     return search.found;
 }
 
-/* With shards, only a conversion moves idempotency records: the other group may have their slots in another shard. */
+/* True if the prefix has idempotency records. With shards, only a conversion can move these: the other group may have
+ * their slots in another shard. */
 static bool has_idmp_records(struct store *store, struct iovec prefix)
 {
     struct search search = {.prefixes = &store->prefixes, .prefix = prefix};
@@ -181,7 +182,7 @@ static bool check_row(struct store_call *call, const struct store_prefix *row)
     return true;
 }
 
-/* Without a group the prefix belongs to this one. */
+/* The row for the arguments PREFIX GROUP. An empty GROUP means this group. */
 static struct store_prefix row_of_pair(const struct iovec *pair)
 {
     const bool here = pair[1].iov_len == 0;
@@ -284,7 +285,7 @@ static void reopen(struct store_call *call)
     }
 }
 
-/* Replies the error if there are keys, unless the frozen row names the group that has got them. */
+/* Refuses the command if the prefix has keys, unless the frozen row names the group that they were copied to. */
 static bool check_empty(struct store_call *call, const struct store_prefix *frozen)
 {
     const struct iovec prefix = frozen->prefix;
@@ -327,7 +328,7 @@ static void give(struct store_call *call)
     }
 }
 
-/* The revision before the pairs, if there is one: else 0. */
+/* Reads the optional revision before the pairs of prefix and group. It is 0 if omitted. */
 static bool read_given(struct store_call *call, uint64_t *revision)
 {
     *revision = 0;
@@ -362,7 +363,7 @@ static void open_after(struct store_call *call, uint64_t revision, uint64_t toke
     put(call, &row);
     for (unsigned i = pairs; i < call->argc; i += 2) {
         struct store_prefix part = row_of_pair(call->argv + i);
-        if (!prefixes_find(&call->store->prefixes, part.prefix, &known)) { /* this group knows best of its own rows */
+        if (!prefixes_find(&call->store->prefixes, part.prefix, &known)) { /* never overwrite an existing row */
             part.revision = row.revision;
             part.state = rules.iov_len > 0 && store_merge_rules_of(part.group) != 0 ? STORE_PREFIX_OPEN : part.state;
             prefixes_put(&call->store->prefixes, &part);
@@ -379,7 +380,7 @@ static void open_prefix(struct store_call *call)
     }
 }
 
-/* Also `merge`, which has the rules before the pairs. */
+/* Also handles the subcommand `merge`, which has the merge rules before the pairs. */
 static void receive(struct store_call *call)
 {
     const bool merges = arg_is(call->argv[1], "merge");
@@ -394,7 +395,7 @@ static void receive(struct store_call *call)
     open_after(call, revision, token, merges ? call->argv[PAIRS + 2] : (struct iovec){0}, PAIRS + 2 + merges);
 }
 
-/* Takes back a prefix whose keys nobody has: its leader knows that the cluster lacks the group that it was given to. */
+/* Takes back a prefix that was assigned to a group which, as the leader has checked, is not in the cluster. */
 static void take(struct store_call *call)
 {
     struct store_prefix row;
@@ -409,7 +410,7 @@ static void take(struct store_call *call)
     reply_ok(call);
 }
 
-/* Prefixes of which there are keys stay here. */
+/* Creates the initial table. A prefix that already has keys in this group is not assigned to another. */
 static void first(struct store_call *call)
 {
     struct store *store = call->store;
@@ -458,7 +459,7 @@ static void copy(struct store_call *call)
     reply_ok(call);
 }
 
-/* The cluster began with this group alone, which has keys or slots by now. */
+/* Gives this group all prefixes, unless it has a table. For a cluster that began with this group alone. */
 static void all(struct store_call *call)
 {
     if (call->store->prefixes.n == 0) {
@@ -548,7 +549,7 @@ static void follow(struct store_call *call)
     reply_ok(call);
 }
 
-/* A new cluster was made from the dataset of one group. */
+/* Drops the table of prefixes. For a new cluster that was made from the dataset of one group. */
 static void only(struct store_call *call)
 {
     if (call->store->settings.n_markers > 0 && call->store->merge == NULL) {
@@ -566,7 +567,7 @@ void cmd_prefix(struct store_call *call)
         const char *word;
         unsigned argc_min, argc_max;
         void (*run)(struct store_call *call);
-        enum shard_kind shard; /* which may do it, too */
+        enum shard_kind shard; /* the kind of shard that may also run this subcommand */
     } changes[] = {
         {"freeze", 4, 5, freeze, FIRST_SHARD},
         {"reopen", 4, 4, reopen, FIRST_SHARD},

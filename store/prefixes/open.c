@@ -12,7 +12,7 @@ static bool is_same(struct iovec a, struct iovec b)
     return a.iov_len == b.iov_len && prefix_begins(a, b);
 }
 
-/* A merge prefix is given to all merge groups. */
+/* True if the row assigns its prefix to the group `name`. A merge prefix counts as assigned to all merge groups. */
 static bool is_given_to(const struct store_prefix *row, struct iovec name)
 {
     const bool merges = name.iov_len > 0 && ((const char *)name.iov_base)[name.iov_len - 1] == STORE_MERGE_MARK;

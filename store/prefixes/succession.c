@@ -15,10 +15,10 @@
 #include "store/slots.h"
 
 #define LIFT (UINT64_C(1) << 32)
-#define KEPT (UINT64_C(1) << 46)               /* for later changes: the clock counts only until the year 2070 */
+#define KEPT (UINT64_C(1) << 46)               /* revisions reserved for later: the clock counts only until 2070 */
 #define CLOCK_BEGIN_MS UINT64_C(1577836800000) /* 2020 */
 #define REVISIONS_PER_MS 128u
-#define SKEW_MS 1000u /* between the host that has made a group and its leader */
+#define SKEW_MS 1000u /* allowed clock skew between the host that has made a group and its leader */
 /* When the revision was last lifted. Not the store's time: a wrong clock of a tool's host must not expire keys. */
 #define LIFTED_SETTING "lifted-ms"
 
@@ -27,7 +27,8 @@ static bool follows_first_shard(const struct store *store)
     return store_is_sharded(store) && store_shard(store) != 0 && store->prefixes.n > 0;
 }
 
-/* A secondary shard's rows keep the first shard's revision: by its own, all later tables could seem outdated. */
+/* Adds or replaces a row. In a secondary shard the row keeps the first shard's revision: with the shard's own revision,
+ * all later tables could seem outdated. */
 static bool put(struct store *store, struct store_prefix row)
 {
     struct store_prefix known;
@@ -77,7 +78,7 @@ struct search {
     const struct key *found;
 };
 
-/* A complete copy stays: the giver may have given the prefix away, and dropped its own keys. */
+/* Finds a key of another group's prefix. A complete copy is spared: the giving group may have dropped its own keys. */
 static void search_key(void *ctx, struct key *key)
 {
     struct search *search = ctx;
@@ -88,7 +89,7 @@ static void search_key(void *ctx, struct key *key)
     }
 }
 
-/* Also hidden keys: in a store that recovers, all are. */
+/* Deletes and counts the keys that search_key finds. Includes hidden keys: during a recovery, all keys are hidden. */
 static uint64_t drop_in_database(struct store *store)
 {
     uint64_t cursor = 0, n = 0;

@@ -75,7 +75,7 @@ struct iovec analyzer_trim(struct iovec text)
     return term_span(at, len);
 }
 
-/* The code point at `*offset`, which moves on. A byte that is not UTF-8 gives its negative. */
+/* Decodes the code point at `*offset`, and advances that. An invalid byte is returned as its negative value. */
 static int32_t next_code_point(struct iovec text, size_t *offset)
 {
     const uint8_t *at = (const uint8_t *)text.iov_base + *offset;

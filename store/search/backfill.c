@@ -16,7 +16,7 @@ void store_search_set_limit(struct store *store, uint64_t bytes)
     search_free_graphs_for(store, 0);
 }
 
-/* An index that is built again may have been above the limit before, by the writes in flight. */
+/* An index that is rebuilt may exceed the limit a little: writes in flight may have taken it that far before. */
 static bool has_free_memory(const struct store *store, const struct search_index *index, uint64_t bytes)
 {
     const uint64_t limit = store->search_limit_bytes;
@@ -35,7 +35,7 @@ uint64_t store_search_unbuilt_bytes(const struct store *store)
     for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
         const struct search_index *index = store->search->indexes[i];
         if (index->state == SEARCH_BUILDING && !index->is_new && index->cursor > 0) {
-            const double margin = 2 + 32.0 / (1 + (double)index->content.names.count); /* for a small sample */
+            const double margin = 2 + 32.0 / (1 + (double)index->content.names.count); /* wider for small samples */
             bytes += margin * (double)search_index_charged_bytes(index) * (1 / search_backfill_progress(index) - 1);
         }
     }

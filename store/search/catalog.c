@@ -241,7 +241,7 @@ static void update(struct store *store, struct search_index *index, struct iovec
         !search_index_postpone(index, name, search_arrival(store))) {
         const uint64_t charged = search_index_charged_bytes(index);
         const uint64_t work = search_index_update(index, name, key, store->time_ms);
-        if (search_index_charged_bytes(index) > charged) { /* an index can't reuse what keys have freed */
+        if (search_index_charged_bytes(index) > charged) { /* the index can't reuse memory that keys have freed */
             (void)memory_give_back(store->memory, 2 * (search_index_charged_bytes(index) - charged));
         }
         store->work += work;
@@ -258,7 +258,7 @@ void search_key_will_change(struct store *store, const struct key *key)
 
 void search_key_changed(struct store *store, struct iovec name, const struct key *key, enum store_event event)
 {
-    /* One entry may reclaim a thousand documents, and all clients would wait for their postings. */
+    /* One entry may reclaim a thousand expired documents. Removing their postings at once would stall all clients. */
     const bool is_reclaimed = store->running == NULL && (event == STORE_EVENT_EXPIRED || event == STORE_EVENT_HEXPIRED);
 
     search_free_graphs_for(store, 0);

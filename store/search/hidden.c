@@ -68,7 +68,8 @@ bool search_meets_copy(const struct store *store, const struct store_index *inde
     return meets;
 }
 
-/* Within a prefix that is away, the rows may be outdated: its new owner decides about its parts. */
+/* True if this group has assigned the row's prefix to another. Rows within such a prefix don't count: they may be
+ * outdated, since the new owner decides about them. */
 static bool is_gift(const struct store *store, const struct store_prefix *row)
 {
     struct store_prefix outer;

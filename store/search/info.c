@@ -10,7 +10,7 @@ enum sum { SUM_DOCUMENTS, SUM_FAILED, SUM_POSTINGS, SUM_BYTES, SUM_BUILDING, SUM
 #define PROGRESS_WHOLE 1000000
 #define MEBIBYTE (UINT64_C(1) << 20)
 
-/* While the count pauses, a backfill may change the index. */
+/* Counting hidden documents may pause, and a backfill may change the index meanwhile, so `hidden` may exceed `all`. */
 static uint64_t count_visible(struct store *store, const struct search_index_data *c, bool have_failed)
 {
     const uint64_t hidden = search_count_hidden(store, c, have_failed);

@@ -4,7 +4,7 @@
 #include "store/search/pending.h"
 
 #define KEPT_IDS 1024u
-/* A block above this part of the limit may not fit until the dropped graphs are freed. */
+/* An allocation above 1/URGENT_PART of the limit may not fit until dropped graphs are freed, so they go at once. */
 #define URGENT_PART 16u
 
 void store_search_set_spawn(struct store *store, store_search_spawn *spawn)

@@ -13,7 +13,7 @@
 
 #define RUNNING_MAX 16u
 #define RESULTS_MAX 64u
-/* Beyond these, requests wait without a query. */
+/* With this many queries queued, further requests wait without getting one. */
 #define QUEUED_MAX 1024u
 #define BEGUN_PER_STEP_MAX 4u
 #define UPDATES_PER_SLICE 16u
@@ -24,8 +24,8 @@
 #define REVISIONS_MAX 4u
 /* Rows beyond the wanted ones, which take the place of those that change. */
 #define SPARE_ROWS 32u
-#define TICKS_UNTAKEN 40u /* a request does not renew its query while it waits for a leader or a lock */
-#define TICKS_TAKEN 2u    /* equal requests that have waited with the first one come meanwhile */
+#define TICKS_UNTAKEN 40u /* lifetime of an unused query; its request may be waiting for a leader or a lock */
+#define TICKS_TAKEN 2u    /* lifetime after the first use, for equal requests that have waited too */
 #define NO_VIEW UINT64_MAX
 
 /* A query that ends in its first slice is BRIEF: after any change it is cheaper to run again. One that is QUEUED
@@ -137,7 +137,7 @@ static bool is_valid(const struct pending *p)
            (p->state != BRIEF || p->watch.n_changes == 0);
 }
 
-/* The budget is not renewed, so that the query ends at last. */
+/* Restarts the query with more spare rows. Its budget is not renewed, so it can't restart for ever. */
 static void start_over(struct pending *p)
 {
     struct store *store = p->query.store;

@@ -17,7 +17,7 @@ static bool note_deadline(struct search_source *s, uint64_t deadline_ms)
     return deadline_ms > s->time_ms;
 }
 
-/* The hash exists at least as long as this field does. */
+/* True if the hash has an unexpired field. Records that field's deadline: the hash exists at least until then. */
 static bool find_live_field(struct search_source *s)
 {
     struct cursor cursor;

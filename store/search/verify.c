@@ -97,7 +97,7 @@ static bool check_postings(struct search_index *index)
     return true;
 }
 
-/* Each document has its postings, so a word has no others if their number is right. */
+/* Checks some words' lists. Each document's postings are checked elsewhere, so a correct count rules out extra ones. */
 static bool check_words(struct search_catalog *catalog, struct search_index *index)
 {
     const struct dictionary *d = &index->content.texts.dictionary;

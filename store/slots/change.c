@@ -78,7 +78,7 @@ static bool is_other_shard(const struct slots *slots, uint64_t shard)
     return shard < STORE_SHARDS_MAX && shard != slots->shard;
 }
 
-/* True while a prefix is frozen: it was found empty only in the slots that the shard has now. */
+/* True while a prefix is frozen. No slot may move then: the prefix was found empty only in the current slots. */
 static bool gives_prefix(const struct store *store)
 {
     return prefixes_have_frozen(&store->prefixes) && !STORE_PLANT(STORE_PLANT_PREFIX_FROZEN_MOVES);
@@ -124,7 +124,7 @@ static const char *become(struct change *c, unsigned shard)
     if (shard == 0) {
         assign(slots, NULL, 0, 1);
         slots->is_counting = true;
-        slots_count_step(c->store, slots); /* enough for a small store */
+        slots_count_step(c->store, slots); /* one step counts all keys of a small store */
     }
     slots_attach(c->store, slots);
     const struct store_slots_effect joined = {.kind = STORE_SLOTS_JOINED, .move.time_ms = c->store->time_ms};
@@ -300,7 +300,7 @@ static const char *freeze(struct change *c)
         return "ERR the deadline of the freeze has passed, or is out of range";
     }
     if (c->slots->prepared.flushes) {
-        return LOCKED; /* a flush aborts a move, and can't wait for one once it is prepared */
+        return LOCKED; /* a flush is prepared; it would have to abort the move, and can't wait for it */
     }
     move->stage = STORE_MOVE_FROZEN;
     move->until_ms = c->numbers[1];
@@ -329,7 +329,7 @@ static const char *give(struct change *c)
         return LOCKED;
     }
     if (store->revision >= SLOTS_REVISION_MAX || store->tokens.last > SLOTS_TOKEN_MAX) {
-        return "ERR revisions or tokens are too high for another shard"; /* it would refuse `open` for ever */
+        return "ERR revisions or tokens are too high for another shard"; /* the target would never accept `open` */
     }
     if (store->tokens.n_fills > 0 && !STORE_PLANT(STORE_PLANT_MOVE_KEEPS_FILLS)) {
         fills_end_all(&store->tokens);
@@ -464,7 +464,7 @@ static const char *ready(struct change *c)
         return "ERR the checksums of source and target differ";
     }
     if (c->slots->prepared.flushes) {
-        return LOCKED; /* it would remove the keys that have arrived */
+        return LOCKED; /* the prepared flush would remove the keys that have arrived */
     }
     const char *error = handover_arrive(c->store, c->call->argc > 6 ? c->call->argv[6] : (struct iovec){0});
     if (error != NULL) {
@@ -508,7 +508,7 @@ static const char *open_slots(struct change *c)
     end_at_target(store);
     c->slots->announced = NULL;
     if (!STORE_PLANT(STORE_PLANT_MOVE_FORGETS_REMOVALS)) {
-        removals_add_all(&store->removals, store->revision); /* those at the source are not known here */
+        removals_add_all(&store->removals, store->revision); /* which keys the source removed is unknown here */
     }
     slots_unpark(store);
     return NULL;
@@ -564,7 +564,7 @@ enum needs {
     NEEDS_NOTHING,
     NEEDS_ANY_TABLE,
     NEEDS_RECOVERY, /* any table, and STORE_LEVEL_RECOVERY */
-    NEEDS_TABLE,    /* of a store that does not recover */
+    NEEDS_TABLE,    /* a table, in a store that is not recovering */
     NEEDS_SOURCE    /* such a table, and SOURCE EPOCH as the first numbers */
 };
 

@@ -59,7 +59,7 @@ size_t slots_encode(uint8_t *to, const struct slots *slots)
     return (size_t)(at - to);
 }
 
-/* With the text after them. */
+/* Decodes the runs of slots, and then the prefixes that stay together. */
 static bool runs_decode(const uint8_t *from, size_t len, struct slots *slots)
 {
     unsigned slot = 0;

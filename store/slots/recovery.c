@@ -16,7 +16,7 @@
 #define GOAL_SETTING "balance-goal"
 
 enum { BALLOT, EPOCH, REVISION, TOKEN, MOVE };
-enum { ARG_OWNERS = 6, ARG_COMMITTED }; /* of `resume` */
+enum { ARG_OWNERS = 6, ARG_COMMITTED }; /* argument positions of the subcommand `resume` */
 
 bool store_is_recovering(const struct store *store)
 {
@@ -25,8 +25,8 @@ bool store_is_recovering(const struct store *store)
 
 /* --- Before the group exists -------------------------------------------------------------------------------------- */
 
-/* Versions are revisions of the first shard. So the other shards' copies that are newer than this store have higher
- * ones. If the settings are full, the version is 0, and any copy counts as newer. */
+/* Sets the version of the state that all shards share to this store's revision. Versions are revisions of the first
+ * shard, so newer copies in other shards have higher ones. If the settings are full, any copy counts as newer. */
 static void date_shared_state(struct store *store)
 {
     char text[24];
@@ -77,10 +77,10 @@ void store_recovery_begin(struct store *store, unsigned shard)
     slots_count_rest(store, slots);
     if (shard == 0 && !slots->is_recovering && is_first_group(store)) {
         date_shared_state(store);
-        settings_remove(&store->settings, arg_of(GOAL_SETTING)); /* it may have been reached, and undone */
+        settings_remove(&store->settings, arg_of(GOAL_SETTING)); /* the goal may have been reached, and undone since */
     }
     if (slots->move.stage == STORE_MOVE_FROZEN) {
-        slots->move.stage = STORE_MOVE_SENDING; /* its deadline must not abort it: the slots may have been given */
+        slots->move.stage = STORE_MOVE_SENDING; /* a freeze would time out, but the slots may have been given */
     } else if (slots->move.stage == STORE_MOVE_EXPECTED || slots->move.stage == STORE_MOVE_ABORTED) {
         slots->move = (struct store_move){.stage = STORE_MOVE_NONE};
     }
@@ -99,7 +99,7 @@ void store_recovery_widen(struct store *store, const struct store *of, const str
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
         if (slot_set_has(added, slot)) {
             slots->owners[slot] = (uint8_t)slots->shard;
-            slots->epochs[slot] = 1; /* it yields to all that other shards know */
+            slots->epochs[slot] = 1; /* the lowest epoch, so that any other shard's claim wins */
         }
     }
     slots->prepared.ids = of->slots->prepared.ids;
@@ -153,7 +153,8 @@ static const char *check_round(const struct change *c)
     return c->numbers[BALLOT] == c->slots->ballot ? NULL : "TRYAGAIN a later attempt to recover has fenced the shard";
 }
 
-/* All shards keep the counters. So a shard that is lost again, and begins with the same copy, exceeds them. */
+/* Ends a round of recovery. Every shard stores the raised epoch, revision and token. So if a shard is lost again and
+ * restarts from the same copy, its counters still exceed these. */
 static const char *end_round(struct change *c, bool opens)
 {
     struct slots *slots = c->slots;
@@ -165,7 +166,7 @@ static const char *end_round(struct change *c, bool opens)
     slots_raise(c->store, c->numbers[REVISION], c->numbers[TOKEN]);
     slots_commit(c->store);
     if (opens) {
-        removals_add_all(&c->store->removals, c->store->revision); /* those of the lost shard are not known */
+        removals_add_all(&c->store->removals, c->store->revision); /* the lost shard's removals are unknown */
         slots_unpark(c->store);
     }
     return NULL;

@@ -78,7 +78,7 @@ static void hear_owner(struct store_recovery_plan *v, const struct slots *from, 
     const bool is_served = slot_set_has(&v->served, slot);
 
     if (from->is_recovering && lives(v, owner)) {
-        return; /* that shard knows better, and an old copy may mean an earlier one with its number */
+        return; /* a living owner reports for itself; an old copy may mean an earlier shard with that number */
     }
     if (serves == is_served ? epoch > v->table.epochs[slot] : serves) {
         v->table.owners[slot] = (uint8_t)owner;

@@ -70,7 +70,7 @@ static uint64_t table_digest(const struct slots *slots)
         memory_exhausted(SLOTS_BYTES_MAX);
     }
     const size_t len = slots_encode(bytes, slots);
-    const uint64_t digest = XXH3_64bits(bytes, len - sizeof slots->move.batches); /* which comes last */
+    const uint64_t digest = XXH3_64bits(bytes, len - sizeof slots->move.batches); /* omits the last field, `batches` */
     free(bytes);
     return digest;
 }
@@ -90,7 +90,7 @@ static unsigned move_run_end(const struct slots *slots, unsigned slot, unsigned 
 void slots_refresh(struct store *store)
 {
     struct slots *slots = store->slots;
-    uint64_t own_epochs = slots->is_recovering; /* slots that left and came back have changed, too */
+    uint64_t own_epochs = slots->is_recovering; /* epochs reveal slots that left and came back */
 
     slots->run_starts = slots->served = (struct slot_set){{0}};
     for (unsigned slot = 0, run_end = 0, end; slot < KEY_SLOTS; slot = end) {

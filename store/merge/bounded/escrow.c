@@ -70,7 +70,7 @@ static struct version *demand_of(const struct cell *head, uint32_t origin)
     return NULL;
 }
 
-/* Only the origin of a demand can know its age. */
+/* True if the demand was written at least `ms` ago. Valid only for this group's own demand: clocks differ. */
 static bool is_older(const struct merge *merge, const struct version *demand, uint64_t ms)
 {
     return (demand->dot.timestamp >> STORE_MERGE_TIMESTAMP_SHIFT) + ms <= merge->store->time_ms;
@@ -89,7 +89,7 @@ static const struct version *own_demand(const struct merge *merge, const struct 
     return v != NULL && !is_ended_demand(merge, v) ? v : NULL;
 }
 
-/* A group has one demand for all its clients: the largest one that can be met. */
+/* True if a request for `units` must rewrite the group's demand. All clients share one: the largest that can be met. */
 static bool changes_demand(const struct merge *merge, const struct cell *head, int128 units)
 {
     const struct version *old = own_demand(merge, head);
@@ -102,8 +102,8 @@ static bool changes_demand(const struct merge *merge, const struct cell *head, i
                            : asked > reachable;
 }
 
-/* The beginning is a timestamp without its counter. A script's overlay has other counters than its entry will have, and
- * must come to the same plan. */
+/* Writes the group's demand for `units`. Its start time omits the timestamp's counter: a script's speculation has other
+ * counters than its log entry will have, and both must compute the same rebalancing plan. */
 static void demand(struct merge *merge, struct cell *head, int128 units)
 {
     const struct version *old = demand_of(head, merge->origin);
@@ -155,7 +155,7 @@ void escrow_add(struct merge *merge, struct cell *head, int64_t by)
     lots_begin(head, crdt_delta_dot(merge), int128_add(units_of(head, merge->origin), by), merge->store->level);
 }
 
-/* --- Heirs -------------------------------------------------------------------------------------------------------- */
+/* --- Shares of lost origins --------------------------------------------------------------------------------------- */
 
 enum fate { FATE_STAYS, FATE_FROZEN, FATE_INHERITED, FATE_ENDS };
 
@@ -195,7 +195,7 @@ bool escrow_inherit(struct merge *merge, struct cell *head)
     bool has_changed = false;
     for (unsigned i = head->n; i-- > 0;) {
         const enum fate fate = fate_of(merge, &head->at[i]);
-        if (goes(fate)) { /* a write-off leaves an empty share: the key stays */
+        if (goes(fate)) { /* written-off units leave an empty share, so that the key still exists */
             lots_take(head, crdt_delta_dot(merge), i, fate == FATE_INHERITED ? head->at[i].amount.integer : 0);
             has_changed = true;
             i = head->n;

@@ -22,7 +22,7 @@ static void sort(struct escrow_region *regions, unsigned n)
     }
 }
 
-/* Grants demands, and returns the units left. One that can't be met gets nothing, so as not to starve smaller ones. */
+/* Grants demands, and returns the units left. A demand that can't be met is skipped, so that smaller ones are met. */
 static uint64_t grant(struct escrow_region *regions, unsigned n)
 {
     uint64_t rest = 0;

@@ -34,7 +34,7 @@ static bool has_lot(const struct cell *head, uint64_t lot)
     return false;
 }
 
-/* Units of a lot only come from other units of it. So once a group sees none, no region has any. */
+/* Drops the anchors of empty lots. A lot never gains units, so if this group sees none of them, no region has any. */
 static void drop_unused_anchors(struct cell *head)
 {
     for (unsigned i = head->n; i-- > 0;) {
@@ -110,7 +110,7 @@ void lots_fold(struct cell *head, struct dot dot)
         if (v.kind != VERSION_SHARE || v.dot.timestamp != dot.timestamp || v.number != lot) {
             cell_remove(head, i);
             add(head, dot, 0, lot, v.amount.integer);
-            i = head->n; /* the others have moved */
+            i = head->n; /* restart the loop: the versions have moved */
         }
     }
     drop_unused_anchors(head);
@@ -130,7 +130,7 @@ static struct version *smallest_of(struct cell *head, uint32_t owner)
     return smallest;
 }
 
-/* Small lots go first, so that few remain. */
+/* Transfers from the smallest lots first, so that few lots remain. */
 void lots_give(struct cell *head, struct dot dot, uint32_t to, int128 units)
 {
     lots_fold(head, dot);

@@ -79,7 +79,7 @@ static int128 integer_read(struct reader *r)
     return 0;
 }
 
-/* Processors differ in how a `long double` lies in memory. */
+/* Encodes the number in a portable form, since processors differ in the layout of a `long double`. */
 static void real_write(struct buffer *to, long double real)
 {
     int exponent;
@@ -128,7 +128,7 @@ void cell_encode(const struct cell *cell, struct buffer *to)
     }
 }
 
-/* `previous` is NULL for the first one. */
+/* Decodes one version. `previous` is the version before it in the cell, or NULL. */
 static void version_read(struct reader *r, struct version *v, const struct version *previous)
 {
     const uint64_t first = take_fixed(r, 1);
@@ -221,7 +221,7 @@ bool cell_clear(struct cell *cell, unsigned kinds, struct dot dot)
             struct version *marker = cell_put(cell, dot, VERSION_MARKER, removed.dot.origin);
             marker->number = removed.dot.timestamp;
             marker->amount = removed.amount;
-            i = cell->n; /* the others have moved */
+            i = cell->n; /* restart the loop: the versions have moved */
         }
     }
     return has_changed;
@@ -267,7 +267,7 @@ static const struct version *newest_marker(const struct cell *cell, uint32_t abo
 const struct version *cell_marker_of(const struct cell *cell, const struct version *total)
 {
     const struct version *marker = newest_marker(cell, total->dot.origin);
-    /* Otherwise the origin has begun another total since. */
+    /* A marker from before the total's first increment belongs to an earlier total, and does not apply. */
     return marker != NULL && total->dot.timestamp <= marker->number + total->number ? marker : NULL;
 }
 
@@ -285,7 +285,7 @@ static bool marker_is_needed(const struct cell *cell, const struct version *mark
     if (STORE_PLANT(STORE_PLANT_MERGE_MARKER_EARLY) && marker->dot.origin != own) {
         return false;
     }
-    /* Only its origin knows that the total has not grown meanwhile. */
+    /* The removed total may have grown at its origin. Only that origin can rule this out, unless it is sealed. */
     return marker->about != own && vector_get(vector, marker->about) != STORE_MERGE_SEALED;
 }
 

@@ -273,7 +273,7 @@ static uint64_t first_timestamp(const struct version *total)
     return total->dot.timestamp - total->number;
 }
 
-/* The total, or what it has grown to. NULL: the cell has neither. */
+/* Finds `total` in the cell, perhaps with later increments added. NULL: the cell does not have it. */
 static const struct version *find_total(const struct cell *cell, const struct version *total)
 {
     for (unsigned i = 0; i < cell->n; i++) {

@@ -68,7 +68,7 @@ static void drop_covered(struct contexts *contexts, const struct context *within
 bool contexts_add(struct contexts *contexts, const struct context *context, const struct together *together,
                   const struct vector *own)
 {
-    struct vector seen; /* by all keys of the context */
+    struct vector seen; /* the dots that all keys of the context have seen */
     if (context->position == 0 || (context->has_slots && slot_set_count(&context->slots) == 0)) {
         return true;
     }

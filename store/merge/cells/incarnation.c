@@ -26,7 +26,8 @@ void incarnation_record(struct version *deadline, struct incarnation incarnation
         (int128)((uint128)span << TIMESTAMP_BITS | timestamp_less(deadline->dot.timestamp, birth));
 }
 
-/* Only the creator passes `expired` on. So the origin of such a deadline and its birth are the dot of the creation. */
+/* Only the origin that created the key copies `expired` into its later deadlines. So for a deadline with `expired`, its
+ * origin and `birth` form the dot of the key's creation. */
 struct incarnation incarnation_of(const struct cell *head, uint32_t origin)
 {
     struct incarnation oldest = {0};

@@ -2,7 +2,7 @@
 #include "store/commands/call.h"
 #include "store/merge.h"
 
-/* All numbers are integers of RESP; the checksum loses its highest bit for that. */
+/* All numbers are replied as RESP integers, which are signed, so the checksum loses its highest bit. */
 void cmd_vector(struct store_call *call)
 {
     struct store_merge_info info;

@@ -47,7 +47,7 @@ enum store_merger_next comparison_begin(struct merger_copy *source)
 
 /* --- Which keys differ -------------------------------------------------------------------------------------------- */
 
-/* The sum is that of the digests, on which replicas rely as well. */
+/* Compares two hashes of cells by size and checksum. The replicas' digests rely on the same checksum. */
 static bool elements_are_equal(const struct key *a, const struct key *b)
 {
     if (a == NULL || b == NULL) {
@@ -296,7 +296,7 @@ static bool write_key(struct store_merger *merger)
     return true;
 }
 
-/* After a move only the latest writes differ. In one batch they appear at once, so transactions stay whole. */
+/* The target size of a batch. After a move few writes differ, and one large batch keeps their transactions atomic. */
 static size_t batch_bytes(const struct store_merger *merger)
 {
     const bool follows_move =
@@ -346,7 +346,7 @@ static void batch_begin(struct comparison *c)
     vector_write(&c->batch, &c->seen, NULL);
     vector_write(&c->batch, &source->vector, NULL);
     contexts_write(&c->batch, &source->contexts);
-    buffer_add_fixed(&c->batch, 0, TIMESTAMP_BYTES); /* where it ends */
+    buffer_add_fixed(&c->batch, 0, TIMESTAMP_BYTES); /* placeholder for the position at which the batch ends */
     c->records_at = c->batch.len;
 }
 
@@ -378,7 +378,7 @@ static enum store_merger_next walk(struct store_merger *merger)
             list_differences(merger);
         } else if (write_key(merger) && c->batch.len - c->records_at >= batch_bytes(merger)) {
             const uint64_t to = c->next < n_differences(c) ? difference_at(c, c->next).position : c->listed_to;
-            if (to > difference_at(c, c->next - 1).position) { /* keys of one position get their context together */
+            if (to > difference_at(c, c->next - 1).position) { /* never split the keys of one position */
                 return batch_end(merger, to);
             }
         }
@@ -409,13 +409,13 @@ static enum store_merger_next finish(struct store_merger *merger)
     return STORE_MERGER_AGAIN;
 }
 
-/* The comparison fits: the walk that proposes starts from the first key. */
+/* Called when the measured comparison fits into memory: restarts the walk at the first key, now proposing batches. */
 static enum store_merger_next walk_admitted(struct store_merger *merger)
 {
     struct comparison *c = &merger->comparison;
     c->source->shortage = (struct shortage){0};
     for (unsigned i = 0; i < merger->config.n_copies; i++) {
-        merger->copies[i].shortage.write_limit = 0; /* or what is merged now would be evicted at once */
+        merger->copies[i].shortage.write_limit = 0; /* under the lower limit, merged keys would be evicted */
     }
     c->stage = COMPARISON_WALKING;
     c->key_stage = KEY_UNBEGUN;
@@ -456,7 +456,7 @@ enum store_merger_next comparison_job(struct store_merger *merger)
     if (c->stage == COMPARISON_ENDING) {
         merger->stats.comparisons++;
         if (c->source->store->revision == c->source_revision) {
-            /* Its deltas are merged now. A move may have lowered its vector below theirs, and they would hold it. */
+            /* The source's deltas are merged now. If a move has lowered its vector, they would block the copy. */
             delta_queue_fini(&c->source->queue);
         }
         c->source->compared_retired = c->source->origin == c->origin ? c->n_retired : 0;

@@ -1,8 +1,8 @@
 /* Queues the deltas of the copies, checks them against the vector that this group will have, and proposes them. */
 #include "store/merge/merger/state.h"
 
-/* A leader holds a copy back when its queue is full, but only from the next entry on. That entry may add as much again,
- * and two deltas of any size. */
+/* A leader pauses a copy whose queue is full, but only from the copy's next entry on. The current entry may still add a
+ * full queue's worth, and two deltas of any size. */
 #define LEADER_QUEUE_TIMES 2u
 
 /* Reads a delta's header, and returns a reader for its records. */
@@ -41,7 +41,7 @@ static void take_cb(void *ctx, struct iovec step)
     follow_copy(copy);
     if (copy->merger->leads != 0 &&
         delta_queue_bytes(&copy->queue) > LEADER_QUEUE_TIMES * bytes_max + copy->sink.bytes_max) {
-        return; /* a gap */
+        return; /* drop the delta, which leaves a gap */
     }
     while (copy->merger->leads == 0 && delta_queue_bytes(&copy->queue) > 0 &&
            delta_queue_bytes(&copy->queue) + step.iov_len > bytes_max) {
@@ -59,7 +59,7 @@ void deltas_listen(struct merger_copy *copy)
                                      .entry_bytes_max = copy->merger->config.queue_bytes_max};
     copy->store->merge_sink = &copy->sink;
     if (copy->store->applying && copy->store->merge != NULL) {
-        copy->store->merge->touched_too_much = true; /* nobody has noted what the running delta has touched so far */
+        copy->store->merge->touched_too_much = true; /* the running delta was not tracked without a sink */
     }
 }
 
@@ -81,7 +81,7 @@ bool deltas_trim(struct merger_copy *copy)
             return false;
         }
         delta_queue_pop(&copy->queue);
-        copy->shortage.delta_bytes = 0; /* it may have been this delta */
+        copy->shortage.delta_bytes = 0; /* the dropped delta may be the one that did not fit */
     }
     return true;
 }
@@ -124,7 +124,7 @@ static const struct vector *wanted_by(const struct merger_copy *copy, struct crd
                                                          : NULL;
     }
     if (copy->state == STORE_COPY_BUSY && !copy->gap.is_open) {
-        return NULL; /* the delta that has raised its vector may not be written down yet */
+        return NULL; /* the delta that has raised the copy's vector may not be queued yet */
     }
     return copy->store->merge == NULL || vector_covers(planned, &copy->store->merge->vector)
                ? NULL
@@ -141,8 +141,8 @@ static uint64_t distance_of(const struct vector *from, const struct vector *to)
     return distance;
 }
 
-/* The deltas of other copies may close a gap, and are cheaper than a comparison. So it is left to them for as long as
- * they come closer. */
+/* The deltas of other copies may close a gap, and are cheaper than a comparison. So no comparison is due as long as the
+ * distance to the wanted vector keeps shrinking. */
 bool deltas_have_gap(struct merger_copy *copy)
 {
     const struct store_merger *merger = copy->merger;

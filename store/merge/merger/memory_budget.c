@@ -20,7 +20,7 @@ static uint64_t free_memory_of(const struct store_merger *merger)
                                                          : less(merger->memory_max, store_memory(merger->config.own));
 }
 
-/* A merge that mostly deletes is what frees memory, so it can't wait for any. The source's copy has shrunk already. */
+/* A merge that mostly deletes frees memory, so it must not wait for memory. The source's copy has shrunk already. */
 uint64_t memory_budget_for_staging(const struct store_merger *merger, uint64_t payload_bytes, int64_t growth)
 {
     const bool is_staged = payload_bytes > merger_payload_max(merger),

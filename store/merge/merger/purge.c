@@ -3,16 +3,16 @@
 #include "store/merge/merger/state.h"
 #include "store/plant.h"
 
-/* A key that has to wait costs a pass about 0.3 us. The next pass is delayed by 1 ms for this many of them. */
+/* A pass spends about 0.3 us on each key that it can't purge yet. The next pass waits 1 ms per this many such keys. */
 #define KEPT_PER_MS 200u
 
-/* The time up to which the other regions' deltas have been merged. Deltas that wait for memory may need that of expired
- * keys, so for their region the progress of its copy counts instead. */
+/* The time up to which the other regions' deltas have been merged. Deltas that wait for memory may need the memory of
+ * expired keys, so for their region the progress of its copy counts instead. */
 struct horizon {
     uint64_t passed_ms; /* the time that all regions have passed, except silent ones */
     struct {
         const struct merger_copy *copy;
-        uint64_t merged_ms, passed_ms; /* the second is later if the copy's progress counts */
+        uint64_t merged_ms, passed_ms; /* `passed_ms` is later only if the region's deltas wait for memory */
         bool is_silent;
     } regions[STORE_MERGER_COPIES_MAX];
     unsigned n;
@@ -43,7 +43,7 @@ static void horizon_init(struct horizon *horizon, const struct store_merger *mer
         if (copy->state == STORE_COPY_REMOVED) {
             continue;
         }
-        /* Its successor may have extensions that no other region has got. */
+        /* A lost region's successor may bring TTL extensions that no other region has received. */
         const bool is_lost = copy->state == STORE_COPY_LOST || (known != NULL && known->is_retired);
         const uint64_t heard_ms = known != NULL && known->heard_ms != 0 ? known->heard_ms : merger->leads_since_ms;
         const uint64_t merged_ms = is_lost ? 0 : last_delta_ms(own, copy->origin);

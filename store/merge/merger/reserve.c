@@ -27,7 +27,8 @@ static bool stays_linked(const struct merger_copy *copy)
            is_recent(copy->merger, known->heard_ms);
 }
 
-/* After a partition, only a quick round links the region again: clients should not wait while the backlog is merged. */
+/* Advances the link's round. After a partition the link is up again only once a round completes quickly, so that
+ * clients don't wait while the backlog is merged. */
 static void follow_link(struct merger_copy *copy, const struct merge *own, const struct merge *theirs)
 {
     const struct store_merger *merger = copy->merger;
@@ -71,14 +72,16 @@ static bool has_share(const struct merger_copy *copy)
            !STORE_PLANT(STORE_PLANT_MERGE_RESERVES_NOTHING);
 }
 
-/* The size of the data that both groups have. Rounds advance in jumps; `merged_bytes` lacks our idempotency records. */
+/* The size of the data that both groups have. Both estimates may be too low: `acked_bytes` changes only once per round,
+ * and `merged_bytes` lacks this group's idempotency records. */
 static uint64_t common_bytes(const struct merger_copy *copy)
 {
     return copy->link.acked_bytes > copy->merged_bytes ? copy->link.acked_bytes : copy->merged_bytes;
 }
 
-/* The window is half of a share, which leaves the other half for the write that passes it. The grace of merges keeps it
- * open at the limit. */
+/* Writes pause when this group is more than a *window* ahead of a linked region. The window is half of a region's share
+ * of the free memory; the other half is for the write that exceeds it. Merges may exceed `limit` up to `memory_max`,
+ * which keeps the window open at the limit. */
 struct store_merger_reserve store_merger_reserve(struct store_merger *merger, uint64_t limit)
 {
     struct merger_copy *const end = merger->copies + merger->config.n_copies;

@@ -78,7 +78,8 @@ bool retirement_wants_comparison(const struct merger_copy *copy)
     return n_retired > count_sealed(own) && copy->compared_retired != n_retired && retirement_shared(copy) == n_retired;
 }
 
-/* The successor of a lost region may bring writes of a retired origin that nobody else has. So it is waited for. */
+/* Seals the retired origins once all regions were compared. Also waits for a lost region, whose successor may bring
+ * writes of a retired origin that nobody else has. */
 enum store_merger_next seal_job(struct store_merger *merger)
 {
     const struct merge *own = merger_own(merger);
@@ -104,7 +105,7 @@ enum store_merger_next seal_job(struct store_merger *merger)
 
 /* --- The sweep ---------------------------------------------------------------------------------------------------- */
 
-/* Scanning a large collection is left to the entry, which can pause. */
+/* True if an element's cell needs cleanup. A large collection always counts: only the log entry can pause its scan. */
 static bool elements_need_tidy(struct store_merger *merger, const struct key *found)
 {
     const struct merge *own = merger_own(merger);
@@ -154,8 +155,8 @@ static bool has_bounded_prefix(const struct store *store)
     return found;
 }
 
-/* A new leader sweeps once: it can't know what the former one has left. Bounded counters are rebalanced when other
- * regions are in reach than before. Old demands, and the count of frozen units, can wait. */
+/* A new leader sweeps once, since it can't know what the former one has left undone. Bounded counters are rebalanced
+ * when the set of reachable regions changes. Old demands, and the count of frozen units, can wait. */
 static bool sweep_is_due(struct store_merger *merger)
 {
     const struct merge *own = merger_own(merger);

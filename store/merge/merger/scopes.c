@@ -28,7 +28,7 @@ void scopes_follow_copy(struct merger_copy *copy)
     copy->scope_digest = scope_digest(copy->store);
     scope_of(copy->store, &copy->scope);
     if (!scope_includes(&before, &copy->scope) && !STORE_PLANT(STORE_PLANT_MERGE_OLD_DELTAS)) {
-        delta_queue_fini(&copy->queue); /* they lack the writes to its new slots */
+        delta_queue_fini(&copy->queue); /* the queued deltas lack the writes to the copy's new slots */
         copy->shortage.delta_bytes = 0;
     }
     update_has_own_slots(copy);

@@ -22,7 +22,7 @@
 struct gap {
     bool is_open;
     struct vector wanted;
-    uint64_t distance; /* of the planned vector from `wanted` */
+    uint64_t distance; /* how far the planned vector is from `wanted` */
     uint64_t since_ms; /* when `distance` last shrank */
     bool is_due;       /* the last result of deltas_have_gap */
 };
@@ -89,7 +89,7 @@ struct comparison {
     struct vector seen;       /* this group's vector at the beginning */
     struct vector their_seen; /* what the source has seen of the current key */
     struct cell cells[3];     /* scratch */
-    size_t work;              /* of this call */
+    size_t work;              /* work done in the current call */
     /* Memory */
     uint64_t began_ms;
     int64_t growth, peak_growth; /* net growth of the keys measured so far, and its highest value */

@@ -112,7 +112,7 @@ static void note_head_cb(void *ctx, struct key *key)
     }
 }
 
-/* Keys of slots that are away may be incomplete, and will be dropped. Renaming a key twice does no harm. */
+/* Renames origins in all keys, except in slots that are away, whose keys will be dropped. Renaming is idempotent. */
 static void rename_keys(struct store *store, const struct store_merge_aliases *aliases)
 {
     struct buffer names = {0};

@@ -39,7 +39,8 @@ static struct handover *handover_new(const struct slot_set *gained, const struct
 
 /* --- Origins ------------------------------------------------------------------------------------------------------ */
 
-/* An origin that is retired in one shard and writes in the other would be sealed too early. */
+/* True if both shards have the same origin, and agree on which origins are retired. An origin that is retired in one
+ * shard but still writes in the other would be sealed too early. */
 static bool origins_agree(const struct merge *merge, const struct merge *source)
 {
     bool agree = merge->origin == source->origin;
@@ -179,7 +180,7 @@ const char *handover_empty(struct store *store, const struct slot_set *slots)
         return NULL;
     }
     struct handover *h = handover_new(slots, store_together(store));
-    h->continues_origin = true; /* it is new, and has not written to these slots */
+    h->continues_origin = true; /* the origin is new, and has not written to these slots */
     const char *error = take_over(store->merge, h);
     free(h);
     return error;

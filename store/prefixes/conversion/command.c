@@ -78,7 +78,7 @@ static const char *check_key(const struct store_call *call, struct iovec name)
                : NULL;
 }
 
-/* Fences other attempts. */
+/* Sets the marker's `is_complete`. Returns FENCED if the marker is gone, or belongs to another attempt. */
 static const char *set_complete(struct store *store, const struct store_marker *attempt, bool is_complete)
 {
     struct store_marker known;
@@ -106,7 +106,7 @@ static const char *execute(const struct store_call *outer, const struct store_co
         return error;
     }
     database_select(store, s->database);
-    if (store->merge == NULL) { /* a drop, also of a dead key, or of a ledger that DEL would protect */
+    if (store->merge == NULL) { /* without merging, just delete the key, even if expired or a protected ledger */
         struct key *key = keyspace_find_any(store, name);
         if (key != NULL) {
             keyspace_delete(store, key, STORE_EVENT_DEL);
@@ -161,7 +161,7 @@ static const char *check_record_cb(const void *ctx, struct batch_record *r)
     return check_key(call, r->name);
 }
 
-/* The clean-up after the assignment of a shorter prefix would drop these keys. */
+/* Applies a batch of records. Refused while a shorter prefix is converted, whose clean-up would drop these keys. */
 static const char *run_records(struct store_call *call)
 {
     struct store_marker marker, other;
@@ -178,8 +178,8 @@ static const char *run_records(struct store_call *call)
     return error != NULL ? error : arrive_apply(call->store, call->argv[BATCH], check_record_cb, call);
 }
 
-/* The prefix has no row here yet, so the batch runs under one of its own. That is `regional`, since the giver has
- * already decided who wins. */
+/* Applies a batch of staged commands. The prefix has no row here yet, so the batch runs under a temporary table. Its
+ * row is `regional`, which allows single-winner commands: the giving group has already decided who wins. */
 static const char *run_stage(struct store_call *call)
 {
     struct merge *merge = call->store->merge;
@@ -226,7 +226,7 @@ uint64_t growth_stage(struct store_growth *growth, const struct iovec *argv, uns
 
 /* --- The commands ------------------------------------------------------------------------------------------------- */
 
-/* A clean-up after the commit point marks again, and the copy stays complete. */
+/* Sets the marker. A clean-up after the commit point sets it again, so an existing `is_complete` is kept. */
 static const char *run_mark(struct store_call *call, struct store_marker *marker)
 {
     struct store_marker known;

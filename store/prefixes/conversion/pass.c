@@ -17,7 +17,7 @@
 #define BATCH_BYTES ((size_t)64 * 1024)
 #define BACKLOG_BYTES_MAX ((size_t)256 * 1024 * 1024)
 #define VISITS_MAX 4096u /* keys and buckets in one call */
-#define ROUNDS_MAX 16u   /* after the walk */
+#define ROUNDS_MAX 16u   /* the most rounds of resending changed keys after the walk */
 /* How many keys an error names, and how much of each name. */
 #define NAMED_MAX 3u
 #define NAMED_BYTES 96u
@@ -37,10 +37,10 @@ struct store_pass {
     bool has_caught_up, is_sealed;
     struct buffer queue; /* staged commands, sent up to `queue_at` */
     size_t queue_at;
-    struct staged_bulk bulk; /* goes into the queue before all else */
-    struct buffer behind;    /* the changes that wait for its end */
+    struct staged_bulk bulk; /* the large collection being staged; it enters the queue first */
+    struct buffer behind;    /* changes that are held back until `bulk` has ended */
     struct records records;
-    bool has_records; /* `batch` is theirs */
+    bool has_records; /* `batch` holds records, not staged commands */
     struct buffer batch, selected;
     uint64_t obstacles;
     unsigned n_named;
@@ -107,7 +107,7 @@ static bool is_large(const struct key *key)
     return key != NULL && key_type(key) != KEYSPACE_STRING && key_large(key) != NULL;
 }
 
-/* False: the change is no short command. */
+/* Queues a change as the command that repeats it. False: there is no such command, or it is too long. */
 static bool queue_delta(struct store_pass *p, const struct store_change *change)
 {
     struct store_effect effect;
@@ -210,7 +210,7 @@ static void visit_cb(void *ctx, struct key *key)
     const struct iovec name = key_name(key);
 
     p->visits++;
-    const bool takes_dead = p->config.kind == STORE_PASS_SWEEP && store->merge == NULL; /* they are parked */
+    const bool takes_dead = p->config.kind == STORE_PASS_SWEEP && store->merge == NULL; /* expired keys are parked */
     if (!pass_has_key(&p->config, name) || (!takes_dead && keyspace_find_in(store, p->database, name) == NULL)) {
         return;
     }

@@ -74,7 +74,7 @@ void records_next(struct records *records, struct buffer *to)
     }
 }
 
-/* An idempotency record that has only the beginning of its key goes to all shards. */
+/* The key by which a record is routed. Empty, for all shards, if an idempotency record has only a truncated key. */
 static struct iovec key_of(const struct batch_record *record)
 {
     if (record->database != DATABASE_IDMP) {

@@ -97,7 +97,7 @@ struct cell cell_copy(struct agg_work *w, struct agg_pool *pool, struct cell cel
     return copy;
 }
 
-/* The cell before the items holds their capacity. */
+/* A growable list stores its capacity in the `len` of a hidden cell before its items. */
 void cell_append(struct agg_work *w, struct agg_pool *pool, struct cell *list, struct cell item)
 {
     if (list->items == NULL || list->len == list->items[-1].len) {

@@ -11,14 +11,14 @@ enum opcode {
     PUSH_CONSTANT,
     PUSH_COLUMN,   /* fails if the row has no value */
     PROBE_COLUMN,  /* does not fail if the row has no value */
-    SHORT_CIRCUIT, /* if the top's truth is `constant`, that is the result of the call at `target` */
+    SHORT_CIRCUIT, /* if the top value's truth equals `constant`, skips the call at `target` with that result */
     CALL
 };
 
 struct agg_instruction {
     enum opcode opcode;
     unsigned n;           /* the column, or the number of arguments */
-    struct cell constant; /* of a column: its name */
+    struct cell constant; /* a literal, or a column's name for error messages */
     const struct agg_function *function;
     struct agg_instruction *next, *target;
 };
@@ -27,11 +27,11 @@ struct compiler {
     struct agg_columns *columns;
     const char *begin, *at, *end;
     struct agg_instruction *last;
-    unsigned height; /* of the machine's stack after that instruction */
+    unsigned height; /* of the machine's stack after the instruction `last` */
     unsigned depth;
     struct waiting {
         const struct agg_function *function; /* NULL: a parenthesis */
-        unsigned base;                       /* the height below its arguments */
+        unsigned base;                       /* the stack height below its arguments */
         struct agg_instruction *shortcut;
     } stack[DEPTH_MAX];
 };
@@ -249,7 +249,7 @@ const struct agg_instruction *agg_expression_compile(struct agg_columns *columns
 
 /* --- The machine -------------------------------------------------------------------------------------------------- */
 
-/* Pays for one pass over each argument. */
+/* Calls the instruction's function, and charges the budget for one pass over each argument. */
 static struct cell call(struct agg_work *w, const struct agg_instruction *at, const struct cell *args)
 {
     uint64_t ns = 0;

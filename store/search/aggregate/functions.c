@@ -177,7 +177,7 @@ static struct cell text_at(const struct agg_call *c, unsigned i)
     return c->args[i];
 }
 
-/* The variant is the first letter of the alphabet that changes. */
+/* upper() and lower(). The function's `variant` is 'a' or 'A': the first of the 26 letters whose case is flipped. */
 static struct cell run_case(const struct agg_call *c)
 {
     const struct cell text = c->args[0];

@@ -15,7 +15,7 @@ enum input { INPUT_NONE, INPUT_KEY, INPUT_SCORE, INPUT_DISTANCE, INPUT_DOCUMENT 
 /* The query's `columns` say where the pipeline's columns come from. */
 struct loader {
     struct query *query;
-    struct agg_work work; /* its scratch holds `rows`, as many as one entry changes */
+    struct agg_work work; /* its scratch memory holds `rows` */
     const struct agg_pipeline *pipeline;
     enum input inputs[AGG_COLUMNS_MAX];
     bool opens_keys;
@@ -230,7 +230,7 @@ bool agg_loader_needs_pauses(const struct loader *l)
     return l->needs_pauses;
 }
 
-/* Only selected rows have scores, and only they are the nearest. The stage of KNN drops those beyond its count. */
+/* Loads only the selected rows, since only they have scores or are the nearest. The KNN stage drops any surplus. */
 static void take_ranked(struct loader *l)
 {
     struct query *q = l->query;

@@ -12,7 +12,7 @@ struct parser {
     struct iovec scorer;
 };
 
-/* Empty if it is one too many. */
+/* Counts `word` against STEPS_BYTES_MAX, and returns it. Above that limit, fails and returns an empty text. */
 static struct iovec counted(struct parser *p, struct iovec word)
 {
     p->bytes += word.iov_len;

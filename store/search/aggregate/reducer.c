@@ -2,10 +2,10 @@
 
 #include <math.h>
 
-/* No number of such terms overflows, which would depend on their order. */
+/* The largest input of SUM and AVG. No sum of these overflows, which would make the result depend on their order. */
 #define TERM_MAX 1e290
 
-/* The cells of a state; for FIRST_VALUE, they have the second names. */
+/* Indexes of the cells in a reducer's state. FIRST_VALUE uses the second enum. */
 enum { VALUES, COUNT };
 enum { FIRST_VALUE, FIRST_BY, FIRST_POSITION };
 

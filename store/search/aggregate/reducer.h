@@ -14,7 +14,7 @@ enum reducer_kind {
     REDUCER_MAX,
     REDUCER_STDDEV,
     REDUCER_QUANTILE,
-    /* The others don't need numbers. */
+    /* The reducers below don't need numeric input. */
     REDUCER_COUNT,
     REDUCER_FIRST_VALUE,
     /* These keep distinct values. */

@@ -77,7 +77,7 @@ static bool add_number(struct search_draft *d, const struct search_field *field,
     return true;
 }
 
-/* split_texts comes to the words later, if the hash has changed. */
+/* Only hashes the text. split_texts extracts the words later, if the hash has changed. */
 static bool add_text(struct search_draft *d, const struct search_field *field, struct search_source *s)
 {
     if (s->kind != JSON_STRING) {
@@ -180,7 +180,7 @@ static void add_field(struct search_draft *d, const struct search_field *field, 
 
 /* --- Words -------------------------------------------------------------------------------------------------------- */
 
-/* Only a long text can reach the limit, so only its stop words are looked up. */
+/* Appends the text's words. Only a long text can reach the word limit, so only then are stop words looked up. */
 static void split_text(struct search_draft *d, const struct search_field *field, struct iovec text)
 {
     const uint32_t n_before = d->n_words;

@@ -8,8 +8,8 @@
 #include "store/keyspace/state.h"
 
 #define WORK_POSTING 4096u
-#define STRIPPED_TERMS_MAX 8192u /* at a time: some milliseconds */
-#define WORD_CHARGE 5u           /* for its token, and its share of the postings */
+#define STRIPPED_TERMS_MAX 8192u /* the most terms to remove at once, which takes some milliseconds */
+#define WORD_CHARGE 5u           /* bytes charged per word: its token, and its share of the postings */
 /* Above all deadlines. A postponed record is due at this time plus the id of its move. */
 #define POSTPONED_MS (UINT64_C(1) << 63)
 

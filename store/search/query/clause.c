@@ -157,7 +157,7 @@ static struct clause *word_order(struct query *q, const struct search_field *fie
     return order;
 }
 
-/* The words that have postings. An affix may be part of a stop word, which has none. */
+/* The AND of the phrase's whole words. Affixes are left out: they may be part of a stop word, which has no postings. */
 static struct clause *whole_words(struct query *q, const struct search_field *field, const struct clause_phrase *phrase)
 {
     const size_t skipped = phrase->has_star_before ? analyzer_word_bytes(phrase->text) : 0;

@@ -32,7 +32,7 @@ bool match_fuzzy(struct query *q, const struct clause *clause, struct iovec term
     const size_t len = clause->pattern.iov_len;
     const bool is_near = analyzer_is_near(clause->pattern, term_value(term), (unsigned)clause->radius, hopeless);
 
-    *hopeless += *hopeless > 0; /* the head of the term */
+    *hopeless += *hopeless > 0; /* add the term's first byte, which names the field */
     return query_spend(q, 60 + len * len) && is_near;
 }
 

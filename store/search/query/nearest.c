@@ -20,7 +20,7 @@ static uint64_t larger(uint64_t a, uint64_t b)
 }
 
 struct counts {
-    uint64_t inside, outside; /* the graph */
+    uint64_t inside, outside; /* how many matches the graph has, and how many it lacks */
 };
 
 static struct counts add_outsiders(const struct graph *graph, const struct id_set *matches, struct id_set *to)

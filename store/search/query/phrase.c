@@ -27,7 +27,7 @@ static bool is_part(struct query *q, const struct phrase_word *part, uint32_t nu
                                  has_affix(&q->index->content.texts.dictionary, part, number);
 }
 
-/* The first word has matched. No part matches the end of a value, so this stays within the tokens. */
+/* True if the rest of the phrase follows its first word, at `at`. The 0 that ends a value never matches a word. */
 static bool continues(struct query *q, const struct clause *phrase, const uint8_t *at)
 {
     const uint8_t *begin = at;

@@ -66,7 +66,8 @@ static void estimate_leaf(const struct query *q, struct clause *clause)
     clause->next = clause->estimate == 0 ? ID_NONE : 0;
 }
 
-/* The left operand is checked first. Only a much cheaper one takes its place, since each exchange deepens the tree. */
+/* Estimates an operator. AND checks its left operand first; the right one is swapped in only if it is much cheaper,
+ * since each swap deepens the tree. */
 static void estimate_operator(struct clause *clause)
 {
     struct clause *left = clause->left, *right = clause->right;

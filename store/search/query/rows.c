@@ -17,7 +17,7 @@ struct writer {
     size_t n_pairs; /* of the current row */
 };
 
-/* `value` NULL: JSON's null. */
+/* Writes a name and its value. A NULL `value` stands for JSON's null. */
 static void put_pair(struct writer *w, struct iovec name, const struct iovec *value)
 {
     if (!query_spend(w->query, PAIR_NS + name.iov_len + (value != NULL ? value->iov_len : 0))) {

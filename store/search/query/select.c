@@ -34,7 +34,7 @@ struct selector {
     uint64_t total;
     struct id_set matches, changed;
     const struct id_set *with_vector; /* of a KNN that may use a graph; else NULL */
-    uint32_t at, end;                 /* the ids that the stage has left */
+    uint32_t at, end;                 /* the range of ids that the stage has yet to process */
     uint32_t window_words;
 };
 

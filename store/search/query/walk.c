@@ -5,7 +5,7 @@
 
 #define PAIR_NS 10u
 #define RANDOM_RECORD_NS 120u
-/* A walk may cost half of what ranking a match does, for each match. */
+/* A walk's budget for each match of the query: half of what ranking that match would cost. */
 #define MATCH_NS 20u
 
 bool walk_is_possible(const struct query *q)

@@ -5,9 +5,9 @@
 
 #define WORK_TOKEN 256u
 #define WORK_POSTING 2048u
-#define WORK_WORD 8192u /* that comes or goes */
+#define WORK_WORD 8192u /* to add a word to the dictionary, or to remove one */
 #define SWEPT_PER_CALL 128u
-#define WORD_CHARGE 72u /* and twice its length */
+#define WORD_CHARGE 72u /* bytes charged per dictionary word, besides twice its length */
 #define KEPT_BYTES ((size_t)64 * 1024)
 
 enum side { BEFORE, AFTER };

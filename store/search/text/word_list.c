@@ -12,7 +12,7 @@ static struct word_block *blocks_of(const struct word_list *list)
     return list->n_blocks > 1 ? list->many : (struct word_block *)(uintptr_t)&list->one;
 }
 
-/* The sizes of allocations follow from what they hold. 0: there is none. */
+/* The bytes to allocate for a block of length `len`. 0: the block fits into the space of its pointer. */
 static size_t block_capacity(size_t len)
 {
     return len <= sizeof(uint8_t *) ? 0 : (len + 15) / 16 * 16;
@@ -125,7 +125,7 @@ static void insert_block(struct word_list *list, struct memory *memory, uint32_t
     store_block(block, memory, w);
 }
 
-/* Most postings are appended, and that leaves full blocks. */
+/* The common case: adds a posting after all others. A full block is not split; a new one is begun. */
 static void append(struct word_list *list, struct memory *memory, struct word_posting posting)
 {
     struct word_block *block = list->n_blocks > 0 ? &blocks_of(list)[list->n_blocks - 1] : NULL;
