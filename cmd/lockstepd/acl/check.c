@@ -19,8 +19,7 @@ static const struct {
 };
 #define CHANNEL_COMMANDS (sizeof channel_commands / sizeof channel_commands[0])
 
-/* HELP has no row: whoever may use the container, or a part of it, may read how. An unknown subcommand does nothing,
- * and the client is told so. */
+/* HELP has no row, and is allowed if any subcommand is. An unknown subcommand is allowed: it only gets an error. */
 static bool is_harmless(const struct acl_selector *part, const struct command_table *table,
                         const struct command_entry *row, const struct iovec *argv, unsigned argc)
 {
@@ -97,7 +96,7 @@ static unsigned check_channels(const struct acl_selector *part, const char *name
  * the name of a feed is that of a key. */
 enum context { ALONE, INSIDE };
 
-/* `*place`: which key or channel was refused. */
+/* Check a command against one selector. `*place` gets the position of the key or channel that was refused. */
 static struct acl_decision check_part(const struct acl_selector *part, const struct command_table *table,
                                       const struct command_entry *entry, const struct iovec *argv, unsigned argc,
                                       enum context context, unsigned *place)

@@ -23,7 +23,7 @@ struct acl_log {
     /* public, read only */
     struct acl_refusal *entries[ACL_LOG_ENTRIES_MAX]; /* the newest first */
     unsigned n;
-    uint64_t totals[ACL_WRONG_PASSWORD + 1]; /* refusals since the start, by reason */
+    uint64_t totals[ACL_WRONG_PASSWORD + 1]; /* refusals since the node started, by reason */
     /* private */
     uint64_t next_id;
 };

@@ -15,7 +15,7 @@ static const struct {
 } modules[] = {{"@json", "json."}, {"@search", "ft."}, {"@timeseries", "ts."}, {"@bloom", "bf."},
                {"@cuckoo", "cf."}, {"@cms", "cms."},   {"@topk", "topk."},     {"@tdigest", "tdigest."}};
 
-/* Blanks and parentheses would be syntax where users are stored. */
+/* True if `name` is `prefix` plus letters, `_` or `|`. Blanks and parentheses would break a user's stored text. */
 static bool is_command_of(const char *name, const char *prefix)
 {
     static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_|";

@@ -123,7 +123,7 @@ static const char *add_first_argument(struct acl_selector *s, const char *rule)
     const bool known = acl_strings_find(&s->first_arguments, rule + 1) < s->first_arguments.n;
 
     for (const char *at = rule; *at != '\0'; at++) {
-        if (*at == ' ' || iscntrl((unsigned char)*at)) { /* they separate rules where users are stored */
+        if (*at == ' ' || iscntrl((unsigned char)*at)) { /* these separate rules in a user's stored text */
             return acl_syntax_error;
         }
     }
@@ -159,7 +159,7 @@ static const char *apply_command(struct acl_selector *s, const struct command_ta
     return keep_rule(s, rule);
 }
 
-/* A rule about what only Redis has is kept, so it takes effect if a later version has that, too. */
+/* Apply a + or - rule. One for a command that only Redis has is kept, in case a later version adds the command. */
 static const char *apply_signed(struct acl_selector *s, const struct command_table *table, const char *rule)
 {
     const char *error = rule[1] == '@' ? apply_category(s, table, rule) : apply_command(s, table, rule);
@@ -238,7 +238,7 @@ static const char *apply_key(struct acl_selector *s, const char *rule)
         i++;
     }
     access |= i < s->keys.n ? access_of(s->keys.at[i]) : 0;
-    /* "~*" is another rule: after that one no pattern may follow. */
+    /* Write "%RW~*", not "~*": that rule means allkeys, and no pattern may follow it. */
     const bool fits_all = access == (ACL_READ | ACL_WRITE) && strcmp(pattern, "*") == 0;
     (void)stpcpy(stpcpy(canonical, fits_all ? "%RW~" : marks[access]), pattern);
     if (!acl_strings_add(&s->keys, canonical, strlen(canonical))) {

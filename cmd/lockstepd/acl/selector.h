@@ -21,7 +21,7 @@ struct acl_selector {
     bool all_commands;           /* the command rules begin with +@all, not with -@all */
     struct acl_strings keys;     /* as ACL LIST shows them: ~pattern, %R~pattern, %W~pattern, %RW~* */
     struct acl_strings channels; /* &pattern */
-    struct acl_strings rules;    /* of commands, in their order: +get -@write +select|0 */
+    struct acl_strings rules;    /* the command rules in order: +get -@write +select|0 */
     /* private */
     struct acl_strings first_arguments;       /* "select|0": allowed with this argument */
     uint64_t commands[ACL_COMMANDS_MAX / 64]; /* allowed ones, by command_table_index */

@@ -12,7 +12,7 @@
 
 #define HASH_LEN 64u /* of SHA-256 in hexadecimal */
 
-/* Before the serial number. No rule begins like this. */
+/* The prefix of the serial number in a user's stored text. No rule begins like this. */
 static const char serial_mark[] = "serial:";
 #define SERIAL_MARK_LEN (sizeof serial_mark - 1)
 #define SERIAL_DIGITS 16u
@@ -174,7 +174,7 @@ bool acl_user_check_fingerprint(const struct acl_user *user, uint64_t mark)
 
 /* --- Rules -------------------------------------------------------------------------------------------------------- */
 
-/* Where rules come from. A newer version may have stored those that this one does not know: they are kept. */
+/* Where rules come from. Unknown rules from the store are kept, since a newer version may have written them. */
 enum source { FROM_CLIENT, FROM_STORE };
 
 static const char *apply_to_part(struct acl_selector *part, const struct command_table *table, struct iovec rule,

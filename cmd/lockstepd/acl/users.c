@@ -16,7 +16,7 @@
 #define FILE_NAME "users"
 #define FILE_BYTES_MAX (2u * STORE_SETTINGS_BYTES_MAX)
 #define PREFIX_BYTES (sizeof STORE_USER_PREFIX - 1)
-#define REVISION_OF_FILE ((uint64_t)INT64_MAX) /* of users that were read from the file: no setting has it */
+#define REVISION_OF_FILE ((uint64_t)INT64_MAX) /* marks users read from the file; no setting has it */
 
 /* Out of memory ends the process: a node that missed a change would admit users whom the cluster has locked out. */
 static _Noreturn void end_without_memory(void)
@@ -119,7 +119,7 @@ static void insert(struct acl_users *users, struct acl_user *user)
     users->n++;
 }
 
-/* The rules of `new` become those of `user`, which clients point to. Frees `new`. */
+/* Move the rules of `new` into `user`, whose address must stay valid for clients. Frees `new`. */
 static void replace(struct acl_user *user, struct acl_user *new)
 {
     const struct acl_user old = *user;
@@ -229,7 +229,7 @@ static bool is_stored(const struct store *store, const struct acl_user *user)
     return store_setting_find(store, name, &setting);
 }
 
-/* The user `default` can't be removed, but this directory may have got the data of another cluster. */
+/* Reset the user `default`. Its setting can vanish only if this directory got the data of another cluster. */
 static void restore_standard(struct acl_users *users, const struct acl_listener *listener)
 {
     char password[PASSWORD_HASH_BYTES];
@@ -298,7 +298,7 @@ bool acl_users_load(struct acl_users *users, const char *dir)
         version = tab == NULL && isdigit((unsigned char)line[0]) ? strtoull(line, NULL, 10) : ACL_VERSION_UNKNOWN;
     }
     free(text);
-    users->settings = UINT64_MAX; /* so that they are compared with the settings, also if there are none */
+    users->settings = UINT64_MAX; /* forces a comparison with the settings, even if there are none */
     return true;
 }
 

@@ -23,7 +23,7 @@ struct acl_users {
     struct acl_user *standard; /* the user `default` */
     /* private */
     unsigned found;                     /* index of the last user found by id: scripts repeat lookups */
-    uint64_t settings;                  /* digest of the settings that they were read from; 0: none were */
+    uint64_t settings;                  /* digest of the settings that the users were read from; 0: none */
     char password[PASSWORD_HASH_BYTES]; /* the option `requirepass` */
 };
 
@@ -42,10 +42,10 @@ void acl_users_fini(struct acl_users *users);
 struct acl_user *acl_users_find(const struct acl_users *users, struct iovec name);
 struct acl_user *acl_users_find_id(struct acl_users *users, uint64_t id);
 
-/* A copy of the user for changes, or a new one if there is none: acl_user_free. NULL: out of memory. */
+/* Returns a copy of the user to edit, or a new user if there is none. Call acl_user_free. NULL: out of memory. */
 struct acl_user *acl_users_copy(const struct acl_users *users, struct iovec name);
 
-/* The option `requirepass` of this node has this value (config/password.h). */
+/* Set this node's `requirepass`, given as a hash (config/password.h). */
 void acl_users_set_password(struct acl_users *users, const char *hash);
 /* Read all users whose settings have changed since the last call. False: none has. */
 bool acl_users_follow(struct acl_users *users, const struct store *store, const struct acl_listener *listener);

@@ -15,12 +15,12 @@ struct audit_file {
     int next_fd; /* replaces `fd` after the write that is in progress; -1: none */
     uv_loop_t *loop;
     uv_work_t work;
-    bool is_writing;            /* the other thread uses `fd` and the next three */
+    bool is_writing;            /* the writer thread owns `fd` and the next three fields */
     struct resp_buffer writing; /* whole lines */
     size_t written;             /* bytes of `writing` that are in the file */
-    int result;                 /* of the write: an errno; 0: it went well */
+    int result;                 /* errno of the current write; 0: success */
     int error;                  /* the result of the last write that has ended */
-    struct resp_buffer waiting; /* lines that came meanwhile */
+    struct resp_buffer waiting; /* lines added during the current write */
     uint64_t lines, lost;
 };
 
@@ -66,7 +66,7 @@ static void write_lines(struct audit_file *file)
     }
 }
 
-/* The rest of a line must not stand in another file than its beginning: the new file gets the whole line. */
+/* Switch to the reopened file, if there is one. A partly written line is written again from its beginning. */
 static void change_file(struct audit_file *file)
 {
     if (file->next_fd < 0) {
@@ -86,7 +86,7 @@ static bool take_waiting(struct audit_file *file)
     const struct resp_buffer empty = file->writing;
 
     if (file->written < file->writing.len) {
-        return true; /* there is something left from before */
+        return true; /* `writing` still has unwritten bytes */
     }
     file->writing = file->waiting;
     file->waiting = empty;

@@ -12,7 +12,7 @@ static void put(struct resp_buffer *line, const char *text)
     resp_buffer_append(line, text, strlen(text));
 }
 
-/* A comma, unless an opening bracket is the last byte. */
+/* Append a comma, unless the last byte is an opening bracket. */
 static void separate(struct resp_buffer *line)
 {
     const char last = line->len > 0 ? (char)line->data[line->len - 1] : '{';
@@ -41,7 +41,7 @@ static void put_text(struct resp_buffer *line, struct iovec text)
         return;
     }
     while (len > AUDIT_TEXT_MAX - 4 && (((const unsigned char *)text.iov_base)[len] & 0xc0) == 0x80) {
-        len--; /* not in the middle of a character */
+        len--; /* don't cut inside a UTF-8 character */
     }
     memcpy(shown, text.iov_base, len);
     memcpy(shown + len, more, sizeof more);

@@ -201,7 +201,7 @@ static bool config_set_events(struct config *config, const struct config_option 
     return true;
 }
 
-/* In Redis's order. */
+/* Write the enabled keyspace events as letters, in the order that Redis uses. */
 static int config_get_events(const struct config *config, const struct config_option *option, char *text,
                              size_t capacity)
 {

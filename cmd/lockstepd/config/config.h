@@ -18,7 +18,7 @@ struct audit_file;
 struct log;
 struct certificates;
 
-/* Characters that separate hosts, where a host stands among others. */
+/* Characters that a host must not contain, because they delimit hosts in lists. */
 #define CONFIG_NOT_IN_HOSTS ",[]"
 
 /* Names of regions, and of the groups that are named after them: 1 to 16 bytes of a-z, 0-9 and '-', a letter first. */
@@ -53,10 +53,10 @@ struct config {
     char *dir;            /* data directory */
     char *bind;           /* addresses and names to listen on, as they were given */
     char addresses[2048]; /* the same, numeric and separated by blanks: set by config_resolve (machine.h) */
-    char host[120];       /* the one of them by which a node without a member line names itself */
+    char host[120];       /* the address by which a node without a member line names itself */
     char *unixsocket;     /* path; NULL: none */
     char *unixsocketperm; /* octal */
-    char *include;        /* the last one; NULL: none */
+    char *include;        /* the last `include` path; NULL: none */
     unsigned port;        /* for clients without TLS; 0: none */
     unsigned tls_port;    /* for clients with TLS; 0: none */
     char *tls_cert_file, *tls_key_file, *tls_ca_file; /* NULL: none */
@@ -101,17 +101,17 @@ struct config {
     struct read_mode read_mode_parsed;  /* the same, parsed by config_finish */
     char *prefix_read_modes;            /* other modes for some keys; NULL: none */
     struct prefix_modes prefix_modes;   /* the same, parsed by config_finish */
-    unsigned databases;                 /* that clients can use, from 1 */
+    unsigned databases;                 /* how many databases clients can use; at least 1 */
     uint64_t memory_bytes;              /* that this process may use: set by node_start, 0 before */
     uint64_t maxmemory;                 /* of store_memory in each group; 0: maxmemory_default */
     int maxmemory_policy;               /* enum store_policy */
     char password[PASSWORD_HASH_BYTES]; /* of clients, as CONFIG_PASSWORD says; "": they need none */
     uint32_t keyspace_events;           /* by bit: the letters of CONFIG_EVENT_LETTERS */
     /* The next three are set by node/limits/memory.c, and 0 before node_start. */
-    uint64_t maxmemory_safe;    /* what all members can hold of each group, if all groups are full */
-    uint64_t maxmemory_default; /* of all groups together; below feature level 8 of each */
+    uint64_t maxmemory_safe;    /* the data per group that fits on all members if all groups are full */
+    uint64_t maxmemory_default; /* the total for all groups; per group below feature level 8 */
     uint64_t maxmemory_of_group[CONFIG_GROUPS_MAX]; /* the limits in force */
-    uint64_t maxmemory_clients;                     /* of the connections of all clients; 0: maxmemory_clients_safe */
+    uint64_t maxmemory_clients;                     /* limit for all client connections; 0: maxmemory_clients_safe */
     uint64_t maxmemory_clients_safe;                /* set by node_start, 0 before */
     uint64_t wal_segment_bytes, space_reserve_bytes, inflight_bytes, log_tail_bytes;
     uint64_t snapshot_log_bytes, snapshot_rate, snapshot_transfer_rate, log_keep_bytes; /* rates: bytes per second */
@@ -119,7 +119,7 @@ struct config {
     bool repeat_writes; /* requests wait longer for a leader */
     bool compress_strings;
     uint32_t cross_script_ms_max;
-    uint64_t feed_bytes; /* of the files on this node; 0: none */
+    uint64_t feed_bytes; /* size limit of this node's feed files; 0: no feed */
     uint64_t scrub_rate;
     uint32_t snapshot_age_s;
     uint32_t batch_bytes_max; /* target size of one log entry */
@@ -138,7 +138,7 @@ struct config {
     uint64_t latency_threshold_ms; /* LATENCY keeps events that take so long; 0: none */
     uint32_t timeout_s;            /* for idle clients, 0: none */
     uint32_t tcp_keepalive_s;
-    uint32_t io_threads; /* with the executing one; 0 until main has chosen */
+    uint32_t io_threads; /* including the one that executes commands; 0 until main has chosen */
     bool io_threads_always;
     uint64_t search_budget_us; /* the store reads the setting itself */
     /* Redis's limits of small collections, which only OBJECT ENCODING knows here (store/commands/keys/encoding.c). */
@@ -156,7 +156,7 @@ struct config {
     struct audit_file *audit;              /* borrowed, set by main; NULL: there is no audit log */
     struct certificates *certificates;     /* borrowed, set by main; NULL: this node has none */
     struct account *account;               /* borrowed, set by node_start; NULL before */
-    char *file;                            /* that was read, as an absolute path; NULL: none */
+    char *file;                            /* absolute path of the configuration file; NULL: none */
     char *more_errors;                     /* a line for each error after the first; NULL: none */
     bool unshared[CONFIG_OPTIONS_MAX];     /* by option number: CONFIG SET has changed this option of the whole cluster
                                               on this node only, since the feature level was too low */

@@ -6,7 +6,7 @@
 
 #include "cmd/lockstepd/config/internal.h"
 
-/* Where Redis's default differs, and clients depend on it. */
+/* Redis's defaults, for options whose default differs here and matters to clients. */
 static const char redis_defaults[] = "port 6379\nprotected-mode yes\n";
 
 /* Options that name Redis's own files, which the node must not use. */
@@ -21,7 +21,7 @@ static const struct {
 struct conversion {
     FILE *out, *problems;
     int n_problems;
-    char last[CONFIG_NAME_BYTES]; /* of the option that was left out before */
+    char last[CONFIG_NAME_BYTES]; /* the name of the last option that was left out */
 };
 
 /* `text` may quote a value, whose line feed must not end the comment. */
@@ -40,7 +40,7 @@ static void comment(struct conversion *c, const char *text, bool is_problem)
     }
 }
 
-/* The values of Redis's own options are not repeated: some are passwords. */
+/* Write a comment for a skipped line. The value of a Redis-only option is omitted, since it may be a password. */
 static void skipped_cb(void *ctx, const char *name, const char *why)
 {
     struct conversion *c = ctx;

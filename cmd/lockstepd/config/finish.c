@@ -71,7 +71,7 @@ static bool finish_join(const struct config *config, char *error)
     return true;
 }
 
-/* A spare's address stands for the member line that it lacks. */
+/* Parse the option `spare`. If this node has no member line, the spare's address serves as one. */
 static bool finish_spare(struct config *config, const struct config_member **own, char *error)
 {
     struct config_member *m = &config->spare_address;

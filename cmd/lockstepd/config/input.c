@@ -10,12 +10,12 @@
 #include "cmd/lockstepd/config/rewrite.h"
 
 #define ERRORS_MAX 500u /* per input, which may not be a configuration at all */
-#define FILES_MAX 256u  /* of an input */
-#define DEPTH_MAX 8u    /* of files that include each other */
+#define FILES_MAX 256u  /* files per input, counting includes */
+#define DEPTH_MAX 8u    /* nesting depth of includes */
 
 /* A file that is being read, or is queued to be read. */
 struct source {
-    struct source *below; /* is read after this one */
+    struct source *below; /* the source to read after this one */
     const char *at, *end; /* the rest of the text */
     unsigned line, depth;
     bool seen[CONFIG_OPTIONS_MAX]; /* options that it has set */
@@ -82,7 +82,7 @@ static int glob_failed_cb(const char *path, int error)
     return error != ENOENT;
 }
 
-/* A pattern may match nothing. The files are read in the order of their names. */
+/* Queue the files that match a glob pattern, in the order of their names. The pattern may match nothing. */
 static bool include(struct input *in, const char *pattern, unsigned depth, char *why)
 {
     glob_t found;

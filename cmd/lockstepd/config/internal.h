@@ -18,7 +18,7 @@ struct config_line {
     char name[CONFIG_NAME_BYTES]; /* in lower case */
     const struct config_option *option;
     char value[CONFIG_VALUE_BYTES_MAX]; /* without quotes and escapes */
-    const char *end;                    /* of the value in the line; a comment may follow */
+    const char *end;                    /* where the value ends in the line; a comment may follow */
 };
 /* The end of the line that begins at `at`: before LF, CR LF or CR, or `end`. `*next`: where the next line begins. */
 const char *config_line_end(const char *at, const char *end, const char **next);

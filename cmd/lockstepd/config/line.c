@@ -163,7 +163,7 @@ static void unknown_option(const char *name, char *error)
 {
     const struct config_option *option, *similar = NULL;
     const struct config_advice *advice = config_advice_of_redis(name);
-    unsigned nearest = strlen(name) < 8 ? 2 : 3; /* fewer letters than that may differ */
+    unsigned nearest = strlen(name) < 8 ? 2 : 3; /* a suggestion's edit distance must be below this */
 
     for (unsigned i = 0; (option = config_option_at(i)) != NULL; i++) {
         const unsigned distance = name_distance(name, option->name);
@@ -226,7 +226,7 @@ const char *config_line_end(const char *at, const char *end, const char **next)
 bool config_read_line(const char *at, const char *end, struct config_line *line, char *error)
 {
     error[0] = '\0';
-    at += saved_text_mark_bytes(at, (size_t)(end - at)); /* in any line: files may have been joined */
+    at += saved_text_mark_bytes(at, (size_t)(end - at)); /* skip a byte order mark; joined files have several */
     skip_blanks(&at, end);
     if (at == end || *at == '#') {
         return false;

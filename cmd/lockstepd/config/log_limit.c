@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
-/* Letters that lines of one kind share. What varies, such as an address, comes later, or is made of digits. */
+/* Lines are of one kind if this many of their first letters match. Variable parts are digits, or come later. */
 #define KIND_LETTERS 12u
 
 static uint64_t hash_of(const char *text)

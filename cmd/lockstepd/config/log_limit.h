@@ -9,14 +9,14 @@
 
 #define LOG_LIMIT_LINES 20u
 #define LOG_LIMIT_MS 10000u
-#define LOG_LIMIT_KINDS 64u /* at a time; more than that count as one */
+#define LOG_LIMIT_KINDS 64u /* kinds tracked at a time; further ones count as one kind */
 #define LOG_LIMIT_TEXT_MAX 160u
 
 /* Starts as zeros. */
 struct log_limit {
     /* private */
     struct {
-        uint64_t hash; /* of the beginning */
+        uint64_t hash; /* hash of the line's first letters */
         uint64_t since_ms;
         unsigned lines, left_out;
         char text[64]; /* of the first line that was left out */

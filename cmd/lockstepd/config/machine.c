@@ -64,8 +64,8 @@ static const char *add_name(struct addresses *all, const char *name)
     return wrong;
 }
 
-/* One word of the option. A required numeric address is left to the listener, whose failure has another exit code: the
- * interface may be there when systemd tries again. */
+/* Add one address of the option `bind`. A required numeric address is not probed here. If it is missing, the listener
+ * fails with another exit code, so that systemd retries: the interface may come up later. */
 static const char *add_token(struct addresses *all, const char *word)
 {
     const bool is_optional = word[0] == '-';
@@ -159,7 +159,7 @@ static enum host_kind host_kind_of(const char *host)
     return add_name(&own, host) == NULL ? HOST_THIS : HOST_OTHER;
 }
 
-/* The option bind decides. If it fits every host, the node's member line does. */
+/* Decide by the option `bind`. If that would work on any host, decide by this node's member line. */
 bool config_is_of_other_host(const struct config *config, char address[CONFIG_ERROR_MAX])
 {
     char word[CONFIG_TOKEN_BYTES];
@@ -203,7 +203,7 @@ static const char *path_problem(const char *path, mode_t type)
         if (type == S_IFREG ? S_ISDIR(st.st_mode) : (st.st_mode & S_IFMT) != type) {
             return "another kind of file has this name";
         }
-        if (type != S_IFSOCK) { /* which is replaced */
+        if (type != S_IFSOCK) { /* an old socket is replaced, so its permissions don't matter */
             return access(path, type == S_IFDIR ? R_OK | W_OK | X_OK : W_OK) == 0 ? NULL : strerror(errno);
         }
     } else if (errno != ENOENT) {

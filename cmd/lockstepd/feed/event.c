@@ -19,7 +19,7 @@ enum event_flag {
     EVENT_VALUE = 8,      /* the payload is the value of a string */
     EVENT_COMMAND = 16,   /* the payload is a command, as clients send it */
     EVENT_TOO_LARGE = 32, /* the payload was left out because of its size */
-    EVENT_INNER = 64,     /* changes no key: only for those who follow all keys, or with the next flag */
+    EVENT_INNER = 64,     /* changes no key: sent only to readers of all keys, or with EVENT_ALL_KEYS */
     EVENT_ALL_KEYS = 128  /* concerns every prefix */
 };
 
@@ -110,7 +110,8 @@ static size_t format_fields(const struct store_slots_effect *effect, char text[F
     return (size_t)(slots - text) + slot_set_format(&move->slots, slots);
 }
 
-/* The flush of a shard has no command: that would also remove the keys of other shards from a copy. */
+/* Append a join, give, open or flush event of a shard. A flush carries no command: replayed on a copy of the whole
+ * cluster, it would remove the keys of other shards, too. */
 static size_t add_of_shard(struct resp_buffer *to, const struct store_change *change,
                            const struct store_slots_effect *effect)
 {
@@ -353,7 +354,7 @@ static void write_entry(struct resp_buffer *to, const struct view *view, uint64_
 
 struct transaction {
     size_t bytes;
-    uint64_t n; /* events that are wanted */
+    uint64_t n; /* the number of matching events */
     size_t wanted_bytes;
     struct feed_position last;
 };

@@ -20,14 +20,14 @@
 struct feed {
     struct store *store;
     struct store_observer observer;
-    struct feed_ring *ring; /* of all events but those of the open block */
+    struct feed_ring *ring; /* holds all events except those of the open block */
     bool is_on;
     uint64_t bytes_max;
     uint64_t settings; /* digest of the settings when they were last checked */
     uint64_t found;    /* the last revision in the ring when the node started */
     /* The open block: all events that are newer than those in the ring. */
     struct resp_buffer events;
-    size_t settled;     /* so many bytes belong to transactions that have ended */
+    size_t settled;     /* how many bytes belong to finished transactions */
     size_t newest;      /* where the newest event begins */
     uint64_t last;      /* the newest event's revision */
     unsigned part;      /* the newest event's part within that revision */
@@ -64,7 +64,7 @@ static void end_transaction(struct feed *feed)
     feed->settled = feed->events.len;
 }
 
-/* Some revisions belong to no key of a client. */
+/* Record a revision that changed no client's key. */
 static void note_inner(struct feed *feed, uint64_t revision)
 {
     const bool is_alone = feed->settled == feed->events.len;
@@ -77,8 +77,8 @@ static void note_inner(struct feed *feed, uint64_t revision)
     }
 }
 
-/* A transaction is being applied, and has many events already. They leave the open block before there are more of them.
- * What clients may see goes into a block of its own: they see the others when the transaction has been applied. */
+/* Move the open block to the ring in the middle of a large transaction. The events that clients may already see get a
+ * block of their own; the others stay hidden until the transaction has been applied. */
 static void hand_over_part(struct feed *feed)
 {
     struct resp_buffer *events = &feed->events;
@@ -96,7 +96,7 @@ static void hand_over_part(struct feed *feed)
     feed->shown_bytes = 0;
 }
 
-/* A shard has had no keys before it joins. So its feed is complete from a position that clients know beforehand. */
+/* Restart the feed at FEED_SHARD_BEGIN when the shard joins. It had no keys before, so clients can start there. */
 static void begin_if_joined(struct feed *feed, const struct store_change *change)
 {
     struct store_slots_effect effect;
@@ -311,7 +311,7 @@ enum feed_outcome feed_search(struct feed *feed, struct feed_search *search,
     }
     if (search->position.revision > feed->shown ||
         (search->position.revision == feed->shown && search->position.part == FEED_ALL_PARTS)) {
-        return FEED_AT_END; /* the client may even know more, from another node */
+        return FEED_AT_END; /* the client may be ahead, having read from another node */
     }
     if (!feed_search_in(search, feed->events.data, feed->shown_bytes)) {
         return FEED_ENOUGH;

@@ -25,7 +25,7 @@ struct feed_config {
     struct store *store; /* borrowed until feed_close */
     const char *dir;     /* of the group; copied */
     const uint8_t *group;
-    uint64_t bytes_max; /* of the files; 0: this node has no feed */
+    uint64_t bytes_max; /* size limit of the files; 0: this node has no feed */
     struct log *log;    /* borrowed until `closed` of feed_close */
 };
 
@@ -41,7 +41,7 @@ void feed_follow(struct feed *feed);
 
 struct feed_status {
     bool is_on;
-    uint64_t begin, end; /* it has all changes above `begin`, up to `end` */
+    uint64_t begin, end; /* the feed has all revisions above `begin`, up to `end` */
     uint64_t bytes;      /* of its files */
     bool is_behind;      /* after a start, the node has not yet applied all changes that the feed had recorded */
 };

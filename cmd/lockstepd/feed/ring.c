@@ -11,7 +11,7 @@
 #define FILE_BYTES_MIN ((uint64_t)64 * 1024) /* so that a small ring works, too */
 #define FILE_BYTES_MAX ((uint64_t)1024 * 1024 * 1024)
 #define KEPT_BYTES_MAX ((size_t)1024 * 1024) /* the most written blocks kept in memory for current readers */
-#define JOB_BYTES_MIN ((size_t)256 * 1024)   /* so that the other thread is seldom woken */
+#define JOB_BYTES_MIN ((size_t)256 * 1024)   /* batch writes, to wake the writer thread less often */
 #define WAITING_BYTES_MAX ((size_t)64 * 1024 * 1024)
 #define JOB_BLOCKS_MAX 64u
 
@@ -44,14 +44,14 @@ struct feed_ring {
     struct block **blocks; /* from `first` on, the oldest first */
     size_t first, n, capacity;
     size_t n_cold;            /* how many of the blocks are only in files */
-    size_t kept, waiting;     /* bytes in memory: written already, and not written yet */
+    size_t kept, waiting;     /* bytes of blocks in memory: already written, and not yet written */
     uint64_t begin, end;      /* revisions */
     uint64_t bytes;           /* in files */
     uint64_t oldest, newest;  /* file numbers */
     uint64_t removed;         /* files below this one are gone */
     uint32_t newest_len;      /* 0: the next block begins another file */
     uint64_t written, synced; /* revisions */
-    uint64_t sync_to;         /* a revision that somebody waits for */
+    uint64_t sync_to;         /* the revision up to which a sync was requested */
     bool is_busy;             /* the job runs */
     bool has_failed;          /* the last job has failed */
     struct job job;

@@ -50,7 +50,7 @@ static bool transfers_pending(const struct leave *l, uint64_t now_ms)
     return false;
 }
 
-/* The new leader of a group whose home is here may give leadership back while this node still answers clients. */
+/* Transfer all leaderships. This is repeated, since a new leader may hand a group back to its home region. */
 static void transfer_all(struct leave *l)
 {
     struct replica_info info;
@@ -84,7 +84,7 @@ static bool is_quiet(struct leave *l, uint64_t now_ms)
         commands += stats.forwarded_in + stats.commands;
         outstanding += executor_outstanding(executor);
     }
-    const bool was_busy = l->shards_are_busy; /* then replies may have been given, and not written yet */
+    const bool was_busy = l->shards_are_busy; /* if so, replies may still be unwritten */
     l->shards_are_busy = shards_are_busy(node_shards(l->node));
     if (commands != l->seen || was_busy) {
         l->seen = commands;
@@ -113,7 +113,7 @@ static bool advance(struct leave *l, uint64_t now_ms)
 
 static void timer_cb(uv_timer_t *timer)
 {
-    (void)timer; /* prepare_cb follows */
+    (void)timer; /* only wakes the loop, so that prepare_cb runs */
 }
 
 static void prepare_cb(uv_prepare_t *turn)

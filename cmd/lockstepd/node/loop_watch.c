@@ -16,8 +16,8 @@ uint64_t loop_watch_cpu_us(void)
     return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
 }
 
-/* What the thread waited for a core since the last call (proc(5): the second number of schedstat, in nanoseconds; the
- * third one is how often it got a core). */
+/* How long the thread has waited for a core since the last call. In schedstat (proc(5)) the second number is that wait
+ * in nanoseconds, and the third is how often the thread got a core. */
 static uint64_t core_wait_us(struct loop_watch *watch)
 {
     char text[96];

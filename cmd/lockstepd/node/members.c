@@ -28,7 +28,7 @@ static void set_address(const struct config *config, const char *address, struct
 static void set_primary(uint64_t last_leader, const struct replica_info *info, struct member *members)
 {
     const uint64_t leader = info->leader != 0 ? info->leader : last_leader;
-    struct member *primary = info->n_servers > 0 ? &members[0] : NULL; /* this node is no member any more */
+    struct member *primary = info->n_servers > 0 ? &members[0] : NULL; /* the fallback if this node is no member */
 
     for (unsigned i = 0; i < info->n_servers; i++) {
         primary = members[i].self ? &members[i] : primary;

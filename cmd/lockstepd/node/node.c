@@ -54,7 +54,7 @@ struct node {
     uint64_t last_leaders[CONFIG_GROUPS_MAX];
     uint64_t leaderless_ms; /* since when no leader is known; 0: one is, or there was none yet */
     bool members_changed;   /* a member, its address or its role may have changed */
-    bool told_loopback;     /* the log has the warning about --bind */
+    bool told_loopback;     /* the warning about --bind has been logged */
     struct member told;     /* the address that the log has last warned about */
     char region[CONFIG_REGION_MAX + 1];
     struct node_memory memory;
@@ -657,7 +657,7 @@ void node_stop(struct node *node)
         server_close(node->server, server_closed_cb, node);
         return;
     }
-    /* The start has failed. There is no client to wait for, and no link may call the sessions, which have no node. */
+    /* The start has failed, so don't wait for clients. Close the links at once: the sessions have no node to serve. */
     if (node->server != NULL) {
         server_close(node->server, NULL, NULL);
     }

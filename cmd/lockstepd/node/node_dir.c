@@ -136,8 +136,8 @@ const char *node_dir_name(const struct node_dir *dir, unsigned i)
 
 /* --- New folders -------------------------------------------------------------------------------------------------- */
 
-/* Higher numbers than those in the list were begun by a start that was interrupted, or belong to groups that have
- * ended. Those have the file `lost`, and stay. */
+/* A folder with a higher number than any in the list is left from an interrupted start, and is reused, or belongs to a
+ * group that has ended. The latter has the file `lost`, and is skipped. */
 enum start_error node_dir_make_folder(struct node_dir *d, char *path, size_t size, unsigned *number)
 {
     char name[DATA_DIR_NAME_BYTES];

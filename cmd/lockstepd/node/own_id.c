@@ -16,7 +16,7 @@ void own_id_take(struct config *config, const struct node_dir *dir)
     }
     if (d.slots_status == SLOTS_OK && d.state.id != config->id) {
         config->id = d.state.id;
-        config->n_members = 0; /* the line of its former id is not this node's any more */
+        config->n_members = 0; /* the member lines name this node by its former id */
         log_set_node(config->log, config->id);
     }
     datadir_close(&d);

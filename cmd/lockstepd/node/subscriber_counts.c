@@ -308,7 +308,7 @@ void subscriber_counts_tick(struct subscriber_counts *c)
         }
     }
     if (c->n_own > 0) {
-        frame_begin(c, CHANGES); /* a sign of life, which also shows a frame that was lost */
+        frame_begin(c, CHANGES); /* an empty frame is a heartbeat, and its number reveals lost frames */
     }
 }
 

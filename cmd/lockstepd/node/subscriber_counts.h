@@ -33,7 +33,7 @@ void subscriber_counts_remove(struct subscriber_counts *census, unsigned kind, s
 /* A frame of SUBSCRIBERS_CHANNEL. False: it is malformed. */
 bool subscriber_counts_receive(struct subscriber_counts *census, uint64_t peer, const void *frame, size_t len);
 void subscriber_counts_linked(struct subscriber_counts *census, uint64_t peer, bool connected);
-/* Every second. */
+/* Call it every second. */
 void subscriber_counts_tick(struct subscriber_counts *census);
 /* Send the frames that are due. Call it after any function above. True: call it again in the next loop iteration. */
 bool subscriber_counts_work(struct subscriber_counts *census);

@@ -53,7 +53,7 @@ static int dial(const struct sync_request *q, const struct addrinfo *a, char *er
         connect(fd, a->ai_addr, a->ai_addrlen) == 0) {
         return fd;
     }
-    if (error[0] == '\0') { /* the failure of an address that has accepted says more */
+    if (error[0] == '\0') { /* keep an earlier error, which may say more */
         (void)snprintf(error, CONFIG_ERROR_MAX, "%s: %s: %s", q->option, q->address, strerror(errno));
     }
     if (fd >= 0) {

@@ -12,7 +12,7 @@
 #define SUB_COUNT (1u << SUB_BITS)
 /* If the clock started in the middle of a call that ended within this time, the measurement is discarded. */
 #define TOO_SHORT_NS 50000u
-/* Calls that take so long are always timed, so they stand for no other. */
+/* Calls of at least this duration are always timed, so such a sample represents no untimed calls. */
 #define LONG_NS 200000u
 
 static unsigned bucket_of(uint64_t ns)
@@ -181,7 +181,7 @@ uint64_t meter_calls_below(const struct meter_row *row, uint64_t ns)
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
 
-/* Containers, the rows that store_command_as_read gives, and those that only nodes use. */
+/* Set `stands_in` for containers, internal commands, and the read-only forms that store_command_as_read gives. */
 static void mark_rows(struct meter *m)
 {
     const struct store_command *command, *read;

@@ -27,7 +27,7 @@ struct meter_row {
     uint64_t calls, failed, rejected; /* failed: executed, with an error as the reply. rejected: not executed */
     uint64_t covered;                 /* the calls that `ns` and the histogram stand for */
     uint64_t ns;
-    uint64_t next;       /* private: so many calls are made before the next one is timed */
+    uint64_t next;       /* private: a call is timed once `calls` reaches this */
     uint64_t *histogram; /* private; NULL: nothing was timed */
     bool stands_in;      /* calls are counted in another row: a subcommand's, or that of the command executed instead */
 };

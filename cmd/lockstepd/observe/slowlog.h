@@ -7,7 +7,7 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-/* As in Redis: of longer commands and arguments the rest is only counted. */
+/* As in Redis, arguments and bytes beyond these limits are only counted. */
 #define SLOWLOG_ARGS_MAX 32u
 #define SLOWLOG_ARG_BYTES_MAX 128u
 

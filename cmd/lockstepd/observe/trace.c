@@ -164,7 +164,7 @@ void traces_expire(struct list *lingering)
 }
 
 struct shared_trace {
-    struct trace trace; /* first */
+    struct trace trace; /* must be the first member */
     struct list awaiting;
 };
 

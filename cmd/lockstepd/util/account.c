@@ -35,7 +35,7 @@ void account_tick(struct account *a, uint64_t limit_bytes, uint64_t data_bytes)
     a->data_bytes = data_bytes;
     measure(a);
     if (less(a->used_bytes, data_bytes) > account_free(a)) {
-        trim(a); /* the data grows without asking, and can't reuse what the allocator keeps */
+        trim(a); /* data grows without reserving, and can't reuse the allocator's free memory */
     }
     a->is_trimmed = false;
 }

@@ -30,7 +30,7 @@ struct account {
     uint64_t refusals;
     /* private */
     uint64_t granted_bytes; /* since the last measurement */
-    bool is_trimmed;        /* since the last tick, or the end of a large claim */
+    bool is_trimmed;        /* trimmed since the last tick, or since a large claim ended */
 };
 
 /* Call it at the start, and every 100 ms or so. `data_bytes` is the part of the process that is not buffers. */

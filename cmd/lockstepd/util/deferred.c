@@ -10,7 +10,7 @@ static void idle_cb(uv_idle_t *idle)
     while (!list_empty(&due)) {
         struct deferred_call *step = LIST_OWNER(due.next, struct deferred_call, link);
         list_remove(&step->link);
-        step->run(step); /* may schedule further steps, for the turn after this one */
+        step->run(step); /* calls scheduled from here run in the next iteration */
     }
 }
 

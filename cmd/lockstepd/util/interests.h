@@ -25,7 +25,7 @@ struct interest {
     struct list topic_link, party_link;
     struct topic *topic;
     struct list *party;
-    uint32_t value; /* the owner's; 0 at first */
+    uint32_t value; /* free for the owner's use; initially 0 */
 };
 
 struct interests {
@@ -36,7 +36,7 @@ struct interests {
 };
 
 void interests_init(struct interests *all);
-/* After the last interest was removed. */
+/* Call it after the last interest was removed. */
 void interests_fini(struct interests *all);
 
 /* NULL: nobody is interested. */

@@ -22,7 +22,7 @@
 
 /* Held while a pair is changed. A check takes it only to repair, so that its reads don't delay the event loop. */
 static pthread_mutex_t changing = PTHREAD_MUTEX_INITIALIZER;
-/* This process has left a file without a mirror, so a missing one says nothing about the disk. */
+/* Set once this process has left a file without a mirror. A missing mirror is then no sign of damage. */
 static atomic_bool has_left_gap;
 
 /* --- Writing ------------------------------------------------------------------------------------------------------ */

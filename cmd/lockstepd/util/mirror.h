@@ -16,7 +16,7 @@ bool mirror_drop_all(const char *dir);
 
 enum mirror_finding {
     MIRROR_NO_FINDING,
-    MIRROR_FILE_DAMAGED, /* or missing. It is restored */
+    MIRROR_FILE_DAMAGED, /* the file is damaged or missing, and is restored */
     MIRROR_FILE_EDITED,  /* the file is authoritative, as in the next three cases */
     MIRROR_DAMAGED,
     MIRROR_MISSING,

@@ -21,7 +21,7 @@ static struct timeout *meld(struct timeout *a, struct timeout *b)
     return sooner;
 }
 
-/* One heap of a list of heaps: they are melded in pairs from the left, then the pairs from the right. */
+/* Meld a list of heaps into one: first in pairs from the left, then the pairs from the right. */
 static struct timeout *meld_all(struct timeout *first)
 {
     struct timeout *pairs = NULL;

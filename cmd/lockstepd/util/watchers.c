@@ -2,7 +2,7 @@
 
 static void again_cb(struct deferred_call *step)
 {
-    (void)step; /* the prepare phase follows */
+    (void)step; /* only wakes the loop, so that the prepare phase runs */
 }
 
 void watchers_again(struct watchers *w)

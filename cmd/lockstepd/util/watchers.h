@@ -18,7 +18,7 @@ struct watcher {
 
 struct watchers {
     /* private */
-    uv_prepare_t prepare; /* runs while there are any */
+    uv_prepare_t prepare; /* active while there are watchers */
     struct deferred_queue *steps;
     struct deferred_call again;
     struct list unchecked, checked; /* in this round */

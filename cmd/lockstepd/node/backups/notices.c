@@ -16,7 +16,7 @@ struct notices {
     struct node *node;
     uv_loop_t *loop;
     uint64_t reported_s, reported_rehearsal_s;
-    uint64_t changed, begun, settled; /* numbers of changes; the file is being written while begun > settled */
+    uint64_t changed, begun, settled; /* change counters; the file is being written while begun > settled */
     int error, logged_error;          /* errno of the last write */
     struct repositories list, received;
     char frame[1 + REPOSITORIES_TEXT_BYTES];
@@ -25,7 +25,7 @@ struct notices {
         const char *dir;
         int error;
         char text[REPOSITORIES_TEXT_BYTES];
-    } write; /* a worker thread uses it */
+    } write; /* owned by a worker thread during a write */
 };
 
 struct notices *notices_new(struct node *node, uv_loop_t *loop)

@@ -10,7 +10,8 @@
 
 static const char digits[] = "0123456789abcdef";
 
-/* A total order, since two nodes may give out the same version. A copy that has lost its rehearsal is earlier. */
+/* A total order: two nodes may assign the same version, so other fields break ties. An entry that has lost its
+ * rehearsal time sorts earlier. */
 static bool is_later(const struct known_repository *a, const struct known_repository *b)
 {
     const uint64_t x[] = {a->version,    a->is_forgotten, a->point_ms,

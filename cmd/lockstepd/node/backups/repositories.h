@@ -20,13 +20,13 @@ struct known_repository {
     uint64_t point_ms;              /* since 1970; 0: it has no restore point */
     uint64_t age_ms_max;            /* 0: the next point is never overdue */
     uint64_t rehearsal_ms;          /* the point of its last good rehearsal; 0: none */
-    uint64_t rehearsal_deadline_ms; /* of the next one, since 1970; 0: none is expected */
+    uint64_t rehearsal_deadline_ms; /* when the next rehearsal is due, since 1970; 0: none is expected */
     bool is_forgotten;              /* a tombstone, for nodes that are down */
     char place[REPOSITORIES_LOCATION_BYTES];
 };
 
 struct repositories {
-    uint64_t history; /* of the first group; 0: it has no id */
+    uint64_t history; /* the first group's history id; 0: it has none */
     unsigned n;
     struct known_repository at[REPOSITORIES_MAX]; /* the last change first */
 };

@@ -7,7 +7,7 @@
 
 static const char file_name[] = "twin";
 
-/* A wrong clock can only hide a twin. It can't stop the older cluster, on whose nodes a twin has no claim. */
+/* A wrong clock can hide a twin, but can't stop the older cluster: a twin has no claim on that cluster's nodes. */
 bool twin_is_detected(const struct history_id *own, const struct twin_witness *w)
 {
     return own->is_implicit && history_ids_differ(own->id, w->history) && w->has_same_initial_members &&

@@ -173,7 +173,7 @@ bool additions_exist(struct group *first)
     struct addition a;
     bool exist = false;
 
-    /* A cluster without regions may have the settings of another cluster, from whose backup it was made. */
+    /* Ignore the settings in a cluster without regions: they may come from the backup of another cluster. */
     for (unsigned i = 0; group_name(first)[0] != '\0' && !exist && store_setting_at(group_store(first), i, &setting);
          i++) {
         exist = read_addition(first, &setting, &a);
@@ -326,7 +326,7 @@ static enum prefixes_given prefixes_given(struct node *node, const struct additi
 /* Find a node, other than the source, that has not responded lately to this node, the first group's leader; 0: none. */
 static uint64_t find_suspect(struct group *first, const struct addition *known)
 {
-    /* Shorter than in is_silent: nodes that are partitioned together must not look like a single lost node. */
+    /* The timeout is shorter than in is_silent, so that several partitioned nodes don't look like one lost node. */
     const uint64_t patience_us = 1000 * (uint64_t)replica_election_timeout_ms(group_replica(first));
     struct replica_info info;
 
@@ -408,7 +408,7 @@ bool addition_is_orphaned(struct node *node, unsigned i)
 
 void addition_share_seed(struct node *node, bool has_shards, uint8_t uuid[16])
 {
-    /* Not random: operators who record the first merge groups at the same moment must get the same. */
+    /* The seed is not random: if operators add the first merge groups concurrently, all must get the same seed. */
     const uint8_t *first = group_uuid(node_first_group(node));
     XXH128_hash_t drawn = XXH3_128bits(first, 16);
     const void *seed = &drawn;
@@ -447,12 +447,12 @@ enum addition_status addition_record(struct node *node, const struct addition *a
     struct addition known;
 
     if (find_known(node, a->name, &known)) {
-        /* A group must not replace itself: the command line may ask again for a group that is recorded. */
+        /* The command line may repeat its request. A group that is already recorded must not replace itself. */
         const bool is_recorded = memcmp(known.uuid, a->uuid, sizeof known.uuid) == 0;
         return is_recorded ? ADDITION_OK : replace_if_lost(node, &known, a, obstacle);
     }
     if (find_setting(node, a->name, &known) && merge_uuid_is_tombstone(known.uuid)) {
-        known.source = a->source; /* any but 0: the tombstone gets a successor */
+        known.source = a->source; /* any id but 0 will do: the tombstone gets a successor */
         return replace(node, &known, a) ? ADDITION_OK : ADDITION_FAILED;
     }
     uuid_format(a->uuid, uuid);

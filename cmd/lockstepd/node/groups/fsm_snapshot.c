@@ -64,7 +64,8 @@ static void *view_begin(void *ctx, struct replica_view *cut)
     return taken;
 }
 
-/* The store bounds the strings that it keeps, but not shared trees, nor what FLUSHALL hands over. */
+/* Memory pinned by the snapshot, measured as the growth of the store's overhead. The store itself limits only the
+ * strings that it keeps, not shared trees or the data dropped by FLUSHALL. */
 static uint64_t kept_bytes(const struct fsm_view *taken)
 {
     const uint64_t now = overhead_bytes(taken->fsm->store);

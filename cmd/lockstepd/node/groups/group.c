@@ -46,7 +46,7 @@ struct group {
     struct replica *replica;
     struct known_nodes *known;
     struct failures failures;
-    bool is_untidy;      /* the store has more memory to give back */
+    bool is_untidy;      /* compaction can free more of the store's memory */
     uint64_t opened_ms;  /* uv_now scale */
     uint64_t settings;   /* digest of the cluster's settings when the node was last notified */
     bool retired, lost;  /* lost: retired for good */
@@ -315,9 +315,8 @@ static bool others_have_all(const struct group *group)
     return copies == FAILURES_COPIES_ELSEWHERE || (copies == FAILURES_COPIES_UNKNOWN && has_met_others(group));
 }
 
-/* The disk reports errors when this group's files are read. That may pass, and a supervisor starts this node again at
- * once. So the node goes on without the group only if it lasts, and if other nodes have all that the group has
- * acknowledged. */
+/* Count a start that failed with read errors. They may be transient, and a supervisor restarts the node at once. So the
+ * node drops the group only if the errors persist, and other nodes have all its acknowledged writes. */
 static void count_unreadable(struct group *group)
 {
     if (!group->config.gives_up || !env_uv_read_failed(group->env)) {
@@ -346,7 +345,7 @@ static enum start_error check_unreadable(struct group *group)
     return START_CORRUPT;
 }
 
-/* If the group is damaged, another start helps: the node counts the failures, and then goes on without the group. */
+/* Count a fatal error. Returns true if a restart helps: after enough failures the node starts without the group. */
 static bool fail_stop_cb(void *ctx, enum env_cause cause)
 {
     struct group *group = ctx;
@@ -452,8 +451,8 @@ static enum start_error open_executor(struct group *group)
     return START_OK;
 }
 
-/* The region of the group's name. A new shard also begins with the groups that were added to its cluster, whose names
- * may be of no region: their home is the first one. */
+/* Find a new group's home region: the one that it is named after. A new shard also starts with the groups that were
+ * added to its cluster. If the name of such a group matches no region, its home is the first region. */
 static void first_home(const struct group *group, char home[CONFIG_REGION_MAX + 1])
 {
     struct config_member members[REPLICA_SERVERS_MAX];
@@ -506,7 +505,7 @@ static struct replica_config replica_config_of(struct group *group)
                                 .entry_bytes_max = s->entry_bytes_max,
                                 .entry_bytes_extra = STORE_REQUEST_IDS_BYTES_MAX,
                                 .inflight_bytes_max = s->inflight_bytes_max,
-                                /* 0 would stand for the replica's default */
+                                /* 0 would select the replica's default, so pass 1 instead */
                                 .tail_bytes_max = s->log_tail_bytes > 0 ? s->log_tail_bytes : 1,
                                 .segment_bytes = s->wal_segment_bytes,
                                 .space_reserve_bytes = s->space_reserve_bytes,
@@ -703,7 +702,7 @@ void group_iteration_end(struct group *group)
     }
     executor_iteration_end(group->executor);
     replica_iteration_end(group->replica);
-    check_settings(group); /* of entries applied just now: once answered, a new limit holds for the next request */
+    check_settings(group); /* a limit set by the entries just applied must hold for the next request */
     executor_flush(group->executor);
     end_work(&piece);
 }

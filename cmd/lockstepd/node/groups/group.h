@@ -22,7 +22,7 @@ struct share;
 
 /* Settings that each group has of its own. The units are those of `struct config` (config/config.h). */
 struct group_settings {
-    uint32_t election_timeout_ms, heartbeat_ms; /* for a new group: the log says what other groups have */
+    uint32_t election_timeout_ms, heartbeat_ms; /* only for a new group; an existing one reads them from its log */
     uint32_t clock_rate_error_ppm;
     bool leases;      /* answer linearizable reads from memory */
     bool read_grants; /* followers answer them from memory, too */
@@ -34,7 +34,7 @@ struct group_settings {
     uint32_t batch_bytes_max, entry_bytes_max;
     uint64_t inflight_bytes_max, replies_bytes_max;
     uint64_t log_tail_bytes, wal_segment_bytes, space_reserve_bytes;
-    uint64_t feed_bytes; /* of the change feed's files; 0: none */
+    uint64_t feed_bytes; /* size limit of the change feed's files; 0: no feed */
     struct replica_snapshot_config snapshots;
 };
 
@@ -69,7 +69,7 @@ struct group_config {
     uv_loop_t *loop;
     struct share *share; /* limits a learner's CPU time in each loop iteration; borrowed. NULL: no limit */
     struct log *log;     /* borrowed until the group is closed */
-    const char *name;    /* of the region that it was made for; "": the cluster has no regions. Copied */
+    const char *name;    /* the region that the group was made for; "": no regions. Copied */
     const char *dir;     /* the group's folder; created if it is missing. Borrowed until the group is closed */
     /* True if the group has crashed the process too often (failures.h). group_open then returns START_CORRUPT, as it
      * does for damaged files. */

@@ -39,8 +39,8 @@ struct groups {
     char founding_logged[BOOTSTRAP_TEXT_BYTES];
     struct share share;       /* for groups in which this node has no vote */
     struct share merge_share; /* for the merge groups among those */
-    unsigned n;               /* of `places` */
-    unsigned witness;         /* the group that find_witness_cb asked first last time */
+    unsigned n;               /* the number of entries in `places` */
+    unsigned witness;         /* where find_witness_cb began its last search */
     unsigned n_open;          /* groups that are not closed yet */
     bool ran;                 /* all groups were opened, and none ended the process at once */
     bool stopping;
@@ -96,7 +96,7 @@ static void flush_links(struct groups *groups)
     }
 }
 
-/* One group is busy for a while: frames of the others don't wait for it either. */
+/* One group is about to be busy for a while, so send the queued frames of all groups. */
 static void flush_cb(void *ctx)
 {
     struct groups *groups = ((struct group_slot *)ctx)->owner;
@@ -234,7 +234,7 @@ static void damaged_closed_cb(void *ctx)
     }
 }
 
-/* The other groups must not wait for one that is damaged. */
+/* Replace a damaged group by a placeholder, so that the other groups can serve. */
 static enum start_error replace_damaged(struct group_slot *place, const struct group_config *gc)
 {
     struct group *damaged = place->group;
@@ -297,7 +297,7 @@ static enum start_error open_group(struct groups *groups, unsigned i)
 
     (void)snprintf(gc.self.host, sizeof gc.self.host, "%s", c->host);
     if (i > 0) {
-        gc.identity.group = gc.name; /* the first one has the uuid that a cluster without regions would have */
+        gc.identity.group = gc.name; /* the first group's uuid doesn't depend on its name */
     }
     unsigned copy;
     if (uuid_file_read(gc.dir, place->renewed, &copy)) {
@@ -517,7 +517,7 @@ void groups_close(struct groups *groups, void (*closed)(void *ctx), void *ctx)
         closed(ctx);
         return;
     }
-    for (unsigned i = groups->n; i-- > 0;) { /* the first one, which has the port, goes last */
+    for (unsigned i = groups->n; i-- > 0;) { /* the first group owns the port, so close it last */
         struct group_slot *place = &groups->places[i];
         if (place->links != NULL) {
             node_links_close(place->links, links_closed_cb, place);

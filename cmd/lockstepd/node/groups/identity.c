@@ -21,7 +21,7 @@ unsigned identity_members(const struct identity_config *c, struct config_member 
     return c->n_members;
 }
 
-/* The name and the ids must not change as long as a folder is used. */
+/* Hash the cluster's name and initial member ids for the uuid's first half. They are fixed for a folder's life. */
 static uint64_t name_hash(const struct identity_config *c, const struct config_member *members, unsigned n)
 {
     XXH3_state_t *state = XXH3_createState();
@@ -76,7 +76,7 @@ static bool adopt(const struct identity_config *c, const struct slots_state *sta
                   struct identity *identity, char *error)
 {
     const bool is_shard = shard_uuid_is_further(state->cluster) || is_merge_group(c);
-    /* The uuid of a secondary shard says nothing of its members. */
+    /* A secondary shard's uuid is not derived from its members, so it can't be compared with them. */
     const bool alike =
         is_shard ? c->n_members > 0 || c->shard_of != NULL : memcmp(state->cluster, &named, IDENTITY_NAMED_BYTES) == 0;
 
@@ -120,13 +120,13 @@ bool identity_find(struct env *env, const struct identity_config *c, struct iden
     }
     const uint64_t drawn = distinction(env, members, n);
     if (c->shard_of != NULL && is_merge_group(c)) {
-        /* The nodes may have asked different shards, so the tag of that one must not count. */
+        /* The nodes may have asked different shards, so overwrite the part of the uuid that identifies the shard. */
         memcpy(identity->cluster, c->shard_of, sizeof identity->cluster);
         memcpy(identity->cluster + SHARD_CLUSTER_BYTES, &drawn, MERGE_UUID_SHARED - SHARD_CLUSTER_BYTES);
         return true;
     }
     if (c->shard_of != NULL) {
-        /* The uuids of restored groups share their first half. */
+        /* Mix in the group's name, since the uuids of restored groups share their first half. */
         const uint64_t of_group = c->group != NULL ? XXH3_64bits(c->group, strlen(c->group)) : 0;
         shard_uuid_make(c->shard_of, (uint32_t)(drawn ^ of_group), identity->cluster);
         return true;

@@ -12,7 +12,7 @@ static const struct replica_server *find(const struct replica_info *info, uint64
     return NULL;
 }
 
-/* The lowest id comes first: a group takes no id below one that it has had. */
+/* Find the lowest id of `first` that `other` still has to add. A group accepts ids only in ascending order. */
 static const struct replica_server *missing(const struct replica_info *first, const struct replica_info *other)
 {
     const struct replica_server *lowest = NULL;
@@ -60,8 +60,7 @@ enum replica_status membership_follow(struct replica *first, bool is_current, st
         return replica_transfer(other, 0); /* the next leader removes this node */
     }
     if (!is_current) {
-        return REPLICA_OK; /* Voters at addresses that nodes left long ago can't be reached, not even to correct these.
-                            */
+        return REPLICA_OK; /* a stale copy may list old addresses, and make voters unreachable for good */
     }
     replica_info(first, &wanted);
     replica_info(other, &info);

@@ -10,7 +10,7 @@ static bool is_named(struct group *group, struct iovec name)
     return strlen(group_name(group)) == name.iov_len && memcmp(group_name(group), name.iov_base, name.iov_len) == 0;
 }
 
-/* The owner by a row of group `i`; node_groups: the node does not have that group. */
+/* The index of the group that owns a prefix, according to a row of group `i`. node_groups: this node lacks it. */
 static unsigned owner_of(struct node *node, unsigned i, const struct store_prefix *row)
 {
     unsigned owner = 0;
@@ -28,10 +28,10 @@ static unsigned owner_of(struct node *node, unsigned i, const struct store_prefi
     return owner;
 }
 
-/* This node's copies may be of different age. Where two have a row of the same prefix, the one that is open or away is
- * newer than a frozen one. Two such rows name the same owner. Keys of a group that this node does not have are taken
- * for those of the group that has the row: it says that they are not there. The merge group of another region would
- * take them, so its rows don't count. */
+/* Find the group that owns a key. This node's replicas may lag by different amounts. If two have a row for the same
+ * prefix, an open or away row is newer than a frozen one; open and away rows agree on the owner. If this node lacks the
+ * owner, the key goes to the group with the row, which refuses it. Rows of other regions' merge groups are ignored,
+ * since those groups would accept the key. */
 static unsigned find(struct node *node, struct iovec key, bool *missing, struct store_prefix *found)
 {
     const unsigned n = node_groups(node);
@@ -147,7 +147,7 @@ static void show(struct node *node, unsigned i, const struct store_prefix *row,
         }
     } else if (owner < node_groups(node)) {
         if (row->state == STORE_PREFIX_AWAY && is_open_in(node_group(node, owner), row->prefix)) {
-            return; /* the owner has a row */
+            return; /* the owner's own row reports this prefix */
         }
         shown.group = group_name(node_group(node, owner));
         shown.state = row->state == STORE_PREFIX_OPEN ? ROUTING_OPEN : ROUTING_WAITS;

@@ -89,8 +89,7 @@ static bool is_complete(const char *reply, size_t len)
     return reply[0] == '-' || strstr(reply, "\nend\n") != NULL;
 }
 
-/* `q` has option and address. The member's port for clients may speak TLS or not. False: `error` says why, worth
- * another try. */
+/* Send LOCKSTEP JOIN to the client port that `q` names, with or without TLS. False: `error` says why; retry. */
 static bool ask_member(const struct config *config, struct sync_request q, char text[JOIN_TEXT_MAX], char *error)
 {
     char request[] = "*2\r\n$8\r\nLOCKSTEP\r\n$4\r\nJOIN\r\n", reply[JOIN_TEXT_MAX + 16];
@@ -139,7 +138,7 @@ static bool has_groups(const struct config *config, const struct node_dir *dir, 
 
     for (unsigned i = 0; i < config->n_joined && same; i++) {
         const bool was_named = config->joined[i].name[0] == '\0' &&
-                               small_file_exists(node_dir_group(dir, i), file_name); /* since it joined */
+                               small_file_exists(node_dir_group(dir, i), file_name); /* named after this node joined */
         same = was_named || strcmp(config->joined[i].name, node_dir_name(dir, i)) == 0;
     }
     for (unsigned i = config->n_joined; i < node_dir_groups(dir) && same; i++) {
@@ -167,7 +166,7 @@ static void forget_ended(struct config *config, const struct node_dir *dir)
     config->n_joined = n;
 }
 
-/* The directory gets its groups first: the answer counts from the time when it is stored. */
+/* Store the member's answer. Name the groups first, because the join counts as done once the answer is stored. */
 static bool store(const struct config *config, struct node_dir *dir, const char *text, char *error)
 {
     const char *names[CONFIG_GROUPS_MAX];

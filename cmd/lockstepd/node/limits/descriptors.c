@@ -47,7 +47,7 @@ static uint32_t own_files(const struct config *config, unsigned n_groups)
 
 uint64_t descriptors_lacking(const struct config *config, uint32_t further)
 {
-    /* The first group's links leave part of their share unused. */
+    /* The first group uses only part of the descriptors reserved for links, so links to shards may use the rest. */
     const uint32_t spare = PEERS_CONNECTIONS_MAX - 2 * LINKED_MAX;
     const uint64_t needed = (uint64_t)own_files(config, 1) + config->sentinel_clients_max + config->maxclients +
                             (further > spare ? further - spare : 0);

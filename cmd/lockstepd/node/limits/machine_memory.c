@@ -12,7 +12,7 @@ static uint64_t smaller(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-/* In pages. */
+/* Memory usage, in pages. */
 struct usage {
     unsigned long long address_space, resident, of_files, data;
 };

@@ -10,13 +10,13 @@
 #include "store/search.h"
 #include "store/settings.h"
 
-/* The feature level of version 0.3.0. */
+/* The feature level from which all groups share one memory budget (version 0.3.0). */
 #define LEVEL_SHARED 8u
 #define REFRESH_MS 1000u
-/* While clients hold less than this part of the memory, they have no large work under way. */
+/* While clients hold less than 1/IDLE_CLIENTS_PART of the memory, the node counts as having no large work. */
 #define IDLE_CLIENTS_PART 64u
 
-/* What this node can hold of each group. */
+/* Work out how much data this node can hold per group. */
 static void find_own_bound(struct node_memory *m)
 {
     const struct config *c = node_config(m->node);
@@ -27,7 +27,7 @@ static void find_own_bound(struct node_memory *m)
     member_memory_init(&m->members, c->id, (data + m->budget.n_groups - 1) / m->budget.n_groups);
 }
 
-/* Overhead lowers the default below that of older versions only if so much data would not fit into memory at all. */
+/* Set the default maxmemory. Overhead lowers it, but below older versions' default only if that would not fit. */
 static void set_default(const struct node_memory *m)
 {
     struct config *c = node_config(m->node);
@@ -133,9 +133,9 @@ static bool still_merges(struct group *group)
     return group_merges(group) && !group_is_retired(group);
 }
 
-/* Merge groups converge, so each counts as the largest of them. */
+/* Memory used by the node's groups. Merge groups converge, so each is counted at the size of the largest. */
 struct usage {
-    uint64_t home_bytes, home_counted; /* of all other groups together */
+    uint64_t home_bytes, home_counted; /* the sum over all groups that are not merge groups */
     uint64_t merge_bytes;
     uint64_t merge_claims; /* what silent regions may add, to all merge groups together */
     uint64_t other_claims; /* merge_claims without this node's region, whose clients may use its claim */
@@ -185,7 +185,7 @@ static uint64_t merge_limit(const struct node_memory *m, const struct usage *u, 
     return memory_budget_alike(node_config(m->node)->maxmemory_default, node_groups(m->node), u->n_merging, taken);
 }
 
-/* Merges may use half of the grace, so that they go on while clients keep a group at its limit. */
+/* Set the merge groups' limits. Merges may use half of the grace, so they continue when clients fill a group. */
 static void limit_merges(const struct node_memory *m, const struct usage *u, bool shares, uint64_t grace)
 {
     const struct config *c = node_config(m->node);
@@ -247,7 +247,7 @@ static void limit_groups(struct node_memory *m)
     }
 }
 
-/* Clients may keep what they hold, and take what the account has free. */
+/* The memory for clients: the planned amount, less if the account is short, but at least a sixteenth of the budget. */
 static uint64_t clients_left(const struct node_memory *m)
 {
     const uint64_t planned = memory_budget_clients_left(&m->budget, m->held_bytes);
@@ -319,7 +319,7 @@ static void measure(struct node_memory *m, unsigned i)
     }
 }
 
-/* After a start, what the groups have loaded gives their first limits. */
+/* Remember each group's limit while the group is reachable. After a start, wait until all groups have loaded. */
 static void note_claims(struct node_memory *m)
 {
     for (unsigned i = 0; i < node_groups(m->node); i++) {

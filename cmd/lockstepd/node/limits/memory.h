@@ -33,7 +33,7 @@ struct node_memory {
         uint64_t hole_bytes;     /* the part of held_bytes that no block uses */
     } groups[CONFIG_GROUPS_MAX];
     uint64_t held_bytes;             /* store_footprint of all groups */
-    uint64_t idle_bytes;             /* the rest of the process, when it last had no large work */
+    uint64_t idle_bytes;             /* memory besides the data, when the node last had no large work */
     uint64_t refresh_ms;             /* when the budget is read again */
     uint64_t least_id;               /* the member that can hold the least data */
     uint64_t told_limit, told_least; /* the values that were logged last */

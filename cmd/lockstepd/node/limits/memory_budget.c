@@ -75,7 +75,7 @@ uint64_t memory_budget_data_twice(uint64_t bytes, uint64_t buffers)
     return larger((bytes - smaller(buffers, bytes / 4)) / 5 * 2, 1);
 }
 
-/* Data that fits may use the remaining memory. Data that does not fit loses overhead in proportion as it shrinks. */
+/* If the data fits, the limit is `room` less the overhead. Otherwise data and overhead shrink in proportion. */
 uint64_t memory_budget_fitting(uint64_t room, uint64_t logical, uint64_t overhead)
 {
     const uint64_t real = logical + overhead;
@@ -115,9 +115,8 @@ bool memory_budget_is_short(const struct memory_budget *b, uint64_t held)
     return held > memory_budget_data(b) / 10 * 11;
 }
 
-/* A group may take an nth of what is free, so all together take no more than that, whenever their leaders decide.
- * Groups above an equal part leave a sixteenth free. If they evict for that, a smaller group can always grow to its
- * part. */
+/* Each of n groups may take 1/n of the free memory, so the total fits even though their leaders decide independently.
+ * Groups above an equal share leave a sixteenth free, so that a smaller group can grow to its share if they evict. */
 uint64_t memory_budget_group(uint64_t data, unsigned n_groups, uint64_t own, uint64_t all)
 {
     const int64_t n = n_groups, unused = (int64_t)data - (int64_t)all;

@@ -12,11 +12,11 @@ struct memory_budget {
     uint64_t rlimit_bytes; /* what the resource limits left at the start; UINT64_MAX: there are none */
     const char *rlimit_name;
     bool rlimit_is_data;  /* it is ulimit -d */
-    uint64_t rlimit_used; /* what counted against it at the start */
+    uint64_t rlimit_used; /* bytes that counted against the limit at the start */
     /* The owner sets the remaining fields. */
     unsigned n_groups;
     unsigned n_io_threads; /* not counting the thread that executes commands */
-    uint64_t buffer_bytes; /* that the log of one group takes at most */
+    uint64_t buffer_bytes; /* the most memory that one group's log takes */
     uint64_t entry_bytes;  /* of the largest entry */
 };
 

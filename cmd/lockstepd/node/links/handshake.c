@@ -122,7 +122,7 @@ static const char *refuse_stranger(struct link_handshake *g)
     struct replica_info info;
 
     replica_info(group_replica(g->group), &info);
-    if (info.n_servers == 0) { /* it loads its snapshot */
+    if (info.n_servers == 0) { /* this node is still loading its snapshot */
         return "this node does not know the members yet: try again";
     }
     if (!info.configuration_committed) {
@@ -257,8 +257,8 @@ static bool was_met(const struct link_handshake *g, uint64_t id)
     return known_nodes_copy(group_known_nodes(g->group), id) != 0;
 }
 
-/* The sender has met a node here. It can't have been this disk if it looks for another group, or for another id. The
- * uuid of a restored group has no name. */
+/* The sender has met a node at this address. That was another disk if the sender expects another group or node id. A
+ * restored group's uuid has no cluster name to compare, so the id decides. */
 enum bootstrap_claim handshake_claim(const struct link_handshake *g, const struct hello *hello)
 {
     const bool is_for_this_id = hello->peer == g->config->id;
@@ -358,7 +358,8 @@ static bool is_for(const struct link_handshake *g, const struct tls *tls, uint64
            (g->is_in_further_shard && is_for_node_of_shard(tls, name));
 }
 
-/* A spare's certificate was made before it got its id. One for any unused id would admit its owner under that id. */
+/* True if the certificate names any unused id. A spare's certificate is issued before its id is known, and such a
+ * certificate would admit its owner under that unused id anyway. */
 static bool is_for_unused_id(const struct link_handshake *g, const struct replica_info *info, const struct tls *tls)
 {
     static const char prefix[] = "node-";
@@ -374,9 +375,9 @@ static bool is_for_unused_id(const struct link_handshake *g, const struct replic
     return false;
 }
 
-/* A node that is not a member yet. What it says of its host proves nothing: clients have certificates, too. But nodes
- * may share one certificate, and then it names a member as well. An empty node without member lines has nothing to
- * lose yet: there, the host that the caller names is enough. */
+/* Check the certificate of a node that is not a member yet. The host in its hello proves nothing, since clients have
+ * certificates, too. A certificate that names a member is accepted, because nodes may share one. Only if this node is
+ * empty and has no member lines, and so has nothing to lose, does it trust the host in the hello. */
 static bool may_join(const struct link_handshake *g, const struct replica_info *info, const struct hello *hello,
                      const struct tls *tls)
 {

@@ -123,7 +123,7 @@ bool hello_fits(const struct hello *own, const struct hello *other, uint64_t exp
     if (other->id == own->id) {
         return refuse(why, "it uses this node's own id: give every node its own");
     }
-    /* A node that knows only an older copy learns of this one by the answer. */
+    /* Refuse a peer that expects a newer copy. One that expects an older copy learns of this one from the answer. */
     if (other->peer_copy > own->copy) {
         const unsigned long long id = own->id;
         return refuse(why,

@@ -26,9 +26,9 @@ struct linked {
     uint64_t until_ms;            /* the link is dropped then, or when it breaks; 0: it stays */
     struct known_node caller;     /* who connected to this node under this id; copy 0: nobody */
     struct known_node answer;     /* who answered at the node's address; copy 0: nobody */
-    uint64_t history;             /* of `caller`; 0: it did not know one */
+    uint64_t history;             /* the history id in the hello of `caller`; 0: unknown */
     uint32_t feature_level;       /* the highest that `answer` understands */
-    uint32_t takes;               /* enum hello_channels, of `answer` */
+    uint32_t takes;               /* the channels that `answer` understands: enum hello_channels */
     unsigned sentinel_port;       /* of `answer`; 0: none */
     unsigned redirect_port;       /* of `answer`; 0: none */
     bool counts;                  /* frames from `caller` are accepted */

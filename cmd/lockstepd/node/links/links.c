@@ -41,7 +41,7 @@ struct node_links {
     uint64_t lookout_until_ms;
     struct linked_nodes nodes;
     bool has_new;      /* some strangers are still to be dialled at the end of the loop iteration */
-    uint64_t history;  /* of the group, when `counts` of the nodes was set */
+    uint64_t history;  /* the group's history id when the nodes' `counts` flags were set */
     uint64_t sweep_ms; /* when strangers are next checked for expiry */
     bool listening;
     bool announces_restart;
@@ -140,7 +140,8 @@ static struct linked *add_stranger(struct node_links *l, const struct hello *hel
     return linked;
 }
 
-/* If the logs of all members are damaged before they were added, none would dial another. */
+/* Dial the servers that a repair needs. If all logs are damaged before the entries that added the members, no node
+ * would otherwise dial another. */
 static void add_repair_servers(struct node_links *l)
 {
     const struct replica_server *servers;
@@ -203,7 +204,7 @@ static void link_to(struct node_links *l, uint64_t id, const char *host, unsigne
     if (linked_find(&l->nodes, id) == NULL) {
         evict_stranger(l, true);
         if (linked_add(&l->nodes, id) == NULL) {
-            return; /* two changes at once: the next one tries again */
+            return; /* the table is full; the next membership change tries again */
         }
     }
     struct config_via via;
@@ -258,9 +259,9 @@ static bool begins(const char *text, const char *prefix)
     return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
-/* True if this refusal shows that the cluster exists, and had a node here. An empty node starts with the member lines
- * of the first day, whose ids may have been replaced since. For one that rejoins by itself (spare/spare.h), so may the
- * group. */
+/* True if this refusal shows that the cluster exists, and had a node here. An empty node starts with the original
+ * member lines, whose ids may have been replaced since. If it is a spare (spare/spare.h), the group may have been
+ * replaced, too. */
 static bool shows_cluster(const struct node_links *l, const char *why)
 {
     return begins(why, HANDSHAKE_LOST_DATA) ||
@@ -276,7 +277,7 @@ static void heed_witness(struct node_links *l, struct twin_witness witness)
     }
 }
 
-/* A node has dialled this one. Even if its hello is refused, it may know more of this address than this node does. */
+/* Check a caller's hello, even a refused one, for evidence that this address belonged to an existing cluster. */
 static void heed_caller(struct node_links *l, const struct hello *hello)
 {
     struct config_member caller = {.id = hello->id, .peer_port = hello->port};
@@ -286,7 +287,7 @@ static void heed_caller(struct node_links *l, const struct hello *hello)
     heed_witness(l, handshake_witness(&l->handshake, hello));
 }
 
-/* A node that rejoins by itself takes any refusal for an objection, since waiting costs it nothing. */
+/* Record a refusal. For a spare with member lines, any refusal blocks the bootstrap, since waiting is harmless. */
 static void heed_refusal(struct node_links *l, struct linked *linked, const char *why)
 {
     struct config_member claimant = linked->address;
@@ -412,9 +413,9 @@ static bool frame_cb(void *ctx, uint64_t peer_id, uint64_t connection, const voi
         return false;
     }
     if (l->handshake.waits_for_init && *(const uint8_t *)frame != MESSAGE_CHANNEL) {
-        return true; /* not worth recording the sender's disk for */
+        return true; /* drop the frame: accepting it would record the sender's disk */
     }
-    if (*(const uint8_t *)frame == RESTART_CHANNEL) { /* it is about the node, so a retired group carries it, too */
+    if (*(const uint8_t *)frame == RESTART_CHANNEL) { /* concerns the node, so accept it even in a retired group */
         return !counts(l, peer_id) || restarts_receive(l->config.restarts, peer_id, frame, len);
     }
     return (group_is_retired(l->config.group) && *(const uint8_t *)frame != JOBS_CHANNEL) || !counts(l, peer_id) ||
@@ -486,7 +487,7 @@ static bool is_believed(struct node_links *l)
 
     if (has_time) {
         l->unclear_ms = 0;
-    } else if (l->unclear_ms == 0 || now_ms(l) > l->unclear_last_ms + LOST_MS) { /* or it was quiet since */
+    } else if (l->unclear_ms == 0 || now_ms(l) > l->unclear_last_ms + LOST_MS) { /* or the reports paused */
         l->unclear_ms = now_ms(l);
     }
     l->unclear_last_ms = now_ms(l);
@@ -637,7 +638,7 @@ struct node_links *node_links_new(const struct node_links_config *config, const 
     }
     link_members(l, &info);
     follow_founding(l);
-    /* For the nodes of a cluster that has grown from this one. A damaged log may not tell of them. */
+    /* Listen even when alone: the cluster may have grown since, and an empty or damaged log would not show that. */
     if (c->wait_for_init || c->spare != NULL || replica_is_repairing(group_replica(config->group))) {
         node_links_listen(l);
     } else if (!l->listening && c->n_members == 1 && !config->founding->has_data) {
@@ -738,7 +739,7 @@ void node_links_update(struct node_links *l, bool changed)
         return;
     }
     replica_info(group_replica(l->config.group), &info);
-    /* A new region's nodes call as spares. */
+    /* With regions, listen even when alone: the nodes of a new region connect as spares. */
     if (info.n_servers > 1 || group_name(l->config.group)[0] != '\0' ||
         replica_is_repairing(group_replica(l->config.group))) {
         node_links_listen(l);
@@ -749,7 +750,7 @@ void node_links_update(struct node_links *l, bool changed)
 
 bool node_links_send(struct node_links *l, uint64_t peer, const struct iovec *pieces, unsigned n)
 {
-    return l->peers != NULL /* else the links are closing, and the log still writes */
+    return l->peers != NULL /* NULL while the links close; the log may still be writing */
            && !group_is_retired(l->config.group) && peers_send(l->peers, peer, pieces, n);
 }
 

@@ -14,17 +14,17 @@
 
 #define FRAME_BYTES_MAX (REPLICA_ENTRY_BYTES_MAX + 16u * 1024 * 1024)
 #define QUEUE_BYTES_MAX (UINT64_C(64) * 1024 * 1024)
-/* Nodes that have connected, and are not wanted. */
+/* The most nodes tracked that have connected although shard_transport_want did not name them. */
 #define STRANGERS_MAX 128u
 
 /* A node of another shard or of this one. Its id in net/peer.h is its index in the table, plus 1. */
 struct remote {
     struct shard_node node; /* id 0: the entry is free */
     bool is_wanted;
-    bool was_wanted; /* within shard_transport_want */
+    bool was_wanted; /* used only inside shard_transport_want */
     uint64_t met_ms; /* when it last connected */
     char shard_name[SHARD_NAME_MAX + 1];
-    char host[128]; /* of a wanted node, as the port */
+    char host[128]; /* host and port are set only for a wanted node */
     unsigned peer_port;
 };
 
@@ -124,9 +124,9 @@ static size_t hello_cb(void *ctx, uint64_t peer_id, void *buf, size_t capacity)
     return SHARD_HELLO_BYTES;
 }
 
-/* A shard that knows its name is listed, and so is the node that it looks for. If this node is empty, it has lost its
- * data. Without `wait-for-init` it may have bootstrapped its shard before the first call, and finds out later
- * (rollback.h).  */
+/* A caller that knows its shard's name is in the list of shards, and so is the node that it dials. If this node is
+ * empty, it has lost its data, so record a claim. Without `wait-for-init` it may have bootstrapped its shard before the
+ * first call, and finds out later (rollback.h). */
 static void heed_caller(const struct shard_links *l, const struct shard_hello *hello)
 {
     if (hello->shard_name[0] != '\0' && hello->to.id != 0 && node_config(l->node)->wait_for_init) {
@@ -166,7 +166,7 @@ static uint64_t check_hello_cb(void *ctx, uint64_t expected_id, const void *byte
     return id_of(l, remote);
 }
 
-/* Nodes may share one certificate. Then it is for a host that this node knows. */
+/* True if the certificate is for any host that this node knows. That is enough, since nodes may share one. */
 static bool is_for_known_host(const struct shard_links *l, const struct tls *tls)
 {
     const char *shard_of = node_config(l->node)->shard_of;
@@ -242,7 +242,7 @@ static void state_cb(void *ctx, uint64_t peer_id, bool connected)
     shards_link_state(node_shards(l->node), &remote.node, connected);
 }
 
-/* The ids in these lines mean nothing to operators, so they get only warnings, which have addresses. */
+/* Node ids in these lines mean nothing to operators. So lines below warnings, which lack addresses, become debug. */
 static void log_cb(void *ctx, int level, const char *text)
 {
     const struct shard_links *l = ctx;

@@ -10,7 +10,7 @@ struct head {
     uint8_t channel, version, type, took;
     uint32_t n_names;
     uint64_t term, ticket;
-    /* WAITER_BLOCKED; else 0 */
+    /* only for WAITER_BLOCKED; otherwise 0 */
     uint32_t database, kind;
 };
 static_assert(sizeof(struct head) == 32, "wire format");

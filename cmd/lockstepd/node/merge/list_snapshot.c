@@ -9,7 +9,7 @@
 
 #define RETRY_US 60000000u /* after a snapshot has failed */
 
-/* What routing needs of the first group. */
+/* The state of the first group that routing depends on. */
 struct standing {
     uint64_t list_version;
     uint32_t level;
@@ -20,7 +20,7 @@ struct list_snapshot {
     struct shards_module module;
     struct group *group;
     struct standing seen;
-    uint64_t wanted_index; /* a snapshot with this entry has `seen`; 0: the newest one does */
+    uint64_t wanted_index; /* a snapshot at this index includes `seen`; 0: the newest one does */
     struct replica_snapshot_request request;
     bool is_requested;
     uint64_t retry_us;

@@ -3,7 +3,7 @@
 bool merge_memory_overflows(const struct merge_memory *memory, bool did_overflow, struct merge_load *groups, unsigned n)
 {
     uint64_t total = 0;
-    unsigned next = n; /* the group that may go on */
+    unsigned next = n; /* the group that may keep applying its log */
 
     for (unsigned i = n; i-- > 0;) {
         total += groups[i].bytes;

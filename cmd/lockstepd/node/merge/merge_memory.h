@@ -11,7 +11,7 @@ struct merge_memory {
     uint64_t limit_bytes, grace_bytes;
     uint64_t claimed_bytes; /* the part of the limit that the node's budget reserves for silent groups */
     enum store_policy policy;
-    uint64_t merged_bytes_max; /* up to which the leader merges */
+    uint64_t merged_bytes_max; /* the leader merges until the group has this size */
     /* The node is safe if no group exceeds safe_bytes, and out of memory if all exceed fatal_bytes. 0: unknown. */
     uint64_t safe_bytes, fatal_bytes;
 };

@@ -30,11 +30,11 @@ static_assert(CONFIG_GROUPS_MAX <= STORE_MERGER_COPIES_MAX + 1, "the merger take
 struct merge_slot {
     struct merging *owner;
     struct group *group;
-    uint32_t origin;            /* of its uuid */
+    uint32_t origin;            /* the origin id in the group's uuid */
     bool is_becoming;           /* `become` is on its way, or was refused since the last tick */
     bool was_refused;           /* `become` was refused since the last tick */
     unsigned copy;              /* its number for the merger, unless it is the own group */
-    enum store_copy_state fate; /* once it is retired */
+    enum store_copy_state fate; /* why the replica is retired, if it is */
     uint64_t reached_us;        /* when this node last had contact with the group, or began to seek it */
     uint64_t warned_us;         /* when the log last said that its changes wait for memory; 0: they do not */
     uint64_t staged_bytes;      /* as last seen, while the group is above its safe size */
@@ -58,7 +58,7 @@ struct merging {
 
 /* --- The copies --------------------------------------------------------------------------------------------------- */
 
-/* A copy is also retired for a while when nothing is decided yet. Only a record makes its origin a lost one. */
+/* The merger's view of a retired replica. A retirement may be temporary, so only a recorded successor means lost. */
 static enum store_copy_state fate_of(struct node *node, struct group *group)
 {
     struct successor successor;
@@ -97,7 +97,7 @@ static enum store_copy_state state_of(const struct merge_slot *place)
     return executor_uses_store(group_executor(place->group)) ? STORE_COPY_BUSY : STORE_COPY_READY;
 }
 
-/* After a start, large copies wait until the size of the own group is known, unless that finds no leader. */
+/* After a start, a large copy waits until this region's group has loaded, unless that group finds no leader. */
 static bool waits_for_own(const struct merge_slot *copy)
 {
     const struct merging *m = copy->owner;
@@ -173,7 +173,7 @@ static uint64_t write_limit_of(const struct merging *m, struct store_merger_rese
     return m->overflows ? 1 + limit / 4 : store_merger_write_limit(m->merger, limit - reserve.bytes);
 }
 
-/* What may pass the limit, such as EXPIRE, keeps its bound. */
+/* Set the clients' write limit. The bound for commands that may exceed it, such as EXPIRE, does not move with it. */
 static void limit_clients(const struct merging *m)
 {
     const struct merge_memory *memory = &m->limits.memory;

@@ -23,9 +23,9 @@ struct merging_limits merging_limits_of(const struct config *config);
 
 /* Call it after the node's groups are open. `*merging` is NULL if none is a merge group. False: out of memory. */
 bool merging_new(struct node *node, const struct merging_limits *limits, struct merging **merging);
-/* After the executors were stopped, and before the groups are closed. */
+/* Call it after the executors have stopped, and before the groups are closed. */
 void merging_stop(struct merging *merging);
-/* After the groups were closed: until then commands may end. */
+/* Call it after the groups have closed, since commands may complete until then. */
 void merging_free(struct merging *merging);
 
 /* From now on, the memory limit of the executor of this region's merge group follows from these limits. */

@@ -43,7 +43,7 @@ struct shard_answer {
     struct shard_peer to; /* id 0: nobody waits any more */
     uint64_t number, told_us;
     struct reply_record reply;
-    /* While it is in shard_calls.held */
+    /* These fields are used while the answer is in shard_calls.held. */
     const struct shard_service *service;
     struct read_barrier barrier;
     struct iovec *argv;
@@ -58,7 +58,7 @@ struct shard_calls {
     struct list held; /* answers that wait for their read barriers, the oldest first */
     unsigned n_answers;
     uint64_t last_number; /* begins at random, so that replies to an earlier process match nothing */
-    /* Internal commands have a session of their own: others may wait for the outcome of a move. */
+    /* Internal commands get their own session, so that they don't queue behind commands that wait for a slot move. */
     struct exec_session internal, ordinary;
     bool has_sessions, is_stopped;
 };

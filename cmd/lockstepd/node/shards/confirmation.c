@@ -42,8 +42,8 @@ bool confirmation_is_overdue(const struct shards *shards)
     return confirmation_is_awaited(shards) && shards->first->confirmation.ticks_awaited >= OVERDUE_TICKS;
 }
 
-/* Any group will do, so that a region goes on while the first one is lost. Should its list be outdated, the epochs of
- * its slots are not, and put the old nodes outside (rollback.h). */
+/* In the first shard, one current group confirms the node, so that a region keeps serving while the first group is
+ * lost. If its list is outdated, the slots' epochs still exclude the old nodes (rollback.h). */
 void confirmation_follow(struct shards *shards)
 {
     struct shards *first = shards->first;

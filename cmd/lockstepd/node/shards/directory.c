@@ -81,7 +81,7 @@ unsigned shards_owner(const struct shards *shards, unsigned slot, uint64_t *epoc
     struct store_slot known = {0};
 
     assert(slot < KEY_SLOTS);
-    /* The copy of a lost shard may have a `give` that was never committed. */
+    /* While recovering, ignore the store's owners: a lost shard's copy may have a `give` that was never committed. */
     if (store_is_sharded(store) && store_shard(store) == shards_own(shards)) {
         if (!store_is_recovering(store)) {
             known.owner = store_slot_owner(store, slot, &known.epoch);
@@ -315,7 +315,7 @@ void directory_take_members(struct shards *shards, unsigned number, const struct
     }
 }
 
-/* The link to that leader may not be up yet. */
+/* True if a member of the shard claims to lead, even if the link to it is not up yet. */
 static bool has_leader_contact(const struct directory *d, unsigned number)
 {
     bool has = false;
@@ -404,7 +404,7 @@ static void forget_shards(struct shards *shards, const struct shard_list *list)
     directory_update_transport(shards); /* so that a node which is wanted again gets a new link */
 }
 
-/* `led` has a bit for each shard whose first group has a leader, which knows the members better. */
+/* Adopt a list. `led` has a bit for each shard with a known leader; such a shard keeps the members that it reported. */
 static void take_list(struct shards *shards, const struct shard_list *list, uint64_t led)
 {
     struct directory *d = shards->directory;
@@ -498,7 +498,7 @@ static void find_lost_uuid(struct shards *shards, const struct shard_list *list)
     }
 }
 
-/* Until the records are loaded, a shard with regions may take the list for one without itself. */
+/* True if the list may name this shard by a former uuid, whose record in another group is not loaded yet. */
 static bool may_find_itself(const struct shards *shards, const struct shard_list *list)
 {
     return shards->next != NULL && shard_list_find(list, shards_uuid(shards)) == SHARD_UNLISTED;
@@ -523,8 +523,8 @@ static void follow_list(struct shards *shards)
     free(list);
 }
 
-/* A node without a member line that listens on all addresses doesn't know its own. The list has the one by which it was
- * added. */
+/* Replace wildcard hosts by those in the list. A node that binds all addresses and has no member line doesn't know its
+ * own address, but the list has the one by which it was added. */
 static void keep_hosts(struct shard *own, const struct shard *listed)
 {
     for (struct shard_member *m = own->members; m < own->members + own->n_members; m++) {

@@ -117,7 +117,7 @@ static struct shard_list *open_plan(struct shards *shards)
     if (log->plan == NULL && directory_open(shards) && (log->plan = malloc(sizeof *log->plan)) != NULL) {
         directory_follow(shards);
         *log->plan = shards->directory->list;
-        /* The store may have the list of another cluster, from a backup. */
+        /* The store may hold another cluster's list, from a backup. Continue from the higher version. */
         const uint64_t stored = shard_list_stored_version(group_store(shards_group(shards)));
         log->plan->version = stored > log->plan->version ? stored : log->plan->version;
         memcpy(log->plan->first, shards_uuid(shards), sizeof log->plan->first);
@@ -186,8 +186,8 @@ static bool may_join(const struct shards *shards)
            (shards->first->next == NULL || store_prefixes_digest(group_store(group)) != 0);
 }
 
-/* Returns whether the store has a table if, and only if, it is to have one. A group of the first shard may still have
- * that of an earlier list, with other prefixes: no move succeeds until it has been replaced. */
+/* Propose to add or remove the store's slot table, as the list requires. True: no change is needed. A group of the
+ * first shard may still have the table of an earlier list, with other prefixes; moves fail until it is replaced. */
 static bool write_table(struct shards *shards, const struct shard_list *list)
 {
     const struct store *store = group_store(shards_group(shards));
@@ -303,7 +303,7 @@ void directory_log_write(struct shards *shards)
     if (list == log->plan) {
         update_plan(list, &shards->directory->list);
     }
-    /* The list comes first in the log: a table without a list would never be taken away again. */
+    /* Log the list before the slot table: a table without a list would never be removed. */
     const bool has_list = write_list(shards, list);
     log->is_complete = write_table(shards, list) && has_list;
     log->table_retry_us = log->is_complete ? 0 : log->table_retry_us;
@@ -415,7 +415,7 @@ const char *shards_allow_group(struct shards *shards, const char *name)
 
 static const char adding_error[] = "ERR a group is being added: first run `lockstep group add` again";
 
-/* A new shard would lack the group, and this node can't tell which shards have slots in it. */
+/* True if this node lacks a recorded group. A new shard would lack it, too, and its slot owners are unknown here. */
 static bool lacks_group(struct shards *shards)
 {
     return (shards->log.addition[0] != '\0' && !has_setting(shards, shards->log.addition)) ||

@@ -23,7 +23,7 @@ enum state_flags {
     STATE_UNCONFIRMED = 1u << 3 /* confirmation.h; versions before 0.5.0 confirm by any state */
 };
 
-/* The row of the sender's shard follows. */
+/* A node's state in gossip. The row of the sender's shard follows. */
 struct wire_state {
     uint8_t channel, kind, flags;
     uint8_t level; /* the feature level of the sender; 0: it runs version 0.3.0 */
@@ -33,7 +33,7 @@ struct wire_state {
 };
 static_assert(sizeof(struct wire_state) == 24, "wire format");
 
-/* Runs follow. */
+/* The header of gossip about slot owners. Runs of slots follow. */
 struct wire_owners {
     uint8_t channel, kind, unused[6];
     uint64_t since; /* of the first shard's row */

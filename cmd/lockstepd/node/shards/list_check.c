@@ -22,7 +22,7 @@ void list_check_init(struct shards *shards)
     shard_serve(shards, &shards->list_check.service);
 }
 
-/* Only a leader below feature level 9 replies with an error. Then the gossip is all that there is. */
+/* Only a leader below feature level 9 replies with an error. Then this node has to rely on gossip alone. */
 static void called_cb(void *ctx, struct reply_reader *reply)
 {
     struct shards *shards = ctx;

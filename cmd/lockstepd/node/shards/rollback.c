@@ -58,7 +58,8 @@ static bool lacks_list(const struct shards *shards)
            shard_list_stored_version(group_store(shards_group(shards))) == 0;
 }
 
-/* The directory forgets its epochs when shards are turned on again, so all count under the present list. */
+/* True if the store still owns a slot that another shard claims at a higher epoch. All known epochs belong to the
+ * present list, since the directory forgets them when sharding is turned on again. */
 static bool lacks_move(const struct shards *shards)
 {
     const struct store *store = group_store(shards_group(shards));

@@ -49,7 +49,8 @@ static bool is_needed(const struct shards *shards, const char *host, unsigned po
     return true;
 }
 
-/* After the last candidate comes an attempt without one, so that a single node is also dialled at its own address. */
+/* Choose the next node to dial at the seed's address. After the last candidate, one attempt diverts nobody, so that a
+ * sole candidate is also dialled at its own address. */
 static void choose_next(const struct shards *shards, struct seed *seed, unsigned port)
 {
     for (unsigned place = seed->next; place < CANDIDATES; place++) {

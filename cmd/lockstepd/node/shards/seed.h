@@ -10,7 +10,7 @@
 
 /* Private. Starts as zeros. */
 struct seed {
-    struct shard_peer peer; /* that is dialled at the seed's address; id 0: none */
+    struct shard_peer peer; /* the node being dialled at the seed's address; id 0: none */
     char host[SHARD_HOST_MAX + 1];
     unsigned peer_port;
     unsigned ticks; /* of this attempt */

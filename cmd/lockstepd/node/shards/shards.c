@@ -5,10 +5,10 @@
 
 #include "store/recovery.h"
 
-/* As on a link: a single frame may be larger. */
+/* The limit of queued frames to this node itself. As on a link, a single frame may exceed it. */
 #define LOOPBACK_BYTES_MAX (UINT64_C(64) * 1024 * 1024)
 
-#define CHUNKS_MAX 8u /* of a frame that needs no allocation */
+#define CHUNKS_MAX 8u /* a frame of fewer pieces needs no allocation */
 
 /* The header of each frame of a group other than the first. */
 struct wire_group {
@@ -362,7 +362,7 @@ static bool receive(struct shards *shards, const struct shard_node *from, const 
     if (shards->own == SHARD_UNLISTED) {
         return true;
     }
-    /* The sender will see its link go down: see gossip.c. */
+    /* Drop frames from a node that is not linked. The sender will see its link go down (gossip.c). */
     const struct shard_peer peer = {shard_list_find(&shards->directory->list, from->uuid), from->id};
     return !is_linked(shards, peer) || deliver(shards, peer, bytes, len);
 }
@@ -474,7 +474,7 @@ bool shards_are_busy(const struct shards *shards)
     return false;
 }
 
-/* A module may have calls in any group. */
+/* Stop the calls of all groups before any module, since a module may have calls in any group. */
 void shards_stop(struct shards *shards)
 {
     for (struct shards *at = shards; at != NULL && !at->is_stopped; at = at->next) {

@@ -46,7 +46,7 @@ struct shard {
     uint8_t uuid[16];
     bool is_draining; /* it is being removed */
     uint64_t term;
-    uint64_t leader; /* of that term or an earlier one: the last that was known. 0: none ever was */
+    uint64_t leader; /* the last known leader, maybe of an earlier term; 0: none ever was */
     bool is_led;     /* the leader is linked, and says that it leads */
     unsigned level;  /* the highest feature level that one of its leaders has reported; 0: none has */
     struct shard_member members[REPLICA_SERVERS_MAX];
@@ -168,7 +168,7 @@ void shards_check(struct shards *shards);
 void shards_tick(struct shards *shards);
 /* True if a module needs a draining node to wait before it stops. */
 bool shards_are_busy(const struct shards *shards);
-/* Before the groups stop. */
+/* Call it before the groups stop. */
 void shards_stop(struct shards *shards);
 void shards_free(struct shards *shards);
 

@@ -31,10 +31,10 @@ struct contact {
     bool has_level; /* its state names a feature level, as from version 0.4.0 on */
     bool leads;     /* this and the next two fields are what the member reported last */
     uint64_t term;
-    uint64_t list_version;  /* or the version that was sent to the member since then */
+    uint64_t list_version;  /* the version that the member reported, or was sent since */
     unsigned redirect_port; /* 0: it has not said */
     unsigned due;           /* bits of gossip_due */
-    unsigned lag_ticks;     /* for how long its list has been older */
+    unsigned lag_ticks;     /* for how many ticks its list has been older than this node's */
 };
 
 /* A node of a retired shard that does not know it yet. It is linked for a while, and only gets the list. */
@@ -53,7 +53,7 @@ struct directory {
     /* What other nodes have said of the slots. The store may know better. */
     uint8_t owners[KEY_SLOTS];
     uint64_t epochs[KEY_SLOTS];
-    struct slot_set run_starts; /* only these may differ from the slot before */
+    struct slot_set run_starts; /* slots whose owner or epoch may differ from the previous slot's */
     uint32_t load[KEY_SLOTS];
     uint64_t old_shards;    /* a bit for each shard that is known to be below the feature level of transactions */
     bool addresses_changed; /* the transport has not been updated yet */
@@ -70,9 +70,9 @@ struct own_state {
 
 /* The leader's progress in writing the directory to its log, within one term. */
 struct directory_log {
-    uint64_t term;           /* in which it has applied all earlier entries; 0: it has not, or does not lead */
+    uint64_t term;           /* the term in which the leader has applied all earlier entries; 0: none */
     struct shard_list *plan; /* the list that the first shard is to have; NULL: the one that it has */
-    uint64_t version;        /* that was proposed last */
+    uint64_t version;        /* the list version that was proposed last */
     uint64_t retry_us;       /* before then, a list is proposed only if the last one has been stored */
     uint64_t table_retry_us;
     bool is_due;      /* compare at the end of this iteration */
@@ -95,7 +95,7 @@ struct shards {
     struct own_state seen;
     unsigned redirect_port;       /* 0: that of the configuration */
     bool has_changed;             /* the modules have not been notified yet */
-    enum shard_standing standing; /* as the log has said last */
+    enum shard_standing standing; /* the standing that was logged last */
     struct directory_log log;
     struct rollback rollback;
     struct shard_confirmation confirmation; /* only in `first` */

@@ -59,8 +59,8 @@ static void check_mark(struct small_files_check *check)
     }
 }
 
-/* If the file was removed, this process holds the lock of a file that nobody else can find. It keeps the descriptor of
- * the new one until it ends. */
+/* Repair the file `lock`. If it was removed, this process's lock is invisible to others, so lock a new file, and keep
+ * that descriptor open until exit. */
 static void check_lock(struct small_files_check *check)
 {
     char holder[DATA_DIR_NAME_BYTES];
@@ -72,7 +72,7 @@ static void check_lock(struct small_files_check *check)
     const bool is_locked =
         small_file_exists(check->dir, LOCK_TAG_FILE) || data_dir_lock(check->dir, DATA_DIR_WRITE, holder) >= 0;
     const int error = is_locked && lock_tag_set(check->dir) ? 0 : errno;
-    if (error != ENOSPC && error != EDQUOT) { /* on a full disk the start could not write it either */
+    if (error != ENOSPC && error != EDQUOT) { /* a full disk is not damage */
         add(check, (struct small_files_finding){.name = LOCK_TAG_FILE, .kind = MIRROR_FILE_DAMAGED, .error = error});
     }
 }

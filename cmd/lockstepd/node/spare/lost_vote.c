@@ -42,7 +42,7 @@ static bool can_rejoin(const struct config *config, const struct node_dir *dir)
     unsigned numbers[DATA_DIR_GROUPS_MAX];
     const bool names_others = config->join != NULL || config->n_members > 1;
 
-    /* An order in `renewal` replaces the folder anyway. */
+    /* If the file `renewal` exists, the folder is about to be replaced anyway. */
     return config->spare != NULL && names_others && node_dir_groups(dir) == 1 &&
            folder_groups(config->dir, numbers) == 1 && small_file_exists(node_dir_group(dir, 0), "nodes") &&
            !small_file_exists(config->dir, "renewal");
@@ -64,7 +64,7 @@ enum start_error lost_vote_set_aside(const struct config *config, struct node_di
                    aside);
         return START_OK;
     }
-    /* In this order, the start after a crash comes here again or waits as a spare. */
+    /* The order matters: after a crash between the steps, the next start repeats them or waits as a spare. */
     if (!spare_begin_waiting(config->dir) || rename(folder, aside) != 0 || !small_file_remove(config->dir, "groups")) {
         return dir_refuse(config->dir, config->log, errno);
     }

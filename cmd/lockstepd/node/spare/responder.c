@@ -10,7 +10,7 @@
 #include "cmd/lockstepd/node/limits/machine_memory.h"
 #include "net/peer.h"
 
-/* The C library keeps the stack, and under `ulimit -v` it is lost to the data. */
+/* A small stack: the C library keeps it after the thread ends, and under `ulimit -v` that leaves less for data. */
 #define STACK_BYTES (512u * 1024)
 #define RELOAD_MS 1000u
 

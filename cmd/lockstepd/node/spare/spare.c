@@ -142,7 +142,7 @@ static bool parse_address(const char *text, struct config_member *member)
     return config_parse_member(line, member, error);
 }
 
-/* The nodes that the options name decide to which cluster this spare belongs: a recovery changes the uuid. */
+/* Offer to the nodes that the options name. They decide which cluster this is, since a recovery changes the uuid. */
 static void offer_to_seeds(struct waiting *w)
 {
     char text[256], error[CONFIG_ERROR_MAX];
@@ -231,7 +231,8 @@ static void pause_between_rounds(const struct waiting *w)
     certificates_tick(config->certificates, uv_hrtime() / 1000000);
 }
 
-/* The file `spare` goes last: after a crash before that, the leader gives the same id again. False: errno says why. */
+/* Offer this node until it gets an id. The file `spare` is removed last: after a crash before it, the leader gives the
+ * same id again. False: errno says why. */
 static bool wait_for_id(struct config *config, struct node_dir *dir)
 {
     struct waiting w = {.config = config, .offer = {.magic = OFFER_MAGIC, .after_s = config->spare_after_s}};
@@ -369,7 +370,7 @@ bool spare_become(const struct node_dir *dir, const struct config_member *claima
     const char *path = node_dir_path(dir);
     char aside[PATH_MAX + 32], address[ADDRESS_BYTES], members[ADDRESS_BYTES + 16] = "\n";
 
-    if (claimant->host[0] != '\0') { /* its answer names the port for clients, which is not known yet */
+    if (claimant->host[0] != '\0') { /* the client port is a dummy until the claimant answers */
         format_address(claimant->host, claimant->peer_port == 1 ? 2 : 1, address);
         (void)snprintf(members, sizeof members, "%s:%u\n", address, claimant->peer_port);
     }

@@ -11,7 +11,7 @@
 static const char file_name[] = "failures";
 static_assert(sizeof(struct failures_record) == 32, "this is on disk");
 
-/* A signal belongs to the whole process, so this can't be part of an object. */
+/* The group that a crash is attributed to. Global, because the signal handler needs it. */
 static struct failures *volatile blamed;
 
 static uint64_t check_of(const struct failures_record *r)
@@ -134,7 +134,7 @@ void failures_watch(void)
 
     (void)sigaltstack(&alternative, NULL);
     for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++) {
-        if (sigaction(signals[i], NULL, &old) == 0 && old.sa_handler == SIG_DFL) { /* a sanitizer has its own */
+        if (sigaction(signals[i], NULL, &old) == 0 && old.sa_handler == SIG_DFL) { /* keep a sanitizer's handler */
             (void)sigaction(signals[i], &action, NULL);
         }
     }

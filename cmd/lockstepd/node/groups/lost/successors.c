@@ -45,11 +45,11 @@ static bool read_record(struct group *group, enum successor_stage step, const ui
 struct decision {
     char value[VALUE_BYTES];
     unsigned weight; /* 0: no group has a record */
-    bool by_all;     /* each group has one, except those that are lost, too */
+    bool by_all;     /* every group that is not lost itself has a record */
 };
 
-/* How much a group's record counts. A group that was lost has an old copy of its records. A new group that has begun
- * already has to stay. */
+/* The weight of a group's record when records conflict. A lost group's record counts less, since it may be stale. A
+ * record counts most if the successor that it names has a source already, and so may be running. */
 static unsigned weigh(struct node *node, struct group *group, enum successor_stage step, const char *value)
 {
     unsigned weight = group_is_retired(group) ? 1 : 2;
@@ -237,6 +237,6 @@ void successors_tick(struct node *node)
                                  : "this group was lost, and a new one replaces it. `lockstep region recover` brings "
                                    "it to this node");
         }
-        group_retire_for_good(group); /* until now it may have been retired until the next start */
+        group_retire_for_good(group); /* an earlier retirement may have been only temporary */
     }
 }
