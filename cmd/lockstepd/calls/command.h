@@ -22,12 +22,12 @@ struct session;
 /* All borrowed until the command returns. */
 struct call {
     struct session *session;
-    const struct command_entry *command; /* of a container, the row of its subcommand */
+    const struct command_entry *command; /* for a container such as CONFIG: the entry of the subcommand */
     struct resp_buffer *out;             /* the reply goes here, whole, before the command returns */
     int proto;
     const struct iovec *argv; /* the arity is checked already */
     unsigned argc;
-    struct group *group; /* that a LOCKSTEP command is about; NULL for other commands */
+    struct group *group; /* the group that a LOCKSTEP command is about; NULL for other commands */
     bool in_exec;        /* the command runs inside EXEC, so it must answer without waiting */
     bool is_last_try;    /* the command has waited until this node's copy was new enough (rerun.h) */
 };
@@ -49,7 +49,7 @@ size_t call_format_wrong_arity(char text[CALL_ERROR_MAX], const char *name);
 size_t call_format_unknown_command(char text[CALL_ERROR_MAX], const struct iovec *argv, unsigned argc);
 
 /* Arguments: see also store/arg.h. */
-bool arg_is_printable(struct iovec argument); /* only printable ASCII characters, and no blanks */
+bool arg_is_printable(struct iovec argument); /* true if it has only printable ASCII characters, and no blanks */
 /* A web page can make a browser send commands in the body of a request to any port. As in Redis, the first line or the
  * Host header of such a request ends the connection, before the body is looked at. */
 static inline bool arg_is_http(struct iovec name)

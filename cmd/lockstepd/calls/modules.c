@@ -6,7 +6,7 @@
 
 static const struct module {
     const char *name;
-    int version; /* that came with Redis 7.4 */
+    int version; /* the module's version in Redis 7.4 */
     uint32_t category;
 } modules[] = {{"ReJSON", 20803, CATEGORY_JSON}, {"bf", 20802, CATEGORY_BLOOM}, {"search", 21005, CATEGORY_SEARCH}};
 #define MODULES (sizeof modules / sizeof modules[0])

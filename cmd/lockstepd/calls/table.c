@@ -59,7 +59,7 @@ static void table_add(struct command_table *table, const struct command_entry *l
         entry->state_bit = 1u << table->n_state_bits++;
     }
     if (memchr(entry->name, '|', entry->name_len) != NULL) {
-        return; /* found through its container */
+        return; /* a subcommand is found through its container */
     }
     assert(command_table_find(table, entry->name, entry->name_len) == NULL);
     uint32_t slot = name_hash((const unsigned char *)entry->name, entry->name_len);

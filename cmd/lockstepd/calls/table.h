@@ -15,9 +15,9 @@ struct call;
 enum confirm_flag {
     /* The groups whose local replicas must be current */
     CONFIRM_FIRST = 1u << 0,     /* the first group */
-    CONFIRM_OPTIONS = 1u << 1,   /* the same, if an argument names an option of the whole cluster, or has a '*' */
-    CONFIRM_UNSHARDED = 1u << 2, /* the same, unless the copy shows shards: then their leaders are asked */
-    CONFIRM_NAMED = 1u << 3,     /* the group that GROUP names, or else the first one */
+    CONFIRM_OPTIONS = 1u << 1,   /* the first group, if an argument names a cluster-wide option or has a '*' */
+    CONFIRM_UNSHARDED = 1u << 2, /* the first group, unless there are shards: then their leaders are asked */
+    CONFIRM_NAMED = 1u << 3,     /* skips the search for most calls */
     CONFIRM_ALL = 1u << 4,       /* all groups but merge groups */
     CONFIRM_LED = 1u << 5,       /* the groups that this node leads: a deposed leader decides nothing */
     /* Modifiers */
@@ -32,17 +32,17 @@ struct confirm_rule {
     unsigned flags;     /* bits of confirm_flag */
 };
 
-/* The subcommands of a container are the entries behind it. */
+/* A container is a command with subcommands, such as CONFIG. Their entries follow its own in the table. */
 struct command_entry {
     const struct store_command *row;
     const char *name; /* row->name */
     size_t name_len;
     void (*run)(struct call *call);   /* how a node answers it by itself; NULL: the store executes it */
     const struct confirm_rule *rules; /* own_commands.rules, from the first one for this row on; NULL: none */
-    bool stored;                      /* the store can execute it, so it may stand in the log */
+    bool stored;                      /* the store can execute the command, so it may appear in the log */
     bool is_container;                /* `run` only chooses a subcommand */
     uint32_t state_bit;               /* a bit of its own if the row has TRAIT_SETS_STATE; otherwise 0 */
-    unsigned number; /* of the row: first come those of the store, in the order of store_command_at, then the others */
+    unsigned number; /* index of the row: the store's commands come first (as in store_command_at), then the others */
 };
 
 /* What a node answers by itself. */
@@ -69,7 +69,7 @@ void command_table_free(struct command_table *table);
 const struct command_entry *command_table_find(const struct command_table *table, const void *name, size_t len);
 /* Entry `i` in the order of the rows, subcommands included; NULL after the last. */
 const struct command_entry *command_table_at(const struct command_table *table, unsigned i);
-/* `i`, for an entry of this table. */
+/* The index of an entry in this table: the inverse of command_table_at. */
 unsigned command_table_index(const struct command_table *table, const struct command_entry *entry);
 unsigned command_table_count(const struct command_table *table);
 

@@ -37,7 +37,7 @@ struct client_error {
     const char *text;
     enum error_executed executed;
     const char *advice; /* whole sentences */
-    bool admin;         /* of a LOCKSTEP command */
+    bool admin;         /* true for an error of a LOCKSTEP command */
 };
 
 /* Row `i` of the table, NULL after the last. */

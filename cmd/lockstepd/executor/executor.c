@@ -34,7 +34,7 @@ static void relieve(struct executor *ex)
     }
 }
 
-/* --- The end of a turn -------------------------------------------------------------------------------------------- */
+/* --- End of a loop iteration -------------------------------------------------------------------------------------- */
 
 /* The timer only wakes the loop: the end of the iteration checks all deadlines, and sets the timer again. */
 static void timer_cb(struct env_timer *timer)
@@ -212,7 +212,7 @@ void executor_frame_arriving(struct executor *ex, uint64_t peer)
 void executor_peer_state(struct executor *ex, uint64_t peer, bool connected)
 {
     proxies_peer_state(ex, peer);
-    if (connected) { /* what this node sent before may be lost */
+    if (connected) { /* frames sent on an earlier link may be lost */
         (void)wire_send(ex->config.env, peer, WIRE_RESET, 0, 0, NULL);
     }
     stops_forget(ex, peer);
@@ -306,7 +306,7 @@ void executor_stop(struct executor *ex)
 
 void executor_free(struct executor *ex)
 {
-    if (ex->stopping) { /* end the requests that were behind those of the replica */
+    if (ex->stopping) { /* end the requests that were queued after proposed ones */
         route_advance(ex);
     }
     proxies_fini(ex);
@@ -328,7 +328,7 @@ void executor_free(struct executor *ex)
     free(ex);
 }
 
-/* --- Settings and figures ----------------------------------------------------------------------------------------- */
+/* --- Settings and metrics ----------------------------------------------------------------------------------------- */
 
 void executor_set_timeouts(struct executor *ex, uint32_t election_timeout_ms, uint32_t forward_timeout_ms)
 {

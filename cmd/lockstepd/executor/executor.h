@@ -39,7 +39,7 @@ struct executor_config {
     struct account *account;  /* borrowed; NULL: memory is never short */
     uint64_t id;              /* of this node */
     uint32_t batch_bytes_max; /* a log entry takes no further command above this size */
-    uint32_t entry_bytes_max; /* the largest log entry: a single big command */
+    uint32_t entry_bytes_max; /* limit on a log entry, which only a single big command can reach */
     /* Limit on commands that wait to be proposed. Above half of it the executor is congested, and above all of it
      * writes are parked. The executor is also congested if forwarded commands exceed an eighth of it. */
     uint64_t queue_bytes_max;
@@ -77,7 +77,7 @@ struct executor_stats {
     uint64_t reads_diverted;                /* forwarded, because that is quicker than waiting for an entry */
     uint64_t reads_confirmed;               /* confirmed by a round of heartbeats */
     uint64_t reads_riding;                  /* executed together with a log entry */
-    uint64_t early_trials, early_conflicts; /* writes/pipelining.h */
+    uint64_t early_trials, early_conflicts; /* pipelined speculations, and their conflicts (writes/pipelining.h) */
     uint64_t forwarded_out, forwarded_in;
     uint64_t writes_retried;    /* lost with a leader or a link before they were executed, and routed again */
     uint64_t unknown, tryagain; /* -UNKNOWN and -TRYAGAIN replies to clients */
@@ -161,8 +161,8 @@ typedef void executor_prefix_cb(void *ctx, const struct reply_element *reply);
  * requests of clients wait. False: this node is stopping, or out of memory. */
 bool executor_change_prefixes(struct executor *executor, const struct iovec *argv, unsigned argc,
                               executor_prefix_cb *done, void *ctx);
-/* Like executor_change_prefixes, for the idempotency records that migrate with a prefix (store_prefix_idmp_records).
- * Clients don't wait, since no prefix changes. */
+/* Like executor_change_prefixes, for any store command. `reply` is the first element of its reply. Clients wait only if
+ * the command changes the state of slots (store/slots.h). If this node does not lead, the reply is an error. */
 bool executor_import_idmp_records(struct executor *executor, const struct iovec *argv, unsigned argc,
                                   executor_prefix_cb *done, void *ctx);
 /* Likewise for any store command. `reply` is the first element of its reply. Clients wait only if the command
@@ -211,7 +211,7 @@ void executor_set_maxmemory(struct executor *executor, uint64_t bytes, uint64_t 
 void executor_pause_above(struct executor *executor, uint64_t bytes);
 void executor_configure(struct executor *executor, const struct executor_settings *settings);
 void executor_set_batch_bytes(struct executor *executor, uint32_t bytes); /* executor_config.batch_bytes_max */
-/* The group's election timeout, by which requests wait for a leader and for answers. Also forward_timeout_ms. */
+/* Set forward_timeout_ms, and the group's election timeout, from which the timeouts of requests are derived. */
 void executor_set_timeouts(struct executor *executor, uint32_t election_timeout_ms, uint32_t forward_timeout_ms);
 void executor_stats(const struct executor *executor, struct executor_stats *stats);
 void executor_stats_reset(struct executor *executor);

@@ -49,7 +49,7 @@
 
 struct executor {
     struct executor_config config;
-    struct work_limits limits; /* a copy, to save a call for each request */
+    struct work_limits limits; /* a copy of the work limits, to save a call for each request */
     struct replica *replica;   /* NULL until executor_attach */
     struct queues queues;
     struct route route;
@@ -71,17 +71,17 @@ struct executor {
     uint64_t timer_us;      /* that deadline; UINT64_MAX: none */
     bool congested;         /* executor_congested has returned true, so `relieved` must be called */
     bool draining;
-    bool retired; /* executor_retire */
+    bool retired; /* set by executor_retire: a new group has replaced this one */
     bool stopping;
-    bool users_are_old; /* executor_set_users_old */
+    bool users_are_old; /* this node's ACL users may be outdated (executor_set_users_old) */
     bool reads_wait;    /* executor_read_local answers nothing: see exec_update_reads_wait */
-    uint32_t origin;    /* executor_await_origin; 0: this is no merge group */
+    uint32_t origin;    /* set by executor_await_origin; 0: this is not a merge group */
     uint64_t next_session_id;
     struct block_pool small_records;
     struct store_request_reader reader; /* scratch for reads that are executed from their copies */
-    executor_added_cb *added;           /* NULL: nobody wants to know */
+    executor_added_cb *added;           /* the listener of executor_on_added; may be NULL */
     void *added_ctx;
-    void (*settings_changed)(void *ctx); /* NULL: nobody wants to know */
+    void (*settings_changed)(void *ctx); /* the listener of executor_on_settings; may be NULL */
     void *settings_ctx;
     uint64_t settings; /* digest of the cluster's settings at the last notification */
     struct executor_stats stats;

@@ -8,7 +8,7 @@
 #include "store/settings.h"
 
 struct node_command {
-    struct exec_request request; /* first */
+    struct exec_request request; /* must be the first member */
     struct reply_record reply;
     executor_prefix_cb *done; /* NULL: nobody wants the reply */
     void *ctx;

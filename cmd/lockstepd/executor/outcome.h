@@ -9,7 +9,7 @@ enum exec_outcome {
     EXEC_EXECUTED,
     EXEC_NOT_KNOWN, /* a write may have been executed */
     /* Not executed, and that is final: */
-    EXEC_REFUSED,        /* for want of memory, for example */
+    EXEC_REFUSED,        /* refused, for example for lack of memory */
     EXEC_DISPUTED,       /* the replicas differ, and this one may be wrong */
     EXEC_LEVEL_TOO_LOW,  /* some nodes may not know the command */
     EXEC_NO_GROUP,       /* the keys belong to a group that the node does not have */
@@ -33,8 +33,8 @@ enum exec_outcome {
     EXEC_SLOT_MOVES,       /* the slot is being moved, or the states of slots are changing */
     EXEC_SLOT_LOCKED,      /* the slot is locked by a prepared cross-shard transaction */
     EXEC_SHARD_SILENT,     /* the coordinator does not reach the leader of a shard that the request needs */
-    EXEC_FOREIGN_KEY,      /* becomes EXEC_SEVERAL_SHARDS when the session's other requests are back */
-    EXEC_HELD_BACK,        /* the leader has given an earlier request of the session back as EXEC_FOREIGN_KEY */
+    EXEC_FOREIGN_KEY,      /* becomes EXEC_SEVERAL_SHARDS once no request of the session is in flight */
+    EXEC_HELD_BACK,        /* the leader has declined an earlier request of the session as EXEC_FOREIGN_KEY */
     EXEC_OTHER_PREFIXES,   /* the leader has newer prefixes or slots than the node of the client */
     EXEC_STALE_USER,       /* the leader has newer ACL rules for the user than the client's node */
     EXEC_LEADER_LACKS_USER /* the leader's ACL rules for the user may be older */
@@ -42,7 +42,7 @@ enum exec_outcome {
 
 /* For how long a request may be parked. */
 enum exec_timeout {
-    EXEC_NO_DEADLINE, /* the reason ends with other requests, or with this node's leadership */
+    EXEC_NO_DEADLINE, /* the wait ends when other requests do, or when this node stops leading */
     EXEC_UNTIL_LEADERLESS_TIMEOUT,
     EXEC_ONE_ELECTION_TIMEOUT,
     EXEC_UNTIL_MOVE_TIMEOUT /* one election timeout; with shards, enough for an election in each of two */
@@ -51,7 +51,7 @@ enum exec_timeout {
 /* What is known about a request that was not executed. */
 struct exec_attempt {
     bool is_forwarded; /* another node has the client */
-    bool only_here;    /* exec_request.only_here */
+    bool only_here;    /* the request must not be forwarded (exec_request.only_here) */
     bool is_abandoned; /* its client is gone, or this node stops */
     bool is_late;      /* its deadline has passed */
 };

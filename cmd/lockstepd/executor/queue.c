@@ -17,7 +17,7 @@
 /* A request waits this many times longer for a slot move than for a leader: both shards may have to elect one. */
 #define MOVE_TIMEOUTS 3u
 
-/* The reply of a request that is not the head, in one of two forms. */
+/* The buffered reply of a request that is done before earlier requests of its session, in one of two forms. */
 struct exec_kept {
     struct reply_record record;
     struct resp_buffer rendered;
@@ -64,8 +64,8 @@ struct exec_request *queue_unfinished_before(const struct exec_request *request)
 static const uint8_t transitions[EXEC_STATES] = {
     [EXEC_NEW] = ROUTED | REPORTED,
     [EXEC_PARKED] = ROUTED | REPORTED,
-    [EXEC_DONE] = TO(EXEC_PARKED),                              /* a read that overtook a parked request */
-    [EXEC_WRITE] = REPORTED | TO(EXEC_WRITE) | TO(EXEC_REMOTE), /* a batch is split; leadership is lost */
+    [EXEC_DONE] = TO(EXEC_PARKED),                              /* a read overtook a parked request, and runs again */
+    [EXEC_WRITE] = REPORTED | TO(EXEC_WRITE) | TO(EXEC_REMOTE), /* its batch is split, or leadership lost */
     [EXEC_PIGGYBACKED] = REPORTED,
     [EXEC_READ] = REPORTED | TO(EXEC_PIGGYBACKED),
     [EXEC_LOCAL] = REPORTED,
@@ -166,7 +166,7 @@ struct store_reply *queue_keep_reply(struct exec_request *request)
     return &request->kept->record.reply;
 }
 
-/* Ends earlier requests that are done. */
+/* Ends the earlier requests that are done. True if `request` is then the head of its session's queue. */
 static inline bool becomes_head(struct exec_request *request)
 {
     return queue_before(request) == NULL || (queue_deliver(request->session) && queue_before(request) == NULL);
@@ -247,7 +247,7 @@ static void give_error(struct exec_request *request)
     }
 }
 
-/* False: the request was not declined, or its owner does not take it back. */
+/* Returns a declined request to its owner. False: it was not declined, or the owner does not take it back. */
 static bool give_back(struct exec_request *request)
 {
     const struct exec_session *s = request->session;
@@ -330,7 +330,7 @@ void queue_replace_reply(struct exec_request *request, const char *error)
 
 void queue_answered_immediately(struct exec_request *request)
 {
-    set_done(request, EXEC_REFUSED); /* the log will not have it */
+    set_done(request, EXEC_REFUSED); /* the request will not be logged */
     if (queue_before(request) == NULL) {
         queue_make_due(request->session);
     }

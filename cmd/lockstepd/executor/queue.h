@@ -21,12 +21,12 @@
 /* In parentheses: the list that the `link` of the request is in. */
 enum exec_state {
     EXEC_NEW,
-    EXEC_PARKED,      /* `outcome` is the reason */
+    EXEC_PARKED,      /* waits to be routed again; `outcome` says why */
     EXEC_DONE,        /* waits for earlier requests, with an error or with its reply */
     EXEC_WRITE,       /* has a record in a log entry (batch.requests) */
     EXEC_PIGGYBACKED, /* a read between the records of an entry (batch.requests) */
     EXEC_READ,        /* waits for confirmation (session.reads) */
-    EXEC_LOCAL,       /* waits for this node's copy (session.reads) */
+    EXEC_LOCAL,       /* waits for the local replica (session.reads) */
     EXEC_REMOTE,      /* another node has it, or the log will show what became of it */
     EXEC_STATES
 };
@@ -62,7 +62,7 @@ static inline struct exec_request *queue_before(const struct exec_request *reque
 struct exec_request *queue_unfinished_before(const struct exec_request *request);
 
 void queue_add(struct exec_session *s, struct exec_request *request, const struct store_command *command);
-/* Move the request to a state in which it is away. EXEC_REMOTE requires that it has a record. */
+/* Move the request to a state in which it is in flight ("away", see above). EXEC_REMOTE requires a record. */
 void queue_hand_out(struct exec_request *request, enum exec_state state);
 
 /* Report a failed or unknown attempt. The request is parked if the reason is transient and it has a record. */

@@ -8,7 +8,7 @@
 #include "store/store.h"
 
 struct render {
-    struct store_reply reply;    /* first: &render.reply is the sink */
+    struct store_reply reply;    /* must be the first member: &render.reply is the sink */
     struct resp_buffer *out;     /* borrowed */
     int proto;                   /* 2 or 3 */
     struct error_counts *errors; /* optional: errors are counted there. NULL after render_init */

@@ -35,8 +35,8 @@ enum exec_clears { EXEC_FLUSHALL = 1u << 0, EXEC_FLUSHDB = 1u << 1, EXEC_SWAPDB 
 
 /* The ACL user against whose rules the session's owner has checked a request. */
 struct exec_user {
-    uint64_t id;        /* 0: not a user of the cluster; everything is permitted */
-    uint16_t mark;      /* version of the rules, up to EXEC_USER_MARK_MAX. 0: no other node compares them */
+    uint64_t id;   /* 0: not a user of the cluster; everything is permitted */
+    uint16_t mark; /* version of the user's ACL rules, up to EXEC_USER_MARK_MAX; 0: the leader need not compare it */
     bool is_restricted; /* commands of scripts are checked: executor_config.check_user */
 };
 #define EXEC_USER_MARK_MAX 32767u
@@ -63,8 +63,8 @@ struct exec_owner {
 struct exec_route {
     uint64_t node, term;
     uint64_t prefixes; /* the digest of prefixes and slots */
-    uint64_t floor;    /* recovery.floor */
-    uint16_t mark;     /* exec_user.mark */
+    uint64_t floor;    /* writes with lower numbers are in doubt (remote/recovery.h) */
+    uint16_t mark;     /* version of the user's ACL rules (exec_user.mark) */
 };
 
 /* One per session of this node; embedded by its owner, and set up by exec_session_init. */
@@ -110,9 +110,9 @@ struct exec_session {
     /* queue.c */
     struct list queue;       /* requests that have not ended, oldest first */
     struct list link;        /* in queues.due or queues.waiting */
-    uint64_t away, parked;   /* numbers of requests that are away, and parked (queue.h) */
+    uint64_t away, parked;   /* numbers of requests in flight, and of parked ones (queue.h) */
     size_t kept_bytes;       /* size of the replies that wait for earlier requests */
-    struct exec_route route; /* of the requests that are away */
+    struct exec_route route; /* the route of the requests in flight */
     uint64_t query_ran_us;   /* when a request was last parked for its own long query */
     /* reads/read.c */
     struct list reads;      /* reads that wait to be answered, oldest first */
@@ -160,27 +160,27 @@ struct exec_request {
     bool is_impatient; /* the owner has a deadline, and retries: the request waits only briefly for another shard */
     uint8_t reach;     /* enum exec_reach */
     uint8_t clears; /* read only, when it ends: what scripts of the request have called, as bits of enum exec_clears */
-    /* private; queue_add clears what stands between `command` and `stale_max_us` */
+    /* private; queue_add zeroes the fields between `command` and `stale_max_us` */
     struct exec_session *session;
     const struct store_command *command; /* NULL: a transaction */
     uint8_t state;                       /* enum exec_state */
     uint8_t outcome;                     /* enum exec_outcome, of the last attempt. The owner may read it in `end` */
-    uint8_t mode;                        /* enum exec_read_mode, of the session when it submitted */
-    uint8_t losses, lost_term;           /* leaders that have lost a write, and the low bits of the last one's term */
-    bool is_answered;                    /* its script has run speculatively: the record holds only the effects */
-    bool is_measured;                    /* a write that runs in a speculation to find out what it adds (admission.h) */
-    bool asks_leader;                    /* a read that timed out waiting for this node's replica */
-    bool may_be_executed;                /* an earlier attempt may have run, and this node's log can't tell */
-    bool is_counted;                     /* a remote request needs no count when its reply comes (remote/calls.h) */
-    bool has_slot;                       /* `slot` is valid */
-    uint16_t slot;                       /* hash slot, cached by routing/sharding.c */
-    uint16_t awaited; /* the slot or shard that it waits for (transactions/blocked_writes.c); 0: none */
+    uint8_t mode;                        /* enum exec_read_mode: the session's mode at submission */
+    uint8_t losses, lost_term; /* how many leaders have lost this write, and the low bits of the last one's term */
+    bool is_answered;          /* its script has run speculatively: the record holds only the effects */
+    bool is_measured;          /* a write that runs in a speculation to find out what it adds (admission.h) */
+    bool asks_leader;          /* a read that timed out waiting for this node's replica */
+    bool may_be_executed;      /* an earlier attempt may have run, and this node's log can't tell */
+    bool is_counted;           /* a remote request needs no count when its reply comes (remote/calls.h) */
+    bool has_slot;             /* `slot` is valid */
+    uint16_t slot;             /* hash slot, cached by routing/sharding.c */
+    uint16_t awaited;          /* the slot or shard that it waits for (transactions/blocked_writes.c); 0: none */
     struct list queue_link;
     struct list link;            /* in the list that belongs to the state */
     struct store_record *record; /* a copy of the submitted command, NULL while none is needed */
     struct exec_kept *kept;      /* the reply, if it came before the request was the head of the queue */
     const char *error;           /* if not NULL, this static text is the reply */
-    uint64_t written;            /* the revision that it has made; 0: see exec_session.answered */
+    uint64_t written;            /* the revision that the request produced; 0: see exec_session.answered */
     /* Depends on the state: the request's number in a node session or in frames; the confirmation round or log index
      * that a read waits for; or the index of its record in another leader's entry. */
     uint64_t number;
@@ -188,12 +188,12 @@ struct exec_request {
     uint64_t parked_until_us; /* until when it may be parked for prefixes or users; 0: it never was */
     uint64_t expires_us;      /* with IDMP: not executed after this, as an earlier try may be forgotten. 0: none */
     uint64_t overdue_ms;      /* a read waits for the holds that are due by this cluster time; 0: it has met none */
-    uint64_t since;           /* of a query: see store_search_prepare */
+    uint64_t since;           /* a query's argument `since` for store_search_prepare */
     uint32_t checksum;        /* with is_answered, at the leader: store_speculation_checksum */
     uint32_t calls_counted;   /* calls of its scripts that are counted already; a rerun skips them */
     bool has_met_backlog;     /* its last speculation met overdue expiry work (writes/reclaim.h) */
-    uint64_t stale_max_us;    /* as `mode` */
-    struct exec_user user;    /* as `mode` */
+    uint64_t stale_max_us;    /* the session's value at submission */
+    struct exec_user user;    /* the session's user at submission */
 };
 
 /* `ops` is borrowed. The private part is set when the request is submitted. */

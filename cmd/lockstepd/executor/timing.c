@@ -103,7 +103,7 @@ static struct trace *first_up_to(const struct list *list, uint64_t index)
     return first != NULL && first->number <= index ? first : NULL;
 }
 
-/* The end of a leader's write need not wake the loop, so it is computed from the write's start and duration. */
+/* The leader's log write may finish without waking the loop, so its end is computed from its start and duration. */
 static void follow_disk(struct executor *ex)
 {
     struct timing *t = &ex->timing;

@@ -20,7 +20,7 @@ struct timing {
     struct list unstored, uncommitted; /* by the index of their entry */
     struct list forwarded;             /* by the number of their request */
     enum phase unproposed_phase;
-    uint64_t write_ns;  /* when the log write began that was last seen in flight */
+    uint64_t write_ns;  /* start time of the last log write that was seen in flight */
     uint64_t script_us; /* executor_stats.cross_script_us counts up to this instant */
 };
 

@@ -75,7 +75,7 @@ void barrier_take_back(struct upstream *u, uint64_t sent, enum tunnel_reason rea
     }
 }
 
-/* True if this try of a blocking command has found nothing. GETFILL says so by an array that begins with nil. */
+/* True if this try of a blocking command has found nothing. GETFILL replies [nil, 0] in that case. */
 static bool is_idle_try(struct iovec reply)
 {
     struct reply_reader reader;
@@ -94,8 +94,8 @@ static bool is_idle_try(struct iovec reply)
     return element.kind == REPLY_NULL || element.kind == REPLY_NULL_ARRAY || element.kind == REPLY_ERROR;
 }
 
-/* Resolves a write in doubt. One that the report lacks was not executed, if the report reaches back to when it was
- * sent. One already reported as unknown is never sent again. False: it was not executed, and keeps its state. */
+/* Resolves a write in doubt. If the report lacks it and covers the time when it was sent, it was not executed. A write
+ * already reported as unknown is never resent. False: it was not executed, and keeps its state. */
 static bool resolve_write(struct routed *r, struct in_doubt_report *report)
 {
     const uint64_t age_us = router_now_us(r->queue->router) - r->sent_us;
@@ -105,7 +105,7 @@ static bool resolve_write(struct routed *r, struct in_doubt_report *report)
     const bool is_found = in_doubt_report_find(report, r->input.head.tag.number, &reply);
     struct render render;
 
-    /* Of several tries, only the last one can have taken something. */
+    /* Of a blocking command's tries, only the last one can have consumed data. */
     if (is_found ? reply.iov_len > 0 && blocks && is_idle_try(reply) && !PLANT(PLANT_IDLE_TRY_ANSWERS)
                  : is_covered && r->outcome != EXEC_NOT_KNOWN) {
         return false;
@@ -142,7 +142,7 @@ static void resolve_in_doubt(struct routed *barrier, struct in_doubt_report *rep
     }
 }
 
-/* After any error the barrier is retried. It fails if a new shard has the number, which knows none of the writes. */
+/* After an error the barrier is retried. It fails if a new shard has reused the number: that one knows no writes. */
 void barrier_replied(struct routed *barrier, struct iovec reply)
 {
     struct router *router = barrier->queue->router;

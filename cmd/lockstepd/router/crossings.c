@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-/* The second decline in a row begins the guessing, and each further one doubles its runs. */
+/* After two declines in a row a script goes to the coordinator for this many runs. Further declines double that. */
 #define RUNS_FIRST 4u
 #define RUNS_MAX 64u
 

@@ -17,7 +17,7 @@ struct node_health {
     uint64_t progress; /* the value in its last answer to a probe */
     uint64_t avoid_until_ms;
     uint32_t stalled_ms;
-    bool has_advanced; /* since the last probe */
+    bool has_advanced; /* `progress` has changed since the last probe */
 };
 
 /* Slot owners and node health for the groups of one name. */
@@ -60,23 +60,23 @@ struct routed {
     struct exec_request *request; /* the owner's; NULL: this is a barrier */
     /* `in` is set only while router_submit runs. With a slot, `to.shard` is the one that was tried last. */
     struct router_input input;
-    uint8_t *body; /* of its message. NULL while this node's executor has the request */
+    uint8_t *body; /* the body of its wire message. NULL while this node's executor has the request */
     bool may_change;
-    uint32_t script;     /* hash by which its destination was guessed (crossings.h); 0: none */
+    uint32_t script;     /* the script's hash, if crossings.h guessed the destination; 0: none */
     uint64_t expires_us; /* as exec_request.expires_us */
     uint64_t refused_ms; /* when it was first declined or found no node; 0: never */
     uint64_t at_ms;      /* queued: the end of its backoff. Sent: when it was sent */
     /* Sent */
-    struct upstream *upstream; /* NULL: to this node's executor */
+    struct upstream *upstream; /* NULL: sent to this node's executor */
     struct list lane_link;
-    uint64_t offset;  /* in the tunnel */
+    uint64_t offset;  /* the request's position in the tunnel's byte stream */
     uint64_t sent_us; /* when a write was put into a tunnel */
     bool is_streamed; /* the executor gives the reply straight to the owner */
     /* In doubt */
     const struct routed *barrier;
     /* Done, or declined */
     enum exec_outcome outcome;
-    const char *error; /* static; instead of `reply` */
+    const char *error; /* a static error text that replaces `reply` */
     struct resp_buffer reply;
     /* The command that argv[0] names, if a read-only variant runs instead (store_command_as_read); or NULL. */
     const struct store_command *named;
@@ -96,12 +96,12 @@ struct upstream {
     struct store_tag tag; /* of the last write */
     uint8_t protocol;
     struct resp_scan legacy;
-    struct list traces;           /* that await FORWARD_PHASES */
+    struct list traces;           /* traces that await FORWARD_PHASES */
     uint64_t n_timed;             /* counts the requests sent with FORWARD_TIMED */
     uint64_t received, silent_ms; /* tunnel.received at the last tick, and for how long a reply has been awaited */
     bool tracks;                  /* the client relies on its invalidations */
-    bool reports;                 /* FORWARD_REPORTS */
-    bool is_unfit;                /* it takes no further request, and closes when it has none */
+    bool reports;                 /* requests are sent with FORWARD_REPORTS */
+    bool is_unfit;                /* the tunnel takes no new request, and closes when it has none left */
 };
 
 static inline uint64_t router_now_ms(const struct router *router)

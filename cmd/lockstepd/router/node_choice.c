@@ -60,7 +60,7 @@ static bool has_stalled(const struct node_health *health, struct group *group)
 
 static bool send_probe(struct router *router, struct group *group, struct shard_peer to, uint8_t kind)
 {
-    const bool is_working = executor_uses_store(group_executor(group)); /* then a long command is no stall */
+    const bool is_working = executor_uses_store(group_executor(group)); /* a long command does not count as a stall */
     struct wire_probe probe = {TUNNEL_FRAME, is_working ? group_now_us(group) : replica_fresh_us(group_replica(group))};
 
     probe.head.probe = kind;
@@ -185,7 +185,7 @@ static const char *own_region(const struct router *router)
     return "";
 }
 
-/* Links and regions are in the first group's directory. Another group's marks only the nodes that run it as linked. */
+/* Links and regions come from the first group's directory. In another group's, only nodes that run it are linked. */
 bool node_choice_make(struct router *router, const struct destination *to, uint64_t spread, struct shard_peer *peer)
 {
     struct shard_peer best[REPLICA_SERVERS_MAX + 1];
@@ -202,7 +202,7 @@ bool node_choice_make(struct router *router, const struct destination *to, uint6
         }
         const bool is_near = strcmp(shard->members[i].region, own_region(router)) == 0;
         if (!is_near && shard->members[i].region[0] != '\0' && group_merges(to->group)) {
-            continue; /* it serves the merge group of its own region */
+            continue; /* that node serves the merge group of its own region */
         }
         const unsigned place = is_near ? RANK_NEAR_LEADER : RANK_LEADER;
         const unsigned rank = rank_of(router, to->group, name, place + (name.id != in_group->leader));

@@ -6,7 +6,7 @@
 #include "cmd/lockstepd/router/internal.h"
 
 struct subrequest {
-    struct exec_request request;        /* first */
+    struct exec_request request;        /* must be the first member */
     struct router_operation *operation; /* NULL: the operation has ended */
     struct list link;
     struct render render;
@@ -15,7 +15,7 @@ struct subrequest {
 
 /* Freed when both the queue and the operation have ended. */
 struct detached {
-    struct router_queue queue; /* first */
+    struct router_queue queue; /* must be the first member */
     struct deferred_call close;
     unsigned n_users;
     struct exec_session sessions[]; /* by node_number_of */

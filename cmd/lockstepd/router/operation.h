@@ -24,14 +24,14 @@ struct router_operation {
     /* private */
     struct router_queue *queue; /* NULL: it is not running */
     struct list subrequests;
-    struct list traces; /* of router_operation_trace */
+    struct list traces; /* the traces added by router_operation_trace */
 };
 
 void router_operation_begin(struct router_operation *operation, struct router_queue *queue);
 /* Begins an operation on a queue of its own. False: out of memory. */
 bool router_operation_detach(struct router_operation *operation, struct router *router);
-/* `is_counted`: in INFO commandstats, if it is executed for a client at this node. The reply never comes inside this
- * call. False: the round is full, memory is exhausted or the node stops, and there will be none. */
+/* Adds a subrequest. With `is_counted` it counts in INFO commandstats if executed for a client at this node. The reply
+ * never comes inside this call. False (no reply): the round is full, memory ran out or the node stops. */
 bool router_operation_add(struct router_operation *operation, const struct router_input *input, bool is_counted);
 /* The operation serves a request with this trace, or with NULL. The trace gets the phases of the next subrequest, and
  * the rest of the operation counts as forwarding. */

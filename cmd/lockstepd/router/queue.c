@@ -232,7 +232,7 @@ static const char *follow_prefix(struct routed *r)
     struct store_request in;
     struct iovec *words;
 
-    if (routed_read(r, &in, &words) && in.n_watches == 0) { /* watched revisions tie it to its group */
+    if (routed_read(r, &in, &words) && in.n_watches == 0) { /* watched revisions are valid in one group only */
         destination_add_request(&keys, &in);
     }
     free(words);
@@ -261,7 +261,7 @@ static const char *resolve(struct routed *r)
     const char *error = r->queue->is_broken ? ERROR_AFTER_LOST : may_have_moved ? follow_prefix(r) : NULL;
 
     if (error == NULL && r->expires_us != 0 && router_now_us(router) >= r->expires_us) {
-        return ERROR_UNKNOWN; /* it may be a retry, and the record of the first try may be gone when it arrives */
+        return ERROR_UNKNOWN; /* it may be a retry whose idempotency record expires before it arrives */
     }
     if (error != NULL || is_here) {
         return error;
@@ -292,7 +292,7 @@ static bool might_overtake(const struct routed *r)
            (q->may_cross && r->input.to.shard != q->last.shard);
 }
 
-/* Times a wait at a change of shard, but only one that ROUTER_SLOT_ORDER would have avoided. */
+/* Starts timing a wait for requests to another shard, if ROUTER_SLOT_ORDER would have avoided that wait. */
 static void begin_order_wait(const struct routed *r)
 {
     struct router_queue *q = r->queue;

@@ -83,7 +83,7 @@ struct router_queue {
     bool input_ended; /* the client can send nothing more */
     /* public, read only */
     unsigned n_requests;
-    size_t request_bytes; /* of the queue's copies of requests */
+    size_t request_bytes; /* size of the queue's copies of requests */
     bool is_broken;
     bool has_overflowed; /* replies exceed the client's output limit: close the queue */
     /* private */
@@ -92,10 +92,10 @@ struct router_queue {
     struct router *router;
     struct list link;     /* in router.queues */
     struct list requests; /* oldest first */
-    struct list *next;    /* in `requests`: none before it is queued */
+    struct list *next;    /* in `requests`: no request before this one is in state QUEUED */
     struct list upstreams;
     struct router_lane local;
-    struct render render; /* of a local reply that must wait for earlier ones */
+    struct render render; /* renders a local reply that must wait for earlier ones */
     struct deferred_call step;
     struct timeout retry;
     uint64_t retry_ms;       /* 0: `retry` is not set */
@@ -107,7 +107,7 @@ struct router_queue {
     uint64_t change_us;      /* since when the next request waits at a change of shard; 0: it does not */
     unsigned n_abandoned;    /* tunnels that were given up as stalled since the last reply */
     size_t reply_bytes;
-    uint64_t poll_ms; /* between two checks whether the client has taken its replies; 0: no tunnel is stalled */
+    uint64_t poll_ms; /* interval of checks whether the client has read its replies; 0: no tunnel is stalled */
     struct crossings crossings;
 };
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #define TIMEOUTS 10u
-#define LONG_TIMEOUTS 30u /* with `repeat-writes yes` */
+#define LONG_TIMEOUTS 30u /* election timeouts that a request waits with `repeat-writes yes` */
 #define LINK_BYTES_MAX ((uint64_t)2 * 1024 * 1024)
 
 uint64_t router_timeout_ms(const struct router *router)
@@ -20,7 +20,7 @@ struct router_stats *router_stats(struct router *router)
     return &router->stats;
 }
 
-/* A node whose shard has lost its number would take itself for a node of the first shard, and answer for that. */
+/* A node whose shard was removed from the list would mistake itself for a node of the first shard. */
 bool router_is_retired(const struct router *router)
 {
     return shards_own(router->shards) == 0 && shards_is_outside(router->shards) && !PLANT(PLANT_RETIRED_DENIES);

@@ -35,7 +35,7 @@ struct router_stats {
     uint64_t coordinated; /* requests that the coordinator has executed */
     uint64_t validated;   /* requests that a validated read has answered */
     uint64_t conflicts;   /* validated reads that have failed */
-    /* Waits at a change of shard, which ROUTER_SLOT_ORDER would have spared. */
+    /* Waits for requests to another shard, which ROUTER_SLOT_ORDER would have avoided. */
     uint64_t pipeline_waits, pipeline_wait_us;
 };
 

@@ -5,16 +5,16 @@
 #include <string.h>
 
 #define WINDOW_BYTES ((uint64_t)512 * 1024)
-#define CHUNK_BYTES_MAX ((size_t)64 * 1024) /* of one tunnel, before the next one may send */
+#define CHUNK_BYTES_MAX ((size_t)64 * 1024) /* a tunnel sends at most this much before the next one may send */
 #define FRAME_BYTES ((size_t)256 * 1024)    /* a frame ends with the chunk that exceeds this */
-#define ROUNDS_MAX 4u                       /* in one loop iteration */
+#define ROUNDS_MAX 4u                       /* limit on rounds of work in one loop iteration */
 
 enum item_kind { ITEM_DATA = 1, ITEM_WINDOW, ITEM_CLOSE };
 
 /* `len` bytes follow: data, or a struct tunnel_end. */
 struct wire_item {
     uint64_t id;
-    uint64_t offset; /* of the data, or until which data may be sent */
+    uint64_t offset; /* stream offset of the data, or the end of the granted window */
     uint32_t len;
     uint8_t kind, is_from_opener, unused[2];
 };
@@ -28,7 +28,7 @@ struct tunnel_peer {
     struct list link, due; /* in tunnels.peers and tunnels.due */
     struct list tunnels;
     struct list ready;        /* tunnels that have something to send */
-    struct resp_buffer frame; /* that the link has not taken yet */
+    struct resp_buffer frame; /* a frame that the link has not taken yet */
     struct tunnel_frame announced;
 };
 
@@ -36,10 +36,10 @@ struct tunnels {
     struct tunnels_config config;
     struct buckets by_id, by_name;
     struct list peers;
-    struct list woken; /* tunnels */
+    struct list woken; /* tunnels whose `work` callback is due */
     struct list due;   /* peers that have something to send */
     struct deferred_call step;
-    struct timeout retry; /* a link was full */
+    struct timeout retry; /* runs after a link was full */
     size_t n_accepted;
     bool is_leaving, is_stopped;
 };
@@ -178,7 +178,7 @@ static void notify_end(struct tunnel *t, const struct tunnel_end *end)
     }
 }
 
-/* Ends the tunnels to a peer. Those that their owners open to it from the callbacks stay. */
+/* Ends the tunnels to a peer, except those that their owners open from inside the callbacks. */
 static void end_all(struct tunnel_peer *peer, bool opened_only, enum tunnel_reason reason)
 {
     struct list old;
@@ -206,7 +206,7 @@ static void peer_lose(struct tunnels *all, struct tunnel_peer *peer)
     free(peer);
 }
 
-/* Drop the first `*done` bytes, if that is cheap. */
+/* Drop the first `*done` bytes of the buffer, if that is cheap. */
 static void compact(struct resp_buffer *buffer, size_t *done)
 {
     if (*done == 0 || buffer->failed) {

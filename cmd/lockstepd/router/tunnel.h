@@ -41,7 +41,7 @@ struct tunnel_end {
     uint8_t owner, reason, group, unused[3];
 };
 
-/* None is called from inside tunnel_open, tunnel_wake or tunnel_close. */
+/* No callback is called from inside tunnel_open, tunnel_wake or tunnel_close. */
 struct tunnel_ops {
     /* Input has arrived, much output was sent, or tunnel_wake was called. True: call it again soon. */
     bool (*work)(void *owner);
@@ -56,18 +56,18 @@ struct tunnel {
     struct resp_buffer out; /* append to it, then call tunnel_wake. If that fails, the tunnel is lost */
     bool is_stalled;        /* the other end gets no new window. Call tunnel_wake after clearing it */
     /* public, read only */
-    uint64_t sent, received; /* bytes */
+    uint64_t sent, received; /* byte counts since the tunnel was opened */
     /* private */
     struct tunnels *all;
     struct tunnel_peer *peer;
     struct hashed by_id;
     struct list link, woken, ready;
     uint64_t id;
-    uint64_t may_send, may_receive; /* until these offsets */
+    uint64_t may_send, may_receive; /* the stream offsets at which the two windows end */
     struct resp_buffer in;
     size_t in_at, out_at; /* bytes of `in` already consumed, and of `out` already sent */
     bool is_opener;
-    struct tunnel_end end; /* once `ops` is NULL */
+    struct tunnel_end end; /* how the tunnel ended; valid once `ops` is NULL */
 };
 
 struct tunnels_config {

@@ -7,7 +7,7 @@
 #include "cmd/lockstepd/executor/remote/calls.h"
 #include "cmd/lockstepd/router/internal.h"
 
-#define OPENED_RANDOM_BITS 20u /* below the milliseconds of store_tag.opened */
+#define OPENED_RANDOM_BITS 20u /* store_tag.opened is a time in ms above this many random bits */
 #define ABANDONED_MAX 16u
 
 static_assert(CONFIG_REGION_MAX <= sizeof((struct forward_head *)NULL)->group, "the name of a group is not cut");
@@ -186,7 +186,7 @@ static void upstream_tick(struct upstream *u)
 void upstreams_tick(struct router_queue *q)
 {
     if (!lane_is_empty(&q->local) && q->version != 0) {
-        (void)node_choice_await(q->router, q->last.group, router_self(q->router)); /* for later requests */
+        (void)node_choice_await(q->router, q->last.group, router_self(q->router)); /* probe for later requests */
     }
     for (struct list *l = q->upstreams.next, *next; l != &q->upstreams; l = next) {
         next = l->next;

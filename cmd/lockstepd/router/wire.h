@@ -11,7 +11,7 @@
 #define FORWARD_MESSAGE_BYTES_MAX ((size_t)128 * 1024 * 1024)
 #define FORWARD_PROTOCOL 1u /* 0 is that of Lockstep 0.3.0: legacy.h */
 
-/* Those from FORWARD_COMMAND on are requests: each gets exactly one reply. */
+/* The kinds from FORWARD_COMMAND on are requests: each gets exactly one reply. */
 enum forward_kind {
     FORWARD_OPEN = 1,    /* the first message: the client's address, and the prefixes of BCAST */
     FORWARD_UNBLOCK,     /* as CLIENT UNBLOCK */
@@ -53,12 +53,12 @@ struct forward_head {
             uint8_t reach; /* enum exec_reach */
             uint8_t options;
         };
-        uint8_t legacy[2]; /* protocol 0 */
+        uint8_t legacy[2]; /* used only by protocol 0 (legacy.h) */
     };
     uint8_t protocol;
     uint64_t user, password_mark, stale_max_us;
-    struct store_tag tag; /* of a request that may change something, or is a fence; else zeros */
-    char group[16];       /* its name, padded with NULs. Protocol 0 ends before it */
+    struct store_tag tag; /* set for a request that may write, and for a barrier; else zeros */
+    char group[16];       /* the group's name, padded with NULs. Protocol 0 ends before this field */
 };
 
 static inline size_t forward_head_bytes(const struct forward_head *head)

@@ -80,8 +80,8 @@ bool admission_is_paused(const struct executor *ex)
     return ex->writes.admission.pause_bytes != 0 && expected_size(ex) > ex->writes.admission.pause_bytes;
 }
 
-/* Not if the excess is beyond the headroom: then the limit was lowered, and the wait could be long. Nor without disk
- * space, since evictions may fail. */
+/* Clients are not paused if the excess is beyond the headroom (the limit was lowered, and the wait could be long), or
+ * if the disk is full (evictions may fail). */
 bool admission_is_congested(const struct executor *ex)
 {
     return eviction_finds_keys(ex) && admission_lags(ex) && admission_excess(ex, 0) <= headroom(ex) &&
@@ -118,7 +118,7 @@ static void update(struct executor *ex)
 
 /* --- Single writes ------------------------------------------------------------------------------------------------ */
 
-/* Idempotency records may use at most 1/RECEIPTS_PART of the limit, since they can't be evicted before they expire. */
+/* Idempotency records can't be evicted before they expire, so they may use at most 1/IDMP_RECORDS_PART of the limit. */
 #define IDMP_RECORDS_PART 4u
 
 static bool idmp_records_are_full(const struct executor *ex)
@@ -184,7 +184,7 @@ static const struct {
     {"ledger.import", RESERVE_ABORT},
 };
 
-/* The coordinator does not know the keys of other shards. */
+/* The coordinator can't see the keys of other shards, so any of those may be a ledger. */
 static bool may_be_ledger(const struct store *store, unsigned database, struct iovec key)
 {
     return store_has_ledger(store, database, key) ||
@@ -317,14 +317,14 @@ static bool can_reserve_loose_bound(const struct executor *ex, uint64_t bound)
     return a->limit_bytes == 0 || a->expected_bytes + bound <= free_below(ex, a->limit_bytes) / 2 + evictable;
 }
 
-/* The other regions get the keys of a move from their own source, and need not merge them. */
+/* True for keys that arrive in a move. Other regions get them from their own source, and need not merge them. */
 static bool is_batch_of_move(const struct store_request *in)
 {
     return in->command != NULL && in->command->id == COMMAND_ID_ARRIVE;
 }
 
-/* A large write is copied to the batch, the log and each link. The node has a margin for one, so it waits only while
- * others are in flight. */
+/* A large write is copied to the batch, the log and each link. The node has spare memory for one such write, so a write
+ * waits for buffers only while others are in flight. */
 static bool awaits_buffers(const struct executor *ex, const struct store_request *in)
 {
     const uint64_t in_flight = ex->writes.queue_bytes + ex->writes.admission.proposed_bytes;
@@ -366,7 +366,7 @@ enum error_code admission_check(struct executor *ex, const struct store_request 
         return ERROR_CODE(ERROR_TRYAGAIN);
     }
     const uint64_t worst = worst_bound(ex, in);
-    uint64_t bound = store_growth_bound(a->growth, in, a->batches + 1); /* or the batch before that */
+    uint64_t bound = store_growth_bound(a->growth, in, a->batches + 1); /* it may also join the previous batch */
     const bool is_measured = store_growth_is_rough(a->growth) && !can_reserve_loose_bound(ex, bound);
     if (is_measured) {
         bound = needs ? argument_bytes(in) : 0;
@@ -378,7 +378,7 @@ enum error_code admission_check(struct executor *ex, const struct store_request 
         bound = worst;
     }
     const uint64_t above = bound > 0 || needs ? admission_excess(ex, bound) : 0;
-    /* An eviction ends a speculation, so those for measured writes come afterwards, unless they lag. */
+    /* Logging an eviction ends a speculation, so a measured write evicts after it has run, unless eviction lags. */
     const uint64_t allowed = needs && !(is_measured && eviction_finds_keys(ex)) ? 0 : a->grace_bytes;
     if (above > allowed) {
         store_growth_refused(a->growth); /* the evictions below ask for bounds of their own */
@@ -424,7 +424,7 @@ uint64_t admission_left_max(const struct executor *ex)
     if (limit == 0) {
         return UINT64_MAX;
     }
-    /* Evictions may be behind these scripts in the queue, so the data must fit without them, too. */
+    /* Pending evictions may be queued after these scripts, so the data must also fit without those evictions. */
     const uint64_t now = store_charged_memory(ex->config.store), left = free_below(ex, most);
     const uint64_t room = now >= most ? 0 : most - now < left ? most - now : left;
     const uint64_t least = evicts_later(ex, 0) ? limit / EVICTED_LATER_PART : 0;

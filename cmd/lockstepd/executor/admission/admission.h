@@ -30,20 +30,20 @@ struct admission {
     /* public, read only */
     /* While writes.queue_bytes is below this, and there is disk space, a plain command needs no admission_check. */
     uint64_t plenty_bytes;
-    bool defers_scripts; /* new scripts are deferred: a write waits for earlier scripts */
+    bool defers_scripts; /* true while a write waits for earlier scripts: new scripts are deferred */
     /* private */
     struct store_growth *growth;
     unsigned scripted_batches; /* unapplied batches with scripts, whose growth has no bound */
     uint64_t limit_bytes;      /* limit on store_memory; 0: none */
     uint64_t grace_bytes;      /* by how much the dataset may exceed the limit */
-    uint64_t pause_bytes;      /* executor_pause_above */
+    uint64_t pause_bytes;      /* writes that may add data wait above this size (executor_pause_above) */
     uint64_t reserve_from;     /* smallest dataset at which the reserve was used, under this limit; 0: none */
     uint64_t evicting_bytes;   /* size of the keys whose eviction is not applied yet */
-    uint64_t proposed_bytes;   /* of batches that are proposed and not applied */
-    uint64_t expected_bytes;   /* what batches that are not applied may add beyond their bytes */
+    uint64_t proposed_bytes;   /* size of the batches that are proposed and not applied */
+    uint64_t expected_bytes;   /* bytes that unapplied batches may add to the dataset beyond their own size */
     uint64_t memory_bytes;     /* store_memory after the last batch */
-    /* What batches have freed while later writes rely on it (store_growth_relies_on_values): of the batches since
-     * `freed_at`, and of those before. */
+    /* Memory that applied batches have freed, but that still counts as used because later writes may rely on it
+     * (store_growth_relies_on_values): freed since batch `freed_at`, and before it. */
     uint64_t freed_bytes, freed_before_bytes;
     uint64_t freed_at;
     uint64_t batches; /* batches created so far; the source of exec_batch.number */

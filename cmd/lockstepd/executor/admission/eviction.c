@@ -8,7 +8,7 @@
 #include "store/merge_eviction.h"
 #include "store/prepared.h"
 
-/* Eviction keeps 1/ROOM_PART of the limit free, and at most HEADROOM_MAX. */
+/* Eviction keeps 1/HEADROOM_PART of the limit free, and at most HEADROOM_MAX. */
 #define HEADROOM_PART 256u
 #define HEADROOM_MAX ((uint64_t)4 * 1024 * 1024)
 /* If few keys are evictable, finding victims is slow. One call examines at most this many, in a few milliseconds. */
@@ -16,7 +16,7 @@
 /* Factor on the work per call while eviction lags far behind the writes. */
 #define CATCH_UP_FACTOR 8u
 
-#define REPORT_LEVEL 8u /* the feature level from which on all nodes know the frame */
+#define REPORT_LEVEL 8u /* all nodes know WIRE_USES from this feature level on */
 #define REPORT_INTERVAL_US 100000u
 
 void eviction_set_policy(struct executor *ex, enum store_policy policy)
@@ -55,9 +55,9 @@ static bool evict(struct executor *ex, const struct store_victim *victim)
     (void)executor_command(ex, argv, 3, EXECUTOR_DROP);
     ex->own.database = 0;
     if (ex->writes.queue_bytes <= before) {
-        return false; /* no batch has taken it */
+        return false; /* the eviction command was not added to a batch */
     }
-    /* The bytes of a command count as growth, and this one adds nothing. */
+    /* Queued commands count as growth. An eviction adds no data, so its own bytes are credited too. */
     admission_evicts(ex, ex->writes.open, victim->bytes + ex->writes.queue_bytes - before);
     return true;
 }

@@ -15,7 +15,7 @@ struct eviction {
     /* private */
     enum store_policy policy;
     bool is_exhausted;  /* memory is short, and the last search found no evictable key */
-    uint64_t report_us; /* when the next report is due */
+    uint64_t report_us; /* when eviction_report_uses next reports the keys that were read */
 };
 
 enum eviction_result {

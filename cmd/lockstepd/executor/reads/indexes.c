@@ -12,7 +12,7 @@ void indexes_init(struct executor *ex)
     store_search_set_reserve(ex->config.store, reserve_cb, ex->config.account);
 }
 
-/* The queries of a transaction don't run ahead: the results of all of them might never be there at once. */
+/* A transaction's queries are not computed in advance, since their results might never all be ready at once. */
 enum store_readiness indexes_check(struct executor *ex, const struct store_request *in, uint64_t since)
 {
     enum store_readiness readiness = STORE_QUERY_READY;
@@ -49,8 +49,8 @@ enum exec_outcome indexes_check_answer(struct executor *ex, struct exec_request 
     return indexes_park_reason(indexes_check(ex, in, read->since));
 }
 
-/* A long query must not piggyback on a later write: inside the entry it could not start over. And writes must not take
- * the memory that an index needs to come back after a restart. */
+/* A write waits for a long query of its session, which could not restart if it were piggybacked on the entry. Writes
+ * also wait if they would take the memory that an index needs to be rebuilt after a restart. */
 enum exec_outcome indexes_check_at_leader(struct executor *ex, const struct exec_request *request,
                                           const struct store_request *in)
 {

@@ -16,7 +16,7 @@ static inline bool indexes_concern(const struct store_request *in)
 /* The slow path of indexes_prepare. */
 enum store_readiness indexes_check(struct executor *ex, const struct store_request *in, uint64_t since);
 
-/* store_search_prepare for each query of the request. While an entry is applied a query's readiness is unknown,
+/* Calls store_search_prepare for each query of the request. While an entry is applied a query's readiness is unknown,
  * and a query that runs inside an entry has to finish the backfill, which holds up all writes. */
 static inline enum store_readiness indexes_prepare(struct executor *ex, const struct store_request *in, uint64_t since)
 {
@@ -40,7 +40,7 @@ enum exec_outcome indexes_check_at_leader(struct executor *ex, const struct exec
 /* Check a read that uses indexes and could otherwise be executed now. Sets its `since`. */
 enum exec_outcome indexes_check_answer(struct executor *ex, struct exec_request *read, const struct store_request *in);
 
-/* Once in each loop iteration. */
+/* Call once in each loop iteration. */
 void indexes_poll(struct executor *ex);
 
 #endif

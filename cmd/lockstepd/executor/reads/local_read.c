@@ -204,7 +204,7 @@ bool local_read_submit(struct executor *ex, struct exec_request *request, const 
     if (result == NO || !exec_keep_record(request, in)) {
         return false;
     }
-    *read.counter += request->since == 0; /* a long query comes again */
+    *read.counter += request->since == 0; /* a long query passes here again: count it once */
     if (result == REFUSE) {
         queue_refuse(request, ERROR_TOO_STALE);
         return true;
@@ -217,9 +217,9 @@ bool local_read_submit(struct executor *ex, struct exec_request *request, const 
     return true;
 }
 
-/* Asks only while clients wait for changes, or requests for entries. The question is attached to the message that the
- * entry is on disk: that costs the leader least, and the entry is rarely committed earlier. Under load each entry
- * brings the commit index, so few questions are needed. */
+/* A follower asks only while clients wait for changes, or requests wait for entries. The question goes out with the
+ * acknowledgement that the entry is on disk: that costs the leader least, and the entry is rarely committed earlier.
+ * Under load each entry brings the commit index, so few questions are needed. */
 void local_reads_ask_for_newest(struct executor *ex)
 {
     struct local_reads *l = &ex->local_reads;

@@ -2,8 +2,8 @@
 
 #include "cmd/lockstepd/executor/internal.h"
 
-/* While `prepare` is being applied, the replica's freshness does not cover it yet, so it dates from before the vote. A
- * snapshot's batch keeps the instant of an earlier batch, which errs on the safe side. */
+/* While `prepare` is being applied, replica_fresh_us does not cover it yet, and so is a time before the vote. A batch
+ * that arrives in a snapshot keeps the time of an earlier batch, which errs on the safe side. */
 void lock_age_update(struct executor *ex)
 {
     struct lock_age *age = &ex->local_reads.lock_age;

@@ -10,7 +10,7 @@ struct executor;
 
 struct lock_age {
     /* public, read only */
-    uint64_t fresh_us; /* replica_fresh_us for the locked slots: the batch was not acknowledged before. 0: unknown */
+    uint64_t fresh_us; /* a time before which the locking batch can't have been acknowledged; 0: unknown */
     uint64_t number;   /* counts the prepared batches that this process has seen, from 1 */
     /* private */
     struct store_batch_id id;

@@ -37,7 +37,7 @@ void pending_keys_add(struct pending_keys *p, const struct store *store, uint64_
     struct touch touch = {.pending = p, .index = index};
 
     if (store_entry_check(data, len) != STORE_OK) {
-        p->touched_all = index; /* if it is ever committed, executor_apply stops the node */
+        p->touched_all = index; /* a malformed entry: if it commits, executor_apply stops the node */
         p->checked_to = 0;
         return;
     }

@@ -18,7 +18,7 @@ struct pending_keys {
     uint64_t touched[PENDING_KEYS_SLOTS]; /* by hash: the newest entry that touches such a key */
 };
 
-/* An entry was received from another leader. */
+/* Record the keys of an entry that was received from the leader. */
 void pending_keys_add(struct pending_keys *pending, const struct store *store, uint64_t index, const void *data,
                       size_t len);
 /* Call after a snapshot has replaced the dataset and the log. */

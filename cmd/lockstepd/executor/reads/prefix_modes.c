@@ -5,7 +5,7 @@
 
 #include "cmd/lockstepd/calls/command.h"
 
-/* One `PREFIX=MODE` of `len` bytes. */
+/* Parse one `PREFIX=MODE` of `len` bytes. */
 static bool parse_one(const char *text, size_t len, struct iovec *prefix, struct read_mode *mode)
 {
     const char *equals = memchr(text, '=', len);

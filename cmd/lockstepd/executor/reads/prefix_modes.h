@@ -15,7 +15,7 @@ struct prefix_modes {
     unsigned n; /* 0: every read has the mode of its connection */
     /* private */
     struct {
-        struct iovec prefix; /* in the text */
+        struct iovec prefix; /* points into the option's text */
         struct read_mode mode;
     } at[PREFIX_MODES_MAX];
 };

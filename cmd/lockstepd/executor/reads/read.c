@@ -61,7 +61,7 @@ void reads_give_back(struct executor *ex, enum exec_state state, enum exec_outco
 /* --- Confirmation ------------------------------------------------------------------------------------------------- */
 
 struct round {
-    struct replica_read read; /* first */
+    struct replica_read read; /* must be the first member */
     uint64_t number;
 };
 
@@ -136,13 +136,13 @@ static enum read_action next_action(const struct executor *ex, const struct exec
     if (is_ready && !is_paused) {
         return ACTION_ANSWER;
     }
-    /* After a pause this node's copy will be readable again: giving up only helps if another node can answer. */
+    /* A paused replica will be readable again soon, so the read gives up only if another node can answer it. */
     const uint64_t leader = replica_leader(ex->replica);
     const bool may_give_up = is_local && (!is_paused || (leader != 0 && leader != ex->config.id));
     return may_give_up && (is_refused || exec_now_us(ex) >= read->deadline_us) ? ACTION_ASK_LEADER : ACTION_WAIT;
 }
 
-/* True: some reads of the session wait no longer, and others still do. Ending the last one may free the session. */
+/* Serves the session's waiting reads. True: some were served, and others still wait. May free the session. */
 static bool advance(struct executor *ex, struct exec_session *s)
 {
     enum read_action step;
@@ -318,7 +318,7 @@ void read_answer_now(struct executor *ex, struct exec_request *request)
     ex->work.shed.sink = reply;
     store_search_set_since(ex->config.store, request->since);
     (void)read_execute(ex, request->session, in, reply,
-                       request->is_internal_read); /* if given up, nobody takes the rest */
+                       request->is_internal_read); /* false only if the reply is unwanted */
     store_search_set_since(ex->config.store, 0);
     shed_end(ex, &ex->work.shed, request);
     ex->work.request = NULL;

@@ -16,15 +16,16 @@
 struct reads {
     struct list sessions;       /* sessions that have waiting reads */
     uint64_t rounds, confirmed; /* the newest round that was begun, and the newest that was confirmed */
-    bool has_indexes;           /* as of the last loop iteration */
-    uint64_t unbuilt_bytes;     /* likewise: store_search_unbuilt_bytes */
+    bool has_indexes;           /* the store had indexes in the last loop iteration */
+    uint64_t unbuilt_bytes;     /* store_search_unbuilt_bytes in the last loop iteration */
     bool await_index;           /* some reads are parked for an index (indexes.h) */
     bool needs_round;           /* a read waits for the next round of confirmation */
 };
 
 /* Queue a read until the leader has confirmed its leadership. */
 void read_submit(struct executor *ex, struct exec_request *request, const struct store_request *input);
-/* Queue a read, which must have a record, in `state` until the confirmation round or log index `number`. */
+/* Make a read wait. With `state` EXEC_READ it waits for confirmation round `number`, with EXEC_LOCAL until log index
+ * `number` is applied. The read must have its copy of the command (exec_keep_record). */
 void read_wait(struct executor *ex, struct exec_request *request, enum exec_state state, uint64_t number);
 /* Call after adding `write` to a batch: the waiting reads of its session are piggybacked in front of it. */
 void reads_piggyback(struct exec_request *write);

@@ -17,9 +17,9 @@ enum exec_read_mode {
 
 struct read_mode {
     enum exec_read_mode mode;
-    uint64_t stale_max_us; /* of EXEC_STALE; 0: no bound */
-    uint64_t revision;     /* of EXEC_SESSION: of the first group, presented with it; 0: none */
-    struct iovec token;    /* of EXEC_SESSION: revisions of several groups (read_token.h), borrowed; empty: none */
+    uint64_t stale_max_us; /* EXEC_STALE: the maximum age of the data; 0: no bound */
+    uint64_t revision;     /* EXEC_SESSION: the first group's revision that the client gave; 0: none */
+    struct iovec token;    /* EXEC_SESSION: revisions of several groups (read_token.h), borrowed; empty: none */
 };
 
 const char *read_mode_name(enum exec_read_mode mode);

@@ -10,7 +10,7 @@
 #include <sys/uio.h>
 
 #define READ_TOKEN_GROUPS_MAX 64u
-#define READ_TOKEN_PART_BYTES 53u /* of the text of one group at most, with the comma before it; without a zero */
+#define READ_TOKEN_PART_BYTES 53u /* maximum length of one group's text, with its comma, without a NUL */
 
 struct read_token_part {
     uint8_t uuid[16];
@@ -21,7 +21,7 @@ struct read_token_part {
 bool read_token_check(struct iovec text);
 /* Take the first part of a checked token off its text. False: nothing is left. */
 bool read_token_next(struct iovec *text, struct read_token_part *part);
-/* Write a part to `text`, with a comma before it unless it is the first. Returns its length; a zero follows. */
+/* Write a part to `text`, NUL-terminated, with a comma before it unless it is the first. Returns its length. */
 unsigned read_token_write(const struct read_token_part *part, bool first, char text[READ_TOKEN_PART_BYTES + 1]);
 
 #endif

@@ -6,7 +6,7 @@
 /* A name and a subcommand are enough to count a call. */
 #define NAME_ARGS 2u
 #define NAME_BYTES_MAX 64u
-#define RELAYED_BYTES_MAX ((size_t)256 * 1024) /* of the words in a report through a tunnel */
+#define RELAYED_BYTES_MAX ((size_t)256 * 1024) /* limit on the arguments in a report through a tunnel */
 
 /* --- At the leader ------------------------------------------------------------------------------------------------ */
 
@@ -41,7 +41,7 @@ void calls_report(const struct exec_session *s, const struct exec_request *reque
         return;
     }
     if (is_single && s->is_proxy) {
-        argc = 0; /* its node has the words */
+        argc = 0; /* the client's node has the arguments */
     } else if (!is_shown || !fits(argv, argc, s->is_proxy ? WIRE_FRAME_BYTES : RELAYED_BYTES_MAX)) {
         argc = argc >= NAME_ARGS && fits(argv, NAME_ARGS, NAME_BYTES_MAX) ? NAME_ARGS : 1;
         call.is_cut = true;
@@ -87,7 +87,7 @@ unsigned calls_wanted(const struct exec_session *s, const struct store_request *
     return (timed ? WIRE_WANTS_TIMES : 0u) | (shown ? WIRE_WANTS_ARGS : 0u);
 }
 
-/* A call that another node has executed. `request` may be NULL unless the session reports. */
+/* Count or relay a call that another node has executed. `request` may be NULL unless the session has `reports`. */
 static void take_call(const struct exec_session *s, const struct exec_request *request, const struct wire_call *call,
                       const struct iovec *argv, unsigned argc)
 {

@@ -8,9 +8,9 @@
 #include "store/prepared.h"
 #include "store/reply_record.h"
 
-/* Deadlines are checked so often in an election timeout. */
+/* Deadlines are checked this many times per election timeout. */
 #define CHECKS_PER_TIMEOUT 4u
-/* Replies mostly come in the order of their numbers: the request of a later one is fetched into the cache. */
+/* Replies mostly arrive in the order of their numbers, so the request this many numbers ahead is prefetched. */
 #define REPLIES_AHEAD 4u
 
 static bool is_numbered(uint64_t number)
@@ -63,7 +63,7 @@ static void send_frame(struct executor *ex)
         return;
     }
     if (f->frame.failed || !wire_send_requests(ex->config.env, f->frame_peer, &f->route, f->frame_count, &f->frame)) {
-        /* If the link is down, the requests wait for the next leader. The notice of that may be still to come. */
+        /* If the link is down, the requests wait for the next leader, even before the loss is reported. */
         const enum exec_outcome outcome =
             replica_is_linked(ex->replica, f->frame_peer) ? EXEC_NOT_SENT : EXEC_NOT_LEADER;
         report_from(ex, f->frame_plain, outcome);
@@ -73,7 +73,7 @@ static void send_frame(struct executor *ex)
     resp_buffer_clear(&f->frame);
 }
 
-/* Begin another frame, unless this one takes `len` more bytes on this route. */
+/* Start a new frame, unless the current one has the same route and room for `len` more bytes. */
 static inline void choose_frame(struct executor *ex, const struct exec_route *to, size_t len)
 {
     struct forward *f = &ex->forward;
@@ -131,7 +131,7 @@ void forward_submit(struct executor *ex, struct exec_request *request, const str
 {
     struct forward *f = &ex->forward;
 
-    assert(!request->session->is_proxy); /* its own node finds the leader */
+    assert(!request->session->is_proxy); /* a proxy's request is declined, never forwarded again */
     if (!exec_keep_record(request, in) || request->record->len > ex->config.entry_bytes_max) {
         queue_refuse(request, request->record == NULL ? ERROR_NO_MEMORY : ERROR_TOO_BIG);
         return;
@@ -147,13 +147,13 @@ void forward_submit(struct executor *ex, struct exec_request *request, const str
     if (!numbered) {
         queue_hand_out(request, EXEC_REMOTE);
     }
-    request->is_counted = f->route.node_session == 0; /* by the leader */
+    request->is_counted = f->route.node_session == 0; /* without a node session, the leader counts it */
     f->route.wants |= request->is_counted ? 0 : calls_wanted(request->session, in);
     append(ex, request);
     ex->stats.forwarded_out++;
 }
 
-/* An empty transaction, whose reply nobody waits for. */
+/* Sends a barrier (recovery.h): an empty transaction, whose reply nobody waits for. */
 void forward_barrier(struct executor *ex, uint64_t leader)
 {
     struct forward *f = &ex->forward;
@@ -209,7 +209,7 @@ static void declined(struct executor *ex, struct exec_request *request, enum exe
     }
     report(ex, request, outcome);
     if (outcome == EXEC_FOREIGN_KEY || outcome == EXEC_HELD_BACK) {
-        send_frame(ex); /* the leader must hold these back, too */
+        send_frame(ex); /* send the session's requests before WIRE_PARKED, so that the leader declines them too */
         (void)wire_send(ex->config.env, s->route.node, WIRE_PARKED, s->id, 0, NULL);
     }
 }
@@ -290,7 +290,7 @@ static bool is_at_leader(const struct executor *ex, const struct exec_request *r
     return s->route.node == route_leader(ex) && s->route.term == replica_term(ex->replica);
 }
 
-/* For a request whose reply will not come, and which this node's log will not show. */
+/* Give up a request whose reply will not come, and whose outcome this node's log will not show. */
 static void give_up(struct executor *ex, struct exec_request *request, enum exec_outcome of_read)
 {
     report(ex, request, exec_is_logged(request) ? EXEC_NOT_KNOWN : of_read);
@@ -302,7 +302,7 @@ void forward_peer_works(struct executor *ex, uint64_t peer)
     ex->forward.busy_us = exec_now_us(ex);
 }
 
-/* A session that does not take replies, or has just got one, has more on their way. */
+/* True if the request has timed out. It has not while its session is under a STOP, or has recently got a reply. */
 static bool is_late(const struct executor *ex, const struct exec_request *request, uint64_t now_us)
 {
     const struct exec_session *s = request->session;
@@ -355,7 +355,7 @@ void forward_replies_lost(struct executor *ex, uint64_t peer)
     }
 }
 
-/* Until no write is in doubt, the former leader may still answer a read and a write behind it. */
+/* Only for when no write is in doubt: until then, the former leader may still answer a read and a later write. */
 void forward_take_back_reads(struct executor *ex)
 {
     const struct ring *plain = &ex->forward.plain;
@@ -368,7 +368,7 @@ void forward_take_back_reads(struct executor *ex)
     }
 }
 
-/* Replies of the former leader may still come, but not for longer than an election took. */
+/* Replies of the former leader may still come. They are awaited for at most one election timeout. */
 void forward_leader_changed(struct executor *ex)
 {
     const struct ring *plain = &ex->forward.plain;

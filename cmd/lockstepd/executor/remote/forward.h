@@ -11,7 +11,7 @@
 #include "cmd/lockstepd/executor/remote/wire.h"
 
 struct forward {
-    /* Remote requests without a number of the node session. Their numbers start at random, too. */
+    /* Forwarded requests that are not numbered in the node session (recovery.h). Their numbers start at random. */
     struct ring plain;
     uint64_t next;
     /* The frame that is sent at the end of this loop iteration. */
@@ -22,7 +22,7 @@ struct forward {
     uint64_t frame_plain, frame_numbered; /* the lowest numbers of the frame's requests */
     uint64_t frame_deadline_us;           /* the deadline of the frame's requests */
     uint64_t replied_us;                  /* when the last frame of replies came */
-    uint64_t busy_peer, busy_us;          /* the node that said last that it works on something long, and when */
+    uint64_t busy_peer, busy_us;          /* the last node that reported being busy with long work, and when */
     uint64_t check_us;                    /* when deadlines are checked next */
     uint64_t barrier_session;             /* the pseudo session id under which barriers are sent (recovery.h) */
 };
@@ -48,7 +48,7 @@ void forward_stop(struct executor *ex);
 
 /* For recovery.c: forget the request, so that any later reply to it is ignored. */
 void forward_remove(struct executor *ex, const struct exec_request *request);
-/* Route the reads again that a former leader has. */
+/* Route again the reads that were sent to a former leader. */
 void forward_take_back_reads(struct executor *ex);
 void forward_barrier(struct executor *ex, uint64_t leader);
 

@@ -11,13 +11,13 @@
 #define CAPACITY_MIN 64u
 static_assert(sizeof(struct in_doubt_head) == 16, "wire format");
 
-/* Those of one tunnel, in the order of their numbers. */
+/* The stored outcomes of one tunnel's writes, in the order of their numbers. */
 struct outcomes {
     struct hashed place;
     struct list link;
-    uint64_t applied_us; /* the last one */
+    uint64_t applied_us; /* when the newest of these writes was applied */
     uint8_t *data;
-    size_t begin, last, end, capacity; /* offsets in `data`; `last`: of the newest outcome, if there is one */
+    size_t begin, last, end, capacity; /* offsets in `data`; `last` is that of the newest outcome, if any */
 };
 
 static uint64_t number_at(const uint8_t *outcome)
@@ -78,7 +78,7 @@ bool in_doubt_report_find(struct in_doubt_report *report, uint64_t number, struc
 
 static struct outcomes *find(const struct in_doubt *all, uint64_t tunnel)
 {
-    struct hashed *place = buckets_first(&all->by_tunnel, tunnel >> 1); /* its lowest bit is always set */
+    struct hashed *place = buckets_first(&all->by_tunnel, tunnel >> 1); /* bit 0 of a tunnel id is always set */
 
     return place != NULL ? LIST_OWNER(place, struct outcomes, place) : NULL;
 }
@@ -143,7 +143,7 @@ static struct outcomes *get(struct in_doubt *all, uint64_t tunnel)
     return o;
 }
 
-/* Make room for `bytes` more, and give back what a burst has left. False: out of memory. */
+/* Make room for `bytes` more, and release the excess capacity left by a burst. False: out of memory. */
 static bool reserve(struct in_doubt *all, struct outcomes *o, size_t bytes)
 {
     const size_t used = o->end - o->begin, needed = used + bytes, capacity = CAPACITY_MIN + needed + needed / 2;
@@ -167,7 +167,7 @@ static bool reserve(struct in_doubt *all, struct outcomes *o, size_t bytes)
     return true;
 }
 
-/* Drop what has arrived, and an earlier try of a command that waits. */
+/* Drop the outcomes up to `answered`, which the client's node has, and an earlier try of blocking command `number`. */
 static void trim(struct outcomes *o, uint64_t answered, uint64_t number)
 {
     while (o->begin < o->end && number_at(o->data + o->begin) <= answered) {
@@ -273,8 +273,7 @@ void in_doubt_record_ends(struct in_doubt_entry *e, unsigned record, bool has_mi
 
 /* --- The leader --------------------------------------------------------------------------------------------------- */
 
-/* A leader takes writes only when it has applied the entries of earlier terms, and logs them in the order in which it
- * takes them. */
+/* A leader accepts writes only after applying the entries of earlier terms, and logs them in the order accepted. */
 bool in_doubt_admit(struct executor *ex, const struct store_tag *tag)
 {
     struct store_barriers *submitted = &ex->in_doubt.submitted;
@@ -291,7 +290,7 @@ bool in_doubt_admit(struct executor *ex, const struct store_tag *tag)
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
 
-/* An older try of a command that waits must not stand for one that the snapshot hides. */
+/* Forget all outcomes: the snapshot may hide a newer try of a blocking command than the one that is stored. */
 void in_doubt_installed(struct executor *ex)
 {
     forget_down_to(&ex->in_doubt, 0);

@@ -43,11 +43,11 @@ bool in_doubt_report_find(struct in_doubt_report *report, uint64_t number, struc
 
 struct in_doubt {
     struct buckets by_tunnel;
-    struct list by_age; /* longest silent first */
+    struct list by_age; /* outcomes by tunnel, longest idle first */
     size_t bytes;
     bool has_forgotten;
-    uint64_t forgotten_us;           /* whatever is forgotten was logged before this */
-    struct reply_tee tee;            /* of the record that is being applied */
+    uint64_t forgotten_us;           /* all forgotten outcomes were logged before this time */
+    struct reply_tee tee;            /* captures the reply of the record that is being applied */
     struct store_barriers submitted; /* barriers submitted as leader; the store has them only once applied */
 };
 
@@ -62,7 +62,7 @@ bool in_doubt_admit(struct executor *ex, const struct store_tag *tag);
 struct in_doubt_entry {
     struct executor *executor;
     struct store_request_id_reader reader;
-    struct store_request_id stamp; /* the next one with a tag; `count` 0: there is none */
+    struct store_request_id stamp; /* the entry's next request id with a tag; `count` 0: there is none */
     uint64_t now_us;
 };
 /* Borrows the entry. False: it has no tags. */

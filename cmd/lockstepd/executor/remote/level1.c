@@ -86,13 +86,13 @@ static bool take_bytes(struct cursor *c, struct iovec *v)
     return true;
 }
 
-/* A count of items that take `least` bytes each at least: so no more is allocated than what has arrived calls for. */
+/* Read a count of items of at least `least` bytes each. It must fit the input, which bounds the allocation. */
 static bool take_count(struct cursor *c, size_t least, uint32_t *count)
 {
     return take(c, count, sizeof *count) && *count <= c->left / least;
 }
 
-/* Malloc'd *argv, NULL if this fails. */
+/* Read arguments into a malloc'd *argv, which is NULL on failure. */
 static bool take_argv(struct cursor *c, struct iovec **argv, unsigned *argc)
 {
     *argv = NULL;

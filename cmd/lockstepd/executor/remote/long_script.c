@@ -2,9 +2,9 @@
 
 #include "cmd/lockstepd/executor/internal.h"
 
-#define NOTICE_LEVEL 8u /* the feature level from which on all nodes know the frame */
+#define NOTICE_LEVEL 8u /* all nodes know WIRE_SCRIPT from this feature level on */
 #define NOTICES_PER_TIMEOUT 4u
-#define KIND_BITS 2u /* of the frame's subject; the others are milliseconds */
+#define KIND_BITS 2u /* the frame's subject holds the script's kind in these bits, the rest is milliseconds */
 
 static uint64_t timeout_us(const struct executor *ex)
 {

@@ -10,7 +10,7 @@ struct long_script {
     /* At the leader. */
     uint64_t notified_since_us; /* start of the script that the others were notified of; 0: none */
     uint64_t notified_us;
-    /* At the others. */
+    /* At the followers. */
     enum exec_script kind;
     uint64_t leader, received_us, ran_ms;
 };

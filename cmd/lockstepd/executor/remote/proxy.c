@@ -12,37 +12,37 @@
 #include "store/reply_record.h"
 #include "store/script.h"
 
-/* A reply that grows beyond this while it is given is cut off: it is too large to be sent. */
+/* A paused reply is cut off when it grows beyond this, since it is too large to be sent. */
 #define APART_BYTES_MAX (WIRE_REPLY_BYTES_MAX + 1024u)
 
-/* A busy node tells so at this part of the time after which others give up, and at this feature level. */
+/* A busy leader sends WIRE_BUSY every 1/BUSY_PART of forward_timeout_ms, from feature level BUSY_LEVEL on. */
 #define BUSY_PART 4u
 #define BUSY_LEVEL 3u
 
 struct proxy {
-    struct exec_session session; /* first */
+    struct exec_session session; /* must be the first member */
     struct hashed place;         /* in proxies.sessions */
     uint64_t remote_id;
     struct reply_queue *out;
-    bool stopped;         /* its own node said STOP */
+    bool stopped;         /* the client's node has sent a STOP (stops.h) */
     bool is_outdated;     /* a request has ended with EXEC_OTHER_PREFIXES */
-    struct list holding;  /* in proxies.holding: the proxy outlives its requests */
-    uint64_t busy_due_us; /* of the next WIRE_BUSY; 0: no request has waited for a shard */
-    /* The reply that is being given. */
-    size_t item;                /* where it is in out->frame; SIZE_MAX: there is none */
-    struct render render;       /* renders into out->frame ... */
-    struct reply_record record; /* ... unless the other node wants to read the reply */
-    struct resp_buffer apart;   /* takes the reply's place in out->frame once the executor has paused in the middle */
+    struct list holding;  /* in proxies.holding, which keeps the proxy alive without requests */
+    uint64_t busy_due_us; /* when the next WIRE_BUSY is due; 0: no request has waited for a shard */
+    /* The reply that is being written. */
+    size_t item;                /* its offset in out->frame; SIZE_MAX: there is no reply */
+    struct render render;       /* renders the reply into out->frame */
+    struct reply_record record; /* used instead of `render` if the other node inspects the reply */
+    struct resp_buffer apart;   /* holds the reply instead of out->frame once execution has paused */
     bool is_apart;
 };
 
 struct proxy_request {
-    struct exec_request request; /* first */
-    struct wire_route route;     /* of its frame ... */
-    uint64_t came_us;            /* ... which came then */
-    uint64_t number;             /* that the other node gave the request */
-    struct store_tag tag;        /* for request.tag */
-    bool has_agreed;             /* this node has had the prefixes and slots of `route` */
+    struct exec_request request; /* must be the first member */
+    struct wire_route route;     /* of the frame that brought the request */
+    uint64_t came_us;            /* when that frame arrived */
+    uint64_t number;             /* the number that the other node gave the request */
+    struct store_tag tag;        /* storage for request.tag */
+    bool has_agreed;             /* this node's prefixes and slots have matched those of `route` before */
 };
 
 /* --- Sessions ----------------------------------------------------------------------------------------------------- */
@@ -65,7 +65,7 @@ static struct proxy *proxy_find(const struct proxies *proxies, uint64_t peer, ui
     return NULL;
 }
 
-/* All or nothing: it only matters whether reads should wait. */
+/* Returns 0 or UINT64_MAX, not a real byte count: the caller only decides whether reads should wait. */
 static uint64_t backlog_cb(const struct exec_session *session)
 {
     const struct proxy *p = (const struct proxy *)session;
@@ -135,8 +135,8 @@ void proxies_parked(struct executor *ex, uint64_t peer, uint64_t session)
 
 /* --- Replies ------------------------------------------------------------------------------------------------------ */
 
-/* Ids of nodes are never used again, so the queue of a node that no request writes to may become another node's. NULL:
- * there are too many nodes. */
+/* Finds or assigns a peer's reply queue. Node ids are never reused, so an idle queue may be reassigned to another node.
+ * NULL: there are too many nodes. */
 static struct reply_queue *reply_queue_for(struct proxies *proxies, uint64_t peer)
 {
     struct reply_queue *unused = NULL;
@@ -183,7 +183,7 @@ static void append_recorded(struct resp_buffer *frame, const struct reply_record
     frame->failed = frame->failed || record->failed;
 }
 
-/* Other replies come between: this one leaves the common frame. */
+/* Other replies may be written during the pause, so move this partial reply from the shared frame to `apart`. */
 static void pause_cb(struct exec_request *request)
 {
     struct proxy *p = (struct proxy *)request->session;
@@ -210,7 +210,7 @@ static bool go_on_cb(struct exec_request *request)
     return !p->apart.failed && !p->record.failed;
 }
 
-/* A reply that is too large to be sent gives way to an error. The other node finds that of a write in its log. */
+/* Replace a reply that is too large to send with an error. For a write, the other node gets the reply from its log. */
 static void replace_reply(struct proxy *p, struct exec_request *request)
 {
     struct resp_buffer *frame = frame_of(p);
@@ -247,8 +247,7 @@ static enum exec_outcome outcome_of(const struct executor *ex, const struct prox
     return outcome == EXEC_NOT_KNOWN ? outcome : EXEC_REFUSED;
 }
 
-/* The reply has been given: complete its item in the frame. If memory was exhausted, the frame is dropped as a whole,
- * and the other node is told. */
+/* Complete the item of a finished reply. If memory ran out, the whole frame is dropped and the peer is notified. */
 static void reply_end(struct executor *ex, struct proxy *p, struct proxy_request *q, const struct trace_report *phases)
 {
     struct resp_buffer *frame = frame_of(p);
@@ -274,7 +273,7 @@ static void reply_end(struct executor *ex, struct proxy *p, struct proxy_request
     if (q->request.reads_reply) {
         reply_record_fini(&p->record);
     }
-    if (p->is_apart) { /* it becomes a frame of its own */
+    if (p->is_apart) { /* the reply becomes a frame of its own */
         reply_queue_flush(p->out, &ex->config);
         resp_buffer_fini(&p->out->frame);
         p->out->frame = p->apart;
@@ -323,8 +322,7 @@ void proxy_report(const struct exec_request *request, struct wire_call call, con
 
 /* --- Requests ----------------------------------------------------------------------------------------------------- */
 
-/* The bytes of a request that another node has sent, as a record. *old is to be freed after it was used. NULL:
- * malformed. */
+/* The bytes of a forwarded request, as a record. The caller frees *old after using them. NULL: malformed. */
 static const uint8_t *record_of(const struct wire_request *wire, struct store_record **old)
 {
     *old = NULL;
@@ -351,8 +349,8 @@ static enum exec_outcome check_user_rules(const struct executor *ex, const struc
     return rules == EXECUTOR_RULES_NEWER && can_retry && !PLANT(PLANT_STALE_USER) ? EXEC_STALE_USER : EXEC_UNDECIDED;
 }
 
-/* A request in the coordinator's backlog would lose its position with each move of any slot, if it went back to its
- * node. So this node judges its keys alone, until a request of the session does go back. */
+/* Any slot move would send a request in the coordinator's backlog back to its node, and cost it its queue position. So
+ * this node checks its keys against its own slots only, until some request of the session is sent back. */
 static enum exec_outcome check_ownership(struct executor *ex, struct proxy_request *q, const struct store_request *in)
 {
     struct proxy *p = (struct proxy *)q->request.session;
@@ -378,7 +376,7 @@ enum exec_outcome proxy_check(struct executor *ex, struct exec_request *request,
     const bool is_numbered = exec_is_logged(request) && request->number != 0 && !PLANT(PLANT_LATE_COPY);
     if (is_numbered && (q->route.node_session != out->node_session || request->number < out->floor) &&
         !PLANT(PLANT_FLOOR_IGNORED)) {
-        return EXEC_NOT_KNOWN; /* its node does not wait for this outcome any more */
+        return EXEC_NOT_KNOWN; /* the client's node no longer waits for this outcome */
     }
     if (request->session->has_declined) {
         return EXEC_HELD_BACK;
@@ -387,7 +385,7 @@ enum exec_outcome proxy_check(struct executor *ex, struct exec_request *request,
     const bool is_awaited = ((const struct proxy *)request->session)->busy_due_us != 0 && q->route.node_session != 0;
     if (request->state == EXEC_PARKED && !is_awaited &&
         exec_now_us(ex) >= q->came_us + (uint64_t)ex->config.forward_timeout_ms * 1000) {
-        return EXEC_REFUSED; /* its client may have been told -UNKNOWN, and gone on */
+        return EXEC_REFUSED; /* the client may have got -UNKNOWN already, and moved on */
     }
     if (route_awaits_log(ex)) {
         return EXEC_NOT_READY;
@@ -431,7 +429,7 @@ static void execute(struct executor *ex, const struct arrival *frame, const stru
     struct proxy_request *q = frame->out != NULL ? block_pool_get(&ex->proxies.spare_requests, sizeof *q) : NULL;
     struct proxy *p = q != NULL ? proxy_get(ex, frame->out, wire->session) : NULL;
 
-    if (p == NULL) { /* no answer: the other node gives the request up at its deadline */
+    if (p == NULL) { /* send no reply: the other node gives the request up at its deadline */
         free(q);
         return;
     }
@@ -488,7 +486,7 @@ bool proxies_receive_requests(struct executor *ex, uint64_t from, struct wire_re
         if (record == NULL) {
             return false;
         }
-        if (store_request_read(requests, record)) { /* else there is no answer */
+        if (store_request_read(requests, record)) { /* an unreadable request gets no reply */
             execute(ex, &frame, &wire, &requests->request);
         }
         free(old);
@@ -543,7 +541,7 @@ void proxies_frame_arriving(struct executor *ex, uint64_t peer)
     }
 }
 
-/* A script or a large command takes long: the nodes that wait for replies must not give up. */
+/* While a script or a large command runs, send WIRE_BUSY so that the nodes that wait for replies don't time out. */
 static void notify_busy(struct executor *ex)
 {
     struct proxies *proxies = &ex->proxies;
@@ -598,7 +596,7 @@ uint64_t proxies_reply_bytes(const struct executor *ex)
 
 void proxies_fini(struct executor *ex)
 {
-    assert(ex->queues.outstanding == 0); /* and a proxy ends with its last request */
+    assert(ex->queues.outstanding == 0); /* proxies end with their last requests, so none is left */
     for (unsigned i = 0; i < ex->proxies.n_replies; i++) {
         proxies_go(ex, ex->proxies.replies[i].peer);
     }

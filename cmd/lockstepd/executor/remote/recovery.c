@@ -13,7 +13,7 @@ void recovery_init(struct executor *ex)
     struct recovery *r = &ex->recovery;
 
     r->session = env->ops->random(env) | 1;
-    /* At random, so that a reply to an earlier process of this node is never taken for one to this process. */
+    /* Start at random, so that a reply to an earlier process of this node is never taken for one to this process. */
     r->next = r->floor = RECOVERY_NUMBERED | env->ops->random(env) >> 2;
 }
 
@@ -36,7 +36,7 @@ bool recovery_open(struct executor *ex, struct exec_request *write)
     if (!ring_put(&r->open, write)) {
         return false;
     }
-    if (write->number < r->floor) { /* of this node's own proposals, of which earlier ones were lost just now */
+    if (write->number < r->floor) { /* this node proposed it, and has just lost earlier proposals */
         write->deadline_us = doubt_deadline_us(ex);
     }
     r->newest_term = term > r->newest_term ? term : r->newest_term;
@@ -44,7 +44,7 @@ bool recovery_open(struct executor *ex, struct exec_request *write)
     return true;
 }
 
-/* --- Doubts ------------------------------------------------------------------------------------------------------- */
+/* --- Writes in doubt ---------------------------------------------------------------------------------------------- */
 
 /* No write below the floor will be executed any more, and this node has applied all that were. */
 static void end_doubts(struct executor *ex)
@@ -113,7 +113,7 @@ static bool hides_earlier_state(const struct exec_request *request)
                                        : request->state == EXEC_WRITE || (request->number & RECOVERY_NUMBERED) == 0;
 }
 
-/* Reads before the write must not see it, so they can't be sent again. They are executed right before it. */
+/* Earlier reads of the session must not see the write, so they can't be resent. They run right before it. */
 static void claim_reads(struct executor *ex, const struct exec_request *write, uint32_t record, struct list *claimed)
 {
     struct list *before = claimed;
@@ -151,7 +151,7 @@ static void claim(struct executor *ex, struct exec_request *write, const struct 
     write->may_be_executed = false;
     write->number = record;
     write->is_answered = stamp->kind == STORE_REQUEST_ID_REPLY;
-    if (write->is_answered) { /* others are counted when they are applied */
+    if (write->is_answered) { /* other writes are counted when they are applied */
         const struct iovec reply = stamp->reply;
         calls_answered(
             ex, write,
@@ -208,5 +208,5 @@ void recovery_installed(struct executor *ex)
         }
     }
     r->applied_ms = store_time_ms(ex->config.store);
-    r->barrier_us = 0; /* the snapshot may hold the fence */
+    r->barrier_us = 0; /* send a new barrier: the snapshot may have covered the last one */
 }

@@ -23,7 +23,7 @@ struct recovery {
     /* public, read only */
     uint64_t session; /* random, not 0 */
     uint64_t floor;
-    struct ring open; /* remote writes */
+    struct ring open; /* the writes that still wait for their outcome */
     /* private */
     uint64_t next;        /* the number of the next write */
     uint64_t newest_term; /* the newest term in which an open write may have been logged */

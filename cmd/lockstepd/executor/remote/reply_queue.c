@@ -6,9 +6,9 @@
 #include "cmd/lockstepd/executor/remote/wire.h"
 #include "cmd/lockstepd/util/account.h"
 
-/* The link gets no further frame while the network has not taken this much of it. */
+/* The link gets no further frame while it has this many unsent bytes. */
 #define LINK_BYTES ((uint64_t)2 * 1024 * 1024)
-/* Enough for the link to go on with while reads wait. */
+/* Reads wait while this many bytes of replies are queued, which is enough to keep the link busy. */
 #define FULL_BYTES ((uint64_t)4 * 1024 * 1024)
 /* A larger frame is sent alone: the link's queue takes any frame, but only when it is empty. */
 #define SHARING_BYTES_MAX ((size_t)32 * 1024 * 1024)
@@ -94,7 +94,7 @@ static bool may_grow(const struct executor_config *config, const struct reply_qu
     return q->waiting_bytes < FULL_BYTES || account_reserve(config->account, 0, q->frame.len);
 }
 
-/* The frame that was filled waits behind the others; the first one always may. False: it is dropped. */
+/* Queue the filled frame. The size limit does not apply to an empty queue. False: the frame is dropped. */
 static bool waiting_add(const struct executor_config *config, struct reply_queue *q)
 {
     struct reply_frame *frame = !reply_queue_waits(q) || may_grow(config, q) ? malloc(sizeof *frame) : NULL;

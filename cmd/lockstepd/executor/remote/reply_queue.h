@@ -13,7 +13,7 @@ struct reply_queue {
     uint64_t peer;
     struct resp_buffer frame; /* the frame that is being filled */
     uint32_t frame_count;     /* number of replies in `frame` */
-    struct resp_buffer calls; /* the same for reports of calls (calls.h) */
+    struct resp_buffer calls; /* reports of calls that are being collected (calls.h) */
     uint32_t calls_count;
     unsigned sessions;            /* for the owner: number of proxies that will write here */
     uint64_t node_session, floor; /* for the owner: the values that the peer sent last (recovery.h) */

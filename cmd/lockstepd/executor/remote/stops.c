@@ -5,16 +5,16 @@
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/remote/wire.h"
 
-/* A session with more than STOP bytes that its client does not take is told to the leader, until they are GO. */
+/* A STOP is sent when a client has more than STOP_BYTES of unread replies, and a GO when that falls to GO_BYTES. */
 #define STOP_BYTES ((uint64_t)16 * 1024 * 1024)
 #define GO_BYTES ((uint64_t)4 * 1024 * 1024)
 
 struct stop {
     struct list link;             /* in stops.all */
-    struct exec_session *session; /* NULL: its owner is gone */
+    struct exec_session *session; /* NULL: the session's owner is gone */
     uint64_t session_id;
-    uint64_t peer, term; /* the leader that was told */
-    bool is_refused;     /* the link did not take the GO. When it has room, the loop turns */
+    uint64_t peer, term; /* the leader that was sent the STOP */
+    bool is_refused;     /* the link did not take the GO; the loop wakes when it has room */
 };
 
 static void stop_free(struct stop *stop)
@@ -33,7 +33,7 @@ void stops_check_backlog(struct executor *ex, struct exec_session *s)
     }
     struct stop *stop = malloc(sizeof *stop);
     if (stop == NULL || !wire_send(ex->config.env, s->route.node, WIRE_STOP, s->id, 0, NULL)) {
-        free(stop); /* the next reply is another chance */
+        free(stop); /* the STOP is tried again with the next reply */
         return;
     }
     *stop = (struct stop){.session = s, .session_id = s->id, .peer = s->route.node, .term = s->route.term};
@@ -46,7 +46,7 @@ bool stops_apply_to(const struct exec_session *s)
     return s->stop != NULL && s->stop->peer == s->route.node;
 }
 
-/* Is the session still at the leader that was told? */
+/* True if the session's requests are still at the leader that was sent the STOP. */
 static bool is_needed(const struct stop *stop)
 {
     const struct exec_session *s = stop->session;
@@ -55,7 +55,7 @@ static bool is_needed(const struct stop *stop)
            s->backlog(s) > GO_BYTES;
 }
 
-/* If the link takes nothing, the next turn tries again. */
+/* Send the GO. If the link refuses it, the next loop iteration tries again. */
 static void go(struct executor *ex, struct stop *stop)
 {
     if (!wire_send(ex->config.env, stop->peer, WIRE_GO, stop->session_id, 0, NULL)) {

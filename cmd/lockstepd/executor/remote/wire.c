@@ -10,16 +10,16 @@
 #include "store/request_ids.h"
 
 #define VERSION 1u
-#define REACH_SHIFT 4u  /* in the byte of the protocol */
-#define IMPATIENT 0x80u /* the same */
-#define TIMED 0x08u     /* the same */
+#define REACH_SHIFT 4u  /* position of enum exec_reach in request_item.proto */
+#define IMPATIENT 0x80u /* a bit of request_item.proto */
+#define TIMED 0x08u     /* a bit of request_item.proto */
 /* Flags of a request. */
 #define RECORDED_WANTED 1u
-#define USER_MARK_SHIFT 1u /* the other bits */
+#define USER_MARK_SHIFT 1u /* the bits above RECORDED_WANTED hold exec_user.mark */
 /* Flags of a reply. */
 #define RECORDED 2u
 #define HAS_WRITTEN 8u
-#define HAS_PHASES 8192u /* they follow the item */
+#define HAS_PHASES 8192u /* a struct trace_report follows the item */
 #define CLEARS_SHIFT 4u
 #define CLEARS_MASK 0x47u /* the bits of enum exec_clears */
 
@@ -109,7 +109,7 @@ static inline char *append_item(struct resp_buffer *items, const void *item, siz
     return to + fixed;
 }
 
-/* Of a request, before its record. */
+/* The bytes that precede a request's record: the user id and the tag. */
 static uint32_t front_bytes(bool has_user, bool has_tag)
 {
     return (uint32_t)((has_user ? sizeof(uint64_t) : 0) + (has_tag ? sizeof(struct store_tag) : 0));
@@ -216,7 +216,7 @@ bool wire_send(struct env *env, uint64_t peer, enum wire_type type, uint64_t sub
     return env->ops->send(env, peer, pieces, any ? 2 : 1);
 }
 
-/* The words of struct wire_route that follow the head in a frame of this type. */
+/* How many fields of struct wire_route follow the head in a frame of this type. */
 static size_t route_fields(enum wire_type type)
 {
     return type == WIRE_NUMBERED ? 3 : type == WIRE_WITH_PREFIXES ? 1 : 0;

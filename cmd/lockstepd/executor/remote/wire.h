@@ -36,8 +36,8 @@ enum wire_type {
 
 /* What the sender of numbered requests wants reported in WIRE_CALLS. */
 enum wire_wants {
-    WIRE_WANTS_TIMES = 1u << 0, /* of all calls, not only of samples and long ones */
-    WIRE_WANTS_ARGS = 1u << 1   /* all arguments of what scripts call */
+    WIRE_WANTS_TIMES = 1u << 0, /* the duration of every call, not only of sampled and long ones */
+    WIRE_WANTS_ARGS = 1u << 1   /* all arguments of the commands that scripts call */
 };
 
 /* How a request is written. */
@@ -45,15 +45,15 @@ enum wire_form {
     WIRE_COMMAND_LEVEL1, /* level1.h */
     WIRE_TRANSACTION_LEVEL1,
     WIRE_RECORD,       /* a struct store_record */
-    WIRE_USER_RECORD,  /* the same behind the id of a user (exec_session.user). Since feature level 3 */
-    WIRE_TAGGED_RECORD /* the same with a tag after the id, which may be 0. Since feature level 8 */
+    WIRE_USER_RECORD,  /* a record preceded by a user id (exec_session.user). Since feature level 3 */
+    WIRE_TAGGED_RECORD /* a record preceded by a user id (may be 0) and a tag. Since feature level 8 */
 };
 
 /* What all requests of a frame have in common. */
 struct wire_route {
-    uint64_t term;         /* of the leader that is meant */
+    uint64_t term;         /* the term of the leader that the frame is addressed to */
     uint64_t prefixes;     /* the digest of the prefixes by which the requests were checked; 0: there are none */
-    uint64_t node_session; /* within which the writes are numbered; 0: they are not */
+    uint64_t node_session; /* the node session that numbers the writes (recovery.h); 0: none */
     uint64_t floor;        /* writes of that session with lower numbers must not be executed any more */
     uint64_t wants;        /* bits of enum wire_wants */
 };
@@ -63,8 +63,8 @@ struct wire_request {
     int proto;             /* 2 or 3: the RESP version of the reply, unless `recorded` */
     bool recorded;         /* send the reply in recorded form (store/reply_record.h) */
     enum exec_reach reach; /* above EXEC_REACH_SLOT since feature level 9 */
-    bool is_impatient;     /* since feature level 9 */
-    bool is_timed;         /* the reply is to have `phases` */
+    bool is_impatient;     /* exec_request.is_impatient. Since feature level 9 */
+    bool is_timed;         /* the sender wants wire_reply.phases */
     enum wire_form form;   /* at most WIRE_RECORD; `user` and `tag` imply the other forms */
     struct exec_user user; /* sent with WIRE_USER_RECORD and WIRE_TAGGED_RECORD */
     const void *tag;       /* the bytes of a struct store_tag; NULL: none */
@@ -77,7 +77,7 @@ struct wire_reply {
     uint64_t revision; /* of the leader's dataset when it answered */
     /* EXEC_EXECUTED, EXEC_NOT_KNOWN, EXEC_REFUSED, or one of exec_outcome_declines. */
     enum exec_outcome outcome;
-    bool has_written; /* the request has made that revision */
+    bool has_written; /* the request itself produced `revision` */
     uint8_t clears;   /* exec_request.clears */
     bool recorded;    /* `bytes` are a whole recorded reply, not RESP */
     const uint8_t *bytes;
@@ -93,7 +93,7 @@ struct wire_call {
     bool is_scripted;  /* a script made the call */
     uint8_t database;  /* the database of a script's call */
     bool is_cut;       /* the arguments are truncated */
-    bool is_uncounted; /* in a tunnel: only its time is reported, since its reply counts it */
+    bool is_uncounted; /* in a tunnel: only the time is reported, since the reply counts the call */
     /* Set only by the receiver. 0: the call is the request itself. */
     uint32_t argc;
     const uint8_t *words; /* for wire_call_args */
@@ -116,7 +116,7 @@ void wire_call_append(struct resp_buffer *items, const struct wire_call *call, c
 /* `subject` is the term or the session in the head; `items` may be NULL. False: nothing was given to the link. */
 bool wire_send(struct env *env, uint64_t peer, enum wire_type type, uint64_t subject, uint32_t count,
                const struct resp_buffer *items);
-/* The same for requests, in the oldest type of frame that can say the route. */
+/* Like wire_send, for requests. Uses the oldest frame type that can express the route. */
 bool wire_send_requests(struct env *env, uint64_t peer, const struct wire_route *route, uint32_t count,
                         const struct resp_buffer *items);
 
@@ -140,7 +140,7 @@ bool wire_reader_init(struct wire_reader *reader, const void *frame, size_t len)
 bool wire_next_request(struct wire_reader *reader, struct wire_request *request);
 bool wire_next_reply(struct wire_reader *reader, struct wire_reply *reply);
 bool wire_next_call(struct wire_reader *reader, struct wire_call *call);
-/* The same for one item without a frame. */
+/* Like wire_next_call, for one item without a frame. */
 bool wire_read_call(struct iovec item, struct wire_call *call);
 /* Fills `call.argc` arguments, which are borrowed from the frame. */
 void wire_call_args(const struct wire_call *call, struct iovec *argv);

@@ -43,7 +43,7 @@ static bool is_unprepared(const struct executor *ex)
     return ex->ownership.digest == 0 && ex->config.find_key != NULL && store_keys(ex->config.store) == 0;
 }
 
-/* --- Judging ------------------------------------------------------------------------------------------------------ */
+/* --- Checking requests -------------------------------------------------------------------------------------------- */
 
 /* Returns why all requests of clients must wait for a change of prefixes or slots, or EXEC_UNDECIDED. */
 static enum exec_outcome check_change(const struct executor *ex)
@@ -69,7 +69,7 @@ static enum exec_outcome check_prefixes(const struct executor *ex, const struct 
     return place == EXECUTOR_HERE ? EXEC_FROZEN : place == EXECUTOR_NOWHERE ? EXEC_NO_GROUP : EXEC_OTHER_GROUP;
 }
 
-/* A node that replays its log learns of the group only while the request waits. */
+/* A node that is replaying its log may learn of another group only after the request was submitted. */
 static bool misses_group(const struct exec_request *request, const struct store_request *in)
 {
     const struct exec_session *s = request->session;
@@ -124,7 +124,7 @@ void ownership_slot_closed(struct exec_request *request)
     const struct exec_session *s = request->session;
 
     if (s->is_internal) {
-        queue_refuse(request, ERROR_SLOT_MOVING); /* nothing would hold it back the next time */
+        queue_refuse(request, ERROR_SLOT_MOVING); /* ownership is not checked for it, so a retry would fail too */
     } else {
         queue_report(request, s->is_proxy ? EXEC_OTHER_PREFIXES : EXEC_SLOT_MOVES);
     }

@@ -33,7 +33,7 @@ void ownership_applied(struct executor *ex);
 /* True if the change that requests wait for concerns slots (also the first ones), not prefixes. */
 bool ownership_is_by_slots(const struct executor *ex);
 
-/* Returns why a request of this node can't proceed, or EXEC_UNDECIDED, which is always the case unless `judges`. */
+/* Returns why a request of this node can't proceed, or EXEC_UNDECIDED (always so without `needs_check`). */
 enum exec_outcome ownership_check_request(struct executor *ex, struct exec_request *request,
                                           const struct store_request *input);
 /* Like ownership_check_request, for a request that another node has checked against prefixes and slots with this

@@ -25,8 +25,8 @@ void route_fini(struct executor *ex)
 
 /* --- The leader --------------------------------------------------------------------------------------------------- */
 
-/* A leader that has declined a request counts as none for the rest of its term. So does one to which the link is down:
- * its process has probably ended. */
+/* A leader that has declined a request is treated as no leader for the rest of its term. So is a leader whose link is
+ * down: its process has probably ended. */
 uint64_t route_leader(const struct executor *ex)
 {
     const struct route *route = &ex->route;
@@ -82,7 +82,7 @@ uint64_t route_leaderless_deadline_us(const struct executor *ex)
 
 bool executor_awaits_leader(const struct executor *ex)
 {
-    const uint64_t since_us = ex->route.leaderless_us; /* 0: the notice is still to come */
+    const uint64_t since_us = ex->route.leaderless_us; /* 0: the loss of the leader is not reported yet */
 
     return route_leader(ex) == 0 && (since_us == 0 || exec_now_us(ex) < route_leaderless_deadline_us(ex));
 }
@@ -128,7 +128,7 @@ static void park_or_refuse(struct executor *ex, struct exec_request *request, co
         return;
     }
     if (reason == EXEC_NO_LEADER && ex->route.leaderless_us == 0) {
-        ex->route.leaderless_us = exec_now_us(ex); /* the notice is still to come */
+        ex->route.leaderless_us = exec_now_us(ex); /* the loss of the leader is not reported yet */
     }
     if (reason == EXEC_NOT_READY || reason == EXEC_LEVEL_UNKNOWN || reason == EXEC_STALE_USER ||
         reason == EXEC_LEADER_LACKS_USER) {
@@ -146,7 +146,7 @@ static uint32_t level_with(uint32_t level, const struct store_command *command, 
     return database != 0 && STORE_LEVEL_DATABASES > level ? STORE_LEVEL_DATABASES : level;
 }
 
-/* The feature level that brought the newest of these commands, or databases beside 0. */
+/* The feature level that these commands need, or that a database other than 0 needs. */
 static uint32_t level_of(const struct store_request *in)
 {
     uint32_t level = level_with(0, in->command, in->argc, in->database);
@@ -193,7 +193,7 @@ static bool route_to_own_copy(struct executor *ex, struct exec_request *request,
     if (!own_copy || !in_order || request->asks_leader || ex->stopping || !local_read_submit(ex, request, in)) {
         return false;
     }
-    s->route = (struct exec_route){.node = ex->config.id}; /* whoever leads */
+    s->route = (struct exec_route){.node = ex->config.id}; /* a local read does not depend on who leads */
     return true;
 }
 
@@ -219,8 +219,8 @@ static inline bool is_other_route(const struct executor *ex, const struct exec_s
     return last->prefixes != next.prefixes || last->floor != next.floor || last->mark != next.mark;
 }
 
-/* Decline a request because its keys, or those of an earlier one, belong elsewhere. An earlier request that is away may
- * come back, and would have to be declined first. */
+/* Decline a request because its keys, or those of an earlier one, belong elsewhere. An earlier request that is still in
+ * flight may come back, and would have to be declined first. */
 static void decline(struct executor *ex, struct exec_request *request, const struct store_request *in,
                     enum exec_outcome reason)
 {
@@ -236,7 +236,7 @@ static void decline(struct executor *ex, struct exec_request *request, const str
     } else if (is_slot && !s->declines_later) {
         queue_redirect(request, error);
     } else if (is_first && !is_slot && in->n_watches > 0) {
-        queue_refuse(request, exec_watch_failed); /* revisions are those of one group */
+        queue_refuse(request, exec_watch_failed); /* watched revisions are valid in one group only */
     } else {
         s->declined_slot = is_slot ? request->slot : is_first ? KEY_SLOTS : s->declined_slot;
         s->has_declined = s->owner != NULL || s->declines_later;
@@ -271,14 +271,14 @@ static void route_one(struct executor *ex, struct exec_request *request, const s
     }
     if (leader == 0 &&
         (park_reason == EXEC_UNDECIDED || park_reason == EXEC_FROZEN || park_reason == EXEC_SLOT_MOVES)) {
-        park_reason = EXEC_NO_LEADER; /* and without one, prefixes and slots stay as they are */
+        park_reason = EXEC_NO_LEADER; /* without a leader, prefixes and slots can't change */
     } else if (park_reason == EXEC_UNDECIDED && s->away > 0 && is_other_route(ex, s, route)) {
         park_reason = EXEC_BEHIND;
     } else if (park_reason == EXEC_UNDECIDED && request->only_here && leader != ex->config.id) {
         park_reason = EXEC_NOT_LEADER;
     } else if (park_reason == EXEC_UNDECIDED && leader == ex->config.id && !s->is_internal && !s->is_proxy &&
                route_awaits_log(ex)) {
-        park_reason = EXEC_NOT_READY; /* proxy_check has asked, too */
+        park_reason = EXEC_NOT_READY; /* for proxies, proxy_check does this check */
     } else if (park_reason == EXEC_UNDECIDED && leader == ex->config.id) {
         park_reason = ex->reads.has_indexes ? indexes_check_at_leader(ex, request, in)
                                             : indexes_park_reason(indexes_prepare(ex, in, request->since));
@@ -368,7 +368,7 @@ static void advance_session(struct executor *ex, struct exec_session *s)
         }
         release_one(ex, request);
         if (s->parked >= parked) {
-            break; /* something was parked again */
+            break; /* a request was parked again */
         }
     }
 }

@@ -13,7 +13,7 @@
 #include "store/settings.h"
 #include "store/slots.h"
 
-/* All nodes of a shard log and apply a write. One of them executes a read. */
+/* Weights in a slot's load: all nodes of a shard log and apply a write, but only one executes a read. */
 #define READ_LOAD 1u
 #define WRITE_LOAD 4u
 
@@ -29,7 +29,7 @@ bool sharding_is_changed_by(const struct store_request *in)
            !arg_is(in->argv[1], "begin") && !arg_is(in->argv[1], "finish");
 }
 
-/* --- What the node says ------------------------------------------------------------------------------------------- */
+/* --- Settings from the node --------------------------------------------------------------------------------------- */
 
 static void wake_parked(struct executor *ex)
 {
@@ -62,7 +62,7 @@ void executor_on_seen(struct executor *ex, executor_seen_cb *seen, void *ctx)
     ownership_update(ex, 0);
 }
 
-/* --- Judging ------------------------------------------------------------------------------------------------------ */
+/* --- Checking requests -------------------------------------------------------------------------------------------- */
 
 unsigned sharding_find_slot(const struct executor *ex, const struct store_request *in)
 {
@@ -88,7 +88,7 @@ bool sharding_is_locked(const struct executor *ex, const struct exec_session *s,
            (mode != EXEC_STALE || exec_is_write(in->command));
 }
 
-/* In a cluster with shards, sessions make such changes through control/copies/. */
+/* True for a change of users, settings or functions, which sessions send to all shards (control/copies/). */
 static bool is_for_all_copies(const struct store_command *command, const struct store_request *in)
 {
     return (command->flags & (COMMAND_INTERNAL | COMMAND_SCRIPT)) != 0 &&
@@ -225,7 +225,7 @@ bool sharding_allow_read(const struct executor *ex, const struct store_request *
                             : check_slots(ex, in).outcome == EXEC_UNDECIDED;
 }
 
-/* Check the request for locked slots. A write would overtake a piggybacked read of its session that meets a lock. */
+/* Check for locked slots. A write also waits for its session's reads: it would overtake one that meets a lock. */
 static enum exec_outcome check_locks(const struct executor *ex, const struct exec_request *request,
                                      const struct store_request *in)
 {

@@ -18,12 +18,12 @@
 
 struct sharding {
     const struct store_command *command; /* STORE_SLOTS_COMMAND */
-    uint32_t *load;                      /* executor_follow_shards */
-    executor_seen_cb *seen;              /* executor_on_seen */
+    uint32_t *load;                      /* load counters by slot (executor_follow_shards); may be NULL */
+    executor_seen_cb *seen;              /* the listener of executor_on_seen; may be NULL */
     void *seen_ctx;
-    bool is_leaving;         /* seal_set_leaving */
-    uint64_t lease_until_us; /* seal_set_lease */
-    bool slows;              /* executor_slow_slots */
+    bool is_leaving;         /* this shard is being removed (seal_set_leaving) */
+    uint64_t lease_until_us; /* the log is sealed from then on (seal_set_lease) */
+    bool slows;              /* writes to some slots are deferred (executor_slow_slots) */
     struct slot_set slowed;
 };
 

@@ -3,10 +3,10 @@
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "consensus/plant.h"
 
-/* An aborted move changes no owner, so nothing announces its end. The backoff is this part of an election timeout. */
+/* Nothing announces the end of an aborted move, so writes retry after 1/BACKOFF_PART of an election timeout. */
 #define BACKOFF_PART 8u
 
-/* Of exec_request.awaited: the slot or the shard is added. */
+/* exec_request.awaited is AWAITS_SLOT plus a slot, or AWAITS_SHARD plus a shard. */
 enum { AWAITS_SLOT = 1, AWAITS_SHARD = AWAITS_SLOT + STORE_NO_SLOT + 1 };
 
 bool blocked_writes_is_unreachable(const struct executor *ex, unsigned shard)
@@ -92,7 +92,7 @@ enum exec_outcome blocked_writes_check(const struct executor *ex, const struct e
     return v.outcome;
 }
 
-/* --- They come ---------------------------------------------------------------------------------------------------- */
+/* --- Blocking writes ---------------------------------------------------------------------------------------------- */
 
 static void back_off(struct executor *ex)
 {
@@ -127,7 +127,7 @@ enum exec_outcome blocked_writes_await_shard(struct executor *ex, struct exec_re
     }
     request->awaited = (uint16_t)(AWAITS_SHARD + shard);
     blocked_writes_add_unreachable(ex, txn_bit(shard));
-    back_off(ex); /* for a shard that is not listed */
+    back_off(ex); /* in case the shard is not in the list of shards */
     return EXEC_SHARD_SILENT;
 }
 
@@ -145,7 +145,7 @@ void blocked_writes_throttle(struct executor *ex, uint64_t duration_us)
     }
 }
 
-/* --- They pass ---------------------------------------------------------------------------------------------------- */
+/* --- Unblocking writes -------------------------------------------------------------------------------------------- */
 
 static void end_backoff(struct executor *ex)
 {

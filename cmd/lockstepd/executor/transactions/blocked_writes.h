@@ -14,11 +14,11 @@
 #include "store/slot_set.h"
 
 struct blocked_writes {
-    uint64_t silent; /* a set of shards */
+    uint64_t silent; /* a bit for each shard that is unreachable until it answers a probe */
     uint64_t probe_us;
     struct slot_set closed;
-    uint64_t closed_until_us; /* 0: no backoff runs */
-    uint64_t rests_until_us;  /* 0: scripts don't rest */
+    uint64_t closed_until_us; /* the end of the backoff for closed slots; 0: there is none */
+    uint64_t rests_until_us;  /* cross-shard scripts are throttled until then; 0: they are not */
 };
 
 /* Returns why this write must stay out of a batch, or EXEC_UNDECIDED. */

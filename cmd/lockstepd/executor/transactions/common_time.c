@@ -4,8 +4,7 @@
 #include "consensus/plant.h"
 
 /* Waits until the shard's own cluster time has reached `time_ms`, so that no other shard's clock expires a key early.
- * A clock that takes more than an election timeout for that leaves the speculation earlier, and its lifespan shows it.
- */
+ * If that takes over an election timeout, the speculation stays at an earlier time, which its lifespan shows. */
 static bool move_speculation(struct executor *ex, uint64_t time_ms, uint64_t origin_ms, bool logs_time)
 {
     struct scripts *s = &ex->scripts;

@@ -7,8 +7,8 @@
 
 /* --- The horizon -------------------------------------------------------------------------------------------------- */
 
-/* All lower ids are decided, and the store shows how. A leader takes proposals only when it has applied the entries of
- * earlier terms. False: this node can't tell. */
+/* The *horizon* is the batch id below which all batches are decided, with their outcomes in the store. (A leader
+ * accepts proposals only after applying the entries of earlier terms.) False: this node can't tell. */
 static bool find_horizon(const struct executor *ex, struct store_batch_id *horizon)
 {
     const struct coordinator *c = &ex->transactions->coordinator;
@@ -24,7 +24,7 @@ static bool find_horizon(const struct executor *ex, struct store_batch_id *horiz
     return (replica_is_leader(ex->replica) || PLANT(PLANT_HORIZON_BEFORE_BARRIER)) && horizon->term != c->doubtful_term;
 }
 
-/* Every frame brings its receiver the outcome of its last committed batch. */
+/* Every frame tells the receiving shard which of its batches was committed last. */
 static struct txn_head head_for(const struct executor *ex, unsigned shard, enum txn_kind kind)
 {
     return (struct txn_head){.kind = (uint8_t)kind,
@@ -89,8 +89,8 @@ bool coordinator_ends_round(struct executor *ex)
 
 /* --- On the scripts' stack ---------------------------------------------------------------------------------------- */
 
-/* The speculation can't go on because of one of its requests. While several have run it is unknown which, so the batch
- * is cut until that request is its first. */
+/* One of the batch's requests keeps the speculation from going on. If several have run it is unknown which, so the
+ * batch is split until that request comes first. */
 static void blame_first(struct executor *ex, struct store_failure failure)
 {
     const unsigned cut = ex->scripts.request != NULL ? ex->scripts.n_run : ex->scripts.n_run / 2;
@@ -103,7 +103,7 @@ static void blame_size(struct executor *ex)
     blame_first(ex, (struct store_failure){.kind = STORE_FAILURE_REFUSED, .error = ERROR_TOO_BIG});
 }
 
-/* Requests that name keys of a silent shard have left the batch. Others show only now that they need it. */
+/* Requests that declare keys of an unreachable shard have left the batch. Undeclared keys are caught here. */
 static bool may_send(struct executor *ex, const struct store_frame *frames, unsigned n)
 {
     if (ex->scripts.has_script && blocked_writes_is_throttled(ex)) {
@@ -125,7 +125,7 @@ static bool may_send(struct executor *ex, const struct store_frame *frames, unsi
     return true;
 }
 
-/* After store_speculation_flush: the batch needs no locks. */
+/* Call after store_speculation_flush. True if the batch only reads, and needs no locks (TXN_RELEASE). */
 static bool releases(const struct executor *ex)
 {
     const struct coordinator *c = &ex->transactions->coordinator;
@@ -292,7 +292,7 @@ void coordinator_finish(struct executor *ex, struct store_batch *effects)
     if (ex->scripts.failure.kind == STORE_FAILURE_NONE) {
         collect_votes(ex, effects);
     }
-    /* Without its vote, it is unknown what has waited at a participant. */
+    /* A participant that has not voted may have kept other work waiting, so assume that it has. */
     if (open_us > txn_timeout_us(ex) / 2 && c->failed == 0 &&
         (c->holding_up != 0 || c->voted != c->participants || txn_blocks_work(ex))) {
         blocked_writes_throttle(ex, open_us);

@@ -28,12 +28,12 @@ struct coordinator_part {
 struct coordinator {
     uint64_t decided;         /* batches that this process has decided */
     uint64_t doubtful_term;   /* a commit of this term was proposed, and its outcome is unknown */
-    struct exec_batch *batch; /* has participants, and is not decided; NULL: there is none */
+    struct exec_batch *batch; /* the undecided batch that has participants; NULL: there is none */
     struct store_batch_id id;
     /* Sets of shards. */
     uint64_t participants, awaited, voted;
     uint64_t failed;
-    uint64_t writers, holding_up; /* by the flags of their answers */
+    uint64_t writers, holding_up; /* shards that write, and shards where other work waits (TXN_BLOCKS_WORK) */
     uint64_t began_us;            /* when the first frame was sent */
     unsigned round_trips, requests;
     uint64_t full_us;  /* the end of the round; 0: none has begun */

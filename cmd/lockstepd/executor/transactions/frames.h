@@ -18,10 +18,10 @@ enum txn_kind {
     /* From a participant. */
     TXN_REPLY,   /* to TXN_RUN; or to TXN_PREPARE, if the speculation has failed */
     TXN_VOTE,    /* the reply to TXN_PREPARE or TXN_RELEASE */
-    TXN_DROPPED, /* it has no speculation of that batch */
-    TXN_WORKING, /* the reply will follow */
+    TXN_DROPPED, /* the participant has no speculation of that batch */
+    TXN_WORKING, /* the participant is still working, and will reply */
     TXN_ASK,     /* asks for TXN_OUTCOME */
-    TXN_READY,   /* it could begin a speculation */
+    TXN_READY,   /* the participant could begin a speculation */
     /* From the coordinator, in place of TXN_PREPARE, if all replies had TXN_ONLY_READS. */
     TXN_RELEASE /* end the speculation, confirm leadership, and vote */
 };
@@ -32,7 +32,7 @@ enum txn_flags {
     TXN_DOUBTED = 1u << 0,   /* store_commit_is_doubted of `committed` */
     TXN_LOGS_TIME = 1u << 1, /* an invited participant logs its time before it runs frame 1 */
     /* In a reply or vote. */
-    TXN_ONLY_READS = 1u << 2,  /* store_speculation_only_reads */
+    TXN_ONLY_READS = 1u << 2,  /* the speculation has written nothing (store_speculation_only_reads) */
     TXN_ANTICIPATES = 1u << 3, /* store_speculation_expired_early */
     TXN_BLOCKS_WORK = 1u << 4  /* writes or a move wait for the speculation */
 };

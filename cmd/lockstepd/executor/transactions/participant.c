@@ -112,8 +112,8 @@ static bool add_prepare(struct executor *ex, struct store_batch *effects, struct
     return is_added;
 }
 
-/* An pipelined speculation may follow a `finish` that is in flight. If that does not end its batch, the log refuses
- * `prepare`. */
+/* A pipelined speculation may run while the previous batch's `finish` is in flight. If that `finish` does not end its
+ * batch, the log refuses the new `prepare`. */
 static bool may_prepare(const struct executor *ex, struct store_batch_id id)
 {
     const struct store_prepared *prepared = store_prepared(ex->config.store);
@@ -171,7 +171,7 @@ static void become_idle(struct executor *ex)
     }
 }
 
-/* A `prepare` that is complete may be in the log already. It goes on, and `finish` discards it. */
+/* A complete `prepare` may be in the log already, so it is not withdrawn: `finish` discards it. */
 static void drop(struct executor *ex)
 {
     struct participant *p = &ex->transactions->participant;
@@ -227,8 +227,8 @@ void participant_leave_gaps(struct executor *ex)
     ex->transactions->participant.gaps_until_us = exec_now_us(ex) + GAPS_US;
 }
 
-/* Batches that follow each other in this way leave no moment without locks. Parked requests may need one, and so do the
- * conversion of a prefix and some settings. */
+/* True if the speculation may begin while `finish` is in flight. Back-to-back batches leave no moment without locks,
+ * which parked requests, the conversion of a prefix and some settings may need. */
 static bool may_follow_finish(const struct executor *ex)
 {
     const struct participant *p = &ex->transactions->participant;
@@ -247,7 +247,7 @@ static void begin_if_free(struct executor *ex)
         (!list_empty(&ex->queues.due) && !PLANT(PLANT_WRITES_STARVE))) {
         return;
     }
-    if (p->holds_merges) { /* they go first, or a stream of batches would starve them */
+    if (p->holds_merges) { /* let merges go first, or a stream of batches would starve them */
         executor_schedule(ex);
         return;
     }
@@ -332,7 +332,7 @@ static bool is_working(const struct executor *ex)
         return false;
     }
     return (p->state == PARTICIPANT_RUNNING && ex->scripts.batch == p->batch) ||
-           (p->batch != NULL && p->batch->is_applied) || /* the rehearsal */
+           (p->batch != NULL && p->batch->is_applied) || /* participant_vote is rehearsing the batch */
            exec_now_us(ex) - p->frame_us < TXN_COMMIT_TIMEOUTS * txn_timeout_us(ex);
 }
 
@@ -390,7 +390,7 @@ static void log_finish(struct executor *ex, struct store_batch_id horizon)
     (void)executor_command(ex, step.request.argv, step.request.argc, EXECUTOR_DROP);
 }
 
-/* Both the question and the entry may get lost, and may be repeated. */
+/* Log `finish` if the batch is decided, or else ask the coordinator. Either may get lost, so both are repeated. */
 static void resolve(struct executor *ex, struct store_batch_id id)
 {
     struct participant *p = &ex->transactions->participant;
@@ -407,7 +407,7 @@ static void resolve(struct executor *ex, struct store_batch_id id)
     }
 }
 
-/* Each false promise stops the coordinator for an election timeout. So a log that has stalled must have moved since. */
+/* A premature TXN_READY stalls the coordinator for an election timeout, so the log must be idle or have advanced. */
 static bool is_ready(const struct executor *ex)
 {
     const struct participant *p = &ex->transactions->participant;

@@ -42,11 +42,11 @@ struct participant {
     struct exec_batch *batch; /* NULL: there is none. One that is being proposed outlives a dropped speculation */
     uint64_t deadline_us, working_us;
     uint64_t prober;        /* the node that waits for TXN_READY; 0: none does */
-    uint64_t dropped_index; /* what was applied when the last speculation was dropped */
+    uint64_t dropped_index; /* the applied index when the last speculation was dropped */
     /* Finishing */
     struct store_batch_id horizon, committed; /* the highest horizon that has arrived, with its outcome */
     bool is_doubted;                          /* as in txn_head */
-    struct store_batch_id prepared;           /* as of the last entry */
+    struct store_batch_id prepared;           /* the prepared batch, as of the last entry */
     uint64_t ask_us, finish_us;
     uint64_t gaps_until_us; /* until then, no speculation begins before `finish` is applied */
     bool holds_merges;      /* participant_accepts_merges has last returned false */

@@ -18,7 +18,7 @@ struct transactions {
     struct transaction_links links;
     bool is_stopped;
     uint64_t
-        busy_us; /* until then, requests have waited for an open speculation or a rest, and not for a missing shard */
+        busy_us; /* up to this time, requests waited for an open speculation or a throttle, not for a missing shard */
     struct coordinator coordinator;
     struct participant participant;
     struct blocked_writes blocked_writes;

@@ -2,7 +2,7 @@
 
 #include "cmd/lockstepd/executor/transactions/state.h"
 
-/* A slow link or disk still takes so many bytes in a microsecond. */
+/* The assumed throughput of a slow link or disk, for deadlines. */
 #define BYTES_PER_US 4u
 
 uint64_t txn_deadline_us(const struct executor *ex, size_t bytes)
@@ -22,7 +22,7 @@ bool txn_repeat_is_due(struct executor *ex, uint64_t *next_us)
     return is_due;
 }
 
-/* Scripts across shards don't count, since they would rest, too. */
+/* True if another session has a write in the batch. Cross-shard scripts don't count: they'd be throttled too. */
 static bool has_other_writer(const struct exec_batch *batch, const struct exec_session *served)
 {
     for (const struct exec_request *write = NULL; batch != NULL && (write = batch_next_write(batch, write)) != NULL;) {

@@ -1,11 +1,11 @@
 /* Two-phase commit across shards (docs/internals/TRANSACTIONS.md). This header is for the owner of the executor, who
  * connects it with the executors of the same group name in other shards. Loop thread only.
  *
- *   coordinator   the first shard's leader: exchanges frames for a speculation, and decides its batch
- *   participant   another shard's leader: runs these frames, prepares, votes and finishes
- *   obstacles     which requests have to wait for a slot or a shard
- *   common_time      a common time for the speculations of all shards
- *   frames        what they send each other */
+ *   coordinator     the first shard's leader: exchanges frames for a speculation, and decides its batch
+ *   participant     another shard's leader: runs these frames, prepares, votes and finishes
+ *   blocked_writes  which requests have to wait for a slot or a shard
+ *   common_time     a common time for the speculations of all shards
+ *   frames          what they send each other */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_TRANSACTIONS_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_TRANSACTIONS_H
 
@@ -18,11 +18,11 @@ struct executor;
 /* The first byte of the frames. */
 #define TRANSACTIONS_CHANNEL 9u
 
-/* None of these calls the executor. */
+/* Callbacks to the executor's owner. None of them may call the executor. */
 struct transaction_links {
     uint64_t (*shards)(void *ctx);               /* a bit for each shard of the cluster */
-    unsigned (*owner)(void *ctx, unsigned slot); /* a hint */
-    /* 0: none is linked, or the shard is below the feature level of transactions. */
+    unsigned (*owner)(void *ctx, unsigned slot); /* the shard that owns the slot; only a hint */
+    /* The shard's leader. 0: there is no link to one, or the shard is below the feature level of transactions. */
     uint64_t (*leader)(void *ctx, unsigned shard);
     unsigned (*level)(void *ctx, unsigned shard); /* its feature level; 0: unknown */
     /* Frames to one node keep their order. False: the frame was dropped. */

@@ -36,9 +36,9 @@ bool shed_check(struct executor *ex, uint64_t now_us)
     }
     const bool writes = ex->work.request->state == EXEC_WRITE && !store_is_reading(ex->config.store);
     if (!writes && shed->claim.due_us != 0) {
-        store_give_back(ex->config.store); /* a store that is always busy is never tidied */
+        store_give_back(ex->config.store); /* a busy store never releases unused memory by itself */
     }
-    /* What a write adds to the data is no reason to lose a short reply. */
+    /* The claim includes what a write adds to the dataset, which is no reason to drop a short reply. */
     if (writes && reply_bytes(shed->sink) < ACCOUNT_LARGE_BYTES) {
         account_claim_end(ex->config.account, &shed->claim);
         return false;

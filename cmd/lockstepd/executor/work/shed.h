@@ -11,7 +11,7 @@ struct shed {
     struct store_reply *sink; /* the reply sink of work.request; may be NULL */
     struct account_claim claim;
     /* private */
-    const struct store_reply_ops *ops; /* the sink's own, while it discards; NULL: the reply was not shed */
+    const struct store_reply_ops *ops; /* the sink's real ops while it discards; NULL: the reply was not shed */
 };
 
 /* Call it while work.request takes long. True: its reply was shed, now or before. */

@@ -45,7 +45,7 @@ static bool time_slice_is_over(struct work *w, uint64_t now_us)
     return now_us - w->began_us >= w->time_slice_us;
 }
 
-/* False: nobody takes the rest of the reply. */
+/* Pause the work. False: the rest of the reply is not wanted. */
 static bool pause_here(struct executor *ex)
 {
     struct exec_request *request = ex->work.request;
@@ -60,7 +60,7 @@ static bool pause_here(struct executor *ex)
     return !replies || (request->ops->go_on(request) && !request->session->detached);
 }
 
-/* The store is in the middle of something (store_pause.ask). */
+/* Called by the store in the middle of long work (store_pause.ask). */
 static bool ask_cb(void *ctx)
 {
     struct executor *ex = ctx;
@@ -79,7 +79,7 @@ static bool ask_cb(void *ctx)
         return true;
     }
     if (!coroutine_is_running(w->coroutine)) {
-        w->gave_up = true; /* a read that was tried at once: it will be submitted, and can pause then */
+        w->gave_up = true; /* an inline read can't pause: it will be submitted, and can then */
     } else if (!w->hurries) {
         w->gave_up = !pause_here(ex) && w->kind == WORK_READ;
     }
@@ -88,7 +88,7 @@ static bool ask_cb(void *ctx)
 
 /* --- Running ------------------------------------------------------------------------------------------------------ */
 
-/* Begin a piece of work, or with NULL go on with the one that is paused. True: it is done. */
+/* Start a piece of work, or with NULL resume the paused one. True: the work is done. */
 static bool run(struct executor *ex, enum work_kind kind, void (*function)(void *ctx))
 {
     struct work *w = &ex->work;
@@ -141,9 +141,9 @@ void work_read(struct executor *ex, struct exec_request *request)
     (void)run(ex, WORK_READ, read_main);
 }
 
-/* --- Afterwards --------------------------------------------------------------------------------------------------- */
+/* --- Resuming ----------------------------------------------------------------------------------------------------- */
 
-/* Go on with what is paused, and begin the entry that waits for it. */
+/* Resume the paused work, and start the entry that waits for it. */
 static void go_on(struct executor *ex)
 {
     struct work *w = &ex->work;
@@ -157,7 +157,7 @@ static void go_on(struct executor *ex)
         applied = run(ex, WORK_ENTRY, apply_main);
     }
     if (applied) {
-        replica_apply_finished(ex->replica); /* it may give the next entry at once */
+        replica_apply_finished(ex->replica); /* the replica may pass the next entry at once */
     }
 }
 

@@ -33,7 +33,7 @@ struct work {
     enum work_kind kind;
     /* public */
     struct exec_request *request; /* the request whose reply is being written; NULL: none */
-    struct shed shed;             /* of that request */
+    struct shed shed;             /* sheds the reply of `request` if memory is short */
     bool gave_up;                 /* the current read was aborted; read_execute clears this */
     /* private */
     struct coroutine *coroutine;
@@ -41,7 +41,7 @@ struct work {
     uint64_t began_us;      /* when the store first took long in this loop iteration; 0: it did not */
     struct work_entry entry;
     bool entry_waits; /* `entry` waits for a paused read to end */
-    bool hurries;     /* the node stops: no more pauses */
+    bool hurries;     /* the node is stopping, so work no longer pauses */
 };
 
 bool work_init(struct executor *ex);

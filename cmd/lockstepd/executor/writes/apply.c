@@ -12,7 +12,7 @@ struct applying {
     struct executor *executor;
     struct exec_batch *batch;     /* NULL: the entry is of another leader, and only some records have requests */
     struct list *requests;        /* writes and piggybacked reads that are not answered yet */
-    struct reply_reader answers;  /* batch.replies */
+    struct reply_reader answers;  /* reads batch.replies */
     struct exec_request *request; /* the request of the current record; NULL: it has none */
     uint64_t revision;            /* the store's revision before the current record */
     bool is_metered;              /* the record counts as a command of a client */
@@ -42,7 +42,7 @@ static inline struct exec_request *request_of(const struct applying *a, unsigned
     }
     if (a->batch != NULL && i >= a->batch->count) {
         assert(a->batch->is_shared);
-        return NULL; /* `prepare` or `commit` */
+        return NULL; /* a `prepare` or `commit` record has no request */
     }
     assert(first != NULL);
     return first->state == EXEC_PIGGYBACKED ? run_piggybacked_reads(a) : first;
@@ -60,8 +60,8 @@ static inline struct store_reply *begin_request(struct applying *a, unsigned i)
     assert(request->state == EXEC_WRITE);
     exec_prefetch_request(LIST_OWNER(request->link.next, struct exec_request, link));
     a->revision = store_revision(ex->config.store);
-    /* The effects of scripts are not what clients have sent. A follower may apply a request of its own before the
-     * leader has reported it. */
+    /* A script's effects don't count as client commands. A follower counts a request of its own if it applies it before
+     * the leader has reported it. */
     a->is_metered = (a->batch != NULL || !request->is_counted) && !request->is_answered && exec_is_metered(ex, request);
     ex->work.shed.sink = request->is_answered && !in_doubt_is_barrier(request) ? NULL : queue_reply(request);
     ex->work.request = request;

@@ -278,7 +278,7 @@ static void end_write(struct exec_request *write, const struct store_entry_reade
         write->clears = 0;
         queue_report(write, EXEC_NOT_LEADER);
     } else if (ex->stopping || write->number == 0 || !copy_record(write, record) || !recovery_open(ex, write)) {
-        queue_report(write, EXEC_NOT_KNOWN); /* else this node's log will show what became of it */
+        queue_report(write, EXEC_NOT_KNOWN); /* the write could not be tracked until the log shows its outcome */
     }
 }
 

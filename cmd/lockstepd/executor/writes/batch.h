@@ -28,7 +28,7 @@ struct exec_batch {
     uint64_t evicting;   /* size of the keys that the batch evicts */
     unsigned count;      /* commands; known when the batch is sealed */
     unsigned clients;    /* the commands among them whose clients may soon send the next one */
-    unsigned tags;       /* the commands with exec_request.tag */
+    unsigned tags;       /* number of commands with exec_request.tag */
     uint64_t expires_us; /* the earliest exec_request.expires_us; 0: there is none */
     uint64_t position;   /* sequence number among proposed batches (pipelining.h) */
     size_t entry_len;    /* length of the proposed entry, with its request ids */
@@ -38,13 +38,13 @@ struct exec_batch {
     bool changes_slots; /* requests of clients wait until the batch is freed (routing/ownership.h) */
     /* For a batch with scripts, the log gets `effects` instead of `data` (scripts.h). */
     unsigned scripts; /* commands that are scripts, have one inside, or span shards */
-    bool is_scripted; /* admission_scripted */
+    bool is_scripted; /* the batch counts in admission.scripted_batches */
     unsigned run_max; /* commands that the next speculation takes; 0: all */
     bool drains;      /* its speculation must wait until no entry is in flight */
     void *effects;    /* the writes that the scripts made; NULL: they have not run */
     size_t effects_len;
     size_t effects_sent;         /* bytes of `effects` already proposed as parts (store/parts.h) */
-    struct reply_record replies; /* of the commands that ran, one after another */
+    struct reply_record replies; /* the replies of the commands that have run, in order */
 };
 
 /* The next request that has a record in the entry; `write` NULL gives the first. NULL: there is no further one. */

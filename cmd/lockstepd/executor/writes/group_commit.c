@@ -92,7 +92,7 @@ void group_commit_applied(struct group_commit *g, unsigned count, unsigned open_
     if (g->entries == 1) {
         g->since_us = now_us;
     }
-    /* `expected` follows at once when the number rises, and within some entries when it falls. */
+    /* `expected` follows a rise of `at_once` immediately, and a fall over several entries. */
     g->at_once = at_once;
     g->expected = at_once >= g->expected ? at_once : g->expected - (g->expected - at_once + 7) / 8;
     group_commit_lost(g, count);

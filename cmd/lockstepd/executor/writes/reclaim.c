@@ -15,7 +15,7 @@
 #define BACKOFF_PART 8u
 
 struct reclaim {
-    struct exec_request request; /* first: a transaction of expiry ops */
+    struct exec_request request; /* a transaction of expiry ops; must be the first member */
     struct list link;
     unsigned steps;          /* expiry ops in `request`; 0: it is not submitted */
     uint64_t time_ms;        /* everything due by this cluster time must expire */
@@ -141,7 +141,7 @@ static bool check_keys(struct backlog_check *v, const struct store_request *in)
     return v->waits;
 }
 
-/* A node's own commands can't be parked. */
+/* Only requests that can be parked may wait; a node's own commands can't. */
 static bool may_wait(const struct exec_request *request)
 {
     return !request->session->is_internal && !request->only_here;
@@ -158,10 +158,10 @@ enum exec_outcome reclaims_check(struct executor *ex, struct exec_request *reque
         v.time_ms = entry_time_ms(ex);
         v.overdue_max = (uint64_t)store_budgets()->backlog_steps * store_budgets()->step_legs;
         v.needs_trial = batch_needs_speculation(request, in);
-        /* The script may not have declared the ledger. */
+        /* A script may use a ledger that it has not declared, so its keys don't show the backlog. */
         v.waits = request->has_met_backlog = request->has_met_backlog && has_one_for_speculation(&ex->reclaims);
     } else if (request->overdue_ms != 0) {
-        v.time_ms = request->overdue_ms; /* or holds that keep timing out would starve it */
+        v.time_ms = request->overdue_ms; /* keep the first time, or newly expiring holds would starve the read */
     } else {
         v.time_ms = request->state == EXEC_PIGGYBACKED ? entry_time_ms(ex) : store_time_ms(ex->config.store);
     }
@@ -245,7 +245,7 @@ bool reclaims_take_backlog(struct executor *ex, const struct exec_request *reque
     return r != NULL;
 }
 
-/* --- Logging steps ------------------------------------------------------------------------------------------------ */
+/* --- Logging expiry ops ------------------------------------------------------------------------------------------- */
 
 static struct store_reply *expiry_begin_cb(struct exec_request *request)
 {

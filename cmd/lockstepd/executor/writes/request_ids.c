@@ -22,7 +22,7 @@ static bool take_effects(struct effects *effects, const struct exec_request *wri
     }
     reply_skip(&effects->replies);
     if (in_doubt_is_barrier(write)) {
-        return true; /* its reply is made when it is applied */
+        return true; /* the reply is produced when the record is applied */
     }
     stamp->kind = STORE_REQUEST_ID_REPLY;
     stamp->notes = write->clears;

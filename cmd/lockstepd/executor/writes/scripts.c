@@ -96,7 +96,7 @@ static void calls_cb(void *ctx, const struct store_command *command)
     }
 }
 
-/* This node's monitors see the call in any case. */
+/* Called for each command that a script calls. This node's MONITOR shows it, even if another node counts it. */
 static void called_cb(void *ctx, const struct store_script_call *call, bool failed)
 {
     struct executor *ex = ctx;
@@ -133,7 +133,7 @@ static bool has_backlog_cb(void *ctx, unsigned database, struct iovec name)
     return reclaims_take_backlog(ex, ex->scripts.request, database, name);
 }
 
-/* Redis does not wait long for the text of a library, which should only register functions. */
+/* True for FUNCTION LOAD. As in Redis it has a short time limit, since it should only register functions. */
 static bool is_load(const struct store_request *request)
 {
     return request->command != NULL && request->argc > 1 && arg_is(request->argv[0], "function") &&
@@ -344,7 +344,7 @@ static void run_main(void *ctx)
     struct exec_batch *batch = s->batch;
     struct store_batch effects;
     const bool is_sharded = ex->ownership.is_sharded;
-    const bool takes_part = batch->is_shared; /* the coordinator shares a batch with its first frame */
+    const bool takes_part = batch->is_shared; /* a coordinator sets this only with its first frame */
 
     store_batch_init(&effects, s->level >= STORE_LEVEL_PARTS ? STORE_WHOLE_BYTES_MAX : ex->config.entry_bytes_max);
     const struct store_speculation trial = {.data = takes_part ? NULL : batch->data,
@@ -536,7 +536,7 @@ bool scripts_run(struct executor *ex, struct exec_batch *batch)
     }
     assert(!s->waits && !s->logs_time);
     s->batch = NULL;
-    if (batch->effects == NULL && s->is_early && batch->drains) { /* a participant keeps its frame */
+    if (batch->effects == NULL && s->is_early && batch->drains) { /* conflict: rerun after the log has drained */
         reply_record_clear(&batch->replies);
         executor_schedule(ex);
         return false;

@@ -21,14 +21,14 @@ struct coroutine;
 struct scripts {
     /* private */
     struct store_scripts *engine;
-    struct account_claim claim; /* of the request that runs, or of a participant's speculation */
+    struct account_claim claim; /* memory claim of the running request, or of a participant's speculation */
     struct coroutine *coroutine;
     struct exec_batch *batch; /* the batch whose scripts are running; NULL: none */
     bool done;                /* the scripts of `batch` have finished */
     bool gives_up;
-    bool waits; /* in scripts_wait */
+    bool waits; /* the speculation is paused in scripts_wait */
     bool is_early;
-    bool logs_time; /* in scripts_log_time */
+    bool logs_time; /* the speculation is paused in scripts_log_time */
     struct store_failure failure;
     bool has_script;     /* a request runs, and has a script */
     bool killed;         /* the running request was killed */
@@ -37,7 +37,7 @@ struct scripts {
     uint64_t request_us; /* when the request that runs began */
     bool loads;          /* that request is a FUNCTION LOAD */
     struct exec_request *request;
-    const struct exec_session *session; /* of the last request that has begun in this speculation; NULL: none has */
+    const struct exec_session *session; /* of the last request begun in this speculation; NULL: none yet */
     bool has_crossed;                   /* that request has needed an answer of another shard */
     unsigned n_calls;                   /* commands called by that request's scripts */
     unsigned n_run;                     /* requests that have run */

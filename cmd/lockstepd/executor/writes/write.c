@@ -247,7 +247,7 @@ void writes_propose_time(struct executor *ex, uint64_t time_ms, unsigned level)
     if (tick == NULL) {
         return;
     }
-    tick->number = 0; /* it overtakes the queue, whose batches must not count as applied with it */
+    tick->number = 0; /* it overtakes queued batches, which must not count as applied with it */
     if (store_batch_seal(&tick->commands, time_ms, level, &tick->effects, &tick->effects_len) != STORE_OK ||
         !propose_one(ex, tick)) {
         batch_free(tick);

@@ -13,12 +13,12 @@ struct writes {
     struct exec_batch *open;          /* takes further commands; NULL: there is none */
     struct list queue;                /* full batches, oldest first */
     uint64_t queue_bytes;             /* of the open batch and those in the queue */
-    struct admission admission;       /* what may go into the log */
+    struct admission admission;       /* size of the open batch and the queued ones */
     struct group_commit group_commit; /* when the open batch is to be proposed */
     struct store_request_ids stamps;  /* scratch for request_ids.c */
-    uint64_t tick_ms;         /* the deadline of a key, by which the executor's timer will fire; 0: there is none */
-    uint64_t paused_until_us; /* end of the pause set by executor_pause_writes; 0: none */
-    unsigned user_changes;    /* proposed batches that change users */
+    uint64_t tick_ms;                 /* the timer will fire by this key expiry time; 0: none */
+    uint64_t paused_until_us;         /* end of the pause set by executor_pause_writes; 0: none */
+    unsigned user_changes;            /* proposed batches that change users */
 };
 
 bool writes_init(struct executor *ex);
