@@ -48,7 +48,7 @@ enum command_flags {
     COMMAND_BLOCKING = 1u << 20,     /* blocking */
     COMMAND_PUBSUB = 1u << 21,       /* pubsub */
     COMMAND_LOGGED = 1u << 22,       /* goes through the log, although it changes nothing: PUBLISH */
-    COMMAND_LEDGER = 1u << 23,       /* writes to ledgers that hold money; all others are refused there */
+    COMMAND_LEDGER = 1u << 23,       /* may write to a ledger that holds money, unlike all other commands */
     COMMAND_GUARD = 1u << 24,        /* a prefix of another command: IDMP, CHECK (store/guards/guard.h) */
     COMMAND_LENDS = 1u << 25,        /* a `bulk` in its reply is the whole reply, and lives as long as the value */
     COMMAND_INSPECTS = 1u << 26,     /* a read that shows a revision or layout, so overdue fields must be ended first */
@@ -181,7 +181,7 @@ struct store_key_range {
 
 /* An upper bound on a command's reply, which IDMP must store (store/guards/idmp_record.h). Errors are always short. */
 enum store_reply_size {
-    REPLY_SIZE_ANY,     /* but a command without KEY_ACCESS replies only a number or a word */
+    REPLY_SIZE_ANY,     /* unbounded, except that a command without KEY_ACCESS replies only a number or a word */
     REPLY_SIZE_NUMBER,  /* an integer, or the text of a `double` */
     REPLY_SIZE_NUMBERS, /* up to two texts of a `long double` */
     REPLY_SIZE_VALUE,   /* one string, or one element of the first key */
@@ -204,7 +204,7 @@ struct store_command {
     uint16_t number;       /* stands for the command in entries of the log; 0: it is never in one */
     uint16_t level;        /* feature level that brought it; 0: it was always there */
     int16_t arity;         /* as Redis: negative means "at least"; counts the name and, of a subcommand, both names */
-    uint8_t name_len;      /* of the store's own rows */
+    uint8_t name_len;      /* the length of `name`; set only in the store's own rows */
     uint8_t options_level; /* below this level, its arity was exact; 0: the arity never changed */
     uint32_t flags, traits;
     enum command_id id;

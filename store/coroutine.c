@@ -55,7 +55,7 @@ struct coroutine {
 
 /* --- Switching ---------------------------------------------------------------------------------------------------- */
 
-/* To be called before `from` stops to run, and as the first thing when it runs again. */
+/* `leave` and `arrive` tell the sanitizers of a stack switch: call them just before and just after it. */
 static void leave(const struct side *to, void **fake_stack)
 {
 #if HAS_ASAN

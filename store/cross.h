@@ -88,7 +88,7 @@ struct store_cross_host {
      * every shard that got a frame before. False: the speculation fails with STORE_FAILURE_BROKEN. */
     bool (*exchange)(void *ctx, struct store_frame *frames, unsigned n, bool is_last);
     void *ctx;
-    size_t copy_bytes_max; /* of a value that is copied between shards */
+    size_t copy_bytes_max; /* the size limit for a value that is copied between shards */
     const char *no_memory,
         *no_space; /* errors for a participant whose store_speculation.no_memory is -OOM, or another one */
 };

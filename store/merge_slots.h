@@ -16,8 +16,8 @@
 bool store_merge_same_slots(const struct store *a, const struct store *b);
 /* True while slots have their own version vector after a move, until the group has compared with all regions. */
 bool store_merge_has_slot_contexts(const struct store *store);
-/* Version vector, contexts and origins; empty if the store does not merge. Between entries, and borrowed until the
- * next. */
+/* Serializes the version vector, contexts and origins; empty if the store does not merge. Call it between entries; the
+ * result is borrowed until the next one. */
 struct iovec store_merge_state(const struct store *store);
 
 /* The progress of another region in a move of slots that this region is making. */

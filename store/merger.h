@@ -16,7 +16,7 @@ struct store_merger_config {
     struct store *copies[STORE_MERGER_COPIES_MAX];
     unsigned n_copies;
     size_t command_bytes_max; /* at least 256; larger keys and deltas are staged in chunks */
-    size_t queue_bytes_max;   /* of the deltas of one copy */
+    size_t queue_bytes_max;   /* the size limit for the queued deltas of one copy */
     size_t step_bytes_max;    /* a larger delta counts as a gap; at least queue_bytes_max is used */
     uint32_t beat_ms;         /* interval of heartbeats, which are empty deltas; 0: 1,000 */
     uint32_t silence_ms;      /* a region is silent after so long without a delta; 0: 60,000 */
@@ -31,7 +31,7 @@ enum store_copy_state {
     STORE_COPY_BUSY,   /* an entry is half applied */
     STORE_COPY_ABSENT, /* being loaded, dropped for a snapshot, or in quarantine: a comparison with it ends */
     STORE_COPY_LOST,   /* its origin is to be retired; a successor will take its place */
-    STORE_COPY_REMOVED /* the same, without a successor */
+    STORE_COPY_REMOVED /* as STORE_COPY_LOST, but without a successor */
 };
 /* What the node knows at the time of a call. */
 struct store_merger_view {
@@ -79,7 +79,7 @@ struct store_merger_reserve store_merger_reserve(struct store_merger *merger, ui
 uint64_t store_merger_write_limit(const struct store_merger *merger, uint64_t limit);
 
 struct store_merger_stats {
-    uint64_t comparisons, compared_keys; /* finished ones; keys that differed */
+    uint64_t comparisons, compared_keys; /* finished comparisons; keys that differed in them */
     uint64_t purged;
     uint64_t frozen_units; /* in shares of retired origins, as of the last sweep at this node */
     struct {

@@ -8,7 +8,7 @@
 
 #include "store/store.h"
 
-/* The feature level from which on entries may be parts. */
+/* From this feature level on, entries may be logged in parts. */
 #define STORE_LEVEL_PARTS 8u
 /* The largest entry that may be logged in parts, without its request ids. Replicas check it, and snapshots copy it,
  * without a pause: at this size that takes less than 100 ms. */

@@ -5,9 +5,9 @@
 
 enum store_plant {
     STORE_PLANT_NONE,
-    STORE_PLANT_SKIP_SAVE, /* writes don't save what the snapshot has not walked; its own check is left in place */
+    STORE_PLANT_SKIP_SAVE, /* writes don't save old values for a running snapshot, whose digest check stays on */
     STORE_PLANT_INCONSISTENT_VIEW,      /* snapshots include later writes, and neither writer nor loader checks them */
-    STORE_PLANT_GIVE_UNSCANNED,         /* a prefix is given away although there are keys */
+    STORE_PLANT_GIVE_UNSCANNED,         /* a prefix is given away although it still has keys */
     STORE_PLANT_PREFIX_UNCHECKED_READS, /* reads are executed wherever the key belongs */
     STORE_PLANT_EFFECTS_REVERSED,       /* the last effect of a script is logged first */
     STORE_PLANT_SPECULATION_NO_EXPIRY,  /* speculation does not expire a key's overdue parts first */
@@ -19,7 +19,7 @@ enum store_plant {
     STORE_PLANT_LEDGER_TRIMS_UNACKED,   /* trimming does not wait for consumers */
     STORE_PLANT_LEDGER_NO_TOMBSTONE,    /* with KEEP, an id is forgotten with its entries */
     STORE_PLANT_LEDGER_NO_WATERMARK,    /* a timed id is accepted however old it is */
-    STORE_PLANT_TOKEN_REUSED,           /* tokens don't follow the time: after a restore they come again */
+    STORE_PLANT_TOKEN_REUSED,           /* fencing tokens ignore the clock, so they repeat after a restore */
     STORE_PLANT_PICK_BY_ADDRESS,        /* what SPOP takes depends on where the set lies in memory */
     STORE_PLANT_IDMP_EXPIRES_EARLY,     /* an idempotency record expires too early */
     STORE_PLANT_IDMP_STAYS,             /* idempotency records don't migrate with their prefix */
@@ -30,7 +30,7 @@ enum store_plant {
     /* Moves of slots (store/slots.h) */
     STORE_PLANT_MOVE_UNCHECKED,        /* an entry executes commands whoever owns their slots */
     STORE_PLANT_MOVE_WRITES_FROZEN,    /* an entry executes commands on frozen slots */
-    STORE_PLANT_MOVE_FREEZE_UNSEEN,    /* readers with a grant don't wait for `freeze` and `give` */
+    STORE_PLANT_MOVE_FREEZE_UNSEEN,    /* local reads don't wait for a pending `freeze` or `give` */
     STORE_PLANT_MOVE_NEVER_THAWS,      /* the deadline of a freeze does not abort the move */
     STORE_PLANT_MOVE_GIVES_LATE,       /* `give` is accepted after the move was aborted */
     STORE_PLANT_MOVE_KEEPS_FILLS,      /* `give` ends no fills */
@@ -38,7 +38,7 @@ enum store_plant {
     STORE_PLANT_MOVE_KEEPS_LEFTOVERS,  /* `expect` accepts slots that still have keys */
     STORE_PLANT_MOVE_ANY_BATCH,        /* batches are applied whatever their number is */
     STORE_PLANT_MOVE_TRUSTS,           /* `ready` compares neither batches nor checksums */
-    STORE_PLANT_MOVE_LOSES_CHANGES,    /* changes behind the walk are not sent; `ready` should notice that */
+    STORE_PLANT_MOVE_LOSES_CHANGES,    /* changes to keys already sent are lost; `ready` should notice that */
     STORE_PLANT_MOVE_LEAVES_IDMP,      /* idempotency records are not sent */
     STORE_PLANT_MOVE_OPENS_EARLY,      /* `open` does not wait for the time of `give` */
     STORE_PLANT_MOVE_KEEPS_REVISION,   /* the target's revision is not raised above the source's */
@@ -56,37 +56,37 @@ enum store_plant {
     STORE_PLANT_PREFIX_MOVE_UNLIKE,    /* slots move to a group that has missed a prefix assignment */
     STORE_PLANT_PREFIX_FOLLOWS_OLD,    /* a secondary shard takes an outdated table of prefixes */
     STORE_PLANT_PREFIX_OWN_COUNTERS,   /* a prefix migrates with only the first shard's revision and token */
-    /* Merge prefixes (docs/internals/MERGE.md) */
-    STORE_PLANT_RECOVERY_TRUSTS_COPY,       /* a recovered shard takes all slots of its copy */
-    STORE_PLANT_RECOVERY_IGNORES_MOVE,      /* the keys at the living end of a move don't count as a copy */
-    STORE_PLANT_MERGE_REFRESH_REVIVES,      /* a write renews the life under `delete-wins`, too */
-    STORE_PLANT_MERGE_EXPIRY_DELETES,       /* a hidden key is purged without waiting for other regions */
-    STORE_PLANT_MERGE_DEL_SKIPS_EXPIRED,    /* DEL leaves a hidden key */
-    STORE_PLANT_MERGE_DEADLINE_FORGOTTEN,   /* a write that survives a DEL has no deadline */
-    STORE_PLANT_MERGE_NO_MARKER,            /* removing another origin's total leaves no marker */
-    STORE_PLANT_MERGE_MARKER_EARLY,         /* a third region drops a marker */
+    /* Shard recovery, merge prefixes (docs/internals/MERGE.md), and cross-shard transactions */
+    STORE_PLANT_RECOVERY_TRUSTS_COPY,     /* a recovered shard claims all slots in its copy, even if others own them */
+    STORE_PLANT_RECOVERY_IGNORES_MOVE,    /* recovery ignores the keys that a move has left at a surviving shard */
+    STORE_PLANT_MERGE_REFRESH_REVIVES,    /* under `delete-wins`, a write survives a concurrent delete */
+    STORE_PLANT_MERGE_EXPIRY_DELETES,     /* an expired key is purged without waiting for other regions */
+    STORE_PLANT_MERGE_DEL_SKIPS_EXPIRED,  /* DEL ignores an expired key that is kept for other regions */
+    STORE_PLANT_MERGE_DEADLINE_FORGOTTEN, /* a write that survives a DEL has no deadline */
+    STORE_PLANT_MERGE_NO_MARKER,          /* removing another region's counter total does not record the amount */
+    STORE_PLANT_MERGE_MARKER_EARLY,       /* a third region drops the record of a removed counter total */
     STORE_PLANT_MERGE_CLEANUP_NO_TIMESTAMP, /* cleaning up after a CRDT join takes no timestamp */
     STORE_PLANT_MERGE_GAP_IGNORED,          /* a delta is merged although its dependencies are missing */
     STORE_PLANT_MERGE_JUMP_AS_DELTA,        /* the end of a comparison is treated as an ordinary delta */
-    STORE_PLANT_MERGE_ONE_SIDED,            /* a comparison walks only the source */
-    STORE_PLANT_MERGE_NO_CONTEXT,           /* compared keys get no context */
-    STORE_PLANT_MERGE_CONTEXT_NOT_SENT,     /* the source's contexts are not inherited */
+    STORE_PLANT_MERGE_ONE_SIDED,            /* anti-entropy misses keys that only the local group has */
+    STORE_PLANT_MERGE_NO_CONTEXT,           /* keys repaired by anti-entropy get no causal context */
+    STORE_PLANT_MERGE_CONTEXT_NOT_SENT,     /* anti-entropy does not pass on the source's causal contexts */
     STORE_PLANT_MERGE_NEEDS_NO_CONTEXT,     /* a delta does not depend on the contexts of its keys */
     STORE_PLANT_MERGE_CONTEXT_SHARED,       /* the context of one key of a delta counts for all */
     STORE_PLANT_MERGE_DELTAS_IN_COMPARISON, /* deltas are merged during a comparison, which goes on */
     STORE_PLANT_MERGE_SEAL_EARLY,           /* a retired origin is sealed without comparisons */
     STORE_PLANT_MERGE_SPEND_TOTAL,          /* a region spends the shares of others */
-    STORE_PLANT_MERGE_ONE_WINNER,           /* a command with one winner is accepted in each region */
+    STORE_PLANT_MERGE_ONE_WINNER,           /* a command that needs the rule `regional` is accepted without it */
     STORE_PLANT_MERGE_RESET_REVIVES,        /* units that were rebalanced survive a concurrent delete */
     STORE_PLANT_MERGE_IGNORES_MEMORY,       /* a merge is proposed although it does not fit */
     STORE_PLANT_MERGE_COMPARES_BACKLOG,     /* a copy is compared before it has applied its backlog */
     STORE_PLANT_MERGE_STAGES_FREELY,        /* the chunks of a staged merge skip the memory check */
     STORE_PLANT_MERGE_RESERVES_NOTHING,     /* clients of each region may fill all free memory */
     STORE_PLANT_MERGE_ANY_SLOTS,            /* a group merges from a copy that lacks some of its slots */
-    STORE_PLANT_MERGE_OLD_DELTAS,           /* old deltas count for slots that their group got later */
-    STORE_PLANT_MERGE_VECTOR_STAYS,         /* the target's vector counts for the slots that arrive */
-    STORE_PLANT_MERGE_MOVES_NO_CONTEXT,     /* slots arrive without the source's vector */
-    STORE_PLANT_MERGE_WHILE_UNDECIDED,      /* frozen sources and ready targets merge */
+    STORE_PLANT_MERGE_OLD_DELTAS,           /* a copy's queued deltas are kept when it gains slots, which they miss */
+    STORE_PLANT_MERGE_VECTOR_STAYS,         /* arriving slots are treated as covered by the target's version vector */
+    STORE_PLANT_MERGE_MOVES_NO_CONTEXT,     /* slots arrive without the source's version vector */
+    STORE_PLANT_MERGE_WHILE_UNDECIDED,      /* a group merges deltas while a move of its slots is frozen or ready */
     STORE_PLANT_MERGE_TIMESTAMPS_REPEAT,    /* the target may repeat the source's timestamps */
     STORE_PLANT_READ_IGNORES_LOCK,          /* a read does not wait for a locked slot */
     STORE_PLANT_WRITE_IGNORES_LOCK,         /* a write does not wait for a locked slot */
@@ -95,8 +95,8 @@ enum store_plant {
     STORE_PLANT_RESTORE_IGNORES_LOCK,       /* a restore discards a batch that was committed */
     STORE_PLANT_EXPIRY_IGNORES_LOCK,        /* locked keys expire */
     STORE_PLANT_BATCH_ID_REUSED,            /* a batch is prepared again after its `finish` */
-    STORE_PLANT_RECOVERY_KEEPS_ERA,         /* a recovered coordinator repeats ids */
-    STORE_PLANT_PREPARE_UNSEEN,             /* a pending prepare touches no keys */
+    STORE_PLANT_RECOVERY_KEEPS_ERA,         /* a recovered coordinator reuses batch ids */
+    STORE_PLANT_PREPARE_UNSEEN,             /* local reads don't wait for the keys of a pending `prepare` */
     STORE_PLANT_READ_SLOTS_UNLOCKED,        /* slots that a batch has only read are not locked */
     STORE_PLANT_FINISH_OWN_TIME,            /* finish applies the effects at its own time */
     STORE_PLANT_PREPARE_UNRESERVED,         /* a prepared batch reserves no memory */

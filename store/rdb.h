@@ -10,7 +10,7 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-#define RDB_VERSION 10u            /* of Redis 7.0, which is written */
+#define RDB_VERSION 10u            /* Redis 7.0's, and the one written by default */
 #define RDB_VERSION_FIELD_TTLS 12u /* of Redis 7.4, which has its own types for hashes whose fields have deadlines */
 #define RDB_VERSION_STREAMS 14u    /* of Redis 8.8, for streams with producers or released entries */
 #define RDB_VERSION_MAX 82u        /* of Valkey 10, the newest that is read */
@@ -36,7 +36,7 @@ struct rdb_reader {
     /* A value with more elements (in streams: names and values) counts as malformed; 0: no limit. A short compressed
      * text may hold very many, each of which takes time to add. */
     uint64_t elements_max;
-    uint64_t elements; /* so far */
+    uint64_t elements; /* the elements read so far */
     /* Count the field names that a stream node's entries share once per entry, though they are stored only once. */
     bool counts_shared_names;
     /* Called periodically with the number of bytes processed, and may pause. May be NULL. */
@@ -138,7 +138,7 @@ struct rdb_entries {
     /* private */
     struct rdb_reader *reader;
     uint64_t nodes, left; /* nodes that were not begun yet, and entries of this one */
-    uint64_t id[2];       /* from which the ids of the node are counted */
+    uint64_t id[2];       /* the base of the node's delta-encoded entry ids */
     struct rdb_packed packed;
     struct rdb_text node;
     struct rdb_text *names, *texts; /* the names that entries of the node share, and the texts of an entry */

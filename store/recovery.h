@@ -22,7 +22,7 @@
 /* The version of a shard's copy of users, options and functions. The first shard uses it only while it recovers. */
 #define STORE_SHARED_VERSION_SETTING "shared-version"
 
-/* For any store. */
+/* May be called for any store, sharded or not. */
 bool store_is_recovering(const struct store *store);
 
 /* Start recovery, bypassing the log: call this before the new group exists. The store is of this shard, or has no slot
@@ -39,7 +39,7 @@ struct store_recovery_plan;
 
 struct store_recovery_round {
     uint64_t ballot;
-    unsigned shard;        /* that is to resume */
+    unsigned shard;        /* the recovering shard that is to resume */
     uint64_t listed, lost; /* a bit for each shard of the cluster, and for each that recovers */
 };
 /* The caller frees the result with free(). NULL: out of memory. */

@@ -40,7 +40,7 @@ struct store_tag {
 struct store_request_id {
     uint64_t session; /* not 0 */
     uint64_t number;  /* of the first write */
-    uint32_t record;  /* the first one, from 0 */
+    uint32_t record;  /* the index of the first record in the entry */
     uint32_t count;   /* 1, unless the request id is plain */
     enum store_request_id_kind kind;
     uint8_t notes;        /* for the node of the session; the store does not look at them */
@@ -56,7 +56,7 @@ struct store_request_ids {
     uint8_t *data;
     size_t len, capacity;
     size_t reply_bytes;
-    struct store_request_id run; /* plain, and not in `data` yet; count 0: there is none */
+    struct store_request_id run; /* consecutive plain ids not yet encoded in `data`; count 0: none */
     bool failed;
 };
 void store_request_ids_fini(struct store_request_ids *ids);

@@ -6,7 +6,7 @@
 #include "store/slots.h"
 
 enum store_slots_effect_kind {
-    STORE_SLOTS_JOINED, /* the store has become a secondary shard. It has never had keys as such */
+    STORE_SLOTS_JOINED, /* the store has become a secondary shard, and has had no keys in that role yet */
     STORE_SLOTS_GIVEN,  /* the slots have left: no later change is about them, unless they come back */
     STORE_SLOTS_OPENED, /* the slots have arrived: no change since the source gave them up was about them */
     STORE_SLOTS_FLUSHED /* a flush, which has left the keys of other shards alone */

@@ -161,7 +161,7 @@ uint64_t store_digest(const struct store *store)
     return digest_dataset(digests, sums.n_keys, store->revision, store->time_ms);
 }
 
-/* While an entry is paused, the two numbers may be of different moments. */
+/* Subtracts without going below 0: while an entry is paused, the two counts may be from different moments. */
 static uint64_t without(uint64_t all, uint64_t hidden)
 {
     return all > hidden ? all - hidden : 0;

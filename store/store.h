@@ -400,10 +400,10 @@ struct store_change {
     bool expires;          /* the key exists, and has a deadline now */
     bool created;          /* there was no such key before */
     bool has_new_consumer; /* a read or a claim for a consumer group has created one */
-    bool has_trimmed;      /* of STORE_EVENT_XADD: it has removed entries, too */
+    bool has_trimmed;      /* STORE_EVENT_XADD only: the command has also trimmed the stream */
     struct iovec message;  /* of STORE_EVENT_PUBLISH, where `name` is the channel; borrowed as well */
     uint64_t revision;     /* of the change. The two events of a RENAME have the same one */
-    uint64_t deadline_ms;  /* with `expires` */
+    uint64_t deadline_ms;  /* valid if `expires` is set */
     /* private: for store/effect.h */
     struct store *store;
     const struct key *key; /* NULL: it is gone, or there is none */

@@ -101,7 +101,7 @@ static void apply_command(struct store *store, const uint8_t *at, unsigned level
     }
 }
 
-/* The record as a request, until the next call. */
+/* Decodes a record. The result is valid until the next call. */
 static const struct store_request *read_request(struct store *store, const uint8_t *at)
 {
     if (!store_request_read(&store->requests, at)) {
@@ -190,7 +190,7 @@ static uint32_t execute_effects(struct store *store, const uint8_t *at, unsigned
     const uint32_t logged = record_checksum(at, level);
     uint32_t checksum = 0;
     if (is_transaction && logged == 0 && store->merge != NULL && is_refused(store, at, reply)) {
-        return 0; /* as on the other replicas, which can't tell these effects from a client's transaction */
+        return 0; /* refused, as on replicas that take these effects for a client's transaction */
     }
     if (is_transaction && reply != NULL) {
         reply->ops->aggregate(reply, STORE_ARRAY, header.n);
@@ -200,7 +200,7 @@ static uint32_t execute_effects(struct store *store, const uint8_t *at, unsigned
         const struct store_command *command = command_by_number(record_header_load(at).number);
         struct reply_hash hash;
         if (logged != 0 && !checksum_counts(command) && checksum != logged) {
-            store->has_mismatch = true; /* the idempotency record, which comes last, must know it */
+            store->has_mismatch = true; /* set now, since the idempotency record that follows depends on it */
         }
         reply_hash_init(&hash, reply);
         apply_command(store, at, level, &hash.reply, hooks);
@@ -438,7 +438,7 @@ static bool apply_whole_until(struct store *store, const void *data, uint64_t re
     return is_below;
 }
 
-/* What is to be applied for an entry: the entry, or the one whose last part it is. `iov_base` NULL: nothing yet. */
+/* Returns the entry to apply: this one, or the joined entry if this is its last part. `iov_base` NULL: none yet. */
 static struct iovec whole_of(struct store *store, const void *data, size_t len)
 {
     assert(len >= ENTRY_HEADER_BYTES);

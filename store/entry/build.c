@@ -11,7 +11,7 @@
 #error "digests and entries are defined on little-endian words"
 #endif
 
-/* What store_batch_clear keeps. */
+/* store_batch_clear keeps a buffer of up to this size. */
 #define CLEARED_BYTES_KEPT ((size_t)64 * 1024)
 /* Effects are copied in steps of this size. Fresh memory is slow to touch. */
 #define COPY_CHUNK_BYTES ((size_t)256 * 1024)

@@ -12,7 +12,7 @@ static uint64_t mix(uint64_t seed, uint64_t word)
     return XXH3_64bits_withSeed(&word, sizeof word, seed);
 }
 
-/* Returns the next sink, or NULL. */
+/* Mixes one element into the hash. Returns the next sink, or NULL. */
 static struct store_reply *add(struct store_reply *r, unsigned kind, uint64_t word)
 {
     struct reply_hash *hash = (struct reply_hash *)r;

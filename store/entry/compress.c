@@ -1,4 +1,4 @@
-/* Compresses the strings that the commands of a sealed entry store. expansion.h is the way back. */
+/* Compresses the strings that the commands of a sealed entry store. expansion.h decompresses them. */
 #include <assert.h>
 #include <stdlib.h>
 
@@ -21,7 +21,7 @@ static bool is_candidate(struct store_request_reader *reader, const uint8_t *at)
     return command != NULL && (command->flags & COMMAND_SETS_STRINGS) != 0;
 }
 
-/* The end of the last record with a candidate, within ENTRY_COMPRESSIBLE_BYTES. 0: there is none. */
+/* The end offset of the last record within ENTRY_COMPRESSIBLE_BYTES that may have something to compress; 0: none. */
 static size_t candidates_end(struct store_request_reader *reader, const uint8_t *entry, size_t len)
 {
     size_t found = 0;

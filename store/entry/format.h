@@ -13,7 +13,7 @@
 #define ENTRY_BYTES_MAX UINT32_MAX
 /* In the flags: request ids follow the records (store/request_ids.h). */
 #define ENTRY_HAS_REQUEST_IDS 1u
-/* In the flags: it is a part of a larger entry (store/parts.h); it is the last one, too. */
+/* In the flags: the entry is a part of a larger one (store/parts.h); it is the last such part. */
 #define ENTRY_IS_PART 2u
 #define ENTRY_IS_LAST_PART 4u
 /* In the flags: arguments of commands may be compressed. Read such records through expansion.h. */

@@ -42,7 +42,7 @@ static void walk_command(struct walk *walk, const struct store_command *command,
         walk->named = payload_command_keys(argv, argc, walk_key, walk) && walk->named;
     } else if ((command->flags & COMMAND_WRITE) != 0 && !slots_command_is_quiet(command, argv)) {
         walk->named = store_command_keys(command, argv, argc, walk_key, walk) && walk->named;
-        walk->named = walk->named && !store_changes_users(command); /* it decides who may read any key */
+        walk->named = walk->named && !store_changes_users(command); /* ACL changes affect reads of any key */
     }
 }
 

@@ -13,7 +13,7 @@
 #include "store/value/set.h"
 #include "store/value/zset.h"
 
-/* Elements with longer names are not fetched: to read the name once more would cost more than is won. */
+/* Elements with longer names are not prefetched, since reading the name twice would cost more than it saves. */
 #define PREFETCH_NAME_BYTES_MAX 256u
 
 /* --- Keys --------------------------------------------------------------------------------------------------------- */

@@ -54,7 +54,7 @@ const struct store_barriers *store_barriers(const struct store *store)
 
 /* --- Sessions ----------------------------------------------------------------------------------------------------- */
 
-/* The row of a session, or table->n. */
+/* The index of a session's row, or table->n if it has none. */
 static unsigned find(const struct request_id_table *table, uint64_t session)
 {
     unsigned i = 0;

@@ -70,7 +70,7 @@ void store_prefix_idmp_records_next(const struct store_prefix_opening *opening, 
     found->bytes = 0;
     for (unsigned i = 0; i < BUCKETS_MAX && table->n_keys > 0 && !search.is_full; i++) {
         const uint64_t next = table_scan(table, *cursor, search_cb, &search);
-        *cursor = search.is_full ? *cursor : next; /* repeat the bucket: the target will have those found */
+        *cursor = search.is_full ? *cursor : next; /* if full, rescan this bucket in the next call */
         if (next == 0) {
             break;
         }

@@ -17,7 +17,7 @@
 /* The head of a value: hash, flags, length of the subject. */
 #define HEAD_BYTES 10u
 #define FLAG_TOO_LARGE 1u
-/* Begins what is hashed of a transaction: no command has this number. */
+/* A transaction's hash input begins with this value, which is no command's number. */
 #define TRANSACTION UINT64_MAX
 #define NAME_BYTES_MAX (1u + 2 * GUARD_NAME_MAX)
 static_assert(HEAD_BYTES + IDMP_RECORD_SUBJECT_MAX + NAME_BYTES_MAX + KEYSPACE_KEY_BYTES + KEYSPACE_DEADLINE_BYTES <=

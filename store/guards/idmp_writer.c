@@ -7,7 +7,7 @@ void idmp_writer_begin(struct idmp_writer *writer, struct store *store, struct s
 {
     writer->store = store;
     writer->random = store->read_random;
-    store->read_random = store->revision; /* the reply is replicated now: equal on all replicas */
+    store->read_random = store->revision; /* the reply is stored, so all replicas need the same seed */
     reply_tee_init(&writer->tee, to, IDMP_RECORD_REPLY_MAX);
 }
 

@@ -97,7 +97,7 @@ static bool compares_value(enum guard_kind kind)
     return kind == GUARD_IFEQ || kind == GUARD_IFNE || kind == GUARD_FENCE;
 }
 
-/* A client can only have guessed a revision that the log has not assigned yet. */
+/* Such a revision is rare: the log has not assigned it yet, so the client must have guessed it. */
 bool guard_names_future_revision(const struct store *speculation, const struct guard *guard)
 {
     bool ahead = false;

@@ -11,7 +11,7 @@ struct edit {
     struct key *key;
     struct iovec name;
     size_t end;      /* bytes of the value so far */
-    size_t from, to; /* of what was written */
+    size_t from, to; /* the range of bytes written so far */
 };
 
 /* `key` is what keyspace_find gives for `name`; NULL: a new string, and `name` is borrowed until the end. The value

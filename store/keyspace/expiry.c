@@ -17,8 +17,8 @@
 static_assert(KEYSPACE_EXPIRE_MAX <= DEADLINE_PREFETCH && KEYSPACE_EXPIRE_MAX <= TABLE_PREFETCH_MAX,
               "a batch is fetched ahead in one call");
 
-/* The database with the key that expires next; the selected one if there is no deadline. Of equal deadlines that of the
- * lowest number comes first. */
+/* The database with the key that expires next, or the selected one if no key has a deadline. On a tie, the lowest
+ * database number wins. */
 static unsigned next_to_expire(const struct store *store)
 {
     unsigned next = store->selected;
@@ -80,7 +80,7 @@ void keyspace_advance_until(struct store *store, uint64_t time_ms, unsigned budg
         }
         if (expiry_is_suspended(store, first->key)) {
             (marker_stops_time(store, first->key) ? parking_add : slots_park)(store, first->key);
-            spent = 0; /* other replicas may have parked it before */
+            spent = 0; /* parking is free, since other replicas may have parked the key earlier */
         } else if (store->merge != NULL && !database_is_internal(store->selected) &&
                    keyspace_is_dead(store, first->key)) {
             merge_hide(store, first->key);

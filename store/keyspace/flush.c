@@ -16,7 +16,7 @@ static void discard_dataset(struct store *store)
     search_keys_cleared(store);
     const bool taken = store->cut != NULL && view_take_dataset(store->cut);
     databases_fini(store, !taken);
-    store->nodes.dead = NULL; /* goes with the memory */
+    store->nodes.dead = NULL; /* these nodes are discarded with the allocator's memory */
     store->discards++;
     if (store->uses != NULL) {
         uses_note_flush(store);
@@ -92,7 +92,7 @@ static void doom(void *ctx, struct key *key)
     doomed->keys[doomed->n++ % DOOMED_MAX] = key;
 }
 
-/* Keys of all databases lie in the same memory, so each block is given back by itself. */
+/* Empties the selected database key by key, since its memory is shared with other databases. */
 static void remove_one_by_one(struct store *store, struct mutation *m)
 {
     uint64_t cursor = 0;
@@ -121,7 +121,7 @@ static void remove_one_by_one(struct store *store, struct mutation *m)
 /* Discard all memory at once, but keep the idempotency records. False: the keys must be removed one by one. */
 static bool clear_all_but_idmp(struct store *store)
 {
-    if (!idmp_stash_is_worthwhile(store) || (store->merge != NULL && !store->is_speculative)) { /* cells stay, too */
+    if (!idmp_stash_is_worthwhile(store) || (store->merge != NULL && !store->is_speculative)) { /* CRDT cells stay */
         return false;
     }
     struct idmp_stash *receipts = idmp_stash_take(store);

@@ -231,7 +231,7 @@ static struct key *block_new(struct store *store, unsigned type, struct iovec na
     size_t header = key_header_bytes(type, name.iov_len, value_len, has_deadline);
     const size_t bytes = header + name.iov_len + value_len;
     if (bytes > PAUSE_EVERY) {
-        pause_give_back(store, 2 * bytes); /* memory_alloc would do so in one go */
+        pause_give_back(store, 2 * bytes); /* with pauses, which memory_alloc would not make */
         search_free_graphs_for(store, bytes);
     }
     struct key *key = memory_alloc(store->memory, MEMORY_KEY, bytes);
@@ -383,14 +383,14 @@ void keyspace_expire(struct store *store, struct key *const *keys, unsigned n)
         __builtin_prefetch((const char *)keys[i] + 128);
     }
     table_prefetch_slots(&store->table, hashes, n);
-    for (unsigned i = 0; i < n; i++) { /* side by side, so that their cache misses overlap */
+    for (unsigned i = 0; i < n; i++) { /* a separate loop, so that the cache misses overlap */
         memory_prefetch(keys[i]);
     }
     for (unsigned i = 0; i < n; i++) {
         struct mutation m;
         store->stats.expired++;
         mutation_begin(&m, store, keys[i]);
-        m.old_due_ms = KEYSPACE_NO_DEADLINE; /* it has left the queue */
+        m.old_due_ms = KEYSPACE_NO_DEADLINE; /* the caller has taken it out of the expiry queue */
         table_remove(&store->table, hashes[i], keys[i]);
         mutation_end_removed(&m, STORE_EVENT_EXPIRED);
         keyspace_release(store, keys[i]);
@@ -426,7 +426,7 @@ static void put_key(struct mutation *m, struct store *store, uint64_t hash, stru
     }
 }
 
-/* False: there is no key, or the string does not fit into its block. */
+/* Overwrites a string in place. False: there is no key, or its block can't be reused for this value. */
 __attribute__((always_inline)) static inline bool overwrite(struct store *store, struct key *old, struct iovec value,
                                                             uint64_t deadline_ms, enum store_event event)
 {
@@ -501,7 +501,7 @@ void edit_begin(struct edit *edit, struct store *store, struct iovec name, struc
         edit->key->info &= (uint8_t)~KEY_TYPE_MASK; /* an edited lock is an ordinary string */
     }
     edit->key->info |= (uint8_t)chunks_type(store, key_value(edit->key).iov_len);
-    key_revision_set(edit->key, edit->mutation.revision); /* a running snapshot has the old value: see put_take_large */
+    key_revision_set(edit->key, edit->mutation.revision); /* so a snapshot won't save the key again */
 }
 
 struct iovec edit_value(const struct edit *edit)
@@ -644,7 +644,7 @@ void keyspace_move(struct store *store, struct key *key, unsigned database)
     const uint64_t hash = keyspace_hash(store, key_name(key)), deadline_ms = key_deadline_get(key);
     struct mutation m;
     database_select(store, database);
-    struct key *old = find_to_write(store, hash, key_name(key)); /* dead, if there was one */
+    struct key *old = find_to_write(store, hash, key_name(key)); /* removes an expired key there */
     assert(old == NULL);
     database_select(store, own);
     mutation_begin(&m, store, key);
@@ -702,7 +702,7 @@ struct large *put_take_large(const struct mutation *m, struct key *key)
         m->store->changes_large = true;
         m->store->changing = key;
         m->store->changing_bytes = key_value_bytes(key);
-        key_revision_set(key, m->revision); /* a running snapshot has the value, and must not save what is left here */
+        key_revision_set(key, m->revision); /* so that a running snapshot won't save the emptied block */
         key->info &= (uint8_t)~KEY_LARGE;
         memset(key_value(key).iov_base, 0, sizeof large); /* an empty value, for readers during a pause */
     }

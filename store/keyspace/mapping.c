@@ -92,7 +92,7 @@ void mapping_add_gap(struct mapping *mapping, uint64_t pages)
     mapping->gaps |= pages;
 }
 
-/* The offset after the last gap that has mapped bytes behind it; 0: there is none. Drops the gaps at the end. */
+/* Trims gaps off the mapping's end. Returns the offset at which its last mapped run begins, or 0 if no gap is left. */
 static size_t last_run(struct mapping *mapping)
 {
     while (mapping->gaps != 0) {

@@ -12,7 +12,7 @@
 
 /* The first bytes of every mapping. */
 struct mapping {
-    struct link link; /* first: a link is its mapping */
+    struct link link; /* must be first, so that a link can be cast to its mapping */
     size_t bytes;     /* with this header and the gaps */
     uint64_t gaps;    /* bit mask of unmapped pages, which other mappings may have reused */
 };

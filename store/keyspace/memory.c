@@ -32,15 +32,15 @@
 /* Free pages whose memory memory_give_back leaves, so that a class at a page boundary doesn't fault it in and out. */
 #define WARM_PAGES_MAX 16u
 
-/* A class is sparse when its free blocks are more than this part of those in use, and more than a page or two. Slots
- * are moved at little cost, and all segments outgrow a class at about the same time. */
+/* A class is sparse if its free blocks exceed 1/N of the used ones, and a page or two. Hash table slots are compacted
+ * sooner: they are cheap to move, and all segments outgrow a class at about the same time. */
 #define SPARSE_KEYS 4u
 #define SPARSE_SLOTS 16u
-/* memory_defrag_block leaves a page alone if less than this part of it is free. */
+/* memory_defrag_block leaves a page alone if less than 1/DENSE_PART of it is free. */
 #define DENSE_PART 32u
 /* Moving this many bytes costs about as much as relocating one small block. */
 #define DEFRAG_COST_BYTES 1024u
-/* Moves that one released block pays for, and the most that one call makes. */
+/* Each released block of a sparse class allows this many compaction moves; one call makes at most MOVES_MAX. */
 #define MOVES_PER_RELEASE 2u
 #define MOVES_MAX 8u
 
@@ -49,7 +49,7 @@ static_assert(REGION_BYTES == SPAN_BYTES && MEMORY_SMALL_MAX == SPAN_BLOCK_ABOVE
 
 struct page {
     struct page *next, *prev; /* in the list of its class, while it has a free block */
-    uint32_t mark;            /* offset in the page of what was never handed out */
+    uint32_t mark;            /* offset in the page from which no block was ever allocated */
     uint16_t free;            /* offset + 1 of the first freed block, 0: none */
     uint16_t used;            /* blocks in use; 0: the page is free */
     uint16_t class;           /* with the kind, see `class_of_kind` */
@@ -86,8 +86,8 @@ struct memory {
     uint64_t victim_free[PAGE_BYTES / FINE_MIN / 64];
     struct link warm; /* regions with a warm page */
     struct link open; /* other regions with a free page */
-    struct link full; /* regions without */
-    struct link dead; /* regions without a free page */
+    struct link full; /* regions without a free page */
+    struct link dead; /* unused regions and spans, to be reused or unmapped */
     struct spans spans;
     struct link large;  /* live large blocks */
     struct link doomed; /* mappings that are being unmapped incrementally */
@@ -123,7 +123,7 @@ static unsigned class_of(size_t size)
     if (size <= FINE_MAX) {
         return size <= FINE_MIN ? 0 : (unsigned)(size - FINE_MIN + 1) / 2;
     }
-    /* The doubling that holds size - 1, and its step of 1/32 of the lower end. */
+    /* Find the power of two at or below size - 1, and then which of the 32 steps above it holds the size. */
     unsigned log = 63u - (unsigned)__builtin_clzll((unsigned long long)(size - 1));
     unsigned step = (unsigned)((size - 1) >> (log - 5)) & 31u;
     return N_FINE + (log - 6) * 32 + step;
@@ -446,7 +446,7 @@ static void small_release(struct memory *memory, void *block, unsigned class)
     if (!page->listed) {
         page_list(memory, page);
     }
-    /* A class of keys keeps its last page; those of slots are many and come and go. */
+    /* A class keeps its last page, unless it is for hash table slots: those classes are many and short-lived. */
     bool keeps = class / N_CLASSES != MEMORY_SLOTS && page->next == NULL && page->prev == NULL;
     if (page->used == 0 && !keeps) {
         page_give(memory, page);
@@ -490,7 +490,7 @@ void memory_tidy(struct memory *memory, memory_move *move, void *ctx)
     memory->moves_owed = memory->victim == NULL ? 0 : memory->moves_owed < 1024 ? memory->moves_owed : 1024;
 }
 
-/* Pages that the blocks of a class don't need, but for one. */
+/* The pages that compacting a class would free, less one as a margin. */
 static uint32_t class_spare_pages(const struct memory *memory, unsigned class)
 {
     const struct class *c = &memory->classes[class];
@@ -748,7 +748,7 @@ size_t memory_used(const struct memory *memory)
     size_t bytes = memory->spans.used_bytes + memory->large_bytes;
 
     for (unsigned class = 0; class < MEMORY_KINDS * N_CLASSES; class ++) {
-        if (memory->classes[class].used > 0) { /* few are, and each group asks several times in each tick */
+        if (memory->classes[class].used > 0) { /* most classes are empty, and this is called often */
             bytes += memory->classes[class].used * class_bytes(class);
         }
     }

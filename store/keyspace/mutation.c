@@ -80,7 +80,7 @@ static void notify(struct store *store, enum store_event event, struct iovec nam
 
 static uint64_t digest_of(const struct mutation *m, const struct key *key)
 {
-    if (m->store->is_speculative) { /* nobody compares an overlay, and its strings may be blank */
+    if (m->store->is_speculative) { /* an overlay's digest is unused, and its strings may be only partly copied */
         m->store->work += KEYSPACE_WORK_KEY;
         return 0;
     }
@@ -103,7 +103,7 @@ __attribute__((noinline)) static void count_in_slot(struct store *store, const s
 /* In a sharded store: true if observers may see this changed or removed key. */
 __attribute__((noinline)) static bool is_visible(struct store *store, const struct key *key, bool is_removed)
 {
-    /* A hidden key that exists is among hidden_keys by now. */
+    /* hidden_keys already counts this key if it is hidden, unless it was removed. */
     return (store->hidden_keys == 0 && !is_removed) || !slots_hide(store, key_name(key));
 }
 
@@ -253,9 +253,9 @@ void mutation_end_removed(struct mutation *m, enum store_event event)
         }
     }
     if (database_is_internal(m->store->selected)) {
-        return; /* nobody watches it */
+        return; /* clients can't watch or observe internal keys */
     }
-    if (event != STORE_EVENT_EXPIRED && event != STORE_EVENT_EVICTED) { /* the fill outlives these */
+    if (event != STORE_EVENT_EXPIRED && event != STORE_EVENT_EVICTED) { /* expiry and eviction don't end a fill */
         end_fill(m->store, m->old);
     }
     /* A client that has watched an overdue key found it absent, and must not see its reclaiming as a change. */

@@ -10,7 +10,7 @@
 struct overlay_base {
     /* Returns the base table (NULL: none), which has the overlay's seed, and the number of its keys not hidden. */
     const struct table *(*table)(void *ctx, uint64_t *n_keys);
-    const struct deadlines *(*deadlines)(void *ctx); /* of that table's keys */
+    const struct deadlines *(*deadlines)(void *ctx); /* the expiry queue of the base table */
     /* True if the overlay shadows this key of the base table. */
     bool (*hides)(void *ctx, const struct key *key);
     void *ctx;

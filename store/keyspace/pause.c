@@ -5,7 +5,7 @@
 
 /* Bytes processed between two checks for a pause. */
 #define CHUNK_BYTES ((size_t)256 * 1024)
-/* Several times what ordinary writes cause: their cost shows in the size of the log already. */
+/* The work that counts as one byte of log in store_replay_bytes. Several times what ordinary writes cause. */
 #define WORK_PER_LOG_BYTE 128u
 
 struct dataset_totals pause_totals(const struct store *store)

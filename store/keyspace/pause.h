@@ -6,7 +6,7 @@
 
 #include "store/keyspace/state.h"
 
-/* The owner is asked after so many bytes were touched, or as much other work: some 0.1 ms. */
+/* The owner is asked to pause after work equal to touching this many bytes, which takes about 0.1 ms. */
 #define PAUSE_EVERY ((uint64_t)1024 * 1024)
 /* Let the owner pause the store. False: the running read must be aborted. A write always continues. */
 bool pause_ask(struct store *store);

@@ -10,11 +10,11 @@
 
 #define HEAD_BYTES ((size_t)4096)
 #define WORDS (SPAN_BYTES / SPAN_BLOCK_ABOVE / 64)
-/* Free blocks stay resident up to this size, or this part of the used bytes if that is more. Reusing them costs no page
- * faults. */
+/* Free blocks stay resident up to this size, or up to a fraction of the used bytes if that is more. Reusing them costs
+ * no page faults. */
 #define DIRTY_BYTES_KEPT ((size_t)4 * 1024 * 1024)
 #define DIRTY_PART_KEPT 16u
-/* Blocks stay in a span if no more than this part of it is free. */
+/* Defragmentation leaves a span alone if at most 1/DENSE_PART of it is free. */
 #define DENSE_PART 32u
 
 /* Free blocks are tracked in bit masks, not in lists, since their memory may be returned to the system. */
@@ -55,7 +55,7 @@ static uint8_t *block_at(struct span *span, uint32_t i)
     return (uint8_t *)span + HEAD_BYTES + (size_t)i * span->block_bytes;
 }
 
-/* Puts the span, which is in no list, where it belongs. */
+/* Adds an unlisted span to the list of full spans, or to its class's open list. */
 static void enlist(struct spans *spans, struct span *span)
 {
     struct link *open = &spans->open[span->class];
@@ -230,7 +230,7 @@ void spans_move(struct spans *to, struct spans *from)
     spans_init(from);
 }
 
-/* Returns back the pages that lie within the free blocks from `first` up to before `end`. */
+/* Returns to the system the pages that lie within the free blocks [first, end). */
 static void purge_run(struct span *span, uint32_t first, uint32_t end)
 {
     const size_t page = getauxval(AT_PAGESZ);

@@ -18,12 +18,12 @@ struct spans {
     size_t used_bytes, mapped_bytes;
     /* private */
     size_t dirty_bytes;             /* of free blocks that are still resident */
-    unsigned next_purged;           /* class */
+    unsigned next_purged;           /* the class that spans_purge tries next */
     struct link open[SPAN_CLASSES]; /* spans with a free block; those with a dirty one come first */
     struct link full;
     struct span_class {
         size_t n_free;       /* blocks */
-        struct span *target; /* that spans_alloc_denser fills; may be NULL */
+        struct span *target; /* the span that spans_alloc_denser fills; may be NULL */
     } classes[SPAN_CLASSES];
 };
 

@@ -56,7 +56,7 @@ struct store {
     unsigned selected;      /* its number */
     unsigned n_databases;   /* no database from this number on was ever selected */
     struct database_sums others;
-    struct database databases[DATABASES_ALL]; /* the parts of the others */
+    struct database databases[DATABASES_ALL]; /* the state of the unselected databases */
 
     struct memory *memory;
     struct nodes nodes; /* of large collections */
@@ -79,7 +79,7 @@ struct store {
     struct script_texts scripts;
     struct removals removals;
     struct tokens tokens;
-    struct snapshot_view *cut; /* of the running snapshot, NULL if there is none */
+    struct snapshot_view *cut; /* the running snapshot's view; NULL if there is none */
     uint64_t time_ms;
     uint64_t origin_ms; /* see keyspace_deadline_after; 0, except during a batch across shards */
     uint64_t revision;
@@ -96,7 +96,7 @@ struct store {
     /* Eviction; not replicated */
     enum store_policy policy;
     struct uses *uses;     /* NULL: the policy is neither LRU nor LFU */
-    uint32_t victim_bar;   /* see shortage/eviction.c */
+    uint32_t victim_bar;   /* the score that LRU and LFU look for in a victim */
     uint64_t *chosen;      /* marks of victims (shortage/eviction.c); NULL: there was none */
     uint16_t chosen_round; /* marks of other rounds don't count */
     struct store_observer *observers;
@@ -112,7 +112,7 @@ struct store {
     struct expansion *expansion;          /* of the running record (store/entry/expansion.h); NULL: it is plain */
     /* Long work: see pause.h */
     struct store_pause pause;
-    uint64_t work;                /* since the owner was last asked */
+    uint64_t work;                /* since the last call of pause.ask */
     uint64_t applied_work;        /* of all entries, up to the last store_pause.ask */
     bool applying;                /* an entry is being applied: nothing else may read or change the dataset */
     struct dataset_totals before; /* the totals before the running entry */
@@ -133,7 +133,7 @@ struct store {
     bool (*search_reserve)(void *ctx, uint64_t held, uint64_t more); /* see store_search_set_reserve */
     void *search_reserve_ctx;
     uint64_t search_since;    /* see store_search_set_since */
-    bool has_indexes_beneath; /* of an overlay */
+    bool has_indexes_beneath; /* in an overlay: the base store has indexes */
     struct known_count {
         uint64_t hash, count;
     } hll_counts[STORE_HLL_COUNTS]; /* see PFCOUNT; not replicated */

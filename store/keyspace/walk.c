@@ -71,7 +71,7 @@ static uint64_t count_overdue(struct store *store, bool (*counts)(struct store *
     deadlines_each_due(&store->deadlines, store->time_ms, count_overdue_cb, &count);
     count.is_beneath = table_beneath(store, &n_beneath) != NULL;
     if (count.is_beneath) {
-        /* A copy, since reads may select other databases of that store during a pause. */
+        /* Copy the queue's struct, since reads may select another database of the base store during a pause. */
         const struct deadlines deadlines = *store->beneath->deadlines(store->beneath->ctx);
         deadlines_each_due(&deadlines, store->time_ms, count_overdue_cb, &count);
     }
@@ -174,7 +174,7 @@ struct key *keyspace_random(struct store *store, uint64_t random)
         return NULL;
     }
     const bool is_beneath = beneath != NULL && random % (store->table.n_keys + n_beneath) < n_beneath;
-    /* Slots are mostly full and keys mostly alive. */
+    /* Random probes nearly always succeed, since most slots are full and most keys are live. */
     for (unsigned i = 0; i < 64; i++) {
         random = random * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
         struct key *key = table_pick(is_beneath ? beneath : &store->table, random ^ random >> 29);

@@ -102,7 +102,7 @@ void store_request_each_key(const struct store_request *request,
     }
 }
 
-/* In all databases, since MOVE, COPY and SWAPDB reach others than the selected one. */
+/* Expires the overdue parts of this key in all databases, since MOVE, COPY and SWAPDB use several. */
 static void expire_name_cb(void *ctx, unsigned database, struct iovec name)
 {
     struct store *store = ctx;

@@ -25,7 +25,7 @@ static const char *prepare(const struct store_call *call)
         return "ERR the shard has prepared another batch, or is being recovered";
     }
     prepared_set_batch(store, &batch);
-    store_entry_set_time(store_prepared(store)->effects.iov_base, store->time_ms); /* which never goes back */
+    store_entry_set_time(store_prepared(store)->effects.iov_base, store->time_ms); /* store time never goes back */
     return changed(store);
 }
 
@@ -63,7 +63,7 @@ static const char *finish(struct store *store, struct iovec words, bool is_doubt
     if (batch == NULL || store->slots->is_recovering || store_batch_id_compare(batch->id, outcome.horizon) >= 0) {
         return NULL;
     }
-    const bool had_mismatch = store->has_mismatch; /* the effects are of another speculation than this entry's */
+    const bool had_mismatch = store->has_mismatch; /* save the flag: the batch is from another speculation */
     store->has_mismatch = is_doubted;
     mutation_raise(store, store->revision + 1);
     prepared_end(store, store_batch_id_compare(batch->id, outcome.committed) == 0);
@@ -77,7 +77,7 @@ static const char *run(const struct store_call *call)
         return SLOTS_NOT_SHARDED;
     }
     if (call->store->slots->prepared.is_finishing) {
-        return SYNTAX; /* among the effects of a batch */
+        return SYNTAX; /* a batch's effects must not contain this command */
     }
     if (call->argc == 3 && arg_is(call->argv[1], "commit")) {
         return commit(call->store, call->argv[2]);

@@ -17,7 +17,7 @@ static_assert(sizeof(struct batch_ids) == 8 + 24 * (1 + STORE_SHARDS_MAX), "no p
 
 /* --- The command -------------------------------------------------------------------------------------------------- */
 
-/* The second argument is the id, and `more`. */
+/* Builds `lockstep.batch VERB WORDS`, where WORDS is the bytes of `id` followed by `more`. */
 static void op_init(struct store_batch_op *step, const char *verb, struct store_batch_id id, struct iovec more)
 {
     assert(sizeof id + more.iov_len <= sizeof step->words);

@@ -1,4 +1,4 @@
-/* The life of a prepared batch, and the ids. */
+/* Storing, applying and discarding a prepared batch, and the ids of batches. */
 #include "store/prepared/state.h"
 
 #include <assert.h>
@@ -31,7 +31,7 @@ void prepared_fini(struct prepared *prepared)
     prepared_forget_parked(prepared);
 }
 
-/* A flush locks all slots, so other batches need no search. */
+/* True if the batch contains a flush. A flush locks all slots, so only such batches are searched. */
 static bool has_flush(const struct store_prepared *batch)
 {
     struct store_entry_reader reader;

@@ -7,9 +7,9 @@
 /* Snapshots and reports hold these bytes as they are. */
 struct batch_ids {
     uint64_t era;
-    struct store_batch_id last; /* that this shard has prepared */
-    /* The coordinator has one for each participant, and as its own the last batch with a mismatch. A participant has
-     * only its own, as of its last `finish`. */
+    struct store_batch_id last; /* the last batch that this shard has prepared */
+    /* The last committed batch, by shard. The coordinator tracks all participants, and its own element holds the last
+     * batch with a checksum mismatch. A participant tracks only itself, as of its last `finish`. */
     struct store_batch_id committed[STORE_SHARDS_MAX];
 };
 

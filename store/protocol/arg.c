@@ -8,7 +8,7 @@ bool arg_integer(struct iovec arg, int64_t *value)
     size_t len = arg.iov_len;
     bool negative = len > 0 && text[0] == '-';
     size_t i = negative ? 1 : 0;
-    /* 19 digits and a sign are the longest there is. */
+    /* The longest int64_t has a sign and 19 digits. */
     if (i >= len || len - i > 19) {
         return false;
     }

@@ -98,7 +98,7 @@ enum glob_result glob_continue(struct glob *g, size_t steps)
             star_text = t_at;
             result = p_at == p_len ? GLOB_YES : GLOB_MORE;
         } else if (t_at == t_len) {
-            result = p_at == p_len ? GLOB_YES : GLOB_NO; /* no star can take a byte more */
+            result = p_at == p_len ? GLOB_YES : GLOB_NO; /* the text is used up */
         } else if (p_at < p_len && element_matches(p + p_at, p_len - p_at, &length, t[t_at])) {
             p_at += length;
             t_at++;

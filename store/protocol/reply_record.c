@@ -5,7 +5,7 @@
 #include <string.h>
 
 #define FIRST_BYTES 64u
-/* What reply_record_clear keeps. */
+/* reply_record_clear keeps a buffer of up to this size. */
 #define KEEP_BYTES_MAX (16u * 1024)
 
 /* An element is its kind, and then 4 bytes of length or number, or 8 bytes of value, or nothing. */
@@ -66,7 +66,7 @@ static void put_head(struct reply_record *record, enum reply_kind kind, size_t n
     put(record, &n32, sizeof n32);
 }
 
-/* The length counts the NUL at the end, so that the text can be given on as it lies there. */
+/* The recorded length includes the final NUL, so that the text can be replayed without a copy. */
 static void record_status(struct store_reply *r, const char *text)
 {
     const size_t len = strlen(text) + 1;
@@ -239,7 +239,7 @@ static bool is_text(enum reply_kind kind)
     return kind == REPLY_STATUS || kind == REPLY_ERROR || kind == REPLY_BULK;
 }
 
-/* Elements that follow inside this one. */
+/* The number of elements that are directly nested in this one. */
 static uint64_t inner(const struct reply_element *element)
 {
     return element->kind == REPLY_MAP ? 2 * (uint64_t)element->n : element->n;
@@ -349,7 +349,7 @@ static void play_element(const struct reply_element *e, struct store_reply *to)
     case REPLY_NULL_ARRAY:
         to->ops->null_array(to);
         break;
-    case REPLY_FORMS: /* reply_play takes it */
+    case REPLY_FORMS: /* handled by reply_play */
     case REPLY_ARRAY:
         to->ops->aggregate(to, STORE_ARRAY, e->n);
         break;

@@ -11,7 +11,7 @@
 #include "store/keyspace/keyspace.h"
 #include "store/script/engine.h"
 
-/* Arguments of a call that need no memory of their own. */
+/* A call with up to this many arguments needs no allocation for them. */
 #define ARGS_INLINE 32
 
 void api_push_error(lua_State *lua, const char *text)
@@ -66,13 +66,13 @@ static bool read_args(lua_State *lua, struct iovec *argv, int argc)
  * refused. */
 #define LEVEL_BLOCKING 8u
 
-/* BLPOP and its relatives, but for BLMPOP and BZMPOP. */
+/* True for BLPOP and its relatives, except BLMPOP and BZMPOP. */
 static bool is_blocking_pop(const struct store_command *command)
 {
     return store_command_has(command, TRAIT_BLOCKING_POP) && command->keys[0].last != KEYS_COUNTED;
 }
 
-/* XREAD and XREADGROUP. What is wrong before BLOCK is for the command to say. */
+/* True for XREAD or XREADGROUP with BLOCK. False after an earlier syntax error, which the command itself reports. */
 static bool has_block_option(const struct store_command *command, const struct iovec *argv, unsigned argc)
 {
     unsigned at = 1;
@@ -103,7 +103,7 @@ static bool is_repeated(const struct store_scripts *s, const struct store_comman
            ledger_repeats(s->store, s->overlay.origins[s->database], command, argv, argc);
 }
 
-/* Scripts can catch such an error. A script that fails after one has no effects (eval_command). */
+/* Pushes the error for a limit that Redis lacks. Scripts can catch it, but have no effects if they then fail. */
 static const char *refuse(lua_State *lua, const char *error)
 {
     interpreter_engine(lua)->refusal = error;
@@ -238,7 +238,7 @@ static bool execute(lua_State *lua, struct iovec *argv, unsigned argc)
     struct store_scripts *s = interpreter_engine(lua);
     struct reply_record *reply = &s->reply;
     reply_record_clear(reply);
-    reply->max = SCRIPT_MEMORY_MAX; /* Lua could not take more */
+    reply->max = SCRIPT_MEMORY_MAX; /* Lua's memory limit */
     const struct store_command *command = store_command_find(argv[0].iov_base, argv[0].iov_len);
     const char *error = is_own(argv, argc) ? NULL : check(lua, command, argv, argc);
     error = error == NULL ? check_user(s, argv, argc) : error;
@@ -260,7 +260,7 @@ static bool execute(lua_State *lua, struct iovec *argv, unsigned argc)
             s->host.called(s->host.ctx, &call, reply->failed || reply->data[0] == REPLY_ERROR);
         }
         if (command == NULL || (command->flags & COMMAND_PUBSUB) != 0) {
-            interpreter_poll(lua); /* the node's work is not counted, and grows with its channels and patterns */
+            interpreter_poll(lua); /* the node's work for pub/sub is unbounded, and not counted in instructions */
         }
     }
     if (reply->failed) {
@@ -305,7 +305,7 @@ static int api_pcall(lua_State *lua)
 
 /* --- Replies ------------------------------------------------------------------------------------------------------ */
 
-/* The first word is the code, if there are more. */
+/* redis.error_reply. If the text has several words, the first one is the error code. */
 static int api_error_reply(lua_State *lua)
 {
     if (lua_gettop(lua) != 1 || lua_type(lua, -1) != LUA_TSTRING) {
@@ -395,7 +395,7 @@ static int api_log(lua_State *lua)
     return 0;
 }
 
-/* Effects are always what is replicated. */
+/* redis.replicate_commands: always true, since scripts are always replicated by their effects. */
 static int api_replicate_commands(lua_State *lua)
 {
     lua_pushboolean(lua, 1);

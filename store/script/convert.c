@@ -7,7 +7,7 @@
 
 #include "store/script/engine.h"
 
-/* Replies of commands are nested less deeply, even those that mirror a JSON document. */
+/* An upper bound on the nesting of a command's reply, even if it mirrors a JSON document. */
 #define COMMAND_DEPTH_MAX 136u
 /* The deepest nesting of tables that a script may return. */
 #define RETURN_DEPTH_MAX 1000u
@@ -107,7 +107,7 @@ static unsigned fill(lua_State *lua, struct filling *open, unsigned n_open)
             lua_rawset(lua, -3);
         } else if (f->left % 2 == 1) {
             lua_rawset(lua, -3);
-        } /* else a key of a map: it waits for its value */
+        } /* else it is a map's key, which stays on the stack until its value comes */
         if (--f->left > 0) {
             break;
         }
@@ -149,7 +149,7 @@ void convert_to_lua(lua_State *lua, const struct reply_record *record, int proto
             reply_next(&reader, &element);
         }
         if (element.kind == (proto < 3 ? REPLY_PAIR : REPLY_ROW)) {
-            continue; /* its elements are those of the aggregate around it */
+            continue; /* flatten it: its elements go into the enclosing aggregate */
         }
         const bool aggregate = element.kind >= REPLY_ARRAY && element.kind != REPLY_BOOLEAN;
         if (!aggregate) {
@@ -177,12 +177,12 @@ void convert_to_lua(lua_State *lua, const struct reply_record *record, int proto
 /* A table that is being written to the reply. It is on the stack, and above it the last key of a map or set. */
 struct giving {
     enum store_aggregate kind;
-    int next; /* of an array */
+    int next; /* of an array: the next index */
     size_t left;
-    bool value_next; /* of a map: the value of the last key */
+    bool value_next; /* of a map: the last key's value is written next */
 };
 
-/* Push a field that a table of this kind has. False: it has none of this type, and nothing is pushed. */
+/* Pushes the field `name` of the table on top of the stack. False, and nothing is pushed, unless it has this type. */
 static bool push_kind(lua_State *lua, const char *name, int type)
 {
     lua_pushstring(lua, name);
@@ -348,7 +348,7 @@ bool convert_from_lua(lua_State *lua, struct store_reply *reply)
             lua_pop(lua, 1);
         }
         while (n_open > 0 && open[n_open - 1].left == 0) {
-            lua_pop(lua, open[n_open - 1].kind == STORE_ARRAY ? 1 : 2); /* a map has its last key there */
+            lua_pop(lua, open[n_open - 1].kind == STORE_ARRAY ? 1 : 2); /* a map's last key is popped, too */
             n_open--;
         }
         if (n_open > 0) {

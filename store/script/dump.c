@@ -12,7 +12,7 @@
 void functions_dump(struct store_scripts *s, struct reply_record *reply)
 {
     const struct script_texts *texts = libraries_texts(s);
-    uint8_t *data = malloc(texts->bytes + RDB_FOOTER_BYTES); /* 64 bytes for each text are in there */
+    uint8_t *data = malloc(texts->bytes + RDB_FOOTER_BYTES); /* `bytes` includes 64 spare bytes for each text */
     struct script_text text;
     size_t len = 0;
     if (data == NULL) {
@@ -77,7 +77,7 @@ static bool restore_all(struct store_scripts *s, struct restore r, struct reply_
     return ok;
 }
 
-/* Other shards can't undo their parts, so they get none of a restore that fails. */
+/* True if the restore may be sent to other shards. They can't undo it, so it must first pass a dry run here. */
 static bool may_share(struct store_scripts *s, struct restore r, struct reply_record *reply)
 {
     if (s->reach != STORE_REACH_CLUSTER) {

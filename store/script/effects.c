@@ -38,7 +38,7 @@ static uint64_t hash_of_ok(void)
     return hash.value;
 }
 
-/* The first effect of a participant, unless its speculation has the coordinator's time. */
+/* Logs the coordinator's time, from which TTLs count. It is a participant's first effect if their times differ. */
 static void add_origin(struct store_scripts *s)
 {
     const struct iovec argv[] = {arg_of("lockstep.origin"), {&s->overlay.store->origin_ms, sizeof(uint64_t)}};
@@ -87,7 +87,7 @@ static bool is_due(const struct store *store, struct iovec name)
     return key != NULL && value_next_deadline(key) <= store->time_ms;
 }
 
-/* True: the speculation has failed, and the host logs the expiry ops in entries of their own. */
+/* True if the host takes over the key's expiry backlog, to log it in separate entries. The speculation then fails. */
 static bool leave_to_host(struct store_scripts *s, struct iovec name)
 {
     const unsigned database = s->overlay.origins[s->overlay.store->selected];
@@ -108,7 +108,7 @@ void effects_expire_due_cb(void *ctx, const struct key *key, struct iovec name)
     if (STORE_PLANT(STORE_PLANT_SPECULATION_NO_EXPIRY) || STORE_PLANT(STORE_PLANT_SPECULATION_UNCHECKED)) {
         return;
     }
-    if (s->runs_plain) { /* its record can't contain expiry ops */
+    if (s->runs_plain) { /* the request is logged as it is, so no expiry ops can be added to it */
         s->spoiled = true;
         return;
     }

@@ -44,49 +44,49 @@ struct store_scripts {
     struct overlay overlay;
     /* State of the current speculation. */
     struct store_speculation speculation;
-    struct prefetch ahead;      /* if the speculation has `data` */
+    struct prefetch ahead;      /* used only if speculation.data is set */
     bool spoiled;               /* the overlay may differ from what applying the log will give: no script may use it */
     bool has_used_variables;    /* a function with upvalues was called, whose changes nothing can undo */
-    bool runs_plain;            /* the request that runs is logged as it is */
+    bool runs_plain;            /* the running request is logged as it is, not as effects */
     bool texts_flushed;         /* the speculation has flushed the store's scripts */
     bool libraries_copied;      /* the overlay's libraries are in use, not the store's */
-    struct store_batch effects; /* of the request that runs */
-    unsigned n_incidental;      /* effects that are expiry ops, the origin, or as in overlay.has_only_demanded */
-    uint32_t checksum;          /* of their replies */
+    struct store_batch effects; /* of the running request */
+    unsigned n_incidental;      /* effects that are expiry ops, lockstep.origin, or overlay.has_only_demanded */
+    uint32_t checksum;          /* of the replies to `effects` */
     bool effects_lost;          /* the effects have exceeded their size limit */
     uint64_t overlay_reserved;  /* overlay_bytes when the host was last asked for memory */
     struct store_script_caller caller;
     unsigned slot;                       /* store_request_slot of the request that runs, in a sharded store */
     bool has_written;                    /* the request that runs has executed a write command */
     bool has_read_time;                  /* the running request has executed TIME */
-    struct script_sum sums[SCRIPT_SUMS]; /* of texts that were evaluated */
+    struct script_sum sums[SCRIPT_SUMS]; /* memoized SHA-1s of recent EVAL texts */
     /* The interpreter. */
-    lua_State *lua;         /* NULL: made for the next script */
+    lua_State *lua;         /* NULL: the next script creates it */
     size_t lua_bytes, work; /* bytes in use; bytes allocated and freed since the host was last polled */
-    size_t longest;         /* bytes: no string is longer */
+    size_t longest;         /* an upper bound on the bytes of any Lua string */
     lua_State *current;     /* the coroutine that runs */
-    bool closing;           /* nothing runs, and the host is not asked */
+    bool closing;           /* the engine is being freed, so the host is not polled */
     unsigned n_compiled;
     uint64_t n_calls, n_compared;
     uint64_t functions_digest; /* of the libraries that are loaded; 0: none were */
-    size_t n_functions;        /* in them */
-    /* The script that runs. */
-    const struct store_queued *fcall; /* its command, if it is a function; else NULL */
+    size_t n_functions;        /* in the loaded libraries */
+    /* The running script. */
+    const struct store_queued *fcall; /* the FCALL command; NULL if the script is not a function */
     const char *ended;                /* why the script must end: its error reply. Scripts can't catch this */
     const char *refusal;              /* its last error for exceeding a limit that Redis does not have; NULL: none */
     bool read_only;                   /* it may not write */
     unsigned database;                /* selected by the script */
     uint64_t random;                  /* state of math.random */
     bool allows_oom;                  /* it may add data above the memory limit */
-    int proto;                        /* of RESP, for replies that the script gets */
+    int proto;                        /* the RESP version in which the script gets replies */
     struct reply_record reply;        /* of the command that the script calls */
     /* Across shards. */
     enum store_reach reach;
-    unsigned request, n_requests; /* the number of the one that runs, and how many have begun */
+    unsigned request, n_requests; /* the running request's number, and how many have begun */
     struct store_failure failure;
     bool writes;              /* a request of the speculation has effects, or may get some in another shard */
     struct cross cross;       /* at the coordinator */
-    bool serves;              /* the speculation is a participant's */
+    bool serves;              /* the speculation runs frames for a coordinator */
     struct slot_set locks;    /* the slots that a participant's speculation has used */
     uint32_t served_checksum; /* of the effects of all its requests */
 };
@@ -114,7 +114,7 @@ void effects_clear(struct store_scripts *s);
 /* Appends the request's effects to an entry as one record, as store_batch_add_effects does. */
 enum store_status effects_add_to(const struct store_scripts *s, struct store_batch *to,
                                  const struct store_pause *pause);
-/* For overlay.settle; `ctx` is the engine. */
+/* The callback overlay.expire_due; `ctx` is the engine. */
 void effects_expire_due_cb(void *ctx, const struct key *key, struct iovec name);
 
 /* --- reach -------------------------------------------------------------------------------------------------------- */
@@ -191,7 +191,7 @@ void interpreter_tidy(struct store_scripts *s);
 void interpreter_call(struct store_scripts *s, lua_CFunction main, void *ctx, struct reply_record *reply);
 /* Push a table of strings. */
 void interpreter_push_strings(lua_State *lua, const struct iovec *strings, unsigned n);
-/* The error function of a lua_pcall: makes of any error a table with the fields `err`, `source` and `line`. */
+/* The message handler for lua_pcall: turns any error into a table with the fields `err`, `source` and `line`. */
 int interpreter_explain_error(lua_State *lua);
 /* Replies with the error that interpreter_explain_error has left on the stack. `name`: of the script or function. */
 void interpreter_reply_error(lua_State *lua, struct iovec name, struct store_reply *reply);
@@ -250,7 +250,7 @@ enum sandbox_view {
     SANDBOX_LOADING_LEVEL7, /* as SANDBOX_LOADING, on nodes that know no feature level above 7 */
     SANDBOX_VIEWS
 };
-/* Push the environment of functions, which shows these globals from now on. */
+/* Pushes the environment table of functions, and switches it to the globals of `view`. */
 void sandbox_push_functions(lua_State *lua, enum sandbox_view view);
 
 /* --- api ---------------------------------------------------------------------------------------------------------- */

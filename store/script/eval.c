@@ -55,7 +55,7 @@ static void change_texts(struct store_scripts *s, const char *how, const struct 
     }
 }
 
-/* Keeps a text of EVAL that is in use from being forgotten. Only a use of an aging text is logged. */
+/* Marks a cached EVAL script as recently used. This is logged only if the script is halfway to eviction. */
 static void note_use(struct store_scripts *s, const char *sha)
 {
     const struct iovec name = {.iov_base = (void *)(uintptr_t)sha, .iov_len = SCRIPT_SHA_BYTES};
@@ -66,7 +66,7 @@ static void note_use(struct store_scripts *s, const char *sha)
     }
 }
 
-/* What the entry will find in the table when it adds a text of this name. */
+/* The bytes of `texts` that are neither flushed nor evictable when the entry adds a text of this name. */
 static size_t bytes_that_stay(const struct store_scripts *s, const struct script_texts *texts, struct iovec name)
 {
     struct script_text text;
@@ -111,7 +111,7 @@ bool eval_read_keys(const struct iovec *argv, unsigned argc, struct script_run *
     return false;
 }
 
-/* A script that says that it writes, by a first line without `no-writes`, can't be run as a read. */
+/* A script with a shebang line but without `no-writes` counts as a write, so the _RO commands refuse it. */
 bool eval_may_run(struct store_scripts *s, const struct script_run *run)
 {
     if (s->read_only && (run->header.flags & (SCRIPT_NO_WRITES | SCRIPT_NO_HEADER)) == 0) {
@@ -169,7 +169,7 @@ static void run_evalsha(struct store_scripts *s, const struct iovec *argv, unsig
     }
     const bool is_sha = read_sha(argv[1], sha);
     if (is_sha) {
-        note_use(s, sha); /* first: it may move the text */
+        note_use(s, sha); /* before find_text, since it may move the text in memory */
     }
     if (!is_sha || !find_text(s, sha, &known)) {
         eval_reply_error(reply, "NOSCRIPT No matching script. Please use EVAL.");

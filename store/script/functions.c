@@ -131,7 +131,7 @@ static void change_libraries(struct store_scripts *s, const struct iovec *argv, 
     cross_share_texts(s, &words);
 }
 
-/* The name in the table, written to `key`. */
+/* Builds a library's name in the table of script texts (a colon, then `name`) in the buffer `key`. */
 static struct iovec library_key(char key[SCRIPT_LIBRARY_NAME_MAX + 1], struct iovec name)
 {
     key[0] = ':';
@@ -234,7 +234,7 @@ bool functions_add(struct store_scripts *s, struct iovec code, const struct libr
     if (!libraries_load(s, reply)) {
         return false;
     }
-    /* An older node may lead next, and runs no function at all if it can't load one library. */
+    /* A node of level 7 or below may lead next, and would run no function if it failed to load one library. */
     if ((s->speculation.level <= 7 && !can_load(s, &loading, SANDBOX_LOADING_LEVEL7)) ||
         !can_load(s, &loading, SANDBOX_LOADING)) {
         return false;
@@ -273,7 +273,7 @@ static void give_text(struct store_reply *reply, const char *text)
     reply->ops->bulk(reply, text, strlen(text));
 }
 
-/* The string or nil on top of the stack, which it leaves. */
+/* Replies with the string or nil on top of the stack, and pops it. */
 static void give_string(lua_State *lua, struct store_reply *reply)
 {
     size_t len;
@@ -286,7 +286,7 @@ static void give_string(lua_State *lua, struct store_reply *reply)
     lua_pop(lua, 1);
 }
 
-/* The function on top of the stack. */
+/* Replies with the FUNCTION LIST entry of the function on top of the stack. */
 static void give_function(lua_State *lua, struct store_reply *reply)
 {
     reply->ops->aggregate(reply, STORE_MAP, 3);
@@ -311,7 +311,7 @@ static void give_function(lua_State *lua, struct store_reply *reply)
 struct listing {
     const struct iovec *pattern; /* NULL: all */
     bool with_code;
-    size_t steps; /* that are left to compare names with the pattern */
+    size_t steps; /* the remaining budget for glob matching */
     struct reply_record *reply;
 };
 

@@ -50,7 +50,7 @@ void interpreter_enter(struct store_scripts *s, lua_State *lua)
 #define WORK_BLOCK 100u
 #define WORK_PER_ASK ((size_t)512 * 1024)
 
-/* NULL, or the error that ends the script. */
+/* Checks whether Lua may allocate `bytes`. Returns NULL, or the error that aborts the script. */
 static const char *reserve(const struct store_scripts *s, size_t bytes)
 {
     if (s->lua_bytes + bytes > SCRIPT_MEMORY_MAX) {
@@ -169,7 +169,7 @@ static void push_compiled(lua_State *lua)
     lua_rawgeti(lua, LUA_REGISTRYINDEX, REGISTRY_COMPILED);
 }
 
-/* Push the function of the script. Otherwise false: the error is the reply. */
+/* Pushes the compiled script, and compiles it if needed. False: an error has been replied. */
 static bool push_function(lua_State *lua, const struct script_run *run)
 {
     struct store_scripts *s = interpreter_engine(lua);

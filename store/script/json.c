@@ -5,11 +5,11 @@
 #include "store/script/libraries.h"
 
 #define TEXT_BYTES_MAX (SCRIPT_MEMORY_MAX / 2)
-/* Of a number, a bracket or a literal, and what separates it from the next one. */
+/* The estimated JSON size of a number, a bracket or a literal, with its separator. */
 #define ELEMENT_BYTES 16u
 /* cjson's own limit, unless a script changes it. */
 #define DEPTH_MAX 1000
-/* An array may have holes, which become text as well: so many for each element, or so many in all. */
+/* Holes in sparse arrays are encoded too. These cap the arguments `ratio` and `safe` of cjson.encode_sparse_array. */
 #define HOLES_RATIO_MAX 10
 #define HOLES_MAX 100
 
@@ -18,8 +18,8 @@ static size_t bytes_of(lua_State *lua, int at)
     return ELEMENT_BYTES + (lua_type(lua, at) == LUA_TSTRING ? lua_objlen(lua, at) : 0);
 }
 
-/* The value is on top of the stack. Above it lie the open tables, each behind its key in the one before, and last the
- * newest key. */
+/* Checks the encoded size of the value on top of the stack. During the walk, the stack holds each open table with its
+ * current key. */
 static void check_size(lua_State *lua)
 {
     const int value = lua_gettop(lua);

@@ -19,7 +19,7 @@ static void push_registry(lua_State *lua, char *key)
     lua_rawget(lua, LUA_REGISTRYINDEX);
 }
 
-/* Takes the value from the stack. */
+/* Pops a value, and stores it in the registry under `key`. */
 static void set_registry(lua_State *lua, char *key)
 {
     lua_pushlightuserdata(lua, key);
@@ -61,7 +61,7 @@ static int refuse(lua_State *lua, const char *error)
     return lua_error(lua);
 }
 
-/* The flags on top of the stack, as bits. */
+/* Converts the table of flags on top of the stack to a bit mask. */
 static unsigned read_flags(lua_State *lua)
 {
     unsigned flags = 0;

@@ -1,5 +1,5 @@
-/* Inside store/: libraries for scripts that are our own, or guarded by us. Each function leaves the library's table on
- * the stack. */
+/* Inside store/: the Lua libraries that Lockstep implements or wraps. Each function leaves the library's table on the
+ * stack. */
 #ifndef LOCKSTEP_STORE_SCRIPT_LIBRARIES_H
 #define LOCKSTEP_STORE_SCRIPT_LIBRARIES_H
 
@@ -13,7 +13,7 @@ void search_open(lua_State *lua);
 /* Adds math.random and math.randomseed to the table on top of the stack. */
 void random_open(lua_State *lua);
 
-/* Of Lua CJSON and Lua BitOp, whose releases have no headers. */
+/* Declared here because Lua CJSON and Lua BitOp ship no headers. */
 int luaopen_cjson(lua_State *lua);
 int luaopen_bit(lua_State *lua);
 

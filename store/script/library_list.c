@@ -5,7 +5,7 @@
 #include "store/keyspace/state.h"
 #include "store/script/texts.h"
 
-/* In the table a colon is before the name. */
+/* Strips the colon that precedes a library's name in the table of script texts. */
 static struct store_library library_of(const struct script_text *text)
 {
     return (struct store_library){.name = {(char *)text->name.iov_base + 1, text->name.iov_len - 1},

@@ -6,7 +6,7 @@
 #include "store/script/engine.h"
 #include "store/script/libraries.h"
 
-/* Tables inside tables: what is deeper is packed as nil. */
+/* Tables that are nested deeper than this are packed as nil. */
 #define PACK_DEPTH_MAX 16u
 #define UNPACK_DEPTH_MAX 128u
 
@@ -45,7 +45,7 @@ struct packing {
     int next;
 };
 
-/* A byte and a number behind it, with the most significant byte first. */
+/* Writes the type byte `kind`, then `value` as a big-endian number of `bytes` bytes. */
 static void put(struct bytes *to, unsigned kind, uint64_t value, unsigned bytes)
 {
     char text[9] = {(char)kind};
@@ -55,8 +55,8 @@ static void put(struct bytes *to, unsigned kind, uint64_t value, unsigned bytes)
     bytes_add(to, text, 1 + bytes);
 }
 
-/* The shortest of several forms: `small` and up to `small_max` elements in one byte, or `kinds` with a length of 1, 2
- * or 4 bytes. */
+/* Writes a length in its shortest form: up to `small_max` inside the type byte `small`, else as a type byte from
+ * `kinds` followed by 1, 2 or 4 bytes. */
 static void put_len(struct bytes *to, size_t len, unsigned small, size_t small_max, const uint8_t kinds[3])
 {
     if (len <= small_max) {
@@ -275,7 +275,7 @@ static void push_float(lua_State *lua, struct unpacking *from, bool is_double)
     lua_pushnumber(lua, is_double ? wide : (double)narrow);
 }
 
-/* A value with a kind of its own, from 0xc0 to 0xdf. True: a table begins, of which `*f` says more. */
+/* Pushes a value whose type byte is from 0xc0 to 0xdf. True: it is an array or map, which `*f` describes. */
 static bool push_kind(lua_State *lua, struct unpacking *from, unsigned kind, struct filling *f)
 {
     switch (kind) {
@@ -330,7 +330,7 @@ static bool push_kind(lua_State *lua, struct unpacking *from, unsigned kind, str
     }
 }
 
-/* Push one value, or an empty table: then true. */
+/* Pushes the next value. For an array or map, pushes an empty table, fills in `*f`, and returns true. */
 static bool push_value(lua_State *lua, struct unpacking *from, struct filling *f)
 {
     const unsigned kind = (unsigned)take_number(lua, from, 1);

@@ -21,12 +21,12 @@
 #include "store/value/value.h"
 
 #define NAMES_FIRST 64u
-/* Larger tables are not kept for the next entry. */
+/* A table of touched names with a larger capacity is freed when the speculation ends. */
 #define NAMES_KEPT 4096u
 #define BYTES_KEPT ((size_t)256 * 1024)
 /* An overlay with more data than this returns its memory to the system at once. */
 #define DATASET_BYTES_KEPT ((uint64_t)16 * 1024 * 1024)
-/* Strings of this length are copied page by page. */
+/* Strings of at least this length are copied in page by page. */
 #define PAGED_BYTES ((size_t)32 * 1024)
 #define PAGE_BYTES ((size_t)4096)
 /* A command that visits all of a larger value may take milliseconds. */
@@ -117,7 +117,7 @@ static void copy_in(struct overlay *o, const struct key *key, bool is_blank)
     o->copying = true;
     keyspace_import(o->store, key, is_blank);
     if (kept.token != 0) {
-        (void)fill_add(&o->store->tokens, &kept); /* the import has ended the fill, as a change does */
+        (void)fill_add(&o->store->tokens, &kept); /* restore the fill, which the import has ended */
     }
     if (value_is_protected(key)) {
         o->store->protected_beneath[o->store->selected]--;
@@ -130,7 +130,7 @@ static void copy_in(struct overlay *o, const struct key *key, bool is_blank)
 
 static bool is_alive(const struct overlay *o, const struct key *key)
 {
-    return key_deadline_ms(key) > store_time_ms(o->store); /* at the time of the entry */
+    return key_deadline_ms(key) > store_time_ms(o->store); /* the overlay has the entry's time */
 }
 
 static struct overlay_pages *pages_new(struct iovec source)
@@ -201,7 +201,7 @@ static void copy_pages(const struct touching *t, struct overlay_name *touched, s
     touched->pages = NULL;
 }
 
-/* What a key of a merge prefix needs beside its value. Cells are strings here, so they share nothing. */
+/* Copies in the CRDT cells of a key of a merge prefix. Cells are strings, so the two stores share no memory. */
 static void copy_cells(struct overlay *o, struct iovec name)
 {
     const unsigned selected = o->store->selected;
@@ -237,7 +237,8 @@ static void note_expiry(struct overlay *o, uint64_t deadline_ms)
     o->anticipates = o->anticipates || (deadline_ms <= o->store->time_ms && o->store->time_ms > o->beneath->time_ms);
 }
 
-/* An earlier entry would end overdue parts at another time, which a ledger's journal shows. */
+/* Records that the speculation depends on the key's deadlines. If parts are overdue, it needs all earlier entries: one
+ * of them would expire these parts at another time, which a ledger's journal shows. */
 static void note_deadlines(struct overlay *o, const struct key *key)
 {
     note_lifespan(o, key);
@@ -247,7 +248,7 @@ static void note_deadlines(struct overlay *o, const struct key *key)
     }
 }
 
-/* The blank copy of a long string takes no memory, but all its address space. */
+/* Reserves address space for the copy of a long string, which needs all of it even before any page is copied. */
 static bool can_map(struct overlay *o, const struct key *key)
 {
     const bool can = o->reserve_mapping == NULL || key_value(key).iov_len < SCRIPT_RESERVE_BYTES_MIN ||
@@ -256,7 +257,7 @@ static bool can_map(struct overlay *o, const struct key *key)
     return can;
 }
 
-/* From now on the overlay's selected database alone decides whether such a key exists. */
+/* Copies in the key if it is live beneath. From now on, only the overlay decides whether a key of this name exists. */
 static struct overlay_name *take_over(struct overlay *o, struct iovec name)
 {
     bool is_new;
@@ -324,7 +325,7 @@ static void expire_due(struct overlay *o, struct iovec name, bool reads)
     if (is_tried ? overdue_in_key(key, time_ms) : value_next_deadline(key) <= time_ms) {
         o->expire_due(o->expire_due_ctx, key, name);
     }
-    if (!is_tried) { /* expiry is no growth of the request */
+    if (!is_tried) { /* what expiry allocates is not charged to the request */
         o->copied += store_memory(o->store) - before;
         o->shared += is_large ? store_memory(o->store) - before : 0;
     }
@@ -347,13 +348,13 @@ bool overlay_run_expiry_op(struct overlay *o, const struct store_request *step, 
     return o->store->revision != revision;
 }
 
-/* OBJECT REVISION gets the revision beneath, since a speculation can't know that of an expiry op. */
+/* True if the command shows a value's layout, so that overdue fields must be expired before it runs. */
 static bool shows_layout(const struct touching *t)
 {
     return (t->command->flags & COMMAND_INSPECTS) != 0 && !arg_is(t->words->argv[1], "revision");
 }
 
-/* A write can't be given up half-way, and the missing entries can't be applied before it has ended. */
+/* True if the write may be slow. A pipelined speculation postpones it, since it would delay the entries in flight. */
 static bool may_write_long(const struct touching *t, struct iovec name)
 {
     const struct overlay *o = t->overlay;
@@ -373,7 +374,7 @@ static void touch_key_cb(void *ctx, struct iovec name, unsigned use)
     }
     touch(t, name);
     expire_due(o, name, o->reads && !shows_layout(t));
-    if ((use & KEY_ACCESS) != 0 && o->beneath->uses != NULL) { /* reads are not in the log */
+    if ((use & KEY_ACCESS) != 0 && o->beneath->uses != NULL) { /* for LRU and LFU: the log won't have this read */
         const struct key *key = keyspace_find_in(o->beneath, o->origins[o->store->selected], name);
         if (key != NULL) {
             keyspace_note_use(o->beneath, key);
@@ -465,11 +466,11 @@ static void changed_cb(void *ctx, const struct store_change *change)
         return; /* the key is as it was */
     }
     if (change->event == STORE_EVENT_XSEEN && key_revision(change->key) != change->revision) {
-        return; /* a poll, which WATCH does not notice */
+        return; /* a consumer's empty read, which WATCH does not notice */
     }
     o->fills_ended = o->fills_ended || change->event == STORE_EVENT_FLUSH || change->event == STORE_EVENT_SWAP;
     if (change->event == STORE_EVENT_FLUSH) {
-        /* FLUSHDB empties the overlay if no other database has keys in it. Beneath they may have some. */
+        /* The event may name all databases after a FLUSHDB, although the others still have keys beneath. */
         for (unsigned i = 0; i < STORE_DATABASES; i++) {
             const unsigned database = o->origins[i];
             o->flushed[database] = o->flushed[database] || o->flushes_all || o->store->selected == i;
@@ -478,7 +479,7 @@ static void changed_cb(void *ctx, const struct store_change *change)
         for (size_t i = 0; i < o->names_capacity; i++) {
             o->names[i].changed = o->names[i].changed || o->flushed[o->names[i].database];
         }
-    } else if (change->name.iov_base != NULL) { /* others are about settings and the like */
+    } else if (change->name.iov_base != NULL) { /* events without a name are not about keys */
         name_touch(o, o->origins[change->database], change->name, &is_new)->changed = true;
     }
 }
@@ -494,8 +495,7 @@ void overlay_touch_guard(struct overlay *o, const struct guard *guard)
     }
     const struct key *receipt =
         guard->has_idmp && !idmp_record_answers(o->store, &wanted, NULL) ? idmp_record_find(o->beneath, &wanted) : NULL;
-    if (receipt != NULL &&
-        is_alive(o, receipt)) { /* no command changes it, so it need not be among the touched names */
+    if (receipt != NULL && is_alive(o, receipt)) { /* commands never change it, so its name is not tracked */
         database_select(o->store, DATABASE_IDMP);
         copy_in(o, receipt, false);
     }
@@ -523,8 +523,8 @@ static void touch_all(struct overlay *o, const struct store_command *command, co
     }
 }
 
-/* A flush gives up memory as a whole. Large collections belong to the store beneath as well, so they must be given up
- * one by one before: an empty string takes the place of each. */
+/* A flush frees all memory at once, but large collections are shared with the store beneath. So release them first, by
+ * replacing each with an empty string. */
 static void unshare_flushed(struct overlay *o, const struct store_queued *words)
 {
     const bool valid =
@@ -637,22 +637,22 @@ void overlay_run(struct overlay *o, const struct store_command *command, const s
 bool overlay_is_unchanged(struct overlay *o, const struct store_watch *watch, unsigned level)
 {
     if (o->origins[watch->database] != watch->database) {
-        return false; /* there is another database now */
+        return false; /* SWAPDB has replaced the watched database */
     }
     const size_t n_names = o->n_names;
     database_select(o->store, watch->database);
     const struct overlay_name *name = take_over(o, watch->key);
-    expire_due(o, watch->key, false); /* or the retry would fail, too */
+    expire_due(o, watch->key, false); /* otherwise the client's retry would fail, too */
     database_select(o->store, 0);
     const bool is_new = o->n_names > n_names;
     const struct key *key = keyspace_find_in(o->beneath, watch->database, watch->key);
     if (name->changed || (is_new && o->flushed[watch->database]) ||
         (key != NULL && (key_deadline_ms(key) <= store_time_ms(o->store) ||
-                         value_next_deadline(key) <= store_time_ms(o->store)))) { /* of the key, or of parts of it */
+                         value_next_deadline(key) <= store_time_ms(o->store)))) { /* a part of the key is overdue */
         return false;
     }
     if (key == NULL && level >= WATCH_LEVEL_REMOVALS && o->beneath->removals.buckets == NULL) {
-        return watch->revision >= store_revision(o->beneath); /* removals are noted from the next entry on */
+        return watch->revision >= store_revision(o->beneath); /* removal tracking starts with the next entry */
     }
     return watch_is_unchanged(o->beneath, watch, level);
 }
@@ -686,7 +686,7 @@ void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level)
     o->postings = 0;
     o->ahead = o->conflicts = o->anticipates = false;
     o->store->is_part = !keyspace_is_whole(o->beneath);
-    /* A flush is refused also if no ledger with money was copied in. */
+    /* Ledgers that hold money forbid a flush, even if they are not copied in. */
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
         o->store->protected_beneath[i] = keyspace_protected(o->beneath, i);
     }
@@ -702,18 +702,18 @@ void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level)
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
         o->origins[i] = i;
     }
-    /* An earlier speculation may have come to nothing, and the cluster's time gone on from before it. */
+    /* Reset the clock: a dropped speculation may have left it ahead of the cluster time. */
     o->store->time_ms = store_time_ms(o->beneath);
     keyspace_advance(o->store, time_ms, 0);
     o->lifespan = keyspace_lifespan(NULL, o->store->time_ms);
-    /* The entry will end old fills before its commands run. */
+    /* If all fills (GETFILL) time out by the entry's time, the entry ends them before its commands run. Do the same. */
     const struct tokens *tokens = &o->beneath->tokens;
     o->fills_ended = tokens->forget_ms <= o->store->time_ms;
     tokens_set(&o->store->tokens, tokens->last, o->fills_ended ? 0 : tokens->forget_ms);
     memset(o->fills_copied, 0, sizeof o->fills_copied);
 }
 
-/* Large collections belong to the store beneath as well: it must not find that they have other owners. */
+/* Deletes the overlay's keys one by one, so that the store beneath is the only owner of its large collections again. */
 static void end_sharing(struct overlay *o)
 {
     unsigned numbers[STORE_DATABASES]; /* the inverse of `origins` */
@@ -741,7 +741,7 @@ void overlay_end(struct overlay *o)
 {
     const bool much = store_memory(o->store) > DATASET_BYTES_KEPT;
     const bool is_mostly_blank = o->has_pages && store_memory(o->store) < o->shared + STORE_GIVE_BACK_BYTES;
-    o->reads = false; /* nothing is given up from here on */
+    o->reads = false; /* the cleanup below must not be aborted like a read */
     if (o->shares) {
         o->copying = true;
         end_sharing(o);
@@ -752,7 +752,7 @@ void overlay_end(struct overlay *o)
         o->copying = true;
         keyspace_clear(o->store);
         o->copying = false;
-        /* The next entry will mostly touch as many keys: growing under them would cost more than copying them. */
+        /* Presize the table: the next entry probably touches as many keys, and growing costs more than copying them. */
         table_reserve(&o->store->table, o->n_names < NAMES_KEPT ? o->n_names : NAMES_KEPT);
     }
     o->store->slots_beneath = NULL;

@@ -34,10 +34,10 @@ struct guard;
 
 struct overlay {
     /* public, read only */
-    struct store *store;    /* what was touched, in its new form */
-    uint64_t changes;       /* mutations by commands so far */
+    struct store *store;    /* holds the touched keys, with their changes */
+    uint64_t changes;       /* the number of mutations by commands so far */
     bool has_only_demanded; /* the last command was a decrement that failed, and asked other regions for units */
-    uint64_t copied;        /* bytes of store_memory that came from beneath */
+    uint64_t copied;        /* bytes of store_memory that were copied from the store beneath */
     uint64_t shared;        /* the part of `copied` in large collections and blank pages: no memory here */
     bool ahead;       /* a guard named a revision that the log has not reached yet (guard_names_future_revision) */
     bool conflicts;   /* a command depends on an unapplied entry; no further command is executed */
@@ -51,7 +51,7 @@ struct overlay {
     void *expire_due_ctx;
     /* Asked, with `view.trial`, before much of a long string is copied in. NULL: the command can't be refused. */
     bool (*reserve)(void *speculation, uint64_t bytes);
-    bool is_refused; /* by `reserve`, so the last overlay_run has not executed its command */
+    bool is_refused; /* `reserve` has refused, so the last overlay_run has not executed its command */
     /* Asked before a long string is mapped; NULL after overlay_begin. False: the key is left out, so the speculation
      * must not go on. */
     bool (*reserve_mapping)(void *speculation, uint64_t bytes);
@@ -65,11 +65,11 @@ struct overlay {
     bool copying;   /* a key is being copied in, so mutations don't count as changes */
     bool shares;    /* the overlay shares large collections with the store beneath */
     bool has_pages; /* some name has had `pages` */
-    bool reads;     /* the command that runs may be given up */
+    bool reads;     /* the running command only reads, so it may be aborted */
     bool flushes_all;
     /* The number that each database has beneath; SWAPDB exchanges them. The names, and `flushed`, go by that number. */
     unsigned origins[STORE_DATABASES];
-    /* By database: nothing from beneath is visible any more, but what was touched. */
+    /* By database: it was flushed, so the keys beneath are no longer visible. */
     bool flushed[STORE_DATABASES];
     uint64_t hidden[STORE_DATABASES]; /* keys beneath whose names were touched */
     struct overlay_name *names;
@@ -92,7 +92,7 @@ void overlay_end(struct overlay *overlay);
 /* Execute a command of the store, whose arity is checked. */
 void overlay_run(struct overlay *overlay, const struct store_command *command, const struct store_queued *words,
                  unsigned level, struct store_reply *reply);
-/* For overlay.settle: executes an expiry op, which does not count in `changes`. False: it changed nothing. */
+/* For overlay.expire_due: executes an expiry op, which does not count in `changes`. False: it changed nothing. */
 bool overlay_run_expiry_op(struct overlay *overlay, const struct store_request *step, struct store_reply *reply);
 /* Copies in what a guard reads (store/guards/guard.h): the keys of its conditions, and its idempotency record. */
 void overlay_touch_guard(struct overlay *overlay, const struct guard *guard);

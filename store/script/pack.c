@@ -25,7 +25,7 @@ struct format {
     size_t align;
 };
 
-/* One option with its number. */
+/* One parsed option of the format string. */
 struct option {
     char letter;
     size_t bytes;
@@ -80,7 +80,7 @@ static size_t read_bytes(lua_State *lua, struct format *f, char letter)
     }
 }
 
-/* Options that only change how others are read. False: it is none. */
+/* Handles an option that sets byte order or alignment, or a blank. False: `letter` is no such option. */
 static bool read_control(lua_State *lua, struct format *f, char letter)
 {
     switch (letter) {
@@ -183,7 +183,7 @@ static size_t put_text(lua_State *lua, luaL_Buffer *to, int arg, const struct op
     size_t len;
     const char *text = luaL_checklstring(lua, arg, &len);
     const size_t bytes = o->letter == 'c' && o->bytes > 0 ? o->bytes : len;
-    luaL_argcheck(lua, len >= bytes, arg + 1, "string too short"); /* this number is Redis's */
+    luaL_argcheck(lua, len >= bytes, arg + 1, "string too short"); /* Redis reports arg + 1, too */
     luaL_addlstring(to, text, bytes);
     if (o->letter == 's') {
         luaL_addchar(to, '\0');

@@ -26,14 +26,14 @@ struct pattern_choice {
     const char *at;      /* in the text */
     const char *least;   /* a repetition gives back characters down to here */
     const char *item;    /* the character class of a repetition that may take one more character */
-    const char *pattern; /* goes on here */
+    const char *pattern; /* where in the pattern matching resumes */
 };
 
 struct pattern_match {
     /* public, set by pattern_begin */
     const char *text, *text_end;
     /* public, after a match */
-    int level; /* captures */
+    int level; /* the number of captures */
     struct pattern_capture captures[PATTERN_CAPTURES_MAX];
     /* private */
     lua_State *lua;

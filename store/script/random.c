@@ -1,5 +1,5 @@
-/* math.random and math.randomseed. Each script begins with other numbers. Lua's own use the C library's generator,
- * which the process has only once. */
+/* math.random and math.randomseed, with a different sequence for each script. Lua's own versions use the C library's
+ * generator, which the whole process shares. */
 #include <math.h>
 
 #include "store/script/engine.h"

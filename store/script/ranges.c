@@ -5,7 +5,7 @@
 #include "store/arg.h"
 #include "store/command.h"
 
-/* `n` bytes from `first` on, as far as the string has them. */
+/* Reports `n` bytes from `first` on as used, clipped to the string's length. */
 static void use(const struct ranges *r, uint64_t first, uint64_t n)
 {
     if (first < r->len && n > 0) {
@@ -13,7 +13,7 @@ static void use(const struct ranges *r, uint64_t first, uint64_t n)
     }
 }
 
-/* The byte of an index that counts in parts of a byte, and from the end if it is negative. */
+/* Converts an index in bytes (`parts` 1) or bits (`parts` 8) to a byte offset. A negative index counts from the end. */
 static uint64_t byte_of(const struct ranges *r, int64_t index, unsigned parts)
 {
     const int64_t all = (int64_t)(r->len * parts), at = index < 0 ? all + index : index;
@@ -39,7 +39,7 @@ static bool use_nothing(const struct ranges *r, const struct iovec *argv, unsign
     return true;
 }
 
-/* A value of another length is neither read nor removed. */
+/* A comparison with a value of another length fails without reading the string. Otherwise all of it is needed. */
 static bool use_if_equal(const struct ranges *r, const struct iovec *argv, unsigned argc)
 {
     (void)argc;
@@ -83,7 +83,7 @@ static bool integer_behind_first(struct iovec word, int64_t *value)
     return word.iov_len > 1 && arg_integer((struct iovec){(char *)word.iov_base + 1, word.iov_len - 1}, value);
 }
 
-/* A field has at most 64 bits, in 9 bytes. An offset behind '#' counts in fields. */
+/* A BITFIELD field has at most 64 bits, so it spans at most 9 bytes. An offset such as #2 counts in fields. */
 static bool use_field(const struct ranges *r, struct iovec type, struct iovec place)
 {
     int64_t width = 1, offset;

@@ -6,7 +6,7 @@
 #include "store/script/engine.h"
 #include "store/slots/table.h"
 
-/* With shards, store_speculation.other_group speaks of slots. */
+/* Used if a request may span slots. The host's text, store_speculation.other_group, would then wrongly blame slots. */
 #define OTHER_GROUP "CROSSSLOT the keys belong to different groups: not executed, use keys of one group at a time"
 
 /* --- Failures ----------------------------------------------------------------------------------------------------- */
@@ -23,8 +23,8 @@ bool store_speculation_is_postponed(const struct store_scripts *s)
     return s->ended == store_speculation_postponed || s->overlay.conflicts;
 }
 
-/* A participant's locks and memory may be free once the missing entries are applied, and the first shard may then
- * coordinate. */
+/* True if a pipelined speculation should postpone the request instead of failing. Once the entries in flight are
+ * applied, a participant's locks and memory may be free, and shard 0 can coordinate. */
 static bool may_pass_later(const struct store_scripts *s, enum store_failure_kind kind)
 {
     return s->speculation.is_early && (s->serves ? s->ended == NULL || s->ended == s->speculation.no_memory
@@ -46,7 +46,7 @@ void speculation_fail_with(struct store_scripts *s, const struct store_failure *
     if (s->serves) {
         return;
     }
-    /* Neither kind may make the host repeat a speculation forever. */
+    /* LATER and AGAIN make the host retry. If a retry can't make progress, turn them into final failures. */
     if (failure->kind == STORE_FAILURE_LATER && failure->request == 0) {
         s->failure.kind = STORE_FAILURE_REFUSED;
         s->failure.error = STORE_CROSS_LARGE;

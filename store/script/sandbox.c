@@ -38,7 +38,7 @@ static int refuse_change(lua_State *lua)
     return luaL_error(lua, "%s", readonly_error);
 }
 
-/* A function was to change a shield: such errors name no line. */
+/* Raises the error for passing a read-only table to a function that changes it. The error has no line number. */
 static int refuse_argument(lua_State *lua)
 {
     lua_pushstring(lua, readonly_error);
@@ -51,7 +51,7 @@ static int refuse_unknown(lua_State *lua)
                       lua_isstring(lua, 2) ? lua_tostring(lua, 2) : luaL_typename(lua, 2));
 }
 
-/* Push an empty table that can't be changed: what scripts see instead of metatables. */
+/* Pushes an empty, read-only table, which scripts get in place of metatables. */
 static void push_nothing(lua_State *lua)
 {
     lua_pushlightuserdata(lua, &nothing_key);
@@ -216,7 +216,7 @@ static int safe_resume(lua_State *lua)
     return n;
 }
 
-/* The upvalues are resume and the coroutine. Its errors are this function's. */
+/* The result of coroutine.wrap. Its upvalues are resume and the coroutine, whose errors it raises again. */
 static int call_wrapped(lua_State *lua)
 {
     lua_pushvalue(lua, lua_upvalueindex(1));
@@ -300,7 +300,7 @@ static int safe_tohex(lua_State *lua)
 
 /* --- Compiling ---------------------------------------------------------------------------------------------------- */
 
-/* Bytecode could read and write any memory. */
+/* Returns what loadstring does: the compiled function, or nil and the error message. */
 static int compiled(lua_State *lua, int status)
 {
     if (status == 0) {
@@ -368,7 +368,7 @@ static void open_module(lua_State *lua, const char *name, lua_CFunction open)
     lua_setglobal(lua, name);
 }
 
-/* Above this many elements table.sort compares through a function that can be ended. */
+/* Above this many elements, table.sort gets a comparison function through which the script can be aborted. */
 #define SORT_PLAIN_MAX 10000u
 
 static int counted_less(lua_State *lua)
@@ -481,7 +481,7 @@ static void shield_all(lua_State *lua)
     lua_pop(lua, 1);
 }
 
-/* Takes the value from the stack. */
+/* Pops a value, and stores it in the registry under `key`. */
 static void set_registry(lua_State *lua, char *key)
 {
     lua_pushlightuserdata(lua, key);
@@ -489,7 +489,7 @@ static void set_registry(lua_State *lua, char *key)
     lua_rawset(lua, LUA_REGISTRYINDEX);
 }
 
-/* Fields that the table does not have are errors. */
+/* Makes reading a missing field of the table raise an error. */
 static void refuse_unknown_in(lua_State *lua, int table)
 {
     lua_newtable(lua);

@@ -1,5 +1,5 @@
-/* string.find, match, gmatch and gsub, as in Lua 5.1. Lua's own can't be ended while they run, and some patterns take
- * longer than anybody can wait. */
+/* string.find, match, gmatch and gsub, as in Lua 5.1. Lua's own versions can't be aborted while they run, and some
+ * patterns take practically forever. */
 #include <ctype.h>
 #include <string.h>
 
@@ -119,7 +119,7 @@ static int gmatch_next(lua_State *lua)
     for (const char *at = text + lua_tointeger(lua, lua_upvalueindex(3)); at <= m.text_end; at++) {
         const char *end = pattern_match(&m, at, pattern);
         if (end != NULL) {
-            lua_pushinteger(lua, end - text + (end == at ? 1 : 0)); /* behind an empty match */
+            lua_pushinteger(lua, end - text + (end == at ? 1 : 0)); /* step past an empty match */
             lua_replace(lua, lua_upvalueindex(3));
             return push_captures(lua, &m, at, end);
         }
@@ -139,7 +139,7 @@ static int string_gmatch(lua_State *lua)
 
 /* --- gsub --------------------------------------------------------------------------------------------------------- */
 
-/* A text in which %1 stands for a capture. */
+/* Appends the replacement string of gsub, with %0 to %9 expanded to the match and its captures. */
 static void add_text(lua_State *lua, const struct pattern_match *m, luaL_Buffer *to, const char *begin, const char *end)
 {
     size_t len;
@@ -149,7 +149,7 @@ static void add_text(lua_State *lua, const struct pattern_match *m, luaL_Buffer 
             luaL_addchar(to, text[i]);
             continue;
         }
-        i++; /* behind the text is a byte 0 */
+        i++; /* safe at the end, since Lua strings are NUL-terminated */
         if (!isdigit((unsigned char)text[i])) {
             luaL_addchar(to, text[i]);
         } else if (text[i] == '0') {

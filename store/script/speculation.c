@@ -57,7 +57,7 @@ static void check_early(struct store_scripts *s)
     }
 }
 
-/* False: the host has no memory, and the request ends. */
+/* Asks the host for memory. False: it has none, and the request is aborted. */
 static bool reserve_cb(void *ctx, uint64_t bytes)
 {
     struct store_scripts *s = ctx;
@@ -224,7 +224,7 @@ static void forbid_retry(struct store_scripts *s, struct reply_record *reply, si
     }
 }
 
-/* As an entry does, a request with IDMP and without scripts refuses a read whose reply could not be kept. */
+/* Runs a command across shards. As in apply, a read wrapped in IDMP fails if its reply is too long to store. */
 static void run_across(struct store_scripts *s, const struct store_command *command, const struct store_queued *words,
                        bool has_idmp, struct reply_record *reply)
 {
@@ -397,7 +397,7 @@ static bool is_here(const struct store_scripts *s, const struct store_request *r
            (s->reach == STORE_REACH_CLUSTER || slots_allow(s->store, request));
 }
 
-/* No script of the speculation can observe what such a command does. */
+/* True if the command's only key has a write in flight. No script of this speculation can then observe its result. */
 static bool has_only_pending_key(const struct store_scripts *s, const struct store_request *request)
 {
     const struct store_command *command = request->command;
@@ -405,7 +405,7 @@ static bool has_only_pending_key(const struct store_scripts *s, const struct sto
            command->keys[1].use == 0 && s->host.is_pending(s->host.ctx, store_key_hash(s->store, request->argv[1]));
 }
 
-/* False: the host has no memory to run the command on the overlay. */
+/* Runs a command that is logged as it is on the overlay, for later scripts to see. False: the host has no memory. */
 static bool try_plain(struct store_scripts *s, const struct store_request *request)
 {
     const struct store_queued words = {.argv = request->argv, .argc = request->argc, .database = request->database};
@@ -421,8 +421,8 @@ static bool try_plain(struct store_scripts *s, const struct store_request *reque
     return fits && !s->overlay.is_refused;
 }
 
-/* Commands of nodes, such as evictions and changes of settings, don't run on the overlay. Later scripts run when those
- * are applied. */
+/* Logs a command without scripts as it is, and runs it on the overlay for later scripts. Internal commands, such as
+ * evictions, can't run there, so later scripts wait until these are applied. */
 static enum store_speculation_result run_plain(struct store_scripts *s, const struct store_request *request,
                                                struct store_batch *to)
 {
@@ -447,7 +447,7 @@ static enum store_speculation_result run_plain(struct store_scripts *s, const st
     return STORE_SPECULATION_LOGGED;
 }
 
-/* The overlay has no indexes. So such a request is left to the log, and later scripts run when it is applied. */
+/* True for a request without scripts that uses search indexes. The overlay has none, so later scripts must wait. */
 static bool needs_indexes(const struct store_request *request)
 {
     for (unsigned i = 0; i < store_request_count(request); i++) {
@@ -509,7 +509,7 @@ static enum store_status add_effects(struct store_scripts *s, struct store_batch
     const enum store_status status = effects_add_to(s, to, &(struct store_pause){.ask = ask_cb, .ctx = s});
     if (status != STORE_OK && status != STORE_FULL) {
         *error = "ERR the effects of the script are larger than max-entry-size: not executed";
-    } else if (s->ended != NULL) { /* during the copy */
+    } else if (s->ended != NULL) { /* aborted while the effects were copied */
         store_batch_truncate(to, count, len);
         *error = s->ended;
     }
@@ -519,7 +519,7 @@ static enum store_status add_effects(struct store_scripts *s, struct store_batch
 void speculation_resume(struct store_scripts *s)
 {
     if (s->ended != NULL && s->ended != store_speculation_postponed) {
-        interpreter_close(s); /* if a command was ended outside of a script, the state is still there */
+        interpreter_close(s); /* an abort outside of a script has left the Lua state open */
     }
     s->ended = NULL;
 }
@@ -684,7 +684,7 @@ size_t speculation_argument_bytes(const struct iovec *argv, unsigned argc)
 bool speculation_is_full(struct store_scripts *s, uint64_t bytes)
 {
     const bool is_full = !s->has_written && store_speculation_growth(s) + bytes >= s->speculation.memory_left;
-    if (is_full && s->speculation.is_early) { /* the missing entries count with their worst case */
+    if (is_full && s->speculation.is_early) { /* memory_left assumes the worst for entries in flight */
         speculation_postpone(s);
     }
     return is_full;

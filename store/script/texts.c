@@ -173,7 +173,7 @@ bool script_texts_is_aging(const struct script_texts *texts, const struct script
             older_bytes += script_text_bytes(&other);
         }
     }
-    const size_t bytes_left = SCRIPT_TEXTS_BYTES_MAX - texts->bytes + older_bytes; /* until it goes */
+    const size_t bytes_left = SCRIPT_TEXTS_BYTES_MAX - texts->bytes + older_bytes; /* before `text` is evicted */
     return n_newer >= SCRIPT_EVALUATED_MAX / 2 || newer_bytes > bytes_left;
 }
 

@@ -48,7 +48,7 @@ struct script_row;
 struct script_text {
     struct iovec name, text;
     enum script_origin origin;
-    uint64_t revision; /* of the change that brought it, or renewed it */
+    uint64_t revision; /* of the change that added or renewed the text */
 };
 
 struct script_texts {
@@ -56,7 +56,7 @@ struct script_texts {
     unsigned n, n_evaluated, n_libraries, n_indexes;
     size_t bytes;             /* as SCRIPT_TEXTS_BYTES_MAX counts them */
     uint64_t digests;         /* sum of the digests of all texts; 0 without any */
-    uint64_t library_digests; /* the same of libraries */
+    uint64_t library_digests; /* sum of the digests of libraries only */
     uint64_t flushed_ms;      /* see store_scripts_flushed_ms; not replicated */
     /* private */
     struct script_row **rows; /* sorted by name */

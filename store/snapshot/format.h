@@ -39,7 +39,7 @@ enum snapshot_record_kind {
     SNAPSHOT_SETTING = 5, /* as SNAPSHOT_KEY, without a deadline */
     SNAPSHOT_REMOVALS = 6,
     SNAPSHOT_PREFIX = 7, /* as SNAPSHOT_SETTING, with a deadline if it is frozen */
-    /* In the bytes 0, with a type: enum script_origin, and SNAPSHOT_MORE. As SNAPSHOT_SETTING, but in chunks. */
+    /* Encoded as kind 0, with a type of enum script_origin and SNAPSHOT_MORE. As SNAPSHOT_SETTING, but in chunks. */
     SNAPSHOT_SCRIPT = 8,
     SNAPSHOT_TOKENS = 16 /* encoded as SNAPSHOT_SCRIPT, with a type from SNAPSHOT_LAST_TOKEN on (tokens.h) */
 };
@@ -77,7 +77,7 @@ struct snapshot_header {
  * are. */
 #define SNAPSHOT_CHUNKED 8u
 
-/* In the type of a key's record: it is of an internal database, whose number is written less STORE_DATABASES. */
+/* A flag in a key record's type: the key is in an internal database, whose number is stored minus STORE_DATABASES. */
 #define SNAPSHOT_INTERNAL 16u
 
 /* The decoded header of a record that holds a key (whole or large), a setting or a prefix. */

@@ -51,7 +51,7 @@ struct store_loader {
     struct store *store;
     uint64_t stream_bytes;
     enum loader_state state;
-    enum store_status status; /* once failed */
+    enum store_status status; /* the error, after a failure */
     struct snapshot_header header;
     uint64_t at; /* bytes of the stream consumed */
     uint64_t n_keys;
@@ -735,7 +735,7 @@ static bool unit_read(struct store_loader *loader, const uint8_t *from)
     }
 }
 
-/* Completes a unit of which a part is held, by at most what its length is known to be. Returns the bytes taken. */
+/* Appends input to the partly buffered unit, up to its length as known so far. Returns the bytes consumed. */
 static size_t held_feed(struct store_loader *loader, const uint8_t *data, size_t len)
 {
     size_t unit = unit_bytes(loader, loader->hold, loader->held);

@@ -23,7 +23,7 @@
 /* Records of the walk are buffered up to this size before they are emitted. */
 #define BUFFER_BYTES ((size_t)64 * 1024)
 #define CHUNK_MIN ((size_t)4096)
-/* Of a step's budget in bytes: what it costs to look at a segment of the table, and at a key that is left out. */
+/* The bytes charged to a step's budget for visiting a segment of the table, and for skipping a key. */
 #define SEGMENT_COST 256
 #define SKIP_COST 64
 
@@ -39,11 +39,11 @@ struct store_snapshot {
     uint8_t *tables;
     size_t tables_at, tables_end; /* what is still to be emitted */
     uint64_t tables_digests;
-    struct removals removals; /* as they were at the view, until they are emitted */
+    struct removals removals; /* a copy from the snapshot's start, until it is emitted */
     unsigned removals_next;   /* the next bucket */
     /* The large key that is being emitted, NULL if none is. */
     struct view_large *open;
-    size_t open_at; /* of name and value, which lie side by side; of a collection: of the name, then of the run */
+    size_t open_at; /* bytes emitted of its name and value; for a collection, of the name or the current run */
     XXH3_state_t *open_hash;
     uint64_t open_sum; /* of the chunks so far, if it is a chunked string */
     /* If it is a large collection: the run that is being emitted, how many elements were before, and their sum. */
@@ -316,7 +316,7 @@ static void large_end(struct store_snapshot *snapshot, uint64_t digest)
     snapshot->open = NULL;
 }
 
-/* The next chunk of the open key, as far as the budget goes; gives its length. */
+/* Emits as many of the open key's `left` bytes as the budget allows, as one chunk. Returns how many. */
 static size_t emit_next_chunk(struct store_snapshot *snapshot, const uint8_t *data, size_t left)
 {
     size_t bytes = snapshot->budget > (int64_t)CHUNK_MIN ? (size_t)snapshot->budget : CHUNK_MIN;
@@ -343,7 +343,7 @@ static void open_hash(struct store_snapshot *snapshot, const uint8_t *data, size
     (void)rc;
 }
 
-/* What the digest needs of the next `bytes` of name and value. */
+/* Adds `bytes` of the open key's name and value, from offset `at` on, to its digest. */
 static void open_read(struct store_snapshot *snapshot, const struct key_view *view, size_t at, size_t bytes)
 {
     if (key_is_chunked(snapshot->open->key)) {
@@ -363,7 +363,7 @@ static uint64_t open_digest(const struct store_snapshot *snapshot)
                                : digest_key_hashed(key, XXH3_64bits_digest(snapshot->open_hash));
 }
 
-/* The value of a shared string from byte `at` on, up to the end of a page. */
+/* Emits the next chunk of a copy-on-write string, from byte `at` of its value on. */
 static void pages_emit(struct store_snapshot *snapshot, size_t at)
 {
     assert(snapshot->open->string != NULL);
@@ -457,7 +457,7 @@ static bool walk_key(void *ctx, struct key *key)
     return snapshot->budget > 0;
 }
 
-/* Walk on in the table that is at the front, or go to the next one. */
+/* Walks the next segment at `front`, and advances `front`, at a table's end to the next table. */
 static void walk(struct store_snapshot *snapshot)
 {
     struct snapshot_view *cut = &snapshot->cut;

@@ -6,7 +6,7 @@
 
 uint8_t *snapshot_slots_encode(uint8_t *to, const struct slots *slots)
 {
-    uint8_t *from = to + SNAPSHOT_SLOTS_HEADERS_MAX; /* the chunks move forward, each behind its header */
+    uint8_t *from = to + SNAPSHOT_SLOTS_HEADERS_MAX; /* encode further back, to leave room for the record headers */
     size_t left = slots_encode(from, slots);
 
     for (bool more = true; more;) {

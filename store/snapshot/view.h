@@ -56,9 +56,9 @@ struct snapshot_view {
     bool failed;
     struct view_chunk *chunks, *chunks_last;
     struct view_chunk *spare;
-    struct view_large *saved, *saved_last; /* by writes: owned */
-    struct view_large *walked;             /* by the walk or view_share: owned once a write has destroyed them */
-    struct view_excluded **excluded;       /* a hash table by revision; NULL: no key is */
+    struct view_large *saved, *saved_last; /* queued by writes; the view owns them */
+    struct view_large *walked;             /* queued by the walk or view_share; owned after a write replaces them */
+    struct view_excluded **excluded;       /* a hash table by revision; NULL: no key is excluded */
     size_t side_bytes;                     /* of chunks, of blocks in `saved`, and of `excluded` */
     size_t excluded_bytes;                 /* the part of side_bytes that is never emitted */
     size_t side_bytes_max;
