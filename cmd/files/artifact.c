@@ -48,7 +48,7 @@ static enum artifact directory_of(const char *path)
     return node ? ARTIFACT_DATADIR : archive ? ARTIFACT_ARCHIVE : ARTIFACT_UNKNOWN;
 }
 
-/* A file whose first bytes are damaged is still known by its name. */
+/* Recognises a file by its name, for when its first bytes are damaged. */
 static enum artifact by_name(const char *name)
 {
     static const struct {

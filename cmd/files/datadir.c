@@ -12,7 +12,7 @@
 #include "consensus/wal/damage/evidence.h"
 #include "consensus/wal/format.h"
 
-/* Why a data directory without groups can't be read. */
+/* Writes the error for a data directory that has no groups. */
 static void explain_no_group(const char *path, char error[DATADIR_ERROR_MAX])
 {
     char unfinished[DATADIR_PATH_MAX];

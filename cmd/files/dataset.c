@@ -340,7 +340,7 @@ bool dataset_copy(struct dataset *copy, const struct dataset *of)
 struct writing {
     struct dataset *dataset;
     struct snapshot_writer *writer;
-    uint8_t *held; /* bytes that the writer has not taken yet */
+    uint8_t *held; /* bytes that the snapshot writer has not accepted yet */
     size_t held_len, held_cap, held_at;
     bool no_memory, done;
 };
@@ -378,7 +378,7 @@ static void writer_done_cb(void *ctx, enum snapshot_status status, const char *e
     }
 }
 
-/* Gives the held bytes to the writer. */
+/* Passes the `held` bytes to the snapshot writer. */
 static void hand_over(struct writing *w, struct env *env)
 {
     while (w->held_at < w->held_len && !w->done) {

@@ -19,7 +19,7 @@ enum entries_state {
 struct entries {
     /* public */
     char error[ENTRIES_ERROR_MAX];
-    uint8_t cluster[16]; /* of an archive */
+    uint8_t cluster[16]; /* uuid of the archive's cluster */
     unsigned files;      /* files of the archive opened so far */
     bool no_memory;      /* after ENTRIES_FAILED: memory is exhausted, and the entries may be good */
     /* private */

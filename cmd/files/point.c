@@ -30,9 +30,9 @@ struct search {
     unsigned n_bases;
     uint64_t index_max;      /* entries after this one are left out */
     uint64_t next_time_ms;   /* time of the first entry that was left out; 0: none was */
-    struct datadir *datadir; /* NULL: the source is none */
-    bool is_damaged;         /* the log or a snapshot */
-    bool is_unreadable;      /* a snapshot, for another reason: it may have what seems lost */
+    struct datadir *datadir; /* NULL: the source is no data directory */
+    bool is_damaged;         /* the log or a snapshot is damaged */
+    bool is_unreadable;      /* a snapshot is unreadable for another reason; it may hold what seems lost */
 };
 
 static bool fail(struct search *s, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -8,7 +8,7 @@
 
 #define READ_ENTRIES_MAX 1024u
 
-/* The way from `salvage->at` to the most up-to-date log that the files make. False: it ends there. */
+/* Finds the next step from `salvage->at` towards the most up-to-date log in the files. False: there is none. */
 static bool plan(const struct salvage *salvage, struct repair_step *step)
 {
     const struct log_range at = {salvage->at.term, salvage->at.index, salvage->at.index, 0};

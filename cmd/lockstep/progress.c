@@ -53,7 +53,7 @@ void progress_bar(const struct progress *p)
 void progress_clear(void)
 {
     if (shown) {
-        (void)dprintf(STDERR_FILENO, "\r\033[K"); /* stderr would not let it pass: terminal.h */
+        (void)dprintf(STDERR_FILENO, "\r\033[K"); /* bypasses the filter of terminal.h */
     }
     shown = false;
     last_s = 0;

@@ -30,7 +30,7 @@ static uint32_t decode(const unsigned char *bytes, size_t len)
 
 static bool is_printable(const unsigned char *bytes, size_t len)
 {
-    static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000}; /* shorter forms are not allowed to be longer */
+    static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000}; /* overlong encodings are invalid */
     const uint32_t code = decode(bytes, len);
 
     if (len == 1) {

@@ -43,7 +43,7 @@ static bool take_two_digits(const char **at, int limit, int *value)
     return *value < limit;
 }
 
-/* After a date it needs its colon: 2024-0301 is a mistake, not a year with an offset. */
+/* Parses a UTC offset. After a bare date it needs a colon: 2024-0301 is a mistake, not a year with an offset. */
 static bool parse_offset(const char *text, bool has_time, int64_t *ms)
 {
     int hours, minutes = 0;

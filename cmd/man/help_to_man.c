@@ -90,7 +90,7 @@ static void text_put(const char *text, size_t len)
             fputs("\\(ti", stdout);
             break;
         case '.':
-            fputs(i == 0 ? "\\&." : ".", stdout); /* no request */
+            fputs(i == 0 ? "\\&." : ".", stdout); /* roff reads a leading dot as a request */
             break;
         default:
             putchar(text[i]);

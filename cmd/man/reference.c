@@ -190,7 +190,7 @@ static void command_put(const struct store_command *row)
     printf("` | %s |\n", row->summary);
 }
 
-/* A container is only there for its subcommands. */
+/* False for hidden commands, and for containers such as OBJECT, whose subcommands are listed instead. */
 static bool command_is_listed(const struct command_entry *entry, const struct command_entry *next)
 {
     return (entry->row->flags & COMMAND_HIDDEN) == 0 &&

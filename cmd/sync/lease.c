@@ -31,7 +31,7 @@ struct lease {
 
 static enum sync_status call(struct lease *lease, int argc, const char *const *argv, struct reply_item *reply)
 {
-    if (lease->has_failed) { /* only now: the caller has read the error reply */
+    if (lease->has_failed) { /* closed only now, since the caller borrowed the error reply */
         link_close(&lease->link);
     }
     enum sync_status status = lease->link.connection != NULL ? SYNC_OK : link_open(&lease->link, &lease->sync);

@@ -171,7 +171,7 @@ static void back_off_copy(struct loop *loop)
     loop->copy_pause_ms = ms == 0 ? BACKOFF_MS_MAX : 2 * ms < COPY_PAUSE_MS_MAX ? 2 * ms : COPY_PAUSE_MS_MAX;
 }
 
-/* A rolling update ends the active copy as soon as the standby is ready. */
+/* Checks that this standby could take over, since a rolling update stops the active copy once it reports ready. */
 static enum sync_status standby_check(struct loop *loop)
 {
     struct sync *sync = loop->sync;
@@ -244,7 +244,7 @@ static enum sync_status position_store(struct loop *loop, struct attempt *attemp
     return status;
 }
 
-/* The empty position is stored before anything is read, so repeating a reset in doubt sends nothing twice. */
+/* Stores the empty position before anything is read, so that retrying a reset sends nothing twice. */
 static enum sync_status position_reset(struct loop *loop, struct attempt *attempt)
 {
     position_set(loop, attempt, "");
@@ -396,7 +396,7 @@ static enum sync_status attempt_run(struct loop *loop)
         status = attempt_step(loop, &attempt);
     }
     if (status == SYNC_STOP && attempt.sink != NULL && loop->parts->lease_ops->is_lost(loop->parts->lease)) {
-        status = SYNC_AGAIN; /* it may have met the work of its successor */
+        status = SYNC_AGAIN; /* the lease is lost, so the new active copy may have caused the error */
     }
     char error[sizeof loop->sync->error]; /* closing may fail, too */
     memcpy(error, loop->sync->error, sizeof error);

@@ -45,7 +45,7 @@ static bool report(const struct sync *sync, enum sync_status status)
     return is_ready;
 }
 
-/* A ledger's settings decide what the sink must offer. Other sources need the sink's position. */
+/* A journal source is checked before the sink, which depends on its settings. Others need the sink's position first. */
 static bool check(struct sync *sync, const struct loop_parts *parts)
 {
     const bool is_journal = sync->settings->ledger != NULL;

@@ -187,7 +187,7 @@ static bool has_value(const struct column *column)
     return column != NULL && (column->type == COLUMN_TEXT || column->type == COLUMN_JSON);
 }
 
-/* A NULL in `before` is no value of an unchanged column: PostgreSQL sends NULL for what is not in the identity. */
+/* For an unchanged column, takes the value in `before`, unless NULL: PostgreSQL sends that outside the identity. */
 static const struct column *column_resolve(const struct column *column, const struct row *before)
 {
     const struct column *old =

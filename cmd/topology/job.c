@@ -10,7 +10,7 @@ const char *const job_states[JOB_STATES] = {"running", "done", "failed", "cancel
 const char *const job_reasons[JOB_REASONS] = {"",       "step", "node", "leader",   "catch-up", "restart",
                                               "quorum", "job",  "keys", "operator", "refused",  "memory"};
 
-/* Jobs of one class exclude each other; class 0 runs beside any. Others may need a recovery or a repair first. */
+/* Jobs of one class exclude each other; class 0 runs beside any. Recovery and repair can thus unblock other jobs. */
 static const unsigned classes[JOB_KINDS] = {
     [JOB_GROUP_ADD] = 1, [JOB_REGION_ADD] = 1, [JOB_REGION_REMOVE] = 1, [JOB_PREFIX_MERGE] = 1, [JOB_GROUP_REPAIR] = 2};
 

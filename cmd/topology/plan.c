@@ -213,7 +213,7 @@ bool plan_continue(struct plan *p)
         memcpy(p->job.advice, p->at_begin.advice, sizeof p->job.advice);
     } else if (p->stop == PLAN_IS_BLOCKED || (verdict == DONE && p->input.blocked != NULL)) {
         p->job = p->at_begin;
-        p->job.phase = p->job.shard = 0; /* its checks are out of date by the time it may go on */
+        p->job.phase = p->job.shard = 0; /* redo the checks, which will be outdated when the job resumes */
         memset(&p->job.visit, 0, sizeof p->job.visit);
         (void)plan_wait(p, JOB_AWAITS_JOB, "%s", p->input.blocked);
     } else if (verdict == DONE) {

@@ -33,7 +33,7 @@ static bool fetch_and_load(struct storage *r, const struct stream_task *task, st
                   storage_fail(r, "the node has another log now"));
 }
 
-/* An idle log has this base backup already. It is read back, and replaced if it has been damaged. */
+/* Stores a base backup. If an idle log has one at this index already, that is verified, and replaced if damaged. */
 static bool store(const struct log_files *f, const struct dataset *head, uint64_t *stamp)
 {
     const size_t n = listing_up_to(&f->bases, head->meta.index);

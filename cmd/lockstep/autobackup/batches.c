@@ -40,7 +40,7 @@ void batches_add_point(struct service *s)
     s->failed_instants = s->is_whole ? 0 : s->failed_instants + 1;
     if (!s->is_whole) {
         s->poll_at_ms = 0;
-        if (s->failed_instants > 1) { /* one failure is how a new leader or shard shows */
+        if (s->failed_instants > 1) { /* a single failure is normal after a change of leader or shards */
             memcpy(problem, s->cluster_logs.error, STORAGE_ERROR_MAX);
         }
     } else if (instant.time_ms <= s->taken_point_ms) {

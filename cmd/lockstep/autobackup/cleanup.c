@@ -55,7 +55,7 @@ static void file_cb(void *ctx, const char *file)
     }
 }
 
-/* A full storage takes the new status only afterwards. */
+/* Publishes the new status, then deletes. If publishing fails, as on a full storage, it is retried afterwards. */
 static bool delete_files(struct cleanup *c)
 {
     const char *history = c->options->history;

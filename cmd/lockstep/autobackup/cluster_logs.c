@@ -66,7 +66,7 @@ static void add_shard(struct cluster_logs *s, const struct cluster_status_shard 
     }
 }
 
-/* A further shard that is retired, or not admitted yet, looks like a cluster without shards. */
+/* True if the nodes are of a retired or not yet admitted shard, which looks like an unsharded cluster. */
 static bool is_outside(const struct cluster_logs *s)
 {
     uint8_t uuid[16] = {0};
@@ -75,7 +75,7 @@ static bool is_outside(const struct cluster_logs *s)
     return s->n > 0 && s->shards == 0 && shard_uuid_is_further(uuid);
 }
 
-/* Each group divides the slots by itself. For a shard that is down, the list has only hints. */
+/* True if in each group every slot has one owner. False if a shard is down, since its listed slots are only hints. */
 static bool has_all_slots(const struct cluster_logs *s, const json_t *list)
 {
     bool has = true;
@@ -97,7 +97,7 @@ static void take_from(struct cluster_logs *s, const struct seeds *seeds)
     struct cluster_status cluster_status;
     const bool ok = cluster_status_get(&cluster_status, seeds, s->timeout_ms) && cluster_status.is_complete;
     const bool is_confirmed =
-        ok && cluster_status_confirm(&cluster_status, s->timeout_ms); /* or logs would seem to have ended */
+        ok && cluster_status_confirm(&cluster_status, s->timeout_ms); /* else unseen logs would seem to have ended */
 
     s->n = 0;
     s->shards = 0;

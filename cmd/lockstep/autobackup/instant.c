@@ -66,14 +66,14 @@ static bool read_mark(struct cluster_logs *s, const struct cluster_log *log, str
            fail(s, log, "its leader or the list of shards has changed");
 }
 
-/* Merge groups promise no order with other groups, so they need no pause. But those of different shards exchange
- * slots, and commit transactions together. */
+/* True if this log must be paused for a restore point. Merge groups promise no order with other groups, so they need
+ * that only in a sharded cluster, where they exchange slots and commit transactions together. */
 static bool is_ordered(const struct cluster_logs *s, const struct cluster_log *log)
 {
     return s->shards != 0 || !group_merges(log->name.group);
 }
 
-/* `pause` is the argument of MARK, or NULL. `is_still` NULL: this is the first round of two. */
+/* Sends MARK, with `pause` unless NULL, to all leaders. A second round passes `is_still`, to learn if no log grew. */
 static bool run_round(struct instant *instant, struct cluster_logs *s, const char *pause, bool *is_still)
 {
     const bool wants_digests = instant->has_digests && is_still != NULL;

@@ -218,7 +218,7 @@ bool keeper_tick(struct service *s, bool may_start)
     }
     if (has_ended) {
         end_audit(k, NULL);
-        if (s->problems[PROBLEM_SETTINGS][0] != '\0') { /* there may be free space now */
+        if (s->problems[PROBLEM_SETTINGS][0] != '\0') { /* pruning may have freed space */
             save_settings(s);
         }
     }

@@ -19,7 +19,7 @@ struct question {
     int n_words;
     unsigned timeout_ms;
     const char *place;
-    bool has_met_older;           /* a node has not known these words */
+    bool has_met_older;           /* a node was too old for this command */
     bool is_listed;               /* the reply names the place */
     char reply[LEADER_REPLY_MAX]; /* an error, as leader_ask gives it */
 };

@@ -115,7 +115,7 @@ void rehearsal_start(struct rehearsal *r, const struct storage *repository, unsi
     r->point_ms = r->worker.pid != 0 ? r->point_ms : 0;
 }
 
-/* The restore may add groups that were being made at the point. */
+/* Compares the restored digests with the cluster's. The restore may have extra groups, which were just being added. */
 static bool compare(const struct rehearsal *r, const char *output, char error[STORAGE_ERROR_MAX])
 {
     json_t *result = json_loads(output, 0, NULL);
@@ -140,7 +140,7 @@ static bool compare(const struct rehearsal *r, const char *output, char error[ST
     return true;
 }
 
-/* A restore that does without the newest base backup succeeds only until the older one is pruned. */
+/* A rehearsal also fails if the restore fell back to an older base backup, since that one will be pruned. */
 static bool check_cb(void *ctx, const char *output, const char *messages, char error[STORAGE_ERROR_MAX])
 {
     const char *fallback = strstr(messages, LOG_FILES_FALLBACK);

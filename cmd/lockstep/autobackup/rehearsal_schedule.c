@@ -86,7 +86,7 @@ bool rehearsal_schedule_wants_point(struct service *s)
     return true;
 }
 
-/* The files may have bit rot, which an audit finds only if it reads them. Then they get a new base backup. */
+/* Makes the next audit read the files again, to find bit rot. A log with a damaged file then gets a new base backup. */
 static void doubt_files(struct service *s)
 {
     for (const struct stream *stream = s->streams; stream < s->streams + s->n_streams; stream++) {

@@ -181,7 +181,7 @@ void report_notify(struct service *s, bool is_last)
              .rehearsal_ms = s->rehearsals.good_ms,
              .rehearsal_deadline_ms = s->problems[PROBLEM_REHEARSAL][0] != '\0' ? 1 : s->rehearsals.deadline_ms}};
         for (unsigned i = 0; i < s->options.seeds.n && n.seeds.n < SEEDS_MAX; i++) {
-            n.seeds.at[n.seeds.n++] = s->options.seeds.at[i]; /* during an upgrade, the leaders may take no notices */
+            n.seeds.at[n.seeds.n++] = s->options.seeds.at[i]; /* in an upgrade, leaders may be too old for notices */
         }
         s->notified_point_ms = point_ms;
         s->notice_at_ms = now_ms() + NOTICE_MS_MIN;

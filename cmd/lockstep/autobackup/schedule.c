@@ -24,7 +24,7 @@ bool schedule_is_due(const struct service *s)
     return is_of_another_period(s, s->backup_ms);
 }
 
-/* True: one still runs. */
+/* True if a backup is still running. */
 static bool reap(struct service *s)
 {
     char title[LOG_TITLE_MAX];
@@ -54,7 +54,7 @@ static json_t *record_of(const struct service *s)
     return repository_seal(json_pack("{s:o}", "bases", bases));
 }
 
-/* A log that has begun since the last backup has a base backup of an earlier period, which does not count. */
+/* Records a backup of the cluster once every log has a base backup from another period than the last recorded one. */
 static void record_if_complete(struct service *s)
 {
     const uint64_t time_ms = wall_ms();

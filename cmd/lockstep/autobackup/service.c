@@ -69,7 +69,7 @@ static bool run_once(struct service *s)
     return false;
 }
 
-/* The tails store what they have, and the last points follow. */
+/* Shuts down: lets the tails store their pending entries, then stores the last restore points. */
 static void finish(struct service *s)
 {
     const uint64_t until_ms = now_ms() + STOP_MS;

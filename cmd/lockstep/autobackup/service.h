@@ -64,7 +64,7 @@ struct service {
     struct service_options options;
     struct storage repository;
     struct repository_settings settings;
-    bool has_settings;  /* at the start, the marker or the status had them */
+    bool has_settings;  /* the repository's marker or status had settings at the start */
     bool takes_remains; /* --new has found REPOSITORY_REMAINS, and the marker is not written yet */
     struct claim lease;
     struct catalog catalog;
@@ -77,7 +77,7 @@ struct service {
     bool awaits_point; /* a backup displaces older ones when there is a restore point after it */
     struct worker notifier;
     unsigned failed_instants; /* consecutive failures of instant_take */
-    json_t *batch;            /* gets the next restore point; NULL: none */
+    json_t *batch;            /* the open batch, to which restore points are added; NULL: none */
     json_t *waiting;          /* closed batches whose entries are not stored yet, the oldest first */
     /* Since 1970; 0: there is none */
     uint64_t backup_ms;

@@ -54,7 +54,7 @@ static json_t *read_report(struct storage *r, struct catalog *catalog)
     return status;
 }
 
-/* It changes with each pruning. */
+/* A fingerprint of the catalog that changes with each pruning. */
 static uint64_t outline_of(const struct catalog *catalog)
 {
     uint64_t sum = catalog->points.n > 0 ? catalog->points.at[0].first : 0;
@@ -89,7 +89,7 @@ static bool compare_files(struct storage *r, json_t *status, const struct catalo
                           .reads_all = reads_all,
                           .until_ms = reads_all ? 0 : now_ms() + READING_MS_MAX};
     const bool ok = audit_run(&audit);
-    /* A user who can open no data file is a monitor. For any other, a denied file is one that a restore would meet. */
+    /* A user who can open no data file only monitors. For any other user, a denied file would also fail a restore. */
     const bool restores = restore_point_probe(r->name, r->has_opened_data ? NULL : denied, refusal);
     const bool is_clean = ok && restores && audit.loss[0] == '\0' && (denied[0] == '\0' || !r->has_opened_data);
 

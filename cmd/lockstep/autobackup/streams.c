@@ -58,8 +58,8 @@ static bool assign_folders(struct service *s)
     return is_proven || (is_possible && !is_contradicted);
 }
 
-/* A shard that has lost its disks looks like one that was added, but for its slots. So a log gets into restore points
- * only when these add up. Later they need not, as during a move. */
+/* True if the log may join restore points. A shard that has lost its disks differs from a new one only in its slots, so
+ * a new log is accepted only while each slot has one owner. A known log also is during a slot migration. */
 static bool is_vouched_for(struct service *s, const struct log_name *name)
 {
     char title[LOG_TITLE_MAX];
@@ -73,7 +73,8 @@ static bool is_vouched_for(struct service *s, const struct log_name *name)
     return false;
 }
 
-/* A recovery takes a shard's newest history, so an empty one must not get beside the real one. */
+/* A second history of a log is archived only if each slot has one owner. Otherwise it may be that of a shard that has
+ * lost its disks, and a recovery would prefer it as the newest. */
 static bool may_follow(const struct service *s, const struct log_name *name)
 {
     return s->cluster_logs.has_all_slots || strcmp(name->folder, name->uuid) == 0 ||
@@ -177,7 +178,7 @@ void streams_receive(struct service *s, struct stream *stream)
         } else if (note.kind != NOTE_DOUBT) {
             stream->stored = note.span.end;
         }
-        /* A tail that has failed may have stored a file without a note. An audit costs less than a base backup. */
+        /* A failed tail may have stored a file unreported. An audit finds that, and costs less than a base backup. */
         if (note.kind == NOTE_DOUBT || (could_restore && !streams_can_restore(s, stream))) {
             s->keeper.due_ms = 0;
         }
@@ -198,7 +199,7 @@ unsigned streams_supervise(struct service *s, bool restarts)
         s->is_confirmed = s->is_confirmed || are_confirmed(s);
         if (has_failed) {
             s->poll_at_ms = 0;
-            /* Polling the cluster can't confirm this */
+            /* Without a history id, a poll can't show that the leader still has the same log. */
             stream->is_confirmed = stream->is_confirmed && stream->name.history != 0;
         }
         if (stream->state != STREAM_LED && stream->tail.pid == 0 && stream->stored < stream->base_goal) {

@@ -59,7 +59,7 @@ static void note_position(struct tail *t)
     send_note(t, NOTE_RESUMED, (struct span){.end = t->stored});
 }
 
-/* `why` NULL: it is the first one. */
+/* Begins a new run of archived entries after the commit index. `why` explains the gap; NULL: this is the first run. */
 static bool begin_run(struct tail *t, const char *why)
 {
     struct archive_head *next = &t->tailer.next;
@@ -154,7 +154,7 @@ static bool is_awaited(const struct tail *t, uint64_t goal)
     return goal > t->stored && goal < t->tailer.next.first_index;
 }
 
-/* While there are restore points, they set the pace. */
+/* True if pending entries must be stored: a restore point or base backup waits for them, or they are old. */
 static bool is_due(const struct tail *t)
 {
     return is_awaited(t, t->stream->point_goal) || is_awaited(t, t->stream->base_goal) ||

@@ -40,7 +40,7 @@
 #define RECONNECT_EVERY_NS UINT64_C(50000000)
 #define RECONNECT_NS UINT64_C(10000000000)
 #define DRAIN_NS UINT64_C(2000000000)    /* how long after the end replies are waited for; they count as latencies */
-#define LAST_NS UINT64_C(100000000)      /* a backlog of so short a time at the end may be chance */
+#define LAST_NS UINT64_C(100000000)      /* a final backlog this short still counts as keeping up with --rate */
 #define SILENCE_NS UINT64_C(30000000000) /* with --requests: how long without any reply ends the run */
 #define WAIT_BYTES_MAX 64
 #define OP_WAIT UINT8_MAX
@@ -63,7 +63,7 @@ struct load_conn {
     unsigned address;
     bool want_write; /* EPOLLOUT is armed */
     bool refused;    /* with spares: the server refuses commands */
-    bool greets;     /* the next reply is that to AUTH */
+    bool greets;     /* the next reply answers AUTH */
     uint64_t opened_ns;
     uint64_t retry_ns;
     struct resp_scan_stream reply;

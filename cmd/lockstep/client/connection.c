@@ -15,7 +15,7 @@
 #include "cmd/files/saved_text.h"
 
 #define READ_BYTES 16384u
-#define SLOWEST_BYTES_PER_MS 64u /* of a long answer */
+#define SLOWEST_BYTES_PER_MS 64u /* minimum rate at which a long reply must arrive */
 
 struct connection {
     redisContext *redis;

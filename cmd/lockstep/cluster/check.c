@@ -66,9 +66,9 @@ struct replica_check {
 };
 
 struct check {
-    const char *group;                                 /* that is being checked; "": the cluster has none */
-    const char *shard;                                 /* the same; NULL: the cluster has only one */
-    char groups[NODE_GROUPS_MAX][NODE_GROUP_NAME_MAX]; /* all of them */
+    const char *group; /* the group that is being checked; "": the cluster has no regions */
+    const char *shard; /* the shard that is being checked; NULL: the cluster has only one */
+    char groups[NODE_GROUPS_MAX][NODE_GROUP_NAME_MAX]; /* the names of all groups */
     unsigned n_groups;
     struct seeds seeds;
     uint32_t timeout_ms, wait_s;
@@ -183,8 +183,8 @@ static unsigned count(const struct check *c, enum outcome outcome)
     return n;
 }
 
-/* Tries until no node misses the entry. Rare writes make a lead too long, since the log does not grow as expected; many
- * make it too short. False: `error` says why no node was asked. */
+/* Retries until all nodes report a digest for the chosen entry. `lead` grows if a node was past the entry already, and
+ * drops to 0 if none reached it. False: `error` says why no node was asked. */
 static bool attempts_run(struct check *c, char error[CONNECTION_ERROR_MAX])
 {
     const uint64_t until_ms = now_ms() + (uint64_t)TIMEOUTS_MAX * c->timeout_ms;
@@ -390,7 +390,7 @@ static int groups_run(struct check *c, const struct cluster_view *view)
     static struct merge_check merged; /* too large for the stack */
     json_t *results = json_array();
 
-    /* First, since a node that resyncs holds its copy of another region back. */
+    /* Regions are compared first, since a node that resyncs delays the merging of another region. */
     merge_check_run(&merged, view, c->timeout_ms, 1000 * (uint64_t)c->wait_s);
     const int nodes = each_group_run(c, results), regions = merge_check_code(&merged);
     const int worst = worse(nodes, regions);
@@ -540,7 +540,7 @@ static int cluster_run(struct check *c, struct cluster_status *cluster_status)
     if (result != NULL) {
         json_print(result);
     }
-    if (cluster_view_shard(&c->view) != NULL) { /* its nodes were starting */
+    if (cluster_view_shard(&c->view) != NULL) { /* the nodes were still starting when first asked */
         fprintf(stderr, "lockstep check: the cluster has turned out to be sharded: run the command again\n");
         return EXIT_FAILED;
     }

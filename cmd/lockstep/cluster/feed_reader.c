@@ -268,7 +268,7 @@ static enum feed_outcome check_history_id(struct feed_reader *f, unsigned number
     return FEED_SOME;
 }
 
-/* The number of a removed shard is used again. */
+/* Connects to a shard. Shard numbers are reused, so its join time shows whether it is the one of the position. */
 static enum feed_outcome connect_shard(struct feed_reader *f, unsigned number, const json_t *shard)
 {
     struct feed_source *source = &f->at[number].source;
@@ -401,7 +401,7 @@ static uint64_t current_ms_of(const struct feed_reader *f, unsigned number)
     return revision_of(f->positions.at[number].position) >= at->end && !is_inside_reply ? at->end_ms : at->current_ms;
 }
 
-/* Asks the connected node for its end. That of a follower that lags or is cut off would prove nothing. */
+/* Asks the node where its feed ends, after it has confirmed that it is not lagging or partitioned. */
 static enum feed_outcome measure(struct feed_reader *f, unsigned number)
 {
     struct feed_shard *at = &f->at[number];
@@ -486,7 +486,7 @@ static enum feed_outcome hear(struct feed_reader *f, unsigned number)
         return noted;
     }
     f->at[number].is_adopting = false;
-    return FEED_SOME; /* the id is stored now: the next change may be that of another cluster */
+    return FEED_SOME; /* so the caller stores the history id before any change is read */
 }
 
 void feed_reader_pass(struct feed_reader *f, const struct feed_entry *entry, const struct reply_cursor *after)

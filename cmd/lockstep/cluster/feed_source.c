@@ -236,7 +236,7 @@ bool feed_source_ask(struct feed_source *s, const char *position, bool waits)
     char block[16];
     const char *argv[] = {"XREAD", "BLOCK", block, "STREAMS", s->stream, position};
 
-    /* The first answer to $ names a position. Until then changes would be lost with the node. */
+    /* XREAD $ does not wait: until its reply names a position, changes would be missed if the node failed. */
     (void)snprintf(block, sizeof block, "%u", waits && strcmp(position, FEED_NOW) != 0 ? BLOCK_MS : 1);
     s->asked_ms = now_ms();
     s->is_asked = connection_send(s->connection, 6, argv, NULL);

@@ -30,7 +30,7 @@ static const char usage_text[] =
     "Exit codes:\n"
     "  0  the cluster was founded, and has a leader\n" EXIT_CHANGE_TEXT "  3  the cluster exists already\n";
 
-/* A later one outweighs an earlier one. */
+/* In ascending order of precedence. */
 enum finding { FINDING_READY, FINDING_WAITS, FINDING_EXISTS };
 
 struct init {
@@ -100,7 +100,7 @@ static void poll_nodes(struct init *init)
     }
 }
 
-/* An initial member may know a leader by now, also through a concurrent command: the election shows the result. */
+/* Sends LOCKSTEP INIT to each initial member. One that has data by now, as after a concurrent init, is no error. */
 static bool permit(const struct init *init)
 {
     static const char *const words[] = {"LOCKSTEP", "INIT"};

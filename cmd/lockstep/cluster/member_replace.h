@@ -9,7 +9,7 @@
 struct replace_request {
     const struct seeds *seeds; /* of the node's shard */
     struct node_name node;
-    const char *address; /* of the spare; NULL: any */
+    const char *address; /* address of the spare; NULL: any */
     uint32_t wait_s;     /* the time in which the new node catches up does not count */
     bool json;
 };

@@ -200,7 +200,7 @@ static struct answer ask_one(const struct address *address, const char *const wo
     return answer_of(reply);
 }
 
-/* Asks the seeds in turn, and the leader that each names, until one decides. What was given is not given again. */
+/* Sends PREFIX GIVE, which is idempotent, to each seed in turn, following redirects, until the outcome is known. */
 static struct answer give_empty(const struct prefix_options *o, const char *prefix, const char *group)
 {
     const char *const words[] = {"LOCKSTEP", "PREFIX", "GIVE", prefix, group};

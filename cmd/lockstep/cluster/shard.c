@@ -104,7 +104,7 @@ static int run_status(struct shard_options *o)
         status = shard_ask_status(&o->asker);
     }
     const json_t *shards = json_object_get(status, "shards");
-    /* A node's own copy suffices to say that no further shard exists which could be down. */
+    /* A node that has replayed its log and knows no shards is believed even without a leader's confirmation. */
     const bool has_one_shard = json_array_size(shards) == 0 && json_is_true(json_object_get(status, "replayed"));
     int code = shard_is(status, "state", "unknown") && !has_one_shard ? EXIT_PARTLY : EXIT_OK;
 

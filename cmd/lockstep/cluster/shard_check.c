@@ -36,7 +36,7 @@ static json_t *ask(const struct cluster_cursor *at, const char *const *words, un
     return reply;
 }
 
-/* A node that does not start is marked as down, so that its old numbers are not taken. */
+/* Runs the check on all nodes. One that fails to start it is marked as down, so its old counts are ignored. */
 static void count(struct cluster_status *cluster_status, uint32_t seconds)
 {
     char text[16];

@@ -14,10 +14,10 @@
 
 struct balancer_watch {
     struct shard_asker *asker;
-    json_t *status;             /* the last one */
+    json_t *status;             /* the latest shard status */
     bool is_terminal, has_line; /* a line of progress that will be overwritten */
     uint64_t line_ms;
-    char message[512]; /* that was printed last */
+    char message[512]; /* the message that was printed last */
 };
 
 int shard_fail(const struct shard_asker *asker)
@@ -41,7 +41,7 @@ static void interrupted_cb(int number)
 static void clear_line(struct balancer_watch *f)
 {
     if (f->has_line) {
-        (void)dprintf(STDERR_FILENO, "\r\033[K"); /* stderr would not let it pass: terminal.h */
+        (void)dprintf(STDERR_FILENO, "\r\033[K"); /* bypasses the filter of terminal.h */
     }
     f->has_line = false;
 }

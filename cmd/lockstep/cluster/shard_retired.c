@@ -9,7 +9,7 @@
 #define WAIT_S_MIN 2u /* the nodes hear of the retirement after the first shard has committed it */
 #define WAIT_S_MAX 10u
 
-/* A later one outweighs an earlier one. */
+/* In ascending order of precedence. */
 enum retired_state { UNREACHED, UNSURE, IN_USE, EMPTY };
 
 /* SELF is linearizable, so one node speaks for its shard. */
@@ -52,7 +52,7 @@ static enum retired_state ask_shard(const json_t *shard, uint32_t wait_s)
 
 int shard_report_retired(const char *name, const json_t *before, const json_t *after, uint32_t wait_s)
 {
-    if (shard_find(after, name) != NULL) { /* the goal that was reached is somebody else's */
+    if (shard_find(after, name) != NULL) { /* the balancer has finished another client's request */
         fprintf(stderr, "lockstep shard: shard %s is still part of the cluster: run the command again\n", name);
         return EXIT_FAILED;
     }

@@ -14,9 +14,9 @@
 #define TIMEOUT_MS 1000u
 
 struct request {
-    char **words; /* the command, and on to the word that is being typed */
+    char **words; /* the command's words, up to the one that is being typed */
     int n_words;
-    const char *word;    /* that one */
+    const char *word;    /* the word that is being typed */
     const char *partial; /* its end that is completed: after "--option=" or a comma */
     const struct command_line *line;
     const char *operands[OPERANDS_MAX];

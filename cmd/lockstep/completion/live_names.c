@@ -49,7 +49,7 @@ json_t *live_names_get(const char *kind, const struct seeds *seeds, unsigned tim
     json_decref(commands);
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
         struct cluster_status cluster_status = {0};
-        /* Given the nodes of one shard only, the shell would complete `3` to a name that the user did not mean. */
+        /* Offer nothing unless all shards are known: the shell might complete `3` to a node of the wrong shard. */
         if (strcasecmp(kind, kinds[i].kind) == 0 && cluster_status_get(&cluster_status, seeds, timeout_ms) &&
             cluster_status.is_complete) {
             for (struct cluster_cursor at = {0}; cluster_status_next(&cluster_status, &at);) {

@@ -38,8 +38,8 @@ struct pipe {
     uv_shutdown_t shutdown;
     const atomic_bool *is_cut;
     unsigned delay_ms;
-    unsigned handles; /* that are not closed yet */
-    bool is_broken;   /* by a cut: it passes nothing on any more */
+    unsigned handles; /* libuv handles that are not closed yet */
+    bool is_broken;   /* a partition has dropped bytes: nothing is passed on any more */
     bool ending;      /* one stream has ended, and the last bytes are being written */
     bool closing;
 };
@@ -242,7 +242,7 @@ static struct pipe *pipe_new(uv_loop_t *loop, const struct delay_port *port)
     struct pipe *pipe = calloc(1, sizeof *pipe);
 
     if (pipe == NULL) {
-        abort(); /* as little as this is always there, where it is used */
+        abort(); /* acceptable in a development tool */
     }
     pipe->delay_ms = port->delay_ms;
     pipe->is_cut = port->is_cut;

@@ -45,7 +45,7 @@ struct dev {
     bool is_divided;                    /* the shards were admitted, and given their slots */
     char obstacle[256];                 /* the last error while setting up the shards */
     uint32_t rtt_ms;                    /* between regions */
-    uint32_t n_nodes;                   /* in all */
+    uint32_t n_nodes;                   /* in all shards and regions */
     uint32_t port, election_timeout_ms; /* 0: not given */
     uint32_t sentinel;                  /* port of the first node's Sentinel; 0: none; UINT32_MAX: not given */
     uint32_t console;                   /* port of the first node's console; 0: none; UINT32_MAX: not given */

@@ -49,7 +49,7 @@ bool dev_shards_prepare(struct dev *dev)
     return true;
 }
 
-/* Errors pass, or are shown when the time is up. */
+/* Sends LOCKSTEP SHARD `words`. An error is kept in dev->obstacle, and shown only if the start times out. */
 static json_t *ask(struct dev *dev, unsigned shard, const char *const *words, unsigned n)
 {
     struct shard_asker asker = {.seeds = {.at = {{.host = "127.0.0.1", .port = first_port(dev, shard)}}, .n = 1}};

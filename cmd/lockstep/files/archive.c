@@ -92,7 +92,7 @@ struct archive {
     uint64_t tally_at_ms; /* when it is saved next */
     struct env *env; /* receives base backups: the archive's directory if the follower appends, or else the scratch */
     struct continuity history;
-    bool is_adopted; /* and that was said */
+    bool is_adopted; /* the adoption of the archive was reported */
     bool is_foreign; /* the leader has another history */
     bool lacks_id;   /* the connected node has a history id, and the archive has none yet */
     uint64_t goal;   /* with --once: stop when this entry is archived */
@@ -174,7 +174,7 @@ static bool find_end(struct archive *a)
                         a->storage.error);
 }
 
-/* Nothing is copied from a node before this holds. */
+/* Checks that the node continues the archive's history. Must pass before anything is copied from it. */
 static enum continuity_result check_history_id(struct archive *a, const struct address *node)
 {
     if (a->tailer.next.first_index == 0) {
@@ -202,7 +202,7 @@ static bool covers_enough(struct archive *a)
                "shard, with --one-shard; or use lockstep autobackup");
 }
 
-/* The same by the word of the first of these nodes that answers, if any does. */
+/* Like covers_enough, after asking the first seed that answers whether the cluster is sharded. */
 static bool covers_enough_at(struct archive *a, const struct seeds *seeds)
 {
     struct node_status status;
@@ -236,7 +236,7 @@ static bool shards_note(struct archive *a, const struct wal_entry *entry)
 
 /* --- Base backups ------------------------------------------------------------------------------------------------ */
 
-/* An idle log has this one already. */
+/* Fetches and stores a base backup, unless it exists already because the log was idle. */
 static bool store_base(struct archive *a, struct fetch *fetch, bool jump)
 {
     char name[SNAPSHOT_NAME_BYTES];
@@ -371,7 +371,7 @@ static void stored_cb(void *ctx, const struct listed *file, uint64_t last)
     tally_add(&a->tally, file->key);
 }
 
-/* Until the archive has caught up, the shards may be a thing of the past. */
+/* Pulls entries. Fails for a sharded cluster only once it has caught up: later entries may remove the shards. */
 static enum log_tailer_result pull(struct archive *a)
 {
     const enum log_tailer_result pulled = log_tailer_pull(&a->tailer);

@@ -81,7 +81,7 @@ struct backup {
     json_t *results;         /* of the groups of a set; NULL: this backup stands alone */
     json_t *saved, *missing; /* of a set, for backup_set_end_partial */
     uint64_t owners;         /* see owners_have_changed */
-    bool is_overtaken;       /* they have, during this attempt */
+    bool is_overtaken;       /* prefixes have changed their groups during this attempt */
 };
 
 /* Reads index and term of the snapshot in FILE.part. False: the file has no complete header. */
@@ -235,7 +235,7 @@ static bool copy_encrypted(struct copy *c)
     return ok;
 }
 
-/* Asked before the node takes a snapshot. False: the reason was printed. */
+/* Checks the destination before the node takes a snapshot. False: the reason was printed. */
 static bool copy_begin(struct copy *c)
 {
     struct storage *storage = &c->storage;
@@ -357,7 +357,7 @@ static uint64_t hash_owners(const struct backup *b)
     return hash;
 }
 
-/* Since the last call. Groups are saved one after the other, so keys that pass between two may be in neither file. */
+/* True if a prefix has changed its group since the last call. Groups are saved in turn, so it may be in no file. */
 static bool owners_have_changed(struct backup *b)
 {
     const uint64_t before = b->owners;

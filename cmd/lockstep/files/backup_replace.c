@@ -60,7 +60,7 @@ static bool read_member(const char *path, struct continuity *stored, bool *is_of
     return ok;
 }
 
-/* The one that has applied most of the group; NULL: none answers. */
+/* The node that has applied most of the group's log; NULL: none answers. */
 static const struct cluster_node *choose_node(const struct cluster_view *view, const char *group)
 {
     const struct cluster_node *best = NULL;

@@ -7,7 +7,7 @@
 #include "cmd/files/artifact.h"
 
 static const char *const data_names[] = {"snapshot-0*-0*[0-9a-f]", "entries-0*[0-9a-f]", "*.snap", NULL};
-/* With how they begin: other programs write such names, too. */
+/* The files of a ledger archive, by name and first bytes, since other programs use such names, too. */
 static const struct {
     const char *name, *start;
 } ledger_files[] = {{"archive.json", "{\"format\":"},
@@ -22,8 +22,8 @@ struct search {
     json_t *seen;  /* directories, which symbolic links may lead to again */
     const char *folder;
     size_t listed;
-    bool is_in_datadir; /* or in what looks like one. Nodes encrypt nothing, so encrypted files count there, too */
-    bool is_cut;        /* for lack of memory */
+    bool is_in_datadir; /* in a data directory, or what looks like one: only encrypted files count there */
+    bool is_cut;        /* the search is incomplete for lack of memory */
     data_files_each *each;
     void *ctx;
 };

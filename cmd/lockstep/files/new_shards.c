@@ -170,7 +170,7 @@ bool new_shards_take(struct new_shards *shards, struct dataset *dataset, struct 
     const char *why = check_source(shards, dataset, source, slots);
     /* Another hash seed than the source's: a table grows slowly if its keys come in its own order. */
     const uint8_t seed[16] = {(uint8_t)~source->meta.cluster[0]};
-    const bool merges = store_merge_origin(source->store) != 0; /* its contexts are ranges of hashes */
+    const bool merges = store_merge_origin(source->store) != 0; /* merge state depends on the hash seed */
     struct store *store =
         is_first && why == NULL ? dataset_store_new(merges ? source->meta.cluster : seed) : dataset->store;
     struct slot_set wanted = {0};
@@ -273,7 +273,7 @@ bool new_shards_finish(const struct new_shards *shards, struct new_cluster_group
         group->settings.feature_level = level;
     }
     if (store_is_merge_group(group->name)) {
-        return true; /* it has the uuid of its shard already */
+        return true; /* a merge group has its final uuid already */
     }
     uuid_of(group->uuid, shards->own, place, group->uuid);
     return true;

@@ -283,7 +283,7 @@ static bool predates_gift(const struct work *w, const struct store_prefix *gift)
     return predates;
 }
 
-/* Rows don't say whether a prefix had keys, and an empty one loses nothing. So this is no error. */
+/* Warns of prefixes whose receiver's backup predates the transfer. No error: the prefix may have had no keys. */
 static void warn_of_later_gifts(const struct work *w, unsigned i)
 {
     struct store_prefix row;

@@ -140,7 +140,7 @@ static bool add_groups(struct merge_work *w)
 
 /* --- Their contents ----------------------------------------------------------------------------------------------- */
 
-/* A group takes nothing from an origin that it has retired: such a backup is of a group that had ended. */
+/* True if `copy` has writes that `own` lacks. False if `own` has retired the copy's origin: that group had ended. */
 static bool lacks(const struct store *own, const struct store *copy)
 {
     struct store_merge_info target, source;

@@ -25,7 +25,7 @@ struct gathering {
     struct store_batch_id committed[STORE_SHARDS_MAX]; /* by the first shard */
 };
 
-/* The point may have been pruned before it was pinned. */
+/* Finds and pins a restore point. Retries if the point was pruned before the pin took effect. */
 static bool find_and_pin(struct restore_point *p, uint64_t time_ms)
 {
     struct storage *r = &p->repository;
@@ -48,7 +48,7 @@ static bool find_and_pin(struct restore_point *p, uint64_t time_ms)
     return false;
 }
 
-/* An older point must not pass for the newest. */
+/* Fails if the newest point is wanted but lost, rather than silently restoring an older one. */
 static bool choose(struct restore_point *p, uint64_t time_ms)
 {
     const uint64_t newest_ms = time_ms == UINT64_MAX ? audit_newest_known(&p->repository) : 0;
@@ -85,7 +85,7 @@ void restore_point_fini(struct restore_point *p)
     storage_fini(&p->repository);
 }
 
-/* False: `dataset` is ended. */
+/* After a failure, `dataset` has been freed. */
 static bool load_log(struct restore_point *p, size_t log, struct dataset *dataset)
 {
     struct log_files files;
@@ -126,7 +126,7 @@ uint64_t restore_point_digest(uint64_t so_far, unsigned position, uint64_t diges
     return position == 0 ? digest : XXH3_64bits_withSeed(&digest, sizeof digest, so_far);
 }
 
-/* Ends `source`. */
+/* Frees `source`. */
 static bool take(struct gathering *g, struct dataset *source, const struct slot_set *slots)
 {
     char error[POINT_ERROR_MAX];

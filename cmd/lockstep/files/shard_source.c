@@ -32,7 +32,7 @@ bool shard_source_divide(struct new_shards *shards, const char *name, struct dat
     return new_shards_take(shards, dataset, &whole, &slots, error);
 }
 
-/* False: `shard` is ended. */
+/* After a failure, `shard` has been freed. */
 static bool load_member(const struct backup_set *set, unsigned i, struct dataset *shard, char error[POINT_ERROR_MAX])
 {
     char path[PATH_MAX], why[S3_ERROR_MAX];

@@ -10,7 +10,7 @@
 
 struct listing {
     json_t *names;
-    bool is_cut; /* for lack of memory */
+    bool is_cut; /* the list is incomplete for lack of memory */
 };
 
 static void name_cb(void *ctx, const char *name, uint64_t stamp)

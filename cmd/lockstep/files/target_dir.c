@@ -294,7 +294,7 @@ static int marker_create(struct work *w)
     const size_t len = strlen(w->aside);
 
     if (fd < 0) {
-        return errno == EEXIST && len == 0 ? 0 : errno; /* undoing has kept it */
+        return errno == EEXIST && len == 0 ? 0 : errno; /* an undone run has left the marker */
     }
     errno = ENOSPC; /* what a short write means */
     const int why = errno_unless(write(fd, w->aside, len) == (ssize_t)len && fsync(fd) == 0 && fsync(w->dir_fd) == 0);
@@ -454,7 +454,7 @@ static int undo_moving(struct work *w)
     int why = marker_read(w, RESTORED_MARKER_MOVING);
     const bool has_aside = w->aside[0] != '\0' && exists(w->dir_fd, w->aside);
 
-    (void)unlinkat(w->dir_fd, RESTORED_FIRST_GROUP, AT_REMOVEDIR); /* the new one is empty, the old one is not */
+    (void)unlinkat(w->dir_fd, RESTORED_FIRST_GROUP, AT_REMOVEDIR); /* removes only the new, empty folder */
     if (why == 0 && has_aside && (why = move_node_files(w, w->aside, ".")) == 0) {
         (void)unlinkat(w->dir_fd, w->aside, AT_REMOVEDIR);
     }
@@ -496,7 +496,7 @@ static bool undo(struct work *w)
 
 /* --- Checking ----------------------------------------------------------------------------------------------------- */
 
-/* A reader's lock changes nothing. */
+/* Locks the directory. With DATA_DIR_READ, no file is changed. */
 static bool lock(struct work *w, enum data_dir_use use)
 {
     char holder[DATA_DIR_NAME_BYTES];

@@ -123,7 +123,7 @@ static enum result result_of_entries(const struct entries *entries)
 
 /* --- Snapshots --------------------------------------------------------------------------------------------------- */
 
-/* A part must not pass for the whole. */
+/* Formats the remark that a snapshot holds only one shard's slots. */
 static void part_format(char *text, size_t size, const struct store *store)
 {
     unsigned owned = 0;
@@ -673,7 +673,7 @@ static const char *dir_of(char dir[4096], const char *path)
     return len > 0 ? dir : ".";
 }
 
-/* Only the file `state` says whose checkpoint it must be. */
+/* Checks a checkpoint through its directory, since the file `state` says which node it must belong to. */
 static void checkpoint_file(struct verify *v, const char *path)
 {
     char dir[4096], error[DATADIR_ERROR_MAX];

@@ -51,7 +51,7 @@ static bool sum_of(struct ledger_client *client, const char *const *keys, const 
     return ok;
 }
 
-/* No payment runs between ledgers that no transaction can read together. */
+/* After -CROSSSLOT, reads the accounts one by one. That is safe: no payment can span these ledgers either. */
 static bool sum_apart(struct ledger_client *client, const char *const *keys, const char *const *accounts, unsigned n,
                       money_t *sum)
 {

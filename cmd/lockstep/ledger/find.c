@@ -43,7 +43,7 @@ static bool matches(const struct search *s, const struct record *entry)
                        : record_has(entry, "id", s->id);
 }
 
-/* Entries that are not in the index are not acknowledged, so the ledger remembers their ids. */
+/* True if the ledger remembers the id, as it does for all entries that are not indexed and acknowledged yet. */
 static bool is_remembered(struct ledger_client *client, const char *id)
 {
     struct record transfer = {0};

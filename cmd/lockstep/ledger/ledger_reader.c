@@ -17,7 +17,7 @@ static bool fail_diverged(struct ledger_reader *h, uint64_t n)
         n);
 }
 
-/* The journal is trimmed beyond the archive, so no entry can be compared. */
+/* Compares history ids, for a journal that is trimmed beyond the archive and so shares no entry with it. */
 static bool check_continuity(struct ledger_reader *h)
 {
     struct owner owner;
@@ -60,7 +60,7 @@ static bool check_end(struct ledger_reader *h)
     return status == JOURNAL_DIVERGED ? fail_diverged(h, last.last.n) : status != JOURNAL_FAILED;
 }
 
-/* Then no listing is needed. */
+/* True if the sealed segment is the archive's last one, which makes listing the files unnecessary. */
 static bool ends_with_seal(struct ledger_reader *h)
 {
     const struct index_node *sealed = &h->index.path[0];
@@ -194,7 +194,7 @@ static enum ledger_reader_status check_seal(struct ledger_reader *h)
                         : fault_in_segment(h, "is not the file that was archived: it was edited or replaced");
 }
 
-/* A header's hash needs no trust: a wrong one does not lead to the ledger's. */
+/* Checks a segment's header. Its hash can be adopted unverified: a wrong one won't lead to the ledger's hash. */
 static enum ledger_reader_status check_header(struct ledger_reader *h, const char *previous)
 {
     const struct chain *stated = &h->segment.chain, known = h->chain;
@@ -245,7 +245,7 @@ static enum ledger_reader_status load_segment(struct ledger_reader *h)
     return status == LEDGER_READER_ENTRY ? check_header(h, previous) : status;
 }
 
-/* If the journal no longer has the hash, it has no next entry either. */
+/* Compares the archive's hash chain with the ledger's. If the journal is trimmed beyond it, entries stay unproven. */
 static enum ledger_reader_status compare_chain(struct ledger_reader *h)
 {
     struct chain live;

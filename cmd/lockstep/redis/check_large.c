@@ -27,7 +27,7 @@ struct walk {
 bool import_is_large(const struct rdb_item *item, unsigned version)
 {
     struct rdb_reader reader = {.at = item->value.iov_base, .left = item->value.iov_len, .version = version};
-    uint64_t bytes = 0; /* a bound: the source may have compressed what the cluster does not */
+    uint64_t bytes = 0; /* an upper bound, since the source may have compressed the value */
     const bool may_grow = rdb_type_kind(item->type) != RDB_STREAM && item->value.iov_len > DUMP_BYTES_MAX / 128;
     return item->value.iov_len > DUMP_BYTES_MAX ||
            (may_grow && rdb_value_skip(&reader, item->type, &bytes) && bytes > 2 * DUMP_BYTES_MAX);

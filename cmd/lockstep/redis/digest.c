@@ -14,7 +14,7 @@ static uint64_t hash(struct iovec text, uint64_t seed)
     return XXH3_64bits_withSeed(text.iov_base, text.iov_len, seed);
 }
 
-/* Lists have an order, the others have none. */
+/* The order of elements affects the digest only for lists. */
 void value_digest_add(struct value_digest *digest, enum rdb_kind kind, const struct rdb_element *element)
 {
     const double score = element->score + 0.0; /* -0 is 0 */

@@ -83,7 +83,7 @@ static int fail(const char *path, const char *what)
     return EXIT_FAILED;
 }
 
-/* The same. Returns false. */
+/* Like fail, but returns false. */
 static bool refuse(const char *path, const char *what)
 {
     (void)fail(path, what);

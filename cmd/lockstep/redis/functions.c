@@ -62,7 +62,7 @@ bool import_functions_update(struct import *import, const struct names *before, 
     return ok && target_finish(&import->target);
 }
 
-/* A reply that can't be read leaves libraries out, so they differ. */
+/* Parses the reply to FUNCTION DUMP. If it is malformed, the missing libraries are reported as differences. */
 static void dumped(void *ctx, uint64_t tag, const struct reply_item *reply)
 {
     (void)tag;

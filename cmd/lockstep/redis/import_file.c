@@ -40,7 +40,7 @@ static struct identity identity_of(const struct rdb_file *file)
     "%" SCNu64 " %" SCNx64 " %" SCNu64 " %u %" SCNu64 " %" SCNu64 " %" SCNu64 " %" SCNu64 " %" SCNu64 " %32s"
 #define PROGRESS_FIELDS 10
 
-/* Replaces the old one, so that a crash leaves one of them. It is about speed alone: keys may be written again. */
+/* Replaces FILE.progress atomically. The file only saves time: keys may safely be written again. */
 static bool progress_write(const struct import *import, const struct rdb_file *file, const char *path)
 {
     const struct identity identity = identity_of(file);

@@ -93,8 +93,8 @@ static bool skip_unreadable(const struct walk *w)
     return w->log != NULL && storage_has(a->repository, REPOSITORY_MARKER);
 }
 
-/* A lost file was put back after its entries had been fetched again. A replay that began with the shorter of the two
- * would end there. */
+/* True if the span adds no entries, as when a lost file was put back after they had been fetched again. A replay that
+ * began with the shorter of the two files would end there. */
 static bool is_duplicate(const struct walk *w, const struct span *span)
 {
     const struct series *entries = w->log != NULL && w->kind == LOG_FILE_ENTRIES ? &w->log->entries : NULL;
@@ -160,8 +160,8 @@ static void note_loss(const struct walk *w, const struct span *span)
     }
 }
 
-/* A listing shows neither keys, nor permissions, nor cold storage. The files of a span have one key, and rules by age
- * reach its first file first. Points that have lost a file are read again, to find out which of them needed it. */
+/* Opens the span's first file, since a listing shows no encryption keys, permissions or cold storage. All its files
+ * have one key, and lifecycle rules hit the first one first. For restore points, checks their files in the catalog. */
 static bool is_usable(const struct walk *w, const struct span *span)
 {
     if (w->log == NULL) {
@@ -206,7 +206,7 @@ static bool walk_series(struct walk w)
     return ok && (w.audit->is_bounded || read_up_to(&w, UINT64_MAX));
 }
 
-/* A rule that deletes files by age takes the one that names the current run. */
+/* Writes the file that names the current run again, if a lifecycle rule has deleted it by age. */
 static void repair_runs(const struct audit *a, struct log_files *f)
 {
     if (a->repairs && f->runs.n == 0 && f->entries.n > 0 && storage_has(a->repository, REPOSITORY_MARKER)) {
@@ -266,7 +266,7 @@ static bool drop_if_empty(struct audit *a, struct catalog_log *log)
     return ok;
 }
 
-/* A log whose whole folder is lost still says whose repository this is. */
+/* Also keeps known logs whose folder is lost: they still identify the repository's cluster. */
 bool audit_names(struct audit *a)
 {
     json_t *folders = log_files_folders(a->repository);

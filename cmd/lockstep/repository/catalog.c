@@ -271,7 +271,7 @@ uint64_t catalog_base(const struct catalog_log *log, uint64_t index)
     return 0;
 }
 
-/* Takes the way of log_files_replay, which a damaged file ends. */
+/* Follows the files as log_files_replay would, and stops at a damaged one. */
 uint64_t catalog_reach(const struct catalog_log *log, uint64_t index)
 {
     uint64_t reach = catalog_base(log, index);

@@ -36,7 +36,7 @@ static bool seal(struct log_tailer *f, bool is_in_place)
     if (!archive_writer_close(writer, true, error)) {
         return fail(f, error);
     }
-    if (f->next.first_index == f->first) { /* a reopened file without entries would keep its name from the next one */
+    if (f->next.first_index == f->first) { /* an empty file would block the name of the next one */
         return storage_remove(f->files->repository, name);
     }
     if (!is_in_place && !log_files_put(f->files, name)) {

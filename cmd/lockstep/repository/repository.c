@@ -108,7 +108,7 @@ static bool examine_logs(struct storage *r, enum repository_state *state)
     return ok;
 }
 
-/* Then the place has not been emptied since that point. */
+/* True if the status's oldest restore point still exists, which proves that the location was not emptied since. */
 static bool has_oldest_point(struct storage *r, const json_t *status)
 {
     const uint64_t good_ms = shard_number(json_array_get(json_object_get(status, "restorable"), 0), "from_ms");

@@ -144,7 +144,7 @@ static int progress_cb(void *request, curl_off_t of, curl_off_t done, curl_off_t
     const struct s3_request *r = request;
 
     (void)of, (void)done, (void)up_of, (void)up;
-    return interrupted != 0 && strcmp(r->method, "DELETE") != 0; /* DELETE cleans up */
+    return interrupted != 0 && strcmp(r->method, "DELETE") != 0; /* DELETE may run, to clean up */
 }
 
 /* --- Requests ----------------------------------------------------------------------------------------------------- */

@@ -7,7 +7,7 @@ static bool has_code(const struct s3_request *r, const char *code)
     return strcmp(r->code, code) == 0;
 }
 
-/* As answers to HEAD are. The error page of a proxy is not. */
+/* True if the response has no body, like one to HEAD, and unlike a proxy's error page. */
 static bool is_bare(const struct s3_request *r)
 {
     return r->code[0] == '\0' && r->text_len == 0;
@@ -28,7 +28,7 @@ enum s3_refusal s3_refusal_of(const struct s3_request *r)
     if (is_full(r)) {
         return S3_FULL;
     }
-    if (uploads && has_code(r, "NoSuchKey")) { /* the object that was to be replaced */
+    if (uploads && has_code(r, "NoSuchKey")) { /* the object that was to be replaced is gone */
         return S3_ABSENT;
     }
     if (uploads) {

@@ -74,7 +74,7 @@ static bool bucket_remove(struct storage *s, const char *file)
     return call(s, file, &(struct s3_request){.method = "DELETE"});
 }
 
-/* A user may have named a prefix. */
+/* Fails unless the name is a valid object name: the user may have given a prefix. */
 static bool is_object(struct storage *s, const char *file)
 {
     return s3_name_parse(storage_path(s, file), &(struct s3_name){0}) ||

@@ -32,7 +32,7 @@ struct stream {
     uint8_t plain[CIPHER_CHUNK_BYTES], sealed[CIPHER_CHUNK_BYTES + CIPHER_TAG_BYTES];
 };
 
-/* Leaves out the magic, so that a file is recognised by either. */
+/* The header's checksum leaves out the magic, so that either one identifies the file if the other is damaged. */
 static uint64_t sum_of(const struct header *h)
 {
     return htole64(XXH3_64bits((const char *)h + sizeof h->magic, offsetof(struct header, sum) - sizeof h->magic));
@@ -47,7 +47,7 @@ enum cipher_status cipher_check(const struct keys *keys, const void *start, size
     const bool has_magic = len > 0 && memcmp(h.magic, MAGIC, len < sizeof h.magic ? len : sizeof h.magic) == 0;
     const bool has_sum = len >= sizeof h && h.sum == sum_of(&h);
     if (!has_magic && !has_sum) {
-        /* A file that begins like no plain file has lost its header. Without keys, its reader decides that. */
+        /* Unless it begins like a plain file, its header is damaged. Without keys, the file's reader decides. */
         const bool is_plain = keys->n == 0 || memcmp(h.magic, "LSTP", 4) == 0 || memcmp(h.magic, "{\"", 2) == 0;
         return !is_plain ? CIPHER_DAMAGED : keys->allows_plain ? CIPHER_OK : CIPHER_PLAIN;
     }

@@ -27,8 +27,8 @@ struct claim_state {
     bool is_lease;
     uint64_t id, from, renew_ms;
     char file[STORAGE_FILE_MAX]; /* "": none yet */
-    uint64_t exclusive_until_ms; /* that file keeps rivals out (now_ms) */
-    _Atomic uint64_t until_ms;   /* the same, but a full storage keeps them out, too */
+    uint64_t exclusive_until_ms; /* until when `file` keeps other writers out (now_ms) */
+    _Atomic uint64_t until_ms;   /* likewise, but extended while a full storage keeps them out */
     char error[STORAGE_ERROR_MAX];
 };
 
@@ -139,7 +139,7 @@ static bool fail_rival(struct storage *s, const char *rival)
         rival);
 }
 
-/* A rival that appears while the own file is valid has seen that file, and withdraws. */
+/* Another writer that appears while this one's lease file is valid has seen that file, and withdraws. */
 static enum renewal renew_lease(struct claim_state *c, struct storage *s)
 {
     const uint64_t until_ms = now_ms() + duration_ms(c) - CLOCK_ERROR_MS;

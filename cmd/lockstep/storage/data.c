@@ -180,7 +180,7 @@ char *storage_get_bytes(struct storage *s, const char *file, size_t *len)
 
 /* --- Writing ----------------------------------------------------------------------------------------------------- */
 
-/* Only a directory's unfinished files take space in the storage. */
+/* Reports a failed write. For object storage, it is a local temporary file that has failed. */
 static bool fail_write(struct storage *s, const char *file)
 {
     return storage_is_remote(s) ? check_cipher_status(s, file, CIPHER_WRITE_FAILED) : storage_fail_errno(s, file);
@@ -240,7 +240,7 @@ bool storage_put_as(struct storage *s, const char *file, const char *path, enum 
     }
     const bool ok = storage_put_stream(s, file, &(struct storage_filler){copy_cb, in}, mode);
     (void)fclose(in);
-    if (ok || storage_is_remote(s)) { /* as the backends do */
+    if (ok || storage_is_remote(s)) { /* remove the local file, as a backend's `put` would */
         (void)unlink(path);
     }
     return ok;

@@ -101,8 +101,7 @@ static bool directory_can_put(struct storage *s, const char *file)
 
 bool storage_hand_over(const struct storage *s, const char *path)
 {
-    return s->owner == 0 || lchown(path, s->owner, s->group) == 0 ||
-           errno == EPERM; /* a file server may map root to that user */
+    return s->owner == 0 || lchown(path, s->owner, s->group) == 0 || errno == EPERM; /* NFS may squash root */
 }
 
 /* Leaves the file's path in s->path. */
@@ -152,7 +151,7 @@ static bool move_in(struct storage *s, const char *file, const char *from, enum 
                                          : mode == STORAGE_OLD ? durable_rename_over(from, to)
                                                                : rename(from, to) == 0)) {
         (void)storage_fail_errno(s, file);
-        /* Not by errno: the winner may have deleted `from`. */
+        /* errno is no guide: a concurrent writer that has won may have deleted `from`. */
         return mode == STORAGE_NEW && access(to, F_OK) == 0 && fail_exists(s, file);
     }
     if (stat(to, &st) != 0 || !durable_sync_parent(to)) {
@@ -167,7 +166,7 @@ static bool directory_put(struct storage *s, const char *file, const char *path,
     return make_folders(s, file) && move_in(s, file, path, mode, true);
 }
 
-/* Once a file exists, no unfinished one can become it, whether its writer is dead or not. */
+/* Also deletes the file's unfinished copies: now that it exists, even a live writer can't complete one. */
 static bool directory_make_durable(struct storage *s, const char *file)
 {
     const char *slash = strrchr(file, '/');

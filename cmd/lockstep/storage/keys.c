@@ -191,7 +191,7 @@ static bool write_rotated(int fd, const char *path, char error[KEYS_ERROR_MAX])
         uint8_t master[KEY_BYTES];
         char line[KEY_DIGITS + 32];
     } w = {.keys = {.path = path}};
-    /* A symbolic link into a volume that is not mounted stands for keys that exist. */
+    /* lstat, since a dangling link may point to existing keys on an unmounted volume. */
     const bool is_new = lstat(path, &(struct stat){0}) != 0 && errno == ENOENT;
 
     crypto_kdf_keygen(w.master);

@@ -88,7 +88,7 @@ bool storage_init_absolute(struct storage *s, const char *name)
 
 void storage_fini(struct storage *s)
 {
-    if (s->copy[0] != '\0') { /* it is plain, and a scratch directory stays */
+    if (s->copy[0] != '\0') { /* the copy is unencrypted, and must not stay in a scratch directory */
         (void)unlink(s->copy);
         s->copy[0] = '\0';
     }

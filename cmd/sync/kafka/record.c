@@ -128,7 +128,7 @@ static enum body_kind unwrap(struct members *outer, char *room, struct iovec tex
     return members_from_json(outer, other->value) ? BODY_OBJECT : BODY_NOT_JSON;
 }
 
-/* Not so the keys of Avro, or of a serializer of numbers. */
+/* True if there are no control characters, which Avro keys and binary numbers would have. */
 static bool is_text(struct iovec bytes)
 {
     for (size_t i = 0; i < bytes.iov_len; i++) {

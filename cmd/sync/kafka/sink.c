@@ -63,7 +63,7 @@ static enum sync_status check_compacted(struct sink *sink)
                      sink->own, policy, sink->sync->settings->kafka, sink->own);
 }
 
-/* A transaction commits when all in-sync replicas have it. How long it lasts is up to the topic. */
+/* Checks the topic's replication and retention settings, which decide whether it can be a ledger's archive. */
 static enum sync_status check_archive(struct sink *sink, struct kafka_client *client)
 {
     char policy[KAFKA_SETTING_BYTES] = "delete", replicas[KAFKA_SETTING_BYTES] = "2";

@@ -51,7 +51,7 @@ struct source {
     unsigned n_topics, n_partitions;
     struct partition partitions[PARTITIONS_MAX];
     bool has_moved;
-    bool has_skipped;                                    /* and the destination does not know it yet */
+    bool has_skipped;                                    /* --skip was applied, and that position is not stored yet */
     char halt_error[sizeof((struct sync *)NULL)->error]; /* of the last halted topic; "": there is none */
     uint64_t probed_ms;
     uint64_t mark_ms; /* Unix time; 0: all partitions have reached their marks */
@@ -278,7 +278,7 @@ static enum sync_status start(struct source *source, const char *position)
             status = check_range(source, topic, i);
         }
     }
-    /* Only now: an earlier request would have waited for the fetches on its connection. */
+    /* Fetching starts only now: the requests above would have queued behind the fetches. */
     source->queue = rd_kafka_queue_new(source->client.handle);
     for (struct topic *topic = source->topics; status == SYNC_OK && topic < source->topics + source->n_topics;
          topic++) {
@@ -333,7 +333,7 @@ static void set_marks(struct source *source)
     rd_kafka_topic_partition_list_destroy(ends);
 }
 
-/* Also notices that no broker answers, which librdkafka would bear in silence. */
+/* Checks the partition counts. That also detects unreachable brokers, which librdkafka does not report. */
 static enum sync_status probe(struct source *source)
 {
     for (const struct topic *topic = source->topics; topic < source->topics + source->n_topics; topic++) {
@@ -468,7 +468,7 @@ static enum sync_status take_held(struct source *source, struct batch *batch, si
     return SYNC_OK;
 }
 
-/* An idle partition of a compacted topic is up to date: the stored position must say so from time to time. */
+/* Periodically advances `read_ms` of idle partitions of compacted topics, so the stored position shows them current. */
 static void note_idle(struct source *source)
 {
     const uint64_t now = wall_ms();

@@ -197,7 +197,7 @@ static enum sync_status feed_open(struct sync *sync, const char *position, void 
         status = begin(f);
     }
     if (status == SYNC_OK && f->mirrors) {
-        /* Another region may not have merged the change after which a key is read. */
+        /* Read keys in the feed's own region: another one may not have merged the change yet. */
         status = mirror_open(&f->mirror, sync, prefix,
                              f->reader.region != NULL ? &f->reader.at[0].source.seeds : &sync->settings->seeds);
     }
@@ -233,7 +233,7 @@ static enum sync_status feed_check(struct sync *sync)
 
 /* --- Reading ------------------------------------------------------------------------------------------------------ */
 
-/* What only the feed of all keys shows changes no key of a client. */
+/* False for entries that change no client's key, such as messages, fills, and the connector's own keys. */
 static bool is_change(const struct feed *f, const struct stream_item *item)
 {
     static const char *const others[] = {"fill", "xseen", "publish", "spublish"};

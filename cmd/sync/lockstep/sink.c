@@ -122,7 +122,7 @@ static enum sync_status exchange(struct sink *sink, struct reply_item *last)
 static enum sync_status commit(struct sink *sink, struct reply_item *first)
 {
     struct reply_item replies, reply;
-    /* On its own: after a MULTI that is refused, the commands would run without the fence. */
+    /* MULTI is not pipelined: if it were refused, the commands would run without the fence. */
     enum sync_status status = link_call(&sink->link, 1, (const char *[]){"MULTI"}, NULL, &replies);
 
     sink->refusal = REFUSAL_OTHER;
@@ -138,7 +138,7 @@ static enum sync_status commit(struct sink *sink, struct reply_item *first)
         if (i == 0 && first != NULL) {
             *first = reply;
         }
-        /* A patch meets another type only if a client has replaced the hash since TYPE: as if that came later. */
+        /* WRONGTYPE is harmless for a patch: a client has replaced the hash since TYPE, as if after the patch. */
         if (reply_is_error(&reply) && (first != NULL || !reply_has_code(&reply, "WRONGTYPE"))) {
             status = link_refused(&sink->link, &reply);
         }
@@ -366,7 +366,7 @@ static enum sync_status delete_page(struct sink *sink, const struct batch *page)
     return status;
 }
 
-/* Fills end first. One that has stored its value before is found by SCAN, and a later one reads the new rows. */
+/* Deletes all keys with the prefix. Cache fills are cancelled first: SCAN finds earlier ones, later ones are fresh. */
 static enum sync_status clear(struct sink *sink, struct iovec prefix)
 {
     char cursor[LINK_CURSOR_BYTES] = "0";

@@ -156,7 +156,7 @@ static PGconn *connection_start(const struct pg_session *session, const PQconnin
 {
     const struct sync_settings *settings = session->sync->settings;
     PQconninfoOption *given = PQconninfoParse(settings->postgres, NULL);
-    const char *plain = option_of(given, "replication") != NULL ? "false" : NULL; /* PgBouncer refuses even that */
+    const char *plain = option_of(given, "replication") != NULL ? "false" : NULL; /* PgBouncer refuses even "false" */
     char writer[64];
     const char *const pairs[][2] = {
         {"fallback_application_name", "lockstep-sync"},

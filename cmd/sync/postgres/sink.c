@@ -15,7 +15,7 @@ struct sink {
     struct pg_table table;
     const struct pg_layout *layout;
     bool has_table, has_state;
-    bool is_widened, has_queries; /* a journal's table was prepared so */
+    bool is_widened, has_queries; /* pg_archive_widen, pg_archive_queries_create have run */
     char role[PG_TABLE_BYTES];    /* quoted */
     char epoch[24];
 };
@@ -255,7 +255,7 @@ static enum sync_status write_rows(struct sink *s, const struct batch *batch)
 
     s->is_widened = s->sync->is_wide;
     status = status == SYNC_OK ? s->layout->write(&s->table, batch, false) : status;
-    /* An overflow: the source has not seen WIDE yet, or may not ask. */
+    /* Numeric overflow: the ledger is WIDE, but the source has not noticed yet, or lacks the permission to ask. */
     return status == SYNC_STOP && s->sync->settings->ledger != NULL && strcmp(s->session.state, "22003") == 0
                ? pg_archive_too_narrow(&s->table)
                : status;

@@ -166,7 +166,7 @@ static enum sync_status reconnect(struct source *source)
     return status == SYNC_OK ? slot_take(&source->tables, &source->replication) : status;
 }
 
-/* DDL may have come between the description and the lock. Otherwise the other tables go on without this one. */
+/* Schedules a retry while other tables go on, unless the cause was DDL between reading the catalog and locking. */
 static enum sync_status copy_failed(struct source *source, enum sync_status status)
 {
     struct table *table = source->table;
@@ -304,7 +304,7 @@ static enum sync_status copy_row(struct source *source, struct batch *batch)
     return status;
 }
 
-/* A migration would wait for the whole copy, and the application's statements behind it. */
+/* Aborts the copy if a statement waits for its lock: the application's statements would queue behind that one. */
 static enum sync_status yield(struct source *source)
 {
     char sql[COMMAND_BYTES];

@@ -188,7 +188,7 @@ static enum sync_status refresh(struct pg_stream *stream)
     return status;
 }
 
-/* For what sends no message: DDL, and a connection that the server has given up. */
+/* Polls for what the stream does not report: DDL, and a replication connection that the server has closed. */
 static enum sync_status probe(struct pg_stream *stream)
 {
     const char *slot = stream->tables->publication;

@@ -88,7 +88,7 @@ static bool is_awaited_cb(const struct plan *p, const struct node_group *said)
     return group->n_voters == 0 ? !begins_again : group->is_served;
 }
 
-/* The group begins on a node at home. */
+/* Has the first group record the new group, and the node in its home region that bootstraps it. */
 static enum plan_result record(struct plan *p, const struct added_group *added)
 {
     const struct node_set *without = &p->job.without;
@@ -101,7 +101,7 @@ static enum plan_result record(struct plan *p, const struct added_group *added)
     }
     for (const struct cluster_node *node = p->view->nodes; node < p->view->nodes + p->view->n; node++) {
         if (node->up && strcmp(node_group_region(p->regions.groups[0].state, node->member.id), added->home) == 0) {
-            const struct node_name_text last = node_name_format(lost, NULL); /* older versions don't take it */
+            const struct node_name_text last = node_name_format(lost, NULL); /* older versions reject this argument */
             (void)plan_wait(p, JOB_AWAITS_STEP, "a node in %s begins the group", added->home);
             return plan_await(
                 p, plan_ask(p, p->regions.groups[0].leader,
@@ -121,7 +121,7 @@ static bool lacks(const struct plan *p, unsigned i, const struct added_group *ad
     return p->view->nodes[i].up && find_group(p, i, added->name) == NULL;
 }
 
-/* The next node that lacks a group restarts. While groups begin, only the nodes know which of them have to. */
+/* Restarts the next node that lacks a new group. With `begins`, asks each in turn: only a node knows if it must. */
 static void renew(struct plan *p, const struct wanted *w, bool begins)
 {
     for (unsigned i = 0; i < p->view->n; i++) {

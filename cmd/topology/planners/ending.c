@@ -37,7 +37,7 @@ bool ending_has_recipient(const struct cluster_view *view, const struct regions 
     return false;
 }
 
-/* The node's copy may be of an earlier group than the one that has ended, but the tombstone has the origin. */
+/* The uuid is rebuilt from the tombstone's origin, since the node's copy may be of an earlier group of this name. */
 bool ending_has_begun(const struct cluster_view *view, const char *name, char uuid[NODE_GROUP_UUID_BYTES])
 {
     for (unsigned i = 0; i < view->n; i++) {

@@ -92,7 +92,7 @@ static enum plan_result admit(struct plan *p, const struct node_spare *spare)
     return plan_await(p, answer);
 }
 
-/* Adding the group waits until they have caught up. */
+/* Admits the spares as members. The phase that adds the group waits for them to catch up. */
 enum plan_result growth_join(struct plan *p)
 {
     const enum plan_result result = check_leader(p);
@@ -112,7 +112,7 @@ enum plan_result growth_join(struct plan *p)
     return DONE;
 }
 
-/* A region that was never merged lags by the node's up-time. */
+/* True if the node has merged all other regions. A region that was never merged shows the node's uptime as its lag. */
 static bool has_merged(const struct node_status *status)
 {
     bool has = status->merge.group[0] != '\0';
@@ -123,7 +123,7 @@ static bool has_merged(const struct node_status *status)
     return has;
 }
 
-/* Until then the region's clients would miss keys of merge prefixes. */
+/* Waits until the new region has merged the others. Before that, its clients would miss keys of merge prefixes. */
 enum plan_result growth_merge(struct plan *p)
 {
     if (!p->job.has_merge_groups) {

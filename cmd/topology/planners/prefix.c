@@ -5,7 +5,7 @@
 /* An attempt copies all keys and freezes the prefix, so it must not be repeated for ever. */
 #define SETBACKS_MAX 10u
 
-/* Any node names the one that decides. */
+/* Sends the command to any node, and follows its redirect to the node that decides. */
 static const struct answer *ask_owner(struct plan *p, const char *const *words)
 {
     const struct answer *answer = plan_ask(p, cluster_view_best_node(p->view)->member.id, words);
@@ -78,7 +78,7 @@ enum plan_result prefix_give(struct plan *p)
         p, ask_owner(p, PLAN_ARGS("PREFIX", "GIVE", p->job.request.prefix, p->job.request.group, "WITHKEYS")));
 }
 
-/* Keys that have the prefix already stay where they are. */
+/* Gives the prefix "REGION:" to the region's group. If it already has keys, it stays where it is. */
 enum plan_result prefix_give_to_region(struct plan *p)
 {
     const char *region = p->job.request.region;
@@ -86,7 +86,7 @@ enum plan_result prefix_give_to_region(struct plan *p)
 
     (void)snprintf(prefix, sizeof prefix, "%s:", region);
     const struct answer *answer = ask_owner(p, PLAN_ARGS("PREFIX", "GIVE", prefix, region));
-    if (answer->kind == ANSWER_LACKS_GROUP) { /* news of it is on its way */
+    if (answer->kind == ANSWER_LACKS_GROUP) { /* the node has not learned of the new group yet */
         return plan_wait(p, JOB_AWAITS_STEP, "%s", answer->text);
     }
     if (!answer_is_refusal(answer)) {

@@ -167,7 +167,7 @@ static enum plan_result renew_source(struct plan *p, struct lost_group *lost, co
             continue;
         }
         if (said == NULL && has_leader(p, lost)) {
-            continue; /* other nodes have votes by now */
+            continue; /* the new group no longer needs its source */
         }
         if (said == NULL) {
             return plan_wait(p, JOB_AWAITS_NODE,
@@ -244,7 +244,7 @@ static bool is_repair_due(struct plan *p)
     return false;
 }
 
-/* First each merge group that serves takes what its leader's copy has. */
+/* Ends a lost merge group, after each surviving merge group has merged what its leader's copy of it holds. */
 static enum plan_result close_for_good(struct plan *p, struct lost_group *lost)
 {
     lost->has_ended = lost->has_ended || ending_has_begun(p->view, lost->name, NULL);
@@ -274,8 +274,8 @@ static bool has_returned(const struct plan *p, const struct lost_group *lost)
     return is_led && !lost->is_alive && !lost->has_ended && strcmp(lost->uuid, lost->successor) != 0;
 }
 
-/* What has returned is no longer lost. Its next silence may be a partition, for which the operator has not confirmed
- * anything. */
+/* Drops the groups and nodes that have returned from the job. If they fall silent again, that may be a partition, which
+ * the operator has not confirmed as a loss. */
 static void forget_returned(struct plan *p)
 {
     struct job_visit *v = &p->job.visit;

@@ -31,7 +31,7 @@ static bool has_ended(const struct plan *p, const struct region_group *group)
            ending_has_begun(p->view, group->state->name, NULL);
 }
 
-/* Then it is not clear of which group a node says that it has ended. */
+/* True if a node still has an earlier merge group of this name: a report that it has ended would be ambiguous. */
 static bool is_outdated(struct plan *p, const struct region_group *own)
 {
     if (own != NULL && own->outdated != 0) {
@@ -249,7 +249,7 @@ enum plan_result removal_end(struct plan *p)
     if (!has_begun && (check_again(p) != DONE || !is_merged(p, own, ending))) {
         return WAITS;
     }
-    /* No sale of the region is lost, so another one may sell its shares. Once a group has the record, that counts. */
+    /* No decrement of a bounded counter is lost, so another region gets the shares. A recorded choice stands. */
     enum plan_result verdict = ending_close(p, ending, has_begun ? NULL : find_merge_group(p, false));
     verdict = verdict == DONE ? ending_drop_copies(p, ending) : verdict;
     p->job.lacks_merge_group = p->job.lacks_merge_group || verdict == DONE;

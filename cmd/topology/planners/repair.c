@@ -53,7 +53,7 @@ static enum plan_result replace_copy(struct plan *p, const struct repair *r)
         return check_answer(
             p, r, restart_ask(p, r->id, PLAN_ARGS("RECOVER", "COPY", DIGITS(p->job.visit.copy), "GROUP", r->name)));
     }
-    /* Without a vote, this keeps the leader from giving it one now. */
+    /* Also sent if the node has no vote: it keeps the leader from giving it one now. */
     const struct answer *answer =
         plan_ask(p, r->group->leader, PLAN_ARGS("RECOVER", "DEMOTE", DIGITS(r->id), "GROUP", r->name));
     if (!may_vote && answer->kind == ANSWER_OK) {
@@ -95,8 +95,8 @@ static const struct group_member *member_of(const struct node_group *group, uint
     return NULL;
 }
 
-/* A node that can't use its copy does not know the number, and a leader that joined after that does not either. An
- * earlier repair may have been interrupted when the node had its new copy. */
+/* Chooses the new copy's number from all nodes' reports, since this node and the leader may not know the last one.
+ * Reuses the empty copy of an interrupted repair. */
 static void choose_copy(struct plan *p, const struct repair *r)
 {
     uint64_t newest = r->own->copy;

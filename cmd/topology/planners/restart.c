@@ -7,7 +7,7 @@
 
 #define ATTEMPTS_MAX 3u
 
-/* A removed node counts only by the leader's word. */
+/* True if the operator has declared the node lost, or it was removed. Without a leader, a removal is not certain. */
 static bool is_given_up(const struct plan *p, uint64_t id)
 {
     return plan_is_without(p, id) || (p->view->leader != NULL && cluster_view_node(p->view, id) == NULL);
@@ -81,7 +81,7 @@ static bool keeps_quorums(struct plan *p, uint64_t id, const char **pauses)
     return true;
 }
 
-/* A job of another runner may have asked it. */
+/* True if any node is restarting, perhaps for a job that another leader runs. */
 static bool is_any_restarting(struct plan *p)
 {
     for (const struct cluster_node *node = p->view->nodes; node < p->view->nodes + p->view->n; node++) {

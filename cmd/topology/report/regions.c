@@ -368,7 +368,7 @@ static bool warn_far(const struct regions *regions, const struct region_group *g
     return true;
 }
 
-/* A merge group that a command has left between two states. False: it is none. */
+/* Warns of a merge group that an interrupted command has left half changed. False: there is nothing to warn of. */
 static bool warn_unfinished(const struct region_group *group, char text[REGION_WARNING_MAX])
 {
     const char *name = group->state->name;

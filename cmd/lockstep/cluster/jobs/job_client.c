@@ -32,7 +32,7 @@ static void note(struct job_client *p, const char *text)
     p->job.advice[0] = '\0';
 }
 
-/* The record does not change while nobody runs the job. */
+/* Sets the job's reason and advice locally: without a leader, nobody updates its record. */
 static void note_no_runner(struct job_client *p, const struct cluster_view *view, const struct job *job)
 {
     uint64_t id = cluster_view_is_up(view, job->restarting) ? 0 : job->restarting;
@@ -229,7 +229,8 @@ static enum attempt send_to(struct job_client *p, const struct region_group *gro
     return AGAIN;
 }
 
-/* Without a leader, a dry round finds what else is wrong. A repair and a gift need no first group, if that is lost. */
+/* Without a leader, a dry run finds any other obstacle. If the first group is lost, `group repair` and `prefix give`
+ * run in this process instead. */
 static enum attempt attempt_without_leader(struct job_client *p, const struct job *running)
 {
     const enum job_kind kind = p->job.request.kind;
@@ -332,7 +333,7 @@ static bool update_cb(struct job_client *p, void *view)
     return true;
 }
 
-/* Otherwise a command that has failed might restart nodes much later. */
+/* Cancels the job, so that it does not restart nodes long after the command has failed. */
 static void withdraw(struct job_client *p, const struct cluster_view *view)
 {
     const struct cluster_node *runner = job_records_runner(view, &p->job);

@@ -36,7 +36,7 @@ static bool find_row(const struct store *store, unsigned number, struct listed_s
     return store_setting_find(store, name, &setting) && listed_shard_parse(setting.value, row, NULL);
 }
 
-/* A cluster that was set up anew has the uuids of the lost one. The witness can tell for the groups of its shard. */
+/* Refuses a backup of another cluster with the same uuids. Works only for groups that the witness node has, too. */
 static bool check_history_id(const struct shard_copy *copy, struct lost_shard *lost, const struct dataset *dataset)
 {
     struct continuity stored = {
@@ -199,7 +199,7 @@ static bool widen(struct shard_copy *copy, struct lost_shard *lost, struct store
     struct slot_set held = copy->kept;
     /* Another hash seed than the sources': a table grows slowly if its keys come in its own order. */
     uint8_t seed[16];
-    const bool merges = store_is_merge_group(copy->group->name); /* its contexts are ranges of hashes */
+    const bool merges = store_is_merge_group(copy->group->name); /* merge state depends on the hash seed */
     struct store *store = new_group_uuid(seed) ? dataset_store_new(merges ? copy->group->uuid : seed) : NULL;
 
     if (store == NULL) {
@@ -224,7 +224,7 @@ static bool widen(struct shard_copy *copy, struct lost_shard *lost, struct store
     return true;
 }
 
-/* Their keys are in the files of the shards that had them then. */
+/* Adds the slots that the lost shard got after the backup, from the file of shard `i`, which owned them then. */
 static bool add_later_slots(struct shard_copy *copy, struct lost_shard *lost, const struct backup_set *set, unsigned i)
 {
     const struct shard_wanted wanted = {set->groups[i], number_of(set, i), copy->group->name, copy->first == NULL};
@@ -272,7 +272,7 @@ static bool add_from(struct shard_copy *copy, struct lost_shard *lost, const str
     return check_cluster(copy, lost, donor) && widen(copy, lost, donor->store, &slots);
 }
 
-/* A backup of the whole cluster: one of the three. */
+/* A backup of the whole cluster: a set of shards, a repository, or an unsharded dataset. */
 struct donors {
     struct backup_set set;
     bool is_set;
@@ -313,7 +313,7 @@ static bool add_missing(struct shard_copy *copy, struct lost_shard *lost, struct
     return ok && add_from_point(copy, lost, d, false) && add_from_point(copy, lost, d, true);
 }
 
-/* A further shard without any waits for those of the first one. */
+/* Updates the copy's table of prefixes. A shard other than the first that has none gets it from the first later. */
 static bool adapt_prefixes(const struct shard_copy *copy, struct lost_shard *lost)
 {
     struct store *store = copy->group->dataset.store;
@@ -321,7 +321,7 @@ static bool adapt_prefixes(const struct shard_copy *copy, struct lost_shard *los
     if (lost->status.n_groups < 2 || (lost->number != 0 && store_prefixes_digest(store) == 0)) {
         return true;
     }
-    if (store_is_merge_group(copy->group->name)) { /* it gives none away, and opens those that it lacks by itself */
+    if (store_is_merge_group(copy->group->name)) { /* it gives no prefix away, and opens missing ones by itself */
         return store_succession_away(store, arg_of(""), arg_of(lost->status.groups[0].name)) ||
                lost_shard_fail(lost, "there are too many prefixes");
     }

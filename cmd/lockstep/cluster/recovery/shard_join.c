@@ -19,7 +19,7 @@ struct joining {
     struct address node; /* --join */
     struct node_status status;
     struct new_cluster shard;
-    char answer[ANSWER_BYTES]; /* to LOCKSTEP JOIN */
+    char answer[ANSWER_BYTES]; /* the reply to LOCKSTEP JOIN */
     char error[ERROR_BYTES];
 };
 
@@ -69,7 +69,7 @@ static bool await_members(struct joining *j)
     }
 }
 
-/* A voter has promised to keep its log, so it can't begin again under its id. */
+/* Copies the list of members. Refuses the id of a voter, which must not begin again with an empty log. */
 static bool take_members(struct joining *j)
 {
     const struct shard_recover_options *o = j->options;

@@ -14,7 +14,7 @@
 /* An alias differs from its origin only in these bits, since the order of origins breaks ties between assignments. */
 #define ALIAS_MASK UINT32_C(0x3fffff)
 
-/* Some node must say so, and none may contradict. */
+/* True if some node reports "aligned" in LOCKSTEP SHARD LIST, and none reports "moving". */
 static bool is_aligned(const struct new_cluster *members)
 {
     unsigned yes = 0, no = 0;
@@ -44,7 +44,7 @@ static bool others_are_aligned(const struct lost_shard *lost)
     return are;
 }
 
-/* Elections end, and so do moves between living shards. */
+/* Waits for elections and slot migrations among the surviving shards to end. False: timeout. */
 static bool await_alignment(const struct lost_shard *lost)
 {
     for (const uint64_t until_ms = now_ms() + WAIT_MS; !others_are_aligned(lost); pause_ms(POLL_MS)) {

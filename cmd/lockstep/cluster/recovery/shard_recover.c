@@ -80,7 +80,7 @@ static bool choose_uuid(struct recovery *r, unsigned i)
     }
     memcpy(uuid, drawn, sizeof drawn);
     memcpy(uuid, model.uuid, i == 0 || r->lost.number != 0 ? SHARD_KEPT_BYTES : SHARD_CLUSTER_BYTES);
-    if (store_is_merge_group(r->groups[i].name)) { /* all of this shard get the same new tag */
+    if (store_is_merge_group(r->groups[i].name)) { /* all merge groups of this shard share these new bytes */
         memcpy(uuid + SHARD_CLUSTER_BYTES, r->groups[0].uuid + SHARD_KEPT_BYTES,
                MERGE_UUID_SHARED - SHARD_CLUSTER_BYTES);
     }
@@ -151,8 +151,7 @@ static void format_row(const struct recovery *r, char row[STORE_SETTING_VALUE_MA
     }
 }
 
-/* The list changes first: a complete directory is one that the cluster waits for. A later run replaces the row again.
- */
+/* Updates the shard list, then writes the directory, so the cluster expects any complete one. May be repeated. */
 static bool write_shard(struct recovery *r)
 {
     struct lost_shard *lost = &r->lost;

@@ -188,7 +188,7 @@ void merge_check_run(struct merge_check *check, const struct cluster_view *view,
             now_ms() >= until_ms) {
             return;
         }
-        /* Sums hold the writes of a group back, as KEYS does: they get at most a fifth of the time. */
+        /* Computing sums blocks a group's writes, as KEYS does, so it gets at most a fifth of the time. */
         const uint64_t pause = PAUSE_MS + 4 * (now_ms() - begun_ms);
         if (is_settled && now_ms() + pause >= until_ms) {
             return;

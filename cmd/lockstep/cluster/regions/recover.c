@@ -48,7 +48,7 @@ static void explain(const struct plan *p, const struct lost_group *lost)
     }
     const unsigned newest = losses_newest_copy(p, lost->name);
     char when[48], text[3 * JOB_TEXT_BYTES], nodes[JOB_TEXT_BYTES] = "";
-    bool answers = false; /* one that has no copy */
+    bool answers = false; /* a node without a copy answers */
 
     format_end(newest < p->view->n ? plan_group_report(p, newest, lost->name) : NULL, when, sizeof when);
     for (unsigned i = 0, len = 0; i < group->state->n_members && len + 24 < sizeof nodes; i++) {

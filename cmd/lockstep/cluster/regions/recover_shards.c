@@ -33,7 +33,7 @@ static int note_origins(const struct pass *pass, const struct seeds *seeds, cons
     return is_seen ? EXIT_OK : EXIT_FAILED;
 }
 
-/* Nodes whose first group is lost may name their shard only after the recovery. So that one is not put off. */
+/* A shard without a name, as when its first group is lost, is recovered at once; the others are submitted later. */
 static int begin_cb(const void *ctx, const struct seeds *seeds, const char *shard)
 {
     struct pass *pass = *(struct pass *const *)ctx;

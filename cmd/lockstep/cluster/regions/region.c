@@ -245,7 +245,7 @@ static bool is_set(const struct region_group *group, const struct setting *s)
     return state->reads_everywhere == (strcmp(s->value, "everywhere") == 0);
 }
 
-/* The leader knows how far the voters are from itself, and not from each other. */
+/* True if the election timeout is too short for the round trips between voters, which the leader can't all measure. */
 static bool is_too_short(const struct regions *regions, const struct region_group *group, const struct setting *s,
                          char text[LEADER_REPLY_MAX])
 {
@@ -600,7 +600,7 @@ int command_region(int argc, char **argv)
         return grow(&o, argv[optind + 1], argv[optind + 2]);
     }
     if (strcmp(argv[optind], "move") == 0 && argc - optind == 3) {
-        /* Nodes allow any region, for `region remove`. */
+        /* The nodes would accept any region, because `region remove` needs that. */
         if (store_is_merge_group(argv[optind + 1]) && !region_has_merge_group(argv[optind + 2], argv[optind + 1])) {
             fprintf(stderr,
                     "lockstep: nothing was changed: a merge group serves only its own region, and stays there\n");

@@ -30,8 +30,8 @@ struct thaw {
     struct holders sums;       /* over the shards */
     struct cluster_view view;
     struct regions regions;
-    struct address node;    /* that has answered last */
-    struct holders holders; /* what it said */
+    struct address node;    /* the node that answered last */
+    struct holders holders; /* that node's list */
     struct holders chosen;
     char text[LEADER_REPLY_MAX];
 };

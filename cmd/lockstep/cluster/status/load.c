@@ -50,7 +50,7 @@ static void insert_sorted(json_t *rows, json_t *row, const char *order)
     (void)json_array_insert_new(rows, at, row);
 }
 
-/* What monitors send, this one included, would show an idle cluster as busy. */
+/* True for the commands of monitoring tools such as this one, which would make an idle cluster look busy. */
 static bool is_monitoring(const char *command)
 {
     return strcmp(command, "info") == 0 || strcmp(command, "auth") == 0 || strncmp(command, "lockstep", 8) == 0;

@@ -72,7 +72,7 @@ static void moved_print(const struct cluster_node *node, const char *shard, cons
            NODE_NAME(node->member.id, shard), address);
 }
 
-/* Decisions of the last day that nobody was asked about. */
+/* Prints a leadership transfer that the node began by itself within the last day. */
 static void handover_print(const struct cluster_node *node, const char *shard)
 {
     const struct node_handover *h = &node->status.handover;
@@ -121,7 +121,7 @@ static void spares_print(const struct node_spares *spares, const char *shard)
     }
 }
 
-/* The table makes a region that is cut off from the first group look useless. */
+/* Notes that a region still serves merge prefixes although the first group has no leader: the table hides that. */
 static void serving_print(const struct cluster_view *view, const struct cluster_node *node)
 {
     for (unsigned i = 0; view->leader == NULL && node->up && i < node->status.n_groups; i++) {

@@ -47,7 +47,7 @@ struct top {
     double interval_s;
     const char *order;
     bool json;
-    json_t *sample; /* the last one */
+    json_t *sample; /* the previous sample */
 };
 
 static void number_add(struct table *table, const json_t *row, const char *name, const char *unit)

@@ -12,7 +12,7 @@
 
 #define LINE_MAX 1200u
 
-/* The nodes check the invariants, so their silence must not pass for a clean result. */
+/* The warning for a user who may not run LOCKSTEP WARNINGS: an empty list would look like a healthy cluster. */
 static json_t *denial(void)
 {
     return json_pack("[{s:s, s:s, s:n, s:s, s:b, s:s, s:[]}]", "severity", "warning", "code", "not-permitted", "node",

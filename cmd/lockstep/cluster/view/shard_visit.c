@@ -40,7 +40,8 @@ static bool names_shard(const struct shard_visit *v, struct cluster_status *clus
            cluster_status->own->view.shard[0] != '\0';
 }
 
-/* A node that is down or starting does not tell whether there are shards, and a run may wait for it. */
+/* Nodes that are down or starting can't report shards. Then the command runs as if there were none, and, if shards turn
+ * up afterwards, again for each of them. */
 int shard_list_visit(const struct shard_visit *visit)
 {
     struct cluster_status cluster_status = {0};

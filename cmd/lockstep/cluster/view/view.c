@@ -46,8 +46,8 @@ static void node_ask_cb(void *ctx, unsigned index)
     }
 }
 
-/* If a node has moved, the members' list has its old address. The new one is known if this very node was asked first.
- * Another cluster's node with the same id may answer at the old one, and below level 10 no history gives it away. */
+/* If this member is the seed, and answers at another address than the listed one, it has moved. A foreign node with the
+ * same id may answer at the old address, and below feature level 10 no history id reveals that. */
 static void seed_note(struct cluster_node *node, const struct node_status *seed, const struct address *at)
 {
     const bool is_elsewhere = node->member.address.port != at->port || strcmp(node->member.address.host, at->host) != 0;
@@ -104,7 +104,7 @@ static bool members_ask(struct cluster_view *view, const struct node_status *see
     return ok;
 }
 
-/* Whoever has named the view's nodes may have been removed or away. `authority` knows better; NULL: nobody does. */
+/* Polls again if `authority` (may be NULL) lists other members than the view, whose source may have been outdated. */
 static bool members_update(struct cluster_view *view, const struct cluster_node *authority, unsigned timeout_ms)
 {
     if (authority == NULL || authority->status.n_members == 0) {

@@ -30,17 +30,17 @@ struct archiver {
     struct segments segments;
     struct segment open;              /* being filled */
     uint64_t stored_number, stored_n; /* the last segment and entry before it */
-    uint64_t due_ms;                  /* when it is written even if it is not full */
-    uint64_t refusals_due_ms;         /* when they are stored even without a segment */
-    bool is_registered;               /* only once: a consumer that an operator has destroyed stays so */
+    uint64_t due_ms;                  /* when the open segment is written even if it is not full */
+    uint64_t refusals_due_ms;         /* when refusals are stored even without a segment */
+    bool is_registered;               /* the consumer is registered only once, so an operator can destroy it */
     bool is_new;                      /* this process registers the consumer, and has not seen a file yet */
-    bool reindexes;                   /* until the ledger has the new seal */
+    bool reindexes;                   /* --reindex; cleared when the ledger has the new seal */
     struct journal_month month;       /* of the open segment */
     struct indexer indexer;
     struct owner owner;
     struct refusals refusals;
-    char seal[JOURNAL_SEAL_MAX]; /* the ledger's, from which the indexer has continued */
-    struct journal_info info;    /* the last one */
+    char seal[JOURNAL_SEAL_MAX]; /* the ledger's seal, from which the indexer has continued */
+    struct journal_info info;    /* the latest LEDGER.INFO */
 };
 
 enum step { STEP_CONTINUE, STEP_RESUME, STEP_DONE, STEP_FAILED };
@@ -50,7 +50,7 @@ static bool read_info(struct archiver *a, const char *name)
     return journal_info(a->client, name, &a->info);
 }
 
-/* Entries that wait for their file should not outstay KEEP. */
+/* The time between segments. By default it is at most the ledger's KEEP, so that trimming is not delayed. */
 static uint64_t interval_ms(const struct archiver *a)
 {
     const uint64_t keep_s = a->info.keep_s;
@@ -68,7 +68,7 @@ static bool fail_acknowledged(struct archiver *a, const char *consumer)
         consumer, a->info.acknowledged.n, a->segments.storage.name);
 }
 
-/* The restored consumer stands at the end of a segment, and the restored journal has everything after that. */
+/* Fails because the journal has diverged. If a restored consumer is at the end of a segment, advises resuming there. */
 static bool fail_diverged(struct archiver *a)
 {
     const uint64_t n = a->open.last.n;
@@ -138,7 +138,7 @@ static bool claim(struct archiver *a)
                                a->segments.storage.name, labelled));
 }
 
-/* Checks whether another archiver has written a further segment. If not, the caller's suspicion stands. */
+/* Returns STEP_RESUME if another archiver has written a further segment, else STEP_CONTINUE. */
 static enum step check_overtaken(struct archiver *a)
 {
     return !segments_list(&a->segments)          ? STEP_FAILED
@@ -190,7 +190,7 @@ static enum step check_continues(struct archiver *a)
     return check_page(a, status);
 }
 
-/* An owner from a reindex would stop a service whose user may not ask for the history id. */
+/* --reindex claims no ownership: that would stop a service whose user may not ask for the history id. */
 static enum owner_claim claim_of(const struct ledger_options *options)
 {
     return options->adopt ? OWNER_ALWAYS : options->reindex ? OWNER_NEVER : OWNER_IF_NONE;
@@ -319,7 +319,7 @@ static enum step advance(struct archiver *a, uint64_t goal)
     return step == STEP_CONTINUE && is_done ? STEP_DONE : step;
 }
 
-/* A key file is read again, so it can be mended while the archiver runs. Expired credentials need a new process. */
+/* True if the failure is transient. A key file can be fixed while the archiver runs; expired credentials can't. */
 static bool may_pass(const struct archiver *a)
 {
     const enum storage_failure failure = a->segments.storage.failure;

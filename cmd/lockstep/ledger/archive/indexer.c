@@ -7,7 +7,7 @@
 #include "cmd/lockstep/ledger/ledger_reader.h"
 #include "cmd/lockstep/ledger/period.h"
 
-/* A checkpoint begins each month, and follows so many times the size of the last one in segments. */
+/* A checkpoint is written each month, and when the segments since the last one have this many times its size. */
 #define CHECKPOINT_SPACING 16u
 
 /* Begins before the first segment from `number` on whose hash is known, or else after the last one. */

@@ -35,17 +35,17 @@ struct audit {
     struct balances open;      /* the holds of this stretch */
     struct sorter payments;    /* the entries that have moved money, by id */
     struct matching *matching; /* NULL: the ledger is audited alone */
-    bool has_checkpoint;       /* the replay begins with one */
+    bool has_checkpoint;       /* the replay begins with a checkpoint */
     bool has_met_head;
-    struct ledger_reader journal; /* alone, for the archived entries that no hash covers */
+    struct ledger_reader journal; /* reads only the journal, to check archived entries that no hash covers */
     bool has_journal;
-    uint64_t n_unverified; /* of those, the ones that it lacks and that are not sealed */
+    uint64_t n_unverified; /* such entries that are neither in the journal nor sealed */
     uint64_t n_unchained;  /* entries that no hash covers */
     uint64_t stretch;      /* counts the runs of entries without a gap, from 1 */
     uint64_t first_n, first_ms, last_n, n_accounts;
     uint64_t listed_n;   /* the accounts that existed at this entry must be listed */
     uint64_t n_openings; /* accounts that had money before their first entry */
-    money_t openings;    /* the sum of that */
+    money_t openings;    /* the sum of those opening balances */
     uint64_t n_faults;
     json_t *faults;
     struct progress progress;
@@ -319,7 +319,7 @@ static bool compare_accounts(struct audit *a)
     return true;
 }
 
-/* While the journal still has their entries, nothing else shows that the newest files are lost. */
+/* Reports lost files if the archive ends before the acknowledged entry. The journal would otherwise hide the loss. */
 static void check_acknowledged(struct audit *a)
 {
     const struct ledger_reader *h = &a->reader;
@@ -437,7 +437,7 @@ static bool seek(struct audit *a)
            (found || ledger_reader_seek(&a->reader, 0));
 }
 
-/* Balances that were imported stand for earlier entries. */
+/* The time from which on the audit has seen all entries. Opening balances, as from an import, imply earlier ones. */
 static uint64_t known_ms_of(const struct audit *a)
 {
     if (a->reader.known_ms == 0 && a->n_openings > 0) {

@@ -30,8 +30,8 @@ static struct counted *setting_of(struct conflicts *c, const struct record *entr
                      sizeof(struct counted));
 }
 
-/* A replayed entry has its archived time, or that of the entry before it. So one that begins a later millisecond is
- * from a client. Opening an account again decides nothing. */
+/* True if a client has changed this setting after the archive's end. A replayed entry has its archived time or its
+ * predecessor's, so one that begins a later millisecond is a client's. Reopening an account does not count. */
 static bool is_decision(const struct record *entry, uint64_t end_ms)
 {
     const struct iovec id = record_get(entry, "entry");
@@ -39,8 +39,8 @@ static bool is_decision(const struct record *entry, uint64_t end_ms)
            !record_has(entry, "kind", "open");
 }
 
-/* A subject counts the journal's entries that the archive has yet to explain. A client's decision counts twice, so it
- * never is. */
+/* Counts, for each setting, the journal entries that the archive has yet to match. A client's change counts twice, so
+ * it always stays unmatched. */
 bool conflicts_init(struct conflicts *c, struct ledger_client *client, struct journal_position fork, uint64_t end_ms)
 {
     struct lines page = {0}, room = {0};

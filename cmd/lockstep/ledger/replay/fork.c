@@ -74,7 +74,7 @@ static bool take_entry(struct comparison *c, struct fork *f)
     return true;
 }
 
-/* Without a common chain, only a common entry or an empty journal shows that they belong together. */
+/* Checks that archive and ledger belong together: by their hash chain, a common entry, or an empty journal. */
 static bool check_kinship(struct comparison *c, struct fork *f)
 {
     struct chain live;
@@ -94,7 +94,7 @@ static bool check_kinship(struct comparison *c, struct fork *f)
     return f->common.hash != 0 || c->info.added == 0 || fail_foreign(c);
 }
 
-/* An exact replay can take back timeouts, and nothing else. */
+/* Sets `is_used` if the journal has more than timeouts after the fork. An exact replay can undo only timeouts. */
 static bool check_used(struct comparison *c, struct fork *f)
 {
     struct record entry;
@@ -127,7 +127,7 @@ static void find_restored_time(struct comparison *c, struct fork *f)
     free(first.content.data);
 }
 
-/* An interrupted replay may have passed the head. */
+/* Seeks the archive to c->base, or back to the entry of --head if an interrupted replay has already passed that. */
 static bool seek(struct comparison *c, const struct chain *head)
 {
     struct ledger_reader *h = &c->archive;

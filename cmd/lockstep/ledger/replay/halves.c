@@ -62,7 +62,7 @@ struct reader {
     uint64_t change_n; /* the first entry of the current change */
 };
 
-/* A change has one half for each partner. */
+/* The half that an earlier leg of the current change has with this partner, or NULL. A change has one per partner. */
 static struct half *half_of_earlier_leg(const struct reader *rd, struct iovec partner)
 {
     struct half *first;

@@ -153,7 +153,7 @@ static bool ask(struct asker *a, struct half *half, uint64_t read_ms)
     return target_add(client->target, &request) || ledger_client_unreachable(client);
 }
 
-/* Several ledgers are cut by the answers, so they need all. A single one is replayed in any case. */
+/* An unanswered question fails a replay of several ledgers, whose cutoff depends on it. A single ledger goes on. */
 bool partners_ask(struct replay *r, struct replay_ledger *l, uint64_t restored_ms, uint64_t read_ms)
 {
     struct asker a = {.replay = r, .ledger = l};

@@ -38,7 +38,7 @@ static bool flush(struct refuser *f, uint64_t watermark_ms)
     return ledger_client_request(f->client, f->argv, argc);
 }
 
-/* The setting can't be undone, so a ledger that lacks it was restored from before it was made. */
+/* Turns TIMEDIDS on. It can't be turned off, so a ledger that lacks it was restored from an earlier backup. */
 static bool require_timed_ids(struct refuser *f)
 {
     f->has_timed_ids = f->has_timed_ids ||

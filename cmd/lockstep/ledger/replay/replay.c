@@ -60,7 +60,7 @@ static bool verify(struct replay *r, struct replay_ledger *l)
             replay_fail(r, l));
 }
 
-/* A client or a consumer has got ahead of the replay. */
+/* True if an exact replay was refused because a client or consumer has changed the ledger meanwhile. */
 static bool has_moved_on(const struct replay_ledger *l)
 {
     return l->is_exact &&

@@ -179,8 +179,8 @@ static bool advance(struct sender *s)
     return true;
 }
 
-/* An exact change takes back the timeouts since the restore, so that lost captures find their holds. The first change
- * may be left out, so a trial does that instead. Its outcome does not matter. */
+/* An exact change undoes the timeouts since the restore, so that replayed captures find their holds. The first change
+ * may be left out, so a TRY whose outcome is ignored does that instead. */
 static bool reopen_holds(struct replay_ledger *l)
 {
     char ms[RECORD_DIGITS_MAX], n[RECORD_DIGITS_MAX];
@@ -228,7 +228,7 @@ static void sender_fini(struct sender *s)
 
 /* --- Sending ------------------------------------------------------------------------------------------------------ */
 
-/* The later changes can't have their old numbers any more. */
+/* Leaves out the current change. Later changes then can't keep their old entry numbers. */
 static void leave_out(struct sender *s, struct iovec error)
 {
     struct replay_ledger *l = s->ledger;
@@ -364,7 +364,7 @@ static bool run_until_blocked(struct sender *senders, struct sender *s, bool *ha
     return finish(s) || replay_fail(s->replay, s->ledger);
 }
 
-/* LEDGER.SEND has the same order in all journals. Halves that clients made themselves may not, and wait in a circle. */
+/* Runs the senders in turn. If all wait for each other, as halves that clients made can cause, the oldest goes on. */
 static bool send_side_by_side(struct replay *r, struct sender *senders)
 {
     for (struct sender *waiting = senders; waiting != NULL;) {

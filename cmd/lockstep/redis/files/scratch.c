@@ -197,7 +197,7 @@ static void put_cb(void *ctx, const void *data, size_t len)
     s->has_saved = s->has_saved && temporary_append(s->fd, data, len);
 }
 
-/* Only a ledger, which no file of Redis has. */
+/* Called only for ledgers, which no Redis file contains. */
 static void left_out_cb(void *ctx, unsigned database, struct iovec name, const char *what)
 {
     struct scratch *s = ctx;

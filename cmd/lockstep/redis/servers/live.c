@@ -78,7 +78,7 @@ static bool check_key(void *ctx, const struct rdb_item *item, unsigned version)
     if (is_missing(item)) {
         return true;
     }
-    if (item->type == NULL || item->database >= STORE_DATABASES) { /* counted when it was to be copied, if it was */
+    if (item->type == NULL || item->database >= STORE_DATABASES) { /* the copy pass has usually counted this key */
         return live->import->passed.strange > 0 || import_leaves_out(live->import, item);
     }
     unconfirmed_remove(&live->copied, item->database, item->name);

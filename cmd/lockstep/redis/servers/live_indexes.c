@@ -20,7 +20,7 @@ static void mark_incomplete(struct import *import, const char *why)
     import->incomplete = import->incomplete != NULL ? import->incomplete : why;
 }
 
-/* Unlike keys, all of these are named. */
+/* Reports an index or alias that is left out. Unlike for keys, there is no limit on these messages. */
 static void leave_out(struct import *import, const char *what, struct iovec name, struct iovec why)
 {
     progress_clear();
@@ -36,7 +36,7 @@ static bool call(struct live *live, const struct iovec *argv, unsigned argc, str
     return target_call(&live->import->target, &(struct target_request){.argv = argv, .argc = argc}, reply);
 }
 
-/* If the name is an alias in the cluster, only that goes, and not its index. */
+/* Drops the index of this name. An alias of this name is deleted first, so that the alias's index survives. */
 static bool drop(struct live *live, struct iovec name)
 {
     struct reply_item reply;

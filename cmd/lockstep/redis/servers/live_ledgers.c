@@ -63,7 +63,7 @@ static bool upload_ledger(struct ledger_copy *c, struct store *store)
     return upload_commit(&c->upload);
 }
 
-/* COMMIT has checked the copy in itself. What remains is whether the source has moved on since the snapshot. */
+/* Checks that the source has no newer entries than the snapshot. COMMIT has verified the copy itself. */
 static void check_current(struct ledger_copy *c, const struct wanted *w)
 {
     struct import *import = c->live->import;

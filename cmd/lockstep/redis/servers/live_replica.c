@@ -170,7 +170,7 @@ static bool note_keys(struct live *live, const struct store_command *row, const 
     return keys.ok || import_no_memory(live->import);
 }
 
-/* FLUSHALL, FLUSHDB and SWAPDB would also hit the keys of other primaries, and those that the cluster had before. */
+/* Replays FLUSHALL, FLUSHDB or SWAPDB, unless it would hit keys of other primaries, or ones from before the import. */
 static bool replay_on_databases(struct live *live, struct target_request *write)
 {
     struct target *target = &live->import->target;

@@ -139,7 +139,7 @@ char *source_ask_text(struct source *s, const char *command, const char *section
     return text;
 }
 
-/* Keys that a server does not have can't be missed by a comparison with it. */
+/* Also notes if the server lacks data, which a later comparison with that server could not reveal. */
 bool source_describe(struct source *s)
 {
     char *info = source_ask_text(s, "INFO", "default");
@@ -165,7 +165,7 @@ bool source_open(struct source *s, const struct source_access *access, unsigned 
     return source_describe(s);
 }
 
-/* In a Redis Cluster the key of the trial may belong to another node. */
+/* True if the server has the command. A redirect counts: in a Redis Cluster, another node may own the test key. */
 static bool knows(struct source *s, const char *command)
 {
     const char *const words[] = {command, "a key", NULL};

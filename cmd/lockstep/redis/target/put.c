@@ -95,8 +95,8 @@ static bool chunk_add(struct put_chunk *piece, struct iovec text)
     return true;
 }
 
-/* Elements that are pushed twice would be there twice. So the command before this one removes what may be there from a
- * first attempt, and both are repeated together. Before the first chunk that is the DEL. */
+/* Pushing is not idempotent. So each chunk follows an LTRIM that removes what an earlier attempt may have pushed, and
+ * both are retried together. The first chunk follows the DEL instead. */
 static bool chunk_push(struct put_chunk *piece)
 {
     char last[NUMBER_BYTES];

@@ -121,7 +121,7 @@ static bool select_refused(struct target *t, const struct reply_item *reply)
     return false;
 }
 
-/* Otherwise the node waits at each change of shard. If it refuses, that only costs time. */
+/* Relaxes the pipeline's order to per slot, so the node does not wait at each change of shard. A refusal is ignored. */
 static bool order_slots(struct target *t)
 {
     static const char *const words[] = {"CLIENT", "PIPELINE-ORDER", "SLOT"};

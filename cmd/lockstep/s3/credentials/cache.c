@@ -38,7 +38,7 @@ bool aws_cache_load(struct aws_cache *c, char error[S3_ERROR_MAX])
     return true;
 }
 
-/* The backoff grows until the storage accepts the result of a renewal. Reading files burdens nobody, and needs none. */
+/* The backoff grows until the storage accepts renewed credentials. Credentials from files need no backoff. */
 static bool renew(struct aws_cache *c, unsigned timeout_ms)
 {
     struct aws_keys keys;

@@ -20,7 +20,7 @@
 struct exchange {
     const char *form; /* NULL: a GET to a container's endpoint */
     struct curl_slist *headers;
-    const char *token; /* which is in one of these */
+    const char *token; /* the secret inside `form` or `headers` */
     long status;
     char code[80]; /* of an error of STS */
     char text[AWS_DOCUMENT_MAX];

@@ -80,7 +80,7 @@ bool aws_source_init(struct aws_source *s, char error[S3_ERROR_MAX])
             return false;
         }
     } else if (aws_variable("AWS_PROFILE", "AWS_CONFIG_FILE") != NULL) {
-        /* Keys in the environment need no file, and one that merely lies in the home must not redirect them. */
+        /* With keys in the environment, read only a named profile: a stray one must not change the endpoint. */
         (void)aws_profile_load(s->profile, error);
     }
     s->region = setting(s, "AWS_REGION", "AWS_DEFAULT_REGION", "region");
