@@ -64,7 +64,7 @@ struct program {
     struct config_member claimant; /* the member that has shown that this node must become a spare */
     bool is_twin;
     bool stopping;
-    bool restarts; /* the process begins anew when the node has stopped */
+    bool restarts; /* re-execute the program when the node has stopped */
 };
 
 /* Prints help or version. False: neither was asked for. */
@@ -143,7 +143,7 @@ static int read_config(struct config *config, int argc, char **argv, bool check_
     return 0;
 }
 
-/* The exit codes are those of `lockstep import`, which this process may have been. */
+/* Uses the same exit codes as `lockstep import`. */
 static int convert_config(const char *path)
 {
     const int problems = config_convert(path, stdout, stderr);

@@ -33,7 +33,7 @@ static const char *const kind_names[KINDS] = {"id",      "type", "user",  "addr"
 
 enum client_type { TYPE_NORMAL, TYPE_PUBSUB, TYPE_NEVER /* clients of this type don't exist here */ };
 
-/* All that Valkey has. Most are never set here. */
+/* All client flags of Valkey. Most are never set here. */
 #define KNOWN_FLAGS "OSMPxbtRBdcuAUreTIiEN"
 #define KNOWN_CAPABILITIES "r"
 
@@ -49,9 +49,9 @@ struct choice {
     struct call *call;
     bool kills;
     struct filter filters[KINDS][2]; /* plain, negated */
-    /* Clients that ID names have this in session.listed, and those of NOT-ID one more. */
+    /* session.listed is `mark` for clients named by ID, and `mark` + 1 for those named by NOT-ID. */
     uint64_t mark;
-    struct session **named; /* by ID, in that order, each once */
+    struct session **named; /* the clients named by ID, in that order, each once */
     unsigned n_named;
 };
 
@@ -214,7 +214,7 @@ static bool text_is(const struct filter *filter, const char *text)
     return text != NULL && arg_equal(*filter->value, arg_of(text));
 }
 
-/* Of "127.0.0.1:40412" or "[::1]:40412". */
+/* The IP address in "127.0.0.1:40412" or "[::1]:40412". */
 static struct iovec ip_of(const char *address)
 {
     const char *colon = strrchr(address, ':');
@@ -274,8 +274,7 @@ static bool choice_has(const struct choice *choice, const struct session *s)
     return s->remote == NULL; /* its client is listed at its own node */
 }
 
-/* The chosen client after `s`, or the first one if that is NULL. `*at` is 0 at first. With ID the others cost nothing.
- */
+/* The next matching client after `s` (NULL: the first). `*at` starts at 0. With ID, only named clients are visited. */
 static struct session *choice_next(const struct choice *choice, struct session *s, unsigned *at)
 {
     do {

@@ -41,7 +41,7 @@ static void help(struct call *call)
         (void)snprintf(line, sizeof line, "%s%s%s", name, usage[0] != '\0' ? " " : "", usage);
         resp_write_status(call->out, line);
         const size_t len = strlen(sub->row->summary);
-        const bool ended = len > 0 && sub->row->summary[len - 1] == '.'; /* some of Redis's own are */
+        const bool ended = len > 0 && sub->row->summary[len - 1] == '.'; /* as some of Redis's summaries do */
         (void)snprintf(line, sizeof line, "    %s%s", sub->row->summary, ended ? "" : ".");
         resp_write_status(call->out, line);
     }

@@ -202,7 +202,7 @@ static unsigned count_key_ranges(const struct store_command *row)
     return n;
 }
 
-/* Clients find other keys by the key specifications. */
+/* True if the keys have fixed positions. Clients find other keys by the key specifications. */
 static bool is_fixed(const struct store_key_range *range)
 {
     return range->last < KEYS_OF_CONDITIONS;
@@ -240,7 +240,7 @@ static void reply_info(struct call *call, const struct command_entry *entry)
 {
     const unsigned n = count_subcommands(entry);
     struct store_command row = *entry->row;
-    row.flags &= n > 0 ? COMMAND_LOADING | COMMAND_STALE : ~0u; /* others are about its way through the log */
+    row.flags &= n > 0 ? COMMAND_LOADING | COMMAND_STALE : ~0u; /* a container's other flags are internal */
     reply_row(call, &row);
     if (n > 0) {
         resp_write_array(call->out, n);

@@ -18,7 +18,7 @@
 #include "store/export.h"
 
 #define CATCH_UP_MS_MAX 5000u
-#define STALL_MS_MAX 60000u /* meanwhile writes copy more and more of the child's pages */
+#define STALL_MS_MAX 60000u /* limits a stalled client: copy-on-write memory grows meanwhile */
 #define CHUNK_BYTES 65536u
 #define BACKLOG_BYTES_MAX ((size_t)1024 * 1024)
 
@@ -32,7 +32,7 @@ struct sync {
 
 /* --- The child ---------------------------------------------------------------------------------------------------- */
 
-/* While it only counts, the child must notice by itself that the client has gone. */
+/* The sink while the child only measures the file. It polls the pipe to notice that the client has gone. */
 static void put_nowhere(void *file, const void *data, size_t len)
 {
     struct pollfd pipe = {.fd = fileno(file)};

@@ -23,7 +23,7 @@ static void put_text(struct text *t, const char *text)
     put(t, "", (struct store_substring){"", 0}, text);
 }
 
-/* A group of which something is still to be written. */
+/* A group of arguments that is partly written. */
 struct level {
     const struct store_argument *group; /* NULL: the outermost */
     unsigned left;

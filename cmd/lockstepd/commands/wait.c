@@ -43,8 +43,7 @@ static uint64_t replicas_of(const struct waited_log *log, bool *leads)
     return seen > guaranteed ? seen : guaranteed;
 }
 
-/* The smallest number over all logs. `*may_grow`: in one of them, of which this node is the leader, it is below
- * `wanted`. */
+/* The fewest replicas over all logs. `*may_grow`: this node leads a group that has fewer than `wanted`. */
 static uint64_t replicas_at(const struct waited_log *logs, unsigned n, uint64_t wanted, bool *may_grow)
 {
     uint64_t fewest = UINT64_MAX;
@@ -132,8 +131,8 @@ static bool answer_cb(struct wait *wait, bool late)
     return true;
 }
 
-/* Members that don't vote are not told apart in other shards, so an even number of members is rounded down. Any region
- * may be the home of a group. */
+/* The replicas that a shard's majority guarantees, in its smallest region, since any may be a group's home. Non-voters
+ * can't be recognized in other shards, so an even number of members is rounded down. */
 static uint64_t replicas_of_shard(const struct shard *shard)
 {
     uint64_t fewest = UINT64_MAX;

@@ -9,7 +9,7 @@
 #define ATTEMPTS_PEERS 16u /* a new address evicts the oldest */
 #define ATTEMPTS_FAILED_MAX 5u
 #define ATTEMPTS_FAILED_MS 10000u
-#define ATTEMPTS_ALL_FAILED_MAX 50u /* of all addresses */
+#define ATTEMPTS_ALL_FAILED_MAX 50u /* failed logins from all addresses together */
 #define ATTEMPTS_LOGIN_MS 3600000u
 
 struct attempt {

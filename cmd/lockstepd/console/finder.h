@@ -41,7 +41,7 @@ static inline struct warning *next_warning(struct finder *f, enum warning_severi
     return &f->excess;
 }
 
-/* Never NULL. */
+/* Adds a warning, and returns it. Never NULL. */
 static inline struct warning *add(struct finder *f, enum warning_severity severity, const char *code, uint64_t node)
 {
     struct warning *warning = next_warning(f, severity);

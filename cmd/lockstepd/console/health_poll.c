@@ -112,7 +112,7 @@ static void follow_shard(struct health_poll *poll, unsigned number, uint64_t now
 
 /* --- Polling ------------------------------------------------------------------------------------------------------ */
 
-/* Keeps to a node that answers, and otherwise tries one after the other. 0: there is none. */
+/* Chooses the follower to poll: the same one while it answers, or else the next. 0: there is none. */
 static uint64_t choose_second(struct polled *p, const struct shard *shard, uint64_t leader)
 {
     p->second += p->reported_ms != p->asked_ms;
@@ -230,7 +230,7 @@ bool health_poll_get(const struct health_poll *poll, unsigned number, struct sta
         const struct shard_member *m = &shard->listed->members[i];
         shard->silent_s[i] = m->is_linked ? 0 : (now_ms - link_down_ms(p, m->id, now_ms)) / 1000;
         if (m->is_linked && p->reported_ms != 0 && shard->unreported_s == 0) {
-            shard->report = &p->report; /* it is void once no node of the shard is linked */
+            shard->report = &p->report; /* a report counts only while some node of the shard is linked */
         }
     }
     return true;

@@ -14,7 +14,7 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/util/wall_clock.h"
 
-/* The clocks of two nodes may differ by so much. */
+/* The tolerated difference between the clocks of two nodes. */
 #define CLOCKS_DIFFER_S 3600u
 /* Twice the interval at which nodes send their metrics. */
 #define CAUGHT_UP_MS 2000u

@@ -14,7 +14,8 @@ static bool is_comparable(const struct shards *shards)
            !store_is_recovering(store) && !group_merges(group) && !group_is_retired(group);
 }
 
-/* The epoch of the result is 0 if nothing differs. A slot that is ready may have been given already. */
+/* Compares the store's slots with the directory; epoch 0 if nothing differs. Skips slots in STORE_SLOT_READY, which may
+ * have been handed over already. */
 static struct ownership compare(const struct shards *shards)
 {
     const struct store *store = group_store(shards_group(shards));

@@ -576,7 +576,7 @@ static void check_reporting(struct finder *f, const struct state_node *node)
     step(w, "Ask it directly.", NULL, "lockstep cli %s INFO lockstep", flags_for(f->facts, node).text);
 }
 
-/* Only the nodes of a region know how it merges. One warning of a kind is enough. */
+/* Warns of merge trouble that a node of another region reports, once for each kind. */
 static void check_merging(struct finder *f, const struct state_node *node, uint64_t troubles)
 {
     const bool lacks_memory = (troubles & TROUBLE_MERGE_MEMORY) != 0;
@@ -809,7 +809,7 @@ static void find_address(struct finder *f)
     }
 }
 
-/* Keeps the order within a severity. */
+/* A stable sort by severity. */
 static void sort(struct warnings *w)
 {
     for (unsigned i = 1; i < w->n; i++) {

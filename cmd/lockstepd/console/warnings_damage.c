@@ -24,7 +24,7 @@ static struct state_repair repair_in(const struct state_group *group, const stru
                : (struct state_repair){.state = REPAIR_NONE};
 }
 
-/* Another node reports only one of its groups, so its vote floor may be in this one, too. */
+/* Other nodes report only their worst group, so any vote floor there is assumed to be in this group. */
 bool finder_awaits_repair(const struct cluster_state *facts, const struct state_group *group)
 {
     bool has_floor = group->repair.state >= REPAIR_FETCHING;
@@ -152,7 +152,7 @@ static void warn_of_loss(struct finder *f, const struct state_group *group, cons
          facts->launcher == LAUNCHER_SYSTEMD ? "/var/lib/lockstep" : "OLDDIR", longest->id);
 }
 
-/* A node is stuck only if its log is as long as any. */
+/* Reports a loss only if all nodes are present and the one with the longest log is stuck. */
 void finder_check_repair(struct finder *f, const struct state_group *group)
 {
     const struct cluster_state *facts = f->facts;

@@ -54,7 +54,7 @@ static bool reports_node(const struct state_shard *shard, uint64_t id)
     return health_report_has(shard->report, "node-down", id) || health_report_has(shard->report, "data-lost", id);
 }
 
-/* The shard may send no reports, or still reach a node that this one does not. */
+/* Warns of the shard's nodes that this node can't reach, unless the shard's own report already does. */
 static void check_links(struct finder *f, const struct state_shard *shard)
 {
     for (unsigned i = 0; i < shard->listed->n_members; i++) {
@@ -85,7 +85,7 @@ static void check_shard(struct finder *f, const struct state_shard *shard)
     }
 }
 
-/* No client misses the leader of a shard without slots. */
+/* Copies the shard's warnings. They are not critical if it lacks a leader only where it has no slots. */
 static void copy_report(struct finder *f, const struct state_shard *shard)
 {
     const bool is_unused = shard->leaderless_group != NULL && shard->slots == 0;

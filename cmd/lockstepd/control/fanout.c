@@ -82,7 +82,7 @@ uint64_t fanout_busy(const struct fanout *f, const struct shards *via)
     return set;
 }
 
-/* The newest call comes first. */
+/* The list has the newest call first, so only that one is checked. */
 bool fanout_is_done(const struct fanout *f)
 {
     return f->calls == NULL || f->calls->round != f->round;

@@ -28,7 +28,7 @@
  * users, options and functions. */
 #define ROLL_CALL_SERVICE "shard.roll-call"
 #define SHARED_SERVICE "shared.get"
-#define RETRY_TICKS 10u /* after a round that has written to logs */
+#define RETRY_TICKS 10u /* pause after a round that has written to logs */
 #define WARN_TICKS 50u
 
 enum reconcile_step { IDLE, ROLL_CALL, SHARED, FENCE_OWN, FENCE, RESOLVE, RESUME };
@@ -96,7 +96,7 @@ static void fail(struct reconciler *r, unsigned number, struct iovec why)
                    (const char *)why.iov_base);
 }
 
-/* The first shard takes no list by gossip, but its copy may have missed one. */
+/* Takes over another shard's list. A recovered first shard may have missed one, and ignores lists in gossip. */
 static void adopt_list(struct shards *shards, struct iovec text)
 {
     struct shard_list *list = calloc(1, sizeof *list);
@@ -204,7 +204,7 @@ static void call(struct reconciler *r, unsigned number)
     }
 }
 
-/* Only the source of users, options and functions has to ask all their copies. */
+/* The shards to call in this step. In SHARED, only the group that is the source of the shared state asks all. */
 static uint64_t callees_of(const struct reconciler *r)
 {
     const uint64_t own = UINT64_C(1) << r->round.shard;
@@ -215,7 +215,8 @@ static uint64_t callees_of(const struct reconciler *r)
     return r->step == FENCE_OWN || r->step == RESUME ? own : r->round.listed & ~own;
 }
 
-/* A living shard has every confirmed change. The copy may only seem newer, by writes that were never committed. */
+/* Lowers this copy's version of the shared state below that of a surviving shard, which has every confirmed change.
+ * This copy can seem newer only by writes that were never committed. */
 static void yield_shared_state(struct reconciler *r)
 {
     struct move_args words;
@@ -322,7 +323,8 @@ static void advance_cb(void *ctx)
     }
 }
 
-/* The mover drops the leftovers. A group without prefixes would take the keys of all groups. */
+/* True if a round may begin: the mover has dropped leftover keys, and with several groups this one has its prefixes,
+ * without which it would claim all keys. */
 static bool is_due(const struct reconciler *r)
 {
     const struct shards *shards = r->shards;

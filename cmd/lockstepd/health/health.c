@@ -19,7 +19,7 @@
 #include "net/http/http_server.h"
 
 #define OBSERVE_MS 100u
-/* An older copy can be read in the modes session and stale, but shows that the region is cut off. */
+/* A staler replica still serves `session` and `stale` reads, but shows that the region is partitioned. */
 #define COPY_AGE_MS_MAX 1000u
 
 /* One way to use the keys of a group: on the leader, or in this node's copy. */
@@ -224,7 +224,7 @@ static bool awaits_catching_up(const struct health *h, unsigned i)
            uv_now(h->timer.loop) - h->groups[i].progress_ms < READINESS_DOWN_MS;
 }
 
-/* A node is ready if all groups work whose home is its region. If that is the home of none, the first group counts. */
+/* A node is ready if all groups with their home in its region work. If there are none, the first group decides. */
 static struct http_answer ready_page(const struct health *h)
 {
     unsigned worst = 0;

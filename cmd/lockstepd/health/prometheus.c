@@ -145,7 +145,7 @@ static uint64_t count_of(const struct sampler_histogram *histogram)
     return n;
 }
 
-/* Those of the `n` requests that the histogram lacks took no time. */
+/* Writes a histogram of `n` requests. Those that `histogram` lacks count as having taken no time. */
 static void write_histogram(struct resp_buffer *out, const char *name, const char *labels,
                             const struct sampler_histogram *histogram, uint64_t n)
 {

@@ -188,7 +188,7 @@ static const struct config_member *find_outcome(struct gate *gate, const struct 
     return NULL;
 }
 
-/* The first node that is refused; else the first that was checked, or the first. */
+/* Checks all nodes, and returns the one to report: the first that is refused, or else one that has answered. */
 static struct gate_candidate check_all(struct gate *gate, const struct gate_request *request)
 {
     struct gate_candidate shown = {0};

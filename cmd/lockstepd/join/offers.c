@@ -18,7 +18,7 @@
 
 static_assert(sizeof(struct offer_answer) <= PEER_HELLO_BYTES_MAX, "an answer takes the place of a hello");
 
-/* Clients have certificates of the same CA. That of a node names some node-ID, or is shared with a member. */
+/* True if the certificate is a node's, not a client's of the same CA: it names node-ID, or a member's host. */
 static bool is_of_a_node(const struct replica_info *info, const struct tls *tls)
 {
     char names[1024], *rest = NULL;

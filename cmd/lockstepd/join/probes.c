@@ -47,7 +47,7 @@ static size_t hello_cb(void *ctx, uint64_t id, void *buf, size_t capacity)
     return sizeof challenge;
 }
 
-/* answer_cb follows at once. */
+/* Only notes the certificate's key for answer_cb, which is called next. */
 static const char *certified_cb(void *ctx, const void *frame, size_t len, const struct tls *tls)
 {
     (void)frame, (void)len;

@@ -21,7 +21,8 @@ static bool is_in_first_shard(const struct gate *gate)
     return !shard_uuid_is_further(group_uuid(gate->first_group));
 }
 
-/* Without a record the name is the default. The leader may have joined without a name, so others fill the gap. */
+/* Records the cluster's name; no record means the default. Followers do so only if there is no record, as the leader
+ * may have joined without a name. */
 static void publish_name(const struct gate *gate, bool leads)
 {
     const char *name = profile_cluster_name(gate->config);
@@ -45,7 +46,7 @@ static void write_shared(const struct gate *gate, const char *name, const char *
     }
 }
 
-/* A key is pending until this shard's copy of the shared record shows the change. */
+/* Writes pending changes of removed TLS keys to the shared record, and clears those that it already shows. */
 static void publish_keys(const struct gate *gate)
 {
     char name[RECORD_BYTES], shared[sizeof REMOVED_CERTS_SHARED + RECORD_BYTES], text[RECORD_BYTES];

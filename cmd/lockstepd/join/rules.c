@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Hosts of one size differ by up to this part of their memory. */
+/* Hosts of the same size may differ by 1/MEMORY_TOLERANCE of their memory. */
 #define MEMORY_TOLERANCE 64u
 
 static bool refuse(char *why, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -94,7 +94,7 @@ static bool check_protection(const struct join_requirements *t, const struct app
            refuse(why, "its requirepass is not that of the other nodes: give it theirs, or none");
 }
 
-/* Only an operator may choose a node that lowers the limit. */
+/* Checks feature level, memory and disk. A node with less memory than maxmemory must be named by an operator. */
 static bool check_fitness(const struct join_requirements *t, const struct applicant *a, char *why)
 {
     const struct profile *p = a->profile;

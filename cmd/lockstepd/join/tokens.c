@@ -7,7 +7,7 @@
 
 #include "cmd/lockstepd/node/join/records.h"
 
-/* A record is never deleted, so there is a fixed number of them. Each has "EXPIRY-MS KEY". */
+/* One of TOKENS_MAX records, which are reused as none can be deleted. Its text is "EXPIRY-MS KEY". */
 struct token {
     char name[RECORD_BYTES], text[RECORD_BYTES];
     const char *key; /* NULL: this record is free */
@@ -47,7 +47,7 @@ bool tokens_are_revoked(struct group *first)
     return !find(first, NULL);
 }
 
-/* The key chooses where the search begins, so that tokens that are made at the same time rarely meet. */
+/* The search for a free record starts at a position derived from the key, so concurrent adds rarely collide. */
 bool tokens_add(struct group *first, const char *key, uint64_t seconds)
 {
     const unsigned start = (unsigned)strtoul((char[]){key[0], key[1], '\0'}, NULL, 16);

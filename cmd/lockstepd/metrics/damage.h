@@ -9,10 +9,10 @@
 const struct group_sample *damage_worst(const struct group_sample *g, unsigned n);
 enum replica_repair_state damage_state(const struct group_sample *g, unsigned n);
 uint64_t damage_recent_repairs(const struct group_sample *g, unsigned n);
-/* Of the group that was scrubbed longest ago. Unknown until each group has completed a pass. */
+/* The age of the oldest scrub among the groups. Unknown until each group has completed a pass. */
 struct metric_value damage_scrub_age_s(const struct group_sample *g, unsigned n);
 
-/* Of the whole node, with its small files. */
+/* The damaged files of the whole node, including its small files. */
 uint64_t damage_files(const struct sample *s);
 /* Describes the damage of one of those files; "": there is none. Valid until the sample's next value. */
 const char *damage_text(struct sample *s);

@@ -204,7 +204,7 @@ static bool condition_holds(enum info_condition when, const struct sample *s)
     return true;
 }
 
-/* Redis's short form. */
+/* Formats a size in Redis's short form, as in used_memory_human. */
 static void human_put(struct resp_buffer *out, uint64_t bytes)
 {
     static const char units[] = "KMGTP";

@@ -11,7 +11,7 @@ struct shard_counts {
     unsigned shards, without_leader; /* 1 and 0 while shards are off */
 };
 struct shard_counts shard_counts(const struct sample *s);
-/* Of all groups together: the sums, and the longest of the last pauses. */
+/* The move statistics of all groups: sums, and the longest of the last pauses. */
 struct move_stats shard_move_stats(const struct sessions *owner);
 const char *shard_own_name(const struct sample *s);
 unsigned shard_own_slots(const struct sample *s);
@@ -20,7 +20,7 @@ metric_writer shard_status_write;
 
 /* Call it every second: it advances the windows of the last minute. */
 void shard_counters_tick(struct sessions *owner);
-/* Since the node has started, and in the last minute. */
+/* Request counts since the node has started, and in the last minute. */
 struct crossing_counts shard_requests(const struct sessions *owner);
 struct crossing_counts shard_recent_requests(const struct sessions *owner);
 struct router_stats shard_routed(const struct sessions *owner);
@@ -29,9 +29,9 @@ struct shard_locks {
     unsigned slots;
     uint64_t age_s;
 };
-/* Of the node's group with this number. Zeros while it has no leader, since its copy may be outdated. */
+/* The locked slots of the group with this number. Zeros while it has no leader, since its replica may be stale. */
 struct shard_locks shard_group_locks(struct sessions *owner, unsigned number);
-/* Of all groups: the sum, and the highest age. */
+/* The locked slots of all groups: their sum, and the highest age. */
 struct shard_locks shard_locks(struct sessions *owner);
 
 #endif

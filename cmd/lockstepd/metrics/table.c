@@ -240,7 +240,7 @@ static bool reads_locally(const struct group_sample *g)
     return strcmp(g->replica.local_reads, "none") == 0;
 }
 
-/* Whatever was acknowledged before that time is in all `n` copies. */
+/* The staleness of the oldest of `n` replicas: all have every write that was acknowledged longer ago. */
 static struct metric_value copy_age_ms(const struct group_sample *g, unsigned n)
 {
     uint64_t oldest_ms = 0;

@@ -31,7 +31,7 @@ struct sentinel_client {
     unsigned n_subscriptions;
     int proto;
     char *name;          /* NULL: none */
-    bool knows_password; /* sentinel-requirepass */
+    bool knows_password; /* the client has given sentinel-requirepass */
     char *user;          /* the ACL user that the client has logged in as; NULL: none */
     uint64_t user_serial;
     /* A query that waits for an election (NULL: none), and its timeout. */

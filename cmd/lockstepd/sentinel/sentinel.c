@@ -5,7 +5,7 @@
 #include "cmd/lockstepd/session/session.h"
 
 #define TICK_MS 250u
-/* Clients may come without a password, so all that they can make the node keep is small. */
+/* These limits are small because clients may connect without a password. */
 #define ARGUMENTS_MAX 64u
 #define REQUEST_BYTES_MAX 8192u
 #define OUTPUT_BYTES_MAX (256u * 1024)

@@ -10,12 +10,12 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/util/wall_clock.h"
 
-#define LINE_ARGS_MAX 64u /* arguments or keys of a line; of further ones only the number is written */
+#define LINE_ARGS_MAX 64u /* most arguments or keys in one line; further ones are only counted */
 
 /* A change that has not been answered yet. */
 struct audit_note {
-    struct resp_buffer line; /* without the result and the end */
-    bool hides_errors;       /* they may repeat a password */
+    struct resp_buffer line; /* the audit line so far, without the result */
+    bool hides_errors;       /* cut error texts short: they may quote a password */
     struct audit_read read;
 };
 
@@ -179,14 +179,14 @@ static const struct {
     {"lockstep|init", "cluster", NULL},      {"lockstep|job", "cluster", "list"},
 };
 
-/* A backup service reports every few seconds. */
+/* True for the reports of a backup service. They come every few seconds, so they are not audited. */
 static bool is_notice(const struct command_entry *entry, const struct iovec *argv, unsigned argc)
 {
     return entry->row->id == COMMAND_ID_SNAPSHOT && argc > 2 &&
            (arg_is(argv[2], "note") || arg_is(argv[2], "repositories"));
 }
 
-/* The event of a change; NULL: the command is none. */
+/* The name of the audit event. NULL: the command is no audited change. */
 static const char *event_of(const struct command_entry *entry, const struct iovec *argv, unsigned argc)
 {
     if ((entry->row->flags & COMMAND_ADMIN) == 0 || is_notice(entry, argv, argc)) {
@@ -202,7 +202,7 @@ static const char *event_of(const struct command_entry *entry, const struct iove
     return NULL;
 }
 
-/* The group that a command names behind its other arguments; without a name, the first. NULL: there is none. */
+/* The group in a trailing `GROUP name`, or else the first group. NULL: no group has that name. */
 static const struct group *group_of(const struct sessions *owner, const struct iovec *argv, unsigned argc)
 {
     return arg_is(argv[argc - 2], "group") ? node_group_named(owner->node, argv[argc - 1]) : owner->first_group;
@@ -302,7 +302,7 @@ void audit_change_begin(const struct call *call, const struct command_entry *ent
     put_arguments(&s->audited->line, entry, call->argv, call->argc);
 }
 
-/* The first line of an error. Of ACL SETUSER only what stands before the rule that is wrong. */
+/* The first line of an error reply. With `hides_errors`, it is cut before the quoted rule. */
 static struct iovec error_of(const struct audit_note *note, struct iovec reply)
 {
     const char *text = (const char *)reply.iov_base + 1;
@@ -443,7 +443,7 @@ void audit_command(struct session *s, const struct command_entry *entry, const s
 
 void audit_script(struct session *s, uint8_t clears, bool by_user)
 {
-    static const char *const names[] = {"flushall", "flushdb", "swapdb"}; /* in the order of the bits */
+    static const char *const names[] = {"flushall", "flushdb", "swapdb"}; /* in the order of enum exec_clears */
     struct resp_buffer line;
 
     for (unsigned i = 0; i < sizeof names / sizeof names[0] && is_on(s->owner); i++) {

@@ -67,9 +67,9 @@ void audit_change_answered(struct session *session, struct iovec reply);
 /* A decision on a node that is to join (join/gate.h). */
 struct audit_admission {
     const char *address;
-    const char *credential; /* NULL: it has none */
-    bool is_checked;        /* it has described itself */
-    const char *refusal;    /* NULL: it is admitted */
+    const char *credential; /* NULL: the node has shown none */
+    bool is_checked;        /* the node has answered the probe */
+    const char *refusal;    /* NULL: the node is admitted */
 };
 /* Add the decision to the line of the session's command. For a spare, `session` is NULL and a new line is written. */
 void audit_admission(struct sessions *sessions, struct session *session, const struct audit_admission *admission);

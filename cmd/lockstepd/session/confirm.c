@@ -102,7 +102,7 @@ static bool poll_barriers(struct barriers *b, struct session *s)
     return is_over;
 }
 
-/* The barriers cover the session's earlier requests. */
+/* Starts the barriers only now, so that they cover the session's earlier requests. */
 static void begin_cb(struct wait *wait)
 {
     const struct sessions *owner = wait->session->owner;
@@ -123,7 +123,7 @@ static bool is_ready_cb(const struct wait *wait)
 
 static void run_cb(struct wait *wait)
 {
-    (void)is_ready_cb(wait); /* at the deadline it has not been called */
+    (void)is_ready_cb(wait); /* update session.confirmation: a timeout skips this callback */
     wait->session->confirmation.has_waited = true;
     dispatch_again(wait);
 }
@@ -167,7 +167,7 @@ static const char *find_refusal(const struct session *s, unsigned flags)
     if (s->confirmation.unconfirmed != 0) {
         return (flags & CONFIRM_OR_LEADERLESS) != 0 && is_leaderless(first) ? NULL : ERROR_UNCONFIRMED;
     }
-    /* The log of a shard outside gets no more changes of the cluster. */
+    /* A shard outside the cluster receives no more of the cluster's changes, so its state is stale. */
     return (flags & CONFIRM_READ) != 0 && s->owner->is_outside ? ERROR_OUTSIDE : NULL;
 }
 

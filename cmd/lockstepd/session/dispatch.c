@@ -33,7 +33,7 @@ void dispatch_check_load(struct session *s)
     }
 }
 
-/* Under a lease or a read grant a read is answered on the spot. */
+/* Answers a read from the local replica, if a lease or a read grant allows it. False: it must be submitted. */
 static bool read_at_once(struct session *s, const struct store_command *command, const struct iovec *argv,
                          unsigned argc)
 {
@@ -49,7 +49,7 @@ static bool read_at_once(struct session *s, const struct store_command *command,
     const bool is_read = executor_read_local(s->at->executor, &s->at->exec, command, argv, argc, &s->render.reply);
     s->render.long_string = NULL;
     if (!is_read) {
-        out->len = begin; /* it may have been given up half-way */
+        out->len = begin; /* discard a partial reply */
     } else if (value.iov_len > 0) {
         conn_write_bulk(s->conn, value);
     }
@@ -81,7 +81,7 @@ bool dispatch_is_for_own_shard(const struct session *s, const struct client_requ
            router_owns(s->owner->forwarding->router, s->at->group, r->slot);
 }
 
-/* As `execute`. */
+/* Forwards the request to its shard, unless it is a read that can be answered at once. */
 static bool forward(struct session *s, const struct client_request *r, bool needs_session, struct resp_buffer *out)
 {
     const struct store_command *command = store_command_as_read(r->entry->row, r->argv, r->argc);
@@ -113,7 +113,7 @@ void dispatch_run(const struct command_entry *entry, struct call *call)
     const struct command_entry *leaf = command_leaf(entry, call->argv, call->argc);
     const size_t begin = call->out->len;
 
-    /* The executor counts what it executes. HELP, and what a container does not have, is not counted. */
+    /* Don't count commands that the executor counts, nor HELP and unknown subcommands. */
     const uint32_t executed = entry->stored ? COMMAND_READ | COMMAND_WRITE | COMMAND_LOGGED | COMMAND_BLOCKING : 0;
     if ((leaf->row->flags & executed) != 0 || leaf->is_container) {
         command_run(entry, call);
@@ -121,10 +121,10 @@ void dispatch_run(const struct command_entry *entry, struct call *call)
     }
     if (!store_command_arity_ok(leaf->row, call->argc)) {
         meter->rows[leaf->number].rejected++;
-        command_run(entry, call); /* says so */
+        command_run(entry, call); /* replies the arity error */
         return;
     }
-    const struct meter_pause pause = meter_pause(meter); /* of EXEC, which runs others */
+    const struct meter_pause pause = meter_pause(meter); /* pause the timing of an enclosing EXEC */
     struct meter_call done = {
         .session = &call->session->first.exec, .command = leaf->row, .argv = call->argv, .argc = call->argc};
     meter->reply_begin = begin;
@@ -153,7 +153,7 @@ static void run_here(struct session *s, const struct command_entry *entry, const
     out->max = max;
 }
 
-/* Is this XREAD without BLOCK, or its like? GETFILL may wait for the lease also without. */
+/* True if a command that can block, such as XREAD, won't this time. GETFILL may always wait for a lease. */
 static bool is_plain(const struct command_entry *entry, const struct iovec *argv, unsigned argc)
 {
     return entry->stored && (entry->row->flags & COMMAND_BLOCKING) != 0 && entry->run != run_getfill &&

@@ -37,7 +37,7 @@ bool inherited_password_load(struct config *config, bool is_new)
     if (small_file_read(config->dir, file_name, text, sizeof text) && text[0] == '\0') {
         return true;
     }
-    if (text[0] != '#') { /* nobody can log in until the record has mended the file */
+    if (text[0] != '#') { /* damaged file: refuse all logins until the cluster's password replaces it */
         memset(text, '0', sizeof text - 1);
         text[0] = '#';
     }

@@ -38,14 +38,14 @@ struct multi {
     size_t bytes;      /* of arguments: at most max-entry-size */
     unsigned database; /* of the next command: that of the session, until a SELECT is queued */
     bool aborted;
-    bool lacks_memory; /* a command was refused, so EXEC executes nothing. It only asks for transfers that were made */
+    bool lacks_memory; /* a command got -OOM, so EXEC executes nothing, and only looks up earlier ledger transfers */
     /* For EXEC, if the node has commands to run by itself. They stay in `commands` until all have run. */
     struct wait wait; /* each try runs more of them */
     unsigned n_answered;
     struct resp_buffer out;     /* the replies to all commands so far */
     struct reply_reader stored; /* the store's replies that are still to be copied */
     struct reply_record record; /* holds the store's replies after the first iteration */
-    struct resp_buffer behind;  /* messages that came since: they may be about what the transaction has read */
+    struct resp_buffer behind; /* push messages held until the reply is whole: they may invalidate what EXEC has read */
 };
 
 static void clear(struct multi *m)
@@ -144,7 +144,7 @@ void multi_refuse_exec(struct session *s, const char *why, struct resp_buffer *o
 
 /* --- Queueing ----------------------------------------------------------------------------------------------------- */
 
-/* Why the node can't run this command as part of a transaction: an error was written to call->out. */
+/* True if the node can't run this command inside a transaction. The error is then in call->out. */
 static bool local_is_refused(const struct command_entry *entry, struct call *call)
 {
     const bool container = entry->is_container;
@@ -156,7 +156,7 @@ static bool local_is_refused(const struct command_entry *entry, struct call *cal
         return true;
     }
     if (container && !help && (sub == NULL || !store_command_arity_ok(sub->row, call->argc))) {
-        command_run(entry, call); /* says what is wrong, and does nothing */
+        command_run(entry, call); /* only replies the error */
         return true;
     }
     return false;
@@ -379,8 +379,8 @@ static void write_reply(struct session *s, const struct queued *q)
     }
 }
 
-/* Write more of the reply to EXEC: run the node's own commands in their places, and take the replies to the others from
- * `stored`. False: there is more to do in the next turn of the loop. */
+/* Continues the reply to EXEC: runs the node's own commands in their positions, and copies the other replies from
+ * `stored`. False: there is more to do in the next loop iteration. */
 static bool write_replies(struct session *s)
 {
     struct multi *m = s->multi;
@@ -395,7 +395,7 @@ static bool write_replies(struct session *s)
         if (is_late && !s->closes) {
             return false;
         }
-        if (is_late) { /* the client has ended its own connection, which can't wait for the next turn */
+        if (is_late) { /* the client has killed its own connection, so there is no next iteration */
             m->out.failed = true;
             break;
         }
@@ -404,7 +404,7 @@ static bool write_replies(struct session *s)
     return true;
 }
 
-/* The reply is whole, or larger than a client's output may be: then the connection closes. */
+/* Sends the reply to EXEC. If it exceeds the client's output limit, the connection closes. */
 static void give_reply(struct multi *m, struct resp_buffer *out)
 {
     if (m->out.failed) {
@@ -501,7 +501,7 @@ static void read_reply(struct session *s, struct reply_view *reply, void *data, 
     wait_end(&m->wait);
 }
 
-/* Of each command of a transaction that the store executes alone. Its session goes on meanwhile. */
+/* The PUBLISH receiver count for each command of a transaction that only the store executes. */
 struct receivers {
     unsigned n, of[];
 };
@@ -554,8 +554,8 @@ static unsigned list_stored(const struct multi *m, struct store_queued *stored)
     return n;
 }
 
-/* Hand the store's commands to the executor, behind the conditions of EXEC, if there are any. `*waits`: the node
- * has work of its own for the reply. False: out of memory. */
+/* Submits the store's commands to the executor, after the conditions of EXEC, if any. `*waits`: the node has work of
+ * its own to do for the reply. False: out of memory. */
 static bool submit(struct session *s, const struct store_queued *conditions, bool *waits)
 {
     const struct multi *m = s->multi;
@@ -600,8 +600,8 @@ static bool lacks_database(const struct session *s)
     return lacks;
 }
 
-/* The user may have changed since the commands were queued. Those that are not allowed any more get an error in their
- * place. NULL, or the error for all: IDMP and CHECK are for the whole transaction. */
+/* Rechecks ACL permissions at EXEC. A command that is no longer allowed gets an error as its reply. If it is IDMP or
+ * CHECK, returns that error for the whole transaction; otherwise NULL. */
 static const char *check_again(struct session *s)
 {
     struct multi *m = s->multi;
@@ -656,7 +656,7 @@ static void execute(struct call *call, const struct store_queued *conditions)
     } else if (m->n_stored == 0 && watch_group(s) == NULL && conditions->argc == 0) {
         s->in_multi = false;
         session_update_conditions(s);
-        /* Behind earlier requests nothing runs yet: what the commands subscribe to would overtake the reply. */
+        /* Run nothing while earlier requests are pending: a new subscription's message would overtake the reply. */
         if (s->replies.n_pending > 0 || !write_replies(s)) {
             m->wait =
                 (struct wait){.begin = begin_cb, .run = go_on_cb, .release = release_cb, .is_not_yet_blocked = true};
@@ -708,7 +708,7 @@ void run_exec(struct call *call)
 {
     const struct session *s = call->session;
 
-    if (call->argc == 2 && s->in_multi) { /* no condition is so short */
+    if (call->argc == 2 && s->in_multi) { /* a condition has more than one argument */
         multi_refuse_exec(call->session, MULTI_EXEC_ARITY, call->out);
     } else if (call->argc == 2) {
         call_error(call, "ERR " MULTI_EXEC_ARITY);

@@ -308,8 +308,7 @@ static bool is_behind(const struct permissions *permissions)
            ((permissions->uses_file || permissions->users_unknown) && replica_fresh_us(replica) == 0);
 }
 
-/* All clients so far came as the user `default`. The file, even an empty one, says that this node has known the users.
- */
+/* Call once the cluster's users are known. Saves their file, even if empty, so that the next start knows this. */
 static void mark_users_known(struct permissions *permissions)
 {
     if (permissions->users_unknown) {
@@ -374,8 +373,7 @@ bool permissions_are_shared(const struct permissions *permissions)
     return replica_feature_level_newest(replica) >= command->level || replica_is_loading(replica);
 }
 
-/* With the option `own-default-user`, the user `default` of this node is not that of the cluster, but takes its place.
- */
+/* With `own-default-user`, this node's user `default` is local, so the cluster's revision is read from the store. */
 uint64_t permissions_revision(const struct permissions *permissions, const struct acl_user *user)
 {
     const struct store *store = group_store(permissions->sessions->first_group);
@@ -522,12 +520,12 @@ const char *permissions_check_script(void *sessions, uint64_t id, const struct i
         return "The node that leads does not know the user executing the script";
     }
     if (user->allows_all || entry == NULL || !store_command_arity_ok(entry->row, argc)) {
-        return NULL; /* or the script is told that there is no such command */
+        return NULL; /* a malformed call gets its own error later */
     }
     const struct acl_decision decision = acl_check_called(user, permissions->users.table, entry, argv, argc);
     if (decision.verdict == ACL_ALLOWED) {
         const char *error = acl_check_patterns(user, permissions->users.table, entry, argv, argc);
-        return error != NULL ? error + sizeof "ERR" : NULL; /* scripts get the word from the engine */
+        return error != NULL ? error + sizeof "ERR" : NULL; /* the script engine adds "ERR " itself */
     }
     note(permissions, &decision, user->name, NULL);
     return errors[decision.verdict];

@@ -32,7 +32,7 @@ struct permissions {
     struct timeout saving;   /* writes the file of users */
     uint64_t saved_ms;       /* when that file was last written; scale of uv_now */
     bool is_unsaved;         /* the file lacks a change */
-    bool uses_file;          /* the users are those of the file: this node's copy may be older */
+    bool uses_file;          /* the users were read from the file, as the replica may be older */
     bool users_unknown;      /* this node has joined a cluster, and has never known its users: clients must wait */
     bool inherits;           /* it has no `requirepass` of its own: inherited_password.h */
     uint64_t provisional_us; /* time of the newest provisional login, on the scale of env; 0: none */
@@ -51,7 +51,7 @@ void permissions_tick(struct permissions *permissions);
 
 /* --- Users -------------------------------------------------------------------------------------------------------- */
 
-/* Take over the users that this node's copy of the first group has now. */
+/* Loads the users from this node's replica of the first group. */
 void permissions_sync_users(struct permissions *permissions);
 /* CONFIG SET has changed the option `requirepass` of this node. */
 void permissions_password_changed(struct permissions *permissions);
@@ -66,7 +66,7 @@ void permissions_begin(struct session *session);
 /* True if users are part of the cluster's settings, which requires that all nodes support it. Also true on a node that
  * has just started and does not know yet. */
 bool permissions_are_shared(const struct permissions *permissions);
-/* The revision under which the cluster must have this user for a change (STORE_USERS_COMMAND). */
+/* The revision that STORE_USERS_COMMAND must expect for this user. */
 uint64_t permissions_revision(const struct permissions *permissions, const struct acl_user *user);
 /* The text of the user `default` with another password (config/password.h). False: out of memory. */
 bool permissions_write_default(const struct permissions *permissions, const char *hash, struct resp_buffer *to);

@@ -17,8 +17,8 @@ struct pending {
     struct session *session;
     struct resp_buffer after; /* replies of the node itself that came after this request */
     replies_reader *reader;
-    uint32_t logins;      /* of the session when it sent the request */
-    bool owns_data;       /* request.data */
+    uint32_t logins;      /* session.logins when the request was sent */
+    bool owns_data;       /* request.data is freed with the request */
     bool mute;            /* CLIENT REPLY OFF or SKIP */
     struct store_tag tag; /* for request.tag */
 };
@@ -94,7 +94,7 @@ static bool go_on_cb(struct exec_request *request)
     return p->reader != NULL ? !p->session->replies.record.failed : p->session->conn != NULL;
 }
 
-/* Have replies been written behind the request? The first one may have failed for want of memory. */
+/* True if replies wait in `after`, or one was lost for lack of memory. */
 static bool has_after(const struct pending *p)
 {
     return p->after.capacity > 0 || p->after.failed;
@@ -140,7 +140,7 @@ static void read_reply(struct session *s, const struct pending *p)
     resp_buffer_clear(&owner->scratch);
 }
 
-/* Replies that waited. */
+/* Writes buffered replies to the connection. */
 static void write_waiting(struct session *s, const struct resp_buffer *replies)
 {
     if (replies->failed) {
@@ -155,7 +155,7 @@ static void write_waiting(struct session *s, const struct resp_buffer *replies)
     s->replies.waiting_bytes -= replies->len;
 }
 
-/* The replies that waited behind a request which has ended. */
+/* Passes on the replies that waited for a request which has now ended. */
 static void write_after(struct session *s, const struct pending *p)
 {
     struct resp_buffer *behind = s->replies.behind;
@@ -216,7 +216,7 @@ static void end_cb(struct exec_request *request)
         r->youngest = NULL;
     }
     if (s->conn == NULL) {
-        reply_record_fini(&r->record); /* it may have been given before the client went */
+        reply_record_fini(&r->record); /* it may hold a reply from before the client left */
         pending_free(&s->owner->spare, p);
         session_release(s);
         return;
@@ -305,7 +305,7 @@ void replies_written(struct session *s, const struct reply_position *position)
         if (s->replies.waiting_bytes > REPLIES_WAITING_BYTES_MAX) {
             session_pause(s, SESSION_PAUSE_REPLIES);
         }
-        if (s->replies.waiting_bytes > s->owner->config->client_output_bytes) { /* messages, or lines of MONITOR */
+        if (s->replies.waiting_bytes > s->owner->config->client_output_bytes) { /* push messages ignore the pause */
             conn_close(s->conn, "output buffer limit reached");
         }
     } else if (s->remote != NULL) {

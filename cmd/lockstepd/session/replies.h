@@ -21,7 +21,7 @@ struct replies {
     unsigned n_pending;       /* unfinished requests; the executor has their queue */
     struct pending *youngest; /* the last of those requests; NULL: there are none */
     size_t waiting_bytes;
-    struct resp_buffer *behind; /* what comes behind a reply that is half written: replies_wait. NULL: there is none */
+    struct resp_buffer *behind; /* buffers output that follows a half-written reply (replies_wait), or NULL */
     struct reply_record record; /* the reply for a replies_reader */
     bool held; /* the reply to the oldest request is half written, and the connection's output waits for the rest */
 };
@@ -29,7 +29,7 @@ struct replies {
 /* A recorded reply whose first element has been read. Borrows the record. */
 struct reply_view {
     struct reply_element first;
-    struct reply_reader whole, rest; /* `rest` stands behind `first` */
+    struct reply_reader whole, rest; /* `rest` is positioned after `first` */
 };
 /* Requires a record that has not failed. */
 struct reply_view reply_view_of(const struct reply_record *record);
@@ -60,7 +60,7 @@ void replies_resume(struct session *session);
 /* Where a reply of the node itself goes. */
 struct reply_position {
     struct resp_buffer *out;
-    bool waits; /* behind a request; else `out` is the connection's */
+    bool waits; /* an earlier request is pending; else `out` is the connection's */
     /* private */
     size_t begin; /* of the reply in `out` */
 };

@@ -26,9 +26,9 @@ struct save {
 struct saves {
     struct save background;
     bool is_rewrite;  /* BGREWRITEAOF has asked for `background` */
-    bool has_failed;  /* the last one */
+    bool has_failed;  /* the last save has failed */
     uint64_t time_s;  /* when the last one succeeded; 0: none has */
-    uint64_t start_s; /* of the node; reported until there is a snapshot, as in Redis */
+    uint64_t start_s; /* start time of the node; reported until there is a snapshot, as in Redis */
 };
 
 /* Asks for snapshots of all that is applied now. A save that is under way starts anew. */

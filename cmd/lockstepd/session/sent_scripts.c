@@ -10,10 +10,10 @@
 #include "store/idmp.h"
 #include "store/script_cache.h"
 
-/* The limits of a store's cache. */
+/* The same limits as the store's script cache. */
 #define SCRIPTS_MAX 500u
 #define BYTES_MAX ((size_t)16 * 1024 * 1024)
-/* So many of the last queued commands are searched for an earlier use of a script. */
+/* How many of the last queued commands are searched for an earlier use of a script. */
 #define SEARCH_MAX 256u
 
 struct sent_scripts {
@@ -27,7 +27,7 @@ struct sent_script {
     struct list link;
     struct hashed by_sha, by_text;
     uint64_t sent_ms;       /* cluster time of the first group: a later SCRIPT FLUSH, at any node, voids the script */
-    struct iovec sha, text; /* in `bytes` */
+    struct iovec sha, text; /* both point into `bytes` */
     char bytes[];
 };
 
@@ -165,7 +165,7 @@ static const struct sent_script *note(const struct session *s, const struct clie
         sent = keep(all, argv[2]); /* outside a transaction, it reaches all groups */
     } else if (!s->in_multi && arg_is(argv[0], "script") && arg_is(argv[1], "flush") &&
                (argc == 2 || (argc == 3 && (arg_is(argv[2], "sync") || arg_is(argv[2], "async"))))) {
-        trim(all, 0, 0); /* this node's replica may apply it only after the reply */
+        trim(all, 0, 0); /* forget now: this replica may apply the flush only after the reply */
     }
     if (sent != NULL) {
         sent->sent_ms = replica_cluster_time(group_replica(s->owner->first_group));

@@ -203,7 +203,7 @@ void session_malformed(void *data, struct conn *conn, const char *text)
     struct session *s = data;
 
     (void)conn;
-    /* Until a new node knows the users, it limits all requests as before a login. This one may be valid later. */
+    /* Until a new node knows the users, the size limits before a login apply to all clients. So a retry may succeed. */
     replies_error(s, s->owner->permissions->users_unknown ? ERROR_LOADING : text);
     session_finish(s);
 }

@@ -7,7 +7,7 @@
 #include "cmd/lockstepd/node/members.h"
 #include "cmd/lockstepd/session/session.h"
 
-/* If even shorter calls are of interest, all calls are timed: the meter does not notice these by itself. */
+/* With a threshold below this, every call is timed: the meter does not notice shorter calls by itself. */
 #define NOTICED_NS 1000000u
 
 /* The client; if its commands come through another node, the address of that node. */

@@ -13,7 +13,7 @@
 #include "cmd/lockstepd/session/watch.h"
 #include "store/idmp.h"
 
-/* Of one client. Above it the connection is read no further, until half is left. */
+/* Most bytes of one client's queued requests. Above it, the connection is not read until half is left. */
 #define REQUEST_BYTES_MAX ((size_t)1024 * 1024)
 
 /* --- What the router calls ---------------------------------------------------------------------------------------- */
@@ -77,7 +77,7 @@ static void blocked_cb(struct router_queue *queue)
     }
 }
 
-/* A command that is still to begin has selected its own group. */
+/* The session follows a rerouted request to its group, unless a later command has already selected one. */
 static void rerouted_cb(struct router_queue *queue, struct group *group)
 {
     struct session *s = session_of(queue);
@@ -215,7 +215,7 @@ void submit_here(struct session *s, struct exec_request *request, struct exec_us
                                          .stale_max_us = s->at->exec.stale_max_us});
 }
 
-/* IDMP without keys needs a record in slot 0, too, since a retry may come without the WATCH. */
+/* True for IDMP without keys after WATCH. It needs a record in slot 0, too: a retry may come without the WATCH. */
 static bool needs_slot_0(const struct session *s, const struct store_request *in)
 {
     struct store_request unwatched = *in;

@@ -267,7 +267,7 @@ static void release_cb(struct wait *wait)
     parts_update(wait->session);
 }
 
-/* Waits for earlier requests only with keys of several slots. */
+/* Submits the read of the new keys' revisions. With keys in several slots, it first waits for earlier requests. */
 static bool submit(struct session *s, const struct store_command *command)
 {
     struct watch *w = s->watch;

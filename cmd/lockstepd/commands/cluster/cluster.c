@@ -24,7 +24,7 @@ static void describe(struct call *call, void (*write)(struct call *call, const s
 {
     static const struct rerun_condition again = {.is_ready = is_elected, .ms_max = PRIMARY_WAIT_MS_MAX};
 
-    if (outside_defers_or_refuses(call)) { /* it would claim all slots, and clients would believe it */
+    if (outside_defers_or_refuses(call)) { /* a shard outside the cluster would claim all slots */
         return;
     }
     if (!is_elected(call->session->owner, 0) && rerun_later(call, &again)) {
@@ -301,7 +301,7 @@ void run_cluster_myid(struct call *call)
     call_bulk_text(call, name);
 }
 
-/* No node has the id 0. */
+/* The shard's id is the name of node 0, which no node has. */
 void run_cluster_myshardid(struct call *call)
 {
     char name[NODE_NAME_LEN + 1];

@@ -17,8 +17,8 @@ struct slot_walk {
     uint64_t n, n_max;        /* keys that were found */
     struct resp_buffer names; /* rendered */
     char cursor[24];
-    unsigned group;          /* of the node, which is being walked */
-    struct session_part *at; /* of the session, before the walk */
+    unsigned group;          /* the number of the group that is being scanned */
+    struct session_part *at; /* session.at before the scan */
 };
 
 /* --- The walk ----------------------------------------------------------------------------------------------------- */
@@ -127,7 +127,7 @@ static void walk_start(struct call *call, unsigned slot, bool lists, uint64_t n_
 
 /* --- The counters of a sharded store ------------------------------------------------------------------------------ */
 
-/* Of this node's copies. -1: a group has no counters. */
+/* Counts the slot's keys in this node's replicas. -1: a group has no counters. */
 static int64_t count_keys(struct node *node, unsigned slot)
 {
     int64_t keys = 0;
@@ -153,7 +153,7 @@ static bool is_locked(struct node *node, unsigned slot)
     return store_slot_is_locked(group_store(node_first_group(node)), slot);
 }
 
-/* This node's copies answer, after the session's earlier requests. */
+/* Answers from this node's replicas, after the session's earlier requests. */
 static bool count_cb(struct wait *wait, bool late)
 {
     const int64_t keys = count_keys(wait->session->owner->node, ((struct slot_walk *)wait)->slot);

@@ -19,7 +19,7 @@ static bool is_healthy(struct sessions *owner, const struct replica_info *info, 
     return m->self || m->leader || m->connected || (info->role != REPLICA_LEADER && silent_ms / 1000 < STATE_DOWN_S);
 }
 
-/* Only the leader knows of all members how far they are. */
+/* Describes this node's own shard. Only the leader knows the offsets of all members. */
 static void take_own(struct cluster_shard *to, const struct session *s, struct replica_info *info)
 {
     struct node *node = s->owner->node;

@@ -63,7 +63,7 @@ static const struct iovec *name_matches(const char *name, const struct iovec *pa
     return NULL;
 }
 
-/* A name as it was asked for, if it was asked for by name: clients look for their own spelling. */
+/* An option that was asked for by name is returned in the client's spelling, which clients look for. */
 static void reply_name(struct call *call, const char *name, const struct iovec *pattern)
 {
     if (arg_is(config_new_name(*pattern), name)) {

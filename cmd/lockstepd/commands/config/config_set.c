@@ -44,7 +44,7 @@ struct config_set {
     struct wait wait; /* first; only for options of the whole cluster */
     struct pair pairs[PAIRS_MAX];
     unsigned n;
-    uint64_t done_ms;              /* the cluster has answered; 0: not yet */
+    uint64_t done_ms;              /* when the cluster answered; 0: not yet */
     char error[256];               /* "": none */
     struct copies_change *sharded; /* NULL: the cluster has one shard */
 };

@@ -20,8 +20,8 @@
 struct hotkeys_collection {
     bool active, by_time, by_bytes;
     unsigned count;            /* keys to report */
-    int64_t sample;            /* one of so many commands counts */
-    uint64_t duration_ms;      /* that was asked for; 0: until STOP */
+    int64_t sample;            /* one in this many commands is sampled */
+    uint64_t duration_ms;      /* as requested; 0: until STOP */
     uint64_t start_ms, end_ms; /* scale of uv_now */
     uint64_t start_wall_ms;
     uint64_t user_ms, system_ms; /* CPU time of the process at the start */

@@ -145,7 +145,7 @@ static void ask_for(struct gate_request *request, uint64_t id, const char *addre
     request->nodes->id = id;
 }
 
-/* A repeated command, and one that the replica will refuse, need no check. */
+/* Chooses the nodes to probe: none for a repeated command, or for one that the replica will refuse. */
 static void plan(const struct sessions *owner, struct member_change *c)
 {
     struct replica *replica = group_replica(owner->first_group);

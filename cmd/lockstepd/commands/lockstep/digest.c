@@ -15,7 +15,7 @@
 struct digest_wait {
     struct wait wait; /* first */
     struct replica *replica;
-    uint64_t index; /* before it begins 0 means the newest entry applied */
+    uint64_t index; /* 0 until the wait begins: the newest applied entry */
     uint64_t wait_ms;
     struct replica_digest_watch watch;
 };

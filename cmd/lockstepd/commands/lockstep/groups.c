@@ -123,7 +123,7 @@ static const char *why_unnamed(struct replica *replica, const char *region)
     return replacement.last.stage == REPLACEMENT_RUNNING ? "a node is being replaced: wait until that has ended" : NULL;
 }
 
-/* OK says only that the name is proposed: LOCKSTEP STATUS shows which one counts. */
+/* Proposes the first region's name. OK does not mean that it is committed: see LOCKSTEP STATUS. */
 static void set_name(struct call *call, struct group *first)
 {
     char region[REGION_NAME_MAX + 1];

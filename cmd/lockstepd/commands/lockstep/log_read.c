@@ -57,7 +57,7 @@ static void read_cb(struct replica_log_read *read, enum replica_status status, c
     wait_end(&w->wait);
 }
 
-/* The reply is there already, or the read could not be started. */
+/* Starts reading the log. True: the reply is written already. */
 static bool begin_or_reply(struct log_wait *w)
 {
     struct call call = wait_call(&w->wait);

@@ -73,17 +73,16 @@ static void list(struct call *call)
 /* --- GIVE --------------------------------------------------------------------------------------------------------- */
 
 struct give_wait {
-    struct wait wait;                /* first */
-    struct group *from;              /* NULL: the prefix was given before */
-    struct group *to;                /* NULL: all merge groups */
-    char rules[sizeof "+dr"];        /* of the merge prefix */
-    char lacks[REGION_NAME_MAX + 1]; /* a merge group that is missing: so it is only asked whether there are keys */
-    struct assignment *assignment;   /* NULL: it did not begin */
-    char
-        lost[STORE_PREFIX_GROUP_BYTES_MAX]; /* the group that has the prefix and is missing; without it lost_len is 0 */
+    struct wait wait;                        /* first */
+    struct group *from;                      /* NULL: the prefix was given before */
+    struct group *to;                        /* NULL: all merge groups */
+    char rules[sizeof "+dr"];                /* of the merge prefix */
+    char lacks[REGION_NAME_MAX + 1];         /* a missing merge group; if set, only check whether there are keys */
+    struct assignment *assignment;           /* NULL: it did not begin */
+    char lost[STORE_PREFIX_GROUP_BYTES_MAX]; /* the prefix's owner, if the cluster lacks that group */
     size_t lost_len;
-    bool may_convert;  /* if it turns out to have keys */
-    bool converts;     /* the prefix may have keys: a conversion takes the place of `giving` */
+    bool may_convert;  /* migrate the keys if the prefix has any */
+    bool converts;     /* a conversion runs instead of `assignment` */
     uint64_t asked_us; /* when the command began */
     char prefix[STORE_PREFIX_BYTES_MAX];
     size_t prefix_len;
@@ -242,8 +241,7 @@ static void release_cb(struct wait *wait)
     free(w);
 }
 
-/* `what` has the groups, the rules, and what lacks. `lost`: the name of the group that has the prefix, if the cluster
- * does not have that group. */
+/* Starts the handover, with the groups and rules in `what`. `lost`: the prefix's owner, if the cluster lacks it. */
 static void give(struct call *call, const struct give_wait *what, struct iovec lost)
 {
     const struct iovec prefix = call->argv[3];
@@ -374,7 +372,7 @@ static void run_give(struct call *call)
         call_error(call, "ERR all merge groups have the same prefixes: use `lockstep prefix merge`");
     } else if (routing_merge_rules(node, call->argv[3], &len) != 0) {
         call_error(call, STORE_PREFIX_MERGES);
-    } else if (!replica_is_leader(group_replica(from))) { /* whose copy may be too old to say who has the prefix */
+    } else if (!replica_is_leader(group_replica(from))) { /* a follower may not know the current owner */
         reply_change(call, from, REPLICA_NOT_LEADER, "");
     } else {
         give_or_refuse(call, from, to);
@@ -451,7 +449,7 @@ static bool have_capacity(struct node *node, struct group *from, struct iovec pr
     return have;
 }
 
-/* The prefix is no merge prefix yet, nor part of one. */
+/* Makes a merge prefix of one that is not yet a merge prefix, nor part of one. */
 static void merge_new(struct call *call, struct give_wait *what)
 {
     struct node *node = call->session->owner->node;
@@ -486,7 +484,7 @@ static void merge_new(struct call *call, struct give_wait *what)
     }
 }
 
-/* A shard whose level is not known refuses its merge groups itself. */
+/* False if a shard is known to be below SHARD_LEVEL_MERGE. A shard of unknown level checks that itself. */
 static bool have_level(const struct sessions *owner)
 {
     bool have = replica_feature_level_may_be(group_replica(owner->first_group), SHARD_LEVEL_MERGE);

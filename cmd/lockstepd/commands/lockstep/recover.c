@@ -33,7 +33,8 @@ static bool is_merge_uuid(struct node *node, const uint8_t uuid[16])
     return is;
 }
 
-/* A merge group ends with its own tombstone, or its successor keeps the hash seed. No other group ends. */
+/* True if `new` may succeed `old`. Only a merge group may end, with its own tombstone; its successor must keep the hash
+ * seed. */
 static bool may_follow(struct node *node, const uint8_t old[16], const uint8_t new[16])
 {
     if (merge_uuid_is_tombstone(new)) {
@@ -96,7 +97,7 @@ static void run_close(struct call *call, const char *uuid)
         return;
     }
     (void)snprintf(value, sizeof value, "%s %s", successor, home);
-    /* In a circle of groups, nodes would replace their copies forever. */
+    /* A cycle of successors would make nodes replace their replicas forever. */
     if (successor_comes_after(call->session->owner->node, new, old)) {
         call_error(call, ERROR_NOT_NEWER, successor);
     } else if (is_sharded && !merge_uuid_is_tombstone(new) &&
@@ -319,8 +320,8 @@ static void run_demote(struct call *call)
     reply_change(call, call->group, status, why);
 }
 
-/* RESTART: this node restarts, if it is the only voter of the group. Only then it leads again in another term, which a
- * new copy on another node waits for. */
+/* RESTART: restarts this node if it is the group's only voter. That starts the new term for which a new replica on
+ * another node waits. */
 static void run_restart(struct call *call)
 {
     struct replica_info info;

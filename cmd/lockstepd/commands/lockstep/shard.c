@@ -30,7 +30,7 @@ static void write_decimal(struct call *call, uint64_t number)
     call_bulk_text(call, text);
 }
 
-/* Slots that are ready may have been given to this shard. */
+/* True if the group owns slots. Slots in STORE_SLOT_READY count: they may have been handed over already. */
 static bool has_slots(struct group *group)
 {
     const struct store *store = group_store(group);

@@ -22,7 +22,7 @@ struct snapshot_read {
     uint64_t offset;
     size_t len;
     void *buf;
-    bool is_end;   /* of the file */
+    bool is_end;   /* the read has reached the end of the file */
     bool on_disk;  /* a request is in flight */
     bool released; /* the connection closed meanwhile */
     char name[SNAPSHOT_NAME_BYTES];
@@ -48,7 +48,7 @@ static void release_cb(struct wait *wait)
     }
 }
 
-/* The disk has done its part. */
+/* Called when the disk read has ended. */
 static void read_finish(struct snapshot_read *read, enum env_status status)
 {
     read->on_disk = false;
@@ -126,8 +126,8 @@ static struct snapshot_read *read_new(struct env *env, uint64_t offset, size_t l
     return read;
 }
 
-/* The `lockstep backup` of 0.2.0 knows no shards, and reports one of them as the whole cluster. That of 0.3.0
- * sends the same commands for --one-shard, so they can't be refused. */
+/* True if an old client could take this shard's snapshot for the whole cluster, as `lockstep backup` 0.2.0 does.
+ * Version 0.3.0 sends the same commands for --one-shard, so they can't be refused. */
 static bool may_pass_for_whole(const struct call *call, uint64_t index, uint64_t term)
 {
     const struct store *store = group_store(call->group);

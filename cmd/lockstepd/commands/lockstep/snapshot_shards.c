@@ -16,7 +16,7 @@
 #include "store/prepared.h"
 #include "store/recovery.h"
 
-/* Entries that were in flight at HOLD are applied within so many election timeouts, or CUT fails. */
+/* Entries that were in flight at HOLD must be applied within this many election timeouts, or CUT fails. */
 #define APPLY_TIMEOUTS 10u
 
 static const char NOT_LEADER[] = "this node does not lead";
@@ -63,7 +63,7 @@ void run_lockstep_snapshot_shards(struct call *call)
     }
 }
 
-/* NULL, or why a snapshot that is asked for now would come too late. */
+/* NULL if this node can take a shard's snapshot right now, or else the reason. */
 static const char *check_leader(struct group *group)
 {
     if (!replica_is_leader(group_replica(group))) {
@@ -153,7 +153,7 @@ static void mark_await_digest(struct call *call, const struct replica_info *info
         return;
     }
     *w = (struct mark_wait){.replica = group_replica(call->group), .term = info->term, .shards = shards};
-    (void)replica_digest_watch(w->replica, &w->watch, info->last); /* if not, the deadline ends the wait */
+    (void)replica_digest_watch(w->replica, &w->watch, info->last); /* on failure, the deadline ends the wait */
     w->wait = (struct wait){.answer = mark_answer_cb,
                             .release = mark_release_cb,
                             .deadline_ms = uv_now(call->session->owner->loop) +
@@ -207,7 +207,7 @@ struct cut_wait {
     struct wait wait; /* first */
     struct group *group;
     uint64_t index, term;
-    /* Both run at the same time. */
+    /* Leadership is confirmed while the snapshot is taken. */
     struct replica_read confirmation;
     struct replica_snapshot_request request;
     bool confirms, takes;

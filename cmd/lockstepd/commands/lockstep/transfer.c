@@ -13,7 +13,7 @@
 struct transfer_wait {
     struct wait wait; /* first */
     struct group *group;
-    uint64_t to;   /* node; before it begins 0 means any */
+    uint64_t to;   /* the target node; 0 until the wait begins: any */
     uint64_t term; /* in which this node led */
 };
 

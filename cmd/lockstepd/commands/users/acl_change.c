@@ -22,7 +22,7 @@
 struct acl_change {
     struct wait wait; /* first. Its arguments are the command for the store */
     int n_removed;    /* -1: a user was set */
-    uint64_t done_ms; /* the cluster has answered; 0: not yet */
+    uint64_t done_ms; /* when the cluster answered; 0: not yet */
     bool closes;      /* the client's own user was removed */
     bool answered;
     char error[256];               /* "": none */
@@ -288,7 +288,7 @@ static bool is_repeated(const struct iovec *names, unsigned i)
     return found;
 }
 
-/* So many users can be removed at once. */
+/* The most users that one ACL DELUSER may name. */
 #define REMOVED_MAX 256u
 
 void run_acl_deluser(struct call *call)

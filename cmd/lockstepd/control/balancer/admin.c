@@ -337,7 +337,7 @@ static enum admin_outcome try_stop(const struct admin_request *r, struct goal *w
 
 static enum admin_outcome try_status(const struct admin_request *r, struct goal *wanted)
 {
-    /* The last further shard may have been retired while the request waited. */
+    /* The last secondary shard may have been retired while the request waited. */
     const struct job *job = shards_are_on(r->job->shards) ? r->job : NULL;
 
     (void)wanted;

@@ -15,7 +15,7 @@
 
 #define SERVICE "shard.admin"
 #define REQUESTS_MAX 256u
-/* In election timeouts. A call gives up after 10. */
+/* Limits of a poll round and of a request, in election timeouts. A call to a shard gives up after 10. */
 #define ROUND_TIMEOUTS 3u
 #define REQUEST_TIMEOUTS 8u
 /* Intervals between poll rounds */
@@ -36,7 +36,7 @@ struct request {
     void *ctx;
 };
 
-/* For the groups of one name. The rounds of all begin together. */
+/* The balancer's state for the groups of one name in all shards. The poll rounds of all parts begin together. */
 struct part {
     struct shard_poll shard_poll;
     struct job job;
@@ -138,7 +138,7 @@ static void store_goal(struct balancer *b, const struct goal *goal)
              text);
 }
 
-/* The list of shards shows which ones the goal removes. */
+/* Marks the shards that the goal removes as draining in the list of shards, and unmarks all others. */
 static void mark_draining(struct balancer *b)
 {
     for (unsigned number = 1; number < STORE_SHARDS_MAX; number++) {
@@ -296,7 +296,7 @@ static bool is_round_due(const struct balancer *b)
         return is_watching(b) ||
                (now_ms(b) - b->parts[0].shard_poll.begun_ms >= PAUSED_MS && alignment_is_due(&b->parts[0].job));
     }
-    /* A round costs each leader about 1 ms, which its clients notice. The end of a long move comes as news. */
+    /* Poll less often during long moves: a round costs each leader about 1 ms. A move's end sets `has_news`. */
     const bool waits = status_is_paused(&b->parts[0].job) || now_ms(b) - b->news_ms >= PAUSED_MS || moves_are_long(b);
     return b->has_news || now_ms(b) - b->parts[0].shard_poll.begun_ms >= (waits ? PAUSED_MS : WORKING_MS);
 }

@@ -7,7 +7,7 @@
 #include "cmd/lockstepd/util/wall_clock.h"
 #include "cmd/topology/answer.h"
 
-/* An empty shard stays for so many election timeouts, so that the requests that it has taken can end. */
+/* An empty shard stays for this many election timeouts, so that the requests that it has taken can end. */
 #define RETIRE_TIMEOUTS 4u
 
 static uint64_t bit(unsigned shard)
@@ -236,7 +236,7 @@ static struct job *next_joint_job(const struct job *job, const struct job *at)
     return next;
 }
 
-/* The shards in which a merge group has not merged the last move, or has other slots than its pilot. */
+/* The shards in which this merge group has not merged the last move, or has other slots than job.pilot's group. */
 static uint64_t find_unmerged(const struct job *job)
 {
     uint64_t unmerged = 0;
@@ -345,7 +345,8 @@ static uint64_t find_listed(const struct job *job, uint64_t shards)
     return shards;
 }
 
-/* A leader that answers has been sent the list. Any other may publish until its lease ends, by a slower clock. */
+/* How long an empty shard stays before it is retired. A leader that does not answer may not know of the removal, and
+ * may publish until its lease ends, by a slower clock. */
 static uint64_t notice_ms(const struct job *first, unsigned number)
 {
     const uint64_t ms =
@@ -359,7 +360,7 @@ static uint64_t notice_ms(const struct job *first, unsigned number)
     return ms;
 }
 
-/* One at a time, so that the last one is known to be the last. */
+/* Retires one shard at a time, so that it is known which one is the last. */
 enum job_state job_retire(struct job *job, const struct goal *goal, uint64_t now_ms)
 {
     const uint64_t leaving = find_listed(job, goal->leaving);

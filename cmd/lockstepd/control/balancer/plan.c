@@ -25,7 +25,7 @@ struct planner {
     uint64_t total, mean;
     struct slot_set placed; /* their owners are final */
     uint64_t weight[STORE_SHARDS_MAX], placed_weight[STORE_SHARDS_MAX];
-    /* What a shard gives away is not subtracted, since the order of the moves is open. */
+    /* The most bytes that a shard may hold during the plan. Outgoing slots count: the moves run in any order. */
     uint64_t peak_bytes[STORE_SHARDS_MAX];
 };
 
@@ -54,7 +54,7 @@ static uint64_t weight_of(const struct planner *p, unsigned slot)
     if (p->plan->measure == PLAN_BY_SLOTS) {
         return 1;
     }
-    /* Scaled, so that weight_min can be a small part of a small mean. */
+    /* Load is scaled up, so that weight_min stays small even against a small mean. */
     return (p->plan->measure == PLAN_BY_LOAD ? p->input->load[slot] * 256 : p->input->bytes[slot]) + p->weight_min;
 }
 
@@ -328,7 +328,7 @@ bool plan_next_move(const struct balance_input *input, const struct plan *plan, 
     uint64_t bytes = 0;
     bool is_found = false;
 
-    /* From the top, as runs are given: so the ranges of the source stay whole between the moves. */
+    /* Start at the highest slot, as give_run does, so that the source's ranges stay contiguous between moves. */
     for (unsigned slot = KEY_SLOTS; slot-- > 0;) {
         const unsigned source = input->owner[slot], target = plan->owner[slot];
         if (!is_found && source != target && ((busy >> source | busy >> target) & 1) == 0) {

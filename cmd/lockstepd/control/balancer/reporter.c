@@ -165,7 +165,7 @@ static void describe(const struct reporter *r, const struct store *store, struct
     const struct move_stats *stats = mover_stats(r->mover);
     uint64_t *numbers = report->numbers;
 
-    /* The first group joins last. */
+    /* A shard has joined once its first group has, which joins last. */
     numbers[REPORT_IS_JOINED] = store_is_sharded(group_store(node_first_group(r->node))) &&
                                 store_slots_are_counted(store) && !store_is_recovering(store);
     numbers[REPORT_MEMORY] = store_charged_memory(store);

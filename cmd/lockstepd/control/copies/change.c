@@ -177,7 +177,7 @@ static void spread(struct copies_change *c, bool is_late)
     }
 }
 
-/* A first shard that was recovered spreads higher versions, which may lack the change. All shards list it before. */
+/* True if the first shard was recovered meanwhile. It then spreads higher versions that may lack the change. */
 static bool is_first_replaced(const struct copies_change *c)
 {
     const struct shard *first = shards_get(c->sessions->shards, 0);

@@ -12,7 +12,7 @@
 #include "store/arg.h"
 #include "store/recovery.h"
 
-#define PULL_MS 1000u      /* between two requests for a newer state */
+#define PULL_MS 1000u      /* interval of requests for a newer state */
 #define RETRY_MS 50u       /* the same interval while a change waits */
 #define AWAIT_MS_MAX 3000u /* then the caller asks again, if it still waits */
 #define AWAITERS_MAX 4096u
@@ -36,7 +36,7 @@ struct copies {
     struct shards_module module;
     struct shard_service get, await;
     struct copies_service change;
-    /* The first shard's leader: it has found this state at that revision, in that term */
+    /* On the first shard's leader: the shared state last seen, and the revision and term in which it was seen */
     struct copies_mark mark;
     uint64_t version, term;
     /* On a secondary shard's leader */
@@ -71,7 +71,7 @@ static bool is_further(const struct copies *c)
     return shard_uuid_is_further(shards_uuid(c->shards));
 }
 
-/* Until the first shard has recovered, it takes the newest state of the others, and gives none. */
+/* While the first shard recovers, it pulls the newest state from the other shards, and serves none. */
 static bool recovers(const struct copies *c)
 {
     return store_is_recovering(store_of(c));

@@ -46,8 +46,8 @@ static void refuse(struct shard_answer *answer, const struct store *store, const
     answer_with(answer, store, &(struct reply_element){.kind = REPLY_ERROR, .text = arg_of(error)});
 }
 
-/* Cluster clients send a change of functions to every shard. If the error only says that the change is made already,
- * it becomes the reply to the first of them. */
+/* Cluster clients send a change of functions to every shard. So an error that only says that the change is already made
+ * is replaced by the reply of success. */
 static void excuse_repeat(const struct execution *e, struct reply_element *reply)
 {
     const enum answer_kind kind =

@@ -19,7 +19,7 @@
 #include "consensus/plant.h"
 
 #define POLL_MS 5u
-/* Between the rounds of a job that has made no progress for IDLE_S. */
+/* The pause between the rounds of a job that has made no progress for IDLE_S. */
 #define IDLE_ROUND_MS 1000u
 #define IDLE_S 5u
 
@@ -32,7 +32,7 @@ struct job_round {
     uint64_t term;
     /* The calls of this stage: to each node, or the one action */
     uint64_t first_number, until_ms;
-    uint32_t unanswered; /* a bit for each */
+    uint32_t unanswered; /* a bit for each call */
     char reply[ANSWER_TEXT_BYTES];
     bool has_action;
     struct read_barrier barrier;
@@ -114,7 +114,7 @@ static unsigned shard_from(const struct job_runner *j, uint64_t number)
     return number < STORE_SHARDS_MAX ? (unsigned)number : 0;
 }
 
-/* In place of a shard that was removed, the job visits the first one once more. */
+/* Starts polling the nodes of the job's shard. If that shard was removed, polls this node's shard instead. */
 static void poll_begin(struct job_runner *j)
 {
     const struct shards *shards = node_shards(j->calls.node);
@@ -213,7 +213,7 @@ static enum stage record(struct job_runner *j)
     return job_table_write(&j->table, r->group, &r->job) ? CONFIRM : END;
 }
 
-/* If the runner's proposal is lost, a cancellation or a repeated command may take its version. */
+/* True if the table has the runner's own proposal. If that was lost, another change may have the same version. */
 static bool is_recorded(const struct job_runner *j)
 {
     const struct job_round *r = j->round;

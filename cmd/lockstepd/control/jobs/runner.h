@@ -13,7 +13,7 @@ struct job_runner {
     /* private */
     struct job_round *round; /* NULL: none is under way */
     uint64_t last_id;        /* of the job that had the last round */
-    uint64_t next_number;    /* of a call */
+    uint64_t next_number;    /* the number of the next call */
     uint64_t next_round_ms;
     struct timeout timeout;
     struct shards_module module;

@@ -148,7 +148,7 @@ bool job_table_write(struct job_table *t, unsigned g, struct job *job)
         last_id = job_at(t, i) != NULL && job_at(t, i)->id > last_id ? job_at(t, i)->id : last_id;
     }
     uuid_format(group_uuid(group), uuid);
-    /* The group that had the job may have versions which this node has not seen. */
+    /* When a job changes groups, skip the versions that its former group may have used unnoticed. */
     job->version += job->id != 0 && strcmp(job->cluster, uuid) != 0 ? UINT32_MAX : 1;
     job->id = job->id != 0 ? job->id : last_id + 1;
     memcpy(job->cluster, uuid, sizeof job->cluster);

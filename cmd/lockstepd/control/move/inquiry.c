@@ -50,7 +50,7 @@ static void answered_cb(const struct move_call *call, const struct reply_element
     }
 }
 
-/* Have the slots gone elsewhere since? Then the source need not answer: it may be empty and retired by now. */
+/* True if the slots have since moved elsewhere. Then the source need not answer: it may be retired by now. */
 static bool is_overtaken(const struct shards *shards, const struct store_move *move)
 {
     unsigned first = 0, last;

@@ -18,10 +18,10 @@
 #include "cmd/lockstepd/control/move/send.h"
 #include "consensus/plant.h"
 
-/* While the target's clock catches up, `open` is sent again at once, for so long. Other errors wait for a tick. */
+/* How long `open` is resent at once while the target's clock catches up. Other errors wait for a tick. */
 #define OPEN_EARLY_US_MAX 200000u
 #define DROPS_IN_FLIGHT_MAX 2u
-/* Keys are dropped at so many times `shard-move-rate`: that takes less work than to send them. */
+/* Keys are dropped at this multiple of `shard-move-rate`, as dropping is cheaper than sending. */
 #define DROP_RATE_FACTOR 4u
 #define DROP_REST_US_MAX 100000u
 

@@ -17,17 +17,17 @@
 #define IN_FLIGHT_BATCHES_MAX 32u
 /* Above this backlog `shard-move-rate` does not hold: the limit must never be why writers are slowed. */
 #define PACED_BACKLOG_BYTES_MAX ((uint64_t)4 * 1024 * 1024)
-/* What may be left to send, and to apply, when the slots are frozen. */
+/* The most batches that may be left to send and apply when the slots are frozen. */
 #define FREEZE_BATCHES_MAX 4u
-/* Writers to the slots are slowed above this backlog, or when the changes after the walk take so long to send. Then
- * they are held for most of each period. */
+/* Writers to the moving slots are throttled above this backlog, or if catching up after the scan takes longer than
+ * CATCH_UP_US_MAX. They are then held for most of each period. */
 #define BACKLOG_BYTES_MAX ((uint64_t)64 * 1024 * 1024)
 #define CATCH_UP_US_MAX 500000u
 #define SLOW_PERIOD_US 12000u
 #define SLOW_HELD_US 10000u
-/* A target whose clock is ahead ends locks early by as much. */
+/* The largest clock skew for a move: a target whose clock is ahead expires locks early. */
 #define CLOCKS_APART_MS_MAX 100u
-/* A merge group checks the other regions so often while it waits for them, and aborts if it misses one for so long. */
+/* While a merge group waits for the other regions: the interval of checks, and how long one may be missing. */
 #define PEERS_CHECK_US 10000u
 #define PEERS_MISSED_US 3000000u
 
@@ -64,7 +64,7 @@ static void enter(struct move_sender *sender, enum move_step step, unsigned repl
 
 /* --- Replies ------------------------------------------------------------------------------------------------------ */
 
-/* The sender of a call that has succeeded, if its move goes on. */
+/* Returns the call's sender if the call has succeeded and its move goes on, or else NULL. */
 static struct move_sender *take_reply(const struct move_call *call, const struct reply_element *reply)
 {
     struct move_sender *sender = call->ctx;

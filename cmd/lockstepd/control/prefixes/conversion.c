@@ -22,8 +22,8 @@
 
 /* The freeze covers two commits of the giver, one in each merge group, and a round trip between regions. */
 #define FREEZE_TIMEOUTS 8u
-#define REST_US 1000000u    /* between two clean-ups */
-#define OUTCOME_US 2000000u /* for so long an outcome waits for the operator's next poll */
+#define REST_US 1000000u    /* pause between two clean-ups */
+#define OUTCOME_US 2000000u /* how long an outcome is kept for the operator's next poll */
 
 /* What an operator has asked for. */
 struct order {
@@ -42,9 +42,9 @@ struct conversion {
     struct conversion_job job;
     enum conversion_phase phase;
     uint64_t term;
-    struct fanout workers;                              /* each phase is a round */
-    uint64_t command_round;                             /* of the giver's command that is on its way; 0: none is */
-    uint64_t results[STORE_SHARDS_MAX][WORKER_RESULTS]; /* what they have replied in this phase */
+    struct fanout workers;  /* each phase is a round */
+    uint64_t command_round; /* the round of the command in flight to the giver; 0: there is none */
+    uint64_t results[STORE_SHARDS_MAX][WORKER_RESULTS]; /* the workers' replies in this phase */
     struct assignment *assignment;
     uint64_t rests_until_us;
 };
@@ -160,7 +160,7 @@ static uint64_t sum_of(const struct conversion *c, enum worker_result fact)
     return sum;
 }
 
-/* The slots of the workers add up only if none is missing, and if all regions divide them alike. */
+/* Calls the workers that have not finished the phase. At its end, their slot counts must cover all slots. */
 static void run_workers(struct conversion *c)
 {
     uint64_t working = fanout_listed(c->shards) | fanout_bit(0);

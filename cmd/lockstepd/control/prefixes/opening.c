@@ -24,7 +24,7 @@ static void changed_cb(void *ctx, const struct reply_element *reply)
     p->again = true;
 }
 
-/* The first group gives no prefix to merge groups. If there are no others, its first row says that it has all keys. */
+/* Builds the first row of a first group that has only merge groups beside it: it owns all keys. */
 static unsigned all_keys_args(struct iovec *argv)
 {
     argv[1] = arg_of("copy");
@@ -140,8 +140,8 @@ static bool has_open_prefix(const struct store *store)
     return has;
 }
 
-/* An added group needs the cluster's options and functions before its first prefix, which the command in `argv` opens.
- * From then on FUNCTION LOAD reaches it like any group. Gives the number of words to propose now. */
+/* An added group needs the cluster's options and functions before `argv` opens its first prefix. So this may replace
+ * `argv` by a command that copies a library. Returns the argc to propose; 0: wait. */
 static unsigned prepare_args(const struct opening *p, struct iovec *argv, unsigned argc)
 {
     struct group *group = node_group(p->node, p->group);
@@ -166,7 +166,7 @@ static unsigned prepare_args(const struct opening *p, struct iovec *argv, unsign
     return argc;
 }
 
-/* The copy of this group may be replaced: searches in it begin again. */
+/* Restarts the scans for idempotency records in group `giver`, whose replica may be replaced. */
 static void forget_searches(struct openings *prefixes, unsigned giver)
 {
     for (unsigned i = 0; i < GROUPS_MAX; i++) {
@@ -201,7 +201,7 @@ static void advance_opening(struct opening *p)
     const bool may_open = !merge_group_lacks_origin(group);
     for (unsigned i = 0; i < node_groups(p->node) && may_open && argc == 0 && !p->changing; i++) {
         struct group *giver = node_group(p->node, i);
-        /* Nobody knows all that a lost group has given away. */
+        /* Skip a lost group: its replica may lack some of its handovers. */
         argc = i != p->group && !group_is_retired(giver) && is_readable(giver) ? open_args(p, i, argv, numbers) : 0;
     }
     if (argc > 0 && (arg_is(argv[1], "merge") || arg_is(argv[1], "receive"))) {

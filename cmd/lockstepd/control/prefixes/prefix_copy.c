@@ -21,7 +21,7 @@ enum result_field { RESULT_SLOTS, RESULT_REVISION, RESULT_TOKEN, RESULTS };
 /* A secondary shard, as the first shard's leader sees it. */
 struct secondary {
     bool rests;              /* a call has failed: back off until the next tick */
-    bool has_confirmed;      /* the last call, and `facts` is its reply */
+    bool has_confirmed;      /* the last call has succeeded, and `results` is its reply */
     uint64_t digest;         /* of the table that was sent in the last call */
     uint64_t term, its_term; /* the terms of both shards at that call */
     uint64_t its_leader;     /* the receiver of that call: a recovered group may repeat a term */

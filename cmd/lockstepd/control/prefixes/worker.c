@@ -14,12 +14,12 @@
 
 /* BATCH_SERVICE ATTEMPT GROUP RULES BATCH: from the worker that has the keys to the one whose shard gets them. */
 #define BATCH_SERVICE "shard.stage"
-/* Nothing wakes a worker when a copy has applied an entry. */
+/* A worker polls at this interval, since nothing wakes it when a replica applies an entry. */
 #define POLL_US 2000u
-/* An attempt fails after so many election timeouts without progress, but not before STALL_US_MIN. */
+/* An attempt fails after this many election timeouts without progress, but not before STALL_US_MIN. */
 #define STALL_TIMEOUTS 20u
 #define STALL_US_MIN 10000000u
-/* Locks and TTLs would end earlier by so much, as after a move of slots. */
+/* The largest clock skew for a conversion: locks and TTLs would expire early by as much. */
 #define SKEW_MS_MAX 100u
 
 /* The giver or a receiver. */
@@ -38,7 +38,7 @@ struct worker {
     struct conversion_job job;
     uint64_t term, layout; /* when the attempt began */
     enum conversion_phase phase;
-    bool has_begun, is_done; /* the phase */
+    bool has_begun, is_done; /* both refer to the phase */
     unsigned visited;        /* the number of the node's groups that the phase has visited */
     struct store_pass *pass;
     unsigned pending;               /* commands and batches of this attempt */
@@ -55,7 +55,7 @@ struct worker_call {
     struct worker *worker;
     uint64_t attempt;
     unsigned party;
-    struct shard_answer *answer; /* gets the reply; NULL: the errand counts as pending */
+    struct shard_answer *answer; /* gets the reply; NULL: the call counts in worker.pending */
 };
 
 static struct node *node_of(const struct worker *w)
@@ -133,7 +133,7 @@ static void errand_ended_cb(void *ctx, struct reply_reader *reader)
         } else if (e->party < CONFIG_GROUPS_MAX) {
             w->parties[e->party].revision = (uint64_t)reply.integer;
         }
-        if (w->phase != PHASE_COPIED) { /* clients write on while a region merges nothing */
+        if (w->phase != PHASE_COPIED) { /* in that phase, client writes would hide a stalled region */
             note_progress(w);
         }
     }
@@ -211,7 +211,7 @@ static bool is_for_cb(void *ctx, struct iovec key)
     return owner == d->shard;
 }
 
-/* Each group divides the slots in its own way. */
+/* Sends a batch to a receiver, split by that group's own assignment of slots to shards. */
 static void send_to(struct worker *w, struct group *receiver, struct iovec word, struct iovec batch)
 {
     struct destination d = {.receiver = shards_of(w->shards, receiver)};
@@ -238,7 +238,7 @@ static void send_to(struct worker *w, struct group *receiver, struct iovec word,
     }
 }
 
-/* Regions merge keys, but not idempotency records. */
+/* Keys go to the target only, since regions merge them. Idempotency records go to every receiver. */
 static void send_batch(struct worker *w, struct iovec batch, bool has_records)
 {
     for (unsigned i = 0; i < node_groups(node_of(w)); i++) {
@@ -287,7 +287,7 @@ static void count_slots(const struct worker *w, uint64_t results[WORKER_RESULTS]
     }
 }
 
-/* Changes with the slots of any party. 0: some are moving. */
+/* A digest of the slots of the giver and all receivers. 0: some slots are moving. */
 static uint64_t layout_of(const struct worker *w)
 {
     uint64_t layout = 0;
@@ -433,9 +433,8 @@ static bool await_merges(struct worker *w)
     return is_merged || PLANT(PLANT_CONVERTED_UNMERGED);
 }
 
-/* The target's time is that of a command which it gets now. Once the prefix is frozen, that time must be after all that
- * clients have seen, or expired keys would return. And the handover must come after it, for restores to a point in
- * time. */
+/* Reads the target's clock by sending it a command. After the freeze, that time must be later than any that clients
+ * have seen, or expired keys would return. The handover must be later still, for point-in-time restores. */
 static bool compare_clocks(struct worker *w)
 {
     const uint64_t now_ms = replica_cluster_time(group_replica(giver_of(w)));
@@ -568,7 +567,7 @@ void worker_iteration_end(struct worker *w)
         return;
     }
     check_health(w);
-    /* Further batches would keep a lagging copy from ever having the last one. */
+    /* After PHASE_COPY, pause batches while a phase visits groups, or a lagging replica never catches up. */
     if (w->error[0] == '\0' && streams(w) && (w->phase == PHASE_COPY || w->visited == node_groups(node_of(w)))) {
         (void)run_pass(w, STORE_PASS_COPY, giver_of(w));
     }

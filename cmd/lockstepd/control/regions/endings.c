@@ -75,12 +75,12 @@ static void retire_next(struct node *node, struct group *own)
     if (origin != 0) {
         (void)snprintf(text, sizeof text, "%" PRIu32, origin);
         const struct iovec argv[] = {arg_of(STORE_MERGE_COMMAND), arg_of("retire"), arg_of(text)};
-        (void)executor_command(group_executor(own), argv, 3, EXECUTOR_DROP); /* or else at the next tick */
+        (void)executor_command(group_executor(own), argv, 3, EXECUTOR_DROP); /* the next tick retries */
     }
 }
 
-/* A node forwards its clients' writes until it learns that it was removed. While the group awaits an origin that it
- * does not have, it executes none of them. */
+/* Stops a merge group whose region has no nodes from executing writes, by making it await a wrong origin. A removed
+ * node may still forward some. */
 static void block_if_no_nodes(struct node *node, struct group *group)
 {
     const uint32_t origin = store_merge_origin_of(group_uuid(group)), other = origin == 1 ? 2 : 1;
@@ -124,7 +124,7 @@ void endings_tick(struct node *node)
 
 /* --- Room for origins --------------------------------------------------------------------------------------------- */
 
-/* A set that stops growing when it has one more than a merge group can know. */
+/* A set of origins, capped at one more than a merge group can track. */
 struct origins {
     uint32_t at[STORE_MERGE_ORIGINS_MAX + 1];
     unsigned n;
@@ -176,7 +176,7 @@ bool ending_is_merged(struct group *from, struct group *into)
     struct store_merge_info source, target;
     struct replica_info info;
 
-    /* The balancer aligns a group that runs, whose voter is asked. That of a lost region can never be merged. */
+    /* The groups have different slots. A voter waits until the balancer aligns them; a lost region never will be. */
     if (!store_merge_same_slots(group_store(from), group_store(into))) {
         return !replica_is_voter(group_replica(from)) && !replica_is_loading(group_replica(from));
     }
@@ -195,7 +195,7 @@ bool ending_is_merged(struct group *from, struct group *into)
     return covers;
 }
 
-/* The first group says which groups were added. Until it has the record, the node would add the group again. */
+/* A group is dropped only once the first group has its tombstone. Before that, the node would add it again. */
 unsigned ending_find(struct node *node)
 {
     struct group *first = node_first_group(node);

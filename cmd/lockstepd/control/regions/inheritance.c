@@ -23,8 +23,7 @@ static void write_line(FILE *order, const char *kind, const char *group, struct 
     (void)fprintf(order, "\n");
 }
 
-/* Who has the keys of an open row of `group`: for a merge prefix, the word with its rules. Valid until the next call.
- */
+/* The owner of an open row's keys: the group's name, or the rules of a merge prefix. Valid until the next call. */
 static const char *holder_of(struct group *group, const struct store_prefix *row)
 {
     static char word[STORE_PREFIX_GROUP_BYTES_MAX + 1];
@@ -36,7 +35,7 @@ static const char *holder_of(struct group *group, const struct store_prefix *row
     return word;
 }
 
-/* The living group that has the keys of a row of group `k`. If there is none, group `i` may have them. */
+/* The surviving group that owns the keys of a row of group `k`. If there is none, the name of group `i`. */
 static const char *owner_of(struct node *node, unsigned i, unsigned k, const struct store_prefix *row)
 {
     for (unsigned g = 0; g < node_groups(node); g++) {
@@ -67,8 +66,7 @@ void inheritance_write(FILE *order, struct node *node, unsigned i)
     for (unsigned k = 0; k < node_groups(node); k++) {
         struct group *group = node_group(node, k);
         for (unsigned r = 0; k != i && store_prefix_at(group_store(group), r, &row); r++) {
-            if (row.state ==
-                STORE_PREFIX_OPEN) { /* also if `group` was lost: the new one in its place has the row, too */
+            if (row.state == STORE_PREFIX_OPEN) { /* also for a lost group: its successor has the row, too */
                 write_line(order, "away", holder_of(group, &row), row.prefix);
             }
             if (!group_is_retired(group)) {
@@ -118,7 +116,7 @@ void inheritance_write_parts(FILE *order, struct node *node, const char *name)
 
 /* --- Reading ------------------------------------------------------------------------------------------------------ */
 
-/* Note a line in the store that it is about. */
+/* Parses a line of the order, and records it in `copy` ("away") or in `owners` ("owner"). */
 static bool take_line(const char *line, struct store *copy, struct store *owners)
 {
     char kind[8], group[STORE_PREFIX_GROUP_BYTES_MAX + 1], hex[2 * STORE_PREFIX_BYTES_MAX + 1] = "";
@@ -137,8 +135,8 @@ static bool take_line(const char *line, struct store *copy, struct store *owners
                                  (struct iovec){group, strlen(group)});
 }
 
-/* A prefix is open in the copy, but the group that gave it away was lost, too, and replaced first. Its new group began
- * with a copy from before that. So it has the keys, and its clients have used them since then. */
+/* Gives up the prefixes that are open in `copy` but have another owner. That happens if the group that handed one over
+ * was lost, too, and was replaced from an older replica: its clients have used the keys since. */
 static bool leave_claimed(const char *group, struct store *copy, const struct store *owners)
 {
     struct store_prefix own, row;

@@ -23,9 +23,9 @@
 #include "store/merge.h"
 
 #define PATH_BYTES 4300u
-/* Of an added group's first snapshot. Followers without entries don't get a snapshot that ends with entry 1. */
+/* The index of an added group's first snapshot. Followers without entries don't get one that ends with entry 1. */
 #define FIRST_INDEX 8u
-#define MEMBERS_BYTES_MAX 65536u /* of a configuration entry */
+#define MEMBERS_BYTES_MAX 65536u /* the largest configuration entry */
 /* Each node gets a time slot of this length to restart automatically. It restarts early enough for the others to
  * notice. */
 #define RESTART_SLOT_MS 6000u
@@ -485,7 +485,7 @@ static bool begin_empty(const struct renewal *r, struct dataset *content, char *
     return bytes != NULL && fscanf(r->order, " ") == 0 && inheritance_take(r->order, r->name, content->store);
 }
 
-/* The copy of a shard's group may have missed steps of moves. */
+/* True if the new group must reconcile its slots with the other shards, as its replica may have missed moves. */
 static bool reconciles(const struct dataset *content)
 {
     const struct snapshot_meta *meta = &content->meta;
@@ -507,7 +507,7 @@ static bool begin_with_copy(struct renewal *r, struct dataset *content, char *er
     }
     if (reconciles(content)) {
         const struct shard_succession s = {.number = store_shard(content->store)};
-        (void)shard_succession_begin(content->store, &s); /* only a list can fail */
+        (void)shard_succession_begin(content->store, &s); /* fails only if given a list of shards */
     }
     (void)snprintf(error, POINT_ERROR_MAX, "the prefixes of the other groups don't fit into it");
     return inheritance_take(r->order, r->name, content->store);

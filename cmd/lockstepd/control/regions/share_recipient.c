@@ -60,7 +60,7 @@ static void take_over(struct node *node, struct group *group)
         if (o->is_retired && !o->has_heir && share_recipient_find(node, o->origin, &heir)) {
             const struct iovec argv[] = {arg_of(STORE_MERGE_COMMAND), arg_of("heir"),
                                          format_origin(origin_word, "", o->origin), format_origin(heir_word, "", heir)};
-            (void)executor_command(group_executor(group), argv, 4, EXECUTOR_DROP); /* or else at the next tick */
+            (void)executor_command(group_executor(group), argv, 4, EXECUTOR_DROP); /* the next tick retries */
         }
     }
 }

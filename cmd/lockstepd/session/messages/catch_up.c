@@ -30,7 +30,7 @@ static void aim(struct session *s)
     c->revision = s->at->exec.revision;
 }
 
-/* The session's new wait ends when the aim is reached. */
+/* Sets up the session's new wait, which ends when the replica has applied catch_up.index. */
 static void watch(struct session *s)
 {
     struct catch_up *c = &s->catch_up;
@@ -70,7 +70,7 @@ bool catch_up_defers(struct session *s, struct client_request *request)
     }
     c->is_covered = conn_query_bytes(s->conn) > 0;
     if (is_covered || replica_is_leader(replica) || (c->group == s->at->group && !is_reached(c))) {
-        return false; /* a node that lags does not make each request wait */
+        return false; /* after one timeout, a lagging node does not delay each further request */
     }
     aim(s);
     if (is_reached(c) || !dispatch_later(s, request, dispatch_again)) {

@@ -89,7 +89,7 @@ static void show(struct sessions *owner, const struct session *spared, const cha
 void monitor_show(struct session *s, const struct command_entry *entry, const struct iovec *argv, unsigned argc)
 {
     if ((command_leaf(entry, argv, argc)->row->flags & COMMAND_ADMIN) == 0) {
-        show(s->owner, arg_is(argv[0], "reset") ? s : NULL, /* it ends MONITOR, so its reply comes next */
+        show(s->owner, arg_is(argv[0], "reset") ? s : NULL, /* RESET ends MONITOR, so it is not shown to its sender */
              conn_peer_name(s->conn), &(struct store_script_call){.argv = argv, .argc = argc, .database = s->database});
     }
 }

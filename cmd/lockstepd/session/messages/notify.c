@@ -50,7 +50,7 @@ static void publish(const struct notifier *to, const char *kind, struct iovec na
     const struct iovec channel = {malloc((size_t)n + name.iov_len), (size_t)n + name.iov_len};
 
     if (channel.iov_base == NULL) {
-        return; /* as a message that is lost on its way */
+        return; /* out of memory: drop the notification */
     }
     memcpy(channel.iov_base, head, (size_t)n);
     memcpy((char *)channel.iov_base + n, name.iov_base, name.iov_len);
@@ -79,7 +79,7 @@ void notify_change(uint32_t events, const struct store_change *change, notify_cb
     const char *event = store_event_name(change->event);
 
     if (change->name.iov_base == NULL) {
-        return; /* of no single key */
+        return; /* the change is not about a single key */
     }
     if (change->has_new_consumer) {
         notify(&to, store_event_name(STORE_EVENT_XGROUP_CREATECONSUMER));

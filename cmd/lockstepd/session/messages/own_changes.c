@@ -18,7 +18,7 @@ struct message {
     struct own_changes *own;
     const struct group *group;
     uint64_t revision; /* the last one of the command */
-    uint64_t until;    /* it is held until this many requests have ended */
+    uint64_t until;    /* held back until exec_session.ended reaches this */
     uint64_t n_names;
     struct resp_buffer names;
 };
@@ -187,7 +187,7 @@ static void answered_cb(struct exec_session *exec, uint64_t revision)
         } else if (m->until <= exec->ended) {
             message_send(m);
         } else if (m->revision > revision) {
-            break; /* the others are younger */
+            break; /* the remaining messages are newer */
         }
     }
     if (!found && revision > store_revision(group_store(part->group))) {

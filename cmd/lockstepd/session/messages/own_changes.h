@@ -13,7 +13,7 @@
 struct group;
 struct session;
 
-/* Of one client. */
+/* The NOLOOP state of one client. */
 struct own_changes;
 
 /* NULL: out of memory. */

@@ -24,7 +24,7 @@ void push_send(struct session *to, const struct push_head *head, struct shared *
         conn_close(to->conn, "out of memory");
         return;
     }
-    if (to->remote != NULL) { /* it has no subscriptions */
+    if (to->remote != NULL) { /* a remote session gets only invalidations */
         remote_invalidate(to->remote, (struct iovec){body->bytes.data, body->bytes.len});
         return;
     }

@@ -41,7 +41,7 @@ struct subscriptions {
     struct listening listening;
     struct interests here; /* of session->subscriptions */
     struct subscriber_counts *census;
-    struct deferred_call step;               /* of the census */
+    struct deferred_call step;               /* deferred work of `census` */
     bool lacks_groups;                       /* when the last client subscribed, some groups had not caught up */
     const struct subscriptions_relay *relay; /* NULL: there is none */
     size_t n_relayed;                        /* subscriptions that get messages of other shards */
@@ -101,7 +101,7 @@ void subscriptions_tick(struct subscriptions *all)
 static bool fits(const struct topic *pattern, struct iovec name, size_t *more)
 {
     const size_t least = *more > GLOB_MORE_STEPS ? *more - GLOB_MORE_STEPS : 0;
-    const size_t at_once = GLOB_STEPS_AT_ONCE + pattern->len; /* one set may be as long as the pattern */
+    const size_t at_once = GLOB_STEPS_AT_ONCE + pattern->len; /* a single [...] may span the whole pattern */
     struct glob glob;
 
     glob_begin(&glob, topic_name(pattern), name);
@@ -133,8 +133,8 @@ static void each_topic(const struct interests *all, enum subscription_kind kind,
 
 struct message {
     struct iovec channel, text;
-    struct shared *body; /* both, for all subscribers; NULL: there was none yet */
-    bool skips_routed;   /* it is of another shard, and cluster clients get it only there */
+    struct shared *body; /* channel and text, shared by all subscribers; NULL: not rendered yet */
+    bool skips_routed;   /* from another shard: cluster clients get it only at that shard */
 };
 
 static void deliver_cb(void *ctx, const struct topic *topic)
@@ -236,7 +236,7 @@ static void changed_cb(void *ctx, struct group *group, const struct store_change
 
 /* --- Subscribing -------------------------------------------------------------------------------------------------- */
 
-/* What the command is about. */
+/* Whether the command is about channels, patterns or shard channels. */
 static enum subscription_kind kind_of(const struct call *call)
 {
     static const struct {
@@ -277,7 +277,7 @@ static bool enter(struct session *s, enum subscription_kind kind, struct iovec n
         return false;
     }
     sub->value = 1;
-    s->subscription_bytes += 2 * interest_bytes(sub); /* here and in the census */
+    s->subscription_bytes += 2 * interest_bytes(sub); /* stored in `here` and in `census` */
     s->n_subscriptions[kind]++;
     all->n_relayed += is_relayed(s, kind, name);
     listen_begin(&all->listening, all->sessions->node);
@@ -368,7 +368,7 @@ struct announcement {
     struct wait wait; /* first */
     enum subscription_kind kind;
     struct list link;   /* in subscriptions.announcements */
-    unsigned n_counted; /* of its topics */
+    unsigned n_counted; /* how many of its topics count as subscribed */
     uint64_t question;
 };
 
@@ -508,7 +508,7 @@ void run_subscribe(struct call *call)
         }
         reply_subscription(call, kind, &call->argv[i]);
     }
-    if (s->wait == NULL || s->wait->release != withdraw_cb) { /* else the client is still counted twice */
+    if (s->wait == NULL || s->wait->release != withdraw_cb) { /* else the announcement would be counted, too */
         report(s->owner->subscriptions);
     }
     session_update_conditions(s);

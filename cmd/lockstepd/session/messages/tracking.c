@@ -28,12 +28,12 @@ struct reader {
 
 /* Kinds of topics. The limit holds for each. */
 enum {
-    OWN_KEYS,   /* that this node's clients have read, in any shard */
-    SERVED_KEYS /* that remote sessions track for clients of other nodes */
+    OWN_KEYS,   /* keys that this node's clients have read, in any shard */
+    SERVED_KEYS /* keys that remote sessions track for clients of other nodes */
 };
 
 enum read_flag {
-    READ_FOLLOWS_OWN = 1, /* it may come after a write of its client that this node has not applied yet */
+    READ_FOLLOWS_OWN = 1, /* the read may follow a write of its client that this node has not applied yet */
     READ_IS_NEW = 2       /* only the client's latest command has named the key */
 };
 
@@ -213,7 +213,7 @@ static bool remember(struct trackings *all, struct tracking *t, struct iovec nam
         all->n_served += is_new && kind == SERVED_KEYS;
         list_move(&all->reads.of_kind[kind], &read->topic->link);
     }
-    if (is_full(all, kind)) { /* later, so that a message about what was just read follows the reply */
+    if (is_full(all, kind)) { /* evict later, so that an invalidation of the key just read follows the reply */
         deferred_schedule(&all->sessions->steps, &all->step);
     }
     return read != NULL;
@@ -223,7 +223,7 @@ static void take_key(void *ctx, struct iovec name, unsigned use)
 {
     struct session *s = ctx;
     struct tracking *t = s->tracking;
-    const bool may_write = s->in_multi || (use & KEY_RW) != 0; /* a transaction or a script, before it reads */
+    const bool may_write = s->in_multi || (use & KEY_RW) != 0; /* a transaction or script may write, then read */
 
     if (!remember(s->owner->trackings, t, name,
                   t->own != NULL && (may_write || own_changes_are_coming(t->own, s->at->group)))) {
@@ -231,7 +231,7 @@ static void take_key(void *ctx, struct iovec name, unsigned use)
     }
 }
 
-/* GETFILL writes at most a lease. */
+/* True if the command's keys are tracked as read. That includes GETFILL, which writes at most a lease. */
 static bool reads_keys(const struct store_command *command)
 {
     return command->keys[0].use != 0 &&
@@ -739,7 +739,7 @@ static void mirror_key(void *session, struct iovec name, unsigned use)
     const struct session *s = session;
 
     (void)use;
-    (void)remember(s->owner->trackings, s->tracking, name, false); /* the remote session has it in any case */
+    (void)remember(s->owner->trackings, s->tracking, name, false); /* on failure, the remote session still tracks it */
 }
 
 static void forget_key(const struct session *s, struct iovec name)

@@ -32,7 +32,7 @@ struct tracking_stats {
 
 /* NULL: out of memory. */
 struct trackings *trackings_new(struct sessions *sessions);
-/* After the last session. */
+/* Call after the last session has ended. */
 void trackings_free(struct trackings *trackings);
 void trackings_stats(const struct trackings *trackings, struct tracking_stats *stats);
 /* Evicts and invalidates the keys that were read longest ago, while there are more than tracking-table-max-keys. Does a

@@ -109,7 +109,7 @@ static bool has_too_many(const struct tracking_options *options, const struct tr
     unsigned n = now->n_prefixes;
 
     if (options->n_prefixes > TRACKING_PREFIXES_MAX) {
-        return true; /* not all of them are here */
+        return true; /* `options` holds only the first ones */
     }
     for (unsigned i = 0; i < options->n_prefixes; i++) {
         n += !tracking_has_prefix(now, options->prefixes[i]);

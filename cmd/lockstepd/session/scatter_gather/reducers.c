@@ -146,7 +146,7 @@ static void begin_scan(struct reduction *r)
     }
 }
 
-/* Keys beyond the lowest cursor come with a later call. Those before the client's cursor came with an earlier one. */
+/* Across shards, SCAN returns only keys between the client's cursor and the lowest cursor of all shards. */
 static bool is_in_range(const struct reduction *r, const struct store *store, struct iovec name)
 {
     const uint64_t position = store_scan_position(store, name);
@@ -255,7 +255,7 @@ static bool tolerate_script_error(struct reduction *r, struct iovec error)
     return is_excused;
 }
 
-/* A script exists if all groups have it. `bytes` has a byte for each. */
+/* A script exists if all groups have it. `r->bytes` has one flag for each script. */
 static bool take_exists(struct reduction *r, struct reply_view *reply)
 {
     const size_t n = r->wait->argc - 2;

@@ -43,8 +43,8 @@ struct scatter_gather {
     struct reduction reduction;
     unsigned n_rounds; /* groups that have answered; 0: the next round begins a pass */
     unsigned n_replies;
-    unsigned prefix_moves_version; /* at its beginning */
-    bool has_other_prefixes;       /* than this node: a shard that has replied */
+    unsigned prefix_moves_version; /* when the pass began */
+    bool has_other_prefixes;       /* a shard that replied has other prefixes than this node */
     struct resp_buffer error;      /* as text: the first one, unless an outcome is unknown */
     /* Of one round with shards */
     struct owned before; /* of the shard whose replies are coming */
@@ -248,7 +248,7 @@ static bool meets_prefix_move(const struct scatter_gather *g)
 {
     struct node *node = g->wait.session->owner->node;
 
-    if (g->has_other_prefixes && count_emptied(g) == 0) { /* one of them may be that of a group unknown here */
+    if (g->has_other_prefixes && count_emptied(g) == 0) { /* a prefix may belong to a group unknown here */
         return true;
     }
     return g->reduction.lists != LISTS_NO_KEYS &&
@@ -365,7 +365,7 @@ static const char *ask_group(struct scatter_gather *g, struct group *group)
     for (unsigned i = 0; g->reduction.spans_shards && i < STORE_SHARDS_MAX * STAGES && has_memory; i++) {
         has_memory = (shards >> (i / STAGES) & 1) == 0 || ask(g, i / STAGES, (enum stage)(i % STAGES));
     }
-    s->at = merge_group_is_foreign(s->owner->node, group) ? &s->first : s->at; /* PUBLISH would use it */
+    s->at = merge_group_is_foreign(s->owner->node, group) ? &s->first : s->at; /* keep PUBLISH in this region */
     return has_memory ? NULL : ERROR_NO_MEMORY;
 }
 

@@ -34,7 +34,7 @@ struct search {
     uint64_t until_ms; /* of retries; scale of uv_now */
     uint64_t began_ns;
     enum { NOTHING_DONE, CATALOG_COPIED, DOCUMENTS_PURGED, CATALOG_CHANGED } progress;
-    struct iovec *dropped; /* the definition */
+    struct iovec *dropped; /* FT.DROPINDEX: the definition of the index */
     struct merger *merger;
 };
 
@@ -229,7 +229,7 @@ static bool admit(struct search *x, struct store_index *index)
     const char *error = NULL;
 
     if (needs_new_level && !all_have_level(owner_of(x), STORE_LEVEL_ALIASES)) {
-        error = ERROR_NOT_YET; /* some group could not take its copy */
+        error = ERROR_NOT_YET; /* some group could not store a copy of the definition */
     }
     for (unsigned i = 0; index != NULL && i < index->n_prefixes && error == NULL; i++) {
         error = permissions_check_prefix(wait->session, wait->argv, wait->argc, index->prefixes[i]);
@@ -332,7 +332,7 @@ static void merged(struct search *x)
 /* Other indexes may change all the time, so differences in them are repaired only once. */
 static void compare_definitions(struct search *x)
 {
-    struct reply_element digest[2] = {0}, definition[2] = {0}; /* of the catalog, and of a copy */
+    struct reply_element digest[2] = {0}, definition[2] = {0}; /* [0]: the catalog's, [1]: a copy's */
     bool differs = false;
 
     for (unsigned i = 0; i < x->round.n_replies; i++) {
@@ -507,7 +507,7 @@ static void run_cb(struct wait *wait)
 
     if (x->round.error[0] == '\0') {
         stages[x->stage](x);
-    } else { /* the client of a query has written nothing, whatever became of a copy */
+    } else { /* a lost copy of the catalog is not the client's write, so it gets -TRYAGAIN */
         end(x, x->stage == COPYING && x->round.outcome == EXEC_NOT_KNOWN ? ERROR_TRYAGAIN : x->round.error);
     }
 }
@@ -530,7 +530,7 @@ static const char *begin(struct session *s, const struct client_request *r)
     struct sessions *owner = s->owner;
 
     if (!replica_feature_level_may_be(group_replica(owner->first_group), STORE_LEVEL_DOCUMENTS) ||
-        (owner->is_sharded && !shards_have_transactions(owner->shards))) { /* both came with the same level */
+        (owner->is_sharded && !shards_have_transactions(owner->shards))) { /* the same feature level */
         return ERROR_NOT_YET;
     }
     if (r->entry->row->level > STORE_LEVEL_DOCUMENTS && !all_have_level(owner, r->entry->row->level)) {

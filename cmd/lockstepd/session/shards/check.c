@@ -41,7 +41,7 @@ struct finding {
     struct iovec names[2];
     unsigned n_names;
     const struct store *store;
-    struct iovec prefix; /* up to a colon, of all keys so far. Empty: they have none in common */
+    struct iovec prefix; /* common prefix of all keys so far, up to a colon; may be empty */
 };
 
 /* --- Finding ------------------------------------------------------------------------------------------------------ */
@@ -270,7 +270,7 @@ static void note_finding(struct shard_check *check, struct store_script_caller *
     caller->note =
         (caller->note & ~(unsigned)NOTE_SLOT) | STORE_SEVERAL_SLOTS | (is_refused(check, f) ? NOTE_REFUSED : 0u);
     if (f->n_names > 1) {
-        (void)together_add(&check->suggested, f->prefix); /* unless --together would refuse it */
+        (void)together_add(&check->suggested, f->prefix); /* fails if --together would refuse the prefix */
     }
 }
 
@@ -284,7 +284,7 @@ void shard_check_script(struct shard_check *check, const struct store_command *c
     if (caller == NULL || (caller->note & NOTE_REFUSED) != 0) {
         return;
     }
-    if (caller->note == 0) { /* the client's node has counted what the request itself shows */
+    if (caller->note == 0) { /* first call: skip what the client's node has counted already */
         const struct finding shown = find_in_request(store, caller->request);
         caller->note = NOTE_BEGUN | store_request_slot(store, caller->request) |
                        (has_command(caller->request, uses_token) ? NOTE_USES_TOKENS : 0u);

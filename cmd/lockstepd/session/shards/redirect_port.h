@@ -7,7 +7,7 @@
 
 struct sessions;
 
-/* After redirects_attach. A port that can't be opened is logged, and is no failure. False: out of memory. */
+/* Call after redirects_attach. A port that can't be opened is only logged. False: out of memory. */
 bool redirect_port_attach(struct sessions *sessions);
 
 #endif

@@ -33,11 +33,11 @@ static const char no_group_error[] = "NOGROUP the consumer group this client was
  *    | +--> NEW_BEHIND ------------+  |
  *    +--------+   +-----> BEHIND -----+ */
 enum stage {
-    STAGE_NEW,        /* nothing yet. A key of another type is an error */
+    STAGE_NEW,        /* no try has ended yet. A key of another type is an error */
     STAGE_NEW_BEHIND, /* as STAGE_NEW, but others have waited longer */
     STAGE_BEHIND,     /* it yielded to earlier waiters, so it must try before it replies nil */
-    STAGE_WAITING,    /* there was nothing */
-    STAGE_PICKING     /* since then some keys have got another type, and are left out */
+    STAGE_WAITING,    /* a try has found no data */
+    STAGE_PICKING     /* some keys have since changed type, and are left out */
 };
 
 /* A client of this node that waits. */
@@ -53,7 +53,7 @@ struct blocked {
     struct picked_args picked; /* with argc 0, the next try has all keys */
     enum stage stage;
     struct list registrations; /* with wait.spans_shards, instead of a position in this node's queues */
-    const char *refusal;       /* of the last try, if nobody has answered */
+    const char *refusal;       /* why the last try was not executed */
     uint64_t epoch;            /* of the keys' slot, when the command was last tried; 0: the cluster had one shard */
     char (*ids)[ID_BYTES];     /* XREAD: the last id of each stream that is read from $ */
     struct waited_key keys[];
@@ -331,7 +331,7 @@ static bool has_gone(struct blocked *b, const struct reply_view *error)
 {
     const bool is_other_type = wait_reply_is(error, "WRONGTYPE ");
 
-    if (b->waiter.early && is_other_type) { /* the key has another type: then there was nothing to try for */
+    if (b->waiter.early && is_other_type) { /* woken for a push that failed on a key of another type */
         b->waiter.found = b->waiter.early = false;
         wait_go(&b->wait);
         return true;
@@ -376,8 +376,8 @@ static void read_types(struct wait *wait, struct reply_view *reply)
     }
 }
 
-/* The reply of EXISTS, or of TYPE. A lock needs a key that does not exist. A key of another type is an error only for a
- * client that has just come. */
+/* True if the probe's reply (EXISTS or TYPE) calls for a try. A lock needs a key that does not exist. A key of another
+ * type counts only for a new client, which gets an error. */
 static bool finds(const struct blocked *b, const struct reply_element *reply)
 {
     if (reply->kind == REPLY_INTEGER) {
@@ -436,7 +436,7 @@ static void read_reply(struct wait *wait, struct reply_view *reply)
         } else {
             wait_on(b, true);
         }
-    } else { /* With several keys it may have been woken by one from which it took nothing. */
+    } else { /* With several keys, it may have been woken by one that it did not pop from. */
         b->waiter.took = kind != REPLY_ERROR && (b->waiter.n_keys == 1 || b->waiter.kind == WAITS_FOR_STREAM);
         catch_up_pass_on(wait, reply);
     }
@@ -444,8 +444,8 @@ static void read_reply(struct wait *wait, struct reply_view *reply)
 
 /* --- XREAD from $ on ---------------------------------------------------------------------------------------------- */
 
-/* The argument behind the keys that is the first $; 0: there is none. The store would take it for the end of the stream
- * at every try. `key`: the number of its key. */
+/* The index of the first id `$` in XREAD, or 0. The store would resolve it anew at every try. `*key`: the number of its
+ * key. */
 static unsigned find_end_mark(const struct blocked *b, unsigned *key)
 {
     const unsigned first = b->wait.argc - b->waiter.n_keys;
@@ -488,7 +488,7 @@ static void read_last_id(struct wait *wait, struct reply_view *reply)
     if (is_refused(b) || is_redirected(b, reply)) {
         return;
     }
-    if (wait->outcome != EXEC_EXECUTED) { /* 0-0 would give it old entries */
+    if (wait->outcome != EXEC_EXECUTED) { /* don't fall back to 0-0: that would return old entries */
         wait_pass_on(wait, reply);
         return;
     }
@@ -612,7 +612,7 @@ static void try_cb(struct wait *wait)
                        (struct wait_request){.reader = read_types, .is_internal_read = true, .is_linearizable = true});
         return;
     }
-    /* Another consumer has read, and may have left nothing. That read would go through the log. */
+    /* Another consumer may have taken everything. Then skip the try, which would go through the log. */
     if (is_here && has_waited(b) && waiter_is_consumer(&b->waiter) && !b->waiter.found && !b->wait.late &&
         !waiter_may_take(&b->waiter)) {
         wait_on(b, true);
@@ -744,7 +744,7 @@ void run_blocking(struct call *call)
     }
     (void)wait_set_blocking(&b->wait, b->command); /* valid: block_is_wanted */
     session_wait(s, &b->wait);
-    /* Not before those who wait. */
+    /* Try at once, unless that would overtake earlier waiters. */
     if (wait_has_begun(&b->wait) &&
         (b->wait.spans_shards || b->waiter.kind == WAITS_FOR_STREAM || waiter_first(&b->waiter) == &b->waiter)) {
         wait_go_now(&b->wait);

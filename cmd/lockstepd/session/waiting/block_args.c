@@ -53,7 +53,7 @@ bool block_args_pick(struct picked_args *picked, const struct waiter *w, const s
 {
     const bool counts_keys = store_command_has(command, TRAIT_MULTI_POP), has_ids = w->kind == WAITS_FOR_STREAM;
     const unsigned first = counts_keys ? 3 : has_ids ? w->wait.argc - 2 * w->n_keys : 1;
-    const struct iovec *behind = w->wait.argv + first + w->n_keys; /* ids, one for each key, or other words */
+    const struct iovec *behind = w->wait.argv + first + w->n_keys; /* the arguments after the keys */
     struct iovec *to = picked->argv + first;
     struct reply_element type;
     unsigned n = 0;

@@ -47,7 +47,7 @@ static bool read_shares(const struct session *s, struct iovec key, uint64_t unit
 
 /* --- How long ----------------------------------------------------------------------------------------------------- */
 
-/* From the making of an origin's last delta until `info`'s group merged it, plus the difference of their clocks. */
+/* The time from when `origin` made its last delta until `info`'s group merged it. Includes their clock offset. */
 static bool find_delay(const struct store_merge_info *info, uint32_t origin, int64_t *ms)
 {
     for (unsigned i = 0; i < info->n_origins; i++) {

@@ -100,7 +100,7 @@ static void changed_cb(void *ctx, struct group *group, const struct store_change
         return; /* another client has the lease: its value will come */
     }
     if (change->message.iov_base != NULL) {
-        return; /* to a channel */
+        return; /* a pub/sub message changes no key */
     }
     if (change->name.iov_base != NULL) {
         m = missing_find(all, change->database, change->name, name_hash(change->name, 0));
@@ -306,7 +306,7 @@ static void try_cb(struct wait *wait)
         return;
     }
     f->asks = false;
-    tracking_read_again(s, question.command, wait->argv, wait->argc); /* when the key changed, that was forgotten */
+    tracking_read_again(s, question.command, wait->argv, wait->argc); /* the key's change has ended its tracking */
     wait_ask(wait, &question);
 }
 

@@ -26,10 +26,10 @@ struct feed_client {
     struct iovec name;   /* of the stream: in argv */
     struct iovec prefix; /* of the keys: in argv */
     struct feed_reader reader;
-    bool from_now;  /* $, and the search has not begun */
-    bool has_place; /* the client knows a revision ... */
-    uint64_t from;  /* ... this one */
-    bool has_gone;  /* the client */
+    bool from_now;  /* the client gave $, and the search has not begun */
+    bool has_place; /* `from` is valid */
+    uint64_t from;  /* the revision that the client knows */
+    bool has_gone;  /* the client has disconnected */
 };
 
 bool follow_is_wanted(const struct command_entry *entry, const struct iovec *argv, unsigned argc)
@@ -224,7 +224,7 @@ static void poll_feed(struct feed_client *f)
     case FEED_MORE:
         wait_go(&f->wait);
         break;
-    case FEED_IN_FILES: /* searched_cb */
+    case FEED_IN_FILES: /* searched_cb will continue */
         break;
     case FEED_GONE:
         end_too_old(f, figures.begin, figures.end);

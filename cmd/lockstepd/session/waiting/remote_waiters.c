@@ -79,7 +79,7 @@ static bool describe(const struct waiter *w, struct waiter_message *m)
     size_t bytes = w->consumers.iov_len;
 
     if (w->kind == WAITS_FOR_STREAM && !waiter_is_consumer(w)) {
-        return false; /* takes nothing from others */
+        return false; /* XREAD takes nothing from other clients */
     }
     *m = (struct waiter_message){.type = WAITER_BLOCKED,
                                  .term = replica_term(group_replica(w->group)),
@@ -190,7 +190,7 @@ static void called(const struct blocks *blocks, struct group *group, uint64_t le
         return;
     }
     if (w->wait.state != WAIT_PARKED) {
-        return; /* it tries already */
+        return; /* a try is already under way */
     }
     const bool is_there = w->wakeup_timeout.is_set; /* this replica has the change already */
     timeout_clear(&blocks->sessions->timeouts, &w->wakeup_timeout);

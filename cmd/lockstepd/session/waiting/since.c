@@ -30,10 +30,10 @@ struct since {
     size_t told_bytes;
     bool is_now;   /* the client only asks for the position */
     bool all;      /* any key may have changed */
-    bool has_gone; /* the client */
+    bool has_gone; /* the client has disconnected */
     /* The positions of names in the current message, so that a key that changes often appears only once in it. */
     struct seen_name {
-        size_t at, len; /* 0: none */
+        size_t at, len; /* len 0: this entry is free */
     } seen[SEEN];
 };
 
@@ -126,7 +126,7 @@ static bool end_with_all(struct since *s)
 
 /* --- Searching ---------------------------------------------------------------------------------------------------- */
 
-/* On any thread. */
+/* May be called on any thread. */
 static void take_cb(struct feed_search *search, struct iovec name)
 {
     struct since *s = LIST_OWNER(LIST_OWNER(search, struct feed_reader, search), struct since, reader);

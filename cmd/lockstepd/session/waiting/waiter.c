@@ -11,7 +11,7 @@
 #include "consensus/plant.h"
 #include "store/blocking.h"
 
-/* A key has changed. */
+/* Wakes a waiter whose key has changed. */
 static void wake(struct waiter *w)
 {
     if (w->wait.state != WAIT_PARKED || !remote_waiters_expect_wakeup(w)) {
@@ -196,7 +196,7 @@ static void call_takers(const struct blocks *blocks, const struct executor *exec
     if (command == NULL || !adds(command, &kind)) {
         return;
     }
-    unsigned elements = kind == WAITS_FOR_LIST ? in.argc - 2 : (in.argc - 2) / 2; /* at most */
+    unsigned elements = kind == WAITS_FOR_LIST ? in.argc - 2 : (in.argc - 2) / 2; /* an upper bound */
     for (struct waited_key *key = first_for(blocks, kind, in.database, in.argv[1]); key != NULL && elements > 0;
          key = next_of(key)) {
         struct waiter *w = key->by;
@@ -208,7 +208,7 @@ static void call_takers(const struct blocks *blocks, const struct executor *exec
             continue;
         }
         const bool is_free = w->wait.state == WAIT_PARKED || (wait_is_scheduled(&w->wait) && !w->found);
-        w->early = true; /* even if it is trying: that try may be too early */
+        w->early = true; /* even during a try, which may run before the push */
         w->more = w->wait.state != WAIT_PARKED;
         elements--;
         if (is_free) {
@@ -272,7 +272,7 @@ static void changed_cb(void *ctx, struct group *group, const struct store_change
     case STORE_EVENT_XSEEN:
     case STORE_EVENT_XGROUP_CREATECONSUMER:
     case STORE_EVENT_XGROUP_DELCONSUMER:
-        return; /* nothing is there that was not there before */
+        return; /* these events add no data */
     case STORE_EVENT_FLUSH:
     case STORE_EVENT_SWAP:
     case STORE_EVENT_PREFIXES:
@@ -480,7 +480,7 @@ uint64_t waiter_claim_poll_ms(const struct waiter *w)
 
 bool waiter_may_take(const struct waiter *w)
 {
-    bool may = executor_store_is_busy(group_executor(w->group)); /* nobody can look now */
+    bool may = executor_store_is_busy(group_executor(w->group)); /* a busy store can't be read, so assume data */
 
     for (unsigned i = 0; i < w->n_keys && !may; i++) {
         may = has_something(w, &w->keys[i]);
@@ -493,7 +493,7 @@ bool waiter_is_overtaking(const struct waiter *w)
     const struct waited_key *wanted = &w->keys[0];
 
     if (executor_store_is_busy(group_executor(w->group))) {
-        return true; /* nobody can look now */
+        return true; /* the store can't be read now */
     }
     const uint64_t elements = store_elements_of(group_store(w->group), w->database, wanted->name, waits_type(w->kind));
     unsigned left = elements < TRIES_MAX ? (unsigned)elements : TRIES_MAX;

@@ -44,7 +44,7 @@ static struct router_input input_of(const struct session_part *part, const struc
     return input;
 }
 
-/* Moves the part's requests from the executor to the router. With regions it has them already, with ROUTER_HERE. */
+/* Moves the part's requests from the executor to the router. With regions, they are resubmitted there. */
 static void reroute(struct session_part *part)
 {
     struct session *s = part->session;

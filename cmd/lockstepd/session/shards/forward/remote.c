@@ -598,7 +598,7 @@ static void ended_cb(void *ctx, const struct tunnel_end *end)
     remote_free(ctx);
 }
 
-/* A connection that is closed with requests under way may have dropped a reply. */
+/* If the connection is closed with requests pending, a reply may be lost, so the tunnel ends as TUNNEL_LOST. */
 static void wake_cb(struct conn_carrier *carrier)
 {
     struct remote *r = LIST_OWNER(carrier, struct remote, carrier);

@@ -26,7 +26,7 @@ struct remotes {
 };
 
 void remotes_init(struct remotes *remotes, struct sessions *sessions);
-/* After all tunnels have ended. */
+/* Call after all tunnels have ended. */
 void remotes_fini(struct remotes *remotes);
 /* These two are for router_config. */
 bool remotes_are_fit(void *remotes, struct group *group);

@@ -13,11 +13,11 @@
 #include "consensus/plant.h"
 
 #define PEERS (REPLICA_SERVERS_MAX + 1u) /* of one shard */
-#define ASK_TICKS 5u                     /* between two RELAY_ASKs to a node that has answered */
+#define ASK_TICKS 5u                     /* interval of RELAY_ASKs to a node that has answered */
 /* For how long a new subscription waits for a node: if another one of its shard has answered, and if none has. */
 #define STRAGGLER_TICKS 5u
 #define SHARD_TICKS 30u
-/* For how long a sealed mark counts: the removal may be stopped, and the shard be used again. */
+/* How long a RELAY_SEALED mark is trusted: the shard's removal may be cancelled. */
 #define SEALED_MS 2000u
 
 static_assert(STORE_SHARDS_MAX * PEERS + 2 * REPLICA_SERVERS_MAX <= SUBSCRIBERS_PEERS_MAX,
@@ -27,9 +27,9 @@ static_assert(STORE_SHARDS_MAX * PEERS + 2 * REPLICA_SERVERS_MAX <= SUBSCRIBERS_
 struct peer {
     struct relay_stream stream; /* of this shard's messages to it. Without an id, this entry is free */
     bool is_linked;
-    uint64_t answered;     /* the question of its last frame */
+    uint64_t answered;     /* relay_head.question of the node's last frame */
     bool is_asked;         /* no frame has come since the last RELAY_ASK */
-    unsigned silent_ticks; /* for how long it has been silent, up to SHARD_TICKS */
+    unsigned silent_ticks; /* ticks since its last frame, up to SHARD_TICKS */
 };
 
 struct far_shard {
@@ -49,7 +49,7 @@ struct relay {
     struct relay_source source;
     struct far_shard *shards[STORE_SHARDS_MAX]; /* NULL: there is none, or it is this node's */
     uint64_t question;
-    uint64_t required; /* spans of older questions may lack messages of acknowledged subscriptions */
+    uint64_t required; /* ignore frames with an older `question`: they may lack messages for current subscribers */
     bool is_asking;
     unsigned ticks;
     uint64_t slots; /* store_slots_digest */
@@ -187,7 +187,7 @@ static void ask_peer(struct relay *r, struct peer *peer, uint64_t counts_frame)
     peer->is_asked = r->is_asking;
 }
 
-/* A node that could not answer the last question is asked again in any case. */
+/* Sends RELAY_ASK to all linked nodes, or only to those that have yet to answer and are not long silent. */
 static void ask_peers(struct relay *r, bool all)
 {
     const uint64_t counts_frame =
@@ -218,7 +218,7 @@ static uint64_t ask_cb(void *ctx)
 
 static bool has_answered(const struct far_shard *far, uint64_t question)
 {
-    unsigned shortest = SHARD_TICKS; /* silence of a node that has not */
+    unsigned shortest = SHARD_TICKS; /* the shortest silence among nodes that have not answered */
     bool any = false, is_linked = false;
 
     for (const struct peer *peer = far->peers; peer < far->peers + PEERS; peer++) {
@@ -284,14 +284,14 @@ static bool send_counts_cb(void *ctx, uint64_t id, struct iovec frame)
     return peer != NULL && shards_send(r->own, peer->stream.to, pieces, 2);
 }
 
-/* The changes of another region's merge group are notified when this region has merged them. */
+/* Skips keyspace notifications of another region's merge group: they recur when this region merges the change. */
 static bool is_for_subscribers(const struct relay *r, const struct relay_head *head)
 {
     return head->type == RELAY_MESSAGE &&
            (head->kind != MESSAGE_NOTIFICATION || !merge_group_is_foreign(r->sessions->node, shards_group(r->own)));
 }
 
-/* A mark or a message. */
+/* Handles a RELAY_MARK or a RELAY_MESSAGE. */
 static void take_span(struct relay *r, struct peer *peer, const struct relay_head *head, const uint8_t *body,
                       size_t len)
 {

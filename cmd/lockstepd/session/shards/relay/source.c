@@ -134,8 +134,8 @@ static bool is_joining(const struct relay_source *s)
     return shards_is_outside(s->shards) && !store_is_sharded(group_store(shards_group(s->shards)));
 }
 
-/* Starts observing changes. False: not now. The changes of an entry are counted from its first. A node that applies its
- * log again after a start would send old messages. */
+/* Starts observing changes. False: not now, as an entry is half applied, so that its changes can't be numbered, or the
+ * node is replaying its log, and would send old messages. */
 static bool listen_if_ready(struct relay_source *s)
 {
     struct replica *replica = group_replica(shards_group(s->shards));
@@ -184,7 +184,7 @@ static void send_mark(const struct relay_source *s, const struct relay_stream *s
     (void)shards_send(s->shards, stream->to, &(struct iovec){&head, sizeof head}, 1);
 }
 
-/* A span says nothing of topics that came later. So a new question begins a new span. */
+/* A span of the log covers only the topics known when it began. So a RELAY_ASK with a new number begins a new span. */
 void relay_source_ask(struct relay_source *s, struct relay_stream *stream, const struct relay_head *ask)
 {
     if (!listen_if_ready(s)) {

@@ -28,7 +28,7 @@ struct relay_head {
     uint8_t channel, version, type;
     uint8_t kind;           /* RELAY_MESSAGE: enum message_kind. RELAY_MARK: RELAY_SEALED, or 0 */
     uint32_t channel_bytes; /* RELAY_MESSAGE */
-    /* RELAY_ASK: rises with each new topic. A span: that of the last RELAY_ASK before its messages were chosen. */
+    /* RELAY_ASK: its number, which rises with each new topic. Else: that of the RELAY_ASK being answered. */
     uint64_t question;
     uint64_t counts_frame; /* RELAY_ASK: subscriber_counts_reported */
     struct relay_position after, last;
@@ -51,10 +51,10 @@ struct relay_stream {
     /* private */
     struct list link; /* in relay_source.streams while it is open */
     uint64_t question;
-    struct relay_position after; /* of the next span */
+    struct relay_position after; /* where the next span begins */
     bool has_topics;             /* the subscriber counts had all topics of the node */
     uint64_t losses;             /* subscriber_counts_losses when `has_topics` was set */
-    bool is_matched;             /* by the message that is being sent */
+    bool is_matched;             /* the node subscribes to the message that is being sent */
     unsigned idle_ticks;
 };
 
@@ -77,7 +77,7 @@ struct relay_source {
     bool is_sealed;               /* as of the last tick */
     bool has_skipped;             /* a snapshot has replaced entries since `newest` */
     uint64_t index, n_changes;    /* the last entry that changed something, and its changes so far */
-    struct relay_position newest; /* no message has come since */
+    struct relay_position newest; /* a position after the last message */
     unsigned joining_ticks;       /* remaining ticks in which a new shard's node listens unasked */
     struct list streams;
 };

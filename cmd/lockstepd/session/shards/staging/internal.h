@@ -18,7 +18,7 @@ struct staged {
     void *copy;                         /* the arguments, or the record of a transaction */
     size_t bytes;
     enum staged_eligibility eligibility;
-    unsigned n_failures; /* of runs of its own */
+    unsigned n_failures; /* failed runs in which it was alone */
 };
 
 static inline struct staged *staged_after(const struct list *link)

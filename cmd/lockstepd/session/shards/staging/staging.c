@@ -91,7 +91,7 @@ static bool pass_on(struct staging *st, unsigned n)
 
 struct run {
     unsigned n_requests, n_changes;
-    bool writes, spans; /* one of its requests does */
+    bool writes, spans; /* some request writes; some request spans shards */
 };
 
 static bool may_join(const struct staged *first, const struct staged *next)

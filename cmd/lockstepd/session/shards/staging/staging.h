@@ -32,7 +32,7 @@ struct staging {
 };
 
 void staging_init(struct staging *staging, struct session *session);
-/* After the router's queue has closed. Requests end without replies. */
+/* Call after the router's queue has closed. Requests end without replies. */
 void staging_fini(struct staging *staging);
 /* As router_reserve. */
 bool staging_reserve(struct staging *staging);

@@ -39,8 +39,8 @@ struct validated {
     enum { STAGE_READING, STAGE_VALIDATING, STAGE_FAILED, STAGE_REFUSED /* staging.replies has the error */ } stage;
     enum exec_outcome refusal;
     struct validation validations[STORE_SHARDS_MAX];
-    uint64_t shards, awaited;  /* a bit for each that has a validation, and whose reply to it is still to come */
-    struct lifespan lifespan;  /* the overlap of those that have come */
+    uint64_t shards, awaited;  /* masks: the shards to validate, and those that have not replied yet */
+    struct lifespan lifespan;  /* the overlap of the lifespans received so far */
     struct reply_record parts; /* the replies to the parts of the current read ... */
     unsigned n_parts;          /* ... and their number */
     unsigned n_reads, n_answered;
@@ -222,7 +222,7 @@ static bool merge_parts(struct staging *st, const struct read *read)
     return fits;
 }
 
-/* An error in a transaction might be one of the whole, such as -BUSY. */
+/* An error reply inside a transaction fails the run: it might apply to the whole transaction, as -BUSY does. */
 static bool take_read(struct staging *st, struct iovec reply)
 {
     struct validated *v = st->validated;
@@ -296,7 +296,7 @@ static void end_round(struct staging *st)
     validated_free(st);
 }
 
-/* A shard that refuses a read would only hold up the coordinator, too. So a single request gets that error. */
+/* If a shard refuses a run of one request, the client gets that error: the coordinator would fare no better. */
 static void take_cb(struct router_operation *operation, enum exec_outcome outcome, struct iovec reply)
 {
     struct staging *st = LIST_OWNER(operation, struct staging, operation);

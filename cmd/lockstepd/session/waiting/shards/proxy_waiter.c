@@ -167,7 +167,7 @@ static void check_keys(struct waiter *w)
     }
 }
 
-/* A linearizable read waits for locked slots. */
+/* Replies once this node has applied the last try, by a linearizable read, which also waits for locked slots. */
 static void await_applied(struct proxy_waiter *in)
 {
     struct session *s = in->session;

@@ -31,7 +31,7 @@ struct proxy_waiter_head {
 
 /* Executes either request. `*holder` is the session's proxy waiter or NULL, and is borrowed until proxy_waiter_free. */
 void proxy_waiter_serve(struct proxy_waiter **holder, struct session *session, const struct iovec *words, unsigned n);
-/* Before the session closes. Takes NULL, too. */
+/* Call before the session closes. Accepts NULL. */
 void proxy_waiter_free(struct proxy_waiter *proxy_waiter);
 
 #endif

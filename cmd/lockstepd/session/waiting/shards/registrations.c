@@ -12,7 +12,7 @@ struct registration {
     struct router_operation operation; /* first. Nothing is pending after the proxy waiter's wake-up */
     struct list link;
     struct waiter *waiter; /* NULL: the client has left, and `settle` is pending */
-    struct destination to; /* by the first of its keys */
+    struct destination to; /* chosen by the first key in that shard */
     uint64_t digest;       /* of its keys */
 };
 
@@ -43,7 +43,7 @@ static void take_cb(struct router_operation *operation, enum exec_outcome outcom
     }
 }
 
-/* For the router it is a read without keys, which may be sent again at any time. */
+/* Sends a proxy waiter's request. The router treats it as a keyless read, so it may be resent at any time. */
 static bool send_args(struct registration *r, const struct iovec *words, unsigned n)
 {
     const struct store_request in = {.command = store_command_find("dbsize", 6), .argv = words, .argc = n};
