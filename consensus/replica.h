@@ -175,9 +175,9 @@ struct replica_snapshot_config {
     uint32_t age_s;       /* a snapshot is also due at this age, if anything was applied since; 0: never */
     uint64_t rate;        /* bytes of data written per second, 0: no limit */
     uint64_t ship_rate;   /* bytes of snapshots sent per second, to all nodes together, 0: no limit */
-    uint64_t keep_bytes;  /* of log before a snapshot that are kept for followers that are behind */
+    uint64_t keep_bytes;  /* bytes of log kept before a snapshot, for lagging followers */
     uint64_t scrub_rate;  /* bytes of snapshots and log that are read back per second (repair/scrub.h), 0: none */
-    uint32_t slice_bytes; /* of data written per loop iteration, default 64 KiB */
+    uint32_t slice_bytes; /* bytes written per loop iteration, default 64 KiB */
 };
 
 /* What an empty replica may do in elections (members/founding.h). */
@@ -504,7 +504,7 @@ struct replica_info {
     bool disk_full; /* the log can't grow by space_reserve_bytes any more, or could not recently */
     struct replica_snapshot_info snapshot; /* the newest */
     bool snapshot_taking;
-    uint64_t snapshot_bytes_written; /* of data, for the snapshot that is being taken */
+    uint64_t snapshot_bytes_written; /* bytes of data written so far to the snapshot being taken */
     uint64_t snapshot_us;            /* how long the last one took, 0: none was taken since the start */
     uint64_t snapshot_slice_max_us;  /* longest work for a snapshot in one loop iteration, since the start */
     uint64_t snapshots_taken, snapshots_failed;

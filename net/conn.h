@@ -33,7 +33,7 @@ struct server {
     struct server_port *ports;
     unsigned n_ports;
     unsigned port;                         /* number of the first port */
-    char unix_name[LISTENER_HOST_MAX + 1]; /* of the connections to the Unix socket */
+    char unix_name[LISTENER_HOST_MAX + 1]; /* name of all connections to the Unix socket */
     struct list conns;
     struct list ready; /* connections with requests for the next iteration */
     struct list lingering;
@@ -41,7 +41,7 @@ struct server {
     uint64_t promised;       /* bytes granted to those connections that have not arrived yet */
     struct list handshaking; /* connections in the TLS handshake */
     unsigned n_handshake;
-    uv_timer_t sweep;  /* of the connections that linger, handshake or have large input, and of late reports */
+    uv_timer_t sweep;  /* checks lingering, handshaking and large-input connections, and fetches late reports */
     struct list dirty; /* connections with output to write at the end of this iteration */
     struct resp_buffer spare[SERVER_SPARE_OUTPUTS];
     unsigned n_spare;
@@ -75,12 +75,12 @@ struct conn {
     struct list ready, dirty;
     struct outgoing output; /* replies of this iteration */
     enum conn_state state;
-    uint32_t credit_owed; /* bytes that the transport has read, and has got no new credit for */
+    uint32_t credit_owed; /* bytes read by the transport for which it has got no new credit yet */
     bool write_busy;      /* the transport has `transport.lent` */
     bool held;            /* conn_cork: the output ends in the middle of a reply */
     bool eof;             /* the client sends nothing more */
-    bool waits_session;   /* for conn_resume */
-    bool waits_output;    /* until the client has taken enough of the output */
+    bool waits_session;   /* requests are paused until conn_resume */
+    bool waits_output;    /* requests are paused until the client has read enough output */
     bool refused_request; /* the client broke the protocol, and may be in the middle of a request */
     bool resumed;         /* conn_resume was called from inside the request callback */
     const char *why;
@@ -145,7 +145,7 @@ void conn_sent(struct conn *conn);
 void conn_output_uncount(struct conn *conn);
 /* Free the output. Call this only after the transport has left its loop. */
 void conn_output_fini(struct conn *conn);
-/* conn_count in the middle of a turn: does nothing if the end of the iteration is early enough. */
+/* conn_count in the middle of an iteration: does nothing if the end of the iteration is early enough. */
 void conn_count_early(struct conn *conn);
 
 /* --- The beginning (conn_handshake.c) and the end (conn_linger.c) ------------------------------------------------ */

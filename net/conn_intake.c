@@ -7,7 +7,7 @@
 
 /* Limit of one grant of memory, since a client can announce any length at no cost. */
 #define GRANT_BYTES_MAX ((size_t)16 * 1024 * 1024)
-/* A client counts as slow if it takes this long to send one stride of input. */
+/* A client counts as slow if it takes STRIDE_MS to send STRIDE_BYTES of input. */
 #define STRIDE_MS 500u
 #define STRIDE_BYTES ((size_t)4 * 1024 * 1024)
 
@@ -101,6 +101,6 @@ void conn_intake_advance(struct server *server)
         if (!conn_intake_allows(conn)) {
             return;
         }
-        conn_make_ready(conn); /* reads on in the next iteration */
+        conn_make_ready(conn); /* reading continues in the next iteration */
     }
 }

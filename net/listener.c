@@ -39,13 +39,13 @@ static int open_next(struct listener *l, const char **error)
     s->poll.data = l;
     l->n_open++;
     if (!l->is_unix) {
-        l->port = socket_port(s->fd); /* the same at the next address, and after a pause */
+        l->port = socket_port(s->fd); /* reuse this port for the other addresses, and after a pause */
     }
     (void)uv_poll_start(&s->poll, UV_READABLE, readable_cb); /* fails only if another handle watches the socket */
     return 0;
 }
 
-/* The sockets are to be closed afterwards, also on an error. */
+/* Open a socket for each address. The caller must close them later, also after an error. */
 static int open_all(struct listener *l, const char **error)
 {
     int status = 0;

@@ -150,7 +150,7 @@ static bool accepted_capacity(struct peers *peers)
     return false;
 }
 
-/* The hello may be meant for others who share this port. */
+/* Pass the connection to the `struct peers` that its hello is meant for, if several share this port. */
 static void accepted_hand_over(struct accepted *in, const void *hello, size_t len)
 {
     struct peers *from = in->peers;
@@ -176,7 +176,7 @@ static void accepted_send_refusal(struct accepted *in, const char *why)
     accepted_end(in, why);
 }
 
-/* False: the frame is no query. */
+/* If the first frame is a query (peers_config.query), answer it and close the connection. False: it is no query. */
 static bool accepted_answer(struct accepted *in, const void *frame, size_t len)
 {
     const struct peers_config *config = &in->peers->config;
@@ -328,7 +328,7 @@ static void accepted_alloc_cb(uv_handle_t *handle, size_t suggested, uv_buf_t *b
     *buf = uv_buf_init(space, (unsigned)(len < most ? len : most));
 }
 
-/* Bytes of a connection without TLS lie in the buffer for encrypted ones. */
+/* Copy to the frame reader bytes that were read into the TLS buffer but turned out to be plain. */
 static bool accepted_move(struct accepted *in, const char *bytes, size_t len)
 {
     while (len > 0) {

@@ -12,8 +12,8 @@
  * and its name look-up have all closed.
  *
  * A large frame on an idle link is written at once. Other frames are copied once, into chunks. At the end of a loop
- * turn, one system call writes all frames of the turn. If the socket does not take all of them, uv_write sends the
- * rest. It does so in pieces of WRITE_BYTES_MAX, so that the memory of sent chunks is freed early. */
+ * iteration, one system call writes all frames of that iteration. If the socket does not take all of them, uv_write
+ * sends the rest. It does so in pieces of WRITE_BYTES_MAX, so that the memory of sent chunks is freed early. */
 #include "net/peer_private.h"
 #include "net/tls_stream.h"
 

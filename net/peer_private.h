@@ -44,7 +44,7 @@ struct peers {
     char *sealed;                       /* PEER_SEALED_BYTES for reading encrypted bytes; NULL: without TLS */
     uint64_t handshake_iteration;       /* the loop iteration to which `handshake_iteration_steps` applies */
     unsigned handshake_iteration_steps; /* TLS handshake steps of accepted connections in that iteration */
-    unsigned handles;                   /* on the loop: turn, sweep timer, listener, links, accepted connections */
+    unsigned handles;                   /* on the loop: iteration, sweep timer, listener, links, accepted connections */
     bool closing;
     void (*closed)(void *ctx);
     void *closed_ctx;

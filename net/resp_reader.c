@@ -48,7 +48,7 @@ struct resp_reader {
     bool lent;
     bool complete; /* the caller has a request in argv, until the next call */
     bool broken;   /* protocol error */
-    bool strict;   /* the client has not logged in */
+    bool strict;   /* the limits for unauthenticated clients apply */
     bool met_tls;  /* the protocol error is that the client speaks TLS */
     char error[80];
     struct iovec argv_few[ARGV_FEW];
@@ -176,7 +176,7 @@ enum resp_status resp_reader_space(struct resp_reader *r, size_t want, char **sp
     }
     const size_t need = missing > 0 && missing < want ? missing : want;
     if (r->capacity - r->end < need && r->start >= held) {
-        buffer_compact(r); /* otherwise many bytes would be moved again and again, each time for little space */
+        buffer_compact(r); /* only if that frees at least as many bytes as it moves */
     }
     if (r->capacity - r->end < need) {
         const size_t goal = r->start + buffer_goal(r, held, want);

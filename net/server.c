@@ -30,8 +30,8 @@ static void config_default(struct server_config *config)
     }
 }
 
-/* Continue with connections that have requests left from the last turn. A connection that still has some after that
- * waits for the next iteration. */
+/* Continue with connections that have requests left from the last iteration. A connection that still has some after
+ * that waits for the next iteration. */
 static void server_work(struct iteration *iteration)
 {
     struct server *server = iteration->data;
@@ -77,8 +77,8 @@ struct server *server_new(const struct server_config *config)
     }
     server->config = *config;
     config_default(&server->config);
-    /* Before the server's turn: libuv calls the newest prepare handle first, and the transports pass on what it
-     * flushes. */
+    /* Create the transports before the server's iteration: libuv calls the newest prepare handle first, and the
+     * transports must run after the server has flushed. */
     server->transports = transports_new(&(struct transports_config){.loop = config->loop,
                                                                     .limits = config->limits,
                                                                     .threads = config->threads,

@@ -103,7 +103,7 @@ struct server_stats {
     uint64_t memory;                          /* of all connections, in bytes */
     uint64_t waiting;                         /* connections that are not read for lack of memory */
     uint64_t threaded_reads, threaded_writes; /* that I/O threads have made */
-    uint64_t threads_active;                  /* to which connections are being given */
+    uint64_t threads_active;                  /* I/O threads that currently get connections */
 };
 void server_stats(const struct server *server, struct server_stats *stats);
 
@@ -154,7 +154,7 @@ struct conn_carrier {
     /* public */
     void (*wake)(struct conn_carrier *carrier); /* output may follow, requests may be given again, or it has closed */
     struct resp_buffer output;                  /* the owner empties it, unless `is_held` */
-    size_t unsent_bytes;                        /* that the owner has taken from `output`, and still has */
+    size_t unsent_bytes;                        /* bytes that the owner has taken from `output` but not sent yet */
     size_t memory;                              /* for conn_count: all bytes that the owner keeps for it */
     /* public, read only */
     bool is_held;   /* conn_cork */

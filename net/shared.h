@@ -10,7 +10,7 @@ struct shared {
     struct resp_buffer bytes;
     /* private */
     size_t references;
-    size_t queued; /* the references of connections */
+    size_t queued; /* how many of the references connections hold */
 };
 
 /* Empty. NULL: out of memory. */

@@ -5,9 +5,9 @@
 #include "consensus/replica/internal.h"
 
 #define MEASURE_US 1000000u
-/* After so long without a write, the last ones say nothing about the disk any more. */
+/* After this long without a write, the measured write latency is discarded. */
 #define FORGET_US 10000000u
-/* A write needs the loop thread so often: when it arrives, when it is stored, and when the others have confirmed it. */
+/* A write waits for the loop thread this many times: on arrival, when stored, and when the followers confirm it. */
 #define CORE_WAITS 3u
 
 static uint64_t delay_us(const struct message_delays *delays)
@@ -15,7 +15,7 @@ static uint64_t delay_us(const struct message_delays *delays)
     return delays->write_us + (uint64_t)CORE_WAITS * delays->core_us;
 }
 
-/* Gives the new median, which is at least 1. */
+/* Add a sample. Returns the new median, which is at least 1. */
 static uint32_t add(struct delay_samples *samples, uint64_t mean_us)
 {
     uint32_t *us = samples->us;
@@ -148,10 +148,8 @@ static void check_handover(struct replica *r, uint64_t now_us)
     }
 }
 
-/* The disk hangs, and this leader can't propose anything until it continues. How often it has handed over does not
- * matter then, nor whether it may do so for being slow. It need not be a write that hangs: they also wait for the next
- * file.
- */
+/* Transfer leadership if the disk hangs, since this leader can't propose anything then. The limits on transfers for
+ * slowness don't apply. The log may hang in a write, or while it waits for its next file. */
 static void leave_if_stuck(struct replica *r, uint64_t now_us)
 {
     const uint64_t successor = replica_transfer_target(r) == 0 ? replica_transfer_successor_with_space(r) : 0;

@@ -45,11 +45,11 @@ struct replica_delays {
     struct delay_samples write, core;
     struct message_delays own;             /* the medians; write_us is 0 while nothing is written */
     uint64_t next_us;                      /* when this node measures next */
-    uint64_t writes, write_us;             /* of the log, when it was last measured: number, and sum of their times */
-    uint64_t written_us;                   /* when there was a write last */
+    uint64_t writes, write_us;             /* the log's write count and total write time at the last measurement */
+    uint64_t written_us;                   /* time of the last write */
     uint64_t stuck_writes, stuck_since_us; /* leader: write count and start time of a stall of the disk */
-    uint64_t slow_since_us;                /* leader: since when another voter is clearly faster, 0: none is */
-    uint64_t handed_us[DELAYS_HANDOVERS];  /* when it last handed over for that reason, the newest first; 0: never */
+    uint64_t slow_since_us;                /* leader: since when another voter is clearly faster; 0: none is */
+    uint64_t handed_us[DELAYS_HANDOVERS];  /* times of the last transfers for slowness, newest first; 0: never */
 };
 
 void replica_delays_lead_begins(struct replica *r);

@@ -42,7 +42,7 @@ static unsigned wait_limit_ms(const struct replica *r, uint64_t leader)
 {
     const unsigned timeout_ms = core_raft(r)->election_timeout;
     const unsigned step_ms = timeout_ms / STEPS > 0 ? timeout_ms / STEPS : 1;
-    /* The first waits for a step, too, since another's promise may have begun a heartbeat later. */
+    /* Even the first candidate waits one step: another voter's promise not to vote may have begun a heartbeat later. */
     unsigned step = 1;
     /* If the link to the leader broke, voters without a link are probably gone as well: a region may be down. */
     const bool leader_is_gone = !replica_is_linked(r, leader);
@@ -55,7 +55,7 @@ static unsigned wait_limit_ms(const struct replica *r, uint64_t leader)
             home_may_campaign = home_may_campaign || r->election.first_at_home[i];
         }
     }
-    /* Voters outside the home region leave the voters at home the time to reach them. */
+    /* A voter outside the home region waits one more step, so that a vote request from home can reach it first. */
     step += r->election.abroad && home_may_campaign;
     return timeout_ms + (step < STEPS ? step : STEPS) * step_ms;
 }
@@ -129,8 +129,8 @@ void replica_election_gives_way(struct replica *r)
 
 bool replica_election_was_asked_for(const struct replica *r, uint64_t term)
 {
-    /* libraft keeps its flag in later rounds of the election. There it would break the lease of a new leader, so the
-     * flag holds for one term only. */
+    /* After TimeoutNow, libraft keeps overriding the voters' promises in later rounds of the election too. That would
+     * break the lease of a new leader, so the override holds for one term only. */
     return term == r->election.asked_term + 1;
 }
 
@@ -155,7 +155,7 @@ static void ask_again_soon(struct replica *r)
 
     if (r->core.role == CORE_CANDIDATE && replica_settings_newest(r)->placement.home[0] != '\0') {
         const unsigned timeout_ms = raft->election_timeout, first_ms = timeout_ms / STEPS;
-        const unsigned later_ms = wait_limit_ms(r, 0) - timeout_ms - first_ms; /* T/STEPS for each that goes before */
+        const unsigned later_ms = wait_limit_ms(r, 0) - timeout_ms - first_ms; /* T/STEPS per earlier candidate */
         raft->candidate_state.randomized_election_timeout =
             timeout_ms / 2 + first_ms + later_ms * STEPS / 4 + jitter_ms(r);
     }
@@ -210,8 +210,8 @@ static void extend_contact_window(struct replica *r, uint64_t now_us)
     }
 }
 
-/* libraft asks for pre-votes once, and raises the term each time it asks again. A candidate that can't win would so
- * depose each new leader, now that it asks again soon. */
+/* Make a candidate retry with a pre-vote. libraft would raise the term at each retry, so with the short waits of
+ * ask_again_soon a candidate that can't win would depose each new leader. */
 static void ask_gently(struct replica *r)
 {
     if (r->core.role == CORE_CANDIDATE && replica_settings_newest(r)->placement.home[0] != '\0') {

@@ -59,7 +59,7 @@ static void begins(struct replica *r)
     r->leadership.began_us = replica_now_us(r);
 }
 
-/* Whatever waited for this leader ends. Its entries stay in the log, and may yet be committed. */
+/* Leadership has ended: cancel all that depends on it. This leader's entries stay in the log, and may yet commit. */
 static void ends(struct replica *r)
 {
     replica_leases_lead_ends(r);

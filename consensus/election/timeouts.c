@@ -41,7 +41,8 @@ void replica_timeouts_lead_begins(struct replica *r)
     r->timeouts.shorten_us = 0;
 }
 
-/* True if all grants given under longer leases have ended. Earlier leaders' grants had, by this one's election. */
+/* True if all read grants given under the longer T have expired. Those of earlier leaders had at this one's
+ * election. */
 static bool may_shorten(struct replica *r)
 {
     const uint64_t now_us = replica_now_us(r);
@@ -63,8 +64,8 @@ uint64_t replica_timeouts_promised_from(const struct replica *r)
     if ((r->members.n_voters == 1 && r->members.is_voter) || PLANT(PLANT_TIMEOUT_UNCOMPARED)) {
         return 1; /* the lease rests on no other promise */
     }
-    /* Below feature level 4 no configuration names it, and T never changes: one that this leader has proposed will do.
-     */
+    /* Below feature level 4, configurations have no `promised_from` and T never changes, so any configuration that this
+     * leader has proposed will do. */
     return term_start != 0 && newest > term_start ? newest : UINT64_MAX;
 }
 
@@ -87,8 +88,7 @@ static void propose_own(struct replica *r)
     }
 }
 
-/* The heartbeat of this node's options, or a tenth of T if that would be too rare. While T changes, the shorter value
- * counts. */
+/* The heartbeat interval: this node's option, or T/10 if that is too long. While T changes, the shorter T counts. */
 static uint32_t heartbeat_for(const struct replica *r, const struct configuration_settings *settings)
 {
     const uint32_t timeout_ms = configuration_lease_ms(settings), heartbeat_ms = r->config.heartbeat_ms;
@@ -123,8 +123,8 @@ void replica_timeouts_advance(struct replica *r)
     }
 }
 
-/* What an election takes: a pre-vote and a vote, each a round trip, and a write to disk on both sides. T is at least
- * twice that. */
+/* The minimum election timeout with this voter: twice the time of an election, which takes two round trips (pre-vote
+ * and vote) and a disk write on each side. */
 static uint64_t least_us(struct replica *r, uint64_t voter)
 {
     struct wal_stats stats;

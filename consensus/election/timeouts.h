@@ -22,7 +22,7 @@ struct configuration_settings;
 
 struct replica_timeouts {
     /* public: changed by timeouts.c alone */
-    uint32_t promise_ms; /* T for all but leases and grants */
+    uint32_t promise_ms; /* T for elections and for promises not to vote */
     uint32_t lease_ms;   /* T for leases and grants */
     uint32_t heartbeat_ms;
     /* private */

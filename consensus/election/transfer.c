@@ -19,7 +19,7 @@
 /* A voter in the home region is preferred as successor, unless its log is shorter by more than this. */
 #define HOME_ENTRIES 1024u
 
-/* Until it tries another successor: one election timeout, then twice as long each time, up to 2^6. */
+/* A leader whose transfer has failed tries another successor after T, then 2T, 4T and so on, up to 2^6 T. */
 #define PAUSE_SHIFT_MAX 6u
 
 static uint64_t now_of(const struct replica *r)
@@ -62,9 +62,9 @@ static uint64_t score(const struct replica *r, const struct replica_peer *peer, 
 
 /* The voters from which a successor is chosen. */
 struct candidates {
-    uint64_t only;   /* 0: all */
-    uint64_t but;    /* 0: nobody is left out */
-    bool with_space; /* those whose disks are not full */
+    uint64_t only;   /* consider only this node; 0: all */
+    uint64_t but;    /* exclude this node; 0: none */
+    bool with_space; /* exclude voters whose disks are full */
 };
 
 /* The voter with the longest log, 0: nobody can take over. */

@@ -6,7 +6,7 @@
 
 struct replica_transfer {
     /* public */
-    uint64_t transfers; /* begun, since the start */
+    uint64_t transfers; /* number of transfers begun since the start */
     struct replica_handover handover;
     /* private */
     uint64_t to;

@@ -91,8 +91,8 @@ bool replica_votes_start(struct replica *r, bool has_entries, bool sole_voter)
 {
     struct slots_state *state = &r->votes.state;
 
-    /* A leader never goes back behind what a node has acknowledged in its term, and only an entry of a later term ends
-     * a floor whose index is unknown. So a node with a floor makes the leader step down. */
+    /* A node with a vote floor raises its term, so that the leader steps down. That leader would never resend entries
+     * that the node has acknowledged, and only an entry of a later term ends a floor whose index is unknown. */
     if (sole_voter || replica_is_repairing(r)) {
         state->term++;
         state->vote = sole_voter ? r->config.id : 0;

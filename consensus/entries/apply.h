@@ -16,11 +16,11 @@ struct replica_apply {
     /* private */
     struct wal_entry entry;          /* the entry being applied */
     void *data;                      /* that entry's bytes, if this struct owns them */
-    struct wal_read read;            /* of entries that are not in memory, after a restart */
+    struct wal_read read;            /* reads entries that are not in memory, after a restart */
     const struct wal_entry *entries; /* the result of `read` that is not applied yet */
     unsigned n_entries;
     bool reading;
-    bool (*is_held)(void *ctx); /* replica_pause_apply */
+    bool (*is_held)(void *ctx); /* applying pauses while this returns true */
     void *held_ctx;
 };
 

@@ -134,7 +134,7 @@ enum replica_status replica_log_open(struct replica *r, const char **error)
         return replica_open_no_memory(error);
     }
     if (status == WAL_CORRUPT && replica_snapshots_are_unreadable(r)) {
-        /* The log lacks nothing that the snapshot does not have. */
+        /* The log may be intact: what it lacks may be in the unreadable snapshot. */
         return replica_open_fail(error, REPLICA_IO,
                                  "a snapshot can't be read: the disk reports an error. Check the disk, then start this "
                                  "node again");

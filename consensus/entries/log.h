@@ -17,7 +17,7 @@ struct replica_log {
     /* public: changed by log.c alone */
     struct wal *wal;                 /* NULL: not open yet */
     struct checkpoints *checkpoints; /* NULL: libraft has not started, or they could not be created */
-    uint64_t checkpoint_us;          /* when the next one is due */
+    uint64_t checkpoint_us;          /* when the next checkpoint is due */
     struct log_tail tail;            /* the newest entries, in memory */
     uint64_t commit;                 /* commit index at the end of libraft's last step */
     uint64_t stored;                 /* last durable index reported to libraft */

@@ -8,7 +8,7 @@
 struct replica_proposals {
     /* public */
     uint64_t bytes;    /* of entries in flight: neither applied yet, nor reported as unknown */
-    uint64_t proposed; /* entries, since the start */
+    uint64_t proposed; /* number of entries proposed since the start */
 };
 
 /* Detach and return the proposal of an entry that is about to be applied. NULL: the entry has none. */

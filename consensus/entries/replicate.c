@@ -158,7 +158,7 @@ static void read_failed(struct replica *r, struct replica_peer *peer, enum wal_s
                       (unsigned long long)peer->id, replica_log_reason(status));
     }
     if (now_us >= p->frame_us + replica_heartbeat_us(r) / 2) {
-        replica_replicate_heartbeat(r, peer, next - 1); /* or the peer knows no leader, and takes no snapshot */
+        replica_replicate_heartbeat(r, peer, next - 1); /* else the peer loses its leader, and refuses snapshots */
     }
     if (status == WAL_CORRUPT || p->failed_reads >= FAILED_READS_MAX) {
         replica_ship_offer_from(r, peer, next);
@@ -300,8 +300,8 @@ void replica_replicate(struct replica *r, struct replica_peer *peer, uint64_t pr
     }
     if (!nothing_new && !p->reading && p->next <= sendable_last(r, peer) && !flight_is_full(r, p)) {
         pump(r, peer);
-        /* A read that has just begun may end at once. With a heartbeat on its way, a link with a short queue would
-         * refuse the entries, again and again. */
+        /* Send no heartbeat if a frame has just left or a disk read is pending. With a heartbeat queued, a link with a
+         * short queue would refuse the entries, again and again. */
         if (p->frame_us >= now_us || p->reading) {
             return;
         }

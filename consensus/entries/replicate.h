@@ -14,7 +14,7 @@ struct peer_replicate {
     /* Entries [next, last] are still to be sent; none if next > last. They wait for a read from disk, for a change to
      * be committed, or for the next loop iteration. */
     uint64_t next, last;
-    struct wal_read read; /* of entries that have left memory */
+    struct wal_read read; /* reads entries that are no longer in memory */
     bool reading;
     uint64_t frame_us;  /* when the last AppendEntries was sent */
     uint64_t announced; /* the highest exposed index sent to the peer */
@@ -37,7 +37,7 @@ struct replica_replicate {
     /* private */
     struct env_timer timer; /* defers large entries to the next loop iteration, and commit announcements */
     bool large_copied;      /* a large entry was copied in this loop iteration */
-    bool announces;         /* replica_announce_commits */
+    bool announces;         /* commits are pushed to learners (replica_announce_commits) */
 };
 
 bool replica_replicate_init(struct replica *r); /* false: out of memory */

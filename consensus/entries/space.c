@@ -2,12 +2,12 @@
 
 #include "consensus/replica/internal.h"
 
-/* The part of the reserve that only changes of terms and members may use. */
+/* The last 1/LAST_SHARE of the reserved disk space is only for entries that change the term or the members. */
 #define LAST_SHARE 4u
 /* A disk that was full counts as full for this many election timeouts more, and a leader pauses for as long between two
  * attempts to hand over. */
 #define PAUSE_TIMEOUTS 10u
-/* Measuring costs little, but a loop iteration may cost less. The reserve has space for what is written meanwhile. */
+/* Interval between measurements of free space. The reserve covers what is written in between. */
 #define MEASURE_US 5000u
 /* After a snapshot has ended, its file or the old log is removed, and the log creates its next file, within this time.
  */
@@ -149,7 +149,7 @@ void replica_space_iteration_end(struct replica *r, uint64_t now_us)
     if (!replica_is_leader(r)) {
         r->space.refuses = false;
     } else if (is_full) {
-        const bool leaves = hand_over(r, now_us); /* until then the reserve has space for what comes */
+        const bool leaves = hand_over(r, now_us); /* during the transfer, writes use the reserve */
         set_refuses(r, !leaves, true, now_us);
     } else {
         set_refuses(r, !majority_has_space(r), false, now_us);

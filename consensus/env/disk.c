@@ -33,7 +33,7 @@ static void list_push(struct env_disk_req **head, struct env_disk_req **tail, st
     *tail = req;
 }
 
-/* Closing a file and asking for free space are requests, too. They are recognised by their address. */
+/* Closing a file and asking for free space use embedded requests, which are recognised by their address. */
 static bool is_close(const struct env_disk_req *req)
 {
     return req->file != NULL && req == &req->file->close_req;
@@ -61,8 +61,8 @@ static enum env_status remove_name(struct env_uv *env, const char *name)
     return status;
 }
 
-/* A write of the log flushes the disk's cache, and so waits for all zeros of a new segment that are there. Syncing them
- * chunk by chunk keeps that short. It also takes longer, so it is left out while the log grows too fast for it. */
+/* Create a zero-filled segment. A log write flushes the disk's cache, and so waits for any unsynced zeros. Syncing them
+ * chunk by chunk keeps that wait short, but is slower, so it is skipped while the log grows too fast. */
 static enum env_status create(struct env_uv *env, struct env_disk_req *req)
 {
     const uint64_t began_ns = uv_hrtime();
@@ -444,7 +444,7 @@ static bool poll_start(struct env_uv *env)
     env->done_check.data = env;
     env->done_poll.data = env;
     const int status = uv_poll_start(&env->done_poll, UV_READABLE, done_cb);
-    assert(status == 0); /* only says what to wait for */
+    assert(status == 0); /* only selects the events, so it can't fail */
     return true;
 }
 

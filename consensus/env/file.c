@@ -334,11 +334,11 @@ enum env_status env_uv_file_rename(struct env_uv *env, const char *from, const c
     return env_status_of_errno(sync_dir(env));
 }
 
-/* On a virtual disk with discard a step took at most 1.4 ms, during which writes wait. */
+/* A removed file is freed in steps of this size. Writes wait during a step: at most 1.4 ms on a virtual disk. */
 #define SHRINK_BYTES (4u << 20)
 #define SHRINK_PAUSE_US 4000u
 
-/* The file, whose name was removed. NULL: it is small, or has another name, so that its dataset stays. */
+/* Wrap the descriptor of an unlinked file, to free it in steps. NULL: the file is small, or has another hard link. */
 static struct env_file *unnamed_file(int fd)
 {
     struct stat stat;

@@ -76,13 +76,13 @@ struct env_uv {
 
     atomic_bool read_failed;
 
-    /* Of the thread for DISK_NAMES: when the last file's creation began, and how long the last gentle one took. */
+    /* For the DISK_NAMES thread: when the last file creation began; how long the last one with chunked syncs took. */
     uint64_t create_began_ns, gentle_create_ns;
 
     unsigned n_timers;
     bool closing;
     bool threads_joined;
-    unsigned handles; /* of done_poll and done_check: not closed yet */
+    unsigned handles; /* how many of done_poll and done_check are not closed yet */
     void (*closed)(void *ctx);
     void *closed_ctx;
 };

@@ -202,7 +202,7 @@ static void fail_stop(struct env *base, enum env_cause cause, const char *what, 
 {
     const struct env_uv_config *config = &((struct env_uv *)base)->config;
     bool may_help =
-        cause == ENV_CAUSE_DAMAGE || (cause == ENV_CAUSE_READ && env_uv_read_failed(base)); /* another start */
+        cause == ENV_CAUSE_DAMAGE || (cause == ENV_CAUSE_READ && env_uv_read_failed(base)); /* would a restart help? */
     char text[1024];
     snprintf(text, sizeof text, "fail-stop: %s. %s", what, advice);
     log_line(base, 0, text);

@@ -39,7 +39,7 @@ struct replica_comparison {
     /* public: changed by comparison.c alone */
     uint64_t dispute_index; /* digests differ there without a majority, 0: no dispute */
     /* private */
-    uint64_t agreed_index; /* newest one at which a majority holds what this node does */
+    uint64_t agreed_index; /* newest index at which a majority has this node's digest */
     uint64_t mismatches;
 };
 

@@ -52,7 +52,7 @@ void replica_quarantine_receive(struct replica *r, const struct message_digest_r
         grant_drop(&r->leases.grant);
         return;
     }
-    /* A verdict may be about dataset that has been replaced since. */
+    /* The leader's verdict may be about a dataset that has been replaced since. */
     if (replica_digests_compare(r, &majority, &own) && own != majority.digest) {
         replica_quarantine_begin(r, &majority, own);
     }

@@ -16,7 +16,7 @@
 
 struct replica_quarantine {
     /* public: changed by quarantine.c alone */
-    uint64_t index;               /* at which the datasets differed, 0: this node is not in quarantine */
+    uint64_t index;               /* index at which the datasets differed; 0: not in quarantine */
     struct digest_point majority; /* the majority's digest at that index */
     /* private */
     uint64_t disputed_until_us; /* follower: the leader says that datasets differ without a majority */

@@ -59,7 +59,7 @@ void replica_rebuild_configure(struct replica *r, bool on)
     if (on && r->rebuild.state == REBUILD_OFF && r->snapshots.dir != NULL) {
         replica_print(r, 1, "in quarantine. %s", replica_rebuild_begin(r));
     } else if (!on && r->rebuild.state == REBUILD_WAITING && !r->rebuild.stopped) {
-        r->rebuild.state = REBUILD_OFF; /* one that has begun continues */
+        r->rebuild.state = REBUILD_OFF; /* only if the rebuild has not begun */
     }
 }
 
@@ -97,8 +97,7 @@ static void ask(struct replica *r)
     const uint64_t least = least_index(r);
     struct message m = {.type = MESSAGE_SNAPSHOT_ASK, .term = r->core.term};
 
-    /* No file has an id of zeros: the file is not known yet, and a version that knows nothing of this has no such file.
-     */
+    /* The file id stays zero, which means "any file". Older versions answer that they have no such file. */
     m.snapshot_ask.file.index = least > 0 ? least : 1;
     m.snapshot_ask.file.term = r->core.term;
     m.snapshot_ask.round = 1;

@@ -8,17 +8,17 @@
 enum rebuild_state {
     REBUILD_NONE,     /* not in quarantine */
     REBUILD_OFF,      /* disabled by replica_config.rebuild_off */
-    REBUILD_GIVEN_UP, /* the last one is less than REPLICA_REBUILD_AGAIN_US ago, and did not help */
+    REBUILD_GIVEN_UP, /* a rebuild within the last REPLICA_REBUILD_AGAIN_US did not help */
     REBUILD_WAITING   /* for a leader, then for its snapshot */
 };
 
 struct replica_rebuild {
     /* public: changed by rebuild.c alone */
     bool stopped;      /* nothing is applied until the leader's dataset is here */
-    uint64_t rebuilds; /* since the start */
+    uint64_t rebuilds; /* number of rebuilds since the start */
     /* private */
     enum rebuild_state state;
-    uint64_t asked_us; /* 0: not yet */
+    uint64_t asked_us; /* time of the last snapshot request; 0: none yet */
     unsigned asked;    /* number of requests for a snapshot */
     uint64_t last_us;  /* when the last rebuild finished */
 };

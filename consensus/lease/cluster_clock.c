@@ -99,8 +99,8 @@ uint64_t cluster_clock_next(struct cluster_clock *clock, uint64_t now_us, uint64
     return clock->lower.time_us / 1000;
 }
 
-/* A clock that is behind the cluster's time may be the right one: that time may be ahead. So the higher clock is no
- * reason to step either. It only keeps the time from slowing down. */
+/* A wall clock that is behind cluster time may still be right, since cluster time may be ahead. So the time never steps
+ * to `high_ms`, which only keeps it from slowing down. */
 uint64_t cluster_clock_next_between(struct cluster_clock *clock, uint64_t now_us, uint64_t low_ms, uint64_t high_ms)
 {
     const struct cluster_clock_bound known =

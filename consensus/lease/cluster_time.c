@@ -87,8 +87,8 @@ uint64_t replica_cluster_time(struct replica *r)
     return cluster_clock_next_between(&r->time.clock, now_us, walls.low_ms, walls.high_ms);
 }
 
-/* Cluster time lags behind a wall clock by the skew between the nodes, and by rounding. Wall clocks that are further
- * ahead are wrong. */
+/* Cluster time lags behind a wall clock by the skew between the nodes, and by rounding. A wall clock that is more than
+ * an election timeout ahead is considered wrong. */
 uint64_t replica_time_left_from(struct replica *r)
 {
     const uint64_t time_ms = replica_cluster_time(r), wall_ms = r->env->ops->wall_ms(r->env);
@@ -137,7 +137,7 @@ void replica_time_receive(struct replica *r, const struct message_time *time)
 {
     const uint64_t now_us = replica_now_us(r);
 
-    if (time->instant >= r->leases.start_us && time->instant <= now_us) { /* else it answers an earlier process */
+    if (time->instant >= r->leases.start_us && time->instant <= now_us) { /* else from before a restart */
         cluster_clock_measured(&r->time.clock, time->ms, time->instant, now_us);
     }
 }

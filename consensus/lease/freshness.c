@@ -27,9 +27,9 @@ void replica_freshness_leader_changed(struct replica *r)
     r->freshness.next_us = 0;
 }
 
-/* A deposed leader that has not noticed still answers echoes, while its successor acknowledges writes. So a heartbeat
- * response counts only if this node was certainly the leader after it arrived: under a lease, or once a majority has
- * echoed a send time given out since. */
+/* A deposed leader that has not noticed still answers heartbeat responses, while its successor acknowledges writes. So
+ * a heartbeat response counts only if this node was certainly the leader after it arrived: under a lease, or once a
+ * majority has echoed a send time given out since. */
 uint64_t replica_freshness_instant(struct replica *r, struct replica_peer *peer, uint64_t newest, uint64_t now_us)
 {
     struct peer_freshness *f = &peer->freshness;

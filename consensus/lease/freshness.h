@@ -7,7 +7,7 @@
 
 struct replica_peer;
 
-/* A leader without a lease confirms the peer's time `asked` once a majority has echoed a send time above `stamp`. */
+/* A leader without a lease confirms the peer's time `asked` once a majority has echoed a time above `send_time`. */
 struct peer_freshness {
     /* private */
     uint64_t asked, send_time;

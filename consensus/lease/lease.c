@@ -13,9 +13,9 @@
 /* What rounding to milliseconds may cost at either end of a grant. */
 #define GRANT_SLACK_US 2000u
 
-/* A grantee has delayed writers if they have waited for it this long, and its echo shows that it was slow to answer:
- * a pause of the leader makes them wait, too. The third time, it is banned from grants for BAN_US; each further time
- * for twice as long. BAN_US without a delay clears its record. */
+/* A grantee has delayed writers if they have waited for it this long, and its heartbeat response shows that it was slow
+ * to answer: a pause of the leader makes them wait, too. The third time, it is banned from grants for BAN_US; each
+ * further time for twice as long. BAN_US without a delay clears its record. */
 #define LATE_US 50000u
 #define DELAYS_TOLERATED 2u
 #define BAN_US UINT64_C(10000000)
@@ -201,7 +201,7 @@ static void watch_drift(struct lease *l, struct lease_peer *p, uint64_t send_tim
 
     drift_note(&p->drift, &config, &exchange);
     if (!seen && drift_is_seen(&p->drift) && p->grant_until > now) {
-        p->grant_until += p->grant_us; /* its clock may be the slow one */
+        p->grant_until += p->grant_us; /* extend the grant: the holder's clock may be slow */
         if (p->grant_us > l->config.timeout_us / 2 && p->grant_until > l->long_until) {
             l->long_until = p->grant_until;
         }

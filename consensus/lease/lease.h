@@ -115,7 +115,7 @@ void lease_lead_begins(struct lease *lease);
 void lease_lead_ends(struct lease *lease);
 /* An earlier run of this node may have given grants that last until then: expose nothing before. */
 void lease_assume_grants(struct lease *lease, uint64_t until);
-/* A heartbeat response arrived at `now`: `stamp` is our send instant, 0 if the echo only confirms the term (PING);
+/* A heartbeat response arrived at `now`: `send_time` is our send instant, 0 if the echo only confirms the term (PING);
  * `instant` the peer's send instant; `received` its verified index; `connection` its connection. */
 void lease_heartbeat_ack(struct lease *lease, uint64_t id, uint64_t connection, uint64_t send_time, uint64_t instant,
                          uint64_t received, uint64_t now);

@@ -81,7 +81,7 @@ void replica_leases_grant(struct replica *r, struct replica_peer *peer, uint64_t
     uint64_t newest;
 
     lease_ack_requested(&r->leases.lease, peer->id, append->send_time, r->log.commit);
-    /* Before its barrier is applied a leader may not know all that earlier ones had exposed: it promises nothing. */
+    /* A new leader gives no grants until its barrier is applied: it may not know all that earlier leaders exposed. */
     if (!replica_is_leader(r) || peer->comparison.differs || replica_reads_refused(r)) {
         return;
     }
@@ -140,7 +140,7 @@ void replica_leases_report(struct replica *r, struct message_heartbeat_ack *hear
 
 void replica_leases_receive_append(struct replica *r, const struct message_append *append)
 {
-    /* An instant of an earlier run of this process says nothing of what this one holds. */
+    /* Ignore a grant that answers a heartbeat response from before this process started. */
     if (append->instant == 0 || append->instant < r->leases.start_us || append->instant > replica_now_us(r)) {
         return;
     }

@@ -17,7 +17,7 @@ struct replica_leases {
     /* private */
     struct drift leader_drift; /* of the leader's clock against ours */
     struct env_timer timer;    /* the end of a grant that exposure or a transfer waits for */
-    uint64_t timer_at;         /* what it is set for, UINT64_MAX: not set */
+    uint64_t timer_at;         /* when `timer` fires; UINT64_MAX: not set */
     /* Follower: when a read last asked for the grant, and when a heartbeat response last reported more than the one
      * before. */
     uint64_t read_us, received_us, received;

@@ -81,7 +81,7 @@ void replica_read_index_advance(struct replica *r)
     }
     for (struct replica_read *read = q->first; read != NULL && r->leadership.term_start != 0; read = read->next) {
         if (read->index != INDEX_OF_BARRIER) {
-            break; /* only the oldest can have come before the barrier */
+            break; /* such reads are all at the front of the queue */
         }
         read->index = r->leadership.term_start;
     }

@@ -6,14 +6,14 @@
 
 struct replica_read_index {
     /* public: changed by read_index.c alone */
-    uint64_t confirmed, rounds; /* since the start */
+    uint64_t confirmed, rounds; /* numbers of confirmed reads and of PING rounds since the start */
     /* private */
     struct replica_read *first, *last; /* pending reads, oldest first */
     uint64_t round_send_time;          /* of the round of PINGs under way, 0: none */
     uint64_t round_us;
 };
 
-/* True if a pending read needs a peer to echo a later send time than `stamp`. */
+/* True if a pending read needs a peer to echo a later send time than `send_time`. */
 bool replica_read_index_wants(const struct replica *r, uint64_t send_time);
 /* Answer the reads that are confirmed and applied. */
 void replica_read_index_advance(struct replica *r);

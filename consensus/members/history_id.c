@@ -31,7 +31,7 @@ struct history_id history_id_fork(const struct history_id *from, uint64_t index)
     if (from->id != 0) {
         return (struct history_id){.parent = from->id, .index = index};
     }
-    /* A fork that never had a leader holds nothing but its parent's data. */
+    /* `from` is itself a fork that never had a leader, so it holds only its parent's data: keep that parent. */
     return (struct history_id){.parent = from->parent, .index = from->index};
 }
 

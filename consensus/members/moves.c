@@ -9,11 +9,11 @@ static_assert(PLAN_SERVERS_MAX == REPLICA_SERVERS_MAX, "a plan is about all serv
 
 /* A leader outside the home region keeps its leadership for this many election timeouts before it hands over. */
 #define WAIT_TIMEOUTS 2u
-/* If it leads again so soon after that, the voter at home could not keep a majority. Then it waits twice as long the
- * next time, up to the maximum. */
+/* If the node is elected again within this many election timeouts, the voter at home could not keep a majority. The
+ * node then keeps leadership twice as long, up to WAIT_TIMEOUTS_MAX. */
 #define AGAIN_TIMEOUTS 8u
 #define WAIT_TIMEOUTS_MAX 64u
-/* An operator who takes a vote does something with that node next. */
+/* A node that an operator has demoted is not promoted again for this long, so that the operator can act on it. */
 #define WITHHOLD_US 5000000u
 
 void replica_moves_lead_begins(struct replica *r)

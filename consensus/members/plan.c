@@ -111,7 +111,7 @@ bool plan_concentrates(const struct placement *p, const struct plan_server *befo
 static const char *objection(const struct placement *p, const struct plan_server *servers, unsigned n, unsigned i)
 {
     struct plan_server after[PLAN_SERVERS_MAX];
-    const bool is_dead = servers[i].voter && !servers[i].answers; /* without its vote a majority is easier to reach */
+    const bool is_dead = servers[i].voter && !servers[i].answers; /* demoting it makes a majority easier */
     unsigned voters = 0, answer = 0;
     struct regions r;
 
@@ -135,7 +135,7 @@ static const char *objection(const struct placement *p, const struct plan_server
     return NULL;
 }
 
-/* Keeps the first step that has to wait, for the case that none can be taken. */
+/* True if this step can be taken now; it is stored in `*first`. A blocked step is stored only if it is the first. */
 static bool is_possible(struct plan_step *first, enum plan_kind kind, unsigned server, const char *waits)
 {
     if (waits == NULL || first->kind == PLAN_REACHED) {
@@ -238,7 +238,7 @@ struct plan_step plan_next(const struct placement *p, const struct plan_server *
     }
     count(&r, p->home, servers, n);
     if (!choose(&r, p)) {
-        memcpy(r.wanted, r.voters, sizeof r.wanted); /* leave them where they are */
+        memcpy(r.wanted, r.voters, sizeof r.wanted); /* keep the present voters */
         step.waits = p->survives_region
                          ? "no choice of voters survives the loss of a region: add nodes in a third region"
                          : "no node is in the home region: add nodes there, or choose another home";

@@ -7,7 +7,7 @@ static uint64_t ends_us(const struct replica *r)
     return r->removed.since_us + (uint64_t)REPLICA_REMOVED_GRACE_MS * 1000;
 }
 
-/* --- Who says so -------------------------------------------------------------------------------------------------- */
+/* --- Reports of this node's removal ------------------------------------------------------------------------------- */
 
 static bool says_so(const struct replica *r, uint64_t id)
 {
@@ -109,7 +109,7 @@ bool replica_is_removed(const struct replica *r)
     return r->removed.is;
 }
 
-/* --- The end ------------------------------------------------------------------------------------------------------ */
+/* --- End of the grace period -------------------------------------------------------------------------------------- */
 
 static void leader_lost(struct replica *r)
 {

@@ -19,7 +19,7 @@ struct replica_removed {
     /* private */
     bool is;
     uint64_t since_us;
-    uint64_t told_by[REPLICA_SERVERS_MAX]; /* members that report the removal, since the last contact with a leader */
+    uint64_t told_by[REPLICA_SERVERS_MAX]; /* members that have reported the removal since a leader was last heard */
     unsigned n_told;
     uint64_t told_leader; /* this node's leader when the removal was reported, 0: none */
 };

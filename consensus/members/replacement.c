@@ -120,7 +120,7 @@ static const char *take_step(struct replica *r, const struct replacement_groups 
 {
     const struct replica_server *old = replica_members_find(r, now->old_id),
                                 *added = replica_members_find(r, now->new_id);
-    /* A vote beside that of a node that is down would only raise the quorum. */
+    /* While the old node is down, promoting the new one before the removal would only raise the quorum. */
     const bool may_promote = old == NULL || replica_spares_is_up(r, old->id);
     const bool promotes = now->votes && replica_settings_newest(r)->placement.home[0] == '\0';
 
@@ -227,7 +227,7 @@ enum replica_status replacement_begin(struct replica *r, uint64_t id, const char
     if (health.must_stay != NULL || !most_answer(r)) {
         return later(why, health.must_stay != NULL ? health.must_stay : "too few of the voters answer");
     }
-    /* The new node has failed. If the old one is still a member, all begins again; else the next inherits its vote. */
+    /* The new node has failed. Start over if the old one is still a member; else the next node inherits the vote. */
     if (runs && replica_members_find(r, last.old_id) != NULL) {
         (void)change(r, REPLICA_REMOVE, id, "");
         return later(why, "the unfinished replacement is being cancelled");

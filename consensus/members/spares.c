@@ -6,9 +6,9 @@
 #include "consensus/members/change.h"
 #include "consensus/replica/internal.h"
 
-/* A spare asks one member after the other, and each that is down may cost it a timeout. */
+/* An offer is valid this long: a spare asks the members in turn, and each that is down may cost it a timeout. */
 #define OFFER_US 15000000u
-/* More time between two ticks means that this process was paused, which says nothing of the others. */
+/* At most this much of a gap between ticks counts as a member's downtime: a longer gap is a pause of this process. */
 #define TICK_US_MAX 500000u
 /* A spare at a member's address shows that the member is gone. But a new leader may not have dialled it yet. */
 #define SAME_ADDRESS_US 2000000u

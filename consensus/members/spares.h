@@ -19,7 +19,7 @@ struct replica_spares {
         uint64_t until_us;
     } list[REPLACEMENT_SPARES_MAX];
     struct member_health health[REPLICA_SERVERS_MAX];
-    uint64_t term, tick_us; /* of `health` */
+    uint64_t term, tick_us; /* when `health` was last updated */
 };
 
 /* Leader: update the health of all members. */

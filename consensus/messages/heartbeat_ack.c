@@ -59,7 +59,7 @@ uint64_t replica_heartbeat_ack_quorum(const struct replica *r)
     return quorum_reached(v, n);
 }
 
-/* Round trips of the last few hundred echoes count. So a longer route is noticed, and a pause of a node is not. */
+/* The minimum round trip of the last few hundred responses: it follows a longer route, but not a node's pause. */
 static uint64_t shortest(uint64_t before, uint64_t rtt_us)
 {
     return before == 0 || rtt_us < before ? rtt_us : before + (rtt_us - before) / 256;

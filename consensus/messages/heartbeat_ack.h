@@ -32,7 +32,7 @@ uint64_t replica_heartbeat_ack_send_time(struct replica *r);
 /* The send time for an AppendEntries that leaves now, 0: it needs none. */
 uint64_t replica_heartbeat_ack_request(struct replica *r, struct replica_peer *peer, uint64_t now_us,
                                        bool with_entries);
-/* Ask all voters to echo `stamp`. */
+/* Ask all voters to echo `send_time`. */
 void replica_heartbeat_ack_request_all(struct replica *r, uint64_t send_time);
 /* The largest send time that a majority of voters has echoed, this node included; UINT64_MAX if it is the only voter.
  */
@@ -40,8 +40,8 @@ uint64_t replica_heartbeat_ack_quorum(const struct replica *r);
 void replica_heartbeat_ack_receive(struct replica *r, struct replica_peer *peer, const struct message *m);
 void replica_heartbeat_ack_lead_begins(struct replica *r);
 
-/* Follower: send a heartbeat response that echoes `stamp`. `accepted`: libraft took the AppendEntries that brought it.
- * `with_delays`: the leader wants to know this node's delays. */
+/* Follower: send a heartbeat response that echoes `send_time`. `accepted`: libraft took the AppendEntries that brought
+ * it. `with_delays`: the leader wants to know this node's delays. */
 void replica_heartbeat_ack_send(struct replica *r, const struct replica_peer *peer, uint64_t send_time, bool accepted,
                                 bool with_delays);
 

@@ -18,7 +18,7 @@
 /* Bounds of one APPEND frame. An entry that is larger travels alone. */
 #define MESSAGE_ENTRIES_MAX 1024u
 #define MESSAGE_APPEND_BYTES 262144u
-/* Of one INVENTORY. */
+/* Most ranges in one INVENTORY. */
 #define MESSAGE_RANGES_MAX 256u
 /* Bounds of a snapshot file's chunks: its header, and one of its blocks. */
 #define MESSAGE_SNAPSHOT_HEADER_MAX 69632u
@@ -42,7 +42,7 @@ enum message_type {
     MESSAGE_SNAPSHOT_REFUSED, /* either side: this file can't be shipped */
     MESSAGE_REMOVED,          /* leader: you were removed from the cluster by this committed configuration */
     MESSAGE_DIGEST_RESULT,    /* leader: your digest differs from the majority's */
-    MESSAGE_TIME,             /* leader: the cluster time at which your echo arrived */
+    MESSAGE_TIME,             /* leader: the cluster time at which your heartbeat response arrived */
     /* Repairing logs without a leader (repair/exchange.h). */
     MESSAGE_INVENTORY,   /* I can supply these entries */
     MESSAGE_ENTRIES_ASK, /* send the first entries of this range */
@@ -127,7 +127,7 @@ struct message_pull {
 };
 
 struct message_removed {
-    uint64_t index; /* of the configuration */
+    uint64_t index; /* of the configuration that removed the receiver */
 };
 
 struct message_digest_result {
@@ -199,7 +199,7 @@ struct message_snapshot_refused {
 
 struct message_inventory {
     struct log_position last; /* of the sender's log */
-    struct log_position led;  /* slots_state.led */
+    struct log_position led;  /* the end of the last term that the sender led (slots_state.led) */
     bool has_floor;
     uint32_t n_ranges;
     const void *ranges; /* struct log_range, not aligned */

@@ -2,7 +2,7 @@
 
 #include "consensus/messages/message_wire.h"
 
-/* Take the next `n` bytes of a frame; false if it ends before. */
+/* The unread part of a frame. */
 struct cursor {
     const uint8_t *at;
     size_t left;

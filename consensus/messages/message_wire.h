@@ -12,8 +12,8 @@ static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "frames are little-endi
 /* Wire structs: naturally aligned, no padding, reserved bytes zero. */
 struct wire_head {
     uint8_t channel, version, type, flags;
-    /* APPEND, ENTRIES: number of entries. INVENTORY: of ranges. SNAPSHOT_OFFER, SNAPSHOT_CHUNK: bytes of data. ECHO,
-     * VERDICT, SNAPSHOT_ASK: number of the digest's formula, 0 for the first one. Else 0. */
+    /* APPEND, ENTRIES: number of entries. INVENTORY: of ranges. SNAPSHOT_OFFER, SNAPSHOT_CHUNK: bytes of data.
+     * HEARTBEAT_ACK, DIGEST_RESULT, SNAPSHOT_ASK: number of the digest's formula, 0 for the first one. Else 0. */
     uint32_t count;
     uint64_t term;
 };

@@ -85,8 +85,8 @@ static void dispatch(struct replica *r, struct replica_peer *peer, struct messag
 static bool may_listen_to(const struct replica *r, uint64_t from, const struct message *m)
 {
     const bool may_be_member = from >= r->members.next_id;
-    /* A damaged node has raised its term, and may have lost its list of members: they learn that term from its refusal.
-     */
+    /* A damaged node has raised its term and may have lost its member list. It accepts messages of older terms, so that
+     * the senders learn its term from the refusal. */
     const bool is_of_use = m->term >= r->core.term || replica_is_repairing(r);
 
     if (from == r->config.id || from == 0) {

@@ -253,7 +253,7 @@ bool replica_append_fetched(struct replica *r, struct log_position prev, const s
                             unsigned n)
 {
     const struct replica_peer self = {.id = r->config.id};
-    /* A leader of the present term may count on entries that are replaced, and never resends them. */
+    /* Replacing entries needs a higher term: the present leader may count on them, and would never resend them. */
     const uint64_t least = r->core.term + (prev.index < wal_last(r->log.wal));
     const struct message m = {
         .term = entries[0].term > least ? entries[0].term : least,

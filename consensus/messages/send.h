@@ -9,7 +9,7 @@ struct raft_message;
 
 struct replica_send {
     /* public */
-    uint64_t sent, dropped;                            /* frames */
+    uint64_t sent, dropped;                            /* numbers of frames */
     struct message_entry entries[MESSAGE_ENTRIES_MAX]; /* scratch for the callers of replica_send_entries */
     /* private */
     uint8_t table[MESSAGE_ENTRIES_MAX * MESSAGE_ENTRY_HEAD];

@@ -8,17 +8,17 @@
 #include "consensus/repair/exchange_peer.h"
 #include "consensus/replica/internal.h"
 
-/* An inventory counts for this many election timeouts. A new one is sent twice in each. */
+/* A peer's inventory is valid for this many election timeouts. Inventories are sent twice per timeout. */
 #define FRESH_TIMEOUTS 3u
 /* An election takes fewer election timeouts than this. */
 #define ELECTION_TIMEOUTS 3u
-/* Without progress for this many, a node says that it waits. */
+/* After this many election timeouts without progress, a node reports that its repair is waiting. */
 #define WAITING_TIMEOUTS 6u
 /* No entries are fetched while so much waits for the disk. */
 #define PENDING_BYTES_MAX (8u << 20)
 #define NEXT_ITERATION_US 1000u
 
-/* What this node can get, and from whom. The first source is its own salvage. */
+/* The entries that this node can get, and from whom. The first source is its own damaged files. */
 struct supply {
     struct repair_source sources[1 + REPLICA_SERVERS_MAX];
     uint64_t ids[1 + REPLICA_SERVERS_MAX];
@@ -104,7 +104,7 @@ static void append_salvaged(struct replica *r, const struct repair_step *step)
     free(copy);
 }
 
-/* A source that brings nothing is followed by the next one that has the entry. */
+/* Ask for the next missing entries. If a source does not deliver, the next one that has them is asked. */
 static void fetch(struct replica *r, uint64_t now_us)
 {
     struct replica_exchange *x = &r->exchange;
@@ -276,7 +276,7 @@ void replica_exchange_receive(struct replica *r, uint64_t from, const struct mes
     }
 }
 
-/* The entry before the next one that some node has, or the floor. 0: unknown. */
+/* The last missing entry: the one before the next entry that some node has, or the vote floor. 0: unknown. */
 static uint64_t missing_last(const struct replica *r, const struct supply *supply, uint64_t first)
 {
     uint64_t last = r->votes.state.floor.index;

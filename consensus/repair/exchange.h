@@ -18,7 +18,7 @@ struct replica_exchange {
     struct env_timer timer;
     struct inventory *peers[REPLICA_SERVERS_MAX]; /* exchange_peer.h; NULL: a free slot */
     uint64_t floor_contact_us;                    /* when another node last reported a vote floor; 0: not recently */
-    uint64_t announce_us;                         /* the next inventory is sent then */
+    uint64_t announce_us;                         /* when the next inventory is due */
     uint64_t asked_until_us;                      /* entries were asked for, and may arrive until then */
     uint64_t progress_us;                         /* the last time that there was a leader, or a way forward */
     unsigned turn;                                /* round-robin counter over the nodes that have the same entry */

@@ -15,7 +15,7 @@
 struct replica_floor {
     /* public: changed by floor.c and floor_open.c alone */
     struct wal_salvage *salvage;                        /* NULL without a floor */
-    struct replica_server servers[REPLICA_SERVERS_MAX]; /* of the newest configuration in the salvage */
+    struct replica_server servers[REPLICA_SERVERS_MAX]; /* members in the newest salvaged configuration */
     unsigned n_servers;
     bool is_copying; /* salvaged entries go into the new log; libraft starts afterwards */
 };

@@ -14,7 +14,7 @@ bool replica_is_healing(const struct replica *r)
     return r->heal.state != HEAL_NONE;
 }
 
-/* What one pass of the scrubber finds is one repair, and the snapshot that was taken for it may cover all. */
+/* Begin a repair. All damage found in one pass of the scrubber is one repair, whose snapshot may cover it all. */
 static void begin(struct replica *r)
 {
     const uint64_t pass = replica_scrub_pass(r);
@@ -44,7 +44,7 @@ void replica_heal_entry(struct replica *r, uint64_t index)
     char what[96];
 
     if (index < wal_first(wal) || index > wal_last(wal)) {
-        return; /* it was dropped meanwhile */
+        return; /* the entry was dropped meanwhile */
     }
     const uint32_t generation = wal_generation_of(wal, index);
     (void)snprintf(what, sizeof what, "wal-%08x is damaged: entry %llu can't be read", generation,

@@ -20,7 +20,7 @@ struct replica_heal {
     struct replica_snapshot_request request;
     struct snapshot_check check;
     uint64_t retry_us; /* no snapshot is begun before this instant */
-    unsigned failures; /* in a row */
+    unsigned failures; /* consecutive failed attempts */
     uint64_t pass;     /* replica_scrub_pass when the last repair was counted */
 };
 

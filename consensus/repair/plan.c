@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The entries of one term with which an obtainable log can end. */
+/* For one term: the entries with which a log that this node can assemble may end. */
 struct reach {
     struct log_range range;
     uint64_t own_last;        /* if `is_own`: the last of these entries that is in this node's log */

@@ -9,7 +9,7 @@
 /* The pause after a pass is this many times as long as the pass, and at least this many election timeouts. */
 #define PAUSE_TIMES 10u
 #define PAUSE_TIMEOUTS 30u
-/* A read may fail once, or meet a write. What is wrong this many times in a row is damaged. */
+/* A read may fail once, or race with a write. So a file counts as damaged only after this many bad reads in a row. */
 #define TRIES_MAX 3u
 #define STEP_US_MIN 1000u
 
@@ -136,7 +136,7 @@ static const struct snapshot_info *snapshot_before(const struct replica *r, uint
     return info;
 }
 
-/* An open file is not pruned, and the next snapshot may need its space. */
+/* True if this snapshot may soon be pruned. The scrubber skips it, since an open file can't be pruned. */
 static bool is_on_its_way_out(const struct replica *r, uint64_t index)
 {
     const struct snapshot_info *newest = snapshot_before(r, UINT64_MAX);

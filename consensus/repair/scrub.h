@@ -15,7 +15,7 @@ struct replica_scrub {
     struct env_timer timer;
     enum scrub_stage stage;
     struct probe *probe; /* during a pass */
-    unsigned tries;      /* of the read that is under way */
+    unsigned tries;      /* attempts at the current read */
     uint64_t seq;        /* sequence number of the state or checkpoint file when its read began */
     unsigned checkpoint;
     struct wal_span span;

@@ -2,7 +2,7 @@
 
 #include "consensus/replica/internal.h"
 
-/* A file that the disk fails to read so often is damaged. */
+/* A file counts as damaged after this many read errors. */
 #define ERRORS_MAX 2u
 
 static void begin(struct snapshot_check *check);

@@ -23,7 +23,7 @@ struct snapshot_check {
     struct replica *replica;
     struct snapshot_reader *reader; /* NULL unless it is running */
     uint64_t allowed;               /* bytes of the file that may be read so far */
-    unsigned errors;                /* of the disk */
+    unsigned errors;                /* number of read errors */
 };
 
 void snapshot_check_open(struct snapshot_check *check, struct replica *r, struct log_position file);

@@ -80,7 +80,7 @@ void replica_core_set_timeouts(struct replica *r)
     struct raft *raft = core_raft(r);
     const unsigned timeout_ms = r->timeouts.promise_ms;
     if (timeout_ms != raft->election_timeout) {
-        /* A follower also waits again, between T and 2T from when it heard its leader: the leader may count on that. */
+        /* This also redraws a follower's timer, to T..2T after its last contact: the leader may count on that. */
         raft_set_election_timeout(raft, timeout_ms);
     }
     raft_set_heartbeat_timeout(raft, r->timeouts.heartbeat_ms);

@@ -74,7 +74,7 @@ bool replica_core_snapshot(struct replica *r, uint64_t index, uint64_t term, con
 bool replica_core_install(struct replica *r, const struct snapshot_meta *meta)
 {
     struct core_private *core = core_private(r);
-    /* The leader's message, as if it had just arrived. Without a leader, libraft's answer goes nowhere. */
+    /* Fake the leader's InstallSnapshot message. Without a leader, libraft's answer goes nowhere. */
     struct raft_message message = {.type = RAFT_INSTALL_SNAPSHOT,
                                    .server_id = r->core.leader != 0 ? r->core.leader : r->config.id,
                                    .server_address =

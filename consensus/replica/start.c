@@ -181,7 +181,7 @@ static void start_with(struct replica *r, const struct log_entries *log)
     replica_replay_started(r);
     replica_heal_started(r);
     r->started = true;
-    core_raft(r)->id = may_lead ? r->config.id : UINT64_MAX; /* so that it does not find itself the only voter */
+    core_raft(r)->id = may_lead ? r->config.id : UINT64_MAX; /* a false id keeps libraft from electing itself */
     const int rv = replica_step(r, &event, CORE_FROM_CALLER);
     core_raft(r)->id = r->config.id;
     if (rv != 0 && !r->dead) {

@@ -6,9 +6,9 @@
 
 /* The log's overhead per entry. */
 #define ENTRY_BYTES 48u
-/* Points are at least this far apart. */
+/* The samples in replica_compaction.points are at least this many bytes of log apart. */
 #define POINT_BYTES_MIN 4096u
-/* A log of more entries is not held: each entry also takes memory, of which this is about 400 MB. */
+/* A log with more entries ignores pins, since each entry also takes memory: about 400 MB at this limit. */
 #define HELD_ENTRIES_MAX (8u << 20)
 
 /* The log has grown by the entry at `index`. */
@@ -171,7 +171,7 @@ void replica_compaction_iteration_end(struct replica *r)
 bool replica_compaction_taken(struct replica *r, const struct replica_snapshot_info *info,
                               const struct configuration_entry *configuration, uint64_t log_bytes)
 {
-    if (info->index == r->snapshots.newest.index) { /* in the place of a damaged file */
+    if (info->index == r->snapshots.newest.index) { /* the snapshot replaces a damaged file of that index */
         replica_snapshots_taken(r, info);
         return true;
     }

@@ -20,7 +20,7 @@
 struct replica_compaction {
     /* public: changed by compaction.c alone */
     uint64_t log_start; /* first entry that libraft still has; the WAL may have earlier ones */
-    uint64_t bytes;     /* of log applied since the start */
+    uint64_t bytes;     /* bytes of log applied since the start */
     /* private */
     uint64_t core_index;      /* the newest snapshot that libraft has heard of, 0: none */
     uint64_t bytes_at_newest; /* value of `bytes` when the newest snapshot began */

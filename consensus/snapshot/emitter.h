@@ -11,10 +11,10 @@
 
 struct snapshot_emitter {
     /* public */
-    uint64_t bytes; /* of data emitted so far */
+    uint64_t bytes; /* number of bytes emitted so far */
     /* private */
     const struct replica_fsm_snapshots *fsm;
-    void *cut; /* NULL: all of it was emitted */
+    void *cut; /* the snapshot view; NULL: all of it was emitted */
     uint64_t digest;
     struct snapshot_writer *writer;
     uint8_t *rest; /* emitted, and not taken by the writer yet */

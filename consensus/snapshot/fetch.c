@@ -146,7 +146,7 @@ void replica_fetch_advance(struct replica *r)
 static void install(struct replica *r)
 {
     r->fetch.phase = FETCH_INSTALLING;
-    ask(r); /* the sender is to wait */
+    ask(r); /* a keepalive: the sender must keep waiting */
     replica_install_begin(r, r->fetch.file.index, r->fetch.file.term);
 }
 
@@ -173,7 +173,7 @@ static void done_cb(void *ctx, enum snapshot_status status, const char *error, c
     struct snapshot_receiver *receiver = f->receiver;
     f->receiver = NULL;
     install(r);
-    snapshot_receiver_close(receiver, false); /* not before: it keeps the file from being pruned */
+    snapshot_receiver_close(receiver, false); /* after install(): it keeps the file from being pruned */
 }
 
 static void opened_cb(void *ctx, const struct snapshot_meta *meta, const struct snapshot_position *next)
@@ -263,7 +263,7 @@ static void took(struct replica *r, uint64_t connection, const struct message_sn
     f->broken = false;
     f->connection = connection;
     if (next.offset == f->position) {
-        f->phase = FETCH_CHECKING; /* it was the trailer */
+        f->phase = FETCH_CHECKING; /* the chunk was the trailer */
         f->position = f->file_bytes;
     } else {
         f->position = next.offset;
@@ -289,7 +289,7 @@ void replica_fetch_chunk(struct replica *r, const struct replica_peer *peer, con
     if (at.number > next.number) {
         f->bytes_again += piece->len;
         if (piece->round == f->round) {
-            begin_round(r); /* one in between got lost */
+            begin_round(r); /* an earlier chunk was lost */
         }
         return;
     }
@@ -298,12 +298,12 @@ void replica_fetch_chunk(struct replica *r, const struct replica_peer *peer, con
         took(r, peer->connection, piece);
         break;
     case SNAPSHOT_BUSY:
-        f->bytes_again += piece->len; /* more than was asked for: comes again, after ready_cb */
+        f->bytes_again += piece->len; /* no buffer space: the chunk is asked for again after ready_cb */
         f->dropped = true;
         f->contact_us = replica_now_us(r);
         break;
     default:
-        f->bytes_again += piece->len; /* not what belongs there: the timer asks again */
+        f->bytes_again += piece->len; /* bad checksum: the timer asks for the chunk again */
         break;
     }
 }
@@ -340,7 +340,7 @@ static void timer_cb(struct env_timer *timer)
     if (f->phase != FETCH_PULLING) {
         ask(r);
     } else if (snapshot_receiver_capacity(f->receiver, 1) == 0) {
-        f->contact_us = replica_now_us(r); /* this node's disk is what is waited for */
+        f->contact_us = replica_now_us(r); /* the delay is this node's disk, not the sender */
         ask(r);
     } else {
         f->quiet++;

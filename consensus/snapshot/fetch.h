@@ -34,12 +34,12 @@ struct replica_fetch {
     struct fetch_window window;
     uint32_t round;
     uint32_t quiet;      /* rounds in a row that brought nothing */
-    uint64_t contact_us; /* a chunk was taken, or fetching began */
+    uint64_t contact_us; /* when a chunk was last accepted, or fetching began */
     uint64_t asked_us;
-    uint64_t connection; /* that the newest chunk came by, 0: none yet */
+    uint64_t connection; /* the connection of the newest chunk; 0: none yet */
     bool dropped;        /* a chunk came for which there was no space */
     bool broken;         /* interrupted: the next chunk accepted counts as a resumption */
-    uint8_t bad_id[16];  /* dataset of this file can't be loaded: it is not fetched again */
+    uint8_t bad_id[16];  /* id of a file that can't be loaded, and so is not fetched again */
     struct fetch_limit limit;
     /* for INFO */
     uint64_t file_bytes, position;

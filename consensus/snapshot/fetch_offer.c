@@ -8,7 +8,7 @@
 
 #include "consensus/replica/internal.h"
 
-/* A sender that brought nothing for this many election timeouts may be replaced by another file's. */
+/* If the sender delivers nothing for this many election timeouts, this node may switch to another snapshot. */
 #define SILENT_TIMEOUTS 4u
 
 /* True if a file of this size was recently too large for this node's memory. */
@@ -59,7 +59,7 @@ static bool has_space(struct replica *r, const struct snapshot_meta *meta, uint6
     return false;
 }
 
-/* This node wants the snapshot. */
+/* Begin to fetch the offered snapshot, or refuse it if it does not fit on the disk. */
 static void take_offer(struct replica *r, const struct replica_peer *peer, const struct message_snapshot_offer *offer,
                        const struct snapshot_meta *meta, uint64_t stopped)
 {
@@ -70,7 +70,7 @@ static void take_offer(struct replica *r, const struct replica_peer *peer, const
         fetch_begin(r, peer, offer, meta);
     } else if (!snapshot_dir_is_removing(r->snapshots.dir)) {
         fetch_answer(r, peer->id, meta->file_id, MESSAGE_REFUSED_NO_SPACE, 0);
-    } /* else there is more room when the leader offers it again */
+    } /* else a file is being removed, so the leader's next offer may fit */
 }
 
 static bool is_silent(struct replica *r)
@@ -102,7 +102,7 @@ static bool goes_on(struct replica *r, const struct replica_peer *peer, const st
     if (of_use) {
         fetch_answer(r, peer->id, meta->file_id, MESSAGE_REFUSED_OTHER, f->file.index);
     }
-    return true; /* if it is of no use, it soon ends, and the leader offers its own again */
+    return true; /* a useless fetch soon ends, and the leader repeats its offer */
 }
 
 void replica_fetch_offered(struct replica *r, const struct replica_peer *peer, const struct message *m)

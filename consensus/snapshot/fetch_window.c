@@ -5,7 +5,7 @@
 #define BEGIN_BYTES (128u << 10)
 /* Shorter intervals say little about the rate. */
 #define INTERVAL_MIN_US 5000u
-/* The smallest rate that is measured, in bytes per second. */
+/* Upper bound of the measured rate, in bytes per second. */
 #define RATE_MAX 10000000000u
 
 void fetch_window_init(struct fetch_window *window, uint64_t election_timeout_us)
@@ -13,7 +13,7 @@ void fetch_window_init(struct fetch_window *window, uint64_t election_timeout_us
     *window = (struct fetch_window){.queue_us = election_timeout_us / 8, .rtt_us = UINT64_MAX, .bytes = BEGIN_BYTES};
 }
 
-/* At most twice, and at least half of what it was: a single interval may be unusual. */
+/* Resize the window to the measured rate, but by a factor of 2 at most: a single interval may be unusual. */
 static void adapt(struct fetch_window *window, uint64_t interval_us)
 {
     const uint64_t rate = window->taken * 1000000 / interval_us;
@@ -32,7 +32,7 @@ void fetch_window_taken(struct fetch_window *window, uint32_t len, uint64_t send
 
     window->rtt_us = rtt_us < window->rtt_us ? rtt_us : window->rtt_us;
     if (window->begins_us == 0) {
-        window->begins_us = now_us; /* the path was not busy all the time before */
+        window->begins_us = now_us; /* start measuring here: the link was partly idle before */
         window->taken = 0;
         return;
     }

@@ -62,7 +62,7 @@ static bool take_over(struct replica *r, const struct snapshot_meta *meta, uint6
     }
     (void)replica_settings_decode(meta->configuration, meta->configuration_len, &settings);
     replica_members_used_ids(r, settings.next_id);
-    for (unsigned i = 0; i < 2; i++) { /* this configuration is the one before the newest, too */
+    for (unsigned i = 0; i < 2; i++) { /* record it as both the newest and the previous configuration */
         replica_settings_appended(r, meta->configuration_index, &settings);
     }
     cluster_clock_at_least(&r->time.clock, meta->cluster_time_ms, replica_now_us(r));
@@ -154,7 +154,7 @@ void replica_install_advance(struct replica *r)
     const bool is_logged = replica_log_contains(r, in->index, in->term);
     const bool has_supplier = r->core.leader != 0 || replica_exchange_is_on(r);
     if (is_logged && !replica_rebuild_is_due(r, in->index)) {
-        end(r, (enum message_refusal)0, false); /* the log got there first */
+        end(r, (enum message_refusal)0, false); /* the log has caught up, so the snapshot is not needed */
     } else if (replica_load_needs_memory(in->load) && has_supplier) {
         drop_dataset(r);
     } else if (in->ready && is_logged && replica_rebuild_may_switch(r, in->index, in->term)) {
@@ -169,8 +169,8 @@ bool replica_lacks_dataset(const struct replica *r)
     return r->install.dropped;
 }
 
-/* Loaded dataset may only wait for the news that its index is committed. If this node has the longest log, nobody else
- * can bring that news. */
+/* A node whose snapshot is loaded may lead: it may only be waiting to learn that the index is committed, and if it has
+ * the longest log, no other node can tell it. */
 bool replica_install_hinders_leading(const struct replica *r)
 {
     return r->install.dropped && !r->install.ready;

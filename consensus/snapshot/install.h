@@ -13,7 +13,7 @@ struct replica_install {
     struct replica_load *load;
     bool ready; /* loaded: waits for a leader */
     struct replica_load_result result;
-    uint64_t installs; /* since the start */
+    uint64_t installs; /* number of snapshots installed since the start */
     uint64_t last_us;  /* how long the last switch took */
 };
 

@@ -235,7 +235,7 @@ static void opened_cb(void *ctx, const struct snapshot_meta *meta, const struct 
                        "this node has too little memory for the data, which takes more than %llu MB",
                        (unsigned long long)(end_->payload_bytes >> 20));
         end(load, SNAPSHOT_NO_MEMORY, load->error);
-    } else if (load->config.needs_memory != NULL) { /* this is inside a call of the reader */
+    } else if (load->config.needs_memory != NULL) { /* called by the reader: defer the callback */
         load->config.env->ops->timer_set(load->config.env, &load->timer, 0);
     } else {
         load->step = STEP_FEED;

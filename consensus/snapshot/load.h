@@ -40,7 +40,7 @@ enum snapshot_status replica_load_open(const struct replica_load_config *config,
 bool replica_load_needs_memory(const struct replica_load *load);
 /* After `needs_memory`: drop the live dataset (replica_fsm_snapshots.load_displace), and continue. */
 void replica_load_displace(struct replica_load *load);
-/* Allowed at any time, also inside `done`. Dataset that was not given away is dropped. `load` may be NULL. */
+/* Allowed at any time, also inside `done`. A dataset that was not passed to `done` is dropped. `load` may be NULL. */
 void replica_load_close(struct replica_load *load);
 void replica_load_progress(const struct replica_load *load, struct replica_loading_info *info);
 

@@ -23,8 +23,8 @@ enum snapshot_permit {
 #define SNAPSHOT_OVERDUE_TIMES 2u
 
 struct snapshot_need {
-    uint64_t log_bytes, log_bytes_due; /* applied since the newest one; due from here on, 0: not for the log's size */
-    uint64_t age_us, age_us_due;       /* of the newest one; due from here on, 0: not for its age */
+    uint64_t log_bytes, log_bytes_due; /* log applied since the last snapshot; the threshold, 0: none */
+    uint64_t age_us, age_us_due;       /* age of the last snapshot; the threshold, 0: none */
     bool asked;                        /* a snapshot was requested explicitly */
 };
 
@@ -43,8 +43,8 @@ enum snapshot_step snapshot_step(const struct snapshot_need *need, enum snapshot
 struct snapshot_claim {
     uint64_t id;     /* not 0 */
     bool waits;      /* its snapshot is due */
-    bool writes;     /* one is under way */
-    uint64_t served; /* greater the later it began its last one, as far as this leader saw; 0: it saw none */
+    bool writes;     /* it is writing a snapshot */
+    uint64_t served; /* orders members by when they last began a snapshot; 0: not seen to begin one */
 };
 
 /* Returns who has the permit from now on, 0: nobody. `holder` had it until now (0: nobody).

@@ -77,7 +77,7 @@ static enum replica_status take_over(struct replica *r, const struct replica_loa
     }
     replica_log_committed(r, meta->index);
     replica_apply_jump(r, meta->index, meta->term);
-    replica_exposure_at_least(r, meta->index); /* nothing is in a snapshot that was not shown */
+    replica_exposure_at_least(r, meta->index); /* a snapshot holds only exposed entries */
     replica_exposure_receive(r, meta->index);
     return REPLICA_OK;
 }

@@ -14,14 +14,14 @@
  * All replicas see the same log, so they would all write at the same time. Therefore the leader gives a permit to one
  * member at a time:
  *
- * - Each echo (a member's answer to a message of the leader) says whether its sender waits for a permit, or writes a
- *   snapshot. A snapshot that began and ended between two echoes is reported, too, so that the leader knows that the
+ * - Each heartbeat response says whether its sender waits for a permit, or writes a
+ *   snapshot. A snapshot that began and ended between two responses is reported, too, so that the leader knows that the
  *   permit was used.
  * - Each AppendEntries says who has the permit. When a member gets the permit, it begins its snapshot in the same loop
- * iteration or gives the permit up. If it still needs one, it asks again in its next echo.
+ * iteration or gives the permit up. If it still needs one, it asks again in its next response.
  * - A new leader gives no permit during its first election timeout. The leader also waits that long before it takes the
  *   permit itself. By then it knows who else needs a snapshot or is writing one.
- * - A member counts as waiting only while echoes arrive from it. It counts as writing until the link to it breaks.
+ * - A member counts as waiting only while responses arrive from it. It counts as writing until the link to it breaks.
  *
  * If there is no leader, if a member never finishes, or if links break, members only wait longer.
  * SNAPSHOT_OVERDUE_TIMES bounds that. */
@@ -35,7 +35,7 @@
 #define FULL_PAUSE_US 10000000u
 #define FULL_PAUSE_TIMES 10u
 
-/* The dataset has shrunk if it was this many times as large, and so much larger. */
+/* The dataset counts as shrunk if its peak exceeds SHRUNK_TIMES * its present size + SHRUNK_BYTES. */
 #define SHRUNK_TIMES 4u
 #define SHRUNK_BYTES (UINT64_C(16) * 1024 * 1024)
 
@@ -157,7 +157,7 @@ void replica_schedule_receive_ack(struct replica *r, struct replica_peer *peer,
         claim->served = ++r->schedule.served;
     }
     if (claim->writes && !heartbeat_ack->snapshot_writes && r->schedule.holder == peer->id) {
-        r->schedule.holder = 0; /* also if the peer waits again: others go first */
+        r->schedule.holder = 0; /* the peer has finished; if it asks again, others go first */
     }
     claim->waits = heartbeat_ack->snapshot_waits;
     claim->writes = heartbeat_ack->snapshot_writes;
@@ -176,7 +176,7 @@ enum snapshot_permit replica_schedule_permit_of(const struct replica *r, uint64_
     return holder == 0 ? SNAPSHOT_PERMIT_FREE : holder == id ? SNAPSHOT_PERMIT_OWN : SNAPSHOT_PERMIT_OTHER;
 }
 
-/* Give the permit to whom it is due. */
+/* Leader: pass the snapshot permit to the member whose turn it is. */
 static void arrange(struct replica *r, uint64_t now_us)
 {
     struct snapshot_claim claims[REPLICA_PEERS_MAX + 1];

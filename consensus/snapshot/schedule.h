@@ -26,12 +26,12 @@ struct replica_schedule {
     uint64_t due_us;                  /* when it became due */
     bool was_put_off;                 /* the due snapshot waits for another member's */
     bool begun;                       /* a snapshot has begun, and no heartbeat response has reported it yet */
-    uint64_t put_off, overdue;        /* how often, since the start */
+    uint64_t put_off, overdue;        /* snapshots that waited for a permit, or began without one */
     uint64_t dataset, replay;         /* the state machine's dataset_bytes and replay_bytes */
     bool is_shrinking;                /* the last entry has removed data, and the next ones will */
     struct restart_cost newest, next; /* from the newest snapshot, and from the one that was begun last */
     /* Leader. */
-    uint64_t holder; /* of the permit, 0: nobody */
+    uint64_t holder; /* the member that has the permit; 0: nobody */
     uint64_t served, own_served;
     uint64_t lead_us; /* when it began to lead */
 };

@@ -130,7 +130,7 @@ static void want_snapshot(struct replica *r, uint64_t index)
 {
     index = index > r->snapshots.newest.index ? index : r->snapshots.newest.index + 1;
     if (r->apply.index < index) {
-        replica_leadership_want_entry(r, index); /* nobody may be writing; asked again, the snapshot is taken */
+        replica_leadership_want_entry(r, index); /* an idle log needs a no-op first; the peer asks again */
     } else if (!r->ship.requested) {
         r->ship.request = (struct replica_snapshot_request){.data = r, .cb = taken_cb};
         r->ship.requested = replica_snapshot_take(r, &r->ship.request) == REPLICA_OK;
@@ -172,7 +172,7 @@ void replica_ship_offer(struct replica *r, struct replica_peer *peer)
     uint64_t elsewhere = 0;
 
     if (replica_quarantine_applies(r)) {
-        return; /* whatever is wrong here must not spread */
+        return; /* this node's dataset may be wrong, and must not spread */
     }
     if (ship != NULL && !needs_another(ship, now)) {
         /* An offer may have got lost; a peer that asks has it. */
@@ -223,7 +223,7 @@ void replica_ship_offer_from(struct replica *r, struct replica_peer *peer, uint6
     replica_ship_advance(r);
 }
 
-/* A quarantined peer wants dataset of `ask->file.index` or of a later entry, although it has the log
+/* A quarantined peer wants a snapshot of `ask->file.index` or of a later entry, although it has the log
  * (integrity/rebuild.c). */
 static void offer_dataset(struct replica *r, struct replica_peer *peer, const struct message_snapshot_ask *ask)
 {
@@ -319,12 +319,12 @@ void replica_ship_refused(struct replica *r, struct replica_peer *peer, const st
         return;
     }
     if (texts[refused->why] == NULL) {
-        return; /* a sender's reason */
+        return; /* only a sender gives this reason */
     }
     replica_print(r, 0, "node %llu refuses the snapshot of index %llu: %s", (unsigned long long)peer->id,
                   (unsigned long long)ship->file.index, texts[refused->why]);
     if (refused->why == MESSAGE_REFUSED_DATASET) {
-        want_snapshot(r, 0); /* what is in memory here may be better than the file */
+        want_snapshot(r, 0); /* take a new snapshot: the data in memory may be intact */
     }
     end_sending(ship, SHIP_REFUSED, ship->file.index);
 }

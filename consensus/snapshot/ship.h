@@ -15,7 +15,7 @@ struct replica_ship {
     struct env_timer timer;
     uint64_t free_us; /* at the configured rate the next chunk may leave at this instant */
     uint64_t bytes_sent;
-    struct replica_snapshot_request request; /* for a newer snapshot than there is */
+    struct replica_snapshot_request request; /* asks this node for a newer snapshot */
     bool requested;
 };
 

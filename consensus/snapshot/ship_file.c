@@ -50,7 +50,7 @@ void ship_file_pump(struct ship *ship)
     if (snapshot_source_read(ship->source, &ship->at) == SNAPSHOT_OK) {
         ship->reading = true;
     } else {
-        ship->ended = true; /* there is no chunk; the peer finds out by its own */
+        ship->ended = true; /* the requested position holds no chunk */
         ship_refuse(ship->replica, ship->peer, &ship->file, MESSAGE_REFUSED_DAMAGED);
     }
 }

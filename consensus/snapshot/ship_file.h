@@ -26,12 +26,12 @@ struct ship {
     /* SHIP_OPENING, SHIP_OPEN */
     struct message_file file;
     struct snapshot_source *source;
-    const void *header; /* of the source */
+    const void *header; /* the file's header; borrowed from `source` */
     uint32_t header_len;
     uint64_t file_bytes;
-    uint64_t offered_us;             /* 0: not yet */
+    uint64_t offered_us;             /* when the file was last offered; 0: not yet */
     bool asked;                      /* `ask` and `connection` are valid */
-    struct message_snapshot_ask ask; /* the newest */
+    struct message_snapshot_ask ask; /* the peer's newest request */
     uint64_t connection;
     struct snapshot_position at; /* of the chunk to be sent next */
     uint64_t limit;              /* chunks that begin before this offset may be sent */

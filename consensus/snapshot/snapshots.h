@@ -15,7 +15,7 @@ struct replica_snapshots {
 };
 
 enum replica_status replica_snapshots_open(struct replica *r);
-/* True if a snapshot could not be read, which says nothing about its dataset: the disk reported an error, for example.
+/* True if a snapshot could not be read, which says nothing about its contents: the disk reported an error, for example.
  */
 bool replica_snapshots_are_unreadable(const struct replica *r);
 /* True if there is a snapshot whose format this version does not know. */

@@ -27,12 +27,12 @@
 /* When the view keeps more overwritten bytes than this, an applied entry emits for up to PENDING_STEPS steps. */
 #define PENDING_BYTES ((size_t)256 * 1024)
 #define PENDING_STEPS 8u
-/* After a failure, and after writes outran the snapshot. */
+/* Pauses before the next attempt: after a failure, and after writes have outrun the snapshot. */
 #define RETRY_US 30000000u
 #define RETRY_SOON_US 5000000u
 /* After an attempt that filled the disk, the pause is so many times as long as that took, within these bounds. */
 #define RETRY_FULL_TIMES 10u
-/* Until the state machine is asked again whether it is ready. */
+/* Polling interval while the state machine is not ready (REPLICA_VIEW_WAITS). */
 #define WAIT_US 5000u
 
 enum replica_status replica_snapshot_take(struct replica *r, struct replica_snapshot_request *request)
@@ -89,7 +89,7 @@ void replica_take_abandon(struct replica *r)
 {
     struct replica_take *t = &r->take;
 
-    if (t->state == TAKE_WRITTEN) { /* so that it is removed some day */
+    if (t->state == TAKE_WRITTEN) { /* list the file, so that it gets pruned */
         (void)snapshot_dir_add(r->snapshots.dir, t->info.index, t->info.term, t->info.file_bytes);
     }
     if (t->state != TAKE_IDLE) {
@@ -194,7 +194,7 @@ void replica_take_applied(struct replica *r)
     note_slice(r, begin_us);
 }
 
-/* The loop iteration that this is part of continues with the snapshot at its end. */
+/* Nothing to do: waking the loop is enough, since the snapshot continues at the end of each iteration. */
 static void ready_cb(void *ctx)
 {
     (void)ctx;
@@ -205,7 +205,7 @@ static void timer_cb(struct env_timer *timer)
     (void)timer; /* as above */
 }
 
-/* Keys may be deleted at any time, and then the next snapshot has space. But an attempt fills the disk. */
+/* The pause after a snapshot has filled the disk. Deletions may soon make room, but each attempt refills it. */
 static uint64_t retry_full_us(const struct replica_take *t, uint64_t now_us)
 {
     const uint64_t pause_us = (now_us - t->start_us) * RETRY_FULL_TIMES;

@@ -10,7 +10,7 @@
 enum take_state {
     TAKE_IDLE,
     TAKE_EMITTING, /* the snapshot view is open, and is being written to a file */
-    TAKE_WRITING,  /* all dataset was emitted; the file is being finished */
+    TAKE_WRITING,  /* the whole dataset was emitted; the file is being finished */
     TAKE_WRITTEN   /* durable; waits until the log here reaches its index */
 };
 
@@ -22,7 +22,7 @@ struct replica_take {
     struct configuration_entry configuration;
     uint64_t log_bytes; /* replica_compaction.bytes when the snapshot began */
     uint64_t start_us, slice_next_us;
-    bool waits;      /* for the state machine */
+    bool waits;      /* the state machine is not ready (REPLICA_VIEW_WAITS) */
     bool was_outrun; /* writes outran a snapshot since the last complete one: ignore the rate limit */
     struct env_timer timer;
 
@@ -49,7 +49,7 @@ void replica_take_loaded(struct replica *r);
 bool replica_take_is_asked_for(const struct replica *r);
 uint64_t replica_take_retry_us(const struct replica *r);
 uint64_t replica_take_last_us(const struct replica *r);
-uint64_t replica_take_took_us(const struct replica *r); /* the last one, 0: none was taken since the start */
+uint64_t replica_take_took_us(const struct replica *r); /* duration of the last snapshot; 0: none yet */
 void replica_take_info(const struct replica *r, struct replica_info *info);
 
 #endif

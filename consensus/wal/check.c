@@ -99,8 +99,7 @@ bool wal_has_damaged_segment(struct wal *wal, uint64_t *index)
     for (size_t i = 0; i <= wal->current; i++) {
         struct wal_segment *segment = &wal->segments[i];
         if (wal_durable(wal) == wal_last(wal) && segment->index_max > wal_last(wal)) {
-            segment->index_max =
-                wal_last(wal); /* the others were replaced for good, and an idle log never gets there */
+            segment->index_max = wal_last(wal); /* higher entries were replaced; an idle log would never reach them */
         }
         highest = !segment->dead && segment->index_max > highest ? segment->index_max : highest;
         if (segment->is_damaged) {

@@ -46,7 +46,7 @@ struct wal_segment {
     uint64_t used;      /* end of the last record, in memory or on disk; 0: no header yet */
     uint64_t index_max; /* highest index of any of its records, also of replaced ones */
     uint64_t space_end; /* if READY: the room for records in this and all earlier segments, from an arbitrary origin */
-    bool dead;          /* a durable reset follows it */
+    bool dead;          /* obsolete: a durable reset record follows it */
     bool is_damaged;    /* wal_mark_damaged */
     uint32_t *sums;     /* of each sector within its capacity (sectors.h); owned. NULL: unknown, so it is not reused */
 };
@@ -94,14 +94,14 @@ struct wal {
     uint64_t seq; /* of the last record appended */
     uint64_t durable_seq;
     uint64_t chain;    /* `check` of the last record appended */
-    bool last_is_mark; /* padding does not count */
+    bool last_is_mark; /* the last record is a mark (format.h), other than padding */
 
     /* Segments, ascending without gap: `segments[i].generation == segments[0].generation + i`. */
     struct wal_segment *segments;
     size_t n_segments;
     size_t segments_cap;
     size_t current;                           /* position of the one being filled */
-    uint64_t segment_bytes, segment_capacity; /* of new ones */
+    uint64_t segment_bytes, segment_capacity; /* size and capacity of new segments */
     uint64_t disk_bytes;
     size_t n_ready;                  /* number of leading segments that are READY */
     uint32_t durable_generation;     /* of the last segment whose header is on stable storage; 0: none */
@@ -112,11 +112,11 @@ struct wal {
     /* A file operation is under way, one at a time: on a spare segment, or on the oldest one. */
     bool creating, dropping;
     bool drop_stalled;           /* the last attempt failed; the next wal_drop_prefix tries again */
-    uint32_t recycle_generation; /* what it becomes, 0: it is removed */
+    uint32_t recycle_generation; /* the generation as which the oldest segment is reused; 0: it is removed */
     uint32_t cycle_generation;   /* of the current segment at the last wal_drop_prefix */
-    uint32_t cycles[2];          /* segments that were filled between the last such calls */
-    uint64_t free_bytes_min;     /* wal_leave_free */
-    uint32_t checked_generation; /* wal_check_begin; 0: none */
+    uint32_t cycles[2];          /* segments filled in the last two intervals between those calls */
+    uint64_t free_bytes_min;     /* the limit given to wal_leave_free */
+    uint32_t checked_generation; /* the segment being checked (wal_check_begin); 0: none */
     struct env_disk_req drop_req;
     char drop_name[WAL_NAME_BYTES];
     char recycle_name[WAL_NAME_BYTES];
@@ -130,18 +130,18 @@ struct wal {
     struct wal_chunk *head;
     struct wal_chunk *tail;
     struct wal_chunk *open;     /* records go into this one: the last, or NULL */
-    struct wal_chunk *reserved; /* in the order in which they will be used */
+    struct wal_chunk *reserved; /* chunks allocated for the next records, in order of use */
     struct wal_chunk *spare[WAL_SPARE_CHUNKS];
     uint8_t last_block[ENV_BLOCK]; /* the last, partial block of the last closed chunk */
     size_t last_block_used;
     unsigned n_submitted;
-    struct wal_chunk *submitted; /* the last of them, or NULL */
+    struct wal_chunk *submitted; /* the last chunk in flight, or NULL */
     uint32_t writing_generation;
     uint64_t flush_seq; /* write everything up to here, as soon as possible */
     struct wal_overlap overlap;
     struct env_write_budget *budget; /* NULL until the env has opened its lanes */
     struct env_timer overlap_timer;
-    uint64_t overlap_due_us; /* of that timer; 0: it is not set */
+    uint64_t overlap_due_us; /* when the timer for the next overlapping write fires; 0: not set */
     uint64_t pending_bytes;
     struct env_timer idle_timer;
     bool idle_armed;

@@ -128,7 +128,7 @@ static enum wal_status check_end(struct wal_recovery *rec)
     return WAL_CORRUPT;
 }
 
-/* Files after the log: keep the blank ones that fit as spares, remove what a torn write began. */
+/* Handle the files after the end of the log: keep blank ones of the right size as spares, and remove the rest. */
 static enum wal_status recover_spares(struct wal_recovery *rec)
 {
     struct env *env = rec->wal->env;

@@ -11,7 +11,7 @@ struct wal_found {
     struct env_file *file;
     bool blank; /* nothing was written into it since it was created or recycled */
     uint64_t index_max;
-    bool dead;      /* a reset follows it */
+    bool dead;      /* obsolete: a reset record follows it */
     uint32_t *sums; /* as in struct wal_segment */
 };
 
@@ -31,7 +31,7 @@ struct wal_recovery {
     size_t n_offsets;
     size_t offsets_cap;
 
-    uint64_t seq; /* end of the chain */
+    uint64_t seq; /* sequence number of the last record in the chain */
     uint64_t chain;
     uint64_t mark;
     bool ended;        /* a segment that does not continue the chain was met */

@@ -8,7 +8,7 @@
 #include "consensus/wal/damage/files.h"
 #include "consensus/wal/recovery.h"
 
-/* Grow a scratch buffer without keeping its dataset. */
+/* Grow a scratch buffer without keeping its contents. */
 static bool scratch(uint8_t **buf, size_t *cap, size_t need)
 {
     if (need <= *cap) {
@@ -63,8 +63,8 @@ static enum wal_status load(struct wal_recovery *rec, struct wal_found *found)
     return WAL_OK;
 }
 
-/* There may be as many spares as used segments. After the first one, it is enough that a spare has its table, and still
- * begins with the header of its last use. */
+/* A cheap test for a spare that follows another one, so that not all spares are read in full: the file has its checksum
+ * table, and still begins with the header of its last use. */
 static bool is_further_spare(struct wal_recovery *rec, struct wal_found *found)
 {
     struct env *env = rec->wal->env;

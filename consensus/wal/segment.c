@@ -232,7 +232,7 @@ void wal_segments_prepare(struct wal *wal)
     }
     while (wal->n_segments < wal->current + 1 + WAL_SPARE_SEGMENTS) {
         if (!wal_segments_reserve(wal, 1)) {
-            return; /* the next roll tries again */
+            return; /* out of memory: tried again at the next change of segment */
         }
         wal_segments_push(wal, wal->segments[wal->n_segments - 1].generation + 1, wal->segment_bytes);
     }
@@ -294,7 +294,7 @@ static void open_old_add(struct wal *wal, uint32_t generation)
     wal->open_old[wal->n_open_old++] = generation;
 }
 
-/* Move to the end: used last. Segments still being written are not in the table and stay open anyway. */
+/* Mark an open old segment as most recently used. Segments still being written are not in the list, and stay open. */
 static void open_old_touch(struct wal *wal, uint32_t generation)
 {
     for (size_t i = 0; i + 1 < wal->n_open_old; i++) {

@@ -19,7 +19,7 @@
  * these is true:
  *
  * - Both slots are bad.
- * - Both have the same sequence number and different dataset.
+ * - Both have the same sequence number and different contents.
  * - The newer one has a lower term, or a lower count of starts.
  * - The slots belong to different nodes.
  *

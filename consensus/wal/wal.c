@@ -92,7 +92,7 @@ static bool covers_start(const struct wal *wal)
     return index <= wal->index.last && wal_term_of(wal, index) == wal->config.start_term;
 }
 
-/* Nothing has changed if there is no memory for it. */
+/* Empty the log, which continues after (index, term). False: out of memory, and nothing has changed. */
 static bool reset(struct wal *wal, uint64_t index, uint64_t term)
 {
     if (!wal_write_reset(wal, index, term)) {

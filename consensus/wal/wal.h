@@ -191,7 +191,7 @@ struct wal_stats {
     uint64_t overlapped; /* writes that started while another was in flight */
     uint64_t padding_bytes;
     uint64_t segments, disk_bytes;
-    uint64_t recycled, removed; /* old segments */
+    uint64_t recycled, removed; /* numbers of old segments reused, and removed */
 };
 void wal_stats(const struct wal *wal, struct wal_stats *stats);
 /* How long the longest write has taken since the last call of this function, in microseconds; 0: there was none. */

@@ -8,7 +8,7 @@ struct keys {
     gnutls_pcert_st chain[CHAIN_MAX];
     unsigned n;
     gnutls_privkey_t key;
-    struct keys *older; /* handshakes may still use them, so they stay until the end: a few KiB each */
+    struct keys *older; /* replaced keys; never freed before the end, since handshakes may use them */
 };
 
 static struct keys *current;

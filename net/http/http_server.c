@@ -19,7 +19,7 @@
 
 struct http_connection {
     int fd;            /* -1: this slot is free */
-    uint64_t since_ms; /* of the last answer, or of the beginning */
+    uint64_t since_ms; /* time of the last answer, or of the accept */
 };
 
 struct http_server {
@@ -29,7 +29,7 @@ struct http_server {
     uv_poll_t poll;
     uv_timer_t again; /* the library wants to be called again, though its descriptor is not readable */
     uv_timer_t idle;
-    unsigned handles; /* that are not closed yet; the listener counts as one */
+    unsigned handles; /* libuv handles not closed yet; the listener counts as one */
     struct http_connection connections[HTTP_CONNECTIONS_MAX];
 };
 

@@ -12,7 +12,7 @@
 
 #include "net/tls/internal.h"
 
-/* As PowerShell saves the output of a command. OpenSSL finds nothing in such a file, and does not say why. */
+/* True if the file is UTF-16, as PowerShell writes it. OpenSSL finds nothing in such a file, and does not say why. */
 static bool is_utf16(const char *file)
 {
     char start[2];

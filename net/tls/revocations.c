@@ -10,7 +10,7 @@
 
 struct revocations {
     atomic_uint references, version;
-    pthread_mutex_t mutex;      /* of `lists` */
+    pthread_mutex_t mutex;      /* protects `lists` */
     STACK_OF(X509_CRL) * lists; /* NULL: none */
 };
 

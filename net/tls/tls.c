@@ -28,7 +28,7 @@ struct tls_buffer {
 struct tls {
     SSL *ssl;
     struct revocations *revocations;
-    unsigned cleared; /* the version of them that does not have the other side's certificate */
+    unsigned cleared; /* version of the revocation lists that the peer's certificate last passed */
     const char *in;   /* what has come from the network, borrowed */
     size_t in_len;
     struct tls_buffer out;
@@ -200,7 +200,7 @@ static enum tls_status tls_fail(struct tls *tls)
     const int reason = ERR_GET_LIB(code) == ERR_LIB_SSL ? ERR_GET_REASON(code) : 0;
     const char *words = reason_text(reason);
     if (tls->error[0] != '\0') {
-        return TLS_FAILED; /* what followed says less */
+        return TLS_FAILED; /* keep the first error, which says most */
     }
     if (tls->no_memory) {
         (void)snprintf(tls->error, sizeof(tls->error), "out of memory");

@@ -17,7 +17,7 @@ enum transport_order { ORDER_ENTER = 1, ORDER_CREDIT = 2, ORDER_SEND = 4, ORDER_
 struct transport_loop {
     /* Set before transport_loop_init. */
     struct resp_limits limits;
-    /* Room for the next TRANSPORT_INPUT: TRANSPORT_REPORT_BYTES_MAX. */
+    /* Returns space of TRANSPORT_REPORT_BYTES_MAX bytes for the next TRANSPORT_INPUT report. */
     struct transport_report *(*room)(struct transport_loop *loop);
     /* Deliver a report, which is in that space unless it has no bytes. Not urgent: the owner need not be woken for it.
      */

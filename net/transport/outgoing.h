@@ -18,7 +18,7 @@ struct outgoing {
 
 /* How much has been sent. Starts as zeros. */
 struct outgoing_cursor {
-    size_t own;    /* bytes */
+    size_t own;    /* bytes sent of `outgoing.bytes` */
     size_t splice; /* index of the next splice */
     size_t shared; /* bytes of that splice already sent */
 };

@@ -117,7 +117,7 @@ static bool read_sealed(struct transport *transport)
     }
     transport_count_tls(transport);
     if (transport->is_polled && !transport->is_blocked && tls_output(transport->tls, &unsent) > 0) {
-        transport_write(transport); /* of the handshake */
+        transport_write(transport); /* send the handshake's output */
     }
     return len == sizeof(loop->sealed);
 }

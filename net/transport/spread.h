@@ -31,7 +31,7 @@ struct spread {
     unsigned threads; /* read only */
     /* private */
     uint64_t period, since_ms, needed_ms;
-    uint64_t cpu_us;             /* at since_ms */
+    uint64_t cpu_us;             /* the threads' CPU time at since_ms */
     uint64_t calls, connections; /* of this period */
 };
 

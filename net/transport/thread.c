@@ -1,6 +1,6 @@
 /* Orders are bits in the transport, so they need no memory and no bound. A transport whose first bit is set joins a
- * list that the owner pushes onto the thread's stack at the end of its turn. Reports lie in a ring with one writer and
- * one reader. Neither side takes a lock. */
+ * list that the owner pushes onto the thread's stack at the end of its loop iteration. Reports lie in a ring with one
+ * writer and one reader. Neither side takes a lock. */
 #include "net/transport/thread.h"
 
 #include <assert.h>
@@ -12,13 +12,13 @@
 
 #define RING_BYTES (512u * 1024)
 #define STACK_BYTES (1024u * 1024) /* counts against ulimit -v */
-/* A long turn wakes the owner after this many reports, so that both threads work at the same time. */
+/* A long loop iteration wakes the owner after this many reports, so that both threads work at the same time. */
 #define ITERATION_REPORTS 64u
 /* Approximate size of the owner's batch of requests: their keys must still be in the CPU's cache when they run. */
 #define RECEIVE_REQUESTS 32u
 
 struct transport_thread {
-    /* The thread's. Positions in the ring count all bytes that have ever been in it. */
+    /* Only the I/O thread uses these. Positions in the ring count all bytes that have ever been in it. */
     struct transport_loop loop;
     uv_loop_t uv;
     uint64_t known_taken; /* an old value of `taken` */
@@ -88,7 +88,7 @@ static struct transport_report *report_space_cb(struct transport_loop *loop)
     }
     while (end > thread->known_taken + RING_BYTES) {
         atomic_store(&thread->waits, true);
-        wake_owner(thread); /* which takes nothing without looking at `waits` afterwards */
+        wake_owner(thread); /* the owner checks `waits` after it has taken reports */
         uv_sem_wait(&thread->room);
         thread->known_taken = atomic_load(&thread->taken);
     }

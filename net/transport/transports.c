@@ -212,7 +212,7 @@ void transport_send(struct transport *transport)
     order(transport, ORDER_SEND);
     traffic_count(transport, len);
     if (!is_threaded(transport) || transport->is_leaving) {
-        transport_await_sent(transport); /* the owner's loop makes no reports that are not urgent */
+        transport_await_sent(transport); /* the owner's loop makes only urgent reports */
     }
 }
 

@@ -3,7 +3,7 @@
  * owner's.
  *
  * The owner gives a transport orders, and gets reports. A transport is served by the owner's own loop, where both are
- * calls, or by an I/O thread, where both are handed over once per loop turn:
+ * calls, or by an I/O thread, where both are handed over once per loop iteration:
  *
  *                   orders: bits in the transport, and one list of transports for each thread
  *     owner's loop ---------------------------------------------------------------> I/O thread
@@ -76,7 +76,7 @@ struct transport {
     struct transport_loop *place; /* the loop that serves the transport, or that it is leaving */
     unsigned held_orders;         /* orders deferred while the transport changes loops */
     bool is_leaving, is_moving;
-    uint32_t ticket; /* says to which thread it belongs; 0: none yet */
+    uint32_t ticket; /* selects its I/O thread; 0: none yet */
     uint64_t period; /* for spread.h */
     /* Only the thread of its loop uses these. */
     TRANSPORT_APART struct transport_loop *loop;
@@ -85,8 +85,8 @@ struct transport {
     int watched; /* events of `poll` */
     int64_t credit;
     struct outgoing_cursor cursor;
-    size_t left;   /* bytes of `lent` behind the cursor */
-    size_t sealed; /* bytes before it that are encrypted, and not all sent */
+    size_t left;   /* bytes of `lent` after the cursor */
+    size_t sealed; /* bytes before the cursor that are encrypted, but not all sent */
     enum {
         TRANSPORT_UNDECIDED, /* TLS is optional, and neither side has sent anything */
         TRANSPORT_SILENT,
@@ -129,7 +129,7 @@ void transports_receive(struct transports *transports);
 void transports_set_threads_always(struct transports *transports, bool always);
 struct transports_stats transports_stats(const struct transports *transports);
 
-/* The transport is zeros. `keys` is NULL without TLS, which `takes_plain` makes optional. False: out of memory. */
+/* `transport` must be zeroed. `keys` NULL: no TLS. `takes_plain` makes TLS optional. False: out of memory. */
 bool transport_init(struct transport *transport, struct transports *transports, struct tls_keys *keys,
                     bool takes_plain);
 /* Leaves `lent` alone. */

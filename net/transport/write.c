@@ -6,19 +6,19 @@
 #include "net/tls/tls.h"
 #include "net/transport/loop.h"
 
-/* What a loop sends in one iteration: some milliseconds. A system call costs as much as CALL_BYTES. */
+/* A loop sends at most this much per iteration: some milliseconds of work. A system call counts as CALL_BYTES. */
 #define ITERATION_BYTES_MAX (16u * 1024 * 1024)
 #define CALL_BYTES (16u * 1024)
 #define CHUNKS_MAX 64u                 /* buffers per system call */
 #define WRITE_BYTES_MAX (1024u * 1024) /* bytes per system call */
-#define SEAL_BYTES (128u * 1024)       /* some records of TLS */
+#define SEAL_BYTES (128u * 1024)       /* bytes encrypted at a time: a few TLS records */
 
 static size_t min(size_t a, size_t b)
 {
     return a < b ? a : b;
 }
 
-/* After the last bytes, `lent` is the owner's again. */
+/* Count `len` bytes as sent. After the last ones, report TRANSPORT_SENT: `lent` then belongs to the owner again. */
 static void progress(struct transport *transport, size_t len)
 {
     if (len == 0) {

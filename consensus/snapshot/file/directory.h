@@ -16,7 +16,7 @@ struct snapshot_dir {
     size_t n;
     size_t cap;
     struct snapshot_use *uses;
-    unsigned keep; /* good ones that are not pruned */
+    unsigned keep; /* number of good snapshots that pruning keeps */
     bool closing;
     bool removing;
     char remove_name[SNAPSHOT_NAME_BYTES];
@@ -26,7 +26,7 @@ struct snapshot_dir {
     /* Snapshots older than this are being set aside; index 0: none are. */
     uint64_t aside_index;
     uint64_t aside_term;
-    unsigned aside_n; /* how many were */
+    unsigned aside_n; /* number of snapshots set aside so far */
     /* The partial file of an earlier run; index 0: none. */
     struct snapshot_info part;
     bool part_removing;

@@ -18,13 +18,13 @@ struct snapshot_block {
     uint32_t stored_len;
     uint32_t payload_len;
     uint64_t payload_offset; /* of its first byte in the whole payload */
-    uint64_t body;           /* of the stored bytes */
-    uint64_t check;          /* of the block's header and the `check` before it */
+    uint64_t body;           /* checksum of the stored bytes */
+    uint64_t check;          /* checksum of the block's header and the previous `check` */
 };
 
 struct snapshot_trailer {
     struct snapshot_end end;
-    uint64_t check; /* of the last block; the header's if there is none */
+    uint64_t check; /* checksum of the last block; the header's if there is none */
     uint8_t file_id[16];
 };
 

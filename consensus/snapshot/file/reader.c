@@ -49,14 +49,14 @@ struct snapshot_reader {
     bool closing;
     bool finished; /* `done` was called */
     bool stopped;  /* reading has ended */
-    bool starving; /* peek has given nothing */
+    bool starving; /* the last snapshot_reader_peek returned no bytes */
     unsigned in_flight;
     struct span spans[SPANS];
-    unsigned read; /* the next one to be read, unpacked, consumed */
+    unsigned read; /* the next span to be read, unpacked, consumed */
     unsigned unpack;
     unsigned consume;
     struct snapshot_position cursor;
-    size_t in_len; /* of the next read */
+    size_t in_len; /* length of the next read */
     uint64_t position;
     LZ4F_dctx *lz4;
     struct env_disk_req read_req;

@@ -48,7 +48,7 @@ struct snapshot_receiver {
     enum snapshot_status status;
     bool closing;
     bool keep;
-    bool exists; /* the partial file */
+    bool exists; /* the partial file exists */
     bool starving;
     bool complete; /* the trailer was taken */
     unsigned in_flight;
@@ -56,7 +56,7 @@ struct snapshot_receiver {
     struct env_disk_req control_req;
     struct env_disk_req write_req;
     bool writing;
-    uint64_t size; /* of the file found */
+    uint64_t size; /* of the partial file that an earlier attempt left */
 
     uint8_t *header;
     size_t header_len;
@@ -69,7 +69,7 @@ struct snapshot_receiver {
     uint64_t fill_offset;
     uint8_t *spare;
     struct snapshot_verify *verify;
-    struct snapshot_use use; /* of the finished file's name */
+    struct snapshot_use use; /* claims the finished file's name */
 };
 
 static void tick(struct snapshot_receiver *receiver);
@@ -230,7 +230,7 @@ static void found_header_cb(struct env_disk_req *req, enum env_status status)
         scan(receiver, receiver->next.offset);
         return;
     }
-    close_file(receiver); /* the beginning of another file */
+    close_file(receiver); /* the partial file belongs to another snapshot */
     control(receiver, ENV_DISK_REMOVE, stale_removed_cb);
 }
 
@@ -357,7 +357,7 @@ static void rename_done_cb(struct env_disk_req *req, enum env_status status)
     if (status == ENV_OK) {
         receiver->exists = false;
         receiver->use.writes = false;                         /* the file is finished, and held until close */
-        if (receiver->closing && receiver->use.dir != NULL) { /* so that it is removed some day */
+        if (receiver->closing && receiver->use.dir != NULL) { /* list the file, so that it gets pruned */
             (void)snapshot_dir_add(receiver->use.dir, receiver->meta.index, receiver->meta.term,
                                    receiver->trailer.end.file_bytes);
         }

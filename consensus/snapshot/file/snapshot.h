@@ -25,7 +25,7 @@
 /* Largest chunks that travel between nodes. */
 #define SNAPSHOT_HEADER_BYTES_MAX (SNAPSHOT_CONFIGURATION_BYTES_MAX + ENV_BLOCK)
 #define SNAPSHOT_CHUNK_BYTES_MAX (SNAPSHOT_BLOCK_BYTES_MAX + 64u)
-/* Of a file's name with its NUL, and with .tmp or .part. */
+/* Size of a file's name, including the NUL and the suffix .tmp or .part. */
 #define SNAPSHOT_NAME_BYTES 56u
 #define SNAPSHOT_ERROR_BYTES 320u
 
@@ -67,7 +67,7 @@ struct snapshot_meta {
     uint64_t term;       /* of that entry, not 0 */
     uint64_t cluster_time_ms;
     uint64_t revision;            /* of the dataset; opaque here */
-    uint64_t configuration_index; /* of the entry below, 0 if it has none */
+    uint64_t configuration_index; /* log index of `configuration`; 0: there is none */
     const void *configuration;    /* bytes of the newest configuration entry at or below `index` */
     uint32_t configuration_len;
     uint32_t feature_level;

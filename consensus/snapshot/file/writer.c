@@ -68,14 +68,14 @@ struct snapshot_writer {
     size_t header_len;
 
     struct buffer buffers[BUFFERS];
-    unsigned fill; /* the next one to be filled, packed, written */
+    unsigned fill; /* the next buffer to be filled, packed, written */
     unsigned pack;
     unsigned write;
 
     /* While `pack_req` is in flight, this belongs to the thread that packs. */
     struct snapshot_packer packer;
 
-    struct snapshot_use use; /* of the finished file's name */
+    struct snapshot_use use; /* claims the finished file's name */
 };
 
 static void tick(struct snapshot_writer *writer);
@@ -221,7 +221,7 @@ static void rename_done_cb(struct env_disk_req *req, enum env_status status)
     } else {
         writer->created = false;                          /* there is no temporary file any more */
         writer->use.writes = false;                       /* the file is finished, and held until close */
-        if (writer->closing && writer->use.dir != NULL) { /* so that it is removed some day */
+        if (writer->closing && writer->use.dir != NULL) { /* list the file, so that it gets pruned */
             (void)snapshot_dir_add(writer->use.dir, writer->use.index, writer->use.term,
                                    writer->packer.trailer.end.file_bytes);
         }

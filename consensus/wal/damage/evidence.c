@@ -9,7 +9,7 @@ enum wal_status wal_evidence_collect(struct env *env, const struct slots_state *
                                      struct log_position damaged_snapshot, struct wal_config *config,
                                      unsigned *checkpoints)
 {
-    /* A snapshot from another node is acknowledged before the log says so. */
+    /* The log must reach a damaged snapshot's end: a received snapshot is acknowledged before the log records it. */
     const struct log_position least =
         log_position_max((struct log_position){.index = state->starts > 0}, damaged_snapshot);
 
@@ -30,7 +30,7 @@ struct log_position wal_evidence_floor(const struct slots_state *state, const st
     struct log_position floor = log_position_max(state->floor, config->reaches);
 
     if (state->starts == 0) {
-        return floor; /* it has acknowledged nothing */
+        return floor; /* a node that never ran has acknowledged nothing */
     }
     floor = log_position_max(floor, last_entry->is_complete ? last_entry->last : no_floor);
     floor = log_position_max(floor, state->is_closed ? state->log.last : no_floor);

@@ -54,7 +54,7 @@ static bool is_torn(const struct walk *w, const struct wal_image *image, uint64_
     return image->size % ENV_BLOCK == 0 && (!w->config->is_checked || wal_image_is_torn(image, at));
 }
 
-/* The log may have gone on in this file, if it is the one after that of the last record. */
+/* Start on a file. If it directly follows the last record's file, check whether the log may have continued in it. */
 static void enter(struct walk *w, const struct wal_image *image)
 {
     struct wal_header header;
