@@ -21,8 +21,8 @@ struct syntax {
     unsigned n, outermost;
     unsigned open[DEPTH_MAX]; /* the groups around the next argument */
     unsigned depth;
-    int keys;       /* seen so far */
-    int last_range; /* all further keys belong to it */
+    int keys;       /* key arguments seen so far */
+    int last_range; /* index of the last key range, to which all further keys belong */
 };
 
 static struct store_substring take(struct syntax *s, size_t len)
@@ -71,7 +71,7 @@ static void take_suffix(struct syntax *s, struct store_argument *argument)
     }
 }
 
-/* The type, which may be that of a group: then what follows is inside. */
+/* Parses an argument's type. `<` or `(` opens a group instead, which contains the arguments that follow. */
 static void take_type(struct syntax *s, unsigned index)
 {
     struct store_argument *argument = &s->arguments[index];

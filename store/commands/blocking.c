@@ -21,7 +21,7 @@ static const char *read_seconds(struct iovec arg, uint64_t *ms)
     }
     const long double exact_ms = real_multiply(STORE_LEVEL_REALS, seconds, 1000);
     if (seconds < 0 || exact_ms > (long double)STORE_BLOCK_MS_MAX) {
-        return "ERR timeout is negative"; /* Redis says so of both */
+        return "ERR timeout is negative"; /* as in Redis, also if it is too large */
     }
     *ms = (uint64_t)ceill(exact_ms);
     return NULL;
@@ -53,7 +53,7 @@ const char *store_block_time(const struct store_command *command, const struct i
     const bool may_wait = (command->flags & COMMAND_BLOCKING) != 0;
     for (unsigned i = streams ? 1 : 2; may_wait && i + 1 < argc && !arg_is(argv[i], "STREAMS"); i++) {
         if (streams && arg_is(argv[i], "GROUP")) {
-            i += 2; /* a group may have any name */
+            i += 2; /* skip the names of group and consumer, which may look like keywords */
         } else if (arg_is(argv[i], "BLOCK")) {
             *waits = true;
             return read_milliseconds(argv[i + 1], ms);

@@ -16,29 +16,29 @@
 #include "store/rdb/save.h"
 #include "store/value/stream/stream.h"
 
-/* If a part of a longer string has changed, only that part is repeated. */
+/* For a longer string than this, the effect contains only the part that has changed. */
 #define PART_BYTES_MIN ((size_t)1024)
 
 enum form {
-    FORM_WHOLE,  /* RESTORE with the whole value, which is new. For all events that are not in the table */
-    FORM_ANEW,   /* the same, although only a part of the value has changed */
-    FORM_FIELDS, /* of HGETDEL */
-    FORM_POPPED, /* the members that SPOP has taken */
+    FORM_WHOLE,  /* RESTORE with the whole value, which is new. The default for events without a rule */
+    FORM_ANEW,   /* RESTORE with the whole value, although only a part of it has changed */
+    FORM_FIELDS, /* HDEL of the fields that HGETDEL has removed */
+    FORM_POPPED, /* SREM of the members that SPOP has removed */
     FORM_NONE,
     FORM_DEADLINE, /* PEXPIREAT or PERSIST */
-    FORM_PUSH,     /* the element that has come to the end of the list */
+    FORM_PUSH,     /* a push of the element that the list has gained */
     FORM_POP,      /* pops a number of elements from one end */
-    FORM_MEMBER,   /* of SMOVE */
-    FORM_ENTRY,    /* of a stream, with its id */
+    FORM_MEMBER,   /* SREM or SADD of the member that SMOVE has moved */
+    FORM_ENTRY,    /* XADD of the new entry, with its id */
     FORM_TRIM,
-    FORM_DELETED, /* the entries that have gone from a stream */
+    FORM_DELETED, /* XDEL of the entries that were removed */
     FORM_PART     /* SETRANGE with what was written */
 };
 
-/* Events of collections. `as_it_is`: commands that can be repeated as they are, each between blanks. */
+/* How each event is described. `as_it_is` lists the commands that can be replayed unchanged, each between spaces. */
 static const struct rule {
     const char *as_it_is;
-    enum form form; /* for all others */
+    enum form form; /* how any other command is rewritten */
 } rules[] = {
     [STORE_EVENT_EXPIRE] = {"", FORM_DEADLINE},
     [STORE_EVENT_PERSIST] = {"", FORM_DEADLINE},
@@ -101,7 +101,7 @@ static const struct rule {
     [STORE_EVENT_XNACK] = {"", FORM_NONE},
     [STORE_EVENT_XIDMP] = {"", FORM_NONE},
     [STORE_EVENT_XSEEN] = {"", FORM_NONE},
-    /* Strings that are too long to be repeated with each change. */
+    /* These forms are for strings that are too long to be sent whole with each change. */
     [STORE_EVENT_APPEND] = {"", FORM_PART},
     [STORE_EVENT_SETRANGE] = {"", FORM_PART},
     [STORE_EVENT_SETBIT] = {" bitfield ", FORM_PART},
@@ -117,7 +117,7 @@ static void add_text(struct store_effect *effect, const char *text)
     add(effect, (struct iovec){.iov_base = (void *)(uintptr_t)text, .iov_len = strlen(text)});
 }
 
-/* `i`: which of effect->numbers. */
+/* Adds a number as an argument. Its text is stored in effect->numbers[i]. */
 static void add_number(struct store_effect *effect, unsigned i, uint64_t number)
 {
     (void)snprintf(effect->numbers[i], sizeof effect->numbers[i], "%" PRIu64, number);
@@ -184,11 +184,11 @@ static void write_whole(const struct store_change *change, size_t bytes_max, str
         effect->kind = STORE_EFFECT_NONE;
         return;
     }
-    store->pause.ask = NULL; /* the change has not ended, and this does not take long */
+    store->pause.ask = NULL; /* don't pause in the middle of a change; the dump is short */
     const struct payload payload =
         dump(store, change->key, key_type(change->key) == KEYSPACE_BLOOM ? bytes_max : SIZE_MAX);
     store->pause = pause;
-    if (!store->given_up) { /* the next change may pause: this work counts */
+    if (!store->given_up) { /* count the dump's work, so that the next change may pause */
         store->work = work + payload.len;
     }
     if (payload.bytes == NULL) {
@@ -206,7 +206,7 @@ static void write_whole(const struct store_change *change, size_t bytes_max, str
     }
 }
 
-/* LMOVE and its like from a list to itself: one change. */
+/* Describes an LMOVE or RPOPLPUSH from a list to itself, which is a single change. */
 static void write_rotation(const struct store_call *call, struct store_effect *effect)
 {
     add_text(effect, "LMOVE");
@@ -246,7 +246,7 @@ static bool has_count(const struct store_call *call)
            (int64_t)call->argc > at + n + 2;
 }
 
-/* All others take one element. */
+/* Describes a pop. Without a count (has_count), the command has taken one element. */
 static void write_pop(const struct store_change *change, const struct store_call *call, struct store_effect *effect)
 {
     const bool counts = has_count(call);
@@ -298,7 +298,7 @@ static void write_entry(const struct store_change *change, const struct store_ca
 static void write_trim(const struct store_change *change, struct store_effect *effect)
 {
     struct value stream;
-    if (popped_any(change->store)) { /* ACKED has left older entries */
+    if (popped_any(change->store)) { /* trimming with ACKED has skipped entries, so the removed ids must be listed */
         write_popped(change, "XDEL", effect);
         return;
     }

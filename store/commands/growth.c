@@ -22,8 +22,8 @@
 #include "store/search/hooks.h"
 #include "store/value/hll.h"
 
-/* What an edit may add by expanding a compressed string. That is rough: an earlier edit may do it first, and an earlier
- * write may give the key any string. */
+/* Bounds what an edit adds by expanding a compressed string. The bound is rough: a pending edit may expand it first,
+ * and a pending write may give the key any string. */
 static uint64_t expansion_of(struct store_growth *g, struct iovec name)
 {
     bool is_unknown;
@@ -47,7 +47,7 @@ uint64_t growth_append(struct store_growth *g, const struct iovec *argv, unsigne
     return KEYSPACE_KEY_BYTES + argv[1].iov_len + expansion_of(g, argv[1]) + more;
 }
 
-/* The string `name` will be at least `end` bytes long. */
+/* Bounds a write that extends the string `name` to at least `end` bytes. */
 static uint64_t grow_to(struct store_growth *g, struct iovec name, uint64_t end)
 {
     const struct size size = notes_size_of(g, name);
@@ -108,7 +108,7 @@ uint64_t growth_copy(struct store_growth *g, const struct iovec *argv, unsigned 
     return KEYSPACE_KEY_BYTES + KEYSPACE_DEADLINE_BYTES + argv[2].iov_len + size.most + rough;
 }
 
-/* `sure`: unlike others, the write can't leave the value where it is. Else neither key can be sure of its memory. */
+/* Notes that a value moves to the key `to`. Unless the move is `sure`, neither key may count on the value's memory. */
 static void note_moved(struct store_growth *g, struct iovec from, unsigned database, struct iovec to, bool sure)
 {
     const struct size size = notes_size_of(g, from);
@@ -117,7 +117,7 @@ static void note_moved(struct store_growth *g, struct iovec from, unsigned datab
     notes_replace(g, database, to, (struct size){sure ? size.counted : 0, size.most, size.scored});
 }
 
-/* Nothing is added: the key is in one database or in the other. */
+/* MOVE adds no memory: the key ends up in one database or in the other. */
 uint64_t growth_move(struct store_growth *g, const struct iovec *argv, unsigned argc)
 {
     note_moved(g, argv[1], target_of(g, argv, argc), argv[1], false);
@@ -218,8 +218,8 @@ static uint64_t elements_of(const struct store_growth *g, struct iovec name)
     return value.count + (most > bytes ? most - bytes : 0);
 }
 
-/* What SORT stores of a collection of `most` bytes. GET # finds the elements themselves, and other patterns without a
- * star find nothing. */
+/* Bounds what SORT stores for a collection of `most` bytes. GET # yields the elements themselves, and other patterns
+ * without a star yield nothing. */
 static uint64_t sorted_bytes(const struct iovec *argv, unsigned argc, uint64_t most)
 {
     unsigned at = 2;
@@ -322,7 +322,7 @@ static uint64_t groups_of(const struct store_growth *g, struct iovec stream)
     return notes_may_be_lost(g, OF_GROUPS, stream) ? STREAM_REPLACED : noted_of(g, OF_GROUPS, stream);
 }
 
-/* A new group or consumer, whose name may be kept twice, and a number of pending entries. */
+/* Bounds the growth by a new group or consumer, whose name may be stored twice, and by `n_pending` pending entries. */
 static uint64_t grow_group(struct store_growth *g, struct iovec stream, struct iovec name, uint64_t n_pending)
 {
     const uint64_t bytes = STREAM_GROUP_BYTES_MAX + 2 * name.iov_len + n_pending * STREAM_PENDING_BYTES_MAX;
@@ -349,8 +349,8 @@ uint64_t growth_claim(struct store_growth *g, const struct iovec *argv, unsigned
     return grow_group(g, argv[1], argv[3], argc - 5);
 }
 
-/* Up to `n` entries that are pending in the group are delivered again. Those that are not pending yet are counted with
- * their sequence number already. Gives the bytes as a number of new pending entries. */
+/* Bounds the growth from delivering up to `n` pending entries again, which may give each a sequence number. Returns it
+ * as the equivalent number of new pending entries, whose size includes a sequence number. */
 static uint64_t redelivery_growth(const struct store_growth *g, struct iovec name, struct iovec group, uint64_t n)
 {
     const struct key *key = g->swapping <= g->settled ? keyspace_find_in(g->store, g->database, name) : NULL;
@@ -377,7 +377,7 @@ uint64_t growth_producers(struct store_growth *g, const struct iovec *argv, unsi
     return bytes;
 }
 
-/* Entries that the group may have before it once all earlier writes are applied. */
+/* Bounds the entries that the consumer group has yet to deliver once all earlier writes are applied. */
 static uint64_t entries_for(const struct store_growth *g, struct iovec name, struct iovec group)
 {
     const uint64_t most = notes_size_of(g, name).most, pending = noted_of(g, OF_PENDING, name);
@@ -452,8 +452,8 @@ uint64_t growth_counted_pairs(struct store_growth *g, const struct iovec *argv, 
     return growth_pairs(g, argv + 1, argc - 1) + (uint64_t)(argc / 2) * KEYSPACE_DEADLINE_BYTES;
 }
 
-/* A command whose row names no function: its arguments may all go into one key. A string is replaced, a collection has
- * them as further elements. */
+/* The bound for a command without a `growth` function: all its arguments may go into one key, replacing a string or
+ * becoming further elements of a collection. */
 static uint64_t growth_plain(struct store_growth *g, const struct store_command *command, const struct iovec *argv,
                              unsigned argc)
 {
@@ -507,7 +507,7 @@ static void note_taken(void *ctx, struct iovec key, unsigned use)
     }
 }
 
-/* The reply has the element, and perhaps the key. What the idempotency record gains, the value has lost. */
+/* Bounds the idempotency record of a pop. The popped element only moves into it, but the key's name may be added. */
 static uint64_t taken_bytes(struct store_growth *g, const struct store_command *command, const struct iovec *argv,
                             unsigned argc)
 {
@@ -555,7 +555,7 @@ uint64_t growth_guarded(struct store_growth *g, const struct iovec *argv, unsign
     if (guard_read(&guard, argv, argc, g->database, &at) != NULL) {
         return 0;
     }
-    if (at == argc) { /* it is for the transaction that it begins */
+    if (at == argc) { /* no wrapped command: the guard applies to the transaction that it begins */
         g->has_idmp = g->has_idmp || guard.has_idmp;
         return guard.has_idmp ? IDMP_RECORD_BYTES_MAX : 0;
     }
@@ -592,7 +592,7 @@ uint64_t store_growth_bound(struct store_growth *g, const struct store_request *
 
 bool store_growth_is_rough(const struct store_growth *g)
 {
-    return g->is_rough && !g->uses_indexes; /* a speculation has no indexes */
+    return g->is_rough && !g->uses_indexes; /* speculative execution has no indexes, so it can't measure this */
 }
 
 uint64_t store_growth_worst(struct store_growth *g, const struct store_request *request, uint64_t entry)

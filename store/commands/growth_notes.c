@@ -48,7 +48,7 @@ static struct size size_at(const struct store_growth *g, unsigned database, stru
     if (g->swapping <= g->settled) {
         return size_in(g, database, name);
     }
-    /* The value may come from any database. */
+    /* A SWAPDB is pending, so the value may come from any database. */
     struct size size = {0};
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
         const struct size other = size_in(g, i, name);

@@ -92,7 +92,7 @@ static bool parse_short(struct iovec text, double *value)
     return true;
 }
 
-/* `text` ends with a zero. Gives the end of what is a number, and errno. */
+/* Parses the NUL-terminated `text`. Returns the end of the number, and sets `*error` to errno. */
 static const char *parse_any(const char *text, double *value, int *error)
 {
     locale_t previous;

@@ -12,7 +12,7 @@
 /* A zeroed struct is empty. */
 struct popped {
     /* private */
-    uint8_t *bytes; /* of each member its length, in 4 bytes, and the member */
+    uint8_t *bytes; /* for each member: its length in 4 bytes, and then its bytes */
     size_t len, capacity;
     unsigned n;
     bool is_full; /* some members were not recorded */

@@ -23,7 +23,7 @@ static void check_key_cb(void *ctx, struct iovec name, unsigned use)
     (void)keyspace_should_continue(search->store, KEYSPACE_WORK_KEY);
 }
 
-/* Refuses a call that names such a ledger, in its own database or in one that it writes to. */
+/* Replies an error and returns true if the call names a protected ledger, in any database that it writes to. */
 static bool refuses(struct store_call *call)
 {
     struct value ledger;

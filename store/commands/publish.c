@@ -3,7 +3,7 @@
 #include "store/commands/call.h"
 #include "store/keyspace/mutation.h"
 
-/* The number of subscribers is known to the node that sends the reply. */
+/* Replies 0. The store doesn't know the number of subscribers; the node that sends the reply does. */
 static void publish(struct store_call *call, enum store_event event)
 {
     (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY); /* the last message may have had many subscribers */

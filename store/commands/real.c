@@ -17,7 +17,7 @@ __extension__ typedef __float128 wide;
 #endif
 __extension__ typedef unsigned __int128 wide_bits;
 
-/* The last of 64 significant bits, among 113. Also of subnormal numbers. */
+/* The unit in the last place of a 64-bit significand, within the 113 bits of binary128. Also for subnormals. */
 #define UNIT ((wide_bits)1 << 49)
 
 static wide_bits bits_of(wide value)

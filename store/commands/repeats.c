@@ -11,7 +11,7 @@ struct seen {
     size_t mask;
 };
 
-/* False: it was there already. */
+/* Adds a key to the table. False: it was there already. */
 static bool seen_add(const struct seen *seen, const struct key *key)
 {
     size_t at = ((uintptr_t)key * UINT64_C(0x9e3779b97f4a7c15)) >> 32 & seen->mask;

@@ -7,7 +7,7 @@
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/state.h"
 
-/* A text that is there already, with an origin that is as good, stays. */
+/* Stores a script or library. Unless `replaces`, keeps an existing one whose origin is at least as high. */
 static void put(struct store_call *call, struct script_text *text, bool replaces)
 {
     struct script_texts *texts = &call->store->scripts;
@@ -36,7 +36,7 @@ static void put_script(struct store_call *call, enum script_origin origin)
     put(call, &text, false);
 }
 
-/* One mutation, also if the text is not there: a speculation logs what changes its overlay, which has no old texts. */
+/* Renews a script's revision. Mutates even if it is absent: a speculation must log this, but has no old scripts. */
 static void renew(struct store_call *call)
 {
     struct script_text text;
@@ -48,7 +48,7 @@ static void renew(struct store_call *call)
     reply_ok(call);
 }
 
-/* In the table a colon is before the name. */
+/* Builds the name under which a library is stored: a colon, and then argv[2]. */
 static bool library_name(struct store_call *call, char name[SCRIPT_LIBRARY_NAME_MAX + 1], struct script_text *text)
 {
     const size_t len = call->argv[2].iov_len;

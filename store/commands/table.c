@@ -35,7 +35,7 @@ static_assert(ROWS < BUCKETS / 4, "a lookup ends at an empty bucket, and finds o
 static const struct store_command *buckets[BUCKETS];
 const struct store_command *commands_by_number[COMMAND_NUMBERS];
 
-/* Letters become lower-case. No two characters that names contain become one. */
+/* Maps letters to lower case. No two different characters of command names map to the same one. */
 static unsigned char folded[256];
 
 static uint32_t fold(char c)

@@ -180,7 +180,7 @@ static bool save_field(const struct rdb_saving *s, const struct hash_layout *lay
         rdb_write_length(s->writer, is_timed ? deadline_for_redis(field.deadline_ms) - layout->first_ms + 1 : 0);
     }
     const bool goes_on = rdb_save_text(s, field.name) && rdb_save_text(s, field.value);
-    if (layout->deadlines == RDB_DEADLINES_OF_VALKEY) { /* none is UINT64_MAX, which is -1 there */
+    if (layout->deadlines == RDB_DEADLINES_OF_VALKEY) { /* "no deadline" is UINT64_MAX, Valkey's -1 */
         rdb_write_number(s->writer, field.deadline_ms, sizeof field.deadline_ms);
     }
     return goes_on;

@@ -52,7 +52,7 @@ const struct rdb_type *rdb_type_find(unsigned type, unsigned version)
         if (types[i].number == type) {
             const bool of_valkey = version >= RDB_VERSION_VALKEY,
                        needs_valkey = types[i].deadlines == RDB_DEADLINES_OF_VALKEY;
-            const bool has_new_streams = version <= RDB_VERSION_VALKEY; /* later ones of Valkey may use these numbers */
+            const bool has_new_streams = version <= RDB_VERSION_VALKEY; /* later Valkey versions may reuse the types */
             const bool exists = types[i].stream > 3
                                     ? has_new_streams
                                     : types[i].deadlines == RDB_NO_DEADLINES || of_valkey == needs_valkey;
@@ -111,14 +111,14 @@ static bool take_score(struct rdb_reader *r, enum rdb_scores scores, double *sco
 
 static bool take_deadline(struct rdb_reader *r, uint64_t *deadline_ms)
 {
-    /* No deadline is -1 there, and UINT64_MAX here. */
+    /* Valkey writes -1 for "no deadline", which reads as our UINT64_MAX. */
     return rdb_take_number(r, sizeof *deadline_ms, deadline_ms) &&
            (*deadline_ms <= INT64_MAX || *deadline_ms == UINT64_MAX);
 }
 
 /* --- The walk ----------------------------------------------------------------------------------------------------- */
 
-/* The elements that one text holds. */
+/* Reads the next string of packed elements, and starts iterating over it. */
 static bool node_open(struct rdb_elements *e)
 {
     rdb_text_free(&e->node);
@@ -150,7 +150,7 @@ void rdb_elements_close(struct rdb_elements *e)
     rdb_text_free(&e->node);
 }
 
-/* The next text of the value, whatever it means. */
+/* Reads the value's next string, which may be an element, a field's name or value, a score or a deadline. */
 static enum rdb_next text_next(struct rdb_elements *e, struct rdb_text *text)
 {
     rdb_text_free(text);
@@ -174,7 +174,7 @@ static enum rdb_next text_next(struct rdb_elements *e, struct rdb_text *text)
     return rdb_take_text(e->reader, RDB_TEXT_BYTES_MAX, text) ? RDB_ELEMENT : RDB_MALFORMED;
 }
 
-/* Behind the value of a field. */
+/* Reads the deadline that follows a field's value, if the type has one there. */
 static bool deadline_take(struct rdb_elements *e, struct rdb_element *element)
 {
     struct rdb_text text = {0};
@@ -192,7 +192,7 @@ static bool deadline_take(struct rdb_elements *e, struct rdb_element *element)
     return true;
 }
 
-/* The second half of an element. */
+/* Reads the second half of an element: a member's score, or a field's value and deadline. */
 static bool rest_take(struct rdb_elements *e, struct rdb_element *element)
 {
     const struct rdb_type *type = e->type;

@@ -136,7 +136,7 @@ unsigned rdb_listpack_length_bytes(size_t entry)
 
 static bool take_listpack_entry(struct rdb_packed *packed, struct rdb_text *text)
 {
-    static const uint8_t widths[] = {2, 3, 4, 8}; /* from 0xF1 on */
+    static const uint8_t widths[] = {2, 3, 4, 8}; /* bytes of the integer encodings 0xF1 to 0xF4 */
     const uint8_t *at = take(packed, 1), *more;
     if (at == NULL) {
         return false;

@@ -184,7 +184,7 @@ bool rdb_skip_lengths(struct rdb_reader *r, unsigned n)
 
 /* --- Texts -------------------------------------------------------------------------------------------------------- */
 
-/* LZF: runs of bytes as they are, and references to what came before. Gives their length, which is above `to_len` if
+/* LZF: runs of bytes as they are, and references to what came before. Returns their length, which is above `to_len` if
  * the output does not fit; MALFORMED if the bytes are. This is not liblzf's function, since a long text must be read
  * with pauses. */
 #define MALFORMED SIZE_MAX

@@ -14,7 +14,7 @@
 
 struct bound {
     uint64_t value;   /* bytes of the value */
-    uint64_t longest; /* text that has to be decompressed */
+    uint64_t longest; /* length of the longest string that has to be decompressed */
     uint64_t peeked;  /* bytes of nodes of a stream that were read */
 };
 
@@ -69,7 +69,7 @@ static bool skip_nodes(struct rdb_reader *r, const struct rdb_type *type, struct
 
 #define ID_BYTES 16u
 #define TIME_BYTES 8u
-/* The names that the entries of a node share are usually within its first bytes. */
+/* Bytes to peek at in a stream node. The field names that its entries share are usually within its first bytes. */
 #define NODE_PEEK_BYTES_MIN 128u
 #define NODE_PEEK_BYTES_MAX 1024u
 /* Most bytes to peek at in all nodes together: about 50 ms, in which the leader does nothing else. */
@@ -98,7 +98,7 @@ static bool skip_group(struct rdb_reader *r, unsigned version, struct bound *bou
     return ok && (version < 5 || (rdb_take_length(r, &n) && n <= r->left && rdb_skip_bytes(r, n * ID_BYTES)));
 }
 
-/* Two settings, the records of each idempotent producer, and two counters. */
+/* Skips a stream's idempotent producers: two settings, each producer's records, and two counters. */
 static bool skip_producers(struct rdb_reader *r, struct bound *bound)
 {
     uint64_t producers = 0, n = 0;
@@ -130,7 +130,7 @@ static bool peek_head(const struct rdb_reader *r, struct bound *bound, struct rd
     return known;
 }
 
-/* The names of a node count for each of its entries. If they are not known, they may take the whole node. */
+/* Skips a stream node. Its shared field names count once per entry; if unknown, they may be as long as the node. */
 static bool skip_node(struct rdb_reader *r, struct bound *bound)
 {
     struct rdb_node_head head;

@@ -12,7 +12,7 @@
 struct loading {
     struct value_change *stream;
     struct rdb_reader *reader;
-    unsigned form; /* of streams: 1 to 5 */
+    unsigned form; /* version of the stream format: 1 to 5 */
     unsigned level;
 };
 
@@ -21,7 +21,7 @@ static bool take_id(struct rdb_reader *r, struct stream_id *id)
     return rdb_take_length(r, &id->ms) && rdb_take_length(r, &id->seq);
 }
 
-/* 16 bytes, the highest first. */
+/* Reads an id of 16 bytes, big-endian. */
 static bool take_raw_id(struct rdb_reader *r, struct stream_id *id)
 {
     uint64_t parts[2];
@@ -129,7 +129,7 @@ static struct stream_pending *find_pending(const struct pending *pending, struct
     return NULL;
 }
 
-/* The ids of `n` pending entries of a consumer. If `owner` is the group: of released entries, in their order. */
+/* Assigns `n` pending entries to the consumer `owner`. If `owner` is the group, they are released ones, in order. */
 static bool load_taken(struct loading *l, struct pending *pending, uint64_t owner, uint64_t n)
 {
     for (uint64_t i = 0; i < n; i++) {
@@ -226,8 +226,7 @@ static bool load_record(struct loading *l, struct stream_producers *producers, s
     return ok;
 }
 
-/* The name is looked up for each record. So it counts as elements each time, or a short payload could take very long.
- */
+/* Each record looks up the producer's name, so its length counts as elements each time: that bounds the load's time. */
 static bool load_producer(struct loading *l, struct stream_producers *producers)
 {
     struct rdb_text name;

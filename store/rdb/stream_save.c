@@ -111,7 +111,7 @@ static bool pack_write(struct store *store, struct listpack *pack, struct rdb_wr
     for (unsigned i = 0; i < 4; i++) {
         pack->data[i] = (uint8_t)(pack->len >> 8 * i);
     }
-    const unsigned n = pack->n < UINT16_MAX ? pack->n : UINT16_MAX; /* the largest number: unknown */
+    const unsigned n = pack->n < UINT16_MAX ? pack->n : UINT16_MAX; /* UINT16_MAX means "count unknown" */
     pack->data[4] = (uint8_t)n;
     pack->data[5] = (uint8_t)(n >> 8);
     return rdb_write_string(store, w, (struct iovec){.iov_base = pack->data, .iov_len = pack->len});
@@ -119,7 +119,7 @@ static bool pack_write(struct store *store, struct listpack *pack, struct rdb_wr
 
 /* --- Nodes -------------------------------------------------------------------------------------------------------- */
 
-/* Counts the entries for one node, from `place` on, and moves the cursor past them. */
+/* Counts the entries for one node, from `cursor` on, and moves the cursor past them. */
 static unsigned node_measure(struct cursor *cursor, bool *more)
 {
     size_t bytes = 0;
@@ -192,7 +192,7 @@ static void write_raw_id(struct rdb_writer *w, struct stream_id id)
     rdb_write(w, bytes, sizeof bytes);
 }
 
-/* `place` is on the first of `n` entries. False: the read was cancelled. */
+/* `cursor` is on the first of `n` entries. False: the read was cancelled. */
 static bool write_node(struct store *store, struct rdb_writer *w, struct listpack *pack, struct cursor *cursor,
                        unsigned n)
 {
@@ -261,7 +261,7 @@ static bool write_taken(struct store *store, const struct value *stream, uint64_
     return goes_on;
 }
 
-/* In the form 2 a consumer with an empty name gets the released entries, beside its own. It would be the first one. */
+/* Format 2 has no released entries. They go to the consumer with an empty name, which sorts first and may be added. */
 static bool write_consumers(struct store *store, const struct value *stream, uint64_t group, bool is_new,
                             struct rdb_writer *w)
 {

@@ -52,7 +52,7 @@ static inline size_t take_length(const uint8_t **at, const uint8_t *end, size_t 
     return len;
 }
 
-/* The library is no judge of this: which faulty blocks it accepts depends on its version. */
+/* Validates without liblz4, since which faulty blocks the library accepts depends on its version. */
 bool compressed_is_valid(struct iovec bytes)
 {
     if (bytes.iov_len < HEAD_BYTES) {

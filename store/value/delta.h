@@ -67,7 +67,7 @@ void delta_sender_free(struct delta_sender *sender);
  * with the chunk: then a part of it may have been applied, the same part on all replicas. */
 const char *delta_apply(struct store *store, struct iovec name, struct key *key, struct iovec chunk,
                         enum store_event event);
-/* Adds one element of another store's value, which has this rank there. Gives NULL, or what is wrong with it. */
+/* Adds one element of another store's value, which has this rank there. Returns NULL, or what is wrong with it. */
 struct value_change;
 const char *delta_insert(struct value_change *change, uint64_t rank, struct iovec element);
 

@@ -105,7 +105,7 @@ static const char *apply_splices(struct value_change *change, struct reader *r, 
     return NULL;
 }
 
-/* Joins the elements of the staging list, and removes it. Gives bytes for free(); NULL: there is no such list. */
+/* Joins the elements of the staging list, and removes it. Returns bytes for free(); NULL: there is no such list. */
 static struct iovec unstage(struct store *store, struct key *staged, enum store_event event)
 {
     struct value list;

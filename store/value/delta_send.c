@@ -15,7 +15,7 @@
 #include "store/value/tree/diff.h"
 #include "store/value/value.h"
 
-/* The work of a step, in bytes that are read or copied, and what an edit counts beside those. */
+/* The work limit of one step, in bytes read or copied, and the fixed cost of each edit. */
 #define STEP_WORK ((size_t)256 * 1024)
 #define EDIT_WORK 64u
 
@@ -28,7 +28,7 @@ static_assert(DELTA_CAPACITY_MIN >= 2 * FRAME_BYTES_MAX, "each piece makes progr
 struct round {
     struct tree old; /* what the receiver had at the beginning; owns its root */
     struct diff diff;
-    uint64_t left_bytes; /* an estimate */
+    uint64_t left_bytes; /* estimated bytes still to send */
     /* What the receiver has staged of the next element. */
     size_t staged_bytes;
     uint64_t staged_parts;
@@ -36,7 +36,7 @@ struct round {
 
 struct delta_sender {
     struct store *store;
-    uint64_t discards; /* the store's, when `tree` was shared */
+    uint64_t discards; /* store->discards at the time when `tree` was shared */
     uint64_t name_hash[2];
     unsigned slot;
     /* What the receiver has after the round. Owns its root; NULL: nothing was sent. */
@@ -88,7 +88,7 @@ static void round_end(struct delta_sender *sender)
     }
 }
 
-/* The next round sends everything. */
+/* Forgets what the receiver has, so that the next round sends everything. */
 static void sender_reset(struct delta_sender *sender)
 {
     round_end(sender);
@@ -110,7 +110,7 @@ static bool is_related(const struct delta_sender *sender, const struct key *key)
     return sender->tree.root != NULL && !is_discarded(sender) && delta_is_for(key) && key_type(key) == sender->type;
 }
 
-/* A root with two owners is copied by every change. */
+/* Comparing roots suffices: the sender co-owns its root, so any change of the key has to copy it. */
 static bool is_unchanged(const struct delta_sender *sender, const struct key *key)
 {
     return is_related(sender, key) && key_large(key)->tree.root == sender->tree.root;

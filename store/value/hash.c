@@ -122,7 +122,7 @@ static struct timing timing_read(struct iovec element)
 
 static size_t index_element(uint8_t to[VALUE_INDEX_BYTES_MAX], struct iovec element, uint32_t seed)
 {
-    (void)seed; /* the hash leads to the field in the tree, which has it without one */
+    (void)seed; /* unused: the index must hold the same unseeded hash that orders the fields */
     struct hash_field field;
     hash_field_read(&field, element);
     if (field.deadline_ms == KEYSPACE_NO_DEADLINE) {
@@ -175,7 +175,7 @@ static uint64_t next_deadline(const struct value *hash)
     return next;
 }
 
-/* The elements of the index up to a time. */
+/* A comparison that finds the first index element with a deadline after wanted->mark. */
 static int compare_due(const struct wanted *wanted, struct iovec element)
 {
     return wanted->mark < timing_read(element).deadline_ms ? -1 : 1;
@@ -207,7 +207,7 @@ static int compare_hash(const struct wanted *wanted, struct iovec element)
     return wanted->mark <= mark(element) ? -1 : 1;
 }
 
-/* Puts `place` on a field whose deadline has passed. */
+/* Puts `cursor` on a field whose deadline has passed. */
 static bool find_due(const struct value_change *change, uint64_t time_ms, struct cursor *cursor)
 {
     const struct value *hash = &change->value;
@@ -219,7 +219,7 @@ static bool find_due(const struct value_change *change, uint64_t time_ms, struct
         }
         const struct wanted wanted = {.mark = timing_read(cursor->element).name_hash, .compare = compare_hash};
         (void)value_find(hash, &wanted, cursor);
-        more = true; /* it is there */
+        more = true; /* a field in the index always exists */
     } else {
         more = value_at(hash, 0, cursor);
     }
@@ -233,8 +233,8 @@ static bool find_due(const struct value_change *change, uint64_t time_ms, struct
     return false;
 }
 
-/* Removes the field at `place`. If names after it have the same hash, those that are due go as well: looking for them
- * one by one would take long if there are many. Gives their number, at most `budget`. */
+/* Removes the field at `cursor`. If names after it have the same hash, those that are due go as well: looking for them
+ * one by one would take long if there are many. Returns their number, at most `budget`. */
 static unsigned remove_due(struct value_change *hash, struct cursor *cursor, uint64_t time_ms, unsigned budget)
 {
     const uint64_t same = mark(cursor->element);
@@ -286,7 +286,7 @@ bool hash_find(const struct value *hash, struct iovec name, struct wanted *wante
     return value_find(hash, wanted, cursor);
 }
 
-/* Bytes before the name. Gives the end. */
+/* Bytes before the name. Returns the end. */
 static uint8_t *head_write(uint8_t *to, const struct hash_field *field)
 {
     const bool has_deadline = field->deadline_ms != KEYSPACE_NO_DEADLINE;
@@ -326,7 +326,7 @@ void hash_set_deadline(struct value_change *hash, const struct cursor *cursor, u
     uint8_t head[PACKED_LENGTH_BYTES_MAX + DEADLINE_BYTES];
     struct hash_field field;
     hash_field_read(&field, cursor->element);
-    /* Elements are changed where they lie: a copy is needed. */
+    /* value_replace may overwrite the old element, so copy name and value first. */
     const size_t len = field.name.iov_len + field.value.iov_len;
     uint8_t small[512];
     uint8_t *copy = len <= sizeof small ? small : malloc(len);

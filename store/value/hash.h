@@ -26,7 +26,7 @@ uint64_t hash_count(const struct value *hash, uint64_t time_ms);
 bool hash_set(struct value_change *hash, const struct hash_field *field);
 /* As hash_set, reusing the results of hash_find. */
 void hash_set_at(struct value_change *hash, const struct cursor *cursor, bool found, const struct hash_field *field);
-/* The field at `place` gets another deadline. */
+/* The field at `cursor` gets another deadline. */
 void hash_set_deadline(struct value_change *hash, const struct cursor *cursor, uint64_t deadline_ms);
 /* False: there is no such field. */
 bool hash_remove(struct value_change *hash, struct iovec name);

@@ -82,7 +82,7 @@ struct hll_run hll_run_read(const uint8_t *at)
     return run_read(at);
 }
 
-/* Gives the number of bytes: none for an empty run. */
+/* Returns the number of bytes: none for an empty run. */
 static size_t run_write(uint8_t *to, unsigned value, unsigned length)
 {
     if (length == 0) {
@@ -330,7 +330,7 @@ static double tau(double x)
 uint64_t hll_estimate(const uint8_t registers[HLL_REGISTERS])
 {
     const double m = HLL_REGISTERS;
-    /* Neighbours are often equal, and would wait for each other at one counter. */
+    /* Count in four tables: neighbouring registers are often equal, and would stall the CPU on one counter. */
     unsigned counts[REGISTER_MAX + 1], parts[4][REGISTER_MAX + 1] = {{0}};
     for (size_t i = 0; i < HLL_REGISTERS; i += 4) {
         parts[0][registers[i]]++;
@@ -348,7 +348,7 @@ uint64_t hll_estimate(const uint8_t registers[HLL_REGISTERS])
     z += m * sigma(counts[0] / m);
     const double count = 0.721347520444481703680 * m * m / z;
     return count < 0x1p63 ? (uint64_t)llround(count)
-                          : UINT64_C(1) << 63; /* beyond that, processors round differently */
+                          : UINT64_C(1) << 63; /* on overflow, llround differs between CPUs */
 }
 
 uint64_t hll_count(struct iovec string)

@@ -64,7 +64,7 @@ void hll_forget_count(struct hll *hll);
 struct hll_run {
     unsigned value;
     unsigned length;
-    unsigned bytes; /* that the run takes: 2 only for a long run of zeros */
+    unsigned bytes; /* size of the run's encoding: 2 only for a long run of zeros */
 };
 struct hll_run hll_run_read(const uint8_t *at);
 

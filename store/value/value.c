@@ -160,14 +160,14 @@ void large_drop(struct nodes *nodes, struct large *large)
     large_release(nodes, large);
 }
 
-/* One with a single owner, in exchange for one ownership. */
+/* Copy-on-write: takes the caller's reference to a large value, and returns a value that only the caller owns. */
 static struct large *large_own(struct nodes *nodes, struct large *large)
 {
     if (large->owners == 1) {
         return large;
     }
     large->owners--;
-    memo_forget(large->memo); /* both have the same leaves from now on */
+    memo_forget(large->memo); /* the copy shares its leaves, so they can't be overwritten in place */
     if (large->tree.root != NULL) {
         large->tree.root->owners++;
     }
@@ -202,7 +202,7 @@ static bool indexed_seek(const struct value_type *type, const struct large *larg
     return found;
 }
 
-/* Puts the cursor on the first element of the same mark, or where that belongs. Gives how many there are, up to
+/* Puts the cursor on the first element of the same mark, or where that belongs. Returns how many there are, up to
  * VALUE_INDEX_ALIKE_MAX. */
 static unsigned indexed_alike(const struct value_type *type, const struct large *large, struct indexed *x)
 {
@@ -216,7 +216,7 @@ static unsigned indexed_alike(const struct value_type *type, const struct large 
     if (first->element.iov_base == NULL || order->mark(first->element) != mark) {
         return 0;
     }
-    if (first->index + 1 < first->run_n) { /* as a rule, another mark follows */
+    if (first->index + 1 < first->run_n) { /* usually the next element has another mark */
         (void)packed_read((const uint8_t *)first->element.iov_base + first->element.iov_len, &next);
         if (order->mark(next) != mark) {
             return 1;
@@ -271,7 +271,7 @@ static void index_change(struct nodes *nodes, const struct value_type *type, str
     }
 }
 
-/* True if `place` is on this index element, and no other has the same mark. May give a false negative. */
+/* True if `cursor` is on this index element, and no other has the same mark. May give a false negative. */
 static bool index_is_alone(const struct tree_order *order, const struct cursor *cursor, struct iovec second)
 {
     struct iovec next;
@@ -343,7 +343,7 @@ static void large_count(struct nodes *nodes, const struct value_type *type, stru
     }
 }
 
-/* Put `place` where `element` belongs. False: there is such an element. */
+/* Puts `cursor` where `element` belongs. False: there is such an element. */
 static bool large_seek(const struct value_type *type, const struct large *large, struct iovec element,
                        struct cursor *cursor)
 {
@@ -421,8 +421,8 @@ void value_change_begin_copy(struct value_change *change, struct store *store, s
     }
 }
 
-/* Before the first change. From here on the value is the caller's: the run in `change`, or a tree that is taken from
- * the key's block. */
+/* Call before the first change. Makes the value private to the change: copies a small one's run into `change`, or takes
+ * a large one's tree from the key's block. */
 static void change_touch(struct value_change *change)
 {
     if (change->changed) {
@@ -501,10 +501,10 @@ static size_t chunks_bytes(const struct chunks *element)
 /* What a change adds to `churn` beside the bytes of a new element. */
 #define CHURN_PER_CHANGE 16u
 
-/* Elements up to here are put together before they go into the tree. */
+/* An element up to this length is joined from its chunks before it goes into the tree. */
 #define WHOLE_BYTES 512u
 
-/* Gives the length. What is longer than WHOLE_BYTES is not put together. */
+/* Joins the chunks in `to`, unless they exceed WHOLE_BYTES. Returns their total length. */
 static size_t join_chunks(uint8_t to[WHOLE_BYTES], const struct chunks *element)
 {
     size_t len = 0;
@@ -557,7 +557,7 @@ static void large_splice(struct value_change *change, const struct cursor *curso
     change->value.count = large->tree.count;
 }
 
-/* The small value becomes a large one. `place` moves along, to the same element or to where the new one belongs. */
+/* The small value becomes a large one. `cursor` moves along, to the same element or to where the new one belongs. */
 static void change_grow(struct value_change *change, struct cursor *cursor)
 {
     const struct value_type *type = change->value.type;
@@ -640,7 +640,7 @@ bool value_memo_find(const struct value_change *change, uint64_t hash, struct io
 void value_memo_add(struct value_change *change, uint64_t hash, const struct cursor *cursor)
 {
     struct large *large = change->large;
-    if (cursor->run != NULL) { /* else it was remembered before */
+    if (cursor->run != NULL) { /* a cursor without `run` came from the memo */
         memo_note(&large->memo, &change->store->nodes, hash, cursor, large->n_special);
     }
 }
@@ -793,7 +793,7 @@ void value_remove_range(struct value_change *change, uint64_t rank, uint64_t n)
     large_drop(nodes, old);
 }
 
-/* A large value that fits a small one again goes back to a run. */
+/* Converts a large value back to a small one, if it is within the limits of those again. */
 static void change_shrink(struct value_change *change)
 {
     struct large *large = change->large;
@@ -824,7 +824,7 @@ static void change_update_sums(const struct value_change *change)
     }
 }
 
-/* The value is empty. True: there was a change. */
+/* Ends a change that has left the value empty, by removing the key. True: there was a change. */
 static bool change_end_empty(struct value_change *change, enum store_event event)
 {
     if (!change->makes_new) {
@@ -882,7 +882,7 @@ unsigned value_expire(struct store *store, struct key *key, unsigned budget)
 {
     const struct store_call *running = store->running;
     struct value_change change;
-    store->running = NULL; /* this is no effect of the command that finds something due */
+    store->running = NULL; /* observers must not attribute the expiry to the running command */
     value_change_begin(&change, store, key_name(key), key, key_type(key));
     const unsigned n = change.value.type->expire(&change, store_time_ms(store), budget);
     const bool changed = value_change_end(&change, change.value.type->expired);

@@ -63,7 +63,7 @@ struct value_type {
      * unique even for names that a client chose, and sort after that of `index_element` for this mark. NULL: none. */
     size_t (*index_distinct)(uint8_t to[VALUE_INDEX_BYTES_MAX], struct iovec element, uint32_t seed);
     /* Large values may have a map of some elements, too, maintained like the index, to detect quickly that an element
-     * is absent. Each item is a hash made with `seed`, and a number above 0 that leads to the element. Gives how many
+     * is absent. Each item is a hash made with `seed`, and a number above 0 that leads to the element. Returns how many
      * it has. NULL: there is no map. */
     unsigned (*map_items)(struct iovec element, uint32_t seed, struct value_map_item items[VALUE_MAP_ITEMS_MAX]);
     /* Elements may have deadlines of their own. Then the next three are there, and the index begins with an element
@@ -109,10 +109,10 @@ struct value {
 
 /* `key` holds a value of a type above; NULL: an empty one of `type`. */
 void value_open(struct value *value, const struct key *key, enum keyspace_type type);
-/* Put `place` on an element, by its rank from 0. False: there is none, and the cursor is at the end. Then place_next
- * and place_previous walk on. */
+/* Puts `cursor` on an element, by its rank from 0. False: there is none, and the cursor is at the end. Then cursor_next
+ * and cursor_previous walk on. */
 bool value_at(const struct value *value, uint64_t rank, struct cursor *cursor);
-/* Put `place` on the first element that does not come before what is wanted. True: it is the wanted one. In small
+/* Puts `cursor` on the first element that does not come before what is wanted. True: it is the wanted one. In small
  * hashes and sets, which have no order, the cursor is at the end if nothing was found. */
 bool value_find(const struct value *value, const struct wanted *wanted, struct cursor *cursor);
 /* The soonest deadline of an element, KEYSPACE_NO_DEADLINE if there is none. */
@@ -150,8 +150,8 @@ struct value_change {
     struct key *key; /* NULL: there is none yet */
     struct large *large;
     bool changed;
-    bool spliced;   /* a large value, before */
-    bool makes_new; /* value_change_begin_new */
+    bool spliced;   /* this change has already modified the tree of a large value */
+    bool makes_new; /* begun by value_change_begin_new */
     struct mutation mutation;
     bool by_sum;  /* the mutation wants to know `sum` */
     uint64_t sum; /* of all elements in `run`, less what it was in the beginning */

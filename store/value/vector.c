@@ -8,7 +8,7 @@
 
 #define AVX2 __attribute__((target("avx2")))
 #define WIDE(call) (__builtin_cpu_supports("avx2") ? (call) : 0)
-/* 32 numbers take 24 bytes, but are moved as 28. This many numbers must be left for that. */
+/* 32 six-bit numbers take 24 bytes, but the vector code accesses 28. So it needs this many numbers to be left. */
 #define SIXES_AHEAD 40u
 
 /* Looks up the count of each half byte (Mula, Kurz, Lemire: Faster population counts using AVX2 instructions). */

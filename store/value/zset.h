@@ -23,7 +23,7 @@ uint64_t zset_large_hash(const struct large *zset, struct iovec name);
 /* When a search has led to a name's leaf in the index: the mark of the member's score. False: there is no such name. */
 bool zset_prefetch_mark(const struct tree_prefetch_item *search, uint64_t *mark);
 
-/* Put `place` on a member. False: there is none of this name. */
+/* Puts `cursor` on a member. False: there is none of this name. */
 bool zset_find(const struct value *zset, struct iovec name, struct cursor *cursor);
 
 /* As zset_find. For a large set it also sets `index` for zset_move, valid until the next change. */
@@ -37,7 +37,7 @@ void zset_forget_signs(struct value_change *zset);
 
 /* Add a member that is not in the set. */
 void zset_insert(struct value_change *zset, struct iovec name, double score);
-/* Give the member at `place` another score. `index`: from zset_find_to_move, or NULL. */
+/* Give the member at `cursor` another score. `index`: from zset_find_to_move, or NULL. */
 void zset_move(struct value_change *zset, const struct cursor *cursor, const struct cursor *index, struct iovec name,
                double score);
 
@@ -46,11 +46,11 @@ struct zset_border {
     double score;
     bool after;
 };
-/* How many elements come before the border. `place` is put on the first one after it. */
+/* How many elements come before the border. `cursor` is put on the first one after it. */
 uint64_t zset_seek(const struct value *zset, const struct zset_border *border, struct cursor *cursor);
 
-/* Large sets can be walked in the order of the names' hashes, which a member keeps when its score changes. `place` is
- * for these functions and place_next alone. */
+/* Large sets can be walked in the order of the names' hashes, which a member keeps when its score changes. `cursor` is
+ * for these functions and cursor_next alone. */
 uint64_t zset_hash(const struct value *zset, struct iovec name); /* 48 bits */
 /* To the first member whose hash is not below `hash`. False: there is none. */
 bool zset_hashed_seek(const struct value *zset, uint64_t hash, struct cursor *cursor);

@@ -109,7 +109,7 @@ void cmd_bf_add(struct store_call *call)
     }
 }
 
-/* A few items can fill many pages. False: the error has been replied. */
+/* Checks the write against maxmemory, since a few items can fill many pages. False: the error has been replied. */
 static bool is_admitted(struct store_call *call, struct writing *w)
 {
     const uint32_t n_layers = w->header.n_layers, n = call->argc - w->insertion.first_item;
@@ -178,7 +178,7 @@ static void reply_value(struct store_call *call, const struct info_field *field)
     }
 }
 
-/* RESP2 has no label for a single field. */
+/* Replies one field of BF.INFO. In RESP2 the value comes without its label. */
 static void write_field_cb(void *ctx, struct store_reply *to, int proto)
 {
     const struct info_field *field = ctx;

@@ -35,7 +35,7 @@ uint64_t growth_bloom(struct store_growth *g, const struct iovec *argv, unsigned
     const struct key *key = growth_key(g, argv[1], &is_unknown);
     const uint64_t n = argc - insertion.first_item;
     struct growth_note note = growth_note_of(g, argv[1]);
-    const uint64_t layers = smaller(note.first + n, BLOOM_LAYERS_MAX); /* each new one has another hash */
+    const uint64_t layers = smaller(note.first + n, BLOOM_LAYERS_MAX); /* each new layer adds one hash */
     const uint64_t hashes = is_unknown ? BLOOM_HASHES_MAX : note.second > 0 ? note.second + layers : 0;
     uint64_t bytes = smaller(n * hashes * BLOOM_PAGE_COST, bloom_bits_cost(BLOOM_BYTES_MAX));
 
@@ -45,7 +45,7 @@ uint64_t growth_bloom(struct store_growth *g, const struct iovec *argv, unsigned
     if (exists) {
         bytes = larger(bytes, bloom_bytes_bound(&header, note.first, n, value_bytes(&value)));
     }
-    /* A filter that exists may be removed first. */
+    /* Even if the filter exists now, it may be removed before this write, which then creates a new one. */
     if (bloom_header_init(&header, &insertion.options)) {
         bytes = larger(bytes, bloom_bytes_bound(&header, exists ? n : note.first, n, 0));
         note.second = insertion.first_item > 3 ? hashes_of(&header) : 0; /* the command has options */

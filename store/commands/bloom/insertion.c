@@ -55,7 +55,7 @@ static const char *parse_reserve(struct bloom_options *options, const struct iov
     return error == NULL && expands && options->is_nonscaling ? "Nonscaling filters cannot expand" : error;
 }
 
-/* Redis's errors have no code here. */
+/* Parses BF.INSERT. Returns NULL, or an error, which as in Redis lacks a prefix such as ERR. */
 static const char *parse_insert(struct bloom_insertion *insertion, const struct iovec *argv, unsigned argc)
 {
     struct bloom_options *options = &insertion->options;

@@ -86,14 +86,14 @@ static uint64_t scan_cursor_at(const struct value *value, const struct cursor *c
     return value->type->order.mark(cursor->element) >> CURSOR_SHIFT;
 }
 
-/* Redis gives values at once that it calls listpack or intset. */
+/* True if a scan returns the whole value in one call, as Redis does for the encodings listpack and intset. */
 static bool scans_in_one_call(const struct value *value)
 {
     const char *encoding = value->count > 0 ? value->type->encoding(value) : "listpack";
     return value->large == NULL || encoding[0] == 'l' || encoding[0] == 'i';
 }
 
-/* Puts `place` on the first element for this SCAN cursor, and returns the SCAN cursor after about `count` elements; 0:
+/* Puts `first` on the first element for this SCAN cursor, and returns the SCAN cursor after about `count` elements; 0:
  * the end. Elements with the same SCAN cursor are never split between two calls. */
 static uint64_t scan_bounds(struct store *store, const struct value *value, uint64_t scan_cursor, uint64_t count,
                             struct cursor *first)

@@ -213,7 +213,7 @@ static void reply_drawn(struct store_call *call, const struct value *hash)
     reply_field(call, &field, false);
 }
 
-/* NULL: out of memory. The caller frees them. */
+/* Returns the ranks of the unexpired fields, in an array that the caller frees. NULL: out of memory. */
 static uint64_t *live_ranks(const struct store_call *call, const struct value *hash, uint64_t live)
 {
     uint64_t *ranks = malloc(live * sizeof *ranks);
@@ -250,7 +250,7 @@ static void reply_repeated(struct store_call *call, const struct value *hash, ui
     free(ranks);
 }
 
-/* Different ones. */
+/* Replies up to `count` random fields, without repetition. */
 static void reply_picked(struct store_call *call, const struct value *hash, uint64_t count, bool values)
 {
     const uint64_t live = count_live(call, hash);

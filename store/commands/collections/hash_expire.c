@@ -127,7 +127,7 @@ void cmd_hpexpiretime(struct store_call *call)
 
 /* --- Setting deadlines -------------------------------------------------------------------------------------------- */
 
-/* Gives 2 if the field was removed, since the deadline has passed. */
+/* Returns 2 if the field was removed, since the deadline has passed. */
 static int64_t set_deadline(const struct store_call *call, struct value_change *hash, const struct cursor *cursor,
                             int64_t deadline_ms)
 {
@@ -232,8 +232,8 @@ void cmd_hpersist(struct store_call *call)
 struct options {
     enum expiry_unit unit; /* EXPIRY_NONE: no new deadline */
     struct iovec time;
-    bool persist, keep_ttl; /* of HGETEX, of HSETEX */
-    bool nx, xx, fnx, fxx;  /* of HSETEX */
+    bool persist, keep_ttl; /* PERSIST of HGETEX, KEEPTTL of HSETEX */
+    bool nx, xx, fnx, fxx;  /* conditions of HSETEX */
 };
 
 static bool *option_flag(struct options *options, struct iovec word, bool sets)

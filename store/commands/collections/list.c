@@ -85,7 +85,7 @@ void cmd_linsert(struct store_call *call)
 
 /* --- By index ----------------------------------------------------------------------------------------------------- */
 
-/* Puts `place` on the element with the index argv[2]; a negative one counts from the end. False: there is none, or an
+/* Puts `cursor` on the element with the index argv[2]; a negative one counts from the end. False: there is none, or an
  * error has been replied and *failed is set. */
 static bool find_index(struct store_call *call, const struct value *list, struct cursor *cursor, bool *failed)
 {
@@ -222,9 +222,9 @@ void cmd_lrem(struct store_call *call)
 }
 
 struct positions {
-    int64_t rank;  /* of the first match that counts, from 1; negative: from the end */
-    int64_t count; /* 0: all; -1: one, as a number */
-    int64_t most;  /* elements to compare; 0: all */
+    int64_t rank;  /* RANK: the first match to return, from 1; negative: from the end */
+    int64_t count; /* COUNT; 0: all matches; -1: not given, so the reply is one number, not an array */
+    int64_t most;  /* MAXLEN: most elements to compare; 0: all */
 };
 
 static bool parse_positions(struct store_call *call, struct positions *wanted)

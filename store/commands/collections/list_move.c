@@ -87,7 +87,7 @@ static struct iovec copy_of(struct iovec element)
     return memcpy(copy.iov_base, element.iov_base, element.iov_len), copy;
 }
 
-/* The element leaves its list before it comes into the other one, which may be the same. */
+/* Pops an element from argv[1], and then pushes it to argv[2], which may be the same list. */
 static void move_element(struct store_call *call, bool from_head, bool to_head)
 {
     const struct iovec from = call->argv[1], to = call->argv[2];

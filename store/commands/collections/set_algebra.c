@@ -17,13 +17,13 @@ struct algebra_walk {
     enum algebra algebra;
     struct value *sets;
     unsigned n;
-    uint64_t limit;     /* members of the result that are wanted */
-    uint64_t bytes_max; /* of a result that is put together */
+    uint64_t limit;     /* stop after this many members of the result */
+    uint64_t bytes_max; /* size limit of a result that is built in memory */
     void (*each)(void *ctx, struct iovec member);
     void *ctx;
 };
 
-/* The sets argv[first...] for a walk. NULL: the error has been replied. The caller frees them. */
+/* Opens the sets from argv[first] on, in an array that the caller frees. NULL: the error has been replied. */
 static struct value *open_sets(struct store_call *call, unsigned first, unsigned n)
 {
     struct value *sets = malloc(n * sizeof *sets);
@@ -72,7 +72,7 @@ static bool walk_wants(const struct algebra_walk *walk, unsigned at, struct iove
     return true;
 }
 
-/* Gives the number of members. */
+/* Calls `walk->each`, if set, for each member of the result. Returns the number of members. */
 static uint64_t walk_run(const struct algebra_walk *walk)
 {
     const unsigned base = base_of(walk), end = walk->algebra == UNION ? walk->n : base + 1;
@@ -136,7 +136,7 @@ static bool removes_others(const struct algebra_walk *walk)
     return walk->algebra == DIFFERENCE && walk->sets[0].count * (walk->n - 1) > walk->sets[0].count + others;
 }
 
-/* The result in `walk->ctx`, a value_change. False: as for_members. */
+/* Builds the result in `walk->ctx`, a value_change. False: it takes more than `bytes_max`. */
 static bool make_result(struct algebra_walk *walk)
 {
     if (walk->algebra == UNION) {
@@ -157,7 +157,7 @@ static void reply_member(void *ctx, struct iovec member)
     reply_bulk(ctx, member);
 }
 
-/* For many sets: the result is put together in memory. */
+/* Builds the result in memory, and then replies it. Used if there are many sets. */
 static void reply_made(struct algebra_walk *walk)
 {
     struct store_call *call = walk->call;

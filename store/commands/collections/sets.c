@@ -83,7 +83,7 @@ static void reply_ranked(struct store_call *call, const struct value *set, uint6
     reply_bulk(call, cursor.element);
 }
 
-/* `count` different members, or all. */
+/* Replies `count` different random members, or all if there are fewer. */
 static void reply_picked(struct store_call *call, const struct value *set, uint64_t count)
 {
     struct picks picks;

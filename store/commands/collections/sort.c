@@ -14,10 +14,10 @@
 
 /* Bounds (docs/COMPATIBILITY.md): a small command must not keep a node busy for long, nor take all of its memory. */
 #define REPLIES_MAX ((uint64_t)16 * 1024 * 1024)
-#define WEIGHT_BYTES_MAX ((uint64_t)1024 * 1024 * 1024) /* that BY finds, and ALPHA compares */
-#define NAME_BYTES_MAX ((uint64_t)1024 * 1024 * 1024)   /* of elements in the names of keys that GET looks for */
+#define WEIGHT_BYTES_MAX ((uint64_t)1024 * 1024 * 1024) /* total size of the BY weights, with ALPHA */
+#define NAME_BYTES_MAX ((uint64_t)1024 * 1024 * 1024)   /* total size of the elements in GET's key names */
 
-/* Such a weight is expanded for each comparison: all of them together might not fit into memory. */
+/* Marks a compressed weight. It is expanded for each comparison, since all of them might not fit into memory. */
 #define WEIGHT_COMPRESSED UINT32_MAX
 
 /* Element and weight are borrowed from the dataset. There may be millions of items, so their lengths, which are below
@@ -26,7 +26,7 @@ struct sort_item {
     const char *element;
     union {
         double score;
-        const char *weight;           /* ALPHA; NULL: there is none */
+        const char *weight;           /* with ALPHA; NULL: the element has no weight */
         const struct key *compressed; /* ALPHA, if `weight_len` is WEIGHT_COMPRESSED */
     };
     uint32_t element_len, weight_len;
@@ -39,12 +39,12 @@ struct sort {
     struct sort_options options;
     struct sort_finder finder;
     struct sort_item *items;
-    struct iovec *gets; /* the patterns; empty ones lead nowhere */
+    struct iovec *gets; /* the GET patterns; empty for one that can't find a value */
     uint64_t n;
-    uint64_t from, to; /* items that are replied */
+    uint64_t from, to; /* the range of items that LIMIT selects */
 };
 
-/* Replicas need the memory for what is in the log. A read can be refused: then the error has been replied. */
+/* Allocates. If memory runs out, SORT with STORE ends the process; a plain SORT replies an error, and gets NULL. */
 static void *take_memory(const struct sort *sort, size_t bytes)
 {
     void *memory = malloc(bytes);
@@ -93,7 +93,7 @@ static bool open_value(struct store_call *call, struct value *value)
     return true;
 }
 
-/* LIMIT, with numbers that may be anything. */
+/* Sets `from` and `to` by clamping LIMIT's offset and count to the `count` elements. */
 static void choose_range(struct sort *sort, uint64_t count)
 {
     const int64_t offset = sort->options.offset > 0 ? sort->options.offset : 0;
@@ -133,7 +133,7 @@ static bool load_items(struct sort *sort, const struct value *value)
 
 /* --- Comparing ---------------------------------------------------------------------------------------------------- */
 
-/* As strtod of Redis reads it: blanks may lead, and what follows a zero byte is ignored. */
+/* Parses a weight as Redis does with strtod: leading spaces are allowed, and what follows a zero byte is ignored. */
 static bool parse_score(struct iovec text, double *score)
 {
     const char *at = text.iov_base;
@@ -229,7 +229,7 @@ static bool sort_items(struct sort *sort)
 
 /* --- Results ------------------------------------------------------------------------------------------------------ */
 
-/* Once for all elements: there may be many other arguments, and long patterns without a star. */
+/* Collects the GET patterns once, since parsing the arguments again for each element could take long. */
 static void load_gets(struct sort *sort)
 {
     const struct store_call *call = sort->call;
@@ -249,10 +249,10 @@ static void load_gets(struct sort *sort)
     assert(n == sort->options.gets);
 }
 
-/* Each pattern copies each element into the name of a key. False: the error has been replied. */
+/* Limits the bytes that the GET patterns copy from elements into key names. False: the error has been replied. */
 static bool names_ok(const struct sort *sort)
 {
-    const bool wraps = sort->call->level < STORE_LEVEL_BOUNDS; /* as it did once: old entries must mean the same */
+    const bool wraps = sort->call->level < STORE_LEVEL_BOUNDS; /* old log entries keep the old overflow */
     uint64_t bytes = 0;
     for (uint64_t i = sort->from; i < sort->to && sort->options.gets > 0 && bytes <= NAME_BYTES_MAX; i++) {
         const uint64_t more = (uint64_t)sort->items[i].element_len * sort->options.gets;
@@ -380,8 +380,7 @@ void cmd_sort(struct store_call *call)
     free(sort.gets);
 }
 
-/* The keys to which one pattern leads. Looks for the value again each time, since `each` may copy keys into the store.
- */
+/* Calls `each` for the keys that a pattern refers to. Reopens `source` each time: `each` may add keys to the store. */
 static void each_key(struct sort_finder *finder, struct iovec source, struct iovec pattern,
                      void (*each)(void *ctx, struct iovec key), void *ctx)
 {

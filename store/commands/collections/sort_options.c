@@ -49,7 +49,7 @@ static bool stays_local(const struct store_call *call, struct iovec pattern)
            (has_hash_tag(start) && store_key_slot(store, start) == store_key_slot(store, call->argv[1]));
 }
 
-/* Keys that a pattern leads to may belong to another group. */
+/* Checks a BY or GET pattern, whose keys may belong to another Raft group. */
 static bool pattern_ok(struct store_call *call, const char *option, struct iovec pattern)
 {
     if (!keyspace_is_whole(call->store) && !stays_local(call, pattern)) {
@@ -64,7 +64,7 @@ static bool pattern_ok(struct store_call *call, const char *option, struct iovec
     return true;
 }
 
-/* An option with arguments at argv[at]. Gives how many arguments; 0: the error has been replied. */
+/* Parses an option with arguments at argv[at]. Returns the number of its arguments; 0: the error has been replied. */
 static unsigned parse_long(struct store_call *call, unsigned at, struct sort_options *options)
 {
     const struct iovec word = call->argv[at], *more = &call->argv[at + 1];
@@ -141,7 +141,7 @@ void sort_finder_fini(struct sort_finder *finder)
     plain_close(&finder->plain);
 }
 
-/* Behind the star "->" may lead to a field of a hash: cuts it off. */
+/* Cuts "->field" off a pattern such as "user:*->field", and returns the hash field's name; empty if there is none. */
 static struct iovec take_field(struct iovec *pattern)
 {
     const char *begin = pattern->iov_base, *end = begin + pattern->iov_len;

@@ -6,7 +6,7 @@
 
 struct options {
     struct json_style style;
-    struct iovec first;      /* path */
+    struct iovec first;      /* the first path */
     struct json_buffer more; /* the other paths, as `struct iovec` */
     size_t n_paths;
 };
@@ -104,7 +104,7 @@ static void get_one(struct json_request *r, const struct options *o)
     }
     if (r->path.is_legacy && r->matches.n == 0) {
         (void)json_request_fail(r, JSON_NO_PATH);
-    } else if (r->path.is_legacy && !has_style(o)) { /* as a rule, without a copy */
+    } else if (r->path.is_legacy && !has_style(o)) { /* usually needs no copy of the text */
         const struct iovec text = json_as_text(&r->document, r->matches.at, &r->results);
         if (json_request_ok(r)) {
             reply_bulk(r->call, text);

@@ -4,14 +4,14 @@
 
 #include "store/commands/json/request.h"
 
-/* Heads and references, if an edit splits all containers around it. */
+/* Bytes of head elements and references that are added if an edit splits all containers around it. */
 #define SPLIT_BYTES (JSON_DEPTH_MAX * 2 * JSON_ELEMENT_BYTES_MAX)
 
 /* What the command adds to each match. */
 struct addition {
-    uint64_t bytes, values; /* of the client's texts */
+    uint64_t bytes, values; /* size of the JSON arguments, and the number of values in them */
     bool replaces;
-    bool merges; /* each value may go to another element */
+    bool merges; /* a merge patch: each of its values may go to a different element */
 };
 
 static uint64_t least(uint64_t a, uint64_t b)
@@ -19,7 +19,7 @@ static uint64_t least(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-/* The memory for planning a write with `bytes` for each match, as far as it counts. */
+/* The memory for planning a write that adds `bytes` to each match, beyond STORE_GROWTH_WORKING_BYTES. */
 static uint64_t planning_bytes(uint64_t document_bytes, uint64_t bytes)
 {
     const uint64_t n = json_matches_max(document_bytes), all = n * JSON_MATCH_BYTES + least(n * bytes, JSON_BYTES_MAX);

@@ -190,7 +190,7 @@ void cmd_json_arrindex(struct store_call *call)
 
 /* --- JSON.DEBUG --------------------------------------------------------------------------------------------------- */
 
-/* A part of a document counts as its text. */
+/* JSON.DEBUG MEMORY: the size of the whole value, or for a part of the document the length of its text. */
 static void measure(struct json_request *r, const struct json_node *node)
 {
     const uint64_t bytes =

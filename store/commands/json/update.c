@@ -44,7 +44,7 @@ static void update(struct json_request *r, const struct update *how)
     }
 }
 
-/* `bytes` have been copied from the matches. */
+/* Fails the command if `bytes`, which it has copied from the matches, exceed json_repeats_max. */
 static void check_repeats(struct json_request *r, uint64_t bytes)
 {
     (void)json_check(&r->document, bytes > json_repeats_max(key_value_bytes(r->key)) ? JSON_TOO_COSTLY : JSON_OK);

@@ -94,7 +94,7 @@ static bool restore_collection(struct restore *restore)
 
 /* --- RESTORE ------------------------------------------------------------------------------------------------------ */
 
-/* How recently a key was used is known to each node alone. So IDLETIME and FREQ are checked, and have no effect. */
+/* Validates IDLETIME or FREQ. They have no effect, since the usage of keys is local to each node. */
 static bool parse_use(struct store_call *call, unsigned i)
 {
     const bool is_frequency = arg_is(call->argv[i], "FREQ");

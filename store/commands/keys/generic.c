@@ -70,7 +70,7 @@ void cmd_renamenx(struct store_call *call)
     }
 }
 
-/* The leader has chosen the key when it had this revision. */
+/* Evicts the key argv[1], unless it has changed since the leader chose it at the revision argv[2]. */
 void cmd_evict(struct store_call *call)
 {
     struct key *key = keyspace_find(call->store, call->argv[1]);
@@ -209,7 +209,7 @@ void cmd_dbsize(struct store_call *call)
     reply_integer(call, (int64_t)keyspace_size_live(call->store));
 }
 
-/* False: answered. */
+/* True if the database may be flushed. Otherwise replies the error. */
 static bool may_flush(struct store_call *call, unsigned database)
 {
     if (marker_forbids_flush(call->store->beneath != NULL ? call->store->beneath->store : call->store)) {

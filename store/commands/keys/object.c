@@ -54,7 +54,7 @@ void object_refcount(struct store_call *call)
     }
 }
 
-/* Recency is local knowledge, and no time is kept: every key counts as just used. */
+/* Nodes don't record when a key was last used, so every key has an idle time of 0. */
 void object_idletime(struct store_call *call)
 {
     const struct key *key = find_or_null(call);

@@ -84,7 +84,7 @@ static void walk_each(void *ctx, const struct key *key)
     }
 }
 
-/* Visits up to `buckets` buckets, and ends after `count` keys. Gives the next cursor. */
+/* Visits up to `buckets` buckets, and ends after `count` keys. Returns the next cursor. */
 static uint64_t walk_run(struct walk *walk, uint64_t cursor, uint64_t buckets, uint64_t count)
 {
     do {

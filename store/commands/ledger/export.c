@@ -182,7 +182,7 @@ static void put_refusal(struct exporter *x, const struct record *record)
     put_digits(x, "leg", record->leg);
 }
 
-/* Any 128 bits are a ULID. */
+/* Exports a refusal. Its id is always spelled as a ULID, which can express any 128 bits. */
 static void export_refusal(struct exporter *x, struct iovec element)
 {
     char text[TIMED_ID_TEXT_MAX];
@@ -199,7 +199,7 @@ static void export_refusal(struct exporter *x, struct iovec element)
 static void export_record(struct exporter *x, struct iovec element)
 {
     struct record record;
-    if (!record_parse(element, &record) || record.state == STATE_DONE) { /* its entries say it all */
+    if (!record_parse(element, &record) || record.state == STATE_DONE) { /* the journal entries suffice */
         return;
     }
     record_begin(x, record.state == STATE_REFUSED ? "refusal" : "hold");
@@ -245,7 +245,7 @@ static void export_consumer(struct exporter *x, struct iovec element)
 
 /* --- Pages -------------------------------------------------------------------------------------------------------- */
 
-/* Each element of these sections has as many positions as it may have records, so that COUNT bounds a page. */
+/* An export's sections. An element takes one cursor position per record that it may yield, so COUNT bounds a page. */
 static const struct section {
     enum ledger_element kind;
     unsigned positions;
@@ -261,7 +261,7 @@ static const struct section {
     {ELEMENT_CONSUMER, 1, export_consumer},
 };
 
-/* Replies the elements that begin at the positions from `from` to before `end`. Gives the number of all positions. */
+/* Replies the elements that begin at the positions from `from` to before `end`. Returns the number of all positions. */
 static uint64_t export_range(struct exporter *x, uint64_t from, uint64_t end)
 {
     uint64_t base = 0;
@@ -281,7 +281,7 @@ static uint64_t export_range(struct exporter *x, uint64_t from, uint64_t end)
     return base;
 }
 
-/* The cursor has the syntax of an entry id: a position, and the checksum of the ledger. */
+/* The export cursor is written like an entry id, "position-checksum". The checksum detects a change of the ledger. */
 void cmd_ledger_export(struct store_call *call)
 {
     struct exporter x = {.call = call};

@@ -5,7 +5,7 @@
 #include "store/value/fields.h"
 #include "store/value/ledger/ledger.h"
 
-/* Each argument may be stored twice: in an entry, and in a record or in the space that a hold keeps for its end. */
+/* Each argument may be stored twice: in an entry, and in a record or in the space that a hold reserves for ending. */
 static uint64_t add_to_ledger(struct store_growth *g, const struct iovec *argv, unsigned argc, uint64_t more)
 {
     more += LEDGER_CALL_BYTES_MAX;

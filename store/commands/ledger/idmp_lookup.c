@@ -13,7 +13,7 @@
  * WITHSTATUS, or "++" for WITHBALANCES. */
 #define TRANSFER_ARGS 4u
 
-/* What was refused: one transfer, a transaction of transfers, or a transaction that does more. */
+/* The form of a refused request: one transfer, a transaction of transfers, or a transaction that does more. */
 #define FORM_ONE "one"
 #define FORM_ALL "all"
 #define FORM_SOME "some"
@@ -25,7 +25,7 @@ static bool is_transfer(const struct store_command *command)
     return command != NULL && (command->traits & TRAIT_TRANSFER) != 0;
 }
 
-/* Gives the ledger and the id in `names`. Its half in the source stands for LEDGER.SEND. */
+/* Parses a transfer, and sets `names` to its ledger and id. For LEDGER.SEND, uses its half in the source ledger. */
 static bool parse(const struct iovec *argv, unsigned argc, struct iovec names[2], uint64_t *hash,
                   enum ledger_detail *detail)
 {
@@ -65,7 +65,7 @@ static bool add(struct store_idmp_lookup *recall, unsigned database, const struc
     return true;
 }
 
-/* Gives the form. */
+/* Adds the transfers of a transaction. Returns FORM_ALL if all its commands were added, else FORM_SOME. */
 static const char *add_all(struct store_idmp_lookup *recall, const struct store_request *transaction)
 {
     const char *form = FORM_ALL;

@@ -4,7 +4,7 @@
 
 #include "store/commands/ledger/text.h"
 
-/* Half of what the format holds, so that a ledger can go on from any time and number that it is given. */
+/* Imported times and numbers may use half of the format's range, so that the ledger has room to continue. */
 #define TIME_MS_MAX (LEDGER_NEVER_MS / 2)
 #define NUMBER_MAX (LEDGER_NEVER_MS / 2)
 
@@ -15,7 +15,7 @@ struct fields {
     struct ledger_import *import;
     const struct iovec *words;
     unsigned n;
-    uint64_t taken; /* a bit for each field */
+    uint64_t taken; /* bit i: field i has been read */
     char *error;    /* empty: none */
 };
 
@@ -300,7 +300,7 @@ const char *import_record_add(struct ledger_import *import, const struct iovec *
 {
     static const struct type {
         const char *name;
-        unsigned stage; /* never falls from one record to the next */
+        unsigned stage; /* records must come in ascending order of stage */
         const char *(*add)(struct fields *f);
     } types[] = {
         {"ledger", 1, add_head},         {"account", 2, add_account},   {"limit", 3, add_limit},

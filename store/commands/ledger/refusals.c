@@ -48,7 +48,7 @@ static bool parse_scan(struct store_call *call, struct scan *s)
             return false;
         }
     }
-    s->since_ms = s->since_ms <= s->time_ms ? s->since_ms : 0; /* a later time is that of another cluster */
+    s->since_ms = s->since_ms <= s->time_ms ? s->since_ms : 0; /* a future time must come from another cluster */
     return parse_cursor(call, s);
 }
 
@@ -62,7 +62,7 @@ static bool advance_to_older(const struct scan *s, struct cursor *cursor, bool i
            (s->since_ms + LEDGER_REFUSED_MS <= s->time_ms && ledger_first(&s->ledger, ELEMENT_REFUSAL, cursor));
 }
 
-/* False: the element is about a hold. */
+/* Replies the refusal in `element`. False: it holds none, for example because it is about a hold. */
 static bool reply_refusal(struct store_call *call, const struct value *ledger, struct iovec element)
 {
     char text[TIMED_ID_TEXT_MAX];

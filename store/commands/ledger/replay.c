@@ -7,7 +7,7 @@
 /* The number of arguments before the replayed command. */
 #define PREFIX_ARGS 4u
 
-/* Two halves of a payment are tried before either is made, as in LEDGER.SEND. */
+/* Tries a replayed transfer without making it, so that both halves of a LEDGER.SEND can be checked first. */
 static void dry_run(struct store_call *call, const struct ledger_replay *replay)
 {
     struct ledger_replay speculation = *replay;

@@ -152,8 +152,8 @@ static bool lacks_only_clearing(const int64_t verdicts[SEND_SIDES], unsigned sid
     return (verdicts[side] & SEND_RESULT_MASK) == (side == SEND_SOURCE ? SEND_LACKS_PAYEE : SEND_LACKS_PAYER);
 }
 
-/* Gives the error of a new payment, or NULL. A wrong unit opens no account. A refusal by a ledger without TIMEDIDS
- * would be forgotten, and the id could then pay in the other one. */
+/* Returns the error if the ledgers don't match, or NULL. A wrong unit must not open a clearing account. Both or neither
+ * need TIMEDIDS: else one would forget a refusal, and a retry of the id could then pay in the other. */
 static const char *find_mismatch(const struct send *send, const int64_t verdicts[SEND_SIDES])
 {
     const char *error = ((verdicts[0] ^ verdicts[1]) & SEND_TIMED_IDS) != 0
@@ -177,7 +177,7 @@ static bool check_halves(struct store_call *call, const struct send *send, const
     }
     for (unsigned i = 0; i < SEND_SIDES; i++) {
         if ((verdicts[i] & SEND_RESULT_MASK) == SEND_PAID || (verdicts[i] & SEND_RESULT_MASK) == SEND_REFUSED) {
-            return true; /* a retry opens nothing */
+            return true; /* a retry opens no clearing account */
         }
     }
     const char *error = find_mismatch(send, verdicts);
@@ -227,7 +227,7 @@ static struct store_call call_of(const struct store_call *outer, const struct se
     return call;
 }
 
-/* Opening a ledger forgets the ids that are due, which must not happen between the try and the transfer. */
+/* Opening a ledger forgets expired ids. So open it before the dry run, or the transfer could see other ids. */
 static bool try_halves_cb(void *ctx, const struct send *send, int64_t verdicts[SEND_SIDES])
 {
     struct store_call *outer = ctx;

@@ -29,7 +29,7 @@ static void reply_closed(struct store_call *call)
     reply_error(call, "CLOSED the account is closed, and can't be changed");
 }
 
-/* Brings the reserve of the account argv[2] up to date, before a refusal rests on it. */
+/* Releases timed-out holds, and rereads the account argv[2], so that a stale reserve causes no refusal. */
 static void refresh_reserve(struct store_call *call, struct value_change *ledger, struct ledger_account *account)
 {
     if (account->reserved > 0) {
@@ -113,7 +113,7 @@ static void journal_opening(struct value_change *ledger, enum ledger_entry_kind 
     } else {
         setting_add_number(&setting, "FLOOR", account->floor);
     }
-    if (kind == LEDGER_OPENED && account->unit_len > 0) { /* last, since it may have blanks */
+    if (kind == LEDGER_OPENED && account->unit_len > 0) { /* UNIT comes last: it may contain spaces */
         setting_add(&setting, arg_of("UNIT"));
         setting_add(&setting, account_unit(account));
     }

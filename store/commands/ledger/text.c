@@ -172,7 +172,7 @@ void ledger_reply_amount(struct store_call *call, unsigned flags, int128 amount)
     if ((flags & LEDGER_WIDE) != 0) {
         ledger_reply_digits(call, amount);
     } else {
-        reply_integer(call, amount < INT64_MAX ? (int64_t)amount : INT64_MAX); /* only the usage of a limit is more */
+        reply_integer(call, amount < INT64_MAX ? (int64_t)amount : INT64_MAX); /* only a limit's usage can be larger */
     }
 }
 

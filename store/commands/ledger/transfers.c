@@ -58,7 +58,7 @@ static void balances_set(struct balances *balances, struct iovec account, int128
     balances->amounts[i] = amount;
 }
 
-/* After the change that begins with the entry `first`. */
+/* Replies the balances of the accounts after the change that begins with the entry `first`. */
 static void reply_balances(struct store_call *call, const struct key *key, struct stream_id first)
 {
     struct balances balances = {0};
@@ -200,7 +200,7 @@ bool ledger_transfer_parse(struct store_call *call, struct ledger_transfer *tran
             reply_error(call, "ERR a transfer has at most %u legs", LEDGER_LEGS_MAX);
             return false;
         }
-        at += legs->n > 0; /* AND */
+        at += legs->n > 0; /* skip the keyword AND before a further leg */
         if (!parse_leg(call, at, &legs->at[legs->n++])) {
             return false;
         }

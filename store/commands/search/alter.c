@@ -14,7 +14,7 @@ static const struct search_definition *find(const struct store_call *call, struc
     return index != NULL ? &index->definition : NULL;
 }
 
-/* The first new argument must begin a field: it could also be read as an option of the last one. */
+/* Fails unless the first added argument begins a field. It could otherwise parse as an option of the last old field. */
 static void check_fields(const struct search_definition *old, const struct store_index *wanted,
                          struct search_error *error)
 {
@@ -66,7 +66,7 @@ static void append(struct buffer *aliases, struct iovec alias)
     aliases->len += bytes;
 }
 
-/* Gives the call's alias to the index, or takes it away. Only giving can fail. */
+/* Adds the call's alias to the index, or removes it. Only adding can fail. */
 static void set_alias(struct store_call *call, const struct search_definition *index, bool gives,
                       struct search_error *error)
 {

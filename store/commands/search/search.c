@@ -179,7 +179,7 @@ static bool await_index(struct query *q)
     return search_ok(&q->error);
 }
 
-/* NULL: the query has not run ahead. */
+/* Takes the query if it was already run ahead of this call. NULL: it was not. */
 static struct query *take_prepared(struct store_call *call, struct search_index *index, enum pending_kind kind)
 {
     struct store *store = call->store;

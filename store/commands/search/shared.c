@@ -91,7 +91,7 @@ static bool find_slots(const struct store *store, struct slot_set *slots)
     return are_open;
 }
 
-/* `index` may be NULL. While keys are copied to another group, no slot is covered, so the command is repeated. */
+/* Replies the covered slots: none while keys are copied to another group, to force a retry. `index` may be NULL. */
 static void reply_slots(struct store_call *call, const struct slot_set *slots, const struct store_index *index)
 {
     struct buffer bytes = {0};
@@ -128,7 +128,7 @@ void cmd_indexes(struct store_call *call)
     reply_array_close(call, n);
 }
 
-/* All of the reply but its last element, the part. */
+/* Begins the reply: the covered slots, the catalog's digest, the definition. The caller adds its partial result. */
 static void reply_coverage(struct store_call *call)
 {
     struct store_index index;

@@ -13,7 +13,7 @@
 /* Bytes of STORE_SETTINGS_BYTES_MAX that are reserved for options, however many users there are. */
 #define OTHERS_BYTES (64u * 1024)
 
-/* Gives the setting of a user. `name` is the memory for its name. */
+/* Converts a user's arguments to a setting. `name` is the buffer for the setting's name. */
 static bool read_user(const struct iovec *words, char name[STORE_SETTING_NAME_MAX], struct store_setting *setting)
 {
     if (words[0].iov_len > STORE_USER_NAME_MAX) {
@@ -28,7 +28,7 @@ static bool read_user(const struct iovec *words, char name[STORE_SETTING_NAME_MA
     return setting_is_valid(setting);
 }
 
-/* NULL, or why not all of the users can be changed. */
+/* Returns NULL, or the reason why not all of the users can be changed. */
 static const char *check(const struct store_call *call)
 {
     const struct settings *settings = &call->store->settings;

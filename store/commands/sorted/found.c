@@ -20,7 +20,7 @@ void found_fini(struct found *found)
     free(found->members);
 }
 
-/* A write can't be left out: a replica that did would differ. */
+/* Handles a failed allocation. A read gets an error. A write ends the process, or else replicas would differ. */
 static void refuse(const struct found *found, size_t bytes)
 {
     if (found->call->command->flags & COMMAND_WRITE) {

@@ -89,7 +89,7 @@ static double middle(double low, double high, double max)
 
 struct geo_point geo_point_of(double score)
 {
-    /* Other members than GEOADD's have any score. */
+    /* A member that GEOADD did not add may have any score. */
     const uint64_t number = fabs(score) < 0x1p62 ? (uint64_t)(int64_t)score : 0;
     const struct geo_box box = geo_cell_box(
         (struct geo_cell){.column = deinterleave(number >> 1), .row = deinterleave(number), .steps = GEO_STEPS_MAX});

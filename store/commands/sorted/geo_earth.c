@@ -5,7 +5,7 @@
 
 #include "store/commands/real.h"
 
-/* The circle's number in two parts, and its half. */
+/* Pi as the sum of two numbers, for extra precision. */
 #define PI_HIGH 3.14159265358979323851L
 #define PI_LOW (-5.01655761266833202355e-20L)
 

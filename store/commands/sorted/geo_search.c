@@ -25,13 +25,13 @@ struct search {
     bool may_store;
     struct value zset;
     struct geo_shape shape;
-    double unit; /* metres */
+    double unit; /* metres per distance unit */
     unsigned shows;
     enum geo_order order;
-    bool any; /* the first that are found */
+    bool any; /* ANY: stop at the first COUNT members found */
     int64_t count;
     bool has_member, has_point, has_circle, has_box;
-    bool stores; /* the members in `to`; else they are replied */
+    bool stores; /* the members are stored in `to`, not replied */
     bool stores_distance;
     struct iovec to;
 };
@@ -44,7 +44,7 @@ static bool parse_member(struct search *search, struct iovec name)
     struct zset_member member;
     search->has_member = true;
     if (search->zset.count == 0) {
-        return true; /* there is no such key: the other arguments come first */
+        return true; /* no such key: go on validating the other arguments */
     }
     if (!zset_find(&search->zset, name, &cursor)) {
         reply_error(search->call, "ERR could not decode requested zset member");
@@ -151,7 +151,7 @@ static bool parse_count(struct search *search, struct iovec arg)
     return true;
 }
 
-/* Options without arguments. False: it is none. */
+/* Parses an option without arguments. False: `word` is no such option. */
 static bool parse_flag(struct search *search, struct iovec word)
 {
     search->shows |= arg_is(word, "WITHDIST") ? SHOW_DISTANCE : 0u;
@@ -321,7 +321,7 @@ static bool search_cells(const struct search *search, struct found *found)
     unsigned last = 0;
     geo_shape_cells(&search->shape, cells);
     for (unsigned i = 0; i < GEO_CELLS && found->n < limit; i++) {
-        /* Around the world neighbours may be the same. */
+        /* Where the grid wraps around the world, two neighbouring cells may be the same. */
         if (cells[i].steps == 0 || (last > 0 && cells_equal(&cells[i], &cells[last]))) {
             continue;
         }
@@ -387,7 +387,7 @@ static void run(struct search search, unsigned key)
     }
     const unsigned options = parse_begin(&search, key);
     if (options > 0 && parse_options(&search, options) && check_options(&search)) {
-        /* The nearest, if not all are wanted. */
+        /* COUNT without ANY returns the nearest members. */
         if (search.count > 0 && search.order == ORDER_NONE && !search.any) {
             search.order = ORDER_ASC;
         }

@@ -14,8 +14,8 @@ enum { ADD_NX = 1, ADD_XX = 2, ADD_GT = 4, ADD_LT = 8, ADD_CH = 16, ADD_INCR = 3
 struct added {
     unsigned flags;
     int64_t n_new, n_changed;
-    bool done;    /* the last one was added or found, and no condition stood against it */
-    double score; /* which it has now */
+    bool done;    /* the last member was added or found, and met the conditions */
+    double score; /* the last member's score afterwards */
 };
 
 /* Reads the options from argv[2] on. Returns the index of the argument after them. */

@@ -18,7 +18,7 @@ enum aggregate { AGGREGATE_SUM, AGGREGATE_MIN, AGGREGATE_MAX, AGGREGATE_COUNT /*
 
 struct source {
     struct value value;
-    unsigned number; /* in the order of the arguments */
+    unsigned number; /* its position among the key arguments */
     bool has_scores;
     double weight;
 };
@@ -28,14 +28,14 @@ struct algebra {
     enum operation operation;
     enum aggregate aggregate;
     bool with_scores;
-    bool stores;    /* the result; else it is replied */
+    bool stores;    /* the result is stored, not replied */
     bool counts;    /* only the result's members are counted */
     uint64_t limit; /* stop counting at this number */
     struct source *sources;
     unsigned n;
     struct value_change result;
-    uint64_t bytes_max; /* of the result */
-    uint64_t found;     /* members that were added to it, or counted */
+    uint64_t bytes_max; /* size limit of the result */
+    uint64_t found;     /* members of the result so far */
 };
 
 /* --- Arguments ---------------------------------------------------------------------------------------------------- */
@@ -232,7 +232,7 @@ static bool walk(struct algebra *algebra, const struct source *source, member_st
     return true;
 }
 
-/* False: the result is long enough. */
+/* Adds a member to the result. False: the result is long enough. */
 static bool add(struct algebra *algebra, struct iovec name, double score)
 {
     algebra->found++;
@@ -242,7 +242,7 @@ static bool add(struct algebra *algebra, struct iovec name, double score)
     return algebra->found < algebra->limit && value_bytes(&algebra->result.value) <= algebra->bytes_max;
 }
 
-/* A member that earlier sources had gets one score with theirs. */
+/* Adds a member to the union. If earlier sources had it too, its scores are aggregated. */
 static bool step_union(struct algebra *algebra, const struct source *source, const struct zset_member *member)
 {
     const double weighted = no_nan(weigh(algebra, source, member->score));
@@ -406,7 +406,7 @@ static void finish(struct algebra *algebra, enum store_event event)
 static void run(struct algebra algebra, enum store_event event)
 {
     struct store_call *call = algebra.call;
-    const unsigned at = algebra.stores ? 2 : 1; /* of the number of keys */
+    const unsigned at = algebra.stores ? 2 : 1; /* index of the argument numkeys */
     if (!parse_count(&algebra, at)) {
         return;
     }

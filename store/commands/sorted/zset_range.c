@@ -11,13 +11,13 @@ enum range_direction { ANY_DIRECTION, UPWARDS, DOWNWARDS };
 /* One bound of a range of scores or names. */
 struct border {
     struct zset_border at;
-    bool by_name; /* before this name, or after it, as `at.after` says */
+    bool by_name; /* the bound lies before `name`, or after it if `at.after` */
     struct iovec name;
 };
 
 /* The range and the options that a call asks for. */
 struct range {
-    enum range_by by; /* ANY: the options may say */
+    enum range_by by; /* ANY: the command's name leaves it to the options */
     enum range_direction direction;
     bool with_scores;
     int64_t offset, limit; /* limit below 0: all */
@@ -25,7 +25,7 @@ struct range {
     struct border from, to;
 };
 
-/* The members themselves: `n` from the rank `first` on, in the direction of the range. */
+/* The members in a range: `n` from the rank `first` on, in the direction of the range. */
 struct members {
     uint64_t first, n;
 };

@@ -122,7 +122,7 @@ static void reply_each(struct scan *scan)
         if (!is_in_step(scan, hash) || !keyspace_should_continue(scan->call->store, KEYSPACE_WORK_KEY)) {
             return;
         }
-        /* Members with both in common were all replied the first time. */
+        /* reply_hashed replies all members with this hash and score, so call it only once for them. */
         if (first || hash != last_hash || score != last_score) {
             reply_hashed(scan, hash, score);
         }
@@ -161,7 +161,7 @@ void cmd_zscan(struct store_call *call)
     }
     scan.is_listpack = scan.zset.type->encoding(&scan.zset)[0] == 'l';
     if (scan.zset.large == NULL) {
-        scan.from = 0; /* small ones are given at once */
+        scan.from = 0; /* a small set is returned in one call */
     } else {
         const uint64_t long_step = scan.zset.count / LONG_STEP_PART;
         scan.scans_all =

@@ -88,7 +88,7 @@ static bool parse_new_id(struct store_call *call, struct iovec arg, enum id_form
 struct addition {
     struct trim trim;
     bool only_if_it_exists;
-    struct stream_record record; /* IDMP. Without a producer there is none; without an iid it is IDMPAUTO */
+    struct stream_record record; /* for IDMP, if it has a producer; without an iid, for IDMPAUTO */
     bool is_imported;            /* another server has chosen the id, and has found that this is no retry */
     enum id_form form;
     struct stream_id id;
@@ -197,8 +197,8 @@ static void add_record(struct value_change *stream, const struct stream_record *
     stream_producers_write(stream, &producers);
 }
 
-/* ACKED may remove entries from the middle, which the effect of an addition can't express: so that is a second
- * change. */
+/* Trims, and ends XADD's change. Trimming with ACKED is a second change: it may remove entries from the middle, which
+ * the effect of an XADD can't express. */
 static void trim_and_end(struct store_call *call, struct value_change *stream, const struct trim *trim)
 {
     const bool is_apart = trim->by != TRIM_NONE && trim->references == REFERENCES_ACKED;

@@ -8,7 +8,7 @@
 struct claim {
     struct visit visit;
     uint64_t idle_min_ms;
-    int64_t deliveries; /* the new count; -1: one more, unless only ids are replied */
+    int64_t deliveries; /* the new delivery count; -1: increment it, unless `only_ids` */
     bool only_ids;
     bool force;            /* FORCE: also take entries that are not pending */
     struct stream_id last; /* LASTID */
@@ -93,7 +93,7 @@ static bool parse_claim_number(struct store_call *call, unsigned at, struct clai
     return true;
 }
 
-/* Gives the number of arguments that an option takes; 0: the error has been replied. */
+/* Returns the number of arguments that an option takes; 0: the error has been replied. */
 static unsigned parse_claim_option(struct store_call *call, unsigned at, struct claim *claim)
 {
     const struct iovec option = call->argv[at];
@@ -206,7 +206,7 @@ static bool parse_autoclaim(struct store_call *call, struct claim *claim, struct
     return true;
 }
 
-/* Up to where to go: the reply begins with that, and so it must be known before anything is claimed. */
+/* Finds where XAUTOCLAIM will stop. The reply begins with that id, so it must be known before anything is claimed. */
 static void find_end(struct store_call *call, const struct claim *claim, uint64_t count, struct range *range)
 {
     const struct value *stream = &claim->visit.stream.value;
@@ -230,7 +230,7 @@ static void find_end(struct store_call *call, const struct claim *claim, uint64_
     }
 }
 
-/* Walk through the range: claim entries that are there, or else give up those that are not. */
+/* Walks the range. If `claims`, claims the idle entries; otherwise drops the pending ids whose entries were deleted. */
 static size_t walk_range(struct store_call *call, struct claim *claim, const struct range *range, bool claims)
 {
     const struct value *stream = &claim->visit.stream.value;
@@ -283,9 +283,9 @@ void cmd_xautoclaim(struct store_call *call)
 
 /* What XNACK does to an entry's delivery count. */
 enum release_mode {
-    RELEASE_SILENT, /* the last one does not count */
-    RELEASE_FAIL,   /* it stays */
-    RELEASE_FATAL   /* it is the highest possible one */
+    RELEASE_SILENT, /* the last delivery does not count */
+    RELEASE_FAIL,   /* the count stays */
+    RELEASE_FATAL   /* the count becomes the highest possible one */
 };
 
 struct release {
@@ -295,7 +295,7 @@ struct release {
     bool force;         /* FORCE: also take entries that are not pending */
 };
 
-/* Gives the number of arguments that an option takes; 0: the error has been replied. */
+/* Returns the number of arguments that an option takes; 0: the error has been replied. */
 static unsigned parse_release_option(struct store_call *call, unsigned at, struct release *release)
 {
     const struct iovec option = call->argv[at];

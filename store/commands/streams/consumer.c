@@ -4,7 +4,7 @@
 #include "store/commands/streams/text.h"
 #include "store/value/stream/stream_queue.h"
 
-/* Polls in between change nothing, so they cost neither the feed nor a running snapshot or move anything. */
+/* Empty polls update the seen-time only this often, so most cause no work for the feed, a snapshot or a slot move. */
 #define POLL_SEEN_EVERY_MS 500u
 
 bool visit_begin(struct store_call *call, struct iovec stream, struct iovec group, struct iovec consumer,
@@ -17,7 +17,7 @@ bool visit_begin(struct store_call *call, struct iovec stream, struct iovec grou
         stream_reply_no_group(call, stream, group);
         return false;
     }
-    visit->group.name = group; /* the stream will change */
+    visit->group.name = group; /* don't borrow the name from the stream, which will change */
     visit->consumer = (struct stream_consumer){.name = consumer};
     visit->delivered_ms = store_time_ms(call->store);
     visit->level = call->level;

@@ -6,11 +6,11 @@
 #include "store/commands/streams/text.h"
 #include "store/value/stream/stream_queue.h"
 
-/* One stream of a call. */
+/* The state of an XREADGROUP for one of its streams. */
 struct delivery {
     struct visit visit;
     const struct stream_reading *reading;
-    uint64_t n, most; /* entries that are replied */
+    uint64_t n, most; /* entries replied so far, and their limit */
 };
 
 /* ">" asks for entries that the group has not delivered yet. An id asks again for those after it that are pending for
@@ -34,7 +34,7 @@ static bool parse_wanted(struct store_call *call, struct iovec arg, bool *wants_
     return true;
 }
 
-/* All must be right before anything is delivered. */
+/* Validates all streams, groups and ids before anything is delivered. */
 static bool check_streams(struct store_call *call, const struct stream_reading *reading)
 {
     for (unsigned i = reading->keys; i < reading->keys + reading->n; i++) {
@@ -90,7 +90,7 @@ static bool find_idle(struct store_call *call, const struct delivery *d, const s
     return false;
 }
 
-/* Pending entries of any consumer, from the one that find_idle has found. */
+/* Delivers idle pending entries of any consumer, starting with the one that find_idle has found. */
 static void deliver_idle(struct store_call *call, struct delivery *d, const struct stream_pending *end,
                          struct stream_pending *pending, struct cursor *entry)
 {
@@ -169,7 +169,7 @@ static bool deliver(struct store_call *call, struct stream_reading *reading, uns
     bool wants_new, has_idle = false;
     if (!visit_begin(call, call->argv[key], reading->group, reading->by, &d.visit) ||
         !parse_wanted(call, call->argv[key + reading->n], &wants_new, &id)) {
-        return false; /* not after check_streams */
+        return false; /* can't happen after check_streams */
     }
     d.reading = reading;
     d.n = 0;

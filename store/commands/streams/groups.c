@@ -64,11 +64,11 @@ static bool change_group(struct store_call *call, struct value_change *stream, s
                     (const char *)call->argv[2].iov_base);
         return false;
     }
-    group->name = call->argv[3]; /* the stream will change */
+    group->name = call->argv[3]; /* don't borrow the name from the stream, which will change */
     return true;
 }
 
-/* argv[4]: an id, or "$" for the last one. SETID takes the ends of XRANGE, too. False: the error has been replied. */
+/* Parses argv[4]: an id, "$" for the last one, or with `takes_ends` "-" or "+". False: the error has been replied. */
 static bool parse_last(struct store_call *call, const struct value *stream, bool takes_ends, struct stream_id *id)
 {
     struct stream_head head;

@@ -5,7 +5,7 @@
 #include "store/value/stream/stream_group.h"
 #include "store/value/stream/stream_producer.h"
 
-/* Entries of one of Redis's nodes. Only the two figures about its tree depend on it. */
+/* Entries per node of Redis's radix tree. Only used to make up the two radix-tree statistics. */
 #define NODE_ENTRIES 100u
 /* Entries that FULL shows without COUNT. */
 #define FULL_COUNT 10
@@ -59,7 +59,7 @@ static bool has_new_fields(const struct store_call *call)
     return call->level >= STORE_LEVEL_STREAMS;
 }
 
-/* 6 fields. Expired records don't count, nor do producers that have no others. */
+/* Replies 6 fields about producers. Expired records don't count, nor do producers that have only expired ones. */
 static void reply_producers(struct store_call *call, const struct value *stream)
 {
     struct stream_producers producers;

@@ -92,7 +92,7 @@ static bool parse_claim(struct store_call *call, struct iovec arg, struct stream
     return true;
 }
 
-/* One of the options before STREAMS. Gives the number of its arguments; 0: the error has been replied. */
+/* One of the options before STREAMS. Returns the number of its arguments; 0: the error has been replied. */
 static unsigned parse_option(struct store_call *call, unsigned at, bool by_group, struct stream_reading *reading)
 {
     const struct iovec option = call->argv[at];
@@ -206,7 +206,7 @@ static bool reply_entries_after(struct store_call *call, struct iovec name, cons
     if (!stream_has_after(stream, id)) {
         return false;
     }
-    if (reading->left == STREAM_READ_ENTRIES_MAX) { /* the first one */
+    if (reading->left == STREAM_READ_ENTRIES_MAX) { /* this is the first stream with entries */
         reply_array_open(call);
     }
     (void)stream_id_next(&border[0]);

@@ -12,8 +12,8 @@
 #include "store/value/ledger/ledger_retention.h"
 #include "store/value/stream/stream_group.h"
 
-/* The search trusts the highest deleted id, which XSETID can lower. Then it may keep entries that older versions trim.
- */
+/* From this level on, trimming with ACKED skips pending entries by a search. That trusts the highest deleted id, which
+ * XSETID can lower, so it may keep entries that older versions trim. */
 #define LEVEL_SEARCHES_RUNS 9u
 
 /* KEEPREF, DELREF or ACKED, of which there may be one. False: `word` is something else, or a second one. */
@@ -29,7 +29,7 @@ static bool parse_references(const struct store_call *call, struct iovec word, e
     return *references != REFERENCES_DEFAULT;
 }
 
-/* Does to the references of an entry what the option says. False: the entry must stay. */
+/* Applies DELREF or ACKED to the consumer groups' references to an entry. False: the entry must stay. */
 static bool handle_references(struct value_change *stream, enum stream_references references, struct stream_id id)
 {
     if (references == REFERENCES_DELETE) {
@@ -38,7 +38,7 @@ static bool handle_references(struct value_change *stream, enum stream_reference
     return references != REFERENCES_ACKED || !stream_is_referenced(stream, id);
 }
 
-/* How many entries one call may take to handle_references. */
+/* The most entries that one command may pass to handle_references, which searches every consumer group. */
 static uint64_t handled_max(const struct value *stream, enum stream_references references)
 {
     const uint64_t groups = references >= REFERENCES_DELETE ? stream_count(stream, STREAM_GROUP, 0) : 0;
@@ -217,7 +217,7 @@ static void trim_ledger(struct store_call *call, const struct trim *trim)
         reply_error(call, "ERR the journal of a ledger can only be trimmed with MINID");
         return;
     }
-    /* A step of expiry is logged as XTRIM, and must not extend the ledger. */
+    /* Retention steps are logged as XTRIM. Unlike ledger_open_change, they must not upgrade the ledger's head. */
     if (collection_change(call, call->argv[1], KEYSPACE_LEDGER, &ledger) &&
         ledger_is_usable(call, ledger_flags(&ledger.value))) {
         const uint64_t removed = ledger_trim(&ledger, trim->id, trim->limit > 0 ? trim->limit : UINT64_MAX);
@@ -269,7 +269,7 @@ struct deletion {
     struct value_change stream;
     struct stream_ids ids;
     enum stream_references references;
-    struct stream_id highest; /* of those that were removed */
+    struct stream_id highest; /* the highest id that was removed */
     int64_t removed;
 };
 
@@ -358,7 +358,7 @@ static bool parse_deletion(struct store_call *call, unsigned at, struct deletion
     return d->ids.n > 0 && d->ids.n <= most;
 }
 
-/* Only an entry that is pending in the group is deleted. It counts as deleted if it had gone before. */
+/* Acknowledges and deletes an entry, if it is pending in the group. One that was deleted before counts as deleted. */
 static enum outcome acknowledge_entry(struct deletion *d, uint64_t group, struct stream_id id)
 {
     struct stream_pending pending;

@@ -34,7 +34,7 @@ struct trim {
 bool trim_parse_option(struct store_call *call, unsigned *at, struct trim *trim, bool *known);
 /* Checks that the options can be combined. False: the error has been replied. */
 bool trim_check(struct store_call *call, const struct trim *trim);
-/* Gives the number of entries that are removed. */
+/* Returns the number of entries that are removed. */
 uint64_t trim_stream(struct value_change *stream, const struct trim *trim);
 
 #endif

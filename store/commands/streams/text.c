@@ -5,7 +5,7 @@
 #include "store/arg.h"
 #include "store/commands/ledger/journal.h"
 
-/* The decimal digits, which end before `end`. Gives where they begin. */
+/* The decimal digits, which end before `end`. Returns where they begin. */
 static char *digits_before(char *end, uint64_t number)
 {
     do {

@@ -19,9 +19,9 @@ struct field {
     enum field_operation operation;
     enum field_overflow overflow;
     bool has_sign;
-    unsigned width; /* bits */
+    unsigned width; /* in bits */
     uint64_t offset;
-    int64_t value; /* SET, INCRBY */
+    int64_t value; /* the argument of SET or INCRBY */
 };
 
 bool bits_type_parse(struct iovec arg, bool *has_sign, unsigned *width)

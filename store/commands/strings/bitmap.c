@@ -254,7 +254,7 @@ void cmd_bitpos(struct store_call *call)
 
 /* --- Whole strings ------------------------------------------------------------------------------------------------ */
 
-/* From BIT_DIFF on, the first string X is set against the union Y of the others: X and not Y, Y and not X, X and Y. */
+/* With X the first string and Y the union of the others: DIFF is X & ~Y, DIFF1 is Y & ~X, and ANDOR is X & Y. */
 enum bit_operation { BIT_AND, BIT_OR, BIT_XOR, BIT_NOT, BIT_ONE, BIT_DIFF, BIT_DIFF1, BIT_ANDOR, BIT_OPERATIONS };
 static const char *const operation_names[] = {"AND", "OR", "XOR", "NOT", "ONE", "DIFF", "DIFF1", "ANDOR"};
 

@@ -8,7 +8,7 @@
 
 struct increx {
     bool real;              /* BYFLOAT: otherwise all numbers are integers */
-    struct iovec by;        /* iov_base NULL: 1 */
+    struct iovec by;        /* the increment; iov_base NULL: 1 */
     struct iovec bounds[2]; /* LBOUND and UBOUND; iov_base NULL: not given */
     bool saturate, persist, enx;
     bool nx, xx; /* only if the key is absent; only if it is there */

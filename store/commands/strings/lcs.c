@@ -28,7 +28,7 @@ struct lcs {
     size_t rows, columns, words;           /* `words`: 64-bit words per row */
     bool swapped;                          /* argv[1] is the shorter one */
     uint64_t *table;                       /* rows from 0; a bit is 0 where L grows */
-    uint64_t *matches;                     /* by byte: the columns that have it */
+    uint64_t *matches;                     /* for each byte value, a bit mask of the columns that have it */
     char *common;
 };
 
@@ -106,7 +106,7 @@ static size_t end_range(const struct lcs *lcs, struct range *range)
     return 1;
 }
 
-/* Fills `common`, whose length is `length`, from its end on. Gives how many ranges were replied. */
+/* Fills `common`, whose length is `length`, from its end on. Returns how many ranges were replied. */
 static size_t walk_back(const struct lcs *lcs, uint64_t length)
 {
     size_t row = lcs->rows, column = lcs->columns, ranges = 0;

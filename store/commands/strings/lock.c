@@ -71,7 +71,7 @@ void cmd_lock(struct store_call *call)
 struct found {
     const struct key *key; /* NULL: there is no value */
     bool may_fill;         /* the value is absent, or expires soon */
-    uint64_t left_ms;      /* of another client's lease */
+    uint64_t left_ms;      /* time left of another client's fill lease */
     int64_t lease_ms;
 };
 

@@ -6,7 +6,7 @@
 struct options {
     bool nx, xx, get, keep_ttl, persist;
     struct comparison comparison; /* IFEQ and its relatives */
-    int64_t token;                /* of IFFILL; 0: not given */
+    int64_t token;                /* the argument of IFFILL; 0: not given */
     enum expiry_unit unit;
     struct iovec time; /* when unit is not EXPIRY_NONE */
 };

@@ -4,7 +4,7 @@
 #include "store/rdb/modules/module.h"
 #include "store/rdb/types.h"
 
-/* Earlier ones have no expansion. */
+/* The version of the module's encoding that is written. Earlier ones lack the expansion factor. */
 #define VERSION 4u
 
 static bool save_bits(const struct rdb_saving *s, uint64_t offset, uint64_t len)

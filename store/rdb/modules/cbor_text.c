@@ -34,7 +34,7 @@ struct item {
         ITEM_MAP,
         ITEM_TAG
     } kind;
-    uint64_t number; /* or a length */
+    uint64_t number; /* an integer's value, or a length */
     double real;
     const void *data;
 };

@@ -43,7 +43,7 @@ static bool chunk_cb(void *ctx, uint64_t iterator, struct iovec chunk)
 struct container {
     const char *at, *end; /* its children that are left */
     size_t path_len;
-    uint64_t n_items; /* that were sent */
+    uint64_t n_items; /* items sent so far */
 };
 
 struct splitter {
@@ -88,7 +88,7 @@ static bool set_child(struct splitter *s, struct iovec subscript, struct contain
     return set(s, take(c));
 }
 
-/* The command before removes what an earlier attempt has appended. */
+/* Emits a JSON.ARRAPPEND. A JSON.ARRTRIM before it removes what an earlier attempt may have appended. */
 static bool append(struct splitter *s, struct container *c, unsigned n)
 {
     char last[NUMBER_INTEGER_BYTES_MAX];

@@ -333,7 +333,7 @@ struct iovec json_as_text(struct json_document *document, const struct json_node
     return json_write(document, node, scratch) ? json_buffer_bytes(scratch) : json_span("null", 4);
 }
 
-/* Compares all but the children. */
+/* Compares two values without their children: containers only by kind and number of children. */
 static bool is_alike(struct json_document *document, const struct json_node *a, const struct json_node *b,
                      bool is_strict)
 {

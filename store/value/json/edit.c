@@ -19,7 +19,7 @@ struct edit {
     uint32_t start, end;
     uint32_t sequence;
     uint32_t text_at, text_len; /* in the plan's `texts` */
-    uint32_t name_len;          /* of a new member, whose name follows the first byte of the text */
+    uint32_t name_len;          /* length of a new member's name, which starts at the text's second byte */
 };
 
 static struct edit *edits_of(const struct json_plan *plan)
@@ -92,7 +92,7 @@ void json_plan_remove(struct json_plan *plan, const struct json_node *first, con
 static void plan_children(struct json_plan *plan, const struct json_node *parent, uint64_t index, struct iovec name,
                           struct iovec text)
 {
-    const char *around = ",,"; /* join drops those that are too many */
+    const char *around = ",,"; /* `join` drops surplus commas */
     struct json_node next;
     struct edit edit;
     if (json_is_split(parent)) {
@@ -124,7 +124,7 @@ void json_plan_add(struct json_plan *plan, const struct json_node *object, struc
 
 /* --- Merge patches ------------------------------------------------------------------------------------------------ */
 
-/* What a patch makes of a value that is absent, or no object. */
+/* Returns the patch without its null members: the result of merging it into an absent value or a non-object. */
 static struct iovec without_nulls(struct json_plan *plan, const struct json_node *patch, struct json_buffer *scratch)
 {
     struct json_parse parse = {.store = plan->document->store, .is_patch = true};
@@ -230,7 +230,7 @@ static void drop_repeated(struct json_plan *plan)
     plan->edits.len = kept * sizeof *edits;
 }
 
-/* Split containers that go are not measured: that would take as long as they are. */
+/* True if the edited document fits the limit. Removed split containers aren't subtracted: measuring them is slow. */
 static bool fits_size_limit(const struct json_plan *plan)
 {
     const struct edit *edits = edits_of(plan), *outer = NULL;

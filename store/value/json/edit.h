@@ -26,7 +26,7 @@ bool json_needs_memory_for(struct json_document *document, struct iovec texts);
 /* The planned edits. Initialize with zeros and a document that has a store. Failures go to the document's status. */
 struct json_plan {
     struct json_document *document;
-    struct json_buffer texts; /* read only: all that the edits write */
+    struct json_buffer texts; /* read only: the JSON texts that all planned edits will insert */
     /* private */
     struct json_buffer edits;
 };

@@ -6,7 +6,7 @@
 #include "store/value/json/edit.h"
 #include "store/value/json/text.h"
 
-/* Between the labels of items that are added at either end of an array. */
+/* The distance between the labels of items that are added at either end of an array. */
 #define ITEM_STRIDE 128u
 
 struct waiting {
@@ -139,7 +139,7 @@ static struct labels spread(struct json_layout *layout, uint64_t id, uint64_t ra
     } while (end - first + n > capacity && width < JSON_LABELS);
     const uint64_t stride = width / (end - first + n + 1);
     assert(stride > 0);
-    /* In this order no child passes another. */
+    /* Relabel in two passes, one for each direction, so that the children stay sorted at every step. */
     for (uint64_t i = first; i < end; i++) {
         set_label(layout, i, low + (i - first + 1 + (i >= rank ? n : 0)) * stride, false, &copy);
     }
@@ -200,7 +200,7 @@ static void write_children(struct json_layout *layout, uint64_t id, const struct
     }
 }
 
-/* In the order of their ids, so that all elements go to the end of the tree, and fill its leaves. */
+/* Writes the queued containers in id order, so that all elements are appended to the tree, and fill its leaves. */
 static void write_waiting(struct json_layout *layout)
 {
     struct waiting next;

@@ -45,7 +45,7 @@ static size_t to_scientific(char *text)
     return len + number_format_integer(exponent, text + len);
 }
 
-/* yyjson allocates once to write a number. It gets the caller's array. */
+/* An allocator for yyjson, which allocates once to write a number. Returns the caller's array. */
 static void *lend(void *ctx, size_t bytes)
 {
     return bytes <= JSON_NUMBER_BYTES ? ctx : NULL;

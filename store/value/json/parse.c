@@ -12,7 +12,7 @@ static_assert(JSON_CHUNK_PADDING >= YYJSON_PADDING_SIZE, "yyjson reads a piece i
 /* An open container. */
 struct frame {
     uint32_t left;     /* children in this chunk that have not begun */
-    uint32_t names_at; /* where its own begin in `names` */
+    uint32_t names_at; /* where this object's names begin in the writer's `names` */
     bool is_object, drops_nulls;
 };
 
@@ -26,7 +26,7 @@ struct writer {
     struct frame open[1 + JSON_DEPTH_MAX]; /* the first one holds the root, and never closes */
 };
 
-/* Functions that write return the new end of the text, or this NULL. */
+/* Records the failure, and returns NULL. On success, the writing functions return the new end of the text. */
 static char *fail(struct writer *w, enum json_status status)
 {
     w->parse->error.status = status;
@@ -73,7 +73,7 @@ void json_quote(struct iovec bytes, struct json_buffer *to)
     }
 }
 
-/* Copies from the chunk. A constant length needs no call, and both buffers have that much to spare. */
+/* Copies from the chunk. A short copy uses a constant length, which is inlined; both buffers are padded for that. */
 static inline char *copy(char *to, const char *from, size_t len)
 {
     if (len <= JSON_CHUNK_PADDING) {
@@ -84,7 +84,7 @@ static inline char *copy(char *to, const char *from, size_t len)
     return to + len;
 }
 
-/* All but the opening quote. */
+/* Writes a string without its opening quote. */
 static inline char *write_rest(char *to, yyjson_val *string)
 {
     const char *bytes = unsafe_yyjson_get_str(string);
@@ -101,7 +101,7 @@ static inline char *write_string(char *to, yyjson_val *string)
     return write_rest(to + 1, string);
 }
 
-/* Most numbers need no conversion, because a double keeps any 15 digits. False: perhaps. */
+/* True if the number needs no conversion, as most do: a double keeps any 15 digits. May give a false negative. */
 static inline bool is_canonical_number(const char *text, size_t len)
 {
     static const char tiny[] = "0.00000";
@@ -198,7 +198,7 @@ static char *close_container(struct writer *w, char *to)
     return to;
 }
 
-/* `name` counts only in an object. */
+/* Writes an item of an array, or a member of an object. `name` is only used for a member. */
 static inline char *write_child(struct writer *w, char *to, yyjson_val *name, yyjson_val *value)
 {
     w->inner->left--;

@@ -310,7 +310,7 @@ static bool compares(enum path_op op)
     return op >= PATH_EQUAL && op <= PATH_GREATER;
 }
 
-/* 0: only a closing bracket or parenthesis ends it. */
+/* Higher binds tighter. 0: an open bracket or parenthesis, which only its closing counterpart ends. */
 static unsigned precedence(enum path_op op)
 {
     return op == PATH_NOT ? 4 : compares(op) ? 3 : op == PATH_AND ? 2 : op == PATH_OR ? 1 : 0;

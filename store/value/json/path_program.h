@@ -50,7 +50,7 @@ enum path_op {
 
 struct path_step {
     enum path_op op;
-    uint32_t partner;           /* of the two ends of a loop: the other one */
+    uint32_t partner;           /* for a step that begins or ends a loop: the step at the other end */
     uint32_t text_at, text_len; /* of a name or literal, in the path's `texts` */
     int64_t start, end, stride; /* of a slice; `start` of an index, too */
 };

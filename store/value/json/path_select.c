@@ -20,8 +20,8 @@ struct machine {
     struct json_buffer *nodes;
     size_t height_max;
     unsigned n_lists, n_loops;
-    size_t lists[PATH_NESTING_MAX + 1];                    /* where each begins */
-    char numbers[PATH_NESTING_MAX + 1][JSON_NUMBER_BYTES]; /* by list: the result of a function */
+    size_t lists[PATH_NESTING_MAX + 1];                    /* where each list begins in `nodes` */
+    char numbers[PATH_NESTING_MAX + 1][JSON_NUMBER_BYTES]; /* for each list, the text of a function's result */
     struct loop loops[PATH_NESTING_MAX / 2 + 1];
 };
 
@@ -293,7 +293,7 @@ static void test_child(struct machine *m)
     }
 }
 
-/* True: go on after the step's partner. */
+/* Executes one step. True: jump, and continue after the step at the other end of the loop (`partner`). */
 static bool run_step(struct machine *m, const struct path_step *step)
 {
     switch (step->op) {

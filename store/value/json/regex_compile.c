@@ -183,7 +183,7 @@ static void read_quantifier(struct compiler *c)
     repeat(c, min, max);
 }
 
-/* The jump that ends the alternative before it leads here. */
+/* Ends an alternative: makes the jump at the end of the previous alternative lead here. */
 static void end_branch(struct compiler *c)
 {
     const struct group *group = &c->groups[c->depth];

@@ -16,7 +16,7 @@ struct json_parse {
     struct store *store;     /* in: long work pauses through it; NULL: it never pauses */
     bool is_patch;           /* in: drop a canonical text's members that are null, except inside arrays (RFC 7396) */
     size_t chunk_bytes;      /* in: for tests; 0: JSON_CHUNK_BYTES */
-    unsigned depth;          /* out: of the deepest container; 0 for a scalar */
+    unsigned depth;          /* out: nesting depth of the deepest container; 0 for a scalar */
     struct json_error error; /* out */
 };
 /* Appends the canonical form of any JSON text (RFC 8259). Of members with equal names, the first gives the position and
@@ -54,7 +54,7 @@ size_t json_indent(struct iovec text, struct json_style *style, struct json_buff
 struct json_number {
     bool is_integer; /* written without a fraction or exponent, and within the range of `integer` */
     int64_t integer;
-    double real; /* of integers, too */
+    double real; /* set for integers, too */
 };
 #define JSON_NUMBER_BYTES 48u
 /* Bytes by which the canonical form can be longer: 1e15 is written out. */

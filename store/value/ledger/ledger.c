@@ -24,7 +24,7 @@ __attribute__((noinline)) static bool has_money(struct iovec element)
     return account.balance != 0 || account.reserved != 0;
 }
 
-/* The special elements, which the value counts, are those that protect a ledger. Each transfer asks four times. */
+/* True for elements that protect a ledger from removal; the value counts them. Hot: called four times per transfer. */
 static bool special(struct iovec element)
 {
     const uint8_t *at = element.iov_base;
@@ -86,7 +86,7 @@ bool ledger_protection_is_over(struct store *store, const struct key *key)
 
 /* --- Time --------------------------------------------------------------------------------------------------------- */
 
-/* The deadline of the head during an import. It comes first, and suspends all others. */
+/* During an import the head has this deadline. It sorts first in the index, and suspends all other deadlines. */
 #define SUSPENDED 0u
 
 static bool timed(struct iovec element)
@@ -114,7 +114,7 @@ static uint64_t next_deadline(const struct value *ledger)
     if (ledger->large != NULL) {
         const struct tree *index = &ledger->large->index;
         const uint64_t first = index->count > 0 ? index_mark(tree_first(index)) : next_ms;
-        next_ms = first <= INT64_MAX ? first : next_ms; /* else it is the sample of an entry */
+        next_ms = first <= INT64_MAX ? first : next_ms; /* higher marks are journal samples, not deadlines */
     } else if (value_at(ledger, 0, &cursor)) {
         next_ms = timed(cursor.element) ? deadline_of(cursor.element) : next_ms;
         if (ledger_first(ledger, ELEMENT_DUE, &cursor) && deadline_of(cursor.element) < next_ms) {
@@ -143,8 +143,8 @@ struct store_backlog ledger_backlog(const struct key *key, uint64_t time_ms)
 /* Work beyond the budget is left for the next mutation. */
 static unsigned expire(struct value_change *ledger, uint64_t time_ms, unsigned budget)
 {
-    (void)time_ms; /* the store's */
-    (void)budget;  /* a step is the same for every caller */
+    (void)time_ms; /* always the store's time */
+    (void)budget;  /* a step has a fixed size, whoever calls */
     const unsigned n = ledger_end_overdue(ledger, store_budgets()->step_legs);
     return n + ledger_retain(ledger);
 }
@@ -154,7 +154,7 @@ static unsigned expire(struct value_change *ledger, uint64_t time_ms, unsigned b
 __attribute__((noinline)) static size_t index_deadline(uint8_t to[VALUE_INDEX_BYTES_MAX], struct iovec element,
                                                        uint32_t seed)
 {
-    const bool is_head = element_kind(element) == ELEMENT_HEAD; /* which is changed in place */
+    const bool is_head = element_kind(element) == ELEMENT_HEAD; /* the head changes in place, so it isn't hashed */
     const uint64_t hash = is_head ? 0 : XXH3_64bits_withSeed(element.iov_base, element.iov_len, seed);
     (void)stream_number_write(stream_number_write(to, deadline_of(element), 8), hash, 8);
     return LEDGER_INDEX_BYTES;

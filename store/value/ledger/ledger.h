@@ -15,7 +15,7 @@
 #define LEDGER_LEGS_MAX 16u
 #define LEDGER_NAME_BYTES_MAX 128u /* of an account, a consumer, and a transfer's id */
 #define LEDGER_UNIT_BYTES_MAX 16u
-#define LEDGER_DATA_BYTES_MAX 4096u /* also of an account's metadata */
+#define LEDGER_DATA_BYTES_MAX 4096u /* limit of a transfer's data, and of an account's metadata */
 /* Later than all times in a ledger. */
 #define LEDGER_NEVER_MS ((UINT64_C(1) << 48) - 1)
 

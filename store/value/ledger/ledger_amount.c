@@ -55,7 +55,7 @@ void amount_total_subtract(struct amount_total *total, int128 amount)
     total->low -= (uint128)amount;
 }
 
-/* Long division by 10 of a total that is not negative. Gives the remainder. */
+/* Long division by 10 of a total that is not negative. Returns the remainder. */
 static unsigned take_digit(struct amount_total *total)
 {
     const uint128 upper = (uint128)(total->high % 10) << 64 | total->low >> 64;

@@ -11,7 +11,7 @@ __extension__ typedef unsigned __int128 uint128;
 #define AMOUNT_MAX ((int128)(~(uint128)0 >> 1))
 #define AMOUNT_MIN (-AMOUNT_MAX - 1)
 #define AMOUNT_BYTES_MAX 19u
-#define AMOUNT_TEXT_BYTES 60u /* also of a total */
+#define AMOUNT_TEXT_BYTES 60u /* enough for an amount_total, too */
 
 static inline bool amount_is_narrow(int128 amount)
 {

@@ -4,10 +4,10 @@
 #include <assert.h>
 #include <sodium.h>
 
-/* After the previous hash, an entry has its kind. */
+/* The kind byte when a balance is hashed. It differs from all entry kinds, which stand at the same position. */
 #define KIND_BALANCE 255u
 
-/* Selects the vector instructions. The results are the same without. */
+/* Lets libsodium select vector instructions. The hashes are the same without them. */
 __attribute__((constructor)) static void library_init(void)
 {
     const int result = sodium_init();

@@ -23,7 +23,7 @@ uint64_t ledger_forgotten_ms(const struct value *ledger)
     if ((element_flags(element) & LEDGER_KEEPS) != 0) {
         return head_number(element, HEAD_FORGOTTEN);
     }
-    stream_head_read(ledger, &journal); /* without tombstones, ids go with their entries */
+    stream_head_read(ledger, &journal); /* without KEEP, an id is forgotten when its entry is trimmed */
     return journal.deleted.ms;
 }
 

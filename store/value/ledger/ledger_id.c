@@ -5,7 +5,7 @@
 #include "store/value/ledger/ledger_refusal.h"
 #include "store/value/ledger/ledger_retention.h"
 
-/* The head is written so often for a spelling that is in use. */
+/* The head's `spelled_ms` is set this far ahead of an id's time, so that the head is rarely rewritten. */
 #define SPELLED_STEP_MS UINT64_C(60000)
 
 static bool may_be_spelled(struct iovec head, const struct timed_id *id, unsigned spelling)

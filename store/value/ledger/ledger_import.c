@@ -13,9 +13,9 @@
 
 /* The first byte of a tally's name. */
 enum tally {
-    TALLY_ENTRIES,  /* announced, less those that came */
+    TALLY_ENTRIES,  /* entries that the head announced, minus those imported */
     TALLY_HOLDS,    /* beginnings and ends of holds in the journal, less those that a record names */
-    TALLY_UNIT,     /* the balances of a unit */
+    TALLY_UNIT,     /* the sum of all balances in one unit */
     TALLY_RESERVED, /* an account's reserve, less its open holds */
     TALLY_BALANCE,  /* an account's balance, less that after its newest entry */
     TALLIES
@@ -36,7 +36,7 @@ bool tally_valid(struct iovec element)
     return name.iov_len > 0 && *(const uint8_t *)name.iov_base < TALLIES && take_rest(&r).iov_len == TOTAL_BYTES;
 }
 
-/* Gives the new sum. */
+/* Returns the new sum. */
 static struct amount_total tally_add(struct value_change *ledger, enum tally tally, struct iovec subject, int128 plus,
                                      int128 minus)
 {
@@ -262,7 +262,7 @@ const char *import_entry(struct ledger_import *import, struct ledger_entry *entr
 
 /* --- Ids ---------------------------------------------------------------------------------------------------------- */
 
-/* False: no change of this kind, with the hold's id and number of legs, begins at the entry `at`. */
+/* Accounts for a hold's beginning or end. False: no change of this kind, id and number of legs begins at entry `at`. */
 static bool claim_change(struct ledger_import *import, const struct record *hold, struct stream_id at,
                          enum ledger_entry_kind kind)
 {

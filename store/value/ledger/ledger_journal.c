@@ -11,7 +11,7 @@
 
 /* A kind beside those of enum ledger_entry_kind, also part of the format: LEDGER_TRANSFER without a record. */
 #define KIND_ALONE 5u
-/* Where an entry has its kind and `left`. Its number follows; in a chain, after a byte 0 and the hash. */
+/* Offset of an entry's kind and `left`. Its number follows; in a hash chain, after a zero byte and the hash. */
 #define KIND_OFFSET (1 + STREAM_ID_BYTES)
 #define HASH_OFFSET (KIND_OFFSET + 2)
 
@@ -281,7 +281,7 @@ void ledger_walk_begin(struct ledger_walk *walk, const struct value *ledger, con
     }
     (void)take_heading(cursor.element, &walk->entry);
     walk->bound = walk->entry.n + exists;
-    /* A client that reads page by page names an entry of the account. */
+    /* First try the entries at the bound: a client that reads page by page passes the id of one of the account's. */
     if (walk->n >= walk->bound && !walk_jump(walk, walk->bound - 1) && !walk_jump(walk, walk->bound) &&
         ledger->large != NULL) {
         walk_jump_to_sample(walk);

@@ -62,7 +62,7 @@ static inline struct stream_id ledger_next_id(struct stream_id last, uint64_t ti
 
 bool entry_valid(struct iovec element);
 void ledger_entry_read(struct ledger_entry *entry, struct iovec element);
-/* `place` is on the first entry of a change, and ends after its last. Balances and chains are not read. */
+/* `cursor` is on the first entry of a change, and ends after its last. Balances and chains are not read. */
 void ledger_legs_read(struct cursor *cursor, struct ledger_entry *first, struct ledger_legs *legs);
 /* The hash of the chain after this entry. False: it has none, and `hash` is unchanged. */
 bool ledger_entry_hash(struct iovec element, struct ledger_hash *hash);
@@ -73,7 +73,7 @@ void ledger_entry_append(struct value_change *ledger, const struct cursor *last,
 /* Sets `last` and `added` of `head` from the newest entry, so that a transfer need not write the head. Puts the cursor
  * `last` on the last element. */
 void ledger_journal_end(const struct value *ledger, struct stream_head *head, struct cursor *last);
-/* Put `place` on the entry of this number. False: it was trimmed, or is still to come. */
+/* Puts `cursor` on the entry of this number. False: it was trimmed, or is still to come. */
 bool ledger_entry_at(const struct value *ledger, const struct stream_head *head, uint64_t n, struct cursor *cursor);
 /* The id of the entry of this number, which may also be the newest trimmed one. False: it is unknown. */
 bool ledger_entry_id(const struct value *ledger, const struct stream_head *head, uint64_t n, struct stream_id *id);

@@ -80,7 +80,7 @@ void ledger_want(struct wanted *wanted, struct iovec element)
     *wanted = want_label(*(const uint8_t *)element.iov_base, ledger_label(element));
 }
 
-/* Bytes with which only the element of this name begins. */
+/* Builds a prefix that only the element of this kind and name has. */
 static struct iovec begin_of(uint8_t bytes[1 + TEXT_BYTES_MAX], uint64_t kind, struct iovec name)
 {
     bytes[0] = (uint8_t)kind;
@@ -90,7 +90,7 @@ static struct iovec begin_of(uint8_t bytes[1 + TEXT_BYTES_MAX], uint64_t kind, s
 static bool find_wanted(const struct value *ledger, const struct wanted *wanted, struct cursor *cursor)
 {
     const bool found = value_find(ledger, wanted, cursor);
-    cursor->wanted = NULL; /* it ends with the caller */
+    cursor->wanted = NULL; /* don't keep a pointer into the caller's stack frame */
     return found;
 }
 
@@ -115,8 +115,8 @@ bool ledger_find_account(const struct value_change *ledger, struct iovec name, u
     return value_memo_find(ledger, wanted.mark, wanted.begin, cursor) || find_wanted(&ledger->value, &wanted, cursor);
 }
 
-/* A change in the leaf of one remembered account voids the memory of all. In a ledger with deadlines, the neighbours of
- * the first and the last accounts change all the time; so these accounts are left out, if there are many others. */
+/* A change in the leaf of one cached account clears the whole memo. In a ledger with deadlines, the elements next to
+ * the accounts change all the time. So with more accounts than this, a leaf that has other elements is not cached. */
 #define MANY_ACCOUNTS 128u
 
 void ledger_note_account(struct value_change *ledger, uint64_t mark, const struct cursor *cursor)

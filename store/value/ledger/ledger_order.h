@@ -11,7 +11,7 @@ uint64_t ledger_mark(struct iovec element);
 void ledger_want(struct wanted *wanted, struct iovec element);
 uint64_t ledger_account_mark(struct iovec name);
 
-/* Put `place` on the element of this kind and label. False: `place` is where it belongs. */
+/* Puts `cursor` on the element of this kind and label. False: `cursor` is where it belongs. */
 bool ledger_find(const struct value *ledger, uint64_t kind, struct iovec label, struct cursor *cursor);
 /* Finds an account for a change. Positions of hot accounts are cached (value_memo_find). Sets `mark` to the account's.
  */
@@ -24,7 +24,7 @@ void ledger_put_named(struct value_change *ledger, uint64_t kind, struct iovec n
 /* False: there is no such element. */
 bool ledger_remove(struct value_change *ledger, uint64_t kind, struct iovec label);
 
-/* Put `place` on the first element of a kind, or on the next one of the same kind. False: there is none. */
+/* Puts `cursor` on the first element of a kind, or on the next one of the same kind. False: there is none. */
 bool ledger_first(const struct value *ledger, enum ledger_element kind, struct cursor *cursor);
 bool ledger_next(struct cursor *cursor);
 /* How many elements have a mark below this one, come before this kind, or are of this kind. */

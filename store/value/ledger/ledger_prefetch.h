@@ -8,7 +8,7 @@
 struct ledger_prefetch {
     const struct large *ledger;
     uint64_t accounts[2];
-    uint32_t id; /* its hash */
+    uint32_t id; /* hash of the transfer's id */
 };
 /* Starts prefetching for a transfer. `arguments` are its id, its source account and its destination account. */
 void ledger_prefetch_begin(struct ledger_prefetch *ahead, const struct large *ledger, const struct iovec arguments[3]);

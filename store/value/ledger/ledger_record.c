@@ -73,7 +73,7 @@ static bool record_of_entries(const struct cursor *last, struct iovec id, struct
     return true;
 }
 
-/* Tries the entries whose numbers end like `number`. */
+/* Finds a transfer in the journal. The map has only the low bits of its entry's `number`, so tries each match. */
 static bool entry_find(const struct value *ledger, uint32_t number, struct iovec id, struct record *record)
 {
     struct stream_head head;

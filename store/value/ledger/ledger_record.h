@@ -27,7 +27,7 @@ enum ledger_outcome {
     LEDGER_ID_EXPIRED,
     LEDGER_NOT_PENDING,
     LEDGER_NOT_RESERVED, /* the post exceeds the reserved amount */
-    LEDGER_NOT_IN_PART,  /* one amount for several legs */
+    LEDGER_NOT_IN_PART,  /* one amount was given for a hold with several legs */
     LEDGER_OTHER_LEGS,   /* AMOUNTS has another number of legs than the hold */
     LEDGER_MISSING       /* there is no such ledger */
 };

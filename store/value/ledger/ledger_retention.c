@@ -19,7 +19,7 @@
 #define DEFAULT_KEEP_MS (UINT64_C(24) * 60 * 60 * 1000)
 /* Trimming wakes at multiples of this, so that it finds many entries at once. */
 #define TRIM_INTERVAL_MS UINT64_C(100)
-/* The cutoff advances so often, by at most twice as much: after an outage, clients have half of DEDUP to retry. */
+/* The cutoff advances at this interval, by at most twice that: after an outage, clients have half of DEDUP to retry. */
 #define STEP_MS UINT64_C(60000)
 /* This many entries or tombstones take as long to remove as one key. */
 #define REMOVALS_PER_KEY 4u
@@ -79,7 +79,7 @@ static void step_if_due(const struct value_change *ledger, struct ledger_head *h
     }
 }
 
-/* Removes the oldest block if all of it is forgotten. Gives the number of its tombstones. */
+/* Removes the oldest block if all of it is forgotten. Returns the number of its tombstones. */
 static unsigned purge_block(struct value_change *ledger, struct ledger_head *head)
 {
     struct tombstone_block block;
@@ -132,7 +132,7 @@ static void leave_tombstone(struct trimming *t, const struct record *record)
     }
 }
 
-/* The entries of a transfer with a record are about to go. False: they must stay, for an open hold without KEEP. */
+/* Updates a transfer's record before its entries are trimmed. False: they must stay, for an open hold without KEEP. */
 static bool trim_record(struct trimming *t, const struct ledger_entry *first, const struct ledger_legs *legs)
 {
     char id[LEDGER_NAME_BYTES_MAX];
@@ -153,7 +153,7 @@ static bool trim_record(struct trimming *t, const struct ledger_entry *first, co
     return true;
 }
 
-/* Trims as many transfers as one block of tombstones takes. Gives the number of their entries. */
+/* Trims as many transfers as one block of tombstones takes. Returns the number of their entries. */
 static unsigned trim_some(struct trimming *t)
 {
     const struct value *value = &t->ledger->value;
@@ -231,7 +231,7 @@ void ledger_schedule(struct value_change *ledger)
     }
 }
 
-/* The ids from before these settings may have any spelling. */
+/* Sets up an extended head. Ids that were stored before may have any spelling. With KEEP, starts the hash chain. */
 static void extend(const struct value_change *ledger, struct ledger_head *head)
 {
     const uint64_t newest_ms = max_of(store_time_ms(ledger->store), head->journal.last.ms) + LEDGER_ID_AHEAD_MS;

@@ -25,7 +25,7 @@ void ledger_schedule(struct value_change *ledger);
 /* Does a bounded part of the due retention work. Returns its cost in keys for keyspace_advance; 0: none was due. */
 unsigned ledger_retain(struct value_change *ledger);
 /* XTRIM: removes the entries before `id` that retention allows, at most `limit`, but at least those of one transfer.
- * Gives their number. */
+ * Returns their number. */
 uint64_t ledger_trim(struct value_change *ledger, struct stream_id id, uint64_t limit);
 
 #endif

@@ -65,7 +65,7 @@ static void remove_last_entry(struct value_change *ledger)
     }
 }
 
-/* If the hold's own entries are trimmed, those of its timeout have the legs. */
+/* Copies a hold's legs. If its own entries are trimmed, takes them from the entries of its timeout. */
 static void recover_legs(struct value_change *ledger, const struct record *hold, struct copied_legs *to)
 {
     struct ledger_entry first;
@@ -84,7 +84,7 @@ static void recover_legs(struct value_change *ledger, const struct record *hold,
     }
 }
 
-/* Gives the number of entries that it has removed. */
+/* Returns the number of entries that it has removed. */
 static uint64_t reopen_last_hold(struct value_change *ledger)
 {
     char id[LEDGER_NAME_BYTES_MAX];
@@ -113,7 +113,7 @@ static uint64_t reopen_last_hold(struct value_change *ledger)
     return held.legs.n;
 }
 
-/* Only with KEEP does the journal show all changes of floors and states. */
+/* Requires KEEP, since only then does the journal show all changes of floors and states. */
 bool ledger_rewind(struct value_change *ledger, uint64_t n)
 {
     struct ledger_head head;

@@ -24,8 +24,8 @@ struct plan {
     unsigned flags;
     enum ledger_entry_kind kind;
     const struct ledger_replay *replay;
-    uint64_t time_ms;         /* of the entries */
-    struct ledger_hash chain; /* before them */
+    uint64_t time_ms;         /* the time of the new entries */
+    struct ledger_hash chain; /* the chain's hash before the new entries */
     struct stream_head head;
     struct cursor last;   /* the last element of the ledger */
     bool starts_trimming; /* the journal is empty, so no trimming is scheduled */
@@ -125,7 +125,7 @@ static inline enum ledger_outcome plan_payment(struct plan *plan, struct ledger_
     return LEDGER_DONE;
 }
 
-/* One more leg. `held`: what the hold that it ends has reserved, NULL: it ends none. */
+/* Plans one more leg. If it ends a hold, `held` is the amount that the hold has reserved; otherwise NULL. */
 static enum ledger_outcome plan_leg(struct plan *plan, const struct ledger_leg *leg, const int128 *held)
 {
     struct ledger_account *from = plan_account(plan, leg->from), *to = plan_account(plan, leg->to);
@@ -180,7 +180,7 @@ static bool plan_write_accounts(const struct plan *plan)
         stay = stay && account_change(plan, i);
         if (!stay) {
             ledger_account_write(plan->ledger, &plan->accounts[i]);
-        } else if (plan->cursors[i].run != NULL) { /* it was not remembered */
+        } else if (plan->cursors[i].run != NULL) { /* its position was not cached yet */
             ledger_note_account(plan->ledger, plan->marks[i], &plan->cursors[i]);
         }
     }
@@ -199,7 +199,7 @@ static void plan_charge_limits(const struct plan *plan)
     }
 }
 
-/* Gives the id of the first entry. */
+/* Returns the id of the first entry. */
 static struct stream_id plan_write(struct plan *plan, struct iovec id, struct iovec data, bool alone)
 {
     struct value_change *ledger = plan->ledger;
@@ -246,8 +246,7 @@ void ledger_journal_setting(struct value_change *ledger, enum ledger_entry_kind 
 
 /* --- Ids ---------------------------------------------------------------------------------------------------------- */
 
-/* The journal does not say for how long a hold was made. So in the record of a replayed one, this stands for any time.
- */
+/* The journal lacks a hold's duration. So the record of a replayed hold uses this one, which matches any duration. */
 #define ANY_PENDING_MS 1u
 
 static void repeat(const struct record *record, uint64_t arguments, struct ledger_result *result)
@@ -292,7 +291,7 @@ struct id_check {
     bool is_known;
 };
 
-/* False: the id alone decides the result. */
+/* True if the id is new. Otherwise sets `result`: that of the original transfer for a retry, or an error. */
 static inline bool check_id(const struct value_change *ledger, unsigned flags, const struct ledger_transfer *transfer,
                             struct id_check *a, struct ledger_result *result)
 {
@@ -481,7 +480,7 @@ static void finish(struct value_change *ledger, struct record *record, const str
     record_write(ledger, record, NULL);
 }
 
-/* A replay names the amounts also of a post that did not. */
+/* True if a retried post captures the same amounts. A replay always names them, even if the original post did not. */
 static bool captures_same(const struct value *ledger, const struct record *record, const struct ledger_ending *ending)
 {
     struct ledger_entry first;

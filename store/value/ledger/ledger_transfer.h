@@ -9,22 +9,22 @@
 
 struct ledger_result {
     enum ledger_outcome outcome;
-    uint8_t leg;         /* that was refused, from 0 */
-    bool replayed;       /* an earlier call did the work */
+    uint8_t leg;         /* index of the leg that was refused */
+    bool replayed;       /* this is a retry: an earlier call did the work */
     struct stream_id id; /* LEDGER_DONE: of the first entry in the journal */
 };
 
 /* Options for replaying, from the archive, a change that a restore has lost. Neither the age of its id nor velocity
  * limits refuse it, and no refusal is remembered. */
 struct ledger_replay {
-    uint64_t ms;     /* of its entries, unless the journal has later ones */
+    uint64_t ms;     /* time of its entries, unless the journal has later ones */
     bool is_exact;   /* the journal ends where it did then, so the change is known to be missing */
     bool follows_id; /* a timed id raises `ms`, so that the watermark passes the id before it is forgotten */
     bool is_dry_run; /* a dry run of a transfer: computes the outcome, but makes no entries */
 };
 
 struct ledger_transfer {
-    const struct ledger_replay *replay; /* NULL: it is new */
+    const struct ledger_replay *replay; /* NULL: a new transfer, not a replayed one */
     struct iovec id;
     uint64_t pending_ms;     /* 0: at once. Else the amounts are only reserved, and released after this time */
     bool recorded;           /* below STORE_LEVEL_JOURNAL: it gets a record also if it is done at once */
@@ -43,13 +43,13 @@ bool ledger_idmp_lookup(const struct value *ledger, unsigned flags, struct iovec
 struct ledger_ending {
     const struct ledger_replay *replay;
     enum ledger_entry_kind kind; /* a post, void or timeout */
-    unsigned n;                  /* of the amounts that a post captures; 0: all that is reserved */
+    unsigned n;                  /* number of amounts that a post captures; 0: it captures all that is reserved */
     int128 amounts[LEDGER_LEGS_MAX];
 };
 /* Ends a hold: the captured amounts move, and the rest is released. */
 void ledger_end_hold(struct value_change *ledger, struct iovec id, const struct ledger_ending *ending,
                      struct ledger_result *result);
-/* Forgets refusals and releases holds that are due, until `budget` legs are done. Gives their number. */
+/* Forgets refusals and releases holds that are due, until `budget` legs are done. Returns their number. */
 unsigned ledger_end_overdue(struct value_change *ledger, unsigned budget);
 
 /* With KEEP, records the change of an account's settings, which `text` describes. */

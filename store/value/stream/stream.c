@@ -46,7 +46,7 @@ bool stream_id_previous(struct stream_id *id)
 /* Where an element has its label, by which it is ordered within its section. */
 static const struct {
     bool has_section, has_id;
-    uint8_t name; /* where the name begins, which goes to the end; 0: there is none, or it does not count */
+    uint8_t name;                 /* offset of the name, which ends the element; 0: no name is part of the label */
     uint8_t bytes_min, bytes_max; /* bytes_max is 0 if there is no limit */
 } layouts[] = {
     [STREAM_HEAD] = {.bytes_min = HEAD_BYTES, .bytes_max = HEAD_BYTES},
@@ -98,7 +98,7 @@ static uint64_t mark_of(uint64_t section, struct iovec label)
         memcpy(&first, label.iov_base, label.iov_len < sizeof first ? label.iov_len : sizeof first);
     }
     first = be64toh(first);
-    /* The first bytes of ids are zeros. */
+    /* An id starts with zero bytes, so clamp it instead of taking its upper bits. */
     first = !layouts[kind].has_id ? first >> (64 - bits) : first < most ? first : most;
     if (number >= 0xffff) {
         return rank << 60 | UINT64_C(0xffff) << 44;
@@ -133,7 +133,7 @@ static bool find(const struct value *stream, uint64_t section, struct iovec labe
 {
     const struct wanted wanted = want_label(section, label);
     const bool found = value_find(stream, &wanted, cursor);
-    cursor->wanted = NULL; /* it ends here */
+    cursor->wanted = NULL; /* `wanted` does not outlive this function */
     return found;
 }
 
@@ -190,7 +190,7 @@ bool stream_next(struct cursor *cursor)
     return cursor_next(cursor) && section_of(cursor->element) == section;
 }
 
-/* Elements before this section. */
+/* Counts the elements before this section. */
 static uint64_t rank_of(const struct value *stream, uint64_t section)
 {
     struct cursor cursor;

@@ -41,7 +41,7 @@ enum stream_kind {
 uint64_t stream_count(const struct value *stream, enum stream_kind kind, uint64_t section);
 /* Elements of the stream before this section. */
 uint64_t stream_rank(const struct value *stream, enum stream_kind kind, uint64_t section);
-/* Put `place` on the section's first element. False: there is none. Then stream_next walks through them. */
+/* Puts `cursor` on the section's first element. False: there is none. Then stream_next walks through them. */
 bool stream_first(const struct value *stream, enum stream_kind kind, uint64_t section, struct cursor *cursor);
 bool stream_next(struct cursor *cursor);
 
@@ -66,14 +66,14 @@ void stream_head_write(struct value_change *stream, const struct stream_head *he
 
 /* Entries in the stream. */
 uint64_t stream_length(const struct value *stream);
-/* Put `place` on the first entry whose id is not below this one. True: it has this id. */
+/* Puts `cursor` on the first entry whose id is not below this one. True: it has this id. */
 bool stream_seek(const struct value *stream, struct stream_id id, struct cursor *cursor);
 /* The id of the newest entry. False: there is none, and the id is 0-0. */
 bool stream_last_id(const struct value *stream, struct stream_id *id);
 /* True if the stream has entries with higher ids. */
 bool stream_has_after(const struct value *stream, struct stream_id id);
-/* The id of the entry at `place`, and its fields: alternating names and values, as a run (store/value/tree/packed.h) up
- * to `end`. */
+/* The id of the entry in `element`, and its fields: alternating names and values, as a run (store/value/tree/packed.h)
+ * up to `end`. */
 const uint8_t *stream_entry_read(struct iovec element, struct stream_id *id, const uint8_t **end);
 /* Add an entry at the end; `id` is above all others. The fields must not point into the stream. */
 void stream_append(struct value_change *stream, struct stream_id id, const struct iovec *fields, unsigned n);

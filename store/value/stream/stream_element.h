@@ -51,11 +51,11 @@ static inline uint8_t *stream_section_write(uint8_t *to, enum stream_kind kind, 
     return stream_number_write(to + 1, section, STREAM_NUMBER_BYTES);
 }
 
-/* Put `place` on the first element that does not come before the one with this label: an id, a name, or nothing. True:
- * it is this one. */
+/* Puts `cursor` on the first element that does not come before the one with this label: an id, a name, or nothing.
+ * True: it is this one. */
 bool stream_find(const struct value *stream, enum stream_kind kind, uint64_t section, struct iovec label,
                  struct cursor *cursor);
-/* True if `place` is on an element of this kind and section. */
+/* True if `cursor` is on an element of this kind and section. */
 bool stream_is_in(const struct cursor *cursor, enum stream_kind kind, uint64_t section);
 /* Inserts an element in order, or replaces the equal one. The name may be empty. */
 void stream_put(struct value_change *stream, const uint8_t *head, size_t head_bytes, struct iovec name);

@@ -10,7 +10,7 @@
 #define CONSUMER_HEAD_BYTES (STREAM_SECTION_BYTES + STREAM_NUMBER_BYTES + 8u)
 #define PENDING_BYTES (STREAM_SECTION_BYTES + STREAM_ID_BYTES + STREAM_NUMBER_BYTES + 2 * 8u)
 
-/* The next number, for a group or consumer. */
+/* Allocates the number of a new group or consumer. */
 static uint64_t take_number(struct value_change *stream)
 {
     struct stream_head head;
@@ -20,7 +20,7 @@ static uint64_t take_number(struct value_change *stream)
     return head.numbers;
 }
 
-/* All that is pending for a consumer, or released, if `owner` is the group. */
+/* Removes the pending entries of the consumer `owner`, or the released ones if `owner` is the group. */
 static void remove_taken(struct value_change *stream, uint64_t group, uint64_t owner)
 {
     struct stream_pending pending;
@@ -161,7 +161,7 @@ void stream_consumer_set_active(struct value_change *stream, const struct stream
 void stream_consumer_remove(struct value_change *stream, const struct stream_consumer *consumer)
 {
     const uint64_t group = consumer->group, number = consumer->number;
-    (void)stream_remove(stream, STREAM_CONSUMER, group, consumer->name); /* here the name may end */
+    (void)stream_remove(stream, STREAM_CONSUMER, group, consumer->name); /* this may invalidate consumer->name */
     (void)stream_remove(stream, STREAM_NAME, number, (struct iovec){0});
     (void)stream_remove(stream, STREAM_ACTIVE, number, (struct iovec){0});
     remove_taken(stream, group, number);
@@ -285,8 +285,8 @@ static uint64_t run_walk(const struct value_change *stream, struct cursor entry,
     return n;
 }
 
-/* Where every pending id has its entry, both sequences are equal up to the first entry that is not pending, and differ
- * everywhere after it. The step doubles until it passes that entry, and then halves. */
+/* Counts consecutive pending entries by galloping search. If no pending id's entry is deleted, entries and pending ids
+ * are equal up to the first entry that is not pending, and differ everywhere after it. */
 static uint64_t run_search(const struct value *stream, struct cursor entry, struct cursor pending, uint64_t group)
 {
     const uint64_t first_entry = cursor_rank(&entry), first_pending = cursor_rank(&pending);

@@ -81,8 +81,8 @@ static inline uint64_t stream_pending_idle_ms(const struct stream_pending *pendi
 
 /* An element of STREAM_PENDING or STREAM_TAKEN; of the latter only `id` and `consumer`. */
 void stream_pending_read(struct iovec element, struct stream_pending *pending);
-/* Put `place` on the first one of the group, or of the consumer, whose id is not below this one. False: there is none.
- */
+/* Puts `cursor` on the first one of the group, or of the consumer, whose id is not below this one. False: there is
+ * none. */
 bool stream_pending_seek(const struct value *stream, enum stream_kind kind, uint64_t section, struct stream_id id,
                          struct cursor *cursor);
 bool stream_pending_find(const struct value *stream, uint64_t group, struct stream_id id,

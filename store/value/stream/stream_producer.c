@@ -86,7 +86,7 @@ static struct stream_id age_of(struct iovec element)
     return stream_id_read((const uint8_t *)element.iov_base + STREAM_SECTION_BYTES);
 }
 
-/* Puts `place` on the first record that is not older than `age`. Gives how many elements come before it. */
+/* Puts `cursor` on the first record that is not older than `age`. Returns how many elements come before it. */
 static uint64_t seek_age(const struct value *stream, uint64_t number, struct stream_id age, struct cursor *cursor)
 {
     uint8_t label[STREAM_ID_BYTES];
@@ -101,7 +101,7 @@ uint64_t stream_producer_records(const struct value *stream, uint64_t number, ui
     return stream_rank(stream, STREAM_SENT_AT, number + 1) - first;
 }
 
-/* Removes the oldest records of a producer: those that have expired, and those beyond `keep`. Gives how many stay. */
+/* Removes the oldest records of a producer: those that have expired, and those beyond `keep`. Returns how many stay. */
 static uint64_t forget(struct value_change *stream, uint64_t number, uint64_t from_ms, uint64_t keep)
 {
     uint64_t n = stream_count(&stream->value, STREAM_SENT_AT, number);
@@ -169,7 +169,7 @@ bool stream_record_find(const struct value *stream, uint64_t from_ms, struct str
            sent_find(stream, producer.number, record->iid, &record->id, &age) && record->id.ms >= from_ms;
 }
 
-/* The age of a new record. */
+/* Returns the label (see age_of) for a new record with the time `ms`. */
 static struct stream_id next_age(const struct value *stream, uint64_t number, uint64_t ms)
 {
     struct cursor cursor;

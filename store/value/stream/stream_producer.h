@@ -36,7 +36,7 @@ struct stream_producer {
 };
 /* Decodes an element of kind STREAM_PRODUCER. */
 void stream_producer_read(struct iovec element, struct stream_producer *producer);
-/* Gives how many of its records have not expired, and puts `place` on the oldest one, for stream_record_at. */
+/* Returns how many of its records have not expired, and puts `cursor` on the oldest one, for stream_record_at. */
 uint64_t stream_producer_records(const struct value *stream, uint64_t number, uint64_t from_ms, struct cursor *cursor);
 
 struct stream_record {

@@ -66,7 +66,7 @@ static void scout_begin(struct diff_side *side)
     }
 }
 
-/* Different for different leaves: each step can be inverted. */
+/* Hashes the leaf's address. Each step is invertible, so different leaves never collide. */
 static uint64_t leaf_hash(const struct cursor *cursor)
 {
     const uint64_t hash = (uint64_t)(uintptr_t)cursor->run * UINT64_C(0x9e3779b97f4a7c15);

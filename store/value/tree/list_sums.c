@@ -27,7 +27,7 @@ uint64_t list_sum_next(const struct list_sums *sums, uint64_t sum, uint64_t n)
 static uint64_t children_sum(const struct node *node)
 {
     const struct child *children = node_children(node);
-    uint64_t sum = 0, count = 0, power = 1; /* most neighbours have the same count */
+    uint64_t sum = 0, count = 0, power = 1; /* `power` is reused while children have equal counts */
     for (unsigned i = node->n; i-- > 0;) {
         if (children[i].count != count) {
             count = children[i].count;

@@ -17,7 +17,7 @@ static unsigned bits_at(unsigned depth)
     return depth < 2 ? 6 : 3;
 }
 
-/* Bits of the hash that have led to this depth. */
+/* How many bits of the hash are used up on the path to this depth. */
 static unsigned bits_above(unsigned depth)
 {
     return depth < 2 ? 6 * depth : 6 + 3 * depth;
@@ -80,7 +80,7 @@ static struct child link_to(struct page *page, uint32_t used)
     return (struct child){.node = &page->node, .count = page_slots(page) + used * USED_ONE, .mark = LINK_OWN};
 }
 
-/* Where the search for a hash begins, by the bits that did not lead here. */
+/* The slot at which probing for a hash starts, chosen by the bits that the path to the page has not used. */
 static uint32_t page_home(uint32_t hash, unsigned depth, uint64_t n_slots)
 {
     return (uint32_t)((uint32_t)(hash << bits_above(depth)) * n_slots >> 32);
@@ -209,7 +209,7 @@ void map_add(struct nodes *nodes, struct map *map, uint32_t hash, uint32_t numbe
     map->count++;
 }
 
-/* The slots after a free one move up, unless that would bring them before their homes. */
+/* Backward-shift deletion: moves later slots into the freed one, unless that would put them before their home slots. */
 static void page_close(struct page *page, unsigned depth, uint32_t free)
 {
     const uint32_t n = page_slots(page);
@@ -253,7 +253,7 @@ bool map_remove(struct nodes *nodes, struct map *map, uint32_t hash, uint32_t nu
     return true;
 }
 
-/* Gives the link to the page, and where the search begins there. */
+/* Returns the link to the page, and sets `*home` to the slot where the search begins. */
 static const struct child *page_find(const struct map *map, uint32_t hash, uint32_t *home)
 {
     const struct child *link = &map->root;
@@ -294,7 +294,7 @@ void map_prefetch_path(const struct map *map, uint32_t hash)
     while (depth < 2 && link->node != NULL && link->count == 0) {
         link = &node_children(link->node)[child_at(hash, depth++)];
     }
-    if (depth == 2 && link->count == 0) { /* the upper levels are small */
+    if (depth == 2 && link->count == 0) { /* the upper two levels are small, and likely cached */
         __builtin_prefetch(link->node);
         __builtin_prefetch(&node_children(link->node)[child_at(hash, 2)]);
     }

@@ -10,7 +10,7 @@
 
 struct map {
     struct child root; /* node NULL: empty */
-    uint64_t count;    /* of numbers */
+    uint64_t count;    /* how many numbers the map holds */
 };
 
 /* `number` is not 0. */

@@ -11,16 +11,16 @@
 
 struct slot {
     const struct node *leaf;
-    uint16_t offset; /* of the element, with its length */
+    uint16_t offset; /* of the element's length prefix in the leaf */
     uint16_t check;  /* bits of the hash */
-    uint32_t life;   /* valid in this one */
+    uint32_t life;   /* the slot is valid only if this equals the memo's `life` */
 };
 
 struct memo {
-    uint64_t moves; /* as in `struct nodes`, when the life began */
-    uint32_t life;  /* from 1 */
+    uint64_t moves; /* the cache is valid while this equals nodes->moves */
+    uint32_t life;  /* generation, from 1; incrementing it invalidates all slots */
     uint32_t n_sets;
-    uint32_t lost; /* valid slots that others have taken since it has this size */
+    uint32_t lost; /* valid slots that were evicted since the last resize */
 };
 static_assert(sizeof(struct slot) * SET == CACHE_LINE, "a set is a cache line");
 

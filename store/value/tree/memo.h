@@ -11,7 +11,7 @@
 
 struct memo;
 
-/* Put `place` on the element of this hash that begins with `begin`. The cursor is valid for tree_overwrite only, and
+/* Puts `cursor` on the element of this hash that begins with `begin`. The cursor is valid for tree_overwrite only, and
  * its `run` is NULL. False: it is not remembered. `memo` may be NULL. */
 bool memo_find(struct memo *memo, const struct nodes *nodes, uint64_t hash, struct iovec begin, struct cursor *cursor);
 /* Caches a position after tree_overwrite. `n` estimates how many elements are worth caching. */

@@ -178,7 +178,7 @@ static void move_node(void *ctx, enum memory_kind kind, void *to, void *from, si
     *owner->at = memcpy(to, from, bytes);
 }
 
-/* True: its children come next. Those of a shared node stay where they are: a snapshot may be reading them. */
+/* Compacts a node. True: visit its children next. Shared subtrees are skipped, since a snapshot may be reading them. */
 static bool compact_node(struct nodes *nodes, struct node **at, unsigned *cost)
 {
     const struct node *node = *at;

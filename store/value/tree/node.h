@@ -13,7 +13,7 @@
 
 struct node {
     uint32_t owners;
-    uint32_t bytes; /* of a leaf: of its elements */
+    uint32_t bytes; /* in a leaf: the total size of its elements */
     uint16_t n;     /* elements, or children */
     uint8_t level;  /* 0: a leaf, whose elements follow (packed.h). Above: children follow */
     uint8_t units;  /* size of a leaf with spare capacity; 0: it follows from `bytes`. Also has NODE_MARKED */
@@ -55,7 +55,7 @@ struct node *node_inner_new(struct nodes *nodes, unsigned n, unsigned level);
 struct node *node_leaf_with_capacity(struct nodes *nodes, size_t bytes, unsigned n, size_t most);
 /* True if the leaf can hold `bytes` without being reallocated. */
 bool node_leaf_fits(const struct node *leaf, size_t bytes);
-/* `run` is a leaf's elements. Gives the leaf, which is marked from now on. */
+/* `run` is a leaf's elements. Returns the leaf, which is marked from now on. */
 const struct node *node_leaf_mark(const uint8_t *run);
 /* Call this before moving elements within a leaf: it invalidates cached positions (memo.h). */
 void node_leaf_changes(struct nodes *nodes, struct node *leaf);

@@ -96,7 +96,7 @@ static bool run_find(struct cursor *cursor, const struct wanted *wanted)
     return false;
 }
 
-/* Put `place` on the element that begins with these bytes. False: there is none, or they are too few. */
+/* Puts `cursor` on the element with this prefix. False: there is none, or the prefix is shorter than 8 bytes. */
 static bool run_scan(struct cursor *cursor, struct iovec begin)
 {
     const uint8_t *at = cursor->run;
@@ -104,7 +104,7 @@ static bool run_scan(struct cursor *cursor, struct iovec begin)
     if (begin.iov_len < sizeof word) {
         return false;
     }
-    const size_t last = begin.iov_len - sizeof word; /* names that are counted up differ at their ends */
+    const size_t last = begin.iov_len - sizeof word; /* compare the end first: numbered names differ there */
     memcpy(&wanted, (const uint8_t *)begin.iov_base + last, sizeof word);
     for (unsigned i = 0; i < cursor->run_n; i++) {
         const uint32_t offset = (uint32_t)(at - cursor->run);
@@ -274,7 +274,7 @@ void tree_prefetch(struct tree_prefetch_item searches[], unsigned n)
         const unsigned level = searches[i].node != NULL ? searches[i].node->level : 0;
         top = level > top ? level : top;
     }
-    /* Trees of different heights end at the same time, so that no leaf is read here. */
+    /* Descend by level, so that trees of different heights reach their leaves together, and no leaf is read here. */
     for (unsigned level = top; level > 0; level--) {
         for (unsigned i = 0; i < n; i++) {
             if (searches[i].node != NULL && searches[i].node->level == level) {
@@ -385,11 +385,11 @@ static void fresh_add(struct fresh *fresh, const struct tree_order *order, struc
 struct splice {
     const struct tree_edit *edit;
     uint32_t from, to;
-    unsigned index, erased; /* elements before, and those that go */
+    unsigned index, erased; /* how many elements precede the change, and how many it removes */
     const struct chunks *add;
-    size_t add_len, add_bytes; /* of the element, and together with its length */
+    size_t add_len, add_bytes; /* size of the new element without and with its length prefix */
     uint64_t count;            /* elements below the node that is changed, before the change */
-    bool at_end;               /* of the whole tree, which may grow there for long: then the old leaf stays full */
+    bool at_end; /* the change is at the tree's end, where appends may follow: a split keeps the old leaf full */
 };
 
 static void add_write(const struct splice *splice, uint8_t *to)
@@ -411,7 +411,7 @@ static struct node *leaf_copy(struct nodes *nodes, const uint8_t *from, size_t b
     return leaf;
 }
 
-/* The leaf after the splice: changed in place if possible. Takes `leaf`. */
+/* Applies the splice to the leaf, in place if possible, and returns the result. Consumes the reference to `leaf`. */
 static struct node *leaf_splice(const struct splice *splice, struct node *leaf)
 {
     struct nodes *nodes = splice->edit->nodes;
@@ -497,7 +497,7 @@ static void leaf_halve(struct splice *splice, struct node *leaf, struct fresh *f
     fresh_add(fresh, edit->order, right);
 }
 
-/* Takes `leaf`, of which the caller may be one owner of several. */
+/* Applies the splice, and sets `fresh` to the resulting leaves. Consumes a reference to `leaf`, perhaps shared. */
 static void leaf_change(struct splice *splice, struct node *leaf, struct fresh *fresh)
 {
     const struct tree_edit *edit = splice->edit;
@@ -539,7 +539,7 @@ static bool may_join(const struct node *a, const struct node *b)
                          : a->n + b->n <= (int)INNER_JOINED;
 }
 
-/* Takes both. */
+/* Merges two neighbouring nodes into a new one. Consumes the references to both. */
 static struct node *nodes_join(struct nodes *nodes, struct node *a, struct node *b)
 {
     struct node *joined;
@@ -561,7 +561,7 @@ static struct node *nodes_join(struct nodes *nodes, struct node *a, struct node 
     return joined;
 }
 
-/* Of two neighbours that are to be joined, since child `at` has become sparse, the left one; `n` if there are none. */
+/* If child `at` is sparse and can be merged with a neighbour, returns the index of the left of the two; else `n`. */
 static unsigned join_left(const struct child *children, unsigned n, unsigned at)
 {
     if (!is_sparse(children[at].node)) {
@@ -602,7 +602,7 @@ static void inner_change(const struct splice *splice, struct node *node, unsigne
     const unsigned n = node->n - 1u + below.n, level = node->level;
     fresh->n = 0;
     if (below.n == 1) {
-        /* The same as child_of, which reads the whole node. */
+        /* Computes the same as child_of, but without reading the whole node. */
         node = inner_replace(splice, node, at, &below.at[0]);
         fresh->at[fresh->n++] = (struct child){.node = node,
                                                .count = splice->count + (splice->add != NULL) - splice->erased,
@@ -743,7 +743,7 @@ struct way {
     uint64_t counts[TREE_DEPTH_MAX + 1]; /* of elements below each of them, before the change */
 };
 
-/* The first `depth` inner nodes. Gives the node below them. */
+/* Unshares the first `depth` inner nodes of the cursor's path, and notes them in `way`. Returns the node below. */
 static struct node *path_take(const struct splice *splice, const struct cursor *cursor, unsigned depth, struct way *way)
 {
     struct node **link = &splice->edit->tree->root;
@@ -797,7 +797,7 @@ void tree_change(const struct tree_edit *edit, const struct cursor *cursor, bool
 
 /* --- Removing ranges ---------------------------------------------------------------------------------------------- */
 
-/* Removes up to `n` elements of a leaf, from the cursor on. Gives how many. */
+/* Removes up to `n` elements of a leaf, from the cursor on. Returns how many. */
 static unsigned remove_from_leaf(const struct tree_edit *edit, const struct cursor *cursor, uint64_t n)
 {
     const unsigned behind = cursor->run_n - cursor->index;
@@ -814,7 +814,7 @@ static unsigned remove_from_leaf(const struct tree_edit *edit, const struct curs
     return splice.erased;
 }
 
-/* How many children from `at` on have up to *n elements together. Gives these in *n. */
+/* Counts the children from `at` on that together have at most *n elements. Sets *n to the number of their elements. */
 static unsigned children_within(const struct node *node, unsigned at, uint64_t *n)
 {
     const struct child *children = node_children(node);
@@ -826,7 +826,7 @@ static unsigned children_within(const struct node *node, unsigned at, uint64_t *
     return end - at;
 }
 
-/* Removes `n` children of the last of the first `depth` inner nodes, but not all, from the cursor on. */
+/* Removes `n` children, but not all, of the inner node at `depth` - 1 of the cursor's path, from the cursor on. */
 static void remove_children(struct splice *splice, const struct cursor *cursor, unsigned depth, unsigned n)
 {
     const struct tree_edit *edit = splice->edit;
@@ -849,7 +849,7 @@ static void remove_children(struct splice *splice, const struct cursor *cursor, 
     path_change(splice, cursor, depth - 1, &way, &fresh);
 }
 
-/* Removes up to `n` elements from the cursor on: some of a leaf, or whole nodes with one parent. Gives how many. */
+/* Removes up to `n` elements from the cursor on: some of a leaf, or whole nodes with one parent. Returns how many. */
 static uint64_t remove_some(const struct tree_edit *edit, const struct cursor *cursor, uint64_t n)
 {
     if (cursor->index > 0 || cursor->run_n > n) {
@@ -889,7 +889,7 @@ bool tree_overwrite(struct tree *tree, const struct cursor *cursor, struct iovec
 {
     const struct iovec element = cursor->element;
     assert(end.iov_len <= element.iov_len);
-    if (cursor->run != NULL && !path_is_unshared(cursor)) { /* what memo.h finds is own */
+    if (cursor->run != NULL && !path_is_unshared(cursor)) { /* a cursor from the memo (no `run`) is never shared */
         return false;
     }
     tree->digest -= sum_element(element.iov_base, element.iov_len);

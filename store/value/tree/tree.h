@@ -73,10 +73,10 @@ struct chunks {
 
 /* --- Runs alone --------------------------------------------------------------------------------------------------- */
 
-/* Put `place` on a run's element `index`; the run's end if there is none, then false. */
+/* Puts `cursor` on a run's element `index`; the run's end if there is none, then false. */
 bool run_at(struct cursor *cursor, const uint8_t *run, size_t bytes, unsigned n, unsigned index);
-/* Put `place` on the first element that does not come before what is wanted, or on the end. True: it is
- * the wanted one. */
+/* Puts `cursor` on the first element that does not come before what is wanted, or on the end. True: it is the wanted
+ * one. */
 bool run_seek(struct cursor *cursor, const uint8_t *run, size_t bytes, unsigned n, const struct wanted *wanted);
 
 /* --- Finding ------------------------------------------------------------------------------------------------------ */
