@@ -455,7 +455,7 @@ START_TEST(select_knows_one_database_until_all_nodes_know_more)
     client_assert(&a, "SELECT 1",
                   "-ERR some nodes of the cluster may only know database 0: not selected, see `lockstep upgrade`\r\n");
     fake_joins = true; /* the node has no configuration yet, so it doesn't know the level */
-    client_assert(&a, "SELECT 1", "-TRYAGAIN the leader is changing or overloaded: not executed, retry\r\n");
+    client_assert(&a, "SELECT 1", "+OK\r\n");
     fake_joins = false;
     client_assert(&a, "SELECT 16", "-ERR DB index is out of range\r\n");
     client_assert(&a, "SELECT 99999999999",

@@ -261,6 +261,14 @@ START_TEST(watched_keys_belong_to_the_group_of_the_transaction)
     client_assert(&a, "WATCH w", CROSSSLOT);
     client_assert(&a, "MULTI", "+OK\r\n");
     client_assert(&a, "SET 2:k 1", "+QUEUED\r\n");
+    (void)client_send(&a, "EXEC");
+    ck_assert_ptr_nonnull(strstr(client_output(&a), "a WATCH has failed"));
+
+    (void)client_send(&a, "WATCH 2:w");
+    fake_finish_elements("*1 :7");
+    (void)client_output(&a);
+    client_assert(&a, "MULTI", "+OK\r\n");
+    client_assert(&a, "SET 2:k 1", "+QUEUED\r\n");
     client_assert(&a, "EXEC", "");
     fake_assert_in_group(1, "EXEC 2:w=7: [SET 2:k 1]");
     fake_finish_elements("*1 +OK");

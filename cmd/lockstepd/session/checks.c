@@ -265,11 +265,16 @@ static enum check_result check_membership(struct session *s, struct client_reque
     return refuse_if(refusal, error);
 }
 
-static enum check_result check_groups(struct session *s, struct client_request *r, struct check_refusal *refusal)
+static bool misses_group(const struct session *s, const struct client_request *r)
 {
     const struct store_request request = store_request_of(r);
 
-    return refuse_if(refusal, scatter_gather_misses_group(s, &request) ? ERROR_NO_GROUP : NULL);
+    return (r->entry->row->flags & COMMAND_ALL_KEYS) != 0 && scatter_gather_misses_group(s, &request);
+}
+
+static enum check_result check_groups(struct session *s, struct client_request *r, struct check_refusal *refusal)
+{
+    return refuse_if(refusal, misses_group(s, r) ? ERROR_NO_GROUP : NULL);
 }
 
 static enum check_result check_busy(struct session *s, struct client_request *r, struct check_refusal *refusal)
@@ -317,7 +322,6 @@ static enum check_result check_noted(struct session *s, struct client_request *r
 /* --- The table ---------------------------------------------------------------------------------------------------- */
 
 #define WHEN_ANY UINT_MAX /* the check applies unless the request takes the fast path */
-#define WHEN_NOT_PLAIN (~CHECKS_ONLY)
 
 static const struct check {
     enum check_result (*run)(struct session *s, struct client_request *r, struct check_refusal *refusal);
@@ -330,18 +334,18 @@ static const struct check {
     {await_users, WHEN_UNAUTHENTICATED, false},
     {await_membership, WHEN_OUTSIDE, false},
     {await_destination, WHEN_ROUTED, false},
-    {await_catch_up, WHEN_NOT_PLAIN, false},
+    {await_catch_up, WHEN_ANY, false},
     {await_barrier, WHEN_OWN_COMMAND, false},
     /* These refuse, in the order in which Redis does. */
     {check_auth, WHEN_ANY, false},
     {check_permission, WHEN_ANY, true},
     {check_subscriber, WHEN_SUBSCRIBED, false},
     {check_loaded, WHEN_LOADING | WHEN_ROUTED, false},
-    {check_subcommand, WHEN_NOT_PLAIN, false},
+    {check_subcommand, WHEN_ANY, false},
     {check_membership, WHEN_OUTSIDE, true},
-    {check_groups, WHEN_ALL_KEYS, true},
-    {check_busy, WHEN_MAY_BE_BUSY, true},
-    {check_noted, WHEN_NOT_PLAIN, false},
+    {check_groups, WHEN_ANY, true},
+    {check_busy, WHEN_ANY, true},
+    {check_noted, WHEN_ANY, false},
     {check_feed, WHEN_IN_MULTI, false},
     /* These come last: a request that is refused anyway shows nothing about what its client believes. */
     {check_state, WHEN_STATE_FAILED, false},
@@ -352,7 +356,7 @@ enum check_result checks_run(struct session *s, struct client_request *r, struct
 {
     refusal->closes = false;
     for (const struct check *check = checks; check < checks + sizeof checks / sizeof checks[0]; check++) {
-        if ((check->when & r->conditions) != 0) {
+        if (check->when == WHEN_ANY || (check->when & r->conditions) != 0) {
             refusal->aborts_exec = check->aborts_exec;
             const enum check_result result = check->run(s, r, refusal);
             if (result != CHECK_PASS) {
@@ -361,6 +365,15 @@ enum check_result checks_run(struct session *s, struct client_request *r, struct
         }
     }
     return CHECK_PASS;
+}
+
+bool checks_is_suspect(const struct session *s, const struct command_entry *entry, const struct iovec *argv,
+                       unsigned argc)
+{
+    return (s->first.exec.user.is_restricted && !permissions_allow(s, entry, argv, argc)) ||
+           audit_is_always_logged(entry->row) ||
+           misses_group(s, &(struct client_request){.entry = entry, .argv = argv, .argc = argc}) ||
+           busy_refusal(s, entry, argv, argc) != NULL;
 }
 
 unsigned checks_session_conditions(const struct session *s)

@@ -21,24 +21,24 @@ enum condition {
     /* Execution does more than submit the request: the client tracks keys, is audited or gets no replies, read modes
      * depend on the key, the node redirects, or the command has no key that names its shard. */
     WHEN_INDIRECT = 1u << 7,
-    /* Of the node and the user */
+    /* Of the node */
     WHEN_LOADING = 1u << 8,
-    WHEN_RESTRICTED = 1u << 9,   /* the user's ACL rules don't allow everything */
-    WHEN_MAY_BE_BUSY = 1u << 10, /* the option busy-reply-threshold is in force */
-    /* Of the command */
-    WHEN_INVALID = 1u << 11,     /* it is unknown, or has the wrong number of arguments */
-    WHEN_OWN_COMMAND = 1u << 12, /* the node runs it, not the store */
-    WHEN_ALL_KEYS = 1u << 13
+    /* Of the request */
+    WHEN_INVALID = 1u << 9,      /* the command is unknown, or has the wrong number of arguments */
+    WHEN_OWN_COMMAND = 1u << 10, /* the node runs the command, not the store */
+    WHEN_SUSPECT = 1u << 11      /* see checks_is_suspect; only computed for a request that meets no other condition */
 };
-
-/* A request that meets no other conditions than these goes straight to the executor, once it has passed its checks. */
-#define CHECKS_ONLY ((unsigned)(WHEN_RESTRICTED | WHEN_MAY_BE_BUSY | WHEN_ALL_KEYS))
 
 /* The session's part of the conditions. */
 unsigned checks_session_conditions(const struct session *session);
+/* True if the user may lack a permission for a valid request, the node is too busy for it, it needs a group that the
+ * node lacks, or it is always audited. */
+bool checks_is_suspect(const struct session *session, const struct command_entry *entry, const struct iovec *argv,
+                       unsigned argc);
 
 /* The conditions that a request meets now. `entry` is NULL for an unknown command. */
-static inline unsigned checks_conditions(const struct session *s, const struct command_entry *entry, unsigned argc)
+static inline unsigned checks_conditions(const struct session *s, const struct command_entry *entry,
+                                         const struct iovec *argv, unsigned argc)
 {
     const struct sessions *owner = s->owner;
     unsigned conditions = s->conditions;
@@ -49,9 +49,6 @@ static inline unsigned checks_conditions(const struct session *s, const struct c
     if (__builtin_expect(entry->run != NULL, 0)) {
         conditions |= WHEN_OWN_COMMAND;
     }
-    if (__builtin_expect((entry->row->flags & COMMAND_ALL_KEYS) != 0, 0)) {
-        conditions |= WHEN_ALL_KEYS;
-    }
     if (owner->config->redirect ||
         (owner->is_sharded && (entry->row->keys[0].use == 0 || (entry->row->flags & COMMAND_GUARD) != 0))) {
         conditions |= WHEN_INDIRECT;
@@ -59,10 +56,10 @@ static inline unsigned checks_conditions(const struct session *s, const struct c
     if (__builtin_expect(replica_is_loading(group_replica(owner->first_group)), 0)) {
         conditions |= WHEN_LOADING;
     }
-    if (s->first.exec.user.is_restricted) {
-        conditions |= WHEN_RESTRICTED;
-    }
-    return busy_is_on(owner->config) ? conditions | WHEN_MAY_BE_BUSY : conditions;
+    const bool may_be_suspect =
+        conditions == 0 &&
+        (s->first.exec.user.is_restricted || (entry->row->flags & COMMAND_ALL_KEYS) != 0 || busy_is_on(owner->config));
+    return may_be_suspect && checks_is_suspect(s, entry, argv, argc) ? WHEN_SUSPECT : conditions;
 }
 
 enum check_result {

@@ -288,20 +288,11 @@ static void answer_muted(struct session *s, const struct client_request *r, cons
     resp_buffer_clear(scratch);
 }
 
-static inline void submit_plain(struct session *s, const struct command_entry *entry, const struct iovec *argv,
-                                unsigned argc)
-{
-    if (sent_scripts_concern(entry->row)) {
-        sent_scripts_note(s, &(struct client_request){.entry = entry, .argv = argv, .argc = argc});
-    }
-    submit(s, entry->row, argv, argc);
-}
-
 static void check_and_answer(struct session *s, const struct command_entry *entry, const struct iovec *argv,
                              unsigned argc)
 {
     struct client_request r = {
-        .entry = entry, .argv = argv, .argc = argc, .conditions = checks_conditions(s, entry, argc)};
+        .entry = entry, .argv = argv, .argc = argc, .conditions = checks_conditions(s, entry, argv, argc)};
     struct check_refusal why;
 
     if ((r.conditions & WHEN_OWN_COMMAND) != 0) {
@@ -312,9 +303,7 @@ static void check_and_answer(struct session *s, const struct command_entry *entr
     if (result == CHECK_DEFER) {
         return;
     }
-    if (refusal == NULL && (r.conditions & ~CHECKS_ONLY) == 0) {
-        submit_plain(s, entry, argv, argc);
-    } else if (s->reply_mode != SESSION_REPLY_ON) {
+    if (s->reply_mode != SESSION_REPLY_ON) {
         answer_muted(s, &r, refusal);
     } else {
         const struct reply_position position = replies_reserve(s);
@@ -370,8 +359,11 @@ bool dispatch_request(void *data, struct conn *conn, const struct iovec *argv, u
     if (!list_empty(&owner->monitors) && s->remote == NULL && checks_would_permit(s, entry, argv, argc)) {
         monitor_show(s, entry, argv, argc);
     }
-    if (checks_conditions(s, entry, argc) == 0) {
-        submit_plain(s, entry, argv, argc);
+    if (checks_conditions(s, entry, argv, argc) == 0) {
+        if (sent_scripts_concern(entry->row)) {
+            sent_scripts_note(s, &(struct client_request){.entry = entry, .argv = argv, .argc = argc});
+        }
+        submit(s, entry->row, argv, argc); /* the fast path */
     } else {
         check_and_answer(s, entry, argv, argc);
     }
