@@ -118,12 +118,15 @@ def no_other_command_makes_up_for_one_that_has_failed():
         wait_for(joiner.status, what="the node to answer")
         login, write = ("AUTH", "ann", "secret"), ("INCR", "n")
         stories = [(login, [("HELLO", 2)], write), (("HELLO", 3), [login], write), (login, [("SELECT", 3), login], write),
-                   (login, [], ("WATCH", "n")), (login, [], ("CONFIG", "RESETSTAT"))]
+                   (login, [], ("WATCH", "n")), (login, [], ("CONFIG", "RESETSTAT")), (("HELLO", 3), [("HELLO",)], write)]
         *clients, whole = (stack.enter_context(joiner.client()) for _ in range(len(stories) + 1))
         for client, (first, _, _) in zip([*clients, whole], [*stories, stories[0]], strict=True):
             expect_equal(codes(client.pipeline([first])), ["LOADING"], "the reply before the node is added")
+        queuing = stack.enter_context(joiner.client())
+        expect_equal(codes(queuing.pipeline([("MULTI",), ("SELECT", 3), ("EXEC",)]))[1], "LOADING", "the reply to SELECT")
         member(cluster, "add", 2, f"127.0.0.1:{joiner.port}:{joiner.peer_port}")
         wait_for(lambda: joiner.call("SET", "joined", 1), what="the node to serve")
+        expect_closed(queuing, write)
         for client, (_, later, last) in zip(clients, stories, strict=True):
             client.pipeline(later)
             expect_closed(client, last)

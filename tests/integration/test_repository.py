@@ -94,6 +94,8 @@ def status_rests_on_the_service_for_files_that_its_user_may_not_open():
         for name in (data[0], data[-1]):
             place.denied = {name: "AccessDenied"}
             expect(name in str(place.status(code=3)["problems"]), "a user who can read the other files excuses %s", name)
+        place.denied = dict.fromkeys([data[0], place.files("entries-")[0]], "AccessDenied")
+        place.status(code=3)
         place.denied = dict.fromkeys(data, "AccessDenied")
         status = place.status()
         expect("AccessDenied" in status["unchecked"], "the status: %r", status)

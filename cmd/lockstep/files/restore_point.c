@@ -116,6 +116,9 @@ bool restore_point_probe(const char *repository, char *denied, char error[STORAG
         ok = load_log(&p, log, &dataset);
     }
     ok = ok || log_files_excuse(&p.repository, denied);
+    if (denied != NULL && denied[0] != '\0' && p.repository.has_opened_data) { /* so this user is no mere monitor */
+        ok = storage_fail(&p.repository, "%s", denied);
+    }
     memcpy(error, p.repository.error, STORAGE_ERROR_MAX);
     restore_point_fini(&p);
     return ok;

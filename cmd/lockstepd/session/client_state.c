@@ -9,11 +9,11 @@ static uint32_t login_bit(const struct session *s)
     return command_table_find(s->owner->commands, "auth", 4)->state_bit;
 }
 
-/* HELLO with the option AUTH also logs in. */
+/* HELLO with the option AUTH also logs in. Without arguments, it sets nothing. */
 static uint32_t bits_of(const struct session *s, const struct client_request *r)
 {
     const struct command_entry *leaf = command_leaf(r->entry, r->argv, r->argc);
-    uint32_t bits = leaf->state_bit;
+    uint32_t bits = (leaf->row->flags & COMMAND_NO_AUTH) != 0 && r->argc == 1 ? 0 : leaf->state_bit;
 
     for (unsigned i = 2; bits != 0 && (leaf->row->flags & COMMAND_NO_AUTH) != 0 && i + 2 < r->argc; i++) {
         bits |= arg_is(r->argv[i], "auth") ? login_bit(s) : 0;

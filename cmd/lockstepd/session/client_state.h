@@ -30,7 +30,7 @@ void client_state_begin(struct session *session, const struct client_request *re
 void client_state_end(struct session *session, struct iovec error);
 /* The running command fails for a reason that Redis does not have, although the error begins with "ERR". */
 void client_state_fail(struct session *session);
-/* Call it for each queued command when EXEC has failed with this error. */
+/* Call it for a command in a transaction that is refused with this error, or whose EXEC is. */
 void client_state_end_queued(struct session *session, const struct client_request *request, struct iovec error);
 
 #endif
