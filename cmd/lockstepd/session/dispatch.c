@@ -221,8 +221,9 @@ static void refuse(struct session *s, const struct client_request *r, const stru
                    struct resp_buffer *out)
 {
     const bool is_exec = r->entry != NULL && (r->entry->row->traits & TRAIT_EXEC) != 0;
+    const bool would_queue = s->in_multi && r->entry != NULL && (r->entry->row->flags & COMMAND_IN_MULTI) == 0;
 
-    if (s->in_multi && (r->conditions & WHEN_OWN_COMMAND) != 0 && (r->entry->row->flags & COMMAND_IN_MULTI) == 0) {
+    if (would_queue && (r->conditions & WHEN_OWN_COMMAND) != 0 && refusal->error != NULL) {
         client_state_end_queued(s, r, arg_of(refusal->error));
     }
     if (is_exec && refusal->aborts_exec) {
