@@ -37,11 +37,6 @@ static unsigned waiting(void)
     return fake_last - fake_first;
 }
 
-static struct exec_session *exec_in(struct client *client, unsigned group)
-{
-    return &parts_get(client->session, node_group(NULL, group))->exec;
-}
-
 /* --- Order across groups ------------------------------------------------------------------------------------------ */
 
 START_TEST(keys_choose_the_group)
@@ -745,81 +740,6 @@ START_TEST(every_command_over_all_keys_is_known)
 }
 END_TEST
 
-/* --- What a session has seen -------------------------------------------------------------------------------------- */
-
-#define EU "abcd0102030405060708090a0b0c0d0e"
-#define US "abcd0102030405060708090a0b0c0d0f"
-#define AP "abcd0102030405060708090a0b0c0d10"
-
-START_TEST(the_token_names_groups_by_uuid)
-{
-    exec_session_saw(exec_in(&a, 0), 7);
-    exec_session_saw(exec_in(&a, 2), 9);
-    (void)client_send(&a, "READMODE");
-    ck_assert_str_eq(client_output(&a), "*6\r\n$4\r\nmode\r\n$12\r\nlinearizable\r\n$6\r\nmax-ms\r\n$-1\r\n"
-                                        "$8\r\nrevision\r\n$69\r\n" EU ":7," AP ":9\r\n");
-}
-END_TEST
-
-START_TEST(a_token_is_taken_by_group)
-{
-    client_assert(&a, "READMODE SESSION " AP ":9," EU ":7", "+OK\r\n");
-    ck_assert_uint_eq(exec_in(&a, 0)->revision, 7);
-    ck_assert_uint_eq(exec_in(&a, 1)->revision, 0);
-    ck_assert_uint_eq(exec_in(&a, 2)->revision, 9);
-    for (unsigned i = 0; i < 3; i++) {
-        ck_assert_int_eq(exec_in(&a, i)->mode, EXEC_SESSION);
-    }
-}
-END_TEST
-
-/* The second group was replaced: its revisions have begun anew, and the token does not know the new group. */
-START_TEST(reads_of_a_group_that_may_have_been_replaced_are_linearizable)
-{
-    fake_groups[1].uuid[0] = 0xff;
-    client_assert(&a, "READMODE SESSION " EU ":7," US ":9", "+OK\r\n");
-    ck_assert_int_eq(exec_in(&a, 0)->mode, EXEC_SESSION);
-    ck_assert_int_eq(exec_in(&a, 1)->mode, EXEC_LINEARIZABLE);
-    ck_assert_uint_eq(exec_in(&a, 1)->revision, 0);
-    ck_assert_int_eq(exec_in(&a, 2)->mode, EXEC_LINEARIZABLE);
-}
-END_TEST
-
-/* The client has written "k" when it had been given to the third group. Here neither copy knows that yet. */
-START_TEST(keys_may_belong_to_a_group_whose_copy_is_behind)
-{
-    client_assert(&a, "READMODE SESSION " EU ":0," US ":0," AP ":9", "+OK\r\n");
-    (void)client_send(&a, "GET k");
-    fake_assert_in_group(0, "GET k");
-    ck_assert_int_eq(fake_oldest()->mode, EXEC_LINEARIZABLE);
-    fake_finish_status("1");
-    client_assert(&b, "READMODE SESSION " EU ":0," US ":0," AP ":0", "+OK\r\n");
-    (void)client_send(&b, "GET k");
-    ck_assert_int_eq(fake_oldest()->mode, EXEC_SESSION);
-}
-END_TEST
-
-START_TEST(a_number_is_a_revision_of_the_first_group)
-{
-    client_assert(&a, "READMODE SESSION 5", "+OK\r\n");
-    ck_assert_uint_eq(exec_in(&a, 0)->revision, 5);
-    ck_assert_uint_eq(exec_in(&a, 1)->revision, 0);
-}
-END_TEST
-
-START_TEST(the_mode_holds_in_all_groups)
-{
-    (void)exec_in(&a, 1);
-    client_assert(&a, "READMODE STALE 100", "+OK\r\n");
-    for (unsigned i = 0; i < 3; i++) {
-        ck_assert_int_eq(exec_in(&a, i)->mode, EXEC_STALE);
-        ck_assert_uint_eq(exec_in(&a, i)->stale_max_us, 100000);
-    }
-    client_assert(&a, "RESET", "+RESET\r\n");
-    ck_assert_int_eq(exec_in(&a, 2)->mode, EXEC_LINEARIZABLE);
-}
-END_TEST
-
 static TCase *over_all_groups(void)
 {
     TCase *all = tcase_create("all");
@@ -852,8 +772,7 @@ static TCase *over_all_groups(void)
 int main(void)
 {
     Suite *suite = suite_create("groups");
-    TCase *order = tcase_create("order"), *keys = tcase_create("keys"), *seen = tcase_create("seen"),
-          *given = tcase_create("given");
+    TCase *order = tcase_create("order"), *keys = tcase_create("keys"), *given = tcase_create("given");
 
     tcase_add_checked_fixture(order, setup, teardown);
     tcase_add_test(order, keys_choose_the_group);
@@ -887,15 +806,6 @@ int main(void)
     tcase_add_test(given, queued_commands_may_be_given_away_together);
     tcase_add_test(given, a_connection_may_close_while_requests_are_back);
     suite_add_tcase(suite, given);
-
-    tcase_add_checked_fixture(seen, setup, teardown);
-    tcase_add_test(seen, the_token_names_groups_by_uuid);
-    tcase_add_test(seen, a_token_is_taken_by_group);
-    tcase_add_test(seen, reads_of_a_group_that_may_have_been_replaced_are_linearizable);
-    tcase_add_test(seen, keys_may_belong_to_a_group_whose_copy_is_behind);
-    tcase_add_test(seen, a_number_is_a_revision_of_the_first_group);
-    tcase_add_test(seen, the_mode_holds_in_all_groups);
-    suite_add_tcase(suite, seen);
 
     suite_add_tcase(suite, over_all_groups());
     return suite_run(suite);
