@@ -432,6 +432,13 @@ def recover_in_place(cluster, shard, prefixes=("k",)):
     expect_whole(cluster, values)
     expect_equal({node.status()["cluster"] for node in lost}, {survivor.status()["cluster"]}, "the uuids")
     expect_equal([node.status()["id"] for node in lost], [node.id for node in lost], "the ids")
+
+    def voters():
+        status = survivor.status()
+        return {member["id"] for group in [status, *status.get("groups", [])] for member in group.get("members", [])
+                if member["voter"]}
+
+    wait_for(lambda: {node.id for node in lost} <= voters(), what="the nodes that have joined to become voters")
     for node in lost:  # with regions, it votes only in the group of its own
         said = run(*words, "--join", address(survivor), "--id", node.id, "--to", node.dir + "-again", code=1)
         expect("is a voter" in said, said)
