@@ -279,6 +279,10 @@ static const struct {
     {"lockstep ledger", "head"},
     {"lockstep ledger", "hold-seconds"},
     {"lockstep prefix", "without"},
+    {"lockstep ledger", "expire-ids"},
+    {"lockstep restore", "set-aside"},
+    {"lockstep shard", "set-aside"},
+    {"lockstep shard", "join"},
 };
 
 /* The lowest rank gets an abbreviation. */
