@@ -90,7 +90,12 @@ static struct meter_row *move_call(struct meter *m, struct meter_call *call)
 
 static void note_time(struct meter *m, struct meter_row *row, const struct meter_call *call)
 {
-    meter_cover(row, call->ns, call->is_sample && row->calls > row->covered ? row->calls - row->covered : 1);
+    const uint64_t calls = call->is_sample && row->calls > row->covered ? row->calls - row->covered : 1;
+
+    meter_cover(row, call->ns, calls);
+    if (m->timed != NULL) {
+        m->timed(m->ctx, call, call->ns * calls);
+    }
     if (call->ns >= m->slow_ns) {
         m->slow(m->ctx, call);
     }

@@ -54,6 +54,8 @@ struct meter {
     void (*each)(void *ctx, const struct meter_call *call); /* after all calls; needs `times_all`. NULL: not wanted */
     uint64_t large_request_bytes, large_reply_bytes; /* `large` is called from these sizes on; UINT64_MAX: never */
     void (*large)(void *ctx, const struct meter_call *call);
+    /* After each timed call, with the time of all calls that it stands for. NULL: not wanted */
+    void (*timed)(void *ctx, const struct meter_call *call, uint64_t ns);
     void *ctx;
     size_t reply_begin; /* of the call that is being executed, for meter_reply_bytes */
     /* private */

@@ -10,12 +10,14 @@
 #include "cmd/lockstepd/observe/latency_sampler.h"
 #include "cmd/lockstepd/observe/recent.h"
 #include "cmd/lockstepd/observe/slowlog.h"
+#include "cmd/lockstepd/observe/user_usage.h"
 #include "store/forecast.h"
 
 struct observer {
     struct meter meter;
     struct slowlog logs[SLOWLOG_KINDS];
     struct latency latency;
+    struct user_usages users;
     struct latency_sampler sampler;
     struct crossing_window crossing;
     struct crossing_lock locks[CROSSING_GROUPS_MAX];

@@ -360,6 +360,7 @@ bool dispatch_request(void *data, struct conn *conn, const struct iovec *argv, u
     s->last_ms = uv_now(owner->loop);
     s->last = entry;
     owner->commands_processed += s->remote == NULL;
+    s->usage->requests++;
     if (!list_empty(&owner->monitors) && s->remote == NULL && checks_would_permit(s, entry, argv, argc)) {
         monitor_show(s, entry, argv, argc);
     }

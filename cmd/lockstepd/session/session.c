@@ -11,6 +11,7 @@
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
+#include "cmd/lockstepd/session/users/accounting.h"
 #include "cmd/lockstepd/session/watch.h"
 
 /* --- Pausing ------------------------------------------------------------------------------------------------------ */
@@ -62,6 +63,7 @@ void session_update_conditions(struct session *s)
 {
     if (s->conn != NULL) {
         conn_set_strict(s->conn, !s->is_trusted);
+        accounting_assign(s, s->is_client && s->is_trusted ? s->user : NULL);
     }
     s->conditions = checks_session_conditions(s);
 }
@@ -105,6 +107,7 @@ struct session *session_new(struct sessions *owner, struct conn *conn)
     }
     s->owner = owner;
     s->conn = conn;
+    s->usage = &owner->observer.users.nobody;
     s->proto = 2;
     s->last_ms = uv_now(owner->loop);
     reply_record_init(&s->replies.record);
@@ -125,6 +128,7 @@ void *session_accepted(void *ctx, struct conn *conn)
     struct session *s = session_new(ctx, conn);
 
     if (s != NULL) {
+        s->is_client = true;
         s->is_routed = redirect_is_port_of(ctx, conn);
         for (struct session_part *part = &s->first; part != NULL; part = part->next) {
             part->exec.wants_all_shards = !s->is_routed;
@@ -170,6 +174,7 @@ void session_closed(void *data, struct conn *conn, const char *why)
     list_remove(&s->link);
     buckets_remove(&s->owner->by_id, &s->by_id);
     replies_closed(s);
+    accounting_assign(s, NULL);
     s->conn = NULL;
     s->logins++; /* its user may be removed before its last requests end */
     parts_detach(s);

@@ -72,10 +72,11 @@ struct session {
     struct multi *multi;                          /* NULL: there never was a transaction */
     struct watch *watch;                          /* NULL: no key was ever watched */
     struct session_routing *routing;              /* its queue in the router (submit.h); NULL: it has needed none */
-    struct remote *remote;  /* the client of any node that this session proxies (shards/remote.h), or NULL */
-    struct acl_user *user;  /* whom the client has logged in as, or `default` */
-    uint32_t logins;        /* how often the user changed */
-    uint64_t password_mark; /* acl_password_fingerprint of a provisional login; 0: none */
+    struct remote *remote;    /* the client of any node that this session proxies (shards/remote.h), or NULL */
+    struct acl_user *user;    /* whom the client has logged in as, or `default` */
+    struct user_usage *usage; /* the row in which it counts (users/accounting.h); never NULL */
+    uint32_t logins;          /* how often the user changed */
+    uint64_t password_mark;   /* acl_password_fingerprint of a provisional login; 0: none */
     /* Settings */
     int proto;         /* 2 or 3 */
     unsigned database; /* see parts_update */
@@ -88,6 +89,7 @@ struct session {
     struct client_state state;
     bool is_trusted;            /* authenticated: by password, or none was needed when the client connected */
     bool is_provisional;        /* authenticated while this node's users may have been stale (permissions.h) */
+    bool is_client;             /* it has a socket, and does not stand in for another node or a job */
     bool is_of_job;             /* it runs one command of a job, whose submitter was checked instead */
     bool is_audited;            /* the audit log has all commands of its user */
     struct audit_read read;     /* the backup read that was logged last: its further chunks need no line */

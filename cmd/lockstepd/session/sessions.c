@@ -19,6 +19,7 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "cmd/lockstepd/session/slow_calls.h"
+#include "cmd/lockstepd/session/users/accounting.h"
 #include "cmd/lockstepd/session/messages/missed_changes.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
 
@@ -131,6 +132,7 @@ static void cron_cb(uv_timer_t *timer)
     subscriptions_tick(owner->subscriptions);
     trackings_trim(owner->trackings);
     permissions_tick(owner->permissions);
+    accounting_tick(owner);
     audit_tick(owner);
     owner->hooks.tick(owner);
 }
@@ -189,6 +191,7 @@ struct sessions *sessions_new(const struct sessions_hooks *hooks)
     list_init(&owner->all);
     list_init(&owner->monitors);
     list_init(&owner->congested);
+    user_usages_init(&owner->observer.users);
     sampler_init(&owner->observer.sampler);
     owner->commands = command_table_new(hooks->commands);
     owner->blocks = blocks_new(owner);
@@ -280,6 +283,7 @@ void sessions_free(struct sessions *sessions)
     block_pool_fini(&sessions->spare);
     resp_buffer_fini(&sessions->scratch);
     meter_fini(&sessions->observer.meter);
+    user_usages_fini(&sessions->observer.users);
     sampler_fini(&sessions->observer.sampler);
     for (unsigned i = 0; i < SLOWLOG_KINDS; i++) {
         slowlog_trim(&sessions->observer.logs[i], 0);

@@ -6,6 +6,7 @@
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/node/members.h"
 #include "cmd/lockstepd/session/session.h"
+#include "cmd/lockstepd/session/users/accounting.h"
 
 /* With a threshold below this, every call is timed: the meter does not notice shorter calls by itself. */
 #define NOTICED_NS 1000000u
@@ -95,6 +96,7 @@ void slow_calls_configure(struct sessions *owner)
     owner->observer.latency.threshold_ms = c->latency_threshold_ms;
     meter->slow = slow_cb;
     meter->large = large_cb;
+    meter->timed = accounting_add_time;
     meter->ctx = owner;
     meter->large_request_bytes = c->large_request_bytes >= 0 ? (uint64_t)c->large_request_bytes : UINT64_MAX;
     meter->large_reply_bytes = c->large_reply_bytes >= 0 ? (uint64_t)c->large_reply_bytes : UINT64_MAX;

@@ -129,6 +129,7 @@ void run_config_resetstat(struct call *call)
     owner->errors.n = 0;
     owner->errors.total = 0;
     meter_reset(&owner->observer.meter);
+    user_usages_reset(&owner->observer.users);
     owner->services->ops_sampled = 0;
     call_ok(call);
 }
