@@ -82,7 +82,11 @@ enum command_traits {
     TRAIT_IDMP_LOOKUP = 1u << 20,    /* it looks up the result of an earlier request or transfer by its id */
     TRAIT_SCRIPT_BY_TEXT = 1u << 21, /* it runs the script in its first argument */
     TRAIT_SCRIPT_BY_SHA = 1u << 22,  /* it runs a cached script by its SHA-1 */
-    TRAIT_FUNCTIONS = 1u << 23       /* it calls or manages functions */
+    TRAIT_FUNCTIONS = 1u << 23,      /* it calls or manages functions */
+    /* Commands that limits on clients treat specially */
+    TRAIT_LOGIN = 1u << 24,         /* it can log in as a user */
+    TRAIT_HANDSHAKE = 1u << 25,     /* client libraries send it by themselves when they connect */
+    TRAIT_CLUSTER_STATUS = 1u << 26 /* operators' tools ask it, although it is not flagged admin */
 };
 
 /* Identifies the few commands that code must tell from all others. Unlike `number`, an id is never stored or sent. */
