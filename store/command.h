@@ -83,10 +83,11 @@ enum command_traits {
     TRAIT_SCRIPT_BY_TEXT = 1u << 21, /* it runs the script in its first argument */
     TRAIT_SCRIPT_BY_SHA = 1u << 22,  /* it runs a cached script by its SHA-1 */
     TRAIT_FUNCTIONS = 1u << 23,      /* it calls or manages functions */
-    /* Commands that limits on clients treat specially */
+    /* Commands that set up a connection, or that limits on clients treat specially */
     TRAIT_LOGIN = 1u << 24,         /* it can log in as a user */
-    TRAIT_HANDSHAKE = 1u << 25,     /* client libraries send it by themselves when they connect */
-    TRAIT_CLUSTER_STATUS = 1u << 26 /* operators' tools ask it, although it is not flagged admin */
+    TRAIT_HELLO = 1u << 25,         /* it logs in only with the option AUTH, and without arguments it sets nothing */
+    TRAIT_HANDSHAKE = 1u << 26,     /* client libraries send it by themselves when they connect */
+    TRAIT_CLUSTER_STATUS = 1u << 27 /* operators' tools ask it, although it is not flagged admin */
 };
 
 /* Identifies the few commands that code must tell from all others. Unlike `number`, an id is never stored or sent. */
