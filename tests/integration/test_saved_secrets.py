@@ -20,10 +20,10 @@ def saved_password_files_of_the_container():
     with scratch() as folder:
         secret, (port,) = folder / "secret", free_ports(1)
         env = container(folder, port, LOCKSTEPD_REQUIREPASS_FILE=str(secret))
-        for encoding, cause in (("utf-8-sig", "byte order mark"), ("utf-16", "UTF-16"), ("utf-16-be", "UTF-16")):
+        for encoding in ("utf-16", "utf-16-be"):
             secret.write_text("horse\n", encoding=encoding)
             code, _, text = run(START, "--check-config", "--dir", folder / "data", env=env)
-            expect(code == 78 and cause in text and "horse" not in text, "%s: %d, %s", encoding, code, text)
+            expect(code == 78 and "UTF-16" in text and "horse" not in text, "%s: %d, %s", encoding, code, text)
         code, _, text = run(START, "--check-config", env=container(folder, port, LOCKSTEPD_REQUIREPASS="\r\n"))
         expect(code == 78 and "only a line break" in text, "a node without a password: %d, %s", code, text)
         secret.write_bytes(b" \r\nhorse\r\n\t\r\n")
@@ -34,16 +34,14 @@ def saved_password_files_of_the_container():
 
 @test
 def saved_password_files_that_the_container_accepts():
-    """A replacement for a node whose cluster has the mark in its password, and random bytes that begin like UTF-16."""
+    """A byte order mark, which clients that read the same file send too, and random bytes that begin like UTF-16."""
     with scratch() as folder:
-        secret, (port, other) = folder / "secret", free_ports(2)
-        env = container(folder, port, LOCKSTEPD_REQUIREPASS_FILE=str(secret), LOCKSTEPD_ID="2")
+        secret, (port,) = folder / "secret", free_ports(1)
+        env = container(folder, port, LOCKSTEPD_REQUIREPASS_FILE=str(secret))
         secret.write_text("horse\n", encoding="utf-8-sig")
-        members = f"1 {HOST}:{other}:2\n2 {HOST}:{port}:1"
-        for flags, variables in ((["--join", f"{HOST}:{other}"], {}), ([], {"LOCKSTEPD_JOIN": f"{HOST}:{other}"}),
-                                 ([], {"LOCKSTEPD_MEMBER": members})):
-            code, _, text = run(START, "--check-config", "--dir", folder / "data", *flags, env=env | variables)
-            expect(code == 0, "%s %s: %d, %s", flags, variables, code, text)
+        with running(folder, START, env=env) as node, Client(port) as client:
+            client.call("AUTH", secret.read_bytes().rstrip(b"\n"))
+            expect("requirepass has a byte order mark" in node.log_text(), "%s", node.log_text())
         secret.write_bytes(b"\xff\xfea\x93b")
         with running(folder, START, env=env) as node, Client(port) as client:
             client.call("AUTH", secret.read_bytes())
