@@ -442,11 +442,17 @@ def recover_in_place(cluster, shard, prefixes=("k",)):
     for node in lost:  # with regions, it votes only in the group of its own
         said = run(*words, "--join", address(survivor), "--id", node.id, "--to", node.dir + "-again", code=1)
         expect("is a voter" in said, said)
+    return words
 
 
 @sharded_test((1, 3))
 def a_shard_is_recovered_in_place_with_its_old_configuration(cluster):
-    recover_in_place(cluster, cluster.shards[1])
+    shard = cluster.shards[1]
+    words = recover_in_place(cluster, shard)
+    learner = shard.followers()[0]
+    run("member", "demote", learner.id, "--addr", address(shard.leader()))
+    said = run(*words, "--join", address(shard.leader()), "--id", learner.id, "--to", learner.dir + "-again", code=1)
+    expect("has joined already" in said and not os.path.exists(learner.dir + "-again"), said)
 
 
 @sharded_test((2, 2), regions=("eu", "us"), flags=CALM)

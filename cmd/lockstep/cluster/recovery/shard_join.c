@@ -10,6 +10,7 @@
 #include "cmd/lockstep/format.h"
 
 #define TIMEOUT_MS 5000u
+#define PROBE_MS 1000u
 #define POLL_MS 200u
 #define ANSWER_BYTES 2048u
 #define ERROR_BYTES 1024u
@@ -69,7 +70,32 @@ static bool await_members(struct joining *j)
     }
 }
 
-/* Copies the list of members. Refuses the id of a voter, which must not begin again with an empty log. */
+/* True if the member has joined already, and runs. One that has just started may not have a link yet. */
+static bool is_running(const struct joining *j, const struct node_member *member)
+{
+    static struct node_status status; /* too large for the stack */
+    char error[ERROR_BYTES];
+
+    return member->is_linked || (node_status_fetch(&member->address, PROBE_MS, &status, error) &&
+                                 status.id == member->id && strcmp(status.cluster, j->status.cluster) == 0);
+}
+
+/* Returns why no directory may be written for this member, or NULL. A voter must not begin again with an empty log, and
+ * two nodes must not have the same id. */
+static const char *find_refusal(const struct joining *j, const struct node_member *member)
+{
+    if (member == NULL) {
+        return "is not a member: `lockstep member list` shows them";
+    }
+    if (member->voter || votes_in_a_group(&j->status, member->id)) {
+        return "is a voter, so no recovery waits for it. If it has lost its disk, replace it";
+    }
+    return is_running(j, member) ? "has joined already, and is running: check --id. `lockstep member list` shows the "
+                                   "members"
+                                 : NULL;
+}
+
+/* Copies the list of members. */
 static bool take_members(struct joining *j)
 {
     const struct shard_recover_options *o = j->options;
@@ -89,13 +115,11 @@ static bool take_members(struct joining *j)
                        j->status.shard, o->name);
         return false;
     }
-    if (own == NULL || own->voter || votes_in_a_group(&j->status, o->id)) {
-        (void)snprintf(j->error, sizeof j->error, "node %" PRIu64 ".%s %s", o->id, o->name,
-                       own == NULL ? "is not a member: `lockstep member list` shows them"
-                                   : "is a voter, so no recovery waits for it. If it has lost its disk, replace it");
-        return false;
+    const char *refusal = find_refusal(j, own);
+    if (refusal != NULL) {
+        (void)snprintf(j->error, sizeof j->error, "node %" PRIu64 ".%s %s", o->id, o->name, refusal);
     }
-    return true;
+    return refusal == NULL;
 }
 
 static bool ask_to_join(struct joining *j)
