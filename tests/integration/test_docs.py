@@ -37,11 +37,6 @@ START_KILLED_LEADER = """
 echo $((${leader#*:} - 7378)) >$HOME/keyboard
 until build/lockstep status >/dev/null 2>&1; do sleep 0.05; done
 """
-# The import looks for keys in INFO, which may lag behind an acknowledged write.
-EMPTY_FOR_IMPORT = """
-lockstep cli FLUSHALL
-while lockstep cli INFO keyspace | grep keys=; do sleep 0.05; done
-"""
 # An object storage that takes the guide's credentials.
 STORAGE = """
 TMPDIR=$HOME PYTHONPATH=%(here)s %(python)s -u -c '
@@ -133,7 +128,7 @@ def readme():
         expect_equal(machines[0].run("build/lockstep status\n")[1], 3, "the status without the killed leader")
         succeed(machines[0], START_KILLED_LEADER)
         counts.append(run_page(read("docs/reference/reads.md"), machines))
-        succeed(machines[0], EMPTY_FOR_IMPORT)
+        succeed(machines[0], "lockstep cli FLUSHALL\n")
         counts.append(run_page(page, machines, lambda block: block.section != ""))
         expect_equal(succeed(machines[0], "lockstep cli GET old"), '"value"\n', "the imported key")
         return "%d blocks run, %d left out" % tuple(map(sum, zip(*counts)))

@@ -1,5 +1,6 @@
 """`lockstep import`: data comes from a redis-server."""
 
+import contextlib
 import itertools
 import os
 import random
@@ -186,6 +187,52 @@ def import_needs_to_see_whether_there_are_keys():
         expect_equal(done.returncode, 1, "exit code: %s%s" % (done.stdout, done.stderr))
         expect("INFO says: NOPERM" in done.stderr, "it says why: %s", done.stderr)
         expect_equal(node.call("GET", "key"), b"old", "the key")
+
+
+@contextlib.contextmanager
+def lagging_info(node):
+    """Gives the address of a proxy for a node with one key. INFO shows none, as at a follower that lags."""
+    def copy(source, sink):
+        with contextlib.suppress(OSError):
+            while data := source.recv(65536):
+                sink.sendall(data.replace(b":keys=1,", b":keys=0,"))
+            sink.shutdown(socket.SHUT_WR)
+
+    def relay(client):
+        with client, socket.create_connection((HOST, node.port)) as server:
+            requests = threading.Thread(target=copy, args=(client, server), daemon=True)
+            requests.start()
+            copy(server, client)
+            requests.join()
+
+    def accept():
+        with contextlib.suppress(OSError):
+            while True:
+                threading.Thread(target=relay, args=(listener.accept()[0],), daemon=True).start()
+
+    with socket.create_server((HOST, 0)) as listener:
+        threading.Thread(target=accept, daemon=True).start()
+        yield "%s:%d" % listener.getsockname()
+        listener.shutdown(socket.SHUT_RDWR)
+
+
+@test
+def import_sees_keys_that_info_lacks():
+    """Also with few databases, and as a user who may not run DBSIZE, or may use only one database."""
+    with Cluster(1, flags=("--databases", "4")) as cluster, Redis(cluster) as redis:
+        with redis.client() as client:
+            client.call("SET", "key", "new")
+        node, path = cluster.nodes[0], redis.save()
+        with node.client() as client:
+            client.write_all([("SELECT", 3), ("SET", "key", "old")])
+        with lagging_info(node) as proxy:
+            expect("holds 1 keys already" in run("import", path, "--addr", proxy, code=1), "the refusal")
+        env = {"LOCKSTEP_USER": "mover", "LOCKSTEP_PASSWORD": "secret"}
+        for rule, code in (("-dbsize", 1), ("db=0", 0)):
+            node.call("ACL", "SETUSER", "mover", "on", ">secret", "~*", "+@all", rule)
+            done = lockstep("import", path, "--addr", addr(cluster), env=env)
+            expect(done.returncode == code and ("holds 1 keys" in done.stderr) == bool(code), "%s: %s", rule, done.stderr)
+        expect_equal(node.call("GET", "key"), b"new", "the key")
 
 
 @test

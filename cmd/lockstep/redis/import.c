@@ -302,6 +302,7 @@ int command_import(int argc, char **argv)
     }
     import->target.retry_timeout_ms = RETRY_TIMEOUT_MS;
     import->target.timeout_ms = TIMEOUT_MS_DEFAULT;
+    import->target.is_linearizable = true;
     const struct option_rule rules[] = {
         {.name = "addr", .seeds = &import->target.seeds},
         {.name = "from", .take = take_from, .ctx = &from.address},

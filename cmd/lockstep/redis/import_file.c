@@ -91,52 +91,56 @@ static bool progress_read(struct import *import, struct rdb_file *file, const ch
 
 /* --- Before the first key ----------------------------------------------------------------------------------------- */
 
-/* INFO counts only the keys of the node's own shard. */
-static bool count_in_shards(struct target *target, uint64_t *keys)
+static bool count_failed(struct target *target, const char *command, const struct reply_item *reply)
 {
-    const struct iovec argv[] = {{"DBSIZE", 6}};
-    struct reply_item reply;
-    for (unsigned database = 0; database < STORE_DATABASES; database++) {
-        if (!target_call(target, &(struct target_request){.database = database, .argv = argv, .argc = 1}, &reply)) {
-            return false;
-        }
-        if (reply.type != ':') {
-            snprintf(target->error, sizeof target->error,
-                     "can't see whether the cluster holds keys already: DBSIZE says: %.*s",
-                     reply.len < 250 ? (int)reply.len : 250, reply.text);
-            return false;
-        }
-        *keys += (uint64_t)reply.integer;
-    }
-    return true;
+    snprintf(target->error, sizeof target->error, "can't see whether the cluster holds keys already: %s says: %.*s",
+             command, reply->len < 250 ? (int)reply->len : 250, reply->text);
+    return false;
 }
 
-bool import_cluster_keys(struct import *import, uint64_t *keys)
+/* INFO counts only the node's own shard, and may lack writes that are acknowledged. */
+static bool count_by_info(struct target *target, uint64_t *keys)
 {
     const struct iovec argv[] = {{"INFO", 4}, {"keyspace", 8}};
-    struct target *target = &import->target;
     struct reply_item reply;
-    *keys = 0;
-    if (!target_find_shards(&import->target)) {
-        return false;
-    }
-    if (target->is_sharded) {
-        return count_in_shards(target, keys);
-    }
     if (!target_call(target, &(struct target_request){.argv = argv, .argc = 2}, &reply)) {
         return false;
     }
     if (reply_is_error(&reply)) {
-        snprintf(target->error, sizeof target->error,
-                 "can't see whether the cluster holds keys already: INFO says: %.*s",
-                 reply.len < 250 ? (int)reply.len : 250, reply.text);
-        return false;
+        return count_failed(target, "INFO", &reply);
     }
     const char *at = reply.text, *end = reply.text + reply.len;
     while (!reply.is_null && (at = memmem(at, (size_t)(end - at), "keys=", 5)) != NULL) {
         at += 5;
         *keys += strtoull(at, NULL, 10);
     }
+    return true;
+}
+
+/* Counts with DBSIZE, which is linearizable. A database that can't be selected is skipped: the import can't write there
+ * either. Without shards, INFO's count stands in if DBSIZE is refused. */
+bool import_cluster_keys(struct import *import, uint64_t *keys)
+{
+    const struct iovec argv[] = {{"DBSIZE", 6}};
+    struct target *target = &import->target;
+    struct reply_item reply;
+    uint64_t counted = 0;
+    *keys = 0;
+    if (!target_find_shards(target) || (!target->is_sharded && !count_by_info(target, keys))) {
+        return false;
+    }
+    for (unsigned database = 0; database < STORE_DATABASES; database++) {
+        if (!target_call(target, &(struct target_request){.database = database, .argv = argv, .argc = 1}, &reply)) {
+            if (!target_drop_unselected(target)) {
+                return false;
+            }
+        } else if (reply.type != ':') {
+            return !target->is_sharded || count_failed(target, "DBSIZE", &reply);
+        } else {
+            counted += (uint64_t)reply.integer;
+        }
+    }
+    *keys = counted;
     return true;
 }
 

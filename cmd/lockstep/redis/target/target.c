@@ -16,6 +16,8 @@
 /* For the first answer of all: later ones show that the addresses are right. */
 #define FIRST_TIMEOUT_MS 3000u
 
+#define SELECT_ERROR "SELECT: "
+
 struct target_command {
     size_t begin;
     uint64_t tag;
@@ -117,7 +119,7 @@ static void disconnect(struct target *t)
 static bool select_refused(struct target *t, const struct reply_item *reply)
 {
     t->refused = !passes(reply);
-    snprintf(t->error, sizeof t->error, "SELECT: %.*s", (int)(reply->len < 300 ? reply->len : 300), reply->text);
+    snprintf(t->error, sizeof t->error, SELECT_ERROR "%.*s", (int)(reply->len < 300 ? reply->len : 300), reply->text);
     return false;
 }
 
@@ -330,6 +332,17 @@ bool target_call(struct target *t, const struct target_request *request, struct 
     t->answered = answered;
     t->ctx = ctx;
     return ok;
+}
+
+bool target_drop_unselected(struct target *t)
+{
+    if (!t->refused || strncmp(t->error, SELECT_ERROR, sizeof SELECT_ERROR - 1) != 0) {
+        return false;
+    }
+    t->refused = false;
+    t->flying->n = t->flying->answered = 0;
+    t->flying->requests.len = 0;
+    return true;
 }
 
 /* The number after `name` in a reply to INFO; 0: there is none. */

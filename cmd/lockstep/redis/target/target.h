@@ -61,6 +61,9 @@ bool target_finish(struct target *target);
 /* Finishes, then sends one command and waits for its reply, which is borrowed until the next call, as is `inside`.
  * `answered` does not get it. */
 bool target_call(struct target *target, const struct target_request *request, struct reply_item *reply);
+/* Call it after target_call has failed. True: the cluster has refused to select the command's database. Then the
+ * command is dropped, and the target can be used again. */
+bool target_drop_unselected(struct target *target);
 /* Sets is_sharded. False: target->error says why these nodes can't serve all keys. */
 bool target_find_shards(struct target *target);
 
