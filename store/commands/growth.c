@@ -8,7 +8,7 @@
 #include "store/commands/growth_notes.h"
 #include "store/commands/streams/add.h"
 #include "store/commands/streams/read.h"
-#include "store/commands/keys/databases.h"
+#include "store/command_databases.h"
 #include "store/commands/number.h"
 #include "store/commands/strings/bits.h"
 #include "store/guards/idmp_record.h"

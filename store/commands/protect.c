@@ -1,6 +1,6 @@
 /* Ledgers that have money, KEEP or a consumer: which commands may write to them. */
 #include "store/commands/call.h"
-#include "store/commands/keys/databases.h"
+#include "store/command_databases.h"
 #include "store/keyspace/state.h"
 #include "store/merge/hooks.h"
 #include "store/value/ledger/ledger.h"

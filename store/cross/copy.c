@@ -3,7 +3,7 @@
 #include <assert.h>
 
 #include "store/commands/call.h"
-#include "store/commands/keys/databases.h"
+#include "store/command_databases.h"
 #include "store/cross/value.h"
 #include "store/keyspace/state.h"
 #include "store/parts.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "store/commands/call.h"
-#include "store/commands/keys/databases.h"
+#include "store/command_databases.h"
 #include "store/guards/idmp_record.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/keys.h"

@@ -1,4 +1,4 @@
-#include "store/commands/keys/databases.h"
+#include "store/command_databases.h"
 
 #include "store/commands/call.h"
 

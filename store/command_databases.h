@@ -1,6 +1,6 @@
-/* Inside store/: which databases a call names beside its own. Constant data. */
-#ifndef LOCKSTEP_STORE_COMMANDS_KEYS_DATABASES_H
-#define LOCKSTEP_STORE_COMMANDS_KEYS_DATABASES_H
+/* Which databases a call names beside the selected one. Constant data. Any thread. */
+#ifndef LOCKSTEP_STORE_COMMAND_DATABASES_H
+#define LOCKSTEP_STORE_COMMAND_DATABASES_H
 
 #include "store/store.h"
 
