@@ -57,7 +57,7 @@ struct store_script_host {
     const char *(*reserve)(void *ctx, size_t bytes);
     const struct store_script_node *node; /* borrowed; optional */
     /* The ACL check for a command that the script calls. Returns NULL, or the text of the error. Optional. */
-    const char *(*check_user)(void *ctx, const struct iovec *argv, unsigned argc);
+    const char *(*check_user)(void *ctx, const struct store_queued *call);
     /* Called just before a script executes a command. Optional. */
     void (*calls)(void *ctx, const struct store_command *command);
     /* Called after a script has executed a command. Optional, and only called if there is a `node`. */

@@ -169,7 +169,8 @@ static const char *check(lua_State *lua, const struct store_command *command, co
 
 static const char *check_user(const struct store_scripts *s, const struct iovec *argv, unsigned argc)
 {
-    return s->host.check_user != NULL ? s->host.check_user(s->host.ctx, argv, argc) : NULL;
+    return s->host.check_user != NULL ? s->host.check_user(s->host.ctx, &(struct store_queued){argv, argc, s->database})
+                                      : NULL;
 }
 
 /* TIME stands still while a script runs, as do deadlines. */

@@ -55,9 +55,9 @@ static bool send_cb(void *ctx, uint64_t peer, const struct iovec *pieces, unsign
 }
 
 static uint64_t asked_user; /* whose rights a script has needed last */
-static const char *check_user_cb(void *ctx, uint64_t user, const struct iovec *argv, unsigned argc)
+static const char *check_user_cb(void *ctx, uint64_t user, const struct store_queued *call)
 {
-    (void)ctx, (void)argv, (void)argc;
+    (void)ctx, (void)call;
     asked_user = user;
     return "no right";
 }

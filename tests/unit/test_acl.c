@@ -67,6 +67,9 @@ static const struct {
     {"nopass,>p", "off #" HASH_OF_P " " NOTHING},
     {">p,nopass", "off nopass " NOTHING},
     {">p,<p", "off " NOTHING},
+    {"db=2,DB=01,(resetdbs),(db=1 alldbs)",
+     "off resetchannels db=1 -@all (resetchannels resetdbs -@all) (" NOTHING ")"},
+    {"db=1,reset", "off " NOTHING},
     {"allkeys,allchannels,allcommands", "off ~* &* +@all"},
     {"~a,%R~b,%W~b,%r~c", "off ~a ~b %R~c " NOTHING},
     {"%RW~*,~b", "off %RW~* ~b " NOTHING},
@@ -203,6 +206,20 @@ static const struct {
     {"+select|1", "SELECT 1", ACL_ALLOWED},
     {"+select|1", "SELECT 0", ACL_NO_COMMAND},
     {"", "AUTH x", ACL_ALLOWED},
+    {"db=1", "GET a", ACL_NO_DATABASE}, /* all these commands run in database 0 */
+    {"db=1,+@all,~*", "SELECT 1", ACL_ALLOWED},
+    {"db=1,+@all,~*", "SELECT 16", ACL_ALLOWED}, /* it gets its own error */
+    {"db=1,+@all,~*", "MOVE a 1", ACL_NO_DATABASE},
+    {"db=1,+@all,~*", "SWAPDB 1 1", ACL_ALLOWED},
+    {"db=1,+@all,~*", "EVAL x 0", ACL_NO_DATABASE},
+    {"db=1,+@all,~*", "EXEC", ACL_ALLOWED},
+    {"db=1,+@all,~*,&*", "SPUBLISH a x", ACL_ALLOWED},
+    {"db=0,+@all,~*", "COPY a b REPLACE DB 1", ACL_NO_DATABASE},
+    {"db=0,+@all,~*", "CHECK XX a MOVE a 1", ACL_NO_DATABASE},
+    {"db=0,+@all,~*", "CLIENT TRACKING on PREFIX bcast", ACL_ALLOWED},
+    {"db=0,+@all,~*,(db=1 +@all ~*)", "MOVE a 1", ACL_NO_DATABASE},
+    {"db=1,+get,~a,(db=0 +ping)", "GET a", ACL_NO_COMMAND},
+    {"db=16,+@all,~*", "GET a", ACL_NO_DATABASE},
     {"+get,(~a +set)", "SET a v", ACL_ALLOWED},
     {"+get,(~a +set)", "GET a", ACL_NO_KEY},
     {"+idmp,~a,~p", "IDMP p 1 SET a v", ACL_NO_COMMAND},
@@ -234,8 +251,8 @@ START_TEST(commands_are_allowed_or_not)
         argv[argc++] = text_of(word);
     }
     const struct command_entry *entry = command_table_find(table, argv[0].iov_base, argv[0].iov_len);
-    ck_assert_msg(acl_check(user, table, entry, argv, argc).verdict == decisions[_i].verdict, "%s: %s",
-                  decisions[_i].rules, decisions[_i].command);
+    ck_assert_msg(acl_check(user, table, entry, &(struct store_queued){argv, argc, 0}).verdict == decisions[_i].verdict,
+                  "%s: %s", decisions[_i].rules, decisions[_i].command);
     acl_user_free(user);
 }
 END_TEST
@@ -247,8 +264,8 @@ START_TEST(scripts_read_no_change_feeds)
     const struct command_entry *xread = command_table_find(table, "xread", 5);
     struct acl_user *user = acl_user_new(text_of("ann"));
     ck_assert_ptr_null(apply(user, "+@all,~a*"));
-    ck_assert_int_eq(acl_check(user, table, xread, argv, 4).verdict, ACL_ALLOWED);
-    ck_assert_int_eq(acl_check_called(user, table, xread, argv, 4).verdict, ACL_NO_KEY);
+    ck_assert_int_eq(acl_check(user, table, xread, &(struct store_queued){argv, 4, 0}).verdict, ACL_ALLOWED);
+    ck_assert_int_eq(acl_check_called(user, table, xread, &(struct store_queued){argv, 4, 0}).verdict, ACL_NO_KEY);
     acl_user_free(user);
 }
 END_TEST

@@ -98,15 +98,23 @@ enum context { ALONE, INSIDE };
 
 /* Check a command against one selector. `*place` gets the position of the key or channel that was refused. */
 static struct acl_decision check_part(const struct acl_selector *part, const struct command_table *table,
-                                      const struct command_entry *entry, const struct iovec *argv, unsigned argc,
+                                      const struct command_entry *entry, const struct store_queued *call,
                                       enum context context, unsigned *place)
 {
+    const struct iovec *argv = call->argv;
+    const unsigned argc = call->argc;
     const struct command_entry *row = command_leaf(entry, argv, argc);
     const bool is_free = (row->row->flags & COMMAND_NO_AUTH) != 0;
     struct key_check keys = {.part = part,
                              .follows = context == ALONE && store_command_has(entry->row, TRAIT_RELATIVE_IDS)};
 
     *place = 0;
+    if (part->databases.denied != 0) {
+        const struct iovec refused = acl_databases_check(&part->databases, row, call);
+        if (refused.iov_base != NULL) {
+            return (struct acl_decision){ACL_NO_DATABASE, refused};
+        }
+    }
     if (!is_free && !acl_selector_has_command(part, table, row, argv, argc) &&
         !is_harmless(part, table, row, argv, argc)) {
         return (struct acl_decision){ACL_NO_COMMAND, {(void *)(uintptr_t)row->name, row->name_len}};
@@ -129,14 +137,14 @@ static struct acl_decision check_part(const struct acl_selector *part, const str
 /* --- All selectors ------------------------------------------------------------------------------------------------ */
 
 static struct acl_decision check_parts(const struct acl_user *user, const struct command_table *table,
-                                       const struct command_entry *entry, const struct iovec *argv, unsigned argc,
+                                       const struct command_entry *entry, const struct store_queued *call,
                                        enum context context)
 {
     struct acl_decision worst = {.verdict = ACL_ALLOWED};
     unsigned worst_place = 0, place;
 
     for (unsigned i = 0; i < user->n_parts; i++) {
-        const struct acl_decision one = check_part(user->parts[i], table, entry, argv, argc, context, &place);
+        const struct acl_decision one = check_part(user->parts[i], table, entry, call, context, &place);
         if (one.verdict == ACL_ALLOWED) {
             return one;
         }
@@ -148,42 +156,68 @@ static struct acl_decision check_parts(const struct acl_user *user, const struct
     return worst;
 }
 
-/* Returns the command that IDMP or CHECK wraps, and moves `argv` and `argc` to it. NULL: there is none. */
+/* Returns the command that IDMP or CHECK wraps, and moves `call` to it. NULL: there is none. */
 static const struct command_entry *behind_guard(const struct command_table *table, const struct command_entry *entry,
-                                                const struct iovec **argv, unsigned *argc)
+                                                struct store_queued *call)
 {
     const bool is_guard = (entry->row->flags & COMMAND_GUARD) != 0;
-    const struct store_command *behind = is_guard ? store_command_guarded(entry->row, argv, argc) : NULL;
+    const struct store_command *behind = is_guard ? store_command_guarded(entry->row, &call->argv, &call->argc) : NULL;
 
-    return behind != NULL ? command_table_find(table, (*argv)[0].iov_base, (*argv)[0].iov_len) : NULL;
+    return behind != NULL ? command_table_find(table, call->argv[0].iov_base, call->argv[0].iov_len) : NULL;
 }
 
 static struct acl_decision check(const struct acl_user *user, const struct command_table *table,
-                                 const struct command_entry *entry, const struct iovec *argv, unsigned argc,
+                                 const struct command_entry *entry, const struct store_queued *call,
                                  enum context context)
 {
     struct acl_decision decision = {.verdict = ACL_ALLOWED};
+    struct store_queued wrapped = *call;
 
     if (!user->allows_all) {
-        decision = check_parts(user, table, entry, argv, argc, context);
-        entry = behind_guard(table, entry, &argv, &argc);
+        decision = check_parts(user, table, entry, call, context);
+        entry = behind_guard(table, entry, &wrapped);
     }
     if (!user->allows_all && entry != NULL && decision.verdict == ACL_ALLOWED) {
-        decision = check_parts(user, table, entry, argv, argc, INSIDE);
+        decision = check_parts(user, table, entry, &wrapped, INSIDE);
     }
     return decision;
 }
 
-struct acl_decision acl_check(const struct acl_user *user, const struct command_table *table,
-                              const struct command_entry *entry, const struct iovec *argv, unsigned argc)
+uint32_t acl_check_feed(const struct acl_user *user, const struct command_table *table, const struct store_queued *call)
 {
-    return check(user, table, entry, argv, argc, ALONE);
+    const struct command_entry *entry = command_table_find(table, call->argv[0].iov_base, call->argv[0].iov_len);
+    uint32_t hidden = 0;
+
+    for (unsigned database = 0; database < STORE_DATABASES && user->has_database_rules; database++) {
+        const struct store_queued there = {call->argv, call->argc, database};
+        hidden |= check(user, table, entry, &there, ALONE).verdict != ACL_ALLOWED ? UINT32_C(1) << database : 0;
+    }
+    return hidden;
+}
+
+static bool reads_feed(const struct command_entry *entry, const struct store_queued *call)
+{
+    unsigned n = 0;
+    const unsigned at =
+        store_command_has(entry->row, TRAIT_RELATIVE_IDS) ? store_command_streams(call->argv, call->argc, &n) : 0;
+
+    return at != 0 && n == 1 && feed_name_is(call->argv[at]);
+}
+
+struct acl_decision acl_check(const struct acl_user *user, const struct command_table *table,
+                              const struct command_entry *entry, const struct store_queued *call)
+{
+    /* A feed belongs to no database, so the selected one does not matter. */
+    if (user->has_database_rules && reads_feed(entry, call) && acl_check_feed(user, table, call) != ACL_ALL_DATABASES) {
+        return (struct acl_decision){.verdict = ACL_ALLOWED};
+    }
+    return check(user, table, entry, call, ALONE);
 }
 
 struct acl_decision acl_check_called(const struct acl_user *user, const struct command_table *table,
-                                     const struct command_entry *entry, const struct iovec *argv, unsigned argc)
+                                     const struct command_entry *entry, const struct store_queued *call)
 {
-    return check(user, table, entry, argv, argc, INSIDE);
+    return check(user, table, entry, call, INSIDE);
 }
 
 /* --- Others ------------------------------------------------------------------------------------------------------- */
@@ -202,28 +236,32 @@ static const char *find_pattern(const struct iovec *argv, unsigned argc)
     return NULL;
 }
 
-bool acl_check_prefix(const struct acl_user *user, const struct command_table *table, const struct iovec *argv,
-                      unsigned argc, struct iovec prefix)
+bool acl_check_prefix(const struct acl_user *user, const struct command_table *table, const struct store_queued *call,
+                      struct iovec prefix)
 {
+    const struct iovec *argv = call->argv;
+    const unsigned argc = call->argc;
     const struct command_entry *entry = command_table_find(table, argv[0].iov_base, argv[0].iov_len);
     const bool deletes = arg_is(argv[0], "ft.dropindex") && argc > 2 && arg_is(argv[2], "dd");
     bool allowed = user->allows_all;
 
     for (unsigned i = 0; i < user->n_parts && !allowed; i++) {
-        allowed = acl_selector_has_command(user->parts[i], table, entry, argv, argc) &&
+        allowed = acl_databases_check(&user->parts[i]->databases, entry, call).iov_base == NULL &&
+                  acl_selector_has_command(user->parts[i], table, entry, argv, argc) &&
                   acl_selector_has_prefix(user->parts[i], prefix, ACL_READ | (deletes ? ACL_WRITE : 0u));
     }
     return allowed;
 }
 
 const char *acl_check_patterns(const struct acl_user *user, const struct command_table *table,
-                               const struct command_entry *entry, const struct iovec *argv, unsigned argc)
+                               const struct command_entry *entry, const struct store_queued *call)
 {
-    const struct command_entry *behind = user->allows_all ? NULL : behind_guard(table, entry, &argv, &argc);
+    struct store_queued inner = *call;
+    const struct command_entry *behind = user->allows_all ? NULL : behind_guard(table, entry, &inner);
     unsigned place;
 
     entry = behind != NULL ? behind : entry;
-    if ((entry->row->categories & CATEGORY_SEARCH) != 0 && !acl_check_prefix(user, table, argv, argc, arg_of(""))) {
+    if ((entry->row->categories & CATEGORY_SEARCH) != 0 && !acl_check_prefix(user, table, &inner, arg_of(""))) {
         return "ERR search in a transaction needs permissions for all keys: send the command on its own";
     }
     if (user->allows_all || entry->row->reaches == NULL) {
@@ -231,12 +269,12 @@ const char *acl_check_patterns(const struct acl_user *user, const struct command
     }
     for (unsigned i = 0; i < user->n_parts; i++) {
         const struct acl_selector *part = user->parts[i];
-        if (acl_selector_reads_all(part) &&
-            check_part(part, table, entry, argv, argc, INSIDE, &place).verdict == ACL_ALLOWED) {
+        if (acl_selector_reads_any_key(part) &&
+            check_part(part, table, entry, &inner, INSIDE, &place).verdict == ACL_ALLOWED) {
             return NULL;
         }
     }
-    return find_pattern(argv, argc);
+    return find_pattern(inner.argv, inner.argc);
 }
 
 bool acl_check_channel(const struct acl_user *user, struct iovec channel, bool is_pattern)
@@ -245,6 +283,18 @@ bool acl_check_channel(const struct acl_user *user, struct iovec channel, bool i
 
     for (unsigned i = 0; i < user->n_parts && !allowed; i++) {
         allowed = acl_selector_has_channel(user->parts[i], channel, is_pattern);
+    }
+    return allowed;
+}
+
+bool acl_check_message(const struct acl_user *user, struct iovec channel)
+{
+    const uint32_t database = user->has_database_rules ? acl_databases_of_channel(channel) : 0;
+    bool allowed = database == 0;
+
+    for (unsigned i = 0; i < user->n_parts && !allowed; i++) {
+        const struct acl_selector *part = user->parts[i];
+        allowed = (part->databases.denied & database) == 0 && acl_selector_has_channel(part, channel, false);
     }
     return allowed;
 }

@@ -26,6 +26,7 @@ void acl_selector_fini(struct acl_selector *s)
     acl_strings_clear(&s->channels);
     acl_strings_clear(&s->rules);
     acl_strings_clear(&s->first_arguments);
+    acl_databases_fini(&s->databases);
 }
 
 /* --- Commands ----------------------------------------------------------------------------------------------------- */
@@ -302,7 +303,7 @@ bool acl_selector_has_prefix(const struct acl_selector *s, struct iovec prefix, 
     return found;
 }
 
-bool acl_selector_reads_all(const struct acl_selector *s)
+bool acl_selector_reads_any_key(const struct acl_selector *s)
 {
     bool found = s->all_keys;
 
@@ -310,6 +311,11 @@ bool acl_selector_reads_all(const struct acl_selector *s)
         found = (access_of(s->keys.at[i]) & ACL_READ) != 0 && strcmp(pattern_of(s->keys.at[i]), "*") == 0;
     }
     return found;
+}
+
+bool acl_selector_reads_all(const struct acl_selector *s)
+{
+    return s->databases.denied == 0 && acl_selector_reads_any_key(s);
 }
 
 /* --- Channels ----------------------------------------------------------------------------------------------------- */
@@ -341,7 +347,7 @@ bool acl_selector_has_channel(const struct acl_selector *s, struct iovec channel
 
 bool acl_selector_allows_all(const struct acl_selector *s)
 {
-    return s->all_keys && s->all_channels && s->all_commands && s->rules.n == 0;
+    return s->all_keys && s->all_channels && s->all_commands && s->rules.n == 0 && s->databases.denied == 0;
 }
 
 static bool is_either(const char *rule, const char *a, const char *b)
@@ -370,6 +376,9 @@ const char *acl_selector_apply(struct acl_selector *s, const struct command_tabl
 {
     if (apply_token(s, rule)) {
         return NULL;
+    }
+    if (acl_databases_is_rule(rule)) {
+        return acl_databases_apply(&s->databases, rule);
     }
     switch (rule[0]) {
     case '~':
@@ -419,6 +428,14 @@ void acl_selector_write_channels(const struct acl_selector *s, struct resp_buffe
     write_strings(&s->channels, to, separator);
 }
 
+void acl_selector_write_databases(const struct acl_selector *s, struct resp_buffer *to)
+{
+    const char *rule = s->databases.rule != NULL ? s->databases.rule : "alldbs";
+
+    resp_buffer_append(to, rule, strcmp(rule, "resetdbs") != 0 ? strlen(rule) : 0);
+}
+
+/* `alldbs` is left out, so that nodes below ACL_LEVEL_DATABASES can read the text. */
 void acl_selector_write(const struct acl_selector *s, struct resp_buffer *to, char separator)
 {
     acl_selector_write_keys(s, to, separator);
@@ -429,5 +446,9 @@ void acl_selector_write(const struct acl_selector *s, struct resp_buffer *to, ch
     }
     acl_selector_write_channels(s, to, separator);
     resp_buffer_append(to, &separator, 1);
+    if (s->databases.rule != NULL) {
+        resp_buffer_append(to, s->databases.rule, strlen(s->databases.rule));
+        resp_buffer_append(to, &separator, 1);
+    }
     write_rules(s, to, separator);
 }

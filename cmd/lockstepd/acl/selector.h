@@ -1,10 +1,11 @@
-/* A set of permissions: commands, keys and channels. A user has one or more of them, and a command must fit into one.
- * Any thread. Source: the ACL chapter of Redis's documentation. */
+/* A set of permissions: commands, keys, channels and databases. A user has one or more of them, and a command must fit
+ * into one. Any thread. Source: the ACL chapter of Redis's documentation. */
 #ifndef LOCKSTEP_LOCKSTEPD_ACL_SELECTOR_H
 #define LOCKSTEP_LOCKSTEPD_ACL_SELECTOR_H
 
 #include <stdint.h>
 
+#include "cmd/lockstepd/acl/databases.h"
 #include "cmd/lockstepd/acl/string_list.h"
 #include "cmd/lockstepd/calls/table.h"
 #include "net/resp.h"
@@ -22,6 +23,7 @@ struct acl_selector {
     struct acl_strings keys;     /* as ACL LIST shows them: ~pattern, %R~pattern, %W~pattern, %RW~* */
     struct acl_strings channels; /* &pattern */
     struct acl_strings rules;    /* the command rules in order: +get -@write +select|0 */
+    struct acl_databases databases;
     /* private */
     struct acl_strings first_arguments;       /* "select|0": allowed with this argument */
     uint64_t commands[ACL_COMMANDS_MAX / 64]; /* allowed ones, by command_table_index */
@@ -46,7 +48,9 @@ bool acl_selector_has_key(const struct acl_selector *selector, struct iovec key,
 bool acl_selector_has_channel(const struct acl_selector *selector, struct iovec channel, bool is_pattern);
 /* True if the selector grants `access` to every key with this prefix. */
 bool acl_selector_has_prefix(const struct acl_selector *selector, struct iovec prefix, unsigned access);
-/* True if the selector may read every key. SORT needs that for BY and GET. */
+/* True if the selector may read every key of its databases. SORT needs that for BY and GET. */
+bool acl_selector_reads_any_key(const struct acl_selector *selector);
+/* True if the selector may read every key of every database. */
 bool acl_selector_reads_all(const struct acl_selector *selector);
 bool acl_selector_allows_all(const struct acl_selector *selector);
 
@@ -54,6 +58,7 @@ bool acl_selector_allows_all(const struct acl_selector *selector);
 void acl_selector_write_commands(const struct acl_selector *selector, struct resp_buffer *to);
 void acl_selector_write_keys(const struct acl_selector *selector, struct resp_buffer *to, char separator);
 void acl_selector_write_channels(const struct acl_selector *selector, struct resp_buffer *to, char separator);
+void acl_selector_write_databases(const struct acl_selector *selector, struct resp_buffer *to);
 /* Write the rules that turn an empty selector into this one. */
 void acl_selector_write(const struct acl_selector *selector, struct resp_buffer *to, char separator);
 

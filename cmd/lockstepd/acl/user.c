@@ -280,11 +280,13 @@ static const char *apply(struct acl_user *user, const struct command_table *tabl
     return apply_to_part(user->parts[0], table, rule, source);
 }
 
-static void update_allows_all(struct acl_user *user)
+static void update_summary(struct acl_user *user)
 {
     user->allows_all = false;
+    user->has_database_rules = false;
     for (unsigned i = 0; i < user->n_parts; i++) {
         user->allows_all = user->allows_all || acl_selector_allows_all(user->parts[i]);
+        user->has_database_rules = user->has_database_rules || user->parts[i]->databases.rule != NULL;
     }
 }
 
@@ -292,7 +294,7 @@ const char *acl_user_apply(struct acl_user *user, const struct command_table *ta
 {
     const char *error = apply(user, table, rule, FROM_CLIENT);
 
-    update_allows_all(user);
+    update_summary(user);
     return error;
 }
 
@@ -333,7 +335,7 @@ const char *acl_user_read(struct acl_user *user, const struct command_table *tab
     while (error == NULL && (word = next_token(&text, is_tab)).iov_len > 0) {
         error = apply(user, table, word, FROM_STORE);
     }
-    update_allows_all(user);
+    update_summary(user);
     return error;
 }
 

@@ -1,4 +1,4 @@
-/* One user: passwords, and what commands it may run on which keys and channels. Any thread.
+/* One user: passwords, and what commands it may run on which keys, channels and databases. Any thread.
  *
  * The text of a user is the list of rules that turn an empty user into this one, as ACL LIST shows them. Where it is
  * stored, tabs stand between the rules, because a rule in parentheses has spaces inside. There the text begins with the
@@ -23,7 +23,8 @@ struct acl_user {
     struct acl_strings passwords; /* SHA-256 in hexadecimal */
     struct acl_selector **parts;  /* the first one has the rules outside of parentheses */
     unsigned n_parts;
-    bool allows_all; /* every command, key and channel */
+    bool allows_all;         /* every command, key, channel and database */
+    bool has_database_rules; /* some selector has another rule than `alldbs` */
 };
 
 /* A user who may do nothing. NULL: out of memory. */

@@ -60,7 +60,7 @@ struct executor_config {
     struct meter *meter;                         /* borrowed; NULL: nobody counts and times commands */
     /* Checks that a request's user (exec_session.user) may call this command from a script. Returns NULL or an error
      * text. The member is NULL where users have no ACL rules. */
-    const char *(*check_user)(void *ctx, uint64_t user, const struct iovec *argv, unsigned argc);
+    const char *(*check_user)(void *ctx, uint64_t user, const struct store_queued *call);
     /* Compare this node's ACL rules for a user with the version `mark` (struct exec_user), which another node sent at
      * or before `since_us`. NULL: the rules are always the same. */
     enum executor_rules (*compare_user)(void *ctx, uint64_t user, uint16_t mark, uint64_t since_us);

@@ -254,6 +254,10 @@ static bool is_wanted(const struct feed_search *search, const struct view *view)
     if (is_known(&search->position, &view->event) || (search->take != NULL && (flags & EVENT_INNER) != 0)) {
         return false;
     }
+    if (search->hidden_databases != 0 && !found &&
+        ((flags & EVENT_INNER) != 0 || (search->hidden_databases >> view->event.database % STORE_DATABASES & 1) != 0)) {
+        return false;
+    }
     for (unsigned i = 0; i < search->n_prefixes && !found; i++) {
         found = fits(search->prefixes[i], view);
     }

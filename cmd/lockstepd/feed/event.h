@@ -37,6 +37,8 @@ struct feed_search {
     /* public */
     const struct iovec *prefixes; /* borrowed. An empty one: everything, also what changes no key of a client */
     unsigned n_prefixes;
+    /* A bit for each database whose keys are left out. If any is set, so are the events that change no key. */
+    uint32_t hidden_databases;
     /* If set, gets each changed key's name instead of an entry. iov_base NULL: any key may have changed. Any thread. */
     void (*take)(struct feed_search *search, struct iovec name);
     struct feed_position position; /* searched up to here. Initially the client's position */

@@ -109,11 +109,11 @@ static void relieved_cb(void *ctx)
     node->sessions.relieved(node->sessions.ctx);
 }
 
-static const char *check_user_cb(void *ctx, uint64_t user, const struct iovec *argv, unsigned argc)
+static const char *check_user_cb(void *ctx, uint64_t user, const struct store_queued *call)
 {
     const struct node *node = ctx;
 
-    return node->sessions.check_user(node->sessions.ctx, user, argv, argc);
+    return node->sessions.check_user(node->sessions.ctx, user, call);
 }
 
 static enum executor_rules compare_user_cb(void *ctx, uint64_t user, uint16_t mark, uint64_t since_us)

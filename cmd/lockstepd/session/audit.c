@@ -141,8 +141,10 @@ void audit_sessionless(struct sessions *owner, struct iovec user, const char *fr
 void audit_refusal(struct sessions *owner, const struct session *s, const char *user,
                    const struct acl_decision *decision)
 {
-    static const char *const lacks[] = {
-        [ACL_NO_COMMAND] = "command", [ACL_NO_KEY] = "key", [ACL_NO_CHANNEL] = "channel"};
+    static const char *const lacks[] = {[ACL_NO_DATABASE] = "database",
+                                        [ACL_NO_COMMAND] = "command",
+                                        [ACL_NO_KEY] = "key",
+                                        [ACL_NO_CHANNEL] = "channel"};
     struct resp_buffer line;
 
     if (!is_on(owner) || decision->verdict == ACL_WRONG_PASSWORD || /* audit_login has a line for these */
@@ -151,7 +153,7 @@ void audit_refusal(struct sessions *owner, const struct session *s, const char *
     }
     begin_line(&line, owner, address_of(s), arg_of(user), "refused");
     audit_line_text(&line, "lacks", arg_of(lacks[decision->verdict]));
-    if (decision->verdict == ACL_NO_COMMAND || (s != NULL && s->is_audited)) {
+    if (decision->verdict <= ACL_NO_COMMAND || (s != NULL && s->is_audited)) {
         audit_line_text(&line, lacks[decision->verdict], decision->object);
     }
     if (s == NULL) {

@@ -88,6 +88,11 @@ unsigned multi_count(const struct session *s)
     return s->multi != NULL ? s->multi->n : 0;
 }
 
+unsigned multi_database(const struct session *s)
+{
+    return s->multi->database;
+}
+
 struct store_queued multi_command(const struct session *s, unsigned i)
 {
     assert(i < multi_count(s));
@@ -608,7 +613,7 @@ static const char *check_again(struct session *s)
 
     for (unsigned i = 0; i < m->n && !s->user->allows_all; i++) {
         struct queued *q = &m->commands[i];
-        q->refusal = permissions_check_again(s, q->entry, q->words.argv, q->words.argc);
+        q->refusal = permissions_check_again(s, q->entry, &q->words);
         if (q->refusal != NULL && (q->entry->row->flags & COMMAND_GUARD) != 0) {
             return q->refusal;
         }

@@ -25,6 +25,8 @@ void multi_free(struct multi *multi); /* NULL is fine */
 
 /* The group of the keys that the open transaction watches and uses; the first group while there are none. */
 struct group *multi_group(const struct session *session);
+/* The database of the next command that the open transaction queues. */
+unsigned multi_database(const struct session *session);
 /* The arguments of a queued command; borrowed. A command that was refused for lack of memory has only its name. */
 struct store_queued multi_command(const struct session *session, unsigned i);
 /* The number of commands in the open transaction, and the bytes of their arguments. */

@@ -10,6 +10,8 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/session/inherited_password.h"
+#include "cmd/lockstepd/session/messages/tracking_state.h"
+#include "cmd/lockstepd/session/multi.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/util/wall_clock.h"
 #include "store/settings.h"
@@ -202,7 +204,8 @@ bool permissions_permit(const struct permissions *permissions, const struct acl_
     const struct command_entry *entry = command_table_find(permissions->users.table, command, strlen(command));
     const struct iovec argv[] = {arg_of(command), arg_of(sub)};
 
-    return user->allows_all || acl_check(user, permissions->users.table, entry, argv, 2).verdict == ACL_ALLOWED;
+    return user->allows_all ||
+           acl_check(user, permissions->users.table, entry, &(struct store_queued){argv, 2, 0}).verdict == ACL_ALLOWED;
 }
 
 /* --- Users change ------------------------------------------------------------------------------------------------- */
@@ -220,6 +223,22 @@ static void recheck_login(struct session *s)
     }
 }
 
+/* True if the client receives commands or key names of all databases, and its user may no longer ask for that. */
+static bool observes_denied_databases(const struct session *s)
+{
+    const struct iovec bcast[] = {arg_of("client"), arg_of("tracking"), arg_of("on"), arg_of("bcast")};
+    const struct command_table *table = s->owner->commands;
+
+    if (!s->user->has_database_rules || s->remote != NULL) {
+        return false;
+    }
+    if (!list_empty(&s->monitor_link) && !permissions_permit(s->owner->permissions, s->user, "monitor", "")) {
+        return true;
+    }
+    return s->tracking != NULL && (tracking_is_bcast(s) || s->tracking->gets_all_invalidations) &&
+           !permissions_allow(s, command_table_find(table, bcast[0].iov_base, bcast[0].iov_len), bcast, 4);
+}
+
 static void changed_cb(void *ctx, struct acl_user *user)
 {
     const struct permissions *permissions = ctx;
@@ -232,6 +251,8 @@ static void changed_cb(void *ctx, struct acl_user *user)
         apply_user(s);
         if (!subscribe_is_allowed(s)) {
             conn_close(s->conn, "its user may not listen to these channels any more");
+        } else if (observes_denied_databases(s)) {
+            conn_close(s->conn, "its user may not observe all databases any more");
         }
     }
 }
@@ -413,36 +434,47 @@ void permissions_password_changed(struct permissions *permissions)
 
 /* --- Commands ----------------------------------------------------------------------------------------------------- */
 
-void permissions_explain(const struct acl_decision *decision, char *text, size_t size)
+/* The command with the database in which it will run. In a transaction, a queued SELECT changes that for the commands
+ * that are queued after it, but not for the conditions of EXEC. */
+static struct store_queued call_of(const struct session *s, const struct command_entry *entry, const struct iovec *argv,
+                                   unsigned argc)
 {
-    const int len = decision->object.iov_len < 128 ? (int)decision->object.iov_len : 128;
-    const char *object = decision->object.iov_base;
+    const bool is_queued = s->in_multi && (entry->row->flags & COMMAND_IN_MULTI) == 0;
 
-    if (decision->verdict == ACL_NO_COMMAND) {
-        (void)snprintf(text, size, "This user has no permissions to run the '%.*s' command", len, object);
-    } else {
-        (void)snprintf(text, size, "This user has no permissions to access the '%.*s' %s", len, object,
-                       decision->verdict == ACL_NO_KEY ? "key" : "channel");
-    }
+    return (struct store_queued){argv, argc, is_queued ? multi_database(s) : s->database};
 }
 
 static bool allows(const struct acl_user *user, const struct command_table *table, const struct command_entry *entry,
-                   const struct iovec *argv, unsigned argc)
+                   const struct store_queued *call)
 {
-    return acl_check(user, table, entry, argv, argc).verdict == ACL_ALLOWED &&
-           acl_check_patterns(user, table, entry, argv, argc) == NULL;
+    return acl_check(user, table, entry, call).verdict == ACL_ALLOWED &&
+           acl_check_patterns(user, table, entry, call) == NULL;
+}
+
+bool permissions_allow_queued(const struct session *s, const struct command_entry *entry,
+                              const struct store_queued *call)
+{
+    return s->is_of_job || allows(s->user, s->owner->commands, entry, call);
 }
 
 bool permissions_allow(const struct session *s, const struct command_entry *entry, const struct iovec *argv,
                        unsigned argc)
 {
-    return s->is_of_job || allows(s->user, s->owner->commands, entry, argv, argc);
+    const struct store_queued call = call_of(s, entry, argv, argc);
+
+    return permissions_allow_queued(s, entry, &call);
+}
+
+bool permissions_allow_prefix(const struct session *s, const struct iovec *argv, unsigned argc, struct iovec prefix)
+{
+    return acl_check_prefix(s->user, s->owner->commands, &(struct store_queued){argv, argc, s->database}, prefix);
 }
 
 const char *permissions_check(struct session *s, const struct command_entry *entry, const struct iovec *argv,
                               unsigned argc)
 {
     static const char *const errors[] = {
+        [ACL_NO_DATABASE] = "NOPERM No permissions to access database",
         [ACL_NO_KEY] = "NOPERM this user has no permissions to access one of the keys used as arguments",
         [ACL_NO_CHANNEL] = "NOPERM this user has no permissions to access one of the channels used as arguments",
     };
@@ -451,10 +483,11 @@ const char *permissions_check(struct session *s, const struct command_entry *ent
     if (s->user->allows_all || s->is_of_job) {
         return NULL;
     }
-    const struct acl_decision decision = acl_check(s->user, permissions->users.table, entry, argv, argc);
+    const struct store_queued call = call_of(s, entry, argv, argc);
+    const struct acl_decision decision = acl_check(s->user, permissions->users.table, entry, &call);
     if (decision.verdict == ACL_ALLOWED) {
         const bool is_lone_search = (entry->row->categories & CATEGORY_SEARCH) != 0 && !s->in_multi;
-        return is_lone_search ? NULL : acl_check_patterns(s->user, permissions->users.table, entry, argv, argc);
+        return is_lone_search ? NULL : acl_check_patterns(s->user, permissions->users.table, entry, &call);
     }
     note(permissions, &decision, s->user->name, s);
     if (decision.verdict != ACL_NO_COMMAND) {
@@ -468,7 +501,7 @@ const char *permissions_check(struct session *s, const struct command_entry *ent
 
 const char *permissions_check_prefix(struct session *s, const struct iovec *argv, unsigned argc, struct iovec prefix)
 {
-    if (s->is_trusted && acl_check_prefix(s->user, s->owner->commands, argv, argc, prefix)) {
+    if (s->is_trusted && permissions_allow_prefix(s, argv, argc, prefix)) {
         return NULL;
     }
     note(s->owner->permissions, &(struct acl_decision){ACL_NO_KEY, prefix}, s->user->name, s);
@@ -482,31 +515,33 @@ const char *permissions_check_deferred(struct session *s, const struct iovec *ar
     return s->is_trusted ? permissions_check(s, entry, argv, argc) : ERROR_NOAUTH;
 }
 
-const char *permissions_check_again(struct session *s, const struct command_entry *entry, const struct iovec *argv,
-                                    unsigned argc)
+const char *permissions_check_again(struct session *s, const struct command_entry *entry,
+                                    const struct store_queued *call)
 {
 #define CHANGED                                                                                                        \
     "NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. This command is " \
     "no longer allowed for the following reason: "
     static const char *const errors[] = {
+        [ACL_NO_DATABASE] = CHANGED "no permission",
         [ACL_NO_COMMAND] = CHANGED "no permission to execute the command or subcommand",
         [ACL_NO_KEY] = CHANGED "no permission to touch the specified keys",
         [ACL_NO_CHANNEL] = CHANGED "no permission to access one of the channels used as arguments",
     };
 #undef CHANGED
     struct permissions *permissions = s->owner->permissions;
-    const struct acl_decision decision = acl_check(s->user, permissions->users.table, entry, argv, argc);
+    const struct acl_decision decision = acl_check(s->user, permissions->users.table, entry, call);
 
     if (decision.verdict == ACL_ALLOWED) {
-        return acl_check_patterns(s->user, permissions->users.table, entry, argv, argc);
+        return acl_check_patterns(s->user, permissions->users.table, entry, call);
     }
     note(permissions, &decision, s->user->name, s);
     return errors[decision.verdict];
 }
 
-const char *permissions_check_script(void *sessions, uint64_t id, const struct iovec *argv, unsigned argc)
+const char *permissions_check_script(void *sessions, uint64_t id, const struct store_queued *call)
 {
     static const char *const errors[] = {
+        [ACL_NO_DATABASE] = "ACL failure in script: No permissions to access database",
         [ACL_NO_COMMAND] = "The user executing the script can't run this command or subcommand",
         [ACL_NO_KEY] = "The user executing the script can't access at least one of the keys mentioned in the command "
                        "arguments",
@@ -514,17 +549,18 @@ const char *permissions_check_script(void *sessions, uint64_t id, const struct i
     };
     struct permissions *permissions = ((struct sessions *)sessions)->permissions;
     const struct acl_user *user = acl_users_find_id(&permissions->users, id);
-    const struct command_entry *entry = command_table_find(permissions->users.table, argv[0].iov_base, argv[0].iov_len);
+    const struct command_entry *entry =
+        command_table_find(permissions->users.table, call->argv[0].iov_base, call->argv[0].iov_len);
 
     if (user == NULL) {
         return "The node that leads does not know the user executing the script";
     }
-    if (user->allows_all || entry == NULL || !store_command_arity_ok(entry->row, argc)) {
+    if (user->allows_all || entry == NULL || !store_command_arity_ok(entry->row, call->argc)) {
         return NULL; /* a malformed call gets its own error later */
     }
-    const struct acl_decision decision = acl_check_called(user, permissions->users.table, entry, argv, argc);
+    const struct acl_decision decision = acl_check_called(user, permissions->users.table, entry, call);
     if (decision.verdict == ACL_ALLOWED) {
-        const char *error = acl_check_patterns(user, permissions->users.table, entry, argv, argc);
+        const char *error = acl_check_patterns(user, permissions->users.table, entry, call);
         return error != NULL ? error + sizeof "ERR" : NULL; /* the script engine adds "ERR " itself */
     }
     note(permissions, &decision, user->name, NULL);
@@ -560,7 +596,8 @@ const char *permissions_check_waited(struct permissions *permissions, const stru
         const struct command_entry *entry =
             command_table_find(permissions->users.table, one.argv[0].iov_base, one.argv[0].iov_len);
         /* A command without an entry was made by the node. */
-        if (entry != NULL && !allows(user, permissions->users.table, entry, one.argv, one.argc)) {
+        if (entry != NULL &&
+            !allows(user, permissions->users.table, entry, &(struct store_queued){one.argv, one.argc, one.database})) {
             return ERROR_RULES_CHANGED;
         }
     }

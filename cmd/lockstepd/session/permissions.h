@@ -98,6 +98,12 @@ bool permissions_permit(const struct permissions *permissions, const struct acl_
 /* True if the session may run this command. The arity must have been checked. */
 bool permissions_allow(const struct session *session, const struct command_entry *entry, const struct iovec *argv,
                        unsigned argc);
+/* Like permissions_allow, for a command that brings its own database, as those of a forwarded transaction do. */
+bool permissions_allow_queued(const struct session *session, const struct command_entry *entry,
+                              const struct store_queued *call);
+/* True if the session may run this FT.* command on an index with this key prefix. */
+bool permissions_allow_prefix(const struct session *session, const struct iovec *argv, unsigned argc,
+                              struct iovec prefix);
 /* Like permissions_allow, but logs a refusal. Returns NULL, or an error that is borrowed until the next check. */
 const char *permissions_check(struct session *session, const struct command_entry *entry, const struct iovec *argv,
                               unsigned argc);
@@ -108,11 +114,9 @@ const char *permissions_check_prefix(struct session *session, const struct iovec
 const char *permissions_check_deferred(struct session *session, const struct iovec *argv, unsigned argc);
 /* Like permissions_check, at EXEC, for a queued command. The error is static. */
 const char *permissions_check_again(struct session *session, const struct command_entry *entry,
-                                    const struct iovec *argv, unsigned argc);
-/* Write Redis's error text for a decision that denies permission. */
-void permissions_explain(const struct acl_decision *decision, char *text, size_t size);
+                                    const struct store_queued *call);
 /* Callback of node_sessions: checks a command that a script calls. `sessions` is a struct sessions. */
-const char *permissions_check_script(void *sessions, uint64_t user, const struct iovec *argv, unsigned argc);
+const char *permissions_check_script(void *sessions, uint64_t user, const struct store_queued *call);
 /* Callback of node_sessions, for executor_config.compare_user. */
 enum executor_rules permissions_compare_user(void *sessions, uint64_t user, uint16_t mark, uint64_t since_us);
 /* As exec_owner.check_again. */

@@ -1,6 +1,7 @@
 /* The ACL commands that change no user. */
 #include "cmd/lockstepd/commands/users/acl.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/random.h>
@@ -53,8 +54,11 @@ void run_acl_list(struct call *call)
     resp_buffer_fini(&text);
 }
 
-static void reply_selector(struct call *call, const struct acl_selector *part, struct resp_buffer *text)
+/* The field `databases` appears only for users with such rules, since programs may rely on the positions of fields. */
+static void reply_selector(struct call *call, const struct acl_user *user, unsigned i, struct resp_buffer *text)
 {
+    const struct acl_selector *part = user->parts[i];
+
     call_bulk_text(call, "commands");
     acl_selector_write_commands(part, text);
     reply_buffer(call, text);
@@ -64,6 +68,11 @@ static void reply_selector(struct call *call, const struct acl_selector *part, s
     call_bulk_text(call, "channels");
     acl_selector_write_channels(part, text, ' ');
     reply_buffer(call, text);
+    if (user->has_database_rules) {
+        call_bulk_text(call, "databases");
+        acl_selector_write_databases(part, text);
+        reply_buffer(call, text);
+    }
 }
 
 static void reply_flags(struct call *call, const struct acl_user *user)
@@ -89,19 +98,19 @@ void run_acl_getuser(struct call *call)
         return;
     }
     resp_buffer_init(&text);
-    resp_write_map(call->out, call->proto, 6);
+    resp_write_map(call->out, call->proto, 6 + (size_t)user->has_database_rules);
     reply_flags(call, user);
     call_bulk_text(call, "passwords");
     resp_write_array(call->out, user->passwords.n);
     for (unsigned i = 0; i < user->passwords.n; i++) {
         call_bulk_text(call, user->passwords.at[i]);
     }
-    reply_selector(call, user->parts[0], &text);
+    reply_selector(call, user, 0, &text);
     call_bulk_text(call, "selectors");
     resp_write_array(call->out, user->n_parts - 1);
     for (unsigned i = 1; i < user->n_parts; i++) {
-        resp_write_map(call->out, call->proto, 3);
-        reply_selector(call, user->parts[i], &text);
+        resp_write_map(call->out, call->proto, 3 + (size_t)user->has_database_rules);
+        reply_selector(call, user, i, &text);
     }
     resp_buffer_fini(&text);
 }
@@ -157,6 +166,27 @@ void run_acl_cat(struct call *call)
     }
 }
 
+/* `name` is that of the command, as the client wrote it. */
+static void explain(struct call *call, const struct acl_user *user, const struct acl_decision *decision,
+                    struct iovec name)
+{
+    const bool has_no_number =
+        decision->verdict == ACL_NO_DATABASE && !isdigit(*(const unsigned char *)decision->object.iov_base);
+    char object[129], text[320];
+
+    (void)arg_text(has_no_number ? name : decision->object, object, sizeof object);
+    if (decision->verdict == ACL_NO_DATABASE) {
+        (void)snprintf(text, sizeof text, "User %s has no permissions to access database %s", user->name, object);
+    } else if (decision->verdict == ACL_NO_COMMAND) {
+        (void)snprintf(text, sizeof text, "This user has no permissions to run the '%s' command", object);
+    } else {
+        (void)snprintf(text, sizeof text, "This user has no permissions to access the '%s' %s", object,
+                       decision->verdict == ACL_NO_KEY ? "key" : "channel");
+    }
+    call_bulk_text(call, text);
+}
+
+/* The command is checked in the caller's database. */
 void run_acl_dryrun(struct call *call)
 {
     const struct permissions *permissions = permissions_of(call);
@@ -165,15 +195,15 @@ void run_acl_dryrun(struct call *call)
     const unsigned argc = call->argc - 3;
     const struct command_entry *entry = command_table_find(permissions->users.table, argv[0].iov_base, argv[0].iov_len);
     const struct command_entry *sub = entry != NULL && argc > 1 ? command_find_sub(entry, argv[1]) : NULL;
-    char text[256];
+    char text[128];
 
     if (user == NULL) {
-        (void)arg_text(call->argv[2], text, 128);
+        (void)arg_text(call->argv[2], text, sizeof text);
         call_error(call, "ERR User '%s' not found", text);
         return;
     }
     if (entry == NULL || (sub == NULL && command_next_sub(entry, entry) != NULL && argc > 1)) {
-        (void)arg_text(argv[0], text, 128);
+        (void)arg_text(argv[0], text, sizeof text);
         call_error(call, "ERR Command '%s' not found", text);
         return;
     }
@@ -181,13 +211,13 @@ void run_acl_dryrun(struct call *call)
         call_error(call, "ERR wrong number of arguments for '%s' command", (sub != NULL ? sub : entry)->name);
         return;
     }
-    const struct acl_decision decision = acl_check(user, permissions->users.table, entry, argv, argc);
+    const struct acl_decision decision =
+        acl_check(user, permissions->users.table, entry, &(struct store_queued){argv, argc, call->session->database});
     if (decision.verdict == ACL_ALLOWED) {
         call_ok(call);
         return;
     }
-    permissions_explain(&decision, text, sizeof text);
-    call_bulk_text(call, text);
+    explain(call, user, &decision, argv[0]);
 }
 
 /* --- Others ------------------------------------------------------------------------------------------------------- */
@@ -240,7 +270,7 @@ static void reply_text(struct call *call, const char *name, const char *value)
 
 static void reply_refusal(struct call *call, const struct acl_refusal *entry, uint64_t now_ms)
 {
-    static const char *const reasons[] = {"", "command", "key", "channel", "auth"};
+    static const char *const reasons[] = {"", "database", "command", "key", "channel", "auth"};
     static const char *const contexts[] = {"toplevel", "multi", "lua"};
     const uint64_t age_ms = now_ms > entry->updated_ms ? now_ms - entry->updated_ms : 0;
 

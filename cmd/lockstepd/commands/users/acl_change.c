@@ -7,6 +7,7 @@
 
 #include "cmd/lockstepd/commands/users/acl.h"
 #include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/session/feature_level.h"
 #include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/control/copies/change.h"
@@ -234,6 +235,26 @@ static bool check_name(struct call *call, struct iovec name)
     return true;
 }
 
+/* Every node must understand the stored rules. False: the error is given. */
+static bool check_level(struct call *call, const struct acl_user *user)
+{
+    const struct sessions *owner = call->session->owner;
+
+    if (!user->has_database_rules || replica_is_loading(group_replica(owner->first_group))) {
+        return true; /* a node that is loading refuses every change */
+    }
+    if (!feature_level_may_be(owner, ACL_LEVEL_DATABASES)) {
+        call_error(call, "ERR database permissions need feature level %u: upgrade all nodes, then run lockstep upgrade",
+                   ACL_LEVEL_DATABASES);
+        return false;
+    }
+    if (!feature_level_is_known(owner)) {
+        call_error(call, ERROR_SHARD_LEVEL_UNKNOWN);
+        return false;
+    }
+    return true;
+}
+
 static void store_user(struct call *call, const struct acl_user *user)
 {
     char revision[24];
@@ -268,7 +289,7 @@ void run_acl_setuser(struct call *call)
         return;
     }
     resp_buffer_init(&joined);
-    if (apply_rules(call, user, &joined)) {
+    if (apply_rules(call, user, &joined) && check_level(call, user)) {
         store_user(call, user);
     }
     resp_buffer_fini(&joined);

@@ -116,14 +116,13 @@ static void called_cb(void *ctx, const struct store_script_call *call, bool fail
     }
 }
 
-static const char *check_user_cb(void *ctx, const struct iovec *argv, unsigned argc)
+static const char *check_user_cb(void *ctx, const struct store_queued *call)
 {
     const struct executor *ex = ctx;
     const struct exec_user *user = &ex->scripts.request->user;
 
-    return user->is_restricted && ex->config.check_user != NULL
-               ? ex->config.check_user(ex->config.ctx, user->id, argv, argc)
-               : NULL;
+    return user->is_restricted && ex->config.check_user != NULL ? ex->config.check_user(ex->config.ctx, user->id, call)
+                                                                : NULL;
 }
 
 static bool has_backlog_cb(void *ctx, unsigned database, struct iovec name)

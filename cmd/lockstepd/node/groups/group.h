@@ -60,7 +60,7 @@ struct group_hooks {
     const struct store_script_node *script_node; /* as in executor_config */
     struct meter *meter; /* counts and times the commands of all groups; borrowed. NULL: nobody does */
     /* Check whether this user (acl/user.h) may call the command from a script. Returns NULL, or the error text. */
-    const char *(*check_user)(void *ctx, uint64_t user, const struct iovec *argv, unsigned argc);
+    const char *(*check_user)(void *ctx, uint64_t user, const struct store_queued *call);
     /* executor_config.compare_user */
     enum executor_rules (*compare_user)(void *ctx, uint64_t user, uint16_t mark, uint64_t since_us);
 };

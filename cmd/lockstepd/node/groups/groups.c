@@ -137,11 +137,11 @@ static void relieved_cb(void *ctx)
     c->relieved(c->ctx);
 }
 
-static const char *check_user_cb(void *ctx, uint64_t user, const struct iovec *argv, unsigned argc)
+static const char *check_user_cb(void *ctx, uint64_t user, const struct store_queued *call)
 {
     const struct groups_config *c = &((struct group_slot *)ctx)->owner->config;
 
-    return c->check_user(c->ctx, user, argv, argc);
+    return c->check_user(c->ctx, user, call);
 }
 
 static enum executor_rules compare_user_cb(void *ctx, uint64_t user, uint16_t mark, uint64_t since_us)

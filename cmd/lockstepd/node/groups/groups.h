@@ -28,7 +28,7 @@ struct groups_config {
     const struct store_script_node *script_node; /* as in executor_config */
     struct meter *meter;                         /* as in group_hooks */
     /* Check whether this user (acl/user.h) may call the command from a script. Returns NULL, or the error text. */
-    const char *(*check_user)(void *ctx, uint64_t user, const struct iovec *argv, unsigned argc);
+    const char *(*check_user)(void *ctx, uint64_t user, const struct store_queued *call);
     /* executor_config.compare_user */
     enum executor_rules (*compare_user)(void *ctx, uint64_t user, uint16_t mark, uint64_t since_us);
     /* The next four are as in struct node_sessions. Node metrics travel on the links of the first group. */

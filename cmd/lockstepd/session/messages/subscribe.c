@@ -153,7 +153,7 @@ static void deliver_cb(void *ctx, const struct topic *topic)
     for (const struct list *l = topic->interests.next; l != &topic->interests; l = l->next) {
         const struct list *party = LIST_OWNER(l, struct interest, topic_link)->party;
         struct session *s = LIST_OWNER(party, struct session, subscriptions);
-        if (!m->skips_routed || !s->is_routed) {
+        if ((!m->skips_routed || !s->is_routed) && (s->user->allows_all || acl_check_message(s->user, m->channel))) {
             push_send(s, &head, m->body);
         }
     }

@@ -4,6 +4,7 @@
 
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/multi.h"
+#include "cmd/lockstepd/session/feature_level.h"
 #include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/search/merger.h"
 #include "cmd/lockstepd/session/search/round.h"
@@ -57,32 +58,6 @@ static const char *part_command(const struct search *x)
         }
     }
     return NULL;
-}
-
-/* False: a group or shard is known to be below this feature level. */
-static bool all_have_level(const struct sessions *owner, unsigned level)
-{
-    bool have = true;
-
-    for (unsigned i = 0; have && i < node_groups(owner->node); i++) {
-        have = replica_feature_level_may_be(group_replica(node_group(owner->node, i)), level);
-    }
-    for (unsigned i = 0; have && owner->is_sharded && i < STORE_SHARDS_MAX; i++) {
-        const struct shard *shard = shards_get(owner->shards, i);
-        have = shard == NULL || shard->level == 0 || shard->level >= level;
-    }
-    return have;
-}
-
-static bool knows_all_levels(const struct sessions *owner)
-{
-    bool knows = true;
-
-    for (unsigned i = 0; knows && owner->is_sharded && i < STORE_SHARDS_MAX; i++) {
-        const struct shard *shard = shards_get(owner->shards, i);
-        knows = shard == NULL || shard->level != 0 || i == shards_own(owner->shards);
-    }
-    return knows;
 }
 
 static bool deletes_documents(const struct search *x)
@@ -228,7 +203,7 @@ static bool admit(struct search *x, struct store_index *index)
                                                           !store_index_fits_level(index, STORE_LEVEL_DOCUMENTS));
     const char *error = NULL;
 
-    if (needs_new_level && !all_have_level(owner_of(x), STORE_LEVEL_ALIASES)) {
+    if (needs_new_level && !feature_level_may_be(owner_of(x), STORE_LEVEL_ALIASES)) {
         error = ERROR_NOT_YET; /* some group could not store a copy of the definition */
     }
     for (unsigned i = 0; index != NULL && i < index->n_prefixes && error == NULL; i++) {
@@ -240,7 +215,7 @@ static bool admit(struct search *x, struct store_index *index)
     store_index_free(index);
     if (error != NULL) {
         end(x, error);
-    } else if (needs_new_level && !knows_all_levels(owner_of(x))) {
+    } else if (needs_new_level && !feature_level_is_known(owner_of(x))) {
         error = ERROR_SHARD_LEVEL_UNKNOWN;
         retry(x, error);
     }
@@ -252,8 +227,7 @@ static bool is_listed(const struct search *x, const struct store_index *index)
     bool is_allowed = index != NULL;
 
     for (unsigned i = 0; is_allowed && i < index->n_prefixes; i++) {
-        is_allowed = acl_check_prefix(x->wait.session->user, owner_of(x)->commands, x->wait.argv, x->wait.argc,
-                                      index->prefixes[i]);
+        is_allowed = permissions_allow_prefix(x->wait.session, x->wait.argv, x->wait.argc, index->prefixes[i]);
     }
     return is_allowed;
 }
@@ -533,7 +507,7 @@ static const char *begin(struct session *s, const struct client_request *r)
         (owner->is_sharded && !shards_have_transactions(owner->shards))) { /* the same feature level */
         return ERROR_NOT_YET;
     }
-    if (r->entry->row->level > STORE_LEVEL_DOCUMENTS && !all_have_level(owner, r->entry->row->level)) {
+    if (r->entry->row->level > STORE_LEVEL_DOCUMENTS && !feature_level_may_be(owner, r->entry->row->level)) {
         return ERROR_NOT_YET;
     }
     if (strcmp(r->entry->name, "ft.dropindex") == 0 && r->argc > 2 &&

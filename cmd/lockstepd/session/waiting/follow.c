@@ -214,7 +214,10 @@ static void poll_feed(struct feed_client *f)
         end_too_old(f, figures.end, figures.end);
         return;
     }
-    switch (feed_reader_go(&f->reader, f->wait.session->owner->loop, feed, group_dir(f->group))) {
+    const struct session *s = f->wait.session;
+    f->reader.search.hidden_databases =
+        acl_check_feed(s->user, s->owner->commands, &(struct store_queued){f->wait.argv, f->wait.argc, s->database});
+    switch (feed_reader_go(&f->reader, s->owner->loop, feed, group_dir(f->group))) {
     case FEED_ENOUGH:
         answer(f);
         break;

@@ -294,7 +294,7 @@ static bool take_settings(struct session *s, const struct forward_head *head)
 }
 
 /* Checks the ACL. Internal commands that the client's node has made count as the client command that they serve. */
-static bool is_allowed(const struct session *s, const struct iovec *argv, unsigned argc)
+static bool is_allowed(const struct session *s, const struct iovec *argv, unsigned argc, unsigned database)
 {
     if (s->user->allows_all) {
         return true;
@@ -304,7 +304,7 @@ static bool is_allowed(const struct session *s, const struct iovec *argv, unsign
                                                                        : argv[0];
     const struct command_entry *entry = command_table_find(s->owner->commands, name.iov_base, name.iov_len);
     return entry == NULL || (entry->row->flags & COMMAND_INTERNAL) != 0 || !store_command_arity_ok(entry->row, argc) ||
-           permissions_allow(s, entry, argv, argc);
+           permissions_allow_queued(s, entry, &(struct store_queued){argv, argc, database});
 }
 
 /* Denies a request that the client's node allowed: one of them has old users. A follower leaves it to the leader. */
@@ -348,7 +348,7 @@ static void serve_record(struct remote *r, const struct forward_head *head, stru
     }
     for (unsigned i = 0; i < store_request_count(in); i++) {
         const struct store_request one = store_request_at(in, i);
-        if (needs_permission(one.command, is_internal_read) && !is_allowed(s, one.argv, one.argc)) {
+        if (needs_permission(one.command, is_internal_read) && !is_allowed(s, one.argv, one.argc, one.database)) {
             forbid(r);
             return;
         }
@@ -384,7 +384,8 @@ static void serve(struct remote *r, const struct forward_head *head, struct iove
     r->outcome = EXEC_UNDECIDED;
     if (!enter_group(r, head)) {
         end_soon(r, TUNNEL_UNFIT);
-    } else if (!take_settings(s, head) || (head->kind == FORWARD_COMMAND && !is_allowed(s, words, head->n_words))) {
+    } else if (!take_settings(s, head) ||
+               (head->kind == FORWARD_COMMAND && !is_allowed(s, words, head->n_words, s->database))) {
         forbid(r);
     } else if (r->reach == EXEC_REACH_CLUSTER && !shards_have_transactions(shards_of(s->owner->shards, s->at->group))) {
         replies_error(s, ERROR_SLOTS_NOT_YET);
