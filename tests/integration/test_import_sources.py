@@ -243,12 +243,14 @@ def import_copies_users():
     with Cluster(1) as cluster, Redis(cluster) as redis, redis.client() as client:
         node = cluster.nodes[0]
         for data, words in ((b"user bad on nonsense\n", "nonsense"), (b"requirepass x\n", "line 3"),
-                            (b"user shop\n", "twice")):
+                            (b"user shop\n", "twice"), (b"user bad db=one\n", "db=one")):
             expect(words in run("import", write(cluster, "users.acl", shop + data), "--addr", addr(cluster), code=1), words)
         expect_equal(node.call("ACL", "USERS"), [b"default"], "users")
-        path = write(cluster, "users.acl", shop + b"user some on >s db=1 +@all\n")
-        printed = run("import", path, "--addr", addr(cluster), code=3)
-        expect("rules: -graph.query -@graph +graph.list" in printed and "user some: left out" in printed, printed)
+        path = write(cluster, "users.acl", shop + b"user some on >s DB=2,1 +@all (db=3 alldbs +get) (resetdbs)\n")
+        printed = run("import", path, "--addr", addr(cluster))
+        expect("rules: -graph.query -@graph +graph.list" in printed, printed)
+        expect_equal(node.call("ACL", "LIST")[-1].split(b" ", 4)[4],
+                     b"resetchannels db=1,2 +@all (resetchannels -@all +get) (resetchannels resetdbs -@all)", "databases")
         tried = ("SET shop:1 1", "DEL shop:1", "GET log:1", "GET k")
         expect_equal([may(node, "shop", "s", *command.split()) for command in tried],
                      [True, False, True, False], "permissions")

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "cmd/lockstep/redis/import.h"
 #include "store/arg.h"
@@ -15,7 +16,8 @@ struct user {
     unsigned argc;
     char *line;                  /* holds the words */
     char dropped[DROPPED_BYTES]; /* rules about what Lockstep lacks */
-    bool has_databases;          /* Valkey limits it to some of them */
+    bool has_databases;          /* it has `db=` or `resetdbs` */
+    bool is_too_new;             /* the cluster runs a version without such rules */
 };
 #define NAME_AT 2u
 #define RULES_AT 4u
@@ -39,20 +41,27 @@ static bool says(const struct reply_item *reply, const char *words)
 /* A last word that is no rule makes the cluster check the others, and change nothing. */
 static const char no_rule[] = "?", no_rule_error[] = "modifier '?'";
 
-/* A command whose name the cluster does not know can be neither allowed nor forbidden. */
+/* A command whose name the cluster does not know can be neither allowed nor forbidden. `alldbs` matters only after
+ * another rule about databases. */
 static bool keeps_rule(struct import *import, struct user *user, struct iovec rule, bool *keeps)
 {
     const char *text = rule.iov_base;
-    const struct iovec argv[] = {user->argv[0], user->argv[1], user->argv[NAME_AT], rule, request_arg(no_rule)};
+    const bool limits_databases = arg_is(rule, "resetdbs") || strncasecmp(text, "db=", 3) == 0;
+    const struct iovec probe = limits_databases ? request_arg("resetdbs") : rule;
+    const struct iovec argv[] = {user->argv[0], user->argv[1], user->argv[NAME_AT], probe, request_arg(no_rule)};
     struct reply_item reply;
-    const bool limits_databases = arg_is(rule, "resetdbs") || strncmp(text, "db=", 3) == 0;
     user->has_databases = user->has_databases || limits_databases;
-    *keeps = !limits_databases && !arg_is(rule, "alldbs");
-    if (text[0] != '+' && text[0] != '-') {
+    *keeps = !arg_is(rule, "alldbs") || (user->has_databases && !user->is_too_new);
+    if (text[0] != '+' && text[0] != '-' && !limits_databases) {
         return true;
     }
     if (!call(import, argv, 5, &reply)) {
         return false;
+    }
+    if (limits_databases) {
+        user->is_too_new = says(&reply, "modifier 'resetdbs'");
+        *keeps = !user->is_too_new;
+        return true;
     }
     *keeps = !says(&reply, "Unknown command or category");
     if (!*keeps) {
@@ -172,9 +181,10 @@ bool import_users_check(struct import *import, const struct names *users)
 static bool put_user(struct import *import, const struct user *user)
 {
     struct reply_item reply;
-    if (user->has_databases) {
+    if (user->is_too_new) {
         import->users_left_out++;
-        import_fail("user %s: left out: Lockstep can't limit a user to some databases", name_of(user));
+        import_fail("user %s: left out: the cluster's version can't limit a user to some databases: upgrade it",
+                    name_of(user));
         return true;
     }
     if (!call(import, user->argv, user->argc, &reply)) {
