@@ -543,8 +543,8 @@ const char *permissions_check_script(void *sessions, uint64_t id, const struct s
     static const char *const errors[] = {
         [ACL_NO_DATABASE] = "ACL failure in script: No permissions to access database",
         [ACL_NO_COMMAND] = "The user executing the script can't run this command or subcommand",
-        [ACL_NO_KEY] = "The user executing the script can't access at least one of the keys mentioned in the command "
-                       "arguments",
+        [ACL_NO_KEY] =
+            "The user executing the script can't access at least one of the keys mentioned in the command arguments",
         [ACL_NO_CHANNEL] = "The user executing the script can't publish to the channel mentioned in the command",
     };
     struct permissions *permissions = ((struct sessions *)sessions)->permissions;
