@@ -26,6 +26,7 @@ import memory_limit
 import merge_cost
 import misses
 import move
+import neighbours
 import report
 import scaling
 import sync_cost
@@ -195,7 +196,7 @@ PARTS = MAIN_PARTS | {"profile": cpu_profile.measure, "memory-limit": measure_me
                       "shards": scaling.measure, "move": move.measure, "merge": merge_cost.measure,
                       "sync": sync_cost.measure, "cloud": cloud.measure, "misses": misses.measure,
                       "transactions": transactions.measure, "json": documents.measure,
-                      "search": measure_search}  # these take minutes
+                      "search": measure_search, "neighbours": neighbours.measure}  # these take minutes
 
 
 def conditions(args: Any, part: str) -> dict[str, Any]:
@@ -218,7 +219,7 @@ def run(args: Any) -> int:
                            "pip install numpy tantivy")
     if not set(parts) <= {"merge", "sync", "search"}:  # which measure no other server
         args.valkey = systems.find_peer("valkey", args.valkey, required=args.report)
-    if not set(parts) <= {"merge", "sync", "search", "cloud", "misses", "transactions", "json"}:
+    if not set(parts) <= {"merge", "sync", "search", "cloud", "misses", "transactions", "json", "neighbours"}:
         args.redis = systems.find_peer("redis", args.redis, required=args.report)
     if file_system(args.dir) in ("tmpfs", "ramfs"):
         raise RuntimeError(f"{args.dir} is in memory, where syncing costs nothing: choose a --dir on a disk")

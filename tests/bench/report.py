@@ -32,6 +32,7 @@ CPU_BESIDE = {"GET, pipelined": "valkey", GET: "floor", "SET, pipelined": "valke
 IO_THREADS = 4
 SHARD_CLIENTS = ("cluster", "plain-slot", "plain-connection", "valkey")
 TRANSACTION_CLIENTS = ("1", "50")
+ALONE = "nothing"  # what the neighbour sends
 
 Data = dict[str, Any]
 Runs = dict[str, list[dict[str, float]]]  # of one load: system -> the figures of each round
@@ -439,6 +440,27 @@ def transactions(data: Data) -> str:
                    figure(many, name, "cpu"), figure(many, name, "cpu_all")] for name, title in titles.items()])
 
 
+def neighbours(data: Data) -> str:
+    floods = data.get("neighbours", {})
+
+    def middle(flood: str, system: str, field: str) -> float:
+        return median(run[field] for run in floods[flood][system])
+
+    def row(flood: str, system: str) -> list[str]:
+        runs = floods[flood]
+        own = [name_of(data, system) if system in PEERS else program_name(system), flood,
+               figure(runs, system, "p50_ms"), figure(runs, system, "p99_ms")]
+        if flood == ALONE:
+            return own + [""] * 4
+        command_ms = middle(flood, system, "command_ms")
+        bound_ms = 2 * middle(ALONE, system, "p99_ms") + 2 * command_ms
+        return own + [figure(runs, system, "rate"), f"{command_ms:.3f}", number(bound_ms),
+                      "yes" if middle(flood, system, "p99_ms") < bound_ms else "**no**" if system == "lockstep" else "no"]
+
+    return table(["system", "neighbour sends", "median, ms", "p99, ms", "neighbour's commands/s", "its command, ms",
+                  "bound, ms", "p99 < bound"], [row(flood, system) for system in floods.get(ALONE, {}) for flood in floods])
+
+
 def json_cpu(data: Data) -> str:
     return table(["pipelined", "leader, µs", "÷ a string", "÷ a string in " + name_of(data, "valkey"), "commands/s"],
                  [[title, figure(runs, "lockstep", "cpu"), ranged(ratios(runs, "lockstep", "string", "cpu")),
@@ -514,6 +536,7 @@ SECTIONS = (
     Section(value_sizes, ("sizes",), "Larger values, and a cache"),
     Section(profile, ("profile",), "Where the CPU time goes"),
     Section(latency, ("loads", "tail"), "Latency in ms, median / p99"),
+    Section(neighbours, ("neighbours",), "Small writes beside a busy neighbour"),
     Section(cloud, ("cloud",), "Writes with slow disks and links"),
     Section(memory, ("memory",), "Memory"),
     Section(misses, ("misses",), "Misses in percent"),
@@ -602,8 +625,9 @@ def publish(data: Data) -> None:
     """Replaces the committed results of the parts that `data` has. The baseline is left out."""
     before = json.loads(RESULTS.read_text(encoding="utf-8"))
     data = before | data | {"conditions": before["conditions"] | data["conditions"]}
-    data["loads"] = {title: {system: rounds for system, rounds in runs.items() if not system.startswith("baseline")}
-                     for title, runs in loads(data)}
+    for part in data.keys() & {"loads", "neighbours"}:
+        data[part] = {title: {system: rounds for system, rounds in runs.items() if not system.startswith("baseline")}
+                      for title, runs in data[part].items()}
     save(data, RESULTS)
     for path, content in files(data).items():
         if path.read_text(encoding="utf-8") != content:

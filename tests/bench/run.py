@@ -32,6 +32,7 @@ import memory_limit  # noqa: E402
 import merge_apps  # noqa: E402
 import merge_outage  # noqa: E402
 import messages  # noqa: E402
+import neighbours  # noqa: E402
 import regions  # noqa: E402
 import repository_requests  # noqa: E402
 import resharding  # noqa: E402
@@ -47,7 +48,7 @@ from meters import load, say  # noqa: E402
 SCENARIOS = {module.__name__.replace("_", "-"): module for module in (
     compare, stall, gigabyte, regions, values, ledger, jobs, messages, failover, clients, cost, expiry, memory_limit,
     resharding, long_cut, merge_apps, merge_outage, sync_cache, sync_ledger, ledger_archive, sweep, instructions,
-    compressed, encryption, repository_requests, disk_writes)}
+    compressed, encryption, repository_requests, disk_writes, neighbours)}
 
 
 def arguments():
@@ -73,6 +74,7 @@ def arguments():
                         "ledger-archive: 5 million transfers through small nodes while leader and archiver are killed; "
                         "jobs: queues of Celery, RQ and BullMQ while the leader is killed again and again; "
                         "messages: blocked clients, and PUBLISH; "
+                        "neighbours: latency of small writes while another user floods the server; "
                         "clients: ten libraries, Sidekiq and Celery find a living node; "
                         "resharding: seven libraries and BullMQ while the cluster goes from 1 to 4 to 2 shards; "
                         "long-cut: regions write merge keys while they are cut off, and converge; "
@@ -122,7 +124,7 @@ def arguments():
     parser.add_argument("--parts", default="", help="comma list; of compare: "
                         "main (loads sizes threads tail memory failover) "
                         "profile memory-limit expiry shards move merge sync cloud misses transactions json search "
-                        "(default main; with --report all); "
+                        "neighbours (default main; with --report all); "
                         "of gigabyte: snapshots join restarts replace; of regions: "
                         "latency survives loaded kills moves killed-moves; of values: speed ranges "
                         "growth scripts; of ledger: set accounts postgres; of jobs: celery rq bullmq; "

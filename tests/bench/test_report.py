@@ -25,16 +25,21 @@ TABLES = {  # part -> the tables that show its figures
     "shards": {"shards", "shard_totals", "shard_capacity"}, "move": {"move"},
     "merge": {"merge_latency", "merge_cpu", "merge_memory"}, "sync": {"sync"}, "cloud": {"cloud"},
     "misses": {"misses", "expected_misses"}, "transactions": {"transactions"}, "json": {"json_cpu", "json_memory"},
-    "search": {"search"},
+    "search": {"search"}, "neighbours": {"neighbours"},
 }
 RUN = {"p50": 1, "p99": 2, "syncs_per_s": 3, "delay_us": 4}
+NEIGHBOURS = {flood: dict.fromkeys(("lockstep", "baseline", "valkey"),
+                                   [{"p50_ms": 1, "p99_ms": p99_ms, "command_ms": 3, "rate": 100}])
+              for flood, p99_ms in ((report.ALONE, 2), ("scripts", 9.9), ("SETs", 10.1))}
 
 
 def published(part, versions):
     """The tables by name, after all parts were measured with OLD and then one again with these versions."""
     data = json.loads(report.RESULTS.read_text(encoding="utf-8"))
     data.setdefault("cloud", {"1": {"lockstep": [RUN], "valkey": [RUN], "etcd": [RUN]}})
-    data["conditions"].setdefault("cloud", data["conditions"]["loads"])
+    data["neighbours"] = NEIGHBOURS
+    for added in ("cloud", "neighbours"):
+        data["conditions"].setdefault(added, data["conditions"]["loads"])
     for conditions in data["conditions"].values():
         conditions["versions"] = OLD
     again = {part: data[part], "conditions": {part: copy.deepcopy(data["conditions"][part]) | {"versions": versions}}}
@@ -73,6 +78,17 @@ class Labels(unittest.TestCase):
 
     def test_the_connector_is_labelled_with_its_own_version(self):
         self.assertIn("lockstep-sync 3.3.0", published("sync", NEW | {"lockstep-sync": "3.3.0"})["sync"])
+
+
+class Neighbours(unittest.TestCase):
+    def test_the_bound_is_twice_the_p99_alone_plus_twice_the_command(self):
+        table = report.neighbours({"neighbours": NEIGHBOURS, "conditions": {}})
+        self.assertRegex(table, r"Lockstep +\| scripts .*\| 10\.0 +\| yes ")
+        self.assertRegex(table, r"Lockstep +\| SETs .*\| 10\.0 +\| \*\*no\*\* ")
+
+    def test_the_baseline_is_printed_but_not_published(self):
+        self.assertIn("Baseline", report.neighbours({"neighbours": NEIGHBOURS, "conditions": {}}))
+        self.assertNotIn("Baseline", "".join(published("neighbours", NEW).values()))
 
 
 if __name__ == "__main__":
