@@ -52,5 +52,7 @@ struct store_victim {
 /* Choose a key to evict. With `again`, skip the victims of earlier calls, which may not have been removed yet. False if
  * the policy allows no key, or if eligible keys are too rare among thousands of others to be found. */
 bool store_choose_victim(struct store *store, bool again, struct store_victim *victim);
+/* The same, among the databases of a bit mask. Neither chooses a key of a protected database (database_rules.h). */
+bool store_choose_victim_in(struct store *store, unsigned databases, bool again, struct store_victim *victim);
 
 #endif

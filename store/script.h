@@ -104,6 +104,7 @@ struct store_speculation {
      * refused, unless its request has written already. A request that passes `memory_max` ends, and leaves nothing
      * behind. */
     uint64_t memory_left, memory_max;
+    unsigned full_databases; /* bit mask: commands that add to them are refused, as for `memory_left` */
     /* Error texts, in this order, for: commands that would exceed the memory limit; requests whose keys are being or
      * were assigned to another group; script commands that use such keys (store/prefixes.h); script commands over all
      * keys, while other groups own some of them. */

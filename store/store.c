@@ -214,7 +214,12 @@ void store_database(const struct store *store, unsigned database, struct store_d
     const struct tally hidden = slots_hidden(store, database);
     *figures =
         (struct store_database){.keys = without(database_table(store, database)->n_keys, hidden.keys),
-                                .with_deadline = without(database_deadlines(store, database)->n, hidden.with_deadline)};
+                                .with_deadline = without(database_deadlines(store, database)->n, hidden.with_deadline),
+                                .bytes = without(database_bytes(store, database), hidden.bytes),
+                                .evicted = store->evicted[database]};
+    if (store->policy != STORE_NOEVICTION && !database_is_protected(store, database)) {
+        figures->evictable_keys = store_policy_is_volatile(store->policy) ? figures->with_deadline : figures->keys;
+    }
 }
 
 uint64_t store_key_revision(const struct store *store, struct iovec name)
@@ -300,6 +305,7 @@ uint64_t store_mismatches(const struct store *store)
 void store_stats_reset(struct store *store)
 {
     store->stats = (struct store_stats){0};
+    memset(store->evicted, 0, sizeof store->evicted);
     if (store->uses != NULL) {
         uses_note_stats_reset(store);
     }

@@ -439,6 +439,9 @@ uint64_t store_keys_with_deadline(const struct store *store);
 /* The key counts of one database. While an entry is being applied, they may reflect a part of it. */
 struct store_database {
     uint64_t keys, with_deadline;
+    uint64_t bytes;          /* what its keys add to store_memory */
+    uint64_t evictable_keys; /* to which the eviction policy applies */
+    uint64_t evicted;        /* as store_stats.evicted */
 };
 void store_database(const struct store *store, unsigned database, struct store_database *figures);
 /* Logical size in bytes (docs/internals/FORMATS.md): depends on the dataset only, the same on all replicas. */

@@ -69,6 +69,12 @@ static void allowed_put(const struct config_option *option)
     case CONFIG_TEXT:
         printf("text");
         break;
+    case CONFIG_DATABASES:
+        printf("all, or a list of 0 to %u", STORE_DATABASES - 1);
+        break;
+    case CONFIG_DATABASE_LIMITS:
+        printf("a list of DATABASE=SIZE");
+        break;
     case CONFIG_MEMBER:
         printf("up to %u lines", REPLICA_SERVERS_MAX);
         break;

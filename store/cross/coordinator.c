@@ -163,7 +163,8 @@ static bool is_refused(const struct cross_call *call, size_t begin)
         return false;
     }
     reply_next(&(struct reply_reader){reply->data + begin, reply->len - begin}, &error);
-    return arg_equal(error.text, arg_of(host->no_memory)) || arg_equal(error.text, arg_of(host->no_space));
+    return arg_equal(error.text, arg_of(host->no_memory)) || arg_equal(error.text, arg_of(host->no_space)) ||
+           store_full_database_of(error.text) < STORE_DATABASES;
 }
 
 static void execute(const struct cross_call *call, const struct store_command *row, unsigned shard)

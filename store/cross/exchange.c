@@ -192,7 +192,10 @@ static void take_report(struct store_scripts *s, const struct store_frame *frame
         x->has_effects = x->has_effects || (r.request == s->request && r.detail != 0);
         return;
     }
-    const char *error = r.detail != 0 ? x->host.no_memory : x->host.no_space;
+    const unsigned full = r.detail - REPORT_FULL_DATABASE;
+    const char *error = full < STORE_DATABASES ? store_full_database_error(full, false)
+                        : r.detail != 0        ? x->host.no_memory
+                                               : x->host.no_space;
     speculation_fail_with(s, &(struct store_failure){.kind = (enum store_failure_kind)r.kind,
                                                      .request = r.request,
                                                      .slot = r.kind == STORE_FAILURE_BUSY ? r.detail : STORE_NO_SLOT,

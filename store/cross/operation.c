@@ -85,17 +85,27 @@ bool operation_is_valid(const struct operation *operation, unsigned level)
 
 /* --- Commands ----------------------------------------------------------------------------------------------------- */
 
+static bool puts_key(const struct store_request *r)
+{
+    return (r->command->flags & COMMAND_INTERNAL) != 0 && arg_is(r->argv[0], CROSS_PUT_COMMAND);
+}
+
+/* A put without a value removes the key. */
+static bool removes_key(const struct store_request *r)
+{
+    return puts_key(r) && r->argc == 3;
+}
+
 /* RENAME and SMOVE are allowed when memory is full, but across shards they add data to the destination's shard. So
  * CROSS_PUT_COMMAND must not use the extra memory that a speculation allows other internal commands. */
 static uint64_t memory_needed(const struct store_scripts *s, const struct operation *operation)
 {
     const struct store_request *r = &operation->request;
-    const bool puts = (r->command->flags & COMMAND_INTERNAL) != 0 && arg_is(r->argv[0], CROSS_PUT_COMMAND);
-    if (puts && r->argc == 3) {
-        return UINT64_MAX; /* a put without a value removes the key */
+    if (removes_key(r)) {
+        return UINT64_MAX;
     }
     return (operation->flags & OPERATION_CHECKS_MEMORY) != 0 ? s->speculation.memory_left
-           : puts                                            ? s->speculation.memory_max
+           : puts_key(r)                                     ? s->speculation.memory_max
                                                              : UINT64_MAX;
 }
 
@@ -107,6 +117,16 @@ static bool lacks_memory(const struct store_scripts *s, const struct operation *
            store_speculation_growth(s) + speculation_argument_bytes(r->argv, r->argc) >= room &&
            !ledger_repeats(s->overlay.store, r->database, r->command, r->argv, r->argc) &&
            !ledger_repeats(s->store, r->database, r->command, r->argv, r->argc);
+}
+
+/* The error if the operation adds to a full database, or NULL. */
+static const char *database_refusal(const struct store_scripts *s, const struct operation *operation)
+{
+    const bool checks =
+        (operation->flags & (OPERATION_CHECKS_MEMORY | OPERATION_USES_RESERVE)) == OPERATION_CHECKS_MEMORY;
+    return checks && s->speculation.full_databases != 0 && !removes_key(&operation->request)
+               ? speculation_database_refusal(s, &operation->request)
+               : NULL;
 }
 
 static bool fits_reserve(const struct store_scripts *s, const struct operation *operation)
@@ -124,11 +144,12 @@ static void run(struct store_scripts *s, const struct operation *operation, stru
     const size_t begin = reply->len;
     const uint64_t memory_max = s->speculation.memory_max;
     const bool is_full = lacks_memory(s, operation);
-    const bool is_refused = is_full && !fits_reserve(s, operation);
-    if (is_refused && (operation->flags & OPERATION_MAY_REFUSE) != 0) {
-        eval_reply_error(reply, s->speculation.no_memory);
-    } else if (is_refused) {
-        s->ended = s->speculation.no_memory;
+    const char *refusal =
+        is_full && !fits_reserve(s, operation) ? s->speculation.no_memory : database_refusal(s, operation);
+    if (refusal != NULL && (operation->flags & OPERATION_MAY_REFUSE) != 0) {
+        eval_reply_error(reply, refusal);
+    } else if (refusal != NULL) {
+        s->ended = refusal;
     } else if (store_request_waits_for_move(s->store, request)) {
         speculation_fail_at(s, STORE_FAILURE_BUSY, STORE_NO_SLOT);
     } else if (request->command->keys[0].use == 0 && arg_is(request->argv[0], IDMP_RECORD_COMMAND)) {
@@ -233,8 +254,9 @@ static void check(struct store_scripts *s, const struct operation *operation, st
         run_as(s, request, COMMAND_WRITE,
                arg_is(request->argv[0], "json.mset") ? json_mset_check : stream_delivery_check, reply);
     } else if (operation->kind == OPERATION_CHECK_MEMORY) {
-        if (lacks_memory(s, operation)) {
-            eval_reply_error(reply, s->speculation.no_memory);
+        const char *refusal = lacks_memory(s, operation) ? s->speculation.no_memory : database_refusal(s, operation);
+        if (refusal != NULL) {
+            eval_reply_error(reply, refusal);
         }
     } else if (!overlay_is_unchanged(&s->overlay, request->watches, s->speculation.level)) {
         to->ops->null_array(to);

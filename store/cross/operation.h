@@ -48,4 +48,8 @@ bool operation_is_valid(const struct operation *operation, unsigned level);
 /* Executes the operation on the overlay, and appends one reply, unless the request is aborted. */
 void operation_execute(struct store_scripts *s, const struct operation *operation, struct reply_record *reply);
 
+/* The detail of a participant's refusal is 0 for a full disk, 1 for maxmemory, and this plus N for the full database N.
+ */
+#define REPORT_FULL_DATABASE 2u
+
 #endif

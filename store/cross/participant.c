@@ -121,14 +121,17 @@ static void write_outcome(struct store_reply *to, enum store_failure_kind kind, 
 static void write_failure(struct store_scripts *s, struct reply_record *reply)
 {
     const char *error = s->ended;
-    speculation_fail(s, error == s->speculation.no_memory     ? STORE_FAILURE_REFUSED
-                        : error == speculation_reads_too_much ? STORE_FAILURE_LATER
-                                                              : STORE_FAILURE_BROKEN);
+    const unsigned full = error != NULL ? store_full_database_of(arg_of(error)) : STORE_DATABASES;
+    speculation_fail(s, error == s->speculation.no_memory || full < STORE_DATABASES ? STORE_FAILURE_REFUSED
+                        : error == speculation_reads_too_much                       ? STORE_FAILURE_LATER
+                                                                                    : STORE_FAILURE_BROKEN);
     reply_record_clear(reply);
     reply->reply.ops->aggregate(&reply->reply, STORE_ARRAY, 4);
     reply->reply.ops->aggregate(&reply->reply, STORE_ARRAY, 0);
     write_outcome(&reply->reply, s->failure.kind, s->failure.request,
-                  s->failure.kind == STORE_FAILURE_REFUSED ? strncmp(error, "OOM", 3) == 0 : s->failure.slot);
+                  s->failure.kind != STORE_FAILURE_REFUSED ? s->failure.slot
+                  : full < STORE_DATABASES                 ? REPORT_FULL_DATABASE + full
+                                                           : strncmp(error, "OOM", 3) == 0);
 }
 
 bool store_speculation_serve(struct store_scripts *s, struct iovec frame, bool is_last, struct store_batch *effects,

@@ -369,6 +369,7 @@ void keyspace_delete(struct store *store, struct key *key, enum store_event even
 void keyspace_evict(struct store *store, struct key *key)
 {
     store->stats.evicted++;
+    store->evicted[store->selected]++;
     keyspace_delete(store, key, STORE_EVENT_EVICTED);
 }
 

@@ -17,6 +17,7 @@
 #include "store/keyspace/databases/table.h"
 #include "store/keyspace/locks/tokens.h"
 #include "store/commands/popped.h"
+#include "store/database_rules.h"
 #include "store/eviction.h"
 #include "store/prefixes/table.h"
 #include "store/script/texts.h"
@@ -99,6 +100,8 @@ struct store {
     uint32_t victim_bar;   /* the score that LRU and LFU look for in a victim */
     uint64_t *chosen;      /* marks of victims (shortage/eviction.c); NULL: there was none */
     uint16_t chosen_round; /* marks of other rounds don't count */
+    struct store_database_rules rules;
+    uint64_t evicted[DATABASES_ALL]; /* stats.evicted, by database */
     struct store_observer *observers;
     /* For store/effect.h */
     const struct store_call *running; /* the command that is being executed; NULL: none is */
@@ -146,6 +149,12 @@ static inline void database_select(struct store *store, unsigned number)
     if (number != store->selected) {
         database_select_other(store, number);
     }
+}
+
+/* True if `evict-databases` leaves the database out, as far as this process was told. */
+static inline bool database_is_protected(const struct store *store, unsigned number)
+{
+    return (store->rules.protected_databases >> number & 1) != 0;
 }
 
 /* What settings, prefixes, slots, scripts and tokens add to the digest of the dataset. */

@@ -157,14 +157,18 @@ static const char *check(lua_State *lua, const struct store_command *command, co
         return lua_pushfstring(lua, "%s command is not allowed with BLOCK option from scripts",
                                (const char *)argv[0].iov_base);
     }
-    const struct store_request request = {.command = command, .argv = argv, .argc = argc};
+    const struct store_request request = {.command = command, .argv = argv, .argc = argc, .database = s->database};
     const char *refusal = speculation_check_call(s, &request);
     if ((row->flags & COMMAND_DENYOOM) != 0 && !s->allows_oom &&
         speculation_is_full(s, speculation_argument_bytes(argv, argc)) && !is_repeated(s, row, argv, argc) &&
         (s->reach != STORE_REACH_CLUSTER || cross_is_local(s, &request))) {
         return lua_pushfstring(lua, "-%s", s->speculation.no_memory);
     }
-    return refusal != NULL ? refuse(lua, refusal) : NULL;
+    /* Across shards, the shard that executes the command checks its own database. */
+    const char *full = s->has_written || s->allows_oom || s->reach == STORE_REACH_CLUSTER
+                           ? NULL
+                           : speculation_database_refusal(s, &request);
+    return refusal != NULL ? refuse(lua, refusal) : full != NULL ? lua_pushfstring(lua, "-%s", full) : NULL;
 }
 
 static const char *check_user(const struct store_scripts *s, const struct iovec *argv, unsigned argc)

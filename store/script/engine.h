@@ -19,6 +19,7 @@
 #include <lua.h>
 
 #include "store/cross/coordinator.h"
+#include "store/database_rules.h"
 #include "store/entry/prefetch.h"
 #include "store/script.h"
 #include "store/script/overlay.h"
@@ -99,6 +100,8 @@ void speculation_command(struct store_scripts *s, const struct store_command *co
 
 /* True if a command that adds `bytes` must be refused. Never once the request has written: it would stay half done. */
 bool speculation_is_full(struct store_scripts *s, uint64_t bytes);
+/* The error if the command adds to a full database (store/database_rules.h), and is no retry. Otherwise NULL. */
+const char *speculation_database_refusal(const struct store_scripts *s, const struct store_request *request);
 size_t speculation_argument_bytes(const struct iovec *argv, unsigned argc);
 /* Clears the reason for which the last request was aborted. */
 void speculation_resume(struct store_scripts *s);

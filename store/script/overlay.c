@@ -377,7 +377,7 @@ static void touch_key_cb(void *ctx, struct iovec name, unsigned use)
     if ((use & KEY_ACCESS) != 0 && o->beneath->uses != NULL) { /* for LRU and LFU: the log won't have this read */
         const struct key *key = keyspace_find_in(o->beneath, o->origins[o->store->selected], name);
         if (key != NULL) {
-            keyspace_note_use(o->beneath, key);
+            uses_note_in(o->beneath, o->origins[o->store->selected], key);
         }
     }
 }

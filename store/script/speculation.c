@@ -7,6 +7,7 @@
 #include "store/arg.h"
 #include "store/commands/call.h"
 #include "store/commands/growth.h"
+#include "store/commands/ledger/idmp_lookup.h"
 #include "store/entry/checksum.h"
 #include "store/entry/format.h"
 #include "store/growth.h"
@@ -688,6 +689,17 @@ bool speculation_is_full(struct store_scripts *s, uint64_t bytes)
         speculation_postpone(s);
     }
     return is_full;
+}
+
+const char *speculation_database_refusal(const struct store_scripts *s, const struct store_request *r)
+{
+    const unsigned database = s->speculation.full_databases != 0 ? store_growing_database(r) : STORE_DATABASES;
+    if ((s->speculation.full_databases >> database & 1) == 0 ||
+        ledger_repeats(s->overlay.store, r->database, r->command, r->argv, r->argc) ||
+        ledger_repeats(s->store, s->overlay.origins[r->database], r->command, r->argv, r->argc)) {
+        return NULL;
+    }
+    return store_full_database_error(database, false);
 }
 
 uint64_t store_speculation_growth(const struct store_scripts *s)

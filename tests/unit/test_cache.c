@@ -1,6 +1,7 @@
 /* A full store as a cache: what LRU and LFU keep, and the forecast for other sizes. */
 #include <check.h>
 
+#include "store/database_rules.h"
 #include "store/eviction.h"
 #include "store/forecast.h"
 #include "store/keyspace/keyspace.h"
@@ -207,6 +208,31 @@ START_TEST(more_memory_saves_only_evicted_keys)
 }
 END_TEST
 
+/* The cache has a tenth of the memory, and loops over more keys than fit. With _i == 1 it is at its own limit. */
+START_TEST(the_forecast_is_about_evictable_databases)
+{
+    enum { N = ROOM * 3 / 2, PROTECTED = 9 * ROOM };
+    struct store_database_rules rules = {.protected_databases = 1u << 1};
+    start(STORE_ALLKEYS_LRU, ROOM + PROTECTED);
+    store_set_database_rules(one.store, &rules);
+    store_select(one.store, 1);
+    (void)loop(0, PROTECTED, 1);
+    store_select(one.store, 0);
+    (void)loop(0, N, 2);
+    rules.limit_bytes[0] = _i == 1 ? store_unprotected_bytes(one.store) : 0;
+    store_set_database_rules(one.store, &rules);
+    store_stats_reset(one.store);
+    (void)loop(0, N, 1);
+    store_select(one.store, 1);
+    ck_assert_uint_eq(loop(0, PROTECTED, 1), 100);
+    store_select(one.store, 0);
+    ck_assert_uint_eq(forecast_at(one.time_ms).reads, N);
+    ck_assert_double_eq_tol(expected_percent(STORE_FORECAST_HALF), 0, 10);
+    ck_assert_double_eq_tol(expected_percent(STORE_FORECAST_DOUBLE),
+                            _i == 1 ? expected_percent(STORE_FORECAST_SAME) : 100, 10);
+}
+END_TEST
+
 START_TEST(the_forecast_forgets_old_reads)
 {
     start(STORE_ALLKEYS_LRU, ROOM);
@@ -229,6 +255,7 @@ int main(void)
     tcase_add_test(tests, evictions_make_a_report_urgent);
     tcase_add_loop_test(tests, the_forecast_matches_caches_of_half_and_twice_the_size, 0, 3);
     tcase_add_loop_test(tests, more_memory_saves_only_evicted_keys, 0, 4);
+    tcase_add_loop_test(tests, the_forecast_is_about_evictable_databases, 0, 2);
     tcase_add_test(tests, the_forecast_forgets_old_reads);
     suite_add_tcase(suite, tests);
     TCase *table = tcase_create("recency");

@@ -2,6 +2,7 @@
 #include <check.h>
 #include <stdlib.h>
 
+#include "store/database_rules.h"
 #include "store/eviction.h"
 #include "store_probe.h"
 #include "tests/unit/suite.h"
@@ -268,6 +269,40 @@ START_TEST(few_keys_among_many_that_stay_are_found)
 }
 END_TEST
 
+/* Database 0 and most keys are protected. They are older, and expire sooner. */
+START_TEST(victims_come_only_from_evictable_databases)
+{
+    struct store_victim victim;
+    store_set_policy(one.store, (enum store_policy)_i);
+    store_set_database_rules(one.store, &(struct store_database_rules){.protected_databases = 0x3});
+    for (unsigned i = 0; i < KEYS; i++) {
+        one.database = i < KEYS - 10 ? i % 2 : 2 + i % 2;
+        (void)ask("SET k%u v EX %u", i, 100 + i);
+    }
+    one.database = 0;
+    ck_assert(!store_choose_victim_in(one.store, 0x3, false, &victim));
+    ck_assert(store_choose_victim_in(one.store, 0x9, false, &victim));
+    ck_assert_uint_eq(victim.database, 3);
+    for (unsigned i = 0; i < 10; i++) {
+        ck_assert_uint_ge(evict(), KEYS - 10);
+    }
+    ck_assert(!store_choose_victim(one.store, false, &victim));
+}
+END_TEST
+
+/* The leader chose the victim before it had applied the setting. */
+START_TEST(a_victim_stays_if_its_database_is_protected_meanwhile)
+{
+    struct store_victim victim;
+    store_set_policy(one.store, STORE_ALLKEYS_RANDOM);
+    (void)ask("SET k v");
+    ck_assert(store_choose_victim(one.store, false, &victim));
+    ck_assert_str_eq(ask("lockstep.settings always evict-databases text 1,2"), "+OK");
+    one.level = STORE_LEVEL_DATABASE_RULES - (unsigned)_i;
+    ck_assert_str_eq(ask("lockstep.evict k %llu", (unsigned long long)victim.revision), _i == 0 ? ":0" : ":1");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("eviction");
@@ -286,6 +321,9 @@ int main(void)
     tcase_add_test(tests, a_key_that_has_changed_stays);
     tcase_add_test(tests, many_victims_may_be_on_their_way);
     tcase_add_loop_test(tests, few_keys_among_many_that_stay_are_found, 0, 2);
+    tcase_add_loop_test(tests, victims_come_only_from_evictable_databases, STORE_VOLATILE_LRU,
+                        STORE_ALLKEYS_RANDOM + 1);
+    tcase_add_loop_test(tests, a_victim_stays_if_its_database_is_protected_meanwhile, 0, 2);
     suite_add_tcase(suite, tests);
     return suite_run(suite);
 }

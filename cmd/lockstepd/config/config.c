@@ -287,6 +287,12 @@ bool config_set(struct config *config, const struct config_option *option, const
     case CONFIG_EVENTS:
         ok = config_set_events(config, option, value, error);
         break;
+    case CONFIG_DATABASES:
+        ok = config_set_evict_databases(config, value, error);
+        break;
+    case CONFIG_DATABASE_LIMITS:
+        ok = config_set_database_limits(config, value, error);
+        break;
     case CONFIG_MEMBER:
         ok = config_add_member(config, value, error);
         break;
@@ -353,6 +359,12 @@ size_t config_get(const struct config *config, const struct config_option *optio
         break;
     case CONFIG_EVENTS:
         n = config_get_events(config, option, text, capacity);
+        break;
+    case CONFIG_DATABASES:
+        n = config_get_evict_databases(config, text, capacity);
+        break;
+    case CONFIG_DATABASE_LIMITS:
+        n = config_get_database_limits(config, text, capacity);
         break;
     case CONFIG_MEMBER:
         return config_get_members(config, text, capacity);

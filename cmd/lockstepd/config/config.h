@@ -12,6 +12,7 @@
 #include "cmd/lockstepd/executor/reads/prefix_modes.h"
 #include "cmd/lockstepd/executor/reads/read_mode.h"
 #include "consensus/replica.h"
+#include "store/database_rules.h"
 
 struct account;
 struct audit_file;
@@ -46,7 +47,9 @@ struct config_group {
 #define CONFIG_EVENT_LETTERS "g$lshzxetdnmKE"
 #define CONFIG_EVENT_ALL 10u
 
-#define CONFIG_OPTIONS_MAX 112u
+#define CONFIG_OPTIONS_MAX 128u
+/* Room for the longest value of `database-limits`, and its NUL. */
+#define CONFIG_DATABASES_TEXT_BYTES 328u
 
 struct config {
     uint64_t id;          /* of this node, from 1 */
@@ -107,6 +110,7 @@ struct config {
     int maxmemory_policy;               /* enum store_policy */
     char password[PASSWORD_HASH_BYTES]; /* of clients, as CONFIG_PASSWORD says; "": they need none */
     uint32_t keyspace_events;           /* by bit: the letters of CONFIG_EVENT_LETTERS */
+    struct store_database_rules database_rules;
     /* The next three are set by node/limits/memory.c, and 0 before node_start. */
     uint64_t maxmemory_safe;    /* the data per group that fits on all members if all groups are full */
     uint64_t maxmemory_default; /* the total for all groups; per group below feature level 8 */
@@ -205,17 +209,19 @@ enum config_type {
     CONFIG_SIGNED, /* int64_t: any number of 32 bits, also a negative one */
     CONFIG_SIZE32, /* bytes, with an optional unit: kb, mb, gb (powers of 1024) or k, m, g (powers of 1000) */
     CONFIG_SIZE64,
-    CONFIG_BOOL,     /* yes or no */
-    CONFIG_TEXT,     /* char *; the empty text is NULL */
-    CONFIG_LEVEL,    /* a word: error, warning, info, debug */
-    CONFIG_GRANTS,   /* a word: all, leader */
-    CONFIG_EVENTS,   /* letters: CONFIG_EVENT_LETTERS, and A for the first CONFIG_EVENT_ALL of them */
-    CONFIG_PASSWORD, /* any text, which is not kept: only # and its SHA-256 in hexadecimal, which can also be given */
-    CONFIG_POLICY,   /* a word: STORE_POLICY_NAMES */
-    CONFIG_AUTH,     /* a word: no, optional, yes */
-    CONFIG_ORDER,    /* a word: connection, slot, batch */
-    CONFIG_BALANCE,  /* a word: manual, auto */
-    CONFIG_MEMBER    /* may be given several times */
+    CONFIG_BOOL,      /* yes or no */
+    CONFIG_TEXT,      /* char *; the empty text is NULL */
+    CONFIG_LEVEL,     /* a word: error, warning, info, debug */
+    CONFIG_GRANTS,    /* a word: all, leader */
+    CONFIG_EVENTS,    /* letters: CONFIG_EVENT_LETTERS, and A for the first CONFIG_EVENT_ALL of them */
+    CONFIG_PASSWORD,  /* any text, which is not kept: only # and its SHA-256 in hexadecimal, which can also be given */
+    CONFIG_POLICY,    /* a word: STORE_POLICY_NAMES */
+    CONFIG_AUTH,      /* a word: no, optional, yes */
+    CONFIG_ORDER,     /* a word: connection, slot, batch */
+    CONFIG_BALANCE,   /* a word: manual, auto */
+    CONFIG_DATABASES, /* all, or numbers of databases: 0,3 */
+    CONFIG_DATABASE_LIMITS, /* 1=4gb,2=512mb */
+    CONFIG_MEMBER           /* may be given several times */
 };
 
 /* Whether CONFIG SET changes an option, and where. */
@@ -235,6 +241,12 @@ struct config_option {
     enum config_change change;
     const char *help; /* whole sentences, for --help and the reference */
 };
+
+/* True for the options that need STORE_LEVEL_DATABASE_RULES. */
+static inline bool config_is_database_rule(const struct config_option *option)
+{
+    return option->type == CONFIG_DATABASES || option->type == CONFIG_DATABASE_LIMITS;
+}
 
 /* Option `i` of the table, NULL after the last. */
 const struct config_option *config_option_at(unsigned i);

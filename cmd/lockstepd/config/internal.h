@@ -65,4 +65,10 @@ bool config_via_is_good(const struct config *config);
 /* Reads the digits at `*text` and moves behind them. False: there are none, or the number is above 2^64 - 1. */
 bool config_parse_digits(const char **text, uint64_t *number);
 
+/* config_set and config_get for CONFIG_DATABASES and CONFIG_DATABASE_LIMITS. The getters return as snprintf does. */
+bool config_set_evict_databases(struct config *config, const char *value, char *error);
+bool config_set_database_limits(struct config *config, const char *value, char *error);
+int config_get_evict_databases(const struct config *config, char *text, size_t capacity);
+int config_get_database_limits(const struct config *config, char *text, size_t capacity);
+
 #endif

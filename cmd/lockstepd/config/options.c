@@ -167,6 +167,13 @@ static const struct config_option options[] = {
      "leader evicts keys: of all keys, or of those with a time to live (volatile), the least recently used (lru), the "
      "least "
      "often used (lfu), any, or the one that expires first (ttl). The reads of all nodes count."},
+    {STORE_EVICT_DATABASES, CONFIG_DATABASES, FIELD(database_rules), 0, 0, "all", CONFIG_CLUSTER,
+     "The databases to which maxmemory-policy applies, such as 0,3. No key of another database is evicted. Needs "
+     "feature level 11."},
+    {"database-limits", CONFIG_DATABASE_LIMITS, FIELD(database_rules), 0, 0, "", CONFIG_CLUSTER,
+     "Size of keys and values that a database may have in each shard, such as 1=4gb,2=512mb. Above it, the leader "
+     "evicts keys of that database; if it can't, writes that add to it get -OOM. Writes in flight can pass the limit. "
+     "Needs feature level 11."},
     {"maxmemory-clients", CONFIG_SIZE64, FIELD(maxmemory_clients), 0, 1024 * TIB, "0", CONFIG_NODE,
      "Memory for requests and unread replies of all clients together. Above it, the client that uses most is "
      "disconnected. 0: an eighth of the memory that this node may use, or client-output-limit if that is more; down to "

@@ -6,7 +6,7 @@
 #include "cmd/lockstepd/config/config.h"
 
 #define CONFIG_FILE_BYTES_MAX ((size_t)1024 * 1024)
-#define CONFIG_CHANGES_MAX 64u         /* options that CONFIG SET changes */
+#define CONFIG_CHANGES_MAX 80u         /* options that CONFIG SET changes */
 #define CONFIG_CHANGED_BYTES_MAX 4096u /* no such option has a longer value, with its NUL */
 
 /* The values in force of all options that CONFIG SET changes. Too large for the stack. */

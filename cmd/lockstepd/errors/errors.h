@@ -8,6 +8,7 @@
 #include <stdbool.h>
 
 #include "store/cross.h"
+#include "store/database_rules.h"
 #include "store/merge.h"
 #include "store/idmp.h"
 #include "store/settings.h"

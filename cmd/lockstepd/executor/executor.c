@@ -339,6 +339,7 @@ void executor_set_timeouts(struct executor *ex, uint32_t election_timeout_ms, ui
 void executor_configure(struct executor *ex, const struct executor_settings *settings)
 {
     ex->config.settings = *settings;
+    database_limits_configure(ex);
 }
 
 void executor_set_batch_bytes(struct executor *ex, uint32_t bytes)

@@ -6,6 +6,7 @@
 
 #include "cmd/lockstepd/executor/request.h"
 #include "consensus/replica.h"
+#include "store/database_rules.h"
 #include "store/eviction.h"
 
 struct store_script_node;
@@ -31,6 +32,7 @@ struct executor_settings {
     bool waits_long;              /* requests wait for a leader for at least 30 election timeouts */
     bool compresses;              /* compress the strings in new entries (store_entry_compress) */
     uint32_t cross_script_ms_max; /* time limit of a script that uses other shards; 0: the limit of all scripts */
+    struct store_database_rules databases;
 };
 
 struct executor_config {

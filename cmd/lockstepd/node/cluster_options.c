@@ -104,6 +104,9 @@ static bool is_dormant(const struct cluster_options *o, struct group *group, con
 {
     const bool is_for_shards = option->type == CONFIG_ORDER || strncmp(option->name, "shard-", strlen("shard-")) == 0;
 
+    if (config_is_database_rule(option)) {
+        return replica_feature_level_newest(group_replica(group)) < STORE_LEVEL_DATABASE_RULES;
+    }
     return !config_is_given(o->config, option) &&
            (is_for_shards ? !store_setting_find(group_store(group), "shard-0", &(struct store_setting){0})
                           : strcmp(option->name, "spare-after-min") == 0);
@@ -209,7 +212,7 @@ void cluster_options_copy(struct group *first, struct group *group)
 /* Log once which values of this node's configuration the cluster's values override. */
 static void compare(struct cluster_options *o, struct group *group)
 {
-    char now[CLUSTER_OPTION_VALUE_MAX], text[512];
+    char now[CLUSTER_OPTION_VALUE_MAX], text[256 + 2 * CLUSTER_OPTION_VALUE_MAX];
     struct store_setting setting;
 
     if (!group_is_current(group)) {

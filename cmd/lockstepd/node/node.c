@@ -316,6 +316,7 @@ static struct group_settings settings_of(const struct config *c)
         .rebuild = c->rebuild,
         .hand_over_when_slow = c->hand_over_when_slow,
         .executor.waits_long = c->repeat_writes,
+        .executor.databases = c->database_rules,
         .executor.compresses = c->compress_strings,
         .executor.cross_script_ms_max = c->cross_script_ms_max,
         .account = c->account,

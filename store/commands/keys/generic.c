@@ -1,5 +1,6 @@
 /* Commands on keys of any type: existence, names, and the whole dataset. */
 #include "store/commands/call.h"
+#include "store/database_rules.h"
 #include "store/keyspace/keyspace.h"
 #include "store/plant.h"
 #include "store/prefixes/conversion/marker.h"
@@ -70,12 +71,15 @@ void cmd_renamenx(struct store_call *call)
     }
 }
 
-/* Evicts the key argv[1], unless it has changed since the leader chose it at the revision argv[2]. */
+/* Evicts the key argv[1], unless it has changed since the leader chose it at the revision argv[2]. Its database may
+ * have become protected since, too, or a new leader may have chosen it before it had applied that setting. */
 void cmd_evict(struct store_call *call)
 {
     struct key *key = keyspace_find(call->store, call->argv[1]);
     int64_t revision;
-    const bool evicts = key != NULL && arg_integer(call->argv[2], &revision) &&
+    const bool is_protected =
+        (store_protected_databases(call->store, call->level) >> keyspace_selected(call->store) & 1) != 0;
+    const bool evicts = key != NULL && !is_protected && arg_integer(call->argv[2], &revision) &&
                         (key_revision(key) == (uint64_t)revision || STORE_PLANT(STORE_PLANT_EVICT_BLINDLY));
     if (evicts) {
         keyspace_evict(call->store, key);
@@ -185,6 +189,11 @@ void cmd_swapdb(struct store_call *call)
         }
         if (a != b && (a == 0 || b == 0) && store_has_indexes(call->store)) {
             reply_error(call, "ERR database 0 has indexes, so it can't be swapped: drop them first");
+            return;
+        }
+        const unsigned protected_databases = store_protected_databases(call->store, call->level);
+        if ((protected_databases >> a & 1) != (protected_databases >> b & 1)) {
+            reply_error(call, "ERR 'evict-databases' has only one of these databases, so they can't be swapped");
             return;
         }
         keyspace_swap(call->store, a, b);

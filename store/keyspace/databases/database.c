@@ -108,6 +108,11 @@ const struct deadlines *database_deadlines(const struct store *store, unsigned n
     return number == store->selected ? &store->deadlines : &store->databases[number].deadlines;
 }
 
+uint64_t database_bytes(const struct store *store, unsigned number)
+{
+    return number == store->selected ? store->logical_bytes : store->databases[number].logical_bytes;
+}
+
 static void exchange_numbers(uint64_t *a, uint64_t *b)
 {
     const uint64_t before = *a;

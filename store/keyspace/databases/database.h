@@ -48,6 +48,8 @@ void database_select_other(struct store *store, unsigned number);
 /* A database's table and expiry queue, whether or not it is selected. */
 const struct table *database_table(const struct store *store, unsigned number);
 const struct deadlines *database_deadlines(const struct store *store, unsigned number);
+/* What the database's keys add to store_memory. */
+uint64_t database_bytes(const struct store *store, unsigned number);
 /* Exchange the keys of two databases. Costs the same for any number of keys. */
 void database_exchange(struct store *store, unsigned a, unsigned b);
 

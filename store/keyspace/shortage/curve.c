@@ -182,7 +182,7 @@ void curve_decay(struct curve *c, const struct store_stats *stats, uint64_t now_
     r->period = period;
 }
 
-void curve_forecast(const struct curve *c, const struct store_stats *stats, uint64_t limit_bytes,
+void curve_forecast(const struct curve *c, const struct store_stats *stats, struct curve_space space,
                     struct store_forecast *forecast)
 {
     const struct curve_reads *r = &c->reads;
@@ -194,7 +194,9 @@ void curve_forecast(const struct curve *c, const struct store_stats *stats, uint
     }
     forecast->reads = hits + misses;
     for (unsigned size = 0, bin = 0; size < STORE_FORECAST_SIZES; size++) {
-        const uint64_t bytes = (size % 2 == 0 ? limit_bytes : limit_bytes / 70 * 99) / 4 << size / 2;
+        const uint64_t all = (size % 2 == 0 ? space.limit_bytes : space.limit_bytes / 70 * 99) / 4 << size / 2;
+        const uint64_t left = all > space.taken_bytes ? all - space.taken_bytes : 0;
+        const uint64_t bytes = left < space.bytes_max ? left : space.bytes_max;
         for (; bin <= bin_of(bytes - bytes / HALF_BIN_PART); bin++) {
             lost -= r->hits[bin];
             gained += r->misses[bin];

@@ -74,7 +74,12 @@ void curve_rank(struct curve *curve, const struct score_weights *weights, struct
 
 /* Halve the counts of reads as often as is due. */
 void curve_decay(struct curve *curve, const struct store_stats *stats, uint64_t now_ms);
-void curve_forecast(const struct curve *curve, const struct store_stats *stats, uint64_t limit_bytes,
+/* With a memory limit of M, the sampled databases get M - `taken_bytes`, and at most `bytes_max`. */
+struct curve_space {
+    uint64_t limit_bytes; /* the present limit, of which the forecast's sizes are multiples */
+    uint64_t taken_bytes, bytes_max;
+};
+void curve_forecast(const struct curve *curve, const struct store_stats *stats, struct curve_space space,
                     struct store_forecast *forecast);
 
 #endif

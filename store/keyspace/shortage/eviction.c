@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "store/database_rules.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/shortage/score.h"
@@ -63,12 +64,6 @@ static void mark_chosen(struct store *store, uint64_t revision)
     }
 }
 
-/* Keys of the internal databases are no victims. */
-static unsigned n_databases(const struct store *store)
-{
-    return store->n_databases < STORE_DATABASES ? store->n_databases : STORE_DATABASES;
-}
-
 /* A hash without a deadline is in the expiry queue if a field has one. Volatile policies must not evict it. */
 static const struct key *if_volatile(const struct key *key)
 {
@@ -101,25 +96,6 @@ static uint64_t merit_of(const struct store *store, const struct key *key, uint6
     return store->policy == STORE_VOLATILE_TTL ? UINT64_MAX - key_deadline_get(key) : 0;
 }
 
-/* Databases take part by the number of their keys, so that all keys are equally likely. */
-static unsigned choose_database(struct store *store)
-{
-    const bool some = store_policy_is_volatile(store->policy);
-    uint64_t all = some ? store_keys_with_deadline(store) : store_keys(store);
-    for (unsigned i = 0; store->hidden_keys > 0 && i < STORE_DATABASES; i++) {
-        all += some ? slots_hidden(store, i).with_deadline : slots_hidden(store, i).keys;
-    }
-    uint64_t left = all > 0 ? keyspace_victim_random(store) % all : 0;
-    for (unsigned i = 0; i < n_databases(store); i++) {
-        const uint64_t n = some ? database_deadlines(store, i)->n : database_table(store, i)->n_keys;
-        if (left < n) {
-            return i;
-        }
-        left -= n;
-    }
-    return 0;
-}
-
 /* Ledgers and locks are never evicted, nor are hidden keys, or those of slots that are locked or not open. */
 static bool stays(const struct store *store, const struct key *key)
 {
@@ -131,12 +107,44 @@ static bool stays(const struct store *store, const struct key *key)
 struct choice {
     struct store *store;
     struct store_victim *victim;
+    unsigned databases;  /* bit mask: those that may lose a key, and have candidates */
+    uint64_t candidates; /* in these databases */
     const struct key *best;
     uint64_t merit;
     unsigned database; /* of the next key */
     unsigned found, looked_at;
     unsigned wanted; /* keys to be found */
 };
+
+static uint64_t candidates_in(const struct store *store, unsigned database)
+{
+    return store_policy_is_volatile(store->policy) ? database_deadlines(store, database)->n
+                                                   : database_table(store, database)->n_keys;
+}
+
+static void find_databases(struct choice *choice, unsigned allowed)
+{
+    const struct store *store = choice->store;
+    for (unsigned i = 0; i < store->n_databases && i < STORE_DATABASES; i++) {
+        const uint64_t n = (allowed >> i & 1) != 0 && !database_is_protected(store, i) ? candidates_in(store, i) : 0;
+        choice->databases |= n > 0 ? 1u << i : 0;
+        choice->candidates += n;
+    }
+}
+
+/* Databases take part by the number of their keys, so that all keys are equally likely. */
+static unsigned choose_database(const struct choice *choice)
+{
+    struct store *store = choice->store;
+    uint64_t left = store->others.n_keys > 0 ? keyspace_victim_random(store) % choice->candidates : 0;
+    for (unsigned rest = choice->databases;; rest &= rest - 1) {
+        const unsigned database = (unsigned)__builtin_ctz(rest);
+        if ((rest & (rest - 1)) == 0 || left < candidates_in(store, database)) {
+            return database;
+        }
+        left -= candidates_in(store, database);
+    }
+}
 
 static inline void consider_hashed(struct choice *choice, const struct key *key, uint64_t hash)
 {
@@ -187,7 +195,8 @@ static bool suits_cb(void *ctx, const struct key *key)
 static void search(struct choice *choice)
 {
     struct store *store = choice->store;
-    for (choice->database = 0; choice->database < n_databases(store); choice->database++) {
+    for (unsigned rest = choice->databases; rest != 0; rest &= rest - 1) {
+        choice->database = (unsigned)__builtin_ctz(rest);
         deadlines_search(database_deadlines(store, choice->database), keyspace_victim_random(store), suits_cb, choice);
     }
 }
@@ -200,7 +209,7 @@ static void sample(struct choice *choice)
     unsigned databases[BATCH];
     uint64_t hashes[BATCH] = {0};
     for (unsigned i = 0; i < BATCH; i++) {
-        databases[i] = store->others.n_keys > 0 ? choose_database(store) : 0;
+        databases[i] = choose_database(choice);
         keys[i] = pick(store, databases[i]);
         __builtin_prefetch(keys[i]);
     }
@@ -231,7 +240,7 @@ static void scan(struct choice *choice)
     struct store *store = choice->store;
     const uint64_t random = keyspace_victim_random(store);
     const unsigned last = choice->looked_at + SCANNED;
-    choice->database = store->others.n_keys > 0 ? choose_database(store) : 0;
+    choice->database = choose_database(choice);
     const struct deadlines *deadlines = database_deadlines(store, choice->database);
     const struct table *table = database_table(store, choice->database);
     if (store_policy_is_volatile(store->policy)) {
@@ -246,12 +255,15 @@ static void scan(struct choice *choice)
     }
 }
 
-/* A key of a merge prefix whose deadline has passed is the best victim: no client sees it. */
-static void consider_hidden(struct choice *choice)
+/* A key of a merge prefix whose deadline has passed is the best victim: no client sees it. But another region may
+ * have extended its life, so a protected database loses it only when STORE_NOEVICTION would. */
+static void consider_hidden(struct choice *choice, unsigned allowed)
 {
+    allowed &=
+        store_merge_sheds_hidden(choice->store) ? STORE_ALL_DATABASES : ~choice->store->rules.protected_databases;
     for (unsigned i = 0; i < SAMPLES && choice->best == NULL; i++) {
         const struct key *key = merge_pick_hidden(choice->store, choice->victim);
-        if (key != NULL && !is_chosen(choice->store, key)) {
+        if (key != NULL && (allowed >> choice->victim->database & 1) != 0 && !is_chosen(choice->store, key)) {
             choice->best = key;
             choice->found = 1;
             choice->looked_at = i + 1;
@@ -259,26 +271,39 @@ static void consider_hidden(struct choice *choice)
     }
 }
 
+static void consider_visible(struct choice *choice)
+{
+    if (choice->store->policy == STORE_VOLATILE_TTL) {
+        search(choice);
+    } else if (choice->store->uses != NULL) {
+        sample_to_bar(choice);
+    }
+    while (choice->looked_at < TRIES && choice->found < choice->wanted) {
+        sample(choice);
+    }
+    if (choice->found == 0) {
+        scan(choice);
+    }
+}
+
 bool store_choose_victim(struct store *store, bool again, struct store_victim *victim)
+{
+    return store_choose_victim_in(store, STORE_ALL_DATABASES, again, victim);
+}
+
+bool store_choose_victim_in(struct store *store, unsigned databases, bool again, struct store_victim *victim)
 {
     struct choice choice = {.store = store, .victim = victim, .wanted = 1};
     if (!again) {
         store->chosen_round++;
     }
     if (store->merge != NULL && (store->policy != STORE_NOEVICTION || store_merge_sheds_hidden(store))) {
-        consider_hidden(&choice);
+        consider_hidden(&choice, databases);
     }
     const bool is_hidden = choice.best != NULL;
-    if (store->policy == STORE_VOLATILE_TTL && !is_hidden) {
-        search(&choice);
-    } else if (store->uses != NULL && !is_hidden) {
-        sample_to_bar(&choice);
-    }
-    while (choice.looked_at < TRIES && choice.found < choice.wanted && store->policy != STORE_NOEVICTION) {
-        sample(&choice);
-    }
-    if (choice.found == 0 && store->policy != STORE_NOEVICTION) {
-        scan(&choice);
+    find_databases(&choice, databases);
+    if (!is_hidden && store->policy != STORE_NOEVICTION && choice.candidates > 0) {
+        consider_visible(&choice);
     }
     victim->looked_at = choice.looked_at;
     if (choice.best != NULL) {

@@ -41,6 +41,7 @@ struct uses {
         uint64_t words[REPORT_USES_MAX]; /* a hash, with LFU's count as its lowest byte */
     } report;
     struct curve curve;
+    uint64_t protected_hits, protected_misses; /* the part of store_stats that the curve leaves out */
 };
 
 struct uses *uses_new(const struct store *store, bool counts_reuses)
@@ -78,9 +79,35 @@ static uint64_t random_below(struct uses *u, uint64_t bound)
     return (u->random >> 32) * bound >> 32;
 }
 
-static uint64_t evictable_keys(const struct store *store)
+/* Keys of protected and internal databases are not tracked. */
+static bool is_tracked(const struct store *store, unsigned database)
 {
-    return store_policy_is_volatile(store->policy) ? store_keys_with_deadline(store) : store_keys(store);
+    return ((STORE_ALL_DATABASES & ~store->rules.protected_databases) >> database & 1) != 0;
+}
+
+/* The numbers of keys and of evictable keys in the tracked databases. */
+static struct store_database tracked(const struct store *store)
+{
+    struct store_database sum = {0}, part;
+
+    if (store->rules.protected_databases == 0) {
+        sum.keys = store_keys(store);
+        sum.evictable_keys = store_policy_is_volatile(store->policy) ? store_keys_with_deadline(store) : sum.keys;
+    }
+    for (unsigned i = 0; store->rules.protected_databases != 0 && i < STORE_DATABASES; i++) {
+        if (is_tracked(store, i)) {
+            store_database(store, i, &part);
+            sum.keys += part.keys;
+            sum.evictable_keys += part.evictable_keys;
+        }
+    }
+    return sum;
+}
+
+/* The memory of the keys that the curve is about. */
+static uint64_t tracked_bytes(const struct store *store)
+{
+    return store->rules.protected_databases == 0 ? store_memory(store) : store_unprotected_bytes(store);
 }
 
 /* A tick sweeps a part of the table, which must not dominate if very few keys are evictable. */
@@ -91,20 +118,21 @@ static uint64_t tick_events_min(const struct uses *u)
 
 static struct curve_moment moment_of(const struct store *store)
 {
-    return (struct curve_moment){store->uses->recency.tick, store->time_ms, store_memory(store)};
+    return (struct curve_moment){store->uses->recency.tick, store->time_ms, tracked_bytes(store)};
 }
 
 __attribute__((noinline)) static void tick(struct store *store)
 {
     struct uses *u = store->uses;
-    const uint64_t n_keys = store_keys(store);
+    const struct store_database counts = tracked(store);
+    const uint64_t n_keys = counts.keys;
 
     u->uses_left = n_keys / USED_PART;
-    u->volatile_uses_left = evictable_keys(store) / USED_PART + tick_events_min(u) + 1;
+    u->volatile_uses_left = counts.evictable_keys / USED_PART + tick_events_min(u) + 1;
     u->evictions = 0;
     recency_tick(&u->recency, n_keys);
     if (curve_is_stale(&u->curve)) {
-        curve_rank(&u->curve, &u->tuner.weights, moment_of(store), evictable_keys(store) < n_keys);
+        curve_rank(&u->curve, &u->tuner.weights, moment_of(store), counts.evictable_keys < n_keys);
     }
 }
 
@@ -271,16 +299,23 @@ __attribute__((noinline)) static void note_use(struct store *store, const struct
     note(store, keyspace_hash(store, key_name(key)), key, false);
 }
 
-void keyspace_note_use(struct store *store, const struct key *key)
+void uses_note_in(struct store *store, unsigned database, const struct key *key)
 {
-    if (store->uses != NULL && !database_is_internal(store->selected)) {
+    if (store->uses != NULL && is_tracked(store, database)) {
         note_use(store, key);
     }
 }
 
+void keyspace_note_use(struct store *store, const struct key *key)
+{
+    uses_note_in(store, store->selected, key);
+}
+
 void uses_note_read(struct store *store, uint64_t hash, const struct key *key)
 {
-    if (key != NULL) {
+    if (database_is_protected(store, store->selected)) {
+        ++*(key != NULL ? &store->uses->protected_hits : &store->uses->protected_misses);
+    } else if (key != NULL) {
         note(store, hash, key, true);
     } else if (curve_samples(&store->uses->curve, hash)) {
         sample_read(store, hash, false);
@@ -291,7 +326,7 @@ void uses_note_eviction(struct store *store, uint64_t hash)
 {
     struct uses *u = store->uses;
     const struct recency_record *record = u->counts_reuses ? recency_find(&u->recency, hash) : NULL;
-    const uint64_t n_keys = evictable_keys(store), unreported = ++u->report.evictions;
+    const uint64_t n_keys = tracked(store).evictable_keys, unreported = ++u->report.evictions;
 
     if (record != NULL) {
         score_tuner_note_victim(&u->tuner, recency_read(&u->recency, record), n_keys);
@@ -308,7 +343,7 @@ void uses_note_eviction(struct store *store, uint64_t hash)
 
 void uses_note_deletion(struct store *store, uint64_t hash)
 {
-    if (curve_samples(&store->uses->curve, hash) && !database_is_internal(store->selected)) {
+    if (curve_samples(&store->uses->curve, hash) && is_tracked(store, store->selected)) {
         curve_delete(&store->uses->curve, hash);
     }
 }
@@ -320,7 +355,21 @@ void uses_note_flush(struct store *store)
 
 void uses_note_stats_reset(struct store *store)
 {
+    store->uses->protected_hits = store->uses->protected_misses = 0;
     curve_forget_reads(&store->uses->curve, &store->stats);
+}
+
+/* The most that `database-limits` lets the tracked databases with keys hold together. */
+static uint64_t tracked_bytes_max(const struct store *store)
+{
+    uint64_t sum = 0;
+
+    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+        if (is_tracked(store, i) && database_table(store, i)->n_keys > 0) {
+            sum += store->rules.limit_bytes[i] != 0 ? store->rules.limit_bytes[i] : UINT64_MAX / STORE_DATABASES;
+        }
+    }
+    return sum != 0 ? sum : UINT64_MAX;
 }
 
 void store_forecast(struct store *store, uint64_t limit_bytes, uint64_t now_ms, struct store_forecast *forecast)
@@ -329,7 +378,12 @@ void store_forecast(struct store *store, uint64_t limit_bytes, uint64_t now_ms, 
     if (store->uses != NULL && limit_bytes > 0) {
         /* Indexes take their share of any limit. */
         const double share = (double)(store_memory(store) + 1) / (double)(store_charged_memory(store) + 1);
-        curve_decay(&store->uses->curve, &store->stats, now_ms);
-        curve_forecast(&store->uses->curve, &store->stats, (uint64_t)(share * (double)limit_bytes), forecast);
+        const struct curve_space space = {.limit_bytes = (uint64_t)(share * (double)limit_bytes),
+                                          .taken_bytes = store_memory(store) - tracked_bytes(store),
+                                          .bytes_max = tracked_bytes_max(store)};
+        const struct store_stats reads = {.hits = store->stats.hits - store->uses->protected_hits,
+                                          .misses = store->stats.misses - store->uses->protected_misses};
+        curve_decay(&store->uses->curve, &reads, now_ms);
+        curve_forecast(&store->uses->curve, &reads, space, forecast);
     }
 }

@@ -16,6 +16,8 @@ bool uses_counts_reuses(const struct uses *uses);
 
 /* A read that counts as a hit or, if `key` is NULL, as a miss. Other uses go to keyspace_note_use. */
 void uses_note_read(struct store *store, uint64_t hash, const struct key *key);
+/* keyspace_note_use for a key of any database. */
+void uses_note_in(struct store *store, unsigned database, const struct key *key);
 void uses_note_eviction(struct store *store, uint64_t hash);
 /* Record a deletion, even of an absent key: a larger cache might have had it. */
 void uses_note_deletion(struct store *store, uint64_t hash);

@@ -28,8 +28,8 @@
 #include "store/settings.h"
 
 #define PAIRS_MAX 32u
-#define VALUE_MAX 80u   /* the longest value of a changeable option, except for texts */
-#define INPUT_MAX 4097u /* the longest text, or password (which is not stored) */
+#define VALUE_MAX CONFIG_DATABASES_TEXT_BYTES /* the longest value of a changeable option, except for texts */
+#define INPUT_MAX 4097u                       /* the longest text, or password (which is not stored) */
 /* This node may be partitioned right after the change. After this timeout, the client learns that the change was
  * made. */
 #define SHOWN_MS_MAX 1000u
@@ -70,8 +70,8 @@ static bool set_failed(struct call *call, const char *name, const char *why)
     return false;
 }
 
-/* What a value of this kind must be, in Redis's words where it has the kind. */
-static void say_allowed(const struct config_option *option, char *why, size_t capacity)
+/* What a value of this kind must be, in Redis's words where it has the kind. `error` is that of config_set. */
+static void say_allowed(const struct config_option *option, const char *error, char *why, size_t capacity)
 {
     switch (option->type) {
     case CONFIG_SIZE32:
@@ -101,6 +101,10 @@ static void say_allowed(const struct config_option *option, char *why, size_t ca
     case CONFIG_TEXT:
         (void)snprintf(why, capacity, "argument must be a text of %" PRIu64 " to %" PRIu64 " bytes", option->min,
                        option->max);
+        break;
+    case CONFIG_DATABASES:
+    case CONFIG_DATABASE_LIMITS:
+        (void)snprintf(why, capacity, "%.255s", error);
         break;
     case CONFIG_NUMBER32:
     case CONFIG_NUMBER64:
@@ -138,13 +142,13 @@ static bool read_name(struct call *call, struct config_set *set, struct iovec ar
 static bool read_value(struct call *call, struct config *trial, struct pair *pair, struct iovec argument)
 {
     char **text = pair->option->type == CONFIG_TEXT ? config_text(trial, pair->option) : NULL;
-    char value[INPUT_MAX], error[CONFIG_ERROR_MAX], why[128];
+    char value[INPUT_MAX], error[CONFIG_ERROR_MAX] = "argument is too long, or has a NUL byte", why[256];
 
     if (text != NULL) {
         *text = NULL; /* config_set must not free it */
     }
     if (!arg_text(argument, value, sizeof value) || !config_set(trial, pair->option, value, error)) {
-        say_allowed(pair->option, why, sizeof why);
+        say_allowed(pair->option, error, why, sizeof why);
         return set_failed(call, pair->option->name, why);
     }
     if (text != NULL) {
@@ -187,6 +191,22 @@ static bool check_order(struct call *call, const struct config *trial)
                       "batch needs feature level 9: upgrade all nodes, then run lockstep upgrade");
 }
 
+/* A leader of an older version would evict from all databases. */
+static bool check_database_rules(struct call *call, const struct config_set *set)
+{
+    const struct sessions *owner = call->session->owner;
+
+    for (const struct pair *pair = set->pairs; pair < set->pairs + set->n; pair++) {
+        if (config_is_database_rule(pair->option) && strcmp(pair->value, pair->option->fallback) != 0 &&
+            (replica_feature_level(group_replica(owner->first_group)) < STORE_LEVEL_DATABASE_RULES ||
+             !shards_secondaries_have_level(owner->shards, STORE_LEVEL_DATABASE_RULES))) {
+            return set_failed(call, pair->option->name,
+                              "it needs feature level 11: upgrade all nodes, then run lockstep upgrade");
+        }
+    }
+    return true;
+}
+
 static bool read_pairs(struct call *call, struct config_set *set)
 {
     struct config trial = *call->session->owner->config;
@@ -205,7 +225,7 @@ static bool read_pairs(struct call *call, struct config_set *set)
             return false;
         }
     }
-    if (!check_certificates(call, set, &trial) || !check_order(call, &trial)) {
+    if (!check_certificates(call, set, &trial) || !check_order(call, &trial) || !check_database_rules(call, set)) {
         return false;
     }
     if (trial.audit_users != NULL && trial.audit == NULL) {

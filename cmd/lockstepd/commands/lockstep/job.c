@@ -178,13 +178,8 @@ static const char *check_permissions(struct call *call)
 
 static bool has_level(const struct call *call, const struct job *job)
 {
-    bool has = replica_feature_level(group_replica(call->group)) >= JOB_LEVEL;
-
-    for (unsigned i = 1; i < STORE_SHARDS_MAX && has && !job_is_in_one_shard(job); i++) {
-        const struct shard *shard = shards_get(call->session->owner->shards, i);
-        has = shard == NULL || shard->level >= JOB_LEVEL;
-    }
-    return has;
+    return replica_feature_level(group_replica(call->group)) >= JOB_LEVEL &&
+           (job_is_in_one_shard(job) || shards_secondaries_have_level(call->session->owner->shards, JOB_LEVEL));
 }
 
 static void submit(struct call *call)

@@ -57,17 +57,21 @@ static uint64_t headroom(const struct executor *ex)
     return ex->writes.admission.grace_bytes + (evicted_later > HEADROOM_MIN ? evicted_later : HEADROOM_MIN);
 }
 
+static bool fits_without_pending_writes(const struct executor *ex, uint64_t bytes)
+{
+    const struct admission *a = &ex->writes.admission;
+
+    return store_charged_memory(ex->config.store) + bytes <= a->limit_bytes + a->evicting_bytes;
+}
+
 /* True if eviction will free `bytes` more. Even if all keys are already chosen as victims, those that are being written
  * or are locked can be evicted later. */
 static bool evicts_later(const struct executor *ex, uint64_t bytes)
 {
-    const struct admission *a = &ex->writes.admission;
-
     if (ex->eviction.policy != STORE_NOEVICTION && store_prepared(ex->config.store) != NULL) {
         return true;
     }
-    return eviction_finds_keys(ex) || (eviction_covers_all_keys(ex) && store_charged_memory(ex->config.store) + bytes <=
-                                                                           a->limit_bytes + a->evicting_bytes);
+    return eviction_finds_keys(ex) || (eviction_covers_all_keys(ex) && fits_without_pending_writes(ex, bytes));
 }
 
 bool admission_lags(const struct executor *ex)
@@ -101,8 +105,8 @@ static bool counts_all_writes(const struct executor *ex)
     return (ex->origin != 0 || store_has_indexes(ex->config.store)) && ex->writes.admission.limit_bytes != 0;
 }
 
-/* Recompute `plenty_bytes`. Between two calls, applying entries only moves bytes from the batches to the store. */
-static void update(struct executor *ex)
+/* Between two calls, applying entries only moves bytes from the batches to the store. */
+void admission_update(struct executor *ex)
 {
     struct admission *a = &ex->writes.admission;
     const uint64_t queue_max = ex->config.queue_bytes_max + 1;
@@ -114,6 +118,9 @@ static void update(struct executor *ex)
         a->memory_bytes = store_charged_memory(ex->config.store);
     }
     a->plenty_bytes = a->limit_bytes == 0 || left > queue_max ? queue_max : left;
+    if (ex->eviction.limits.limited != 0) {
+        a->plenty_bytes = 0;
+    }
 }
 
 /* --- Single writes ------------------------------------------------------------------------------------------------ */
@@ -293,7 +300,10 @@ static enum error_code evict_for_write(struct executor *ex, const struct store_r
     const enum eviction_result result = eviction_free_memory(ex, above < bound ? above : bound);
     const bool waits = result != EVICTION_DONE && admission_excess(ex, bound) > headroom(ex);
     if (result == EVICTION_NO_KEYS && (!evicts_later(ex, bound) || (waits && writes_are_idle(ex)))) {
-        return out_of_memory(in);
+        /* A burst of a cache must not fail the writes of a protected database: its keys can be evicted once applied. */
+        const bool may_fit_later =
+            eviction_spares_databases(ex) && !writes_are_idle(ex) && fits_without_pending_writes(ex, bound);
+        return may_fit_later ? ERROR_CODE(ERROR_TRYAGAIN) : out_of_memory(in);
     }
     return waits ? ERROR_CODE(ERROR_TRYAGAIN) : ERROR_NONE;
 }
@@ -359,6 +369,10 @@ enum error_code admission_check(struct executor *ex, const struct store_request 
     if (admission_is_paused(ex) && (needs || store_request_has_script(in)) && !is_batch_of_move(in)) {
         return ERROR_CODE(ERROR_TRYAGAIN);
     }
+    admitted->refusal = ex->eviction.limits.limited != 0 ? database_limits_check(ex, in, argument_bytes(in)) : NULL;
+    if (admitted->refusal != NULL && !is_for_reserve(ex, in)) {
+        return ERROR_CODE(ERROR_DATABASE_OOM);
+    }
     if (awaits_buffers(ex, in)) {
         return ERROR_CODE(ERROR_TRYAGAIN);
     }
@@ -394,7 +408,7 @@ enum error_code admission_check(struct executor *ex, const struct store_request 
         return ERROR_CODE(ERROR_TRYAGAIN);
     }
     const bool exceeds_bytes = admission_has_growth_rule(in) || counts_all_writes(ex); /* of the batch */
-    *admitted = (struct admitted){exceeds_bytes && !is_measured ? bound : 0, is_measured};
+    *admitted = (struct admitted){.growth = exceeds_bytes && !is_measured ? bound : 0, .is_measured = is_measured};
     return ERROR_NONE;
 }
 
@@ -450,7 +464,7 @@ void admission_grows(struct executor *ex, struct exec_batch *batch, uint64_t gro
 {
     batch->growth += growth;
     ex->writes.admission.expected_bytes += growth;
-    update(ex);
+    admission_update(ex);
 }
 
 /* --- Requests across shards --------------------------------------------------------------------------------------- */
@@ -491,7 +505,7 @@ const struct store_cross_admission admission_across = {
 void admission_begin(struct executor *ex, struct exec_batch *batch)
 {
     batch->number = ++ex->writes.admission.batches;
-    update(ex);
+    admission_update(ex);
 }
 
 void admission_scripted(struct executor *ex, struct exec_batch *batch)
@@ -503,7 +517,7 @@ void admission_scripted(struct executor *ex, struct exec_batch *batch)
 void admission_proposed(struct executor *ex, const struct exec_batch *batch)
 {
     ex->writes.admission.proposed_bytes += batch->bytes;
-    update(ex);
+    admission_update(ex);
 }
 
 /* Call when a proposed batch has ended. The memory that it freed still counts as used until all writes accepted before
@@ -536,6 +550,9 @@ void admission_end(struct executor *ex, const struct exec_batch *batch)
     assert(a->scripted_batches > 0 || !batch->is_scripted);
     a->expected_bytes -= batch->growth;
     a->evicting_bytes -= batch->evicting;
+    if (batch->evicting > 0) {
+        eviction_end(ex, batch);
+    }
     a->scripted_batches -= batch->is_scripted;
     if (a->defers_scripts && a->scripted_batches == 0 && !ex->stopping) {
         executor_schedule(ex);
@@ -557,7 +574,7 @@ void executor_set_maxmemory(struct executor *ex, uint64_t bytes, uint64_t grace_
     }
     ex->writes.admission.limit_bytes = bytes;
     ex->writes.admission.grace_bytes = grace_bytes;
-    update(ex);
+    admission_update(ex);
     eviction_set_policy(ex, policy);
 }
 
@@ -569,7 +586,7 @@ void executor_pause_above(struct executor *ex, uint64_t bytes)
 bool admission_init(struct executor *ex)
 {
     ex->writes.admission.growth = store_growth_new(ex->config.store);
-    update(ex);
+    database_limits_configure(ex);
     return ex->writes.admission.growth != NULL;
 }
 

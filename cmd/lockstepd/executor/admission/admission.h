@@ -51,6 +51,8 @@ struct admission {
 
 bool admission_init(struct executor *ex);
 void admission_fini(struct executor *ex);
+/* Recompute `plenty_bytes`, after a limit has changed. */
+void admission_update(struct executor *ex);
 
 /* True for a transaction, or a command with a growth function (store_command.growth). Other commands are *plain*. */
 static inline bool admission_has_growth_rule(const struct store_request *input)
@@ -67,7 +69,12 @@ void admission_scripted(struct executor *ex, struct exec_batch *batch);
 struct admitted {
     uint64_t growth; /* for admission_accepted */
     bool is_measured;
+    const char *refusal; /* with ERROR_DATABASE_OOM: its text, which names the database */
 };
+static inline const char *admission_error_text(enum error_code error, const struct admitted *admitted)
+{
+    return error == ERROR_CODE(ERROR_DATABASE_OOM) ? admitted->refusal : error_code_text(error);
+}
 /* ERROR_NONE: the write may go into the log, and `*admitted` is set. ERROR_TRYAGAIN: check again after entries were
  * applied. Any other code is the error for the client. */
 enum error_code admission_check(struct executor *ex, const struct store_request *input, struct admitted *admitted);

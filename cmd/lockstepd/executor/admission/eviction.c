@@ -1,5 +1,6 @@
 #include "cmd/lockstepd/executor/admission/eviction.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -30,7 +31,18 @@ void eviction_set_policy(struct executor *ex, enum store_policy policy)
 
 bool eviction_covers_all_keys(const struct executor *ex)
 {
-    return ex->eviction.policy >= STORE_ALLKEYS_LRU;
+    return ex->eviction.policy >= STORE_ALLKEYS_LRU && !eviction_spares_databases(ex);
+}
+
+bool eviction_applies_to(const struct executor *ex, unsigned database)
+{
+    return ex->eviction.policy != STORE_NOEVICTION &&
+           (ex->config.settings.databases.protected_databases >> database & 1) == 0;
+}
+
+bool eviction_spares_databases(const struct executor *ex)
+{
+    return ex->eviction.policy != STORE_NOEVICTION && ex->config.settings.databases.protected_databases != 0;
 }
 
 static bool may_evict(const struct executor *ex)
@@ -59,11 +71,22 @@ static bool evict(struct executor *ex, const struct store_victim *victim)
     }
     /* Queued commands count as growth. An eviction adds no data, so its own bytes are credited too. */
     admission_evicts(ex, ex->writes.open, victim->bytes + ex->writes.queue_bytes - before);
+    ex->writes.open->evicting_in[victim->database] += victim->bytes;
+    ex->eviction.limits.evicting_bytes[victim->database] += victim->bytes;
     return true;
 }
 
-/* Does `pace` times the usual work at most. A quarter of the queue is left to the writes that need the memory. */
-static enum eviction_result free_memory(struct executor *ex, uint64_t bytes, unsigned effort)
+void eviction_end(struct executor *ex, const struct exec_batch *batch)
+{
+    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+        assert(ex->eviction.limits.evicting_bytes[i] >= batch->evicting_in[i]);
+        ex->eviction.limits.evicting_bytes[i] -= batch->evicting_in[i];
+    }
+}
+
+/* Evicts from a set of databases, with `effort` times the usual work at most. A quarter of the queue is left to the
+ * writes that need the memory. */
+static enum eviction_result free_memory(struct executor *ex, unsigned databases, uint64_t bytes, unsigned effort)
 {
     const uint64_t queue_max = ex->config.queue_bytes_max - ex->config.queue_bytes_max / 4;
     struct store_victim victim;
@@ -76,8 +99,11 @@ static enum eviction_result free_memory(struct executor *ex, uint64_t bytes, uns
             return EVICTION_PAUSED;
         }
         const bool again = ex->writes.admission.evicting_bytes > 0;
-        ex->eviction.is_exhausted = !store_choose_victim(ex->config.store, again, &victim) || !evict(ex, &victim);
-        if (ex->eviction.is_exhausted) {
+        const bool is_found = store_choose_victim_in(ex->config.store, databases, again, &victim) && evict(ex, &victim);
+        if (databases == STORE_ALL_DATABASES) {
+            ex->eviction.is_exhausted = !is_found;
+        }
+        if (!is_found) {
             return EVICTION_NO_KEYS;
         }
         freed += victim.bytes;
@@ -86,16 +112,58 @@ static enum eviction_result free_memory(struct executor *ex, uint64_t bytes, uns
     return EVICTION_DONE;
 }
 
+/* Returns the bytes by which the excess of the database has shrunk. */
+static uint64_t trim(struct executor *ex, unsigned database, uint64_t bytes_max, unsigned effort)
+{
+    const uint64_t excess = eviction_applies_to(ex, database) ? database_limits_excess(ex, database) : 0;
+    const uint64_t before = ex->eviction.limits.evicting_bytes[database];
+    const unsigned bit = 1u << database;
+    const enum eviction_result result = free_memory(ex, bit, excess < bytes_max ? excess : bytes_max, effort);
+
+    /* Keys that a transaction across shards has locked can soon be evicted. */
+    if (result == EVICTION_NO_KEYS && store_prepared(ex->config.store) == NULL) {
+        ex->eviction.limits.exhausted |= bit;
+    } else if (result != EVICTION_PAUSED || ex->eviction.limits.evicting_bytes[database] > before) {
+        ex->eviction.limits.exhausted &= ~bit;
+    }
+    return ex->eviction.limits.evicting_bytes[database] - before;
+}
+
+void eviction_trim_database(struct executor *ex, unsigned database, uint64_t bytes_max)
+{
+    if ((ex->eviction.limits.exhausted >> database & 1) == 0) { /* else one search per loop iteration is enough */
+        (void)trim(ex, database, bytes_max, 1);
+    }
+}
+
 enum eviction_result eviction_free_memory(struct executor *ex, uint64_t bytes)
 {
+    const unsigned effort = admission_lags(ex) ? CATCH_UP_FACTOR : 1;
+    uint64_t freed = 0;
+
     if (!may_evict(ex)) {
         return EVICTION_NO_KEYS;
     }
-    return free_memory(ex, bytes, admission_lags(ex) ? CATCH_UP_FACTOR : 1);
+    for (unsigned left = ex->eviction.limits.limited & ~ex->eviction.limits.exhausted; left != 0 && freed < bytes;
+         left &= left - 1) {
+        freed += trim(ex, (unsigned)__builtin_ctz(left), bytes - freed, effort);
+    }
+    return free_memory(ex, STORE_ALL_DATABASES, bytes > freed ? bytes - freed : 0, effort);
+}
+
+static void trim_databases(struct executor *ex)
+{
+    const bool has_space = ex->writes.queue_bytes < ex->config.queue_bytes_max / 8;
+
+    for (unsigned left = ex->eviction.limits.limited; left != 0; left &= left - 1) {
+        (void)trim(ex, (unsigned)__builtin_ctz(left), UINT64_MAX, has_space ? CATCH_UP_FACTOR : 1);
+    }
 }
 
 void eviction_keep_headroom(struct executor *ex)
 {
+    trim_databases(ex);
+
     const uint64_t limit = ex->writes.admission.limit_bytes;
     const uint64_t room = limit / HEADROOM_PART < HEADROOM_MAX ? limit / HEADROOM_PART : HEADROOM_MAX;
     const uint64_t missing = may_evict(ex) ? admission_excess(ex, room) : 0;
@@ -105,7 +173,7 @@ void eviction_keep_headroom(struct executor *ex)
     if (missing == 0) {
         ex->eviction.is_exhausted = false;
     } else if (store_prepared(ex->config.store) == NULL || admission_lags(ex)) { /* the best victims may be locked */
-        (void)free_memory(ex, missing, hurries ? CATCH_UP_FACTOR : 1);
+        (void)free_memory(ex, STORE_ALL_DATABASES, missing, hurries ? CATCH_UP_FACTOR : 1);
     }
 }
 

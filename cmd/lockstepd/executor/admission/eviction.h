@@ -7,11 +7,15 @@
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_ADMISSION_EVICTION_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_ADMISSION_EVICTION_H
 
+#include "cmd/lockstepd/executor/admission/database_limits.h"
 #include "store/eviction.h"
 
+struct exec_batch;
 struct executor;
 
 struct eviction {
+    /* public */
+    struct database_limits limits;
     /* private */
     enum store_policy policy;
     bool is_exhausted;  /* memory is short, and the last search found no evictable key */
@@ -27,10 +31,18 @@ enum eviction_result {
 void eviction_set_policy(struct executor *ex, enum store_policy policy);
 /* True if the policy can evict any key, and so also those that are being written now. */
 bool eviction_covers_all_keys(const struct executor *ex);
+/* True if there is an eviction policy, and the database is not protected from it. */
+bool eviction_applies_to(const struct executor *ex, unsigned database);
+/* True if there is an eviction policy, and some database is protected from it. */
+bool eviction_spares_databases(const struct executor *ex);
 /* True if there is an eviction policy, and it has found as many keys as were needed. */
 bool eviction_finds_keys(const struct executor *ex);
-/* Log the removal of keys with `bytes` in all. */
+/* Log the removal of keys with `bytes` in all, first of databases that are above their limits. */
 enum eviction_result eviction_free_memory(struct executor *ex, uint64_t bytes);
+/* Log the removal of what the database has above its limit, but of no more keys than free `bytes_max`. */
+void eviction_trim_database(struct executor *ex, unsigned database, uint64_t bytes_max);
+/* Call when a batch with evictions was applied, or never will be. */
+void eviction_end(struct executor *ex, const struct exec_batch *batch);
 /* Call before the leader proposes. Evicts ahead of need, so that few writes wait and scripts find free memory. */
 void eviction_keep_headroom(struct executor *ex);
 /* Send the report that is due: a sample of the keys that this node's clients have read. It goes to all voters, since

@@ -22,16 +22,17 @@ struct exec_batch {
     struct store_batch commands; /* the entry while commands are added */
     void *data;                  /* the sealed entry. Once proposed, it belongs to the replica */
     size_t len;
-    size_t bytes;        /* what the batch adds to writes.queue_bytes */
-    uint64_t number;     /* ascending sequence number, for admission control */
-    uint64_t growth;     /* bytes that the commands may add to the dataset beyond `bytes` */
-    uint64_t evicting;   /* size of the keys that the batch evicts */
-    unsigned count;      /* commands; known when the batch is sealed */
-    unsigned clients;    /* the commands among them whose clients may soon send the next one */
-    unsigned tags;       /* number of commands with exec_request.tag */
-    uint64_t expires_us; /* the earliest exec_request.expires_us; 0: there is none */
-    uint64_t position;   /* sequence number among proposed batches (pipelining.h) */
-    size_t entry_len;    /* length of the proposed entry, with its request ids */
+    size_t bytes;                          /* what the batch adds to writes.queue_bytes */
+    uint64_t number;                       /* ascending sequence number, for admission control */
+    uint64_t growth;                       /* bytes that the commands may add to the dataset beyond `bytes` */
+    uint64_t evicting;                     /* size of the keys that the batch evicts */
+    uint64_t evicting_in[STORE_DATABASES]; /* the same, by database */
+    unsigned count;                        /* commands; known when the batch is sealed */
+    unsigned clients;                      /* the commands among them whose clients may soon send the next one */
+    unsigned tags;                         /* number of commands with exec_request.tag */
+    uint64_t expires_us;                   /* the earliest exec_request.expires_us; 0: there is none */
+    uint64_t position;                     /* sequence number among proposed batches (pipelining.h) */
+    size_t entry_len;                      /* length of the proposed entry, with its request ids */
     bool proposed, is_applied;
     bool is_shared; /* part of a two-phase commit with other shards (transactions/state.h) */
     bool changes_users;

@@ -4,6 +4,7 @@
 
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "consensus/plant.h"
+#include "store/arg.h"
 #include "store/idmp.h"
 
 /* True if an earlier request of the session has left its batch, and may be executed later. */
@@ -45,10 +46,13 @@ static enum exec_outcome outcome_of(struct executor *ex, struct exec_request *wr
 static void refuse(struct exec_batch *to, struct exec_request *write, const struct store_request *in, const char *error)
 {
     const enum error_code code = error_code_find(error);
-    const bool is_oom = code == ERROR_CODE(ERROR_OOM), lacks_space = is_oom || code == ERROR_CODE(ERROR_NOSPACE);
+    const unsigned full = store_full_database_of(arg_of(error));
+    const bool is_oom = code == ERROR_CODE(ERROR_OOM);
+    const bool lacks_space = is_oom || code == ERROR_CODE(ERROR_NOSPACE) || full < STORE_DATABASES;
     struct store_idmp_lookup recall;
 
     error = is_oom && in->command == NULL ? ERROR_EXEC_OOM : error;
+    error = full < STORE_DATABASES ? store_full_database_error(full, in->command == NULL) : error;
     if (!lacks_space || write->reach != EXEC_REACH_CLUSTER || !store_idmp_lookup_init(&recall, in, error)) {
         queue_refuse(write, error);
     } else if (batch_add(to, write, &recall.request) != STORE_OK) {

@@ -354,6 +354,7 @@ static void run_main(void *ctx)
                                             .is_early = s->is_early,
                                             .memory_left = admission_left(ex),
                                             .memory_max = admission_left_max(ex),
+                                            .full_databases = database_limits_full(ex),
                                             .not_here = is_sharded ? ERROR_SLOT_MOVING : ERROR_GIVING,
                                             .other_group = is_sharded ? ERROR_CROSS_SLOTS : ERROR_CROSSSLOT,
                                             .all_groups = is_sharded ? ERROR_ALL_SHARDS_ALONE : ERROR_ALL_GROUPS,

@@ -90,7 +90,7 @@ static enum error_code admit(struct executor *ex, const struct store_request **i
     }
     const enum error_code error = admission_check(ex, *in, admitted);
     if (error != ERROR_NONE && error != ERROR_CODE(ERROR_TRYAGAIN) &&
-        store_idmp_lookup_init(recall, *in, error_code_text(error))) {
+        store_idmp_lookup_init(recall, *in, admission_error_text(error, admitted))) {
         *in = &recall->request;
         return ERROR_NONE;
     }
@@ -133,7 +133,7 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
         return EXEC_NOT_READY; /* not the node's own commands: evictions would wait behind them */
     }
     if (error != ERROR_NONE) {
-        queue_refuse(request, error_code_text(error));
+        queue_refuse(request, admission_error_text(error, &admitted));
         return EXEC_UNDECIDED;
     }
     request->is_measured = admitted.is_measured;

@@ -72,6 +72,17 @@ bool shards_have_transactions(const struct shards *shards)
            replica_feature_level_may_be(group_replica(shards_group(shards)), STORE_LEVEL_PREPARED);
 }
 
+bool shards_secondaries_have_level(const struct shards *shards, unsigned level)
+{
+    for (unsigned i = 1; i < STORE_SHARDS_MAX; i++) {
+        const struct shard *shard = shards_get(shards, i);
+        if (shard != NULL && shard->level < level) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* --- Owners ------------------------------------------------------------------------------------------------------- */
 
 unsigned shards_owner(const struct shards *shards, unsigned slot, uint64_t *epoch)

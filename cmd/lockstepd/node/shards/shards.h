@@ -57,6 +57,8 @@ struct shard {
 bool shards_are_on(const struct shards *shards);
 /* True if requests may use several slots: no shard is known to be below the feature level of transactions. */
 bool shards_have_transactions(const struct shards *shards);
+/* True if the list of shards has no secondary shard below this feature level. */
+bool shards_secondaries_have_level(const struct shards *shards, unsigned level);
 /* True if this node's shard is not, or no longer, part of the cluster, or has lost data. It then serves no client. */
 bool shards_is_outside(const struct shards *shards);
 /* shards_is_outside is also true until a restarted node has replayed its shard's joining, and is confirmed
