@@ -300,6 +300,14 @@ groups:
           summary: "{{ $value | humanizePercentage }} of maxmemory is used"
           description: "At 100 %, writes that add data get -OOM, or keys are evicted if maxmemory-policy says so."
 
+      - alert: LockstepDatabaseNearlyFull
+        expr: max by (job) (lockstep_warnings_by_code{code="database-limit"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "a database whose keys can't be evicted is near its limit, or above it"
+          description: "Above its limit in database-limits, writes that add to it get -OOM. lockstep status names it."
+
       - alert: LockstepLedgersFillMemory
         expr: lockstep_ledger_room_bytes / lockstep_ledger_growth_bytes_per_second < 21600
         for: 15m

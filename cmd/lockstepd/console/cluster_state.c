@@ -88,6 +88,11 @@ static void measure_group(struct sessions *owner, unsigned i, struct cluster_sta
     (void)snprintf(g->home, sizeof g->home, "%s", info.placement.home);
     g->is_copy =
         store_is_merge_group(g->name) && (facts->merge.name == NULL || strcmp(g->name, facts->merge.name) != 0);
+    facts->database_rules = owner->config->database_rules;
+    for (unsigned k = 0; k < STORE_DATABASES; k++) {
+        store_database(group_store(group), k, &g->databases[k]);
+        g->protected_bytes += (facts->database_rules.protected_databases >> k & 1) != 0 ? g->databases[k].bytes : 0;
+    }
     facts->next_id = info.next_id > facts->next_id ? info.next_id : facts->next_id;
     if (info.leader == 0 && leaderless_ms != 0) {
         g->leaderless_s = (uv_now(owner->loop) - leaderless_ms) / 1000;

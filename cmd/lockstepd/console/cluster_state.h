@@ -64,12 +64,14 @@ struct state_group {
     bool is_retired;             /* another group has taken its place */
     uint64_t memory, memory_max; /* bytes; 0: no limit */
     bool evicts;                 /* the maxmemory policy evicts keys */
-    bool is_copy;                /* another region's merge group: clients of this node never use it */
-    bool is_disputed;            /* replicas have diverged, and no majority says which is right */
-    bool is_recovering;          /* it was rebuilt, and has not reconciled its slots with the other shards */
-    unsigned locked_slots;       /* slots locked by a cross-shard transaction */
-    uint64_t locked_s;           /* for how long they have been locked */
-    struct state_repair repair;  /* of this node's copy */
+    uint64_t protected_bytes;    /* of the databases outside evict-databases */
+    struct store_database databases[STORE_DATABASES];
+    bool is_copy;               /* another region's merge group: clients of this node never use it */
+    bool is_disputed;           /* replicas have diverged, and no majority says which is right */
+    bool is_recovering;         /* it was rebuilt, and has not reconciled its slots with the other shards */
+    unsigned locked_slots;      /* slots locked by a cross-shard transaction */
+    uint64_t locked_s;          /* for how long they have been locked */
+    struct state_repair repair; /* of this node's copy */
     struct ownership_faults owners;
     struct ledgers_report ledgers;
 };
@@ -120,6 +122,7 @@ struct cluster_state {
     unsigned n_nodes; /* 0: this node waits to be added to a cluster */
     struct state_group groups[STATE_GROUPS_MAX];
     unsigned n_groups;
+    struct store_database_rules database_rules;
     const struct state_node *self; /* NULL: this node is no member */
     bool is_removed;               /* this node was removed from the cluster */
     uint64_t refused_by;           /* members refuse this node */

@@ -129,6 +129,27 @@ void document_write_warnings(struct resp_buffer *out, struct warnings *warnings,
 static const char *const survivals[] = {
     [SURVIVES_NOTHING] = "nothing", [SURVIVES_NODE] = "node", [SURVIVES_NODES] = "nodes", [SURVIVES_REGION] = "region"};
 
+static void write_databases(struct resp_buffer *out, const struct cluster_state *facts, const struct state_group *g)
+{
+    name(out, "databases");
+    text(out, "[");
+    for (unsigned i = 0, n = 0; i < STORE_DATABASES && !g->is_copy; i++) {
+        const struct store_database *database = &g->databases[i];
+        if (database->keys == 0 && database->evicted == 0 && facts->database_rules.limit_bytes[i] == 0) {
+            continue;
+        }
+        next(out, n++, "{");
+        number(out, "number", i);
+        number(out, "keys", database->keys);
+        number(out, "bytes", database->bytes);
+        number(out, "limit", facts->database_rules.limit_bytes[i]);
+        number(out, "evictable_keys", database->evictable_keys);
+        number(out, "evicted_keys", database->evicted);
+        text(out, "}");
+    }
+    text(out, "]");
+}
+
 static void write_group(struct resp_buffer *out, const struct cluster_state *facts, const struct state_group *g)
 {
     const struct survival_of s = cluster_state_survival(facts, g);
@@ -145,6 +166,7 @@ static void write_group(struct resp_buffer *out, const struct cluster_state *fac
     }
     number(out, "memory", g->memory);
     number(out, "memory_max", g->memory_max);
+    write_databases(out, facts, g);
     string(out, "survives", survivals[s.next]);
     number(out, "voters_up", s.up);
     name(out, "voters");

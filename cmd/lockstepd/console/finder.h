@@ -2,6 +2,7 @@
  *
  *   warnings.c              this node's shard
  *   warnings_invariants.c   its history ids, slots and security settings
+ *   warnings_memory.c       its data and databases near their limits
  *   warnings_damage.c       its damaged files
  *   warnings_backups.c      its backups and restore points
  *   warnings_shards.c       the other shards, and the cluster as a whole */
@@ -16,6 +17,7 @@
 #include "cmd/lockstepd/console/warnings.h"
 
 #define DAY_S 86400u
+#define FULL_PERCENT 90u
 
 struct finder {
     const struct cluster_state *facts;
@@ -24,6 +26,11 @@ struct finder {
     char addresses[200];           /* the command-line flags that address `seed` */
     struct warning excess;         /* absorbs warnings when the list is full */
 };
+
+static inline unsigned percent(uint64_t part, uint64_t whole)
+{
+    return whole > 0 && part != NODE_METRIC_UNKNOWN ? (unsigned)((double)part * 100 / (double)whole) : 0;
+}
 
 /* Where to write one more warning. If the list is full, a critical warning replaces one that is not. */
 static inline struct warning *next_warning(struct finder *f, enum warning_severity severity)
@@ -185,6 +192,7 @@ bool finder_awaits_repair(const struct cluster_state *facts, const struct state_
 /* True if finder_awaits_repair holds for some group. No advice may then remove a node. */
 bool finder_needs_all_nodes(const struct cluster_state *facts);
 
+void finder_check_memory(struct finder *f, const struct state_group *group);
 void finder_check_repair(struct finder *f, const struct state_group *group);
 /* `node` must have recent metrics. */
 void finder_check_damage(struct finder *f, const struct state_node *node);

@@ -9,7 +9,6 @@
 /* Fewer failures cause no warning, even if they are a large share of few requests. */
 #define FAILURES_MIN 10u
 #define CERTIFICATE_DAYS 14u
-#define FULL_PERCENT 90u
 #define HOUR_S 3600u
 #define CONSUMER_LAG_MS 600000u
 #define MERGE_SKEW_MS 1000
@@ -71,11 +70,6 @@ static void add_node(struct finder *f, struct warning *w, const char *text, unsi
     if (region[0] == '\0') {
         step(w, "", NULL, "lockstep member %s promote %s", f->addresses, name.text);
     }
-}
-
-static unsigned percent(uint64_t part, uint64_t whole)
-{
-    return whole > 0 && part != NODE_METRIC_UNKNOWN ? (unsigned)((double)part * 100 / (double)whole) : 0;
 }
 
 /* --- This node ---------------------------------------------------------------------------------------------------- */
@@ -191,28 +185,6 @@ static void check_fault_tolerance(struct finder *f, const struct state_group *gr
     } else {
         add_node(f, w, "Add a third node.", f->facts->nodes[0].port, group->home);
     }
-}
-
-static void check_memory(struct finder *f, const struct state_group *group)
-{
-    const unsigned used = percent(group->memory, group->memory_max);
-
-    if (used < FULL_PERCENT || group->evicts) {
-        return;
-    }
-    struct warning *w = add(f, used >= 100 ? WARNING_CRITICAL : WARNING_NORMAL, "memory", 0);
-    w->hurts = used >= 100;
-    title(w, used >= 100 ? "The memory%s is full: writes that add data fail." : "The memory%s is nearly full.",
-          of_group(f->facts, group).text);
-    explain(
-        w,
-        "The data takes %u %% of maxmemory. At 100 %%, clients get -OOM for writes that add data. Reads and deletions "
-        "always work.",
-        used);
-    step(w, "Delete keys, or raise the limit if the nodes have the memory.", NULL,
-         "lockstep cli %s CONFIG SET maxmemory BYTES", f->addresses);
-    step(w, "Or let the cluster evict the least recently used keys.", NULL,
-         "lockstep cli %s CONFIG SET maxmemory-policy allkeys-lru", f->addresses);
 }
 
 static void check_dispute(struct finder *f, const struct state_group *group)
@@ -843,7 +815,7 @@ static void find(const struct cluster_state *facts, struct warnings *found, bool
         check_locks(&f, &facts->groups[i]);
         check_ledger_memory(&f, &facts->groups[i]);
         check_ledger_consumers(&f, &facts->groups[i].ledgers);
-        check_memory(&f, &facts->groups[i]);
+        finder_check_memory(&f, &facts->groups[i]);
         check_fault_tolerance(&f, &facts->groups[i]);
     }
     check_merge(&f);

@@ -7,7 +7,8 @@ const struct warning_kind warning_kinds[WARNING_KINDS] = {
     {"two-histories", true},      {"slots-unowned", true},      {"slots-shared", true},  {"shard-outdated", true},
     {"protection-differs", true}, {"tls-rollout", false},       {"open-port", false},    {"certificate", false},
     {"waiting-for-init", false},  {"shard-unconfirmed", false}, {"refused", false},      {"restore-point", false},
-    {"job-waits", false},         {"repair-waits", false},      {"entries-lost", false}, {"rehearsal", false}};
+    {"job-waits", false},         {"repair-waits", false},      {"entries-lost", false}, {"rehearsal", false},
+    {"database-limit", false}};
 
 const struct warning_kind *warning_kind_find(const char *code)
 {

@@ -7,7 +7,7 @@
 
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/console/document.h"
-#include "cmd/lockstepd/metrics/info.h"
+#include "cmd/lockstepd/metrics/databases.h"
 #include "cmd/lockstepd/session/session.h"
 
 /* Markdown's backquotes are left out. */
@@ -196,15 +196,35 @@ static void write_errors(struct resp_buffer *out, const struct sessions *owner)
     buffer_printf(out, "redis_errors_total{err=\"(others)\"} %" PRIu64 "\n", others);
 }
 
+/* A metric with one series for each database, or for each user. */
+struct labelled_metric {
+    const char *name, *type, *help;
+    size_t offset; /* of its number, in the struct that has those of one series */
+};
+
+#define OF_DATABASE(field) offsetof(struct database_metrics, field)
+static const struct labelled_metric database_rows[] = {
+    {"redis_db_keys", "gauge", "Keys of each database.", OF_DATABASE(keys)},
+    {"redis_db_keys_expiring", "gauge", "Keys with a TTL.", OF_DATABASE(with_deadline)},
+    {"lockstep_db_bytes", "gauge", "Size of the keys and values of each database.", OF_DATABASE(bytes)},
+    {"lockstep_db_limit_bytes", "gauge", "Its limit in database-limits; 0: none.", OF_DATABASE(limit_bytes)},
+    {"lockstep_db_evicted_keys_total", "counter", "Keys that were evicted from it.", OF_DATABASE(evicted)},
+};
+
+static uint64_t number_at(const void *series, const struct labelled_metric *row)
+{
+    return *(const uint64_t *)((const char *)series + row->offset);
+}
+
 static void write_databases(struct resp_buffer *out, const struct sample *s)
 {
-    write_head(out, "redis_db_keys", "gauge", "Keys of each database.");
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
-        buffer_printf(out, "redis_db_keys{db=\"db%u\"} %" PRIu64 "\n", i, info_database(s, i).keys);
-    }
-    write_head(out, "redis_db_keys_expiring", "gauge", "Keys with a TTL.");
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
-        buffer_printf(out, "redis_db_keys_expiring{db=\"db%u\"} %" PRIu64 "\n", i, info_database(s, i).with_deadline);
+    for (size_t k = 0; k < sizeof database_rows / sizeof database_rows[0]; k++) {
+        const struct labelled_metric *row = &database_rows[k];
+        write_head(out, row->name, row->type, row->help);
+        for (unsigned i = 0; i < STORE_DATABASES; i++) {
+            const struct database_metrics database = database_metrics_of(s, i);
+            buffer_printf(out, "%s{db=\"db%u\"} %" PRIu64 "\n", row->name, i, number_at(&database, row));
+        }
     }
 }
 
@@ -217,7 +237,7 @@ static void write_warnings(struct resp_buffer *out, struct sessions *sessions)
         buffer_printf(out, "lockstep_warnings{severity=\"%s\"} %u\n", warning_severities[i], found->warnings.counts[i]);
     }
     write_head(out, "lockstep_warnings_by_code", "gauge",
-               "Those about histories, slots, protection, backups and repairs.");
+               "Those about histories, slots, protection, backups, repairs, databases and users.");
     for (unsigned i = 0; found != NULL && i < WARNING_KINDS; i++) {
         buffer_printf(out, "lockstep_warnings_by_code{code=\"%s\"} %u\n", warning_kinds[i].code,
                       found->warnings.kind_counts[i]);

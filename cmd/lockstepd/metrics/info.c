@@ -77,33 +77,6 @@ void info_errors_write(struct resp_buffer *out, struct sample *s, const struct g
     }
 }
 
-struct store_database info_database(const struct sample *s, unsigned number)
-{
-    struct store_database sum = {0}, part;
-
-    for (unsigned i = 0; i < s->n_groups; i++) {
-        if (s->groups[i].is_copy) {
-            continue;
-        }
-        store_database(group_store(s->groups[i].group), number, &part);
-        sum.keys += part.keys;
-        sum.with_deadline += part.with_deadline;
-    }
-    return sum;
-}
-
-void info_databases_write(struct resp_buffer *out, struct sample *s, const struct group_sample *g)
-{
-    (void)g;
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
-        const struct store_database database = info_database(s, i);
-        if (database.keys > 0) {
-            buffer_printf(out, "db%u:keys=%" PRIu64 ",expires=%" PRIu64 ",avg_ttl=0\r\n", i, database.keys,
-                          database.with_deadline);
-        }
-    }
-}
-
 /* One line for each other member. Only the leader knows how far the others are. */
 void info_peers_write(struct resp_buffer *out, struct sample *s, const struct group_sample *g)
 {

@@ -6,10 +6,7 @@
 #include "cmd/lockstepd/metrics/table.h"
 
 /* The fields with a line for each of several things, for table.def. */
-metric_writer info_slaves_write, info_calls_write, info_percentiles_write, info_errors_write, info_databases_write,
-    info_peers_write, info_groups_write, info_modules_write, info_account_write;
-
-/* The keys of one database, in all groups. */
-struct store_database info_database(const struct sample *s, unsigned number);
+metric_writer info_slaves_write, info_calls_write, info_percentiles_write, info_errors_write, info_peers_write,
+    info_groups_write, info_modules_write, info_account_write;
 
 #endif

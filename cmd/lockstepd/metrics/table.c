@@ -14,6 +14,7 @@
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/metrics/damage.h"
+#include "cmd/lockstepd/metrics/databases.h"
 #include "cmd/lockstepd/metrics/info.h"
 #include "cmd/lockstepd/metrics/merge.h"
 #include "cmd/lockstepd/metrics/shards.h"

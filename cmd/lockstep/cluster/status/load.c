@@ -1,6 +1,7 @@
 #include "cmd/lockstep/cluster/status/load.h"
 
 #include <math.h>
+#include <stdlib.h>
 
 #include "cmd/lockstep/client/query.h"
 #include "cmd/lockstep/clock.h"
@@ -8,6 +9,7 @@
 #include "cmd/lockstep/format.h"
 
 #define COMMAND_PREFIX "cmdstat_"
+#define DATABASE_PREFIX "database_"
 
 /* The fields of INFO, or a string that says why they are missing. */
 static json_t *sample_cb(const struct cluster_cursor *at, unsigned timeout_ms)
@@ -56,6 +58,12 @@ static bool is_monitoring(const char *command)
     return strcmp(command, "info") == 0 || strcmp(command, "auth") == 0 || strncmp(command, "lockstep", 8) == 0;
 }
 
+/* What follows the prefix in the name of a field. NULL: the field has another prefix. */
+static const char *after(const char *field, const char *prefix)
+{
+    return strncmp(field, prefix, strlen(prefix)) == 0 ? field + strlen(prefix) : NULL;
+}
+
 /* Adds the node's rates to its row and to `commands`. */
 static void rates_add(json_t *row, json_t *commands, const json_t *before, json_t *now)
 {
@@ -69,8 +77,7 @@ static void rates_add(json_t *row, json_t *commands, const json_t *before, json_
     {
         const json_t *earlier = json_object_get(before, field);
         const double calls = growth(earlier, counts, "calls");
-        const char *name =
-            strncmp(field, COMMAND_PREFIX, strlen(COMMAND_PREFIX)) == 0 ? field + strlen(COMMAND_PREFIX) : NULL;
+        const char *name = after(field, COMMAND_PREFIX);
         if (name != NULL && calls > 0 && !is_monitoring(name)) {
             (void)json_object_update_missing_new(commands, json_pack("{s:{s:s}}", name, "command", name));
             add(json_object_get(commands, name), "calls", calls);
@@ -85,6 +92,48 @@ static void rates_add(json_t *row, json_t *commands, const json_t *before, json_
     if (hits + misses > 0) {
         add(row, "hit_percent", 100 * hits / (hits + misses));
     }
+}
+
+/* Adds the databases of one shard to their rows. `before` NULL: rates are not known. */
+static void databases_add(json_t *databases, const json_t *before, json_t *now)
+{
+    const char *field;
+    json_t *counts;
+
+    json_object_foreach(now, field, counts)
+    {
+        const char *name = after(field, DATABASE_PREFIX);
+        if (name == NULL) {
+            continue;
+        }
+        (void)json_object_update_missing_new(databases, json_pack("{s:{s:I, s:n, s:n}}", name, "database",
+                                                                  (json_int_t)strtol(name, NULL, 10), "full_percent",
+                                                                  "evicted_per_s"));
+        json_t *row = json_object_get(databases, name);
+        add(row, "bytes", number(counts, "bytes"));
+        if (number(counts, "limit") > 0) {
+            add(row, "full_percent", fmax(0, number(counts, "full_percent") - number(row, "full_percent")));
+        }
+        if (before != NULL) {
+            add(row, "evicted_per_s",
+                1000 * growth(json_object_get(before, field), counts, "evicted_keys") /
+                    growth(before, now, "sampled_ms"));
+        }
+    }
+}
+
+/* Takes an object of rows, and returns them as an array, the largest by `order` first. */
+static json_t *sorted_rows(json_t *rows, const char *order)
+{
+    json_t *sorted = json_array(), *row;
+    const char *key;
+
+    json_object_foreach(rows, key, row)
+    {
+        insert_sorted(sorted, json_incref(row), order);
+    }
+    json_decref(rows);
+    return sorted;
 }
 
 /* A restart and CONFIG RESETSTAT both reset the counters. */
@@ -115,28 +164,28 @@ static json_t *node_row(const struct cluster_cursor *at, const json_t *info)
 json_t *cluster_load_compare(const struct cluster_status *cluster_status, const json_t *before, const json_t *now,
                              const char *order)
 {
-    json_t *nodes = json_array(), *commands = json_object(), *sorted = json_array(),
-           *problems = health_problems(cluster_status), *command;
-    const char *key;
+    json_t *nodes = json_array(), *commands = json_object(), *databases = json_object(),
+           *problems = health_problems(cluster_status);
     double requests = 0;
 
     for (struct cluster_cursor at = {0}; cluster_status_next(cluster_status, &at);) {
         const struct node_name_text name = node_name_format(at.node->member.id, at.view->shard);
         json_t *info = json_object_get(now, name.text), *row = node_row(&at, info);
+        const json_t *earlier =
+            are_comparable(json_object_get(before, name.text), info) ? json_object_get(before, name.text) : NULL;
         if (json_is_string(info)) {
             (void)json_array_append_new(problems,
                                         json_sprintf("node %s: INFO: %s", name.text, json_string_value(info)));
-        } else if (are_comparable(json_object_get(before, name.text), info)) {
-            rates_add(row, commands, json_object_get(before, name.text), info);
+        } else if (earlier != NULL) {
+            rates_add(row, commands, earlier, info);
+        }
+        if (at.node == at.view->leader) { /* all nodes of a shard have the same data */
+            databases_add(databases, earlier, info);
         }
         requests += number(row, "requests_per_s");
         insert_sorted(nodes, row, order);
     }
-    json_object_foreach(commands, key, command)
-    {
-        insert_sorted(sorted, json_incref(command), "calls_per_s");
-    }
-    json_decref(commands);
-    return json_pack("{s:I, s:f, s:o, s:o, s:o}", "time_ms", (json_int_t)wall_ms(), "requests_per_s", requests, "nodes",
-                     nodes, "commands", sorted, "problems", problems);
+    return json_pack("{s:I, s:f, s:o, s:o, s:o, s:o}", "time_ms", (json_int_t)wall_ms(), "requests_per_s", requests,
+                     "nodes", nodes, "commands", sorted_rows(commands, "calls_per_s"), "databases",
+                     sorted_rows(databases, "bytes"), "problems", problems);
 }

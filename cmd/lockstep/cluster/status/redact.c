@@ -24,7 +24,8 @@ static const char harmless_fields[] =
     "maxmemory_policy mem_allocator os raft_role rdb_last_bgsave_status redis_mode redis_version shard_name "
     "snapshot_fetch "
     /* Options */
-    "bind join loglevel maxmemory-policy member notify-keyspace-events peer-auth pipeline-order read-grants read-mode "
+    "bind database-limits evict-databases join loglevel maxmemory-policy member notify-keyspace-events peer-auth "
+    "pipeline-order read-grants read-mode "
     "shard-balance shard-of tls-auth-clients tls-protocols";
 
 /* A script can reply with any other code. */

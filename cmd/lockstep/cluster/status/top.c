@@ -13,6 +13,7 @@
 
 #define COMMANDS_SHOWN 5u
 #define PROBLEMS_SHOWN 3u
+#define TENANTS_SHOWN 5u                                   /* databases, and users */
 #define OTHER_LINES (COMMANDS_SHOWN + PROBLEMS_SHOWN + 7u) /* of a screen, besides the nodes */
 
 static const char usage_text[] = "Usage: lockstep top [OPTION]...\n"
@@ -32,7 +33,8 @@ static const char usage_text[] = "Usage: lockstep top [OPTION]...\n"
                                  "  err/s   error replies per second\n"
                                  "  cpu     CPU time; 100% is one core\n"
                                  "  hits    reads that found their key\n"
-                                 "  full    data as a share of maxmemory\n"
+                                 "  full    data as a share of maxmemory; for a database, of its limit in the\n"
+                                 "          shard where it is fullest\n"
                                  "  lag     entries that the leader has committed and the node has not applied\n"
                                  "\n"
                                  "Exit codes, by the last sample:\n"
@@ -61,22 +63,23 @@ static void number_add(struct table *table, const json_t *row, const char *name,
     }
 }
 
-static size_t nodes_that_fit(void)
+/* `more_lines`: beside OTHER_LINES. */
+static size_t nodes_that_fit(size_t more_lines)
 {
     struct winsize size = {0};
 
-    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_row <= OTHER_LINES) {
+    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_row <= OTHER_LINES + more_lines) {
         return SIZE_MAX;
     }
-    return size.ws_row - OTHER_LINES;
+    return size.ws_row - OTHER_LINES - more_lines;
 }
 
-static void nodes_print(const json_t *nodes)
+static void nodes_print(const json_t *nodes, size_t more_lines)
 {
     static const char *const headings[] = {"node", "role",    "req/s",  "err/s", "cpu",
                                            "hits", "clients", "memory", "full",  "lag"};
     struct table table = {.headings = headings, .n_columns = sizeof headings / sizeof headings[0], .n_left = 2};
-    const size_t room = nodes_that_fit();
+    const size_t room = nodes_that_fit(more_lines);
 
     for (size_t i = 0; i < json_array_size(nodes) && i < room; i++) {
         const json_t *node = json_array_get(nodes, i);
@@ -120,9 +123,40 @@ static void commands_print(const json_t *commands)
     }
 }
 
+/* The lines of a table of databases or users, with the empty one before it. A single row says nothing that the table of
+ * nodes doesn't, unless it has the field `notable`. */
+static size_t lines_of(const json_t *rows, const char *notable)
+{
+    const size_t n = json_array_size(rows);
+
+    if (n <= 1 && !json_is_number(json_object_get(json_array_get(rows, 0), notable))) {
+        return 0;
+    }
+    return 2 + (n < TENANTS_SHOWN ? n : TENANTS_SHOWN);
+}
+
+static void databases_print(const json_t *databases)
+{
+    static const char *const headings[] = {"database", "data", "full", "evicted/s"};
+    struct table table = {.headings = headings, .n_columns = sizeof headings / sizeof headings[0], .n_left = 1};
+
+    for (size_t i = 0; i < json_array_size(databases) && i < TENANTS_SHOWN; i++) {
+        const json_t *database = json_array_get(databases, i);
+        char bytes[32];
+        bytes_format(bytes, sizeof bytes, (uint64_t)json_number_value(json_object_get(database, "bytes")));
+        number_add(&table, database, "database", "");
+        table_add(&table, "%s", bytes);
+        number_add(&table, database, "full_percent", "%");
+        number_add(&table, database, "evicted_per_s", "");
+    }
+    putchar('\n');
+    table_print(&table);
+}
+
 static void load_print(const json_t *load)
 {
-    const json_t *problems = json_object_get(load, "problems");
+    const json_t *problems = json_object_get(load, "problems"), *databases = json_object_get(load, "databases");
+    const size_t database_lines = lines_of(databases, "full_percent");
 
     printf("%.0f requests/s%s\n", json_number_value(json_object_get(load, "requests_per_s")),
            json_array_size(problems) > 0 ? "; NOT HEALTHY: see lockstep status" : "");
@@ -130,8 +164,11 @@ static void load_print(const json_t *load)
         puts(json_string_value(json_array_get(problems, i)));
     }
     putchar('\n');
-    nodes_print(json_object_get(load, "nodes"));
+    nodes_print(json_object_get(load, "nodes"), database_lines);
     commands_print(json_object_get(load, "commands"));
+    if (database_lines > 0) {
+        databases_print(databases);
+    }
 }
 
 /* The node of --addr, or its whole shard, may fail while the user watches. */

@@ -337,6 +337,16 @@ function groups(data) {
     el("span", { class: weak(group) ? "warn" : "" }, weak(group) ? "▲ " : "", SURVIVES[group.survives])]), "");
 }
 
+function databases(data) {
+  const all = data.groups.flatMap(group => (group.databases ?? []).map(database => ({ ...database, group }))).sort((a, b) => a.number - b.number);
+  if (!all.some(database => database.number || database.limit || database.evicted_keys)) return null;
+  return section("Databases", "", table([["Database", ""], ["Keys", "number", 1], ["Evictable", "number", 1], ["Evicted", "number", 1], ["Data", "number", 1]],
+    all.map(({ number, group, keys, limit, evictable_keys, evicted_keys, bytes: used }) => [
+      [el("b", null, `${number}`), el("small", null, " ", [group.part.name, group.name].filter(Boolean).join(" / "))],
+      short(keys), short(evictable_keys), short(evicted_keys),
+      limit ? [`${bytes(used)} of ${bytes(limit)}`, level(used, limit, !evictable_keys)] : bytes(used)]), ""));
+}
+
 function merging(merge) {
   const conflicts = Object.entries(merge.conflicts).filter(([, n]) => n).map(([rule, n]) => `${short(n)} ${rule.replace("_", " ")}`);
   const skew = ms => Math.abs(ms) > 1000 ? el("span", { class: "warn" }, `▲ ${span(Math.abs(ms) / 1000)} ${ms > 0 ? "ahead" : "behind"}`) : el("span", { class: "calm" }, "in step");
@@ -454,7 +464,7 @@ function view(data) {
     answer(data), data.nodes.length ? traffic(data) : null, data.nodes.length ? phases(data) : null,
     data.sharding ? shards(data) : null,
     section("Nodes", "", nodes(data)), section(regions ? "Groups of keys" : "Data", "", groups(data)),
-    sizing(data), data.merge ? merging(data.merge) : null,
+    databases(data), sizing(data), data.merge ? merging(data.merge) : null,
     el("div", { class: "halves" },
       el("div", null, section("Events", "", events(data)), data.slow && section("Slow commands", `on node ${data.name}`, slow(data))),
       el("div", null, section("Backups", "", backups(data)), data.hot && section("Hot keys", `on node ${data.name}, last minute`, hot(data)))))];
