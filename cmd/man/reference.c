@@ -72,6 +72,9 @@ static void allowed_put(const struct config_option *option)
     case CONFIG_DATABASES:
         printf("all, or a list of 0 to %u", STORE_DATABASES - 1);
         break;
+    case CONFIG_USER_LIMITS:
+        printf("a list of USER:LIMIT=N");
+        break;
     case CONFIG_DATABASE_LIMITS:
         printf("a list of DATABASE=SIZE");
         break;

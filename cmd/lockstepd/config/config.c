@@ -293,6 +293,9 @@ bool config_set(struct config *config, const struct config_option *option, const
     case CONFIG_DATABASE_LIMITS:
         ok = config_set_database_limits(config, value, error);
         break;
+    case CONFIG_USER_LIMITS:
+        ok = config_set_user_limits(config, value, error);
+        break;
     case CONFIG_MEMBER:
         ok = config_add_member(config, value, error);
         break;
@@ -365,6 +368,9 @@ size_t config_get(const struct config *config, const struct config_option *optio
         break;
     case CONFIG_DATABASE_LIMITS:
         n = config_get_database_limits(config, text, capacity);
+        break;
+    case CONFIG_USER_LIMITS:
+        n = snprintf(text, capacity, "%s", config->user_limits);
         break;
     case CONFIG_MEMBER:
         return config_get_members(config, text, capacity);

@@ -50,6 +50,8 @@ struct config_group {
 #define CONFIG_OPTIONS_MAX 128u
 /* Room for the longest value of `database-limits`, and its NUL. */
 #define CONFIG_DATABASES_TEXT_BYTES 328u
+/* The same for `per-user-limits`, which has the longest values of all options of the whole cluster. */
+#define CONFIG_USER_LIMITS_BYTES 2048u
 
 struct config {
     uint64_t id;          /* of this node, from 1 */
@@ -133,6 +135,7 @@ struct config {
     bool redirect;            /* answer -MOVED instead of forwarding */
     bool standalone;          /* look like one Redis primary */
     uint32_t maxclients;
+    char user_limits[CONFIG_USER_LIMITS_BYTES]; /* config/user_limits.h */
     uint64_t client_output_bytes, client_query_bytes, proto_max_bulk_len;
     uint64_t tracking_keys_max; /* 0: no limit but that of the clients' memory */
     int64_t slowlog_us;         /* SLOWLOG keeps commands that take so long; negative: none */
@@ -221,6 +224,7 @@ enum config_type {
     CONFIG_BALANCE,   /* a word: manual, auto */
     CONFIG_DATABASES, /* all, or numbers of databases: 0,3 */
     CONFIG_DATABASE_LIMITS, /* 1=4gb,2=512mb */
+    CONFIG_USER_LIMITS,     /* batch:connections=100,requests=5000 web:requests=20000 */
     CONFIG_MEMBER           /* may be given several times */
 };
 
@@ -242,10 +246,11 @@ struct config_option {
     const char *help; /* whole sentences, for --help and the reference */
 };
 
-/* True for the options that need STORE_LEVEL_DATABASE_RULES. */
-static inline bool config_is_database_rule(const struct config_option *option)
+/* True for the options that nodes below STORE_LEVEL_DATABASE_RULES would ignore. */
+static inline bool config_needs_level_11(const struct config_option *option)
 {
-    return option->type == CONFIG_DATABASES || option->type == CONFIG_DATABASE_LIMITS;
+    return option->type == CONFIG_DATABASES || option->type == CONFIG_DATABASE_LIMITS ||
+           option->type == CONFIG_USER_LIMITS;
 }
 
 /* Option `i` of the table, NULL after the last. */

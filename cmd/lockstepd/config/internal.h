@@ -70,5 +70,7 @@ bool config_set_evict_databases(struct config *config, const char *value, char *
 bool config_set_database_limits(struct config *config, const char *value, char *error);
 int config_get_evict_databases(const struct config *config, char *text, size_t capacity);
 int config_get_database_limits(const struct config *config, char *text, size_t capacity);
+/* config_set for CONFIG_USER_LIMITS. */
+bool config_set_user_limits(struct config *config, const char *value, char *error);
 
 #endif

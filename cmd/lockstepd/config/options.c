@@ -231,7 +231,12 @@ static const struct config_option options[] = {
      "yes: to clients this node looks like one standalone Redis primary, whichever node leads: its role is master, it "
      "has no replicas, and it refuses CLUSTER. Not for clients in cluster mode."},
     {"maxclients", CONFIG_NUMBER32, FIELD(maxclients), 1, 1000000, "10000", CONFIG_FIXED,
-     "Most client connections at a time. Fewer, if the process may not open enough files (ulimit -n)."},
+     "Most client connections at a time. Fewer, if the process may not open enough files (ulimit -n). A few more are "
+     "reserved for administrators."},
+    {"per-user-limits", CONFIG_USER_LIMITS, FIELD(user_limits), 0, 0, "", CONFIG_CLUSTER,
+     "Connections and requests per second that a user may have at each node, such as "
+     "\"batch:connections=100,requests=5000 web:requests=20000\". A further connection gets an error when it logs in. "
+     "Further requests wait. Needs feature level 11."},
     {"io-threads", CONFIG_NUMBER32, FIELD(io_threads), 0, 128, "0", CONFIG_FIXED,
      "Threads for clients. One executes commands; under load, the others read, decrypt, parse, encrypt and write. 0: "
      "one less than the cores that the process may use, at most 8, and 1 below four cores."},

@@ -47,7 +47,7 @@ void cluster_options_init(struct cluster_options *o, struct config *config)
 static void take(const struct cluster_options *o, struct group *group, const struct config_option *option,
                  const char *value)
 {
-    char error[CONFIG_ERROR_MAX], shown[CLUSTER_OPTION_VALUE_MAX], text[CONFIG_ERROR_MAX + 128];
+    char error[CONFIG_ERROR_MAX], shown[CLUSTER_OPTION_VALUE_MAX], text[CLUSTER_OPTION_VALUE_MAX + 128];
 
     if (!config_set(o->config, option, value, error)) {
         (void)snprintf(text, sizeof text, "the cluster has a setting that this node can't use: %s", error);
@@ -94,6 +94,7 @@ void cluster_option_args(const struct config_option *option, const char *value, 
     const bool number = option->type == CONFIG_NUMBER32 || option->type == CONFIG_NUMBER64 ||
                         option->type == CONFIG_SIZE32 || option->type == CONFIG_SIZE64;
 
+    assert(!arg_begins_with(arg_of(option->name), arg_of(STORE_USER_PREFIX))); /* it would be taken for a user */
     words[0] = arg_of(option->name);
     words[1] = arg_of(number ? "number" : "text");
     words[2] = arg_of(value);
@@ -104,7 +105,7 @@ static bool is_dormant(const struct cluster_options *o, struct group *group, con
 {
     const bool is_for_shards = option->type == CONFIG_ORDER || strncmp(option->name, "shard-", strlen("shard-")) == 0;
 
-    if (config_is_database_rule(option)) {
+    if (config_needs_level_11(option)) {
         return replica_feature_level_newest(group_replica(group)) < STORE_LEVEL_DATABASE_RULES;
     }
     return !config_is_given(o->config, option) &&

@@ -18,7 +18,7 @@
 #include "cmd/lockstepd/node/groups/group.h"
 
 #define CLUSTER_OPTIONS_MAX 32u
-#define CLUSTER_OPTION_VALUE_MAX CONFIG_DATABASES_TEXT_BYTES /* bytes of a value as text, with its NUL */
+#define CLUSTER_OPTION_VALUE_MAX CONFIG_USER_LIMITS_BYTES /* bytes of a value as text, with its NUL */
 
 /* Embedded by the node. */
 struct cluster_options {

@@ -28,8 +28,8 @@
 #include "store/settings.h"
 
 #define PAIRS_MAX 32u
-#define VALUE_MAX CONFIG_DATABASES_TEXT_BYTES /* the longest value of a changeable option, except for texts */
-#define INPUT_MAX 4097u                       /* the longest text, or password (which is not stored) */
+#define VALUE_MAX CONFIG_USER_LIMITS_BYTES /* the longest value of a changeable option, except for texts */
+#define INPUT_MAX 4097u                    /* the longest text, or password (which is not stored) */
 /* This node may be partitioned right after the change. After this timeout, the client learns that the change was
  * made. */
 #define SHOWN_MS_MAX 1000u
@@ -104,6 +104,7 @@ static void say_allowed(const struct config_option *option, const char *error, c
         break;
     case CONFIG_DATABASES:
     case CONFIG_DATABASE_LIMITS:
+    case CONFIG_USER_LIMITS:
         (void)snprintf(why, capacity, "%.255s", error);
         break;
     case CONFIG_NUMBER32:
@@ -191,13 +192,13 @@ static bool check_order(struct call *call, const struct config *trial)
                       "batch needs feature level 9: upgrade all nodes, then run lockstep upgrade");
 }
 
-/* A leader of an older version would evict from all databases. */
-static bool check_database_rules(struct call *call, const struct config_set *set)
+/* A leader of an older version would evict from all databases, and its nodes would limit no user. */
+static bool check_level(struct call *call, const struct config_set *set)
 {
     const struct sessions *owner = call->session->owner;
 
     for (const struct pair *pair = set->pairs; pair < set->pairs + set->n; pair++) {
-        if (config_is_database_rule(pair->option) && strcmp(pair->value, pair->option->fallback) != 0 &&
+        if (config_needs_level_11(pair->option) && strcmp(pair->value, pair->option->fallback) != 0 &&
             (replica_feature_level(group_replica(owner->first_group)) < STORE_LEVEL_DATABASE_RULES ||
              !shards_secondaries_have_level(owner->shards, STORE_LEVEL_DATABASE_RULES))) {
             return set_failed(call, pair->option->name,
@@ -225,7 +226,7 @@ static bool read_pairs(struct call *call, struct config_set *set)
             return false;
         }
     }
-    if (!check_certificates(call, set, &trial) || !check_order(call, &trial) || !check_database_rules(call, set)) {
+    if (!check_certificates(call, set, &trial) || !check_order(call, &trial) || !check_level(call, set)) {
         return false;
     }
     if (trial.audit_users != NULL && trial.audit == NULL) {
