@@ -23,7 +23,7 @@ static int handle_open(const struct server_port *port, void *handle, int fd)
 
 static void conn_refuse(struct server *server, const struct server_port *port, int fd)
 {
-    static const char text[] = "-ERR max number of clients reached\r\n";
+    static const char text[] = "-" SERVER_ERROR_FULL "\r\n";
     server->stats.rejected++;
     if (port->takes_plain) { /* if the socket does not take the text at once, the client is not told */
         (void)send(fd, text, sizeof(text) - 1, MSG_NOSIGNAL);
@@ -85,7 +85,6 @@ static struct conn *conn_new(struct server *server, struct server_port *port)
     list_init(&conn->intake);
     list_push(&server->conns, &conn->all);
     server->handles++;
-    server->stats.current++;
     conn->id = server->next_id++;
     conn->created_ms = uv_now(server->config.loop);
     return conn;
@@ -101,17 +100,24 @@ err_after_alloc:
 
 void conn_accept(struct server *server, struct server_port *port, int fd)
 {
-    struct conn *conn = server->stats.current < server->config.clients_max ? conn_new(server, port) : NULL;
+    const bool is_regular = server->n_regular < server->config.clients_max;
+    struct conn *conn = is_regular || conn_reserve_has_space(server) ? conn_new(server, port) : NULL;
     if (conn == NULL) {
         conn_refuse(server, port, fd);
         return;
+    }
+    if (is_regular) {
+        server->n_regular++;
+        server->stats.current++;
+    } else {
+        conn_reserve_enter(conn);
     }
     if (handle_open(port, &conn->tcp, fd) != 0) {
         (void)close(fd);
         conn_close(conn, "accept failed");
         return;
     }
-    server->stats.accepted++;
+    server->stats.accepted += is_regular;
     if (!listener_is_unix(&port->listener)) {
         socket_options(&conn->tcp, server->config.tcp_keepalive_s);
         socket_peer_name(&conn->tcp, conn->peer_name);
@@ -147,7 +153,12 @@ void conn_close(struct conn *conn, const char *why)
     }
     conn->state = CONN_CLOSING;
     conn->why = why;
-    conn->server->stats.current--;
+    if (conn->admission == CONN_REGULAR) {
+        conn->server->n_regular--;
+        conn->server->stats.current--;
+    } else {
+        conn_reserve_leave(conn);
+    }
     list_remove(&conn->ready);
     list_remove(&conn->dirty);
     conn_handshake_end(conn);
@@ -177,6 +188,7 @@ void conn_close_after_write(struct conn *conn)
     }
     conn->state = CONN_DRAINING;
     conn->why = "closed after the last reply";
+    conn_reserve_reject(conn);
     list_remove(&conn->ready);
     conn_read_on(conn);      /* to discard what comes */
     (void)conn_output(conn); /* has conn_flush called, which closes the connection when all has been written */

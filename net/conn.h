@@ -35,6 +35,9 @@ struct server {
     unsigned port;                         /* number of the first port */
     char unix_name[LISTENER_HOST_MAX + 1]; /* name of all connections to the Unix socket */
     struct list conns;
+    uint32_t n_regular;   /* connections that count for clients_max */
+    struct list reserved; /* the others, the oldest first */
+    unsigned n_reserved;
     struct list ready; /* connections with requests for the next iteration */
     struct list lingering;
     struct list intake;      /* connections with large input, the oldest first */
@@ -66,6 +69,9 @@ enum conn_state {
     CONN_CLOSING    /* waits until its transport has left, and then for uv_close */
 };
 
+/* All but the first are reserved connections (conn_reserve.c). */
+enum conn_admission { CONN_REGULAR, CONN_CANDIDATE, CONN_GRANTED, CONN_REJECTED };
+
 struct conn {
     struct transport transport;
     struct server *server;
@@ -93,7 +99,8 @@ struct conn {
     size_t granted;               /* bytes of input that it may buffer */
     uint64_t stride_ms;           /* when the client last made progress in the intake */
     size_t stride_end;            /* buffered bytes at which `stride_ms` is renewed */
-    struct list all, handshaking, intake;
+    enum conn_admission admission;
+    struct list all, handshaking, intake, reserved;
     union { /* owns the socket, which the transport reads and writes; both begin as a uv_stream_t */
         uv_tcp_t tcp;
         uv_pipe_t pipe;
@@ -113,6 +120,16 @@ void conn_begin(struct conn *conn);
 void conn_close_socket(struct conn *conn);
 /* A libuv handle of the server has closed. */
 void server_handle_closed(struct server *server);
+
+/* --- Reserved connections (conn_reserve.c) ---------------------------------------------------------------------- */
+
+bool conn_reserve_has_space(const struct server *server);
+/* A new connection becomes a candidate. */
+void conn_reserve_enter(struct conn *conn);
+/* The connection will close. If it is a candidate, it counts as rejected. */
+void conn_reserve_reject(struct conn *conn);
+/* A reserved connection closes. */
+void conn_reserve_leave(struct conn *conn);
 
 /* --- Requests (conn_input.c) ------------------------------------------------------------------------------------ */
 

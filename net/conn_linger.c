@@ -52,7 +52,8 @@ void conn_linger(struct conn *conn)
         return;
     }
     transport_end(&conn->transport);
-    if (conn->eof || (!conn->refused_request && !has_unread(conn))) {
+    /* Reserved connections are too few to linger. */
+    if (conn->eof || conn_is_candidate(conn) || (!conn->refused_request && !has_unread(conn))) {
         conn_close(conn, conn->why);
         return;
     }

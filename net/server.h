@@ -24,10 +24,15 @@ struct server_preview {
 };
 #define SERVER_PREVIEWS_MAX (2 * RESP_BATCH_REQUESTS)
 
+/* With `has_reserve`, at most so many connections are open above clients_max (conn_reserve.c). */
+#define SERVER_RESERVED_MAX 20u
+#define SERVER_ERROR_FULL "ERR max number of clients reached"
+
 struct server_config {
     uv_loop_t *loop;
     struct resp_limits limits;
-    uint32_t clients_max;            /* default 10000; above: "-ERR max number of clients reached" and close */
+    uint32_t clients_max;            /* default 10000; above: SERVER_ERROR_FULL and close */
+    bool has_reserve;                /* a few more are accepted, and the owner decides: conn_is_candidate */
     uint32_t requests_per_iteration; /* default 64 */
     /* Bytes of replies that a connection has not taken. Above the first bound its requests wait, until there are more
      * bytes of them than the second. Above the second bound the connection is closed. Default 1 MiB and 256 MiB; at
@@ -131,6 +136,11 @@ void conn_resume(struct conn *conn);
  * nothing. `closed` is called later. `why` is borrowed until then, so it should be a literal. */
 void conn_close_after_write(struct conn *conn);
 void conn_close(struct conn *conn, const char *why);
+/* True if the connection is above clients_max, and has not been granted. The owner must soon grant it or close it. It
+ * counts in server_stats as accepted or as rejected only then. */
+bool conn_is_candidate(const struct conn *conn);
+/* Lets a candidate stay. Does nothing for other connections. */
+void conn_grant_reserved(struct conn *conn);
 uint64_t conn_id(const struct conn *conn);
 const char *conn_peer_name(const struct conn *conn); /* "127.0.0.1:40412" */
 const char *conn_local_name(const struct conn *conn);

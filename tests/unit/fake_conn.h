@@ -59,6 +59,15 @@ void conn_set_strict(struct conn *conn, bool strict)
 {
     (void)conn, (void)strict;
 }
+bool conn_is_candidate(const struct conn *conn)
+{
+    (void)conn;
+    return false;
+}
+void conn_grant_reserved(struct conn *conn)
+{
+    (void)conn;
+}
 uint64_t conn_id(const struct conn *conn)
 {
     return conn->id;

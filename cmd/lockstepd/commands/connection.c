@@ -9,6 +9,7 @@
 #include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
+#include "cmd/lockstepd/session/users/connection_limits.h"
 #include "store/levels.h"
 
 /* PING and ECHO: the store executes them, without its data and without the log. */
@@ -58,6 +59,19 @@ void run_select(struct call *call)
     }
 }
 
+/* After a login. False: the client is above a limit of connections, and gets the error as its last reply. Inside EXEC
+ * the connection can't close, so the client's next command is refused instead. */
+static bool may_stay(struct call *call)
+{
+    const char *error = call->in_exec ? NULL : connection_limits_login(call->session);
+
+    if (error != NULL) {
+        call_error(call, "%s", error);
+        session_finish(call->session);
+    }
+    return error == NULL;
+}
+
 /* False if an error was replied, or the command will be retried later. */
 static bool log_in(struct call *call, struct iovec user, struct iovec password)
 {
@@ -65,7 +79,7 @@ static bool log_in(struct call *call, struct iovec user, struct iovec password)
         return false;
     }
     if (permissions_login(call->session, user, password)) {
-        return true;
+        return may_stay(call);
     }
     if (!login_waits(call)) {
         permissions_note_refusal(call->session, user);

@@ -442,6 +442,7 @@ static enum start_error open_server(struct node *node)
                                                 .inline_bytes_max = 64 * 1024,
                                                 .query_bytes_max = c->client_query_bytes},
                                      .clients_max = c->maxclients,
+                                     .has_reserve = true,
                                      .requests_per_iteration = 64,
                                      .output_bytes_max = c->client_output_bytes,
                                      .output_bytes_pause = 1024 * 1024,
@@ -768,6 +769,7 @@ void node_config_changed(struct node *node)
         server_set_threads_always(node->server, node->config->io_threads_always);
     }
     node_memory_log_limit(&node->memory);
+    node->sessions.config_changed(node->sessions.ctx);
 }
 
 void node_announce_restart(struct node *node)

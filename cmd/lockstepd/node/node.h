@@ -54,6 +54,8 @@ struct node_sessions {
     size_t (*query)(void *ctx, const void *frame, size_t len, const struct tls *tls, void *answer);
     /* The leader or the term of some group may have changed. */
     void (*leaders_changed)(void *ctx);
+    /* Some option may have changed. */
+    void (*config_changed)(void *ctx);
     /* A loop iteration ends. The groups merge and propose afterwards. */
     void (*iteration_end)(void *ctx);
     void *ctx;

@@ -32,6 +32,7 @@ struct user_usage *user_usages_get(struct user_usages *usages, uint64_t id, cons
 
     if (row == NULL && (row = malloc(sizeof *row + strlen(name) + 1)) != NULL) {
         *row = (struct user_usage){.id = id, .name = memcpy(row + 1, name, strlen(name) + 1)};
+        list_init(&row->bucket.waiting);
         buckets_add(&usages->by_id, &row->by_id, id);
         list_push(&usages->all, &row->link);
     }

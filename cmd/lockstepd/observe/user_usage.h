@@ -7,6 +7,17 @@
 #define LOCKSTEP_LOCKSTEPD_OBSERVE_USER_USAGE_H
 
 #include "cmd/lockstepd/util/buckets.h"
+#include "cmd/lockstepd/util/timeout.h"
+
+/* The state of a user's rate limit. It belongs to session/users/throttle.c. */
+struct token_bucket {
+    int64_t tokens;      /* in thousandths */
+    uint64_t filled_ms;  /* when tokens were last added; 0: never */
+    struct list waiting; /* deferred requests, the oldest first */
+    uint64_t n_waiting;
+    bool has_rounds; /* `round` is set, so the row must stay */
+    struct timeout round;
+};
 
 struct user_usage {
     /* public */
@@ -15,6 +26,8 @@ struct user_usage {
     uint64_t throttled_ms;         /* how long its connections have waited for its rate limit, summed over them */
     uint64_t rejected_connections; /* refused because of its connection limit */
     uint32_t connections;          /* logged in now */
+    uint32_t connections_max, requests_max; /* of `per-user-limits`; requests per second. 0: no limit */
+    struct token_bucket bucket;
     /* public, read only */
     uint64_t id; /* acl_user.id; 0 in the row `nobody` */
     const char *name;

@@ -11,6 +11,7 @@
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "cmd/lockstepd/session/shards/outside.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
+#include "cmd/lockstepd/session/users/connection_limits.h"
 #include "cmd/lockstepd/session/waiting/follow.h"
 
 /* All clients of a node wait while it runs a command of its own, so such a command has at most so many arguments. */
@@ -40,6 +41,22 @@ static const struct store_command *leaf_of(const struct client_request *r)
 static struct store_request store_request_of(const struct client_request *r)
 {
     return (struct store_request){.command = r->entry->row, .argv = r->argv, .argc = r->argc};
+}
+
+/* --- Limits ------------------------------------------------------------------------------------------------------- */
+
+static enum check_result check_admitted(struct session *s, struct client_request *r, struct check_refusal *refusal)
+{
+    const char *error = connection_limits_check(s, r);
+
+    refusal->closes = error != NULL;
+    return refuse_if(refusal, error);
+}
+
+static enum check_result await_rate(struct session *s, struct client_request *r, struct check_refusal *refusal)
+{
+    (void)refusal;
+    return defer_if(throttle_defers(s, r));
 }
 
 /* --- Syntax ------------------------------------------------------------------------------------------------------- */
@@ -328,6 +345,9 @@ static const struct check {
     unsigned when;    /* the check applies if the request meets one of these conditions */
     bool aborts_exec; /* as in struct check_refusal */
 } checks[] = {
+    /* Limits come first, since they apply to invalid requests, too. */
+    {check_admitted, WHEN_PENDING, false},
+    {await_rate, WHEN_PENDING | WHEN_RATE_LIMITED, false},
     {check_syntax, WHEN_INVALID | WHEN_OWN_COMMAND, true},
     /* These defer. */
     {await_unpause, WHEN_PAUSED, false},
@@ -387,5 +407,6 @@ unsigned checks_session_conditions(const struct session *s)
     return (s->is_trusted ? 0u : WHEN_UNAUTHENTICATED) | (list_empty(&s->subscriptions) ? 0u : WHEN_SUBSCRIBED) |
            (s->in_multi ? WHEN_IN_MULTI : 0u) | (has_failed ? WHEN_STATE_FAILED : 0u) |
            (owner->pause.end_ms != 0 ? WHEN_PAUSED : 0u) | (owner->is_outside ? WHEN_OUTSIDE : 0u) |
-           (is_routed ? WHEN_ROUTED : 0u) | (is_indirect ? WHEN_INDIRECT : 0u);
+           (is_routed ? WHEN_ROUTED : 0u) | (is_indirect ? WHEN_INDIRECT : 0u) | (s->is_pending ? WHEN_PENDING : 0u) |
+           (s->usage->requests_max != 0 ? WHEN_RATE_LIMITED : 0u);
 }

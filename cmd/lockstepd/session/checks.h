@@ -21,12 +21,14 @@ enum condition {
     /* Execution does more than submit the request: the client tracks keys, is audited or gets no replies, read modes
      * depend on the key, the node redirects, or the command has no key that names its shard. */
     WHEN_INDIRECT = 1u << 7,
+    WHEN_PENDING = 1u << 8,      /* the connection may be above a limit (users/connection_limits.h) */
+    WHEN_RATE_LIMITED = 1u << 9, /* its user has a limit of requests per second */
     /* Of the node */
-    WHEN_LOADING = 1u << 8,
+    WHEN_LOADING = 1u << 10,
     /* Of the request */
-    WHEN_INVALID = 1u << 9,      /* the command is unknown, or has the wrong number of arguments */
-    WHEN_OWN_COMMAND = 1u << 10, /* the node runs the command, not the store */
-    WHEN_SUSPECT = 1u << 11      /* see checks_is_suspect; only computed for a request that meets no other condition */
+    WHEN_INVALID = 1u << 11,     /* the command is unknown, or has the wrong number of arguments */
+    WHEN_OWN_COMMAND = 1u << 12, /* the node runs the command, not the store */
+    WHEN_SUSPECT = 1u << 13      /* see checks_is_suspect; only computed for a request that meets no other condition */
 };
 
 /* The session's part of the conditions. */

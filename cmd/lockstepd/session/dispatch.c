@@ -293,10 +293,13 @@ static void answer_muted(struct session *s, const struct client_request *r, cons
 }
 
 static void check_and_answer(struct session *s, const struct command_entry *entry, const struct iovec *argv,
-                             unsigned argc)
+                             unsigned argc, bool is_retry)
 {
-    struct client_request r = {
-        .entry = entry, .argv = argv, .argc = argc, .conditions = checks_conditions(s, entry, argv, argc)};
+    struct client_request r = {.entry = entry,
+                               .argv = argv,
+                               .argc = argc,
+                               .conditions = checks_conditions(s, entry, argv, argc),
+                               .is_retry = is_retry};
     struct check_refusal why;
 
     if ((r.conditions & WHEN_OWN_COMMAND) != 0) {
@@ -342,7 +345,7 @@ void dispatch_again(struct wait *wait)
     session_pause(s, SESSION_PAUSE_ORDER); /* no other request comes before this one has been routed */
     wait->argv = NULL;
     wait_end(wait);
-    check_and_answer(s, command_table_find(s->owner->commands, argv[0].iov_base, argv[0].iov_len), argv, argc);
+    check_and_answer(s, command_table_find(s->owner->commands, argv[0].iov_base, argv[0].iov_len), argv, argc, true);
     free(argv);
     session_unpause(s, SESSION_PAUSE_ORDER);
 }
@@ -370,7 +373,7 @@ bool dispatch_request(void *data, struct conn *conn, const struct iovec *argv, u
         }
         submit(s, entry->row, argv, argc); /* the fast path */
     } else {
-        check_and_answer(s, entry, argv, argc);
+        check_and_answer(s, entry, argv, argc, false);
     }
     return s->paused == 0;
 }

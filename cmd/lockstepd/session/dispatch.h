@@ -18,6 +18,7 @@ struct client_request {
     unsigned argc;
     unsigned conditions; /* bits of enum condition (checks.h) */
     const char *refusal; /* an error, for reasons that the command can't know; NULL: none */
+    bool is_retry;       /* it was deferred, and is dispatched again */
     bool is_forwarded;   /* the request goes to whichever shard owns its keys */
     unsigned slot;       /* if it is forwarded: the result of store_request_slot */
 };

@@ -11,7 +11,7 @@
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
-#include "cmd/lockstepd/session/users/accounting.h"
+#include "cmd/lockstepd/session/users/connection_limits.h"
 #include "cmd/lockstepd/session/watch.h"
 
 /* --- Pausing ------------------------------------------------------------------------------------------------------ */
@@ -63,7 +63,7 @@ void session_update_conditions(struct session *s)
 {
     if (s->conn != NULL) {
         conn_set_strict(s->conn, !s->is_trusted);
-        accounting_assign(s, s->is_client && s->is_trusted ? s->user : NULL);
+        connection_limits_update(s);
     }
     s->conditions = checks_session_conditions(s);
 }
@@ -174,7 +174,7 @@ void session_closed(void *data, struct conn *conn, const char *why)
     list_remove(&s->link);
     buckets_remove(&s->owner->by_id, &s->by_id);
     replies_closed(s);
-    accounting_assign(s, NULL);
+    connection_limits_closed(s);
     s->conn = NULL;
     s->logins++; /* its user may be removed before its last requests end */
     parts_detach(s);

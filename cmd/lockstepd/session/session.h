@@ -22,6 +22,7 @@
 #include "cmd/lockstepd/session/sessions.h"
 #include "cmd/lockstepd/session/messages/catch_up.h"
 #include "cmd/lockstepd/session/messages/subscribe.h"
+#include "cmd/lockstepd/session/users/throttle.h"
 #include "cmd/lockstepd/session/waiting/wait.h"
 
 struct acl_user;
@@ -104,6 +105,10 @@ struct session {
     bool closes;                         /* close the connection once all requests are answered */
     bool input_ended;                    /* the client can send nothing more */
     char *name, *lib_name, *lib_version; /* NULL: none */
+    /* Limits */
+    bool is_pending; /* it is not decided yet whether the client may stay (users/connection_limits.h) */
+    struct timeout pending_deadline;
+    struct throttle_share share;
     /* For CLIENT LIST */
     uint64_t listed;                  /* by the latest filter ID that has named this client: sessions.lists_by_id */
     uint64_t last_ms;                 /* when the last request came; scale of uv_now */

@@ -233,6 +233,7 @@ void sessions_callbacks(struct sessions *sessions, struct node_sessions *callbac
         .linked = linked_cb,
         .iteration_end = sessions->hooks.iteration_end,
         .leaders_changed = leaders_changed_cb,
+        .config_changed = accounting_follow_limits,
         .ctx = sessions,
     };
 }
@@ -251,6 +252,7 @@ bool sessions_attach(struct sessions *sessions, struct node *node, uv_loop_t *lo
     }
     sessions->loop = loop;
     slow_calls_configure(sessions);
+    accounting_follow_limits(sessions);
     sessions->saves.start_s = (uint64_t)time(NULL);
     timeouts_init(&sessions->timeouts, loop);
     deferred_queue_init(&sessions->steps, loop);

@@ -79,7 +79,8 @@ struct sessions {
     struct resp_buffer nowhere; /* takes the rest of a reply whose client has gone */
     uv_timer_t cron;
     uint64_t commands_processed;
-    uint64_t lists_by_id; /* grows with each CLIENT LIST and KILL */
+    uint64_t user_limits_hash; /* of the value of `per-user-limits` that is in force; 0: it is empty */
+    uint64_t lists_by_id;      /* grows with each CLIENT LIST and KILL */
     struct observer observer;
     struct store_script_node script_node;
     struct error_counts errors;

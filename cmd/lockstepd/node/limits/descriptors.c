@@ -7,8 +7,9 @@
 #include "cmd/lockstepd/config/log.h"
 #include "cmd/lockstepd/node/links/linked.h"
 #include "net/peer.h"
+#include "net/server.h"
 
-static_assert(DESCRIPTORS_OWN >= PEERS_CONNECTIONS_MAX + 96, "files need descriptors, too");
+static_assert(DESCRIPTORS_OWN >= PEERS_CONNECTIONS_MAX + SERVER_RESERVED_MAX + 96, "files need descriptors, too");
 static_assert(DESCRIPTORS_GROUP >= 2 * LINKED_MAX + 32, "files need descriptors, too");
 
 uint32_t descriptors_own(unsigned n_groups)

@@ -5,9 +5,10 @@
 
 #include "cmd/lockstepd/config/config.h"
 
-/* What a node opens besides clients: at most 192 connections of other nodes (net/peer.h) and 32 of load balancers
- * (net/http/http_server.h), and files: 16 old segments of the log, snapshots that are written, read and sent, and
- * those of the event loop and of DESCRIPTORS_INCLUDED_THREADS threads for clients. */
+/* What a node opens besides `maxclients` clients: at most 192 connections of other nodes (net/peer.h), 32 of load
+ * balancers (net/http/http_server.h) and 20 reserved ones (net/server.h), and files: 16 old segments of the log,
+ * snapshots that are written, read and sent, and those of the event loop and of DESCRIPTORS_INCLUDED_THREADS threads
+ * for clients. */
 #define DESCRIPTORS_OWN 320u
 /* What each further group adds: a connection to and one from at most 30 nodes (node/linked.h), and files. Unknown nodes
  * on the peer port count for the first group only. */

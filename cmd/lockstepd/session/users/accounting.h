@@ -1,20 +1,24 @@
-/* Attributes connections, requests and CPU time to users (observe/user_usage.h). A session counts for its user while it
- * is the logged-in connection of a client. Sessions that stand in for other nodes or for jobs count for nobody. Loop
- * thread only. */
+/* Attributes connections, requests and CPU time to users (observe/user_usage.h), and keeps each user's limits in its
+ * row. Sessions that have not logged in, or stand in for other nodes or for jobs, count for nobody. Loop thread only.
+ */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_USERS_ACCOUNTING_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_USERS_ACCOUNTING_H
 
 #include <stdint.h>
 
-struct acl_user;
 struct meter_call;
 struct session;
 struct sessions;
+struct user_usage;
 
-/* From now on the session counts for this user; NULL: for nobody. */
-void accounting_assign(struct session *session, const struct acl_user *user);
+/* The row of the session's user, or the row `nobody`. Borrowed until the next tick, unless it is assigned. */
+struct user_usage *accounting_row(const struct session *session);
+/* From now on the session counts in this row; NULL: for nobody. */
+void accounting_assign(struct session *session, struct user_usage *row);
 /* As meter.timed. */
 void accounting_add_time(void *sessions, const struct meter_call *call, uint64_t ns);
+/* As node_sessions.config_changed: follows the option `per-user-limits`. */
+void accounting_follow_limits(void *sessions);
 /* Removes the rows of deleted users. Call it every second. */
 void accounting_tick(struct sessions *sessions);
 
