@@ -337,6 +337,11 @@ def guide_ledger_archive():
 
 
 @test
+def guide_tenants():
+    return run_with_demo("tenants")
+
+
+@test
 def guide_bloom():
     return run_with_demo("bloom")
 
