@@ -151,6 +151,28 @@ def a_node_outside_the_cluster_sets_the_state_of_connections():
 
 
 @cluster_test(1)
+def only_errors_that_redis_gives_too_leave_the_connection_usable(cluster):
+    """All of them begin with ERR."""
+    node = cluster.nodes[0]
+    mistakes = [("SELECT", 99), ("SELECT", "x"), ("SELECT", 1 << 40), ("AUTH", "no password is set"), ("AUTH", 1, 2, 3),
+                ("HELLO", "x"), ("HELLO", 3, "x"), ("HELLO", 3, "SETNAME", "a b"), ("HELLO", 3, "READMODE", "x"),
+                ("READMODE", "x"), ("CLIENT", "NO-EVICT"), ("CLIENT", "REPLY", "x"), ("CLIENT", "TRACKING", "x"),
+                ("CLIENT", "TRACKING", "ON", "REDIRECT", 1), ("CLIENT", "TRACKING", "ON", "PREFIX", "a"),
+                ("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "a", "PREFIX", "ab"), ("WATCH",)]
+    for command in mistakes:
+        with node.client() as client:
+            expect_equal(codes(client.pipeline([command, ("SET", "k", 1)])), ["ERR", "ok"], f"the replies to {command}")
+    with node.client() as client:
+        replies = client.pipeline([("SUBSCRIBE", "c"), ("SELECT", 1), ("UNSUBSCRIBE",), ("SET", "k", 1)])
+        expect_equal(codes(replies), ["ok", "ERR", "ok", "ok"], "the replies to a subscriber")
+    prefixes = [word for i in range(5000) for word in ("PREFIX", f"{i}:")]
+    for command in (("HELLO", 3, "SETNAME", "n" * 5000), ("CLIENT", "TRACKING", "ON", "BCAST", *prefixes)):
+        with node.client() as client:
+            expect_equal(codes(client.pipeline([command])), ["ERR"], f"the reply to {command[:3]}")
+            expect_closed(client, ("GET", "k"))
+
+
+@cluster_test(1)
 def a_paused_or_busy_node_sets_the_state_of_connections(cluster):
     node = cluster.nodes[0]
     node.call("CLIENT", "PAUSE", 600000, "WRITE")

@@ -7,15 +7,29 @@
 #include <stdlib.h>
 #include <string.h>
 
-void call_error(struct call *call, const char *format, ...)
+__attribute__((format(printf, 2, 0))) static void write_error(struct call *call, const char *format, va_list arguments)
 {
     char text[CALL_ERROR_MAX];
-    va_list arguments;
-    va_start(arguments, format);
     int n = vsnprintf(text, sizeof text, format, arguments);
-    va_end(arguments);
     size_t len = n < 0 ? 0 : (size_t)n < sizeof text ? (size_t)n : sizeof text - 1;
     resp_write_error(call->out, text, len);
+}
+
+void call_error(struct call *call, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    write_error(call, format, arguments);
+    va_end(arguments);
+}
+
+void call_invalid(struct call *call, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    write_error(call, format, arguments);
+    va_end(arguments);
+    call->is_invalid = true;
 }
 
 void call_status(struct call *call, const char *format, ...)
@@ -40,12 +54,12 @@ void call_bulk_text(struct call *call, const char *text)
 
 void call_syntax_error(struct call *call)
 {
-    call_error(call, "ERR syntax error");
+    call_invalid(call, "ERR syntax error");
 }
 
 void call_not_integer(struct call *call)
 {
-    call_error(call, "ERR value is not an integer or out of range");
+    call_invalid(call, "ERR value is not an integer or out of range");
 }
 
 void call_text(struct call *call, const struct resp_buffer *text)
@@ -106,7 +120,7 @@ bool arg_is_printable(struct iovec argument)
 bool call_check_client_name(struct call *call, struct iovec name)
 {
     if (!arg_is_printable(name)) {
-        call_error(call, "ERR Client names cannot contain spaces, newlines or special characters.");
+        call_invalid(call, "ERR Client names cannot contain spaces, newlines or special characters.");
         return false;
     }
     if (name.iov_len > SESSION_NAME_MAX) {

@@ -30,15 +30,19 @@ struct call {
     struct group *group; /* the group that a LOCKSTEP command is about; NULL for other commands */
     bool in_exec;        /* the command runs inside EXEC, so it must answer without waiting */
     bool is_last_try;    /* the command has waited until this node's copy was new enough (rerun.h) */
+    bool is_invalid;     /* set by call_invalid */
 };
 
 /* Replies. An error begins with its code, as in "ERR no such user", and without "-". */
 void call_error(struct call *call, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Like call_error, for a mistake of the client that Redis would refuse, too. A command that sets the connection's state
+ * must use it for those: after any other -ERR the connection is unusable (session/client_state.h). */
+void call_invalid(struct call *call, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void call_status(struct call *call, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void call_ok(struct call *call);
 void call_bulk_text(struct call *call, const char *text);
-void call_syntax_error(struct call *call);
-void call_not_integer(struct call *call);
+void call_syntax_error(struct call *call); /* by call_invalid */
+void call_not_integer(struct call *call);  /* by call_invalid */
 /* Text of several lines: verbatim in RESP3. */
 void call_text(struct call *call, const struct resp_buffer *text);
 /* "ERR wrong number of arguments for 'name' command" and "ERR unknown command ..." in Redis's words. */

@@ -55,7 +55,7 @@ static void table_add(struct command_table *table, const struct command_entry *l
     entry->name = like->row->name;
     entry->name_len = strlen(entry->name);
     if ((entry->row->traits & TRAIT_SETS_STATE) != 0) {
-        assert(table->n_state_bits < 32);
+        assert(table->n_state_bits < 31); /* session/client_state.c uses the last bit */
         entry->state_bit = 1u << table->n_state_bits++;
     }
     if (memchr(entry->name, '|', entry->name_len) != NULL) {

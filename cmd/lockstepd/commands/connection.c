@@ -46,9 +46,9 @@ void run_select(struct call *call)
     if (!arg_integer(call->argv[1], &index)) {
         call_not_integer(call);
     } else if (index < INT32_MIN || index > INT32_MAX) {
-        call_error(call, "ERR value is out of range, value must between %d and %d", INT32_MIN, INT32_MAX);
+        call_invalid(call, "ERR value is out of range, value must between %d and %d", INT32_MIN, INT32_MAX);
     } else if (!arg_database(call->argv[1], call->session->owner->config->databases, &database)) {
-        call_error(call, "ERR DB index is out of range");
+        call_invalid(call, "ERR DB index is out of range");
     } else if (database != 0 && !replica_feature_level_may_be(replica, STORE_LEVEL_DATABASES) &&
                merge_group_own(call->session->owner->node) == NULL) { /* a merge group implies the level */
         call_error(call, ERROR_ONE_DATABASE);
@@ -95,8 +95,8 @@ void run_auth(struct call *call)
         call_syntax_error(call);
     } else if (call->argc == 2 && call->session->owner->permissions->users.standard->no_password) {
         if (!login_waits(call)) {
-            call_error(call, "ERR AUTH <password> called without any password configured for the default user. Are "
-                             "you sure your configuration is correct?");
+            call_invalid(call, "ERR AUTH <password> called without any password configured for the default user. Are "
+                               "you sure your configuration is correct?");
         }
     } else if (log_in(call, user, call->argv[call->argc - 1])) {
         call_ok(call);
@@ -154,13 +154,13 @@ static bool hello_option(struct call *call, unsigned *at, struct hello_options *
         hello->has_mode = taken > 0;
         *at += taken + 1;
         if (taken == 0) {
-            call_error(call, "%s", error);
+            call_invalid(call, "%s", error);
         }
         return taken > 0;
     }
     char option[128];
     (void)arg_text(*word, option, sizeof option);
-    call_error(call, "ERR Syntax error in HELLO option '%s'", option);
+    call_invalid(call, "ERR Syntax error in HELLO option '%s'", option);
     return false;
 }
 
@@ -168,7 +168,7 @@ static bool hello_option(struct call *call, unsigned *at, struct hello_options *
 static bool hello_parse(struct call *call, struct hello_options *hello)
 {
     if (call->argc > 1 && !arg_integer(call->argv[1], &hello->version)) {
-        call_error(call, "ERR Protocol version is not an integer or out of range");
+        call_invalid(call, "ERR Protocol version is not an integer or out of range");
         return false;
     }
     if (hello->version != 2 && hello->version != 3) {

@@ -79,7 +79,9 @@ void command_container(struct call *call)
     } else if (!groups_choose(call, sub)) {
         return; /* the error has been written */
     } else if (!store_command_arity_ok(sub->row, call->argc)) {
-        reply_wrong_arity(call->out, sub->name);
+        char text[CALL_ERROR_MAX];
+        (void)call_format_wrong_arity(text, sub->name);
+        call_invalid(call, "%s", text);
     } else {
         run_sub(container, sub, call);
     }

@@ -69,7 +69,7 @@ void run_readmode(struct call *call)
         return;
     }
     if (read_mode_parse(call->argv + 1, call->argc - 1, &mode, &error) != call->argc - 1) {
-        call_error(call, "%s", error);
+        call_invalid(call, "%s", error);
         return;
     }
     if (parts_set_read_mode(s, &mode)) {

@@ -225,6 +225,7 @@ static enum check_result check_subscriber(struct session *s, struct client_reque
              "ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this "
              "context",
              r->entry->name);
+    client_state_excuse(s);
     return refuse_if(refusal, refusal->text);
 }
 

@@ -4,19 +4,18 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/util/name_hash.h"
 
-static uint32_t login_bit(const struct session *s)
-{
-    return command_table_find(s->owner->commands, "auth", 4)->state_bit;
-}
+#define LOGIN_BIT (1u << 31) /* above the `state_bit` of all commands */
 
-/* HELLO with the option AUTH also logs in. Without arguments, it sets nothing. */
-static uint32_t bits_of(const struct session *s, const struct client_request *r)
+static uint32_t bits_of(const struct client_request *r)
 {
     const struct command_entry *leaf = command_leaf(r->entry, r->argv, r->argc);
-    uint32_t bits = (leaf->row->flags & COMMAND_NO_AUTH) != 0 && r->argc == 1 ? 0 : leaf->state_bit;
 
-    for (unsigned i = 2; bits != 0 && (leaf->row->flags & COMMAND_NO_AUTH) != 0 && i + 2 < r->argc; i++) {
-        bits |= arg_is(r->argv[i], "auth") ? login_bit(s) : 0;
+    if ((leaf->row->traits & TRAIT_HELLO) == 0) {
+        return (leaf->row->traits & TRAIT_LOGIN) != 0 ? LOGIN_BIT : leaf->state_bit;
+    }
+    uint32_t bits = r->argc > 1 ? leaf->state_bit : 0;
+    for (unsigned i = 2; i + 2 < r->argc; i++) {
+        bits |= arg_is(r->argv[i], "auth") ? LOGIN_BIT : 0;
     }
     return bits;
 }
@@ -26,7 +25,7 @@ void client_state_begin(struct session *s, const struct client_request *r)
     struct client_state *state = &s->state;
 
     /* In a transaction, a refusal aborts EXEC. A forwarded request has brought its state along. */
-    state->running = s->in_multi || s->remote != NULL ? 0 : bits_of(s, r);
+    state->running = s->in_multi || s->remote != NULL ? 0 : bits_of(r);
     state->running_watch = 0;
     if (state->running != 0 && (r->entry->row->traits & TRAIT_WATCH) != 0) {
         uint64_t hash = 0;
@@ -37,18 +36,18 @@ void client_state_begin(struct session *s, const struct client_request *r)
     }
 }
 
-/* True if Redis would give this error too, so that a client that ignores it has the same connection there. After a
- * login that has failed only here, Redis would not. */
+/* True if the error's code shows that Redis would give it too, so that a client that ignores it has the same connection
+ * there. After a login that has failed only here, Redis would not. */
 static bool is_as_in_redis(const struct session *s, struct iovec error)
 {
-    static const char *const codes[] = {"ERR ",     "NOAUTH ", "NOPERM ",   "WRONGPASS ",
-                                        "NOPROTO ", "MOVED ",  "REDIRECT ", "EXECABORT "};
+    static const char *const codes[] = {"NOAUTH ", "NOPERM ",   "WRONGPASS ", "NOPROTO ",
+                                        "MOVED ",  "REDIRECT ", "EXECABORT "};
     bool found = false;
 
     for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
         found = found || arg_begins_with(error, arg_of(codes[i]));
     }
-    return found && (s->state.failed & login_bit(s)) == 0;
+    return found && (s->state.failed & LOGIN_BIT) == 0;
 }
 
 static void note_result(struct session *s, bool has_failed)
@@ -74,16 +73,16 @@ void client_state_end(struct session *s, struct iovec error)
     s->state.running = 0;
 }
 
-void client_state_fail(struct session *s)
+void client_state_excuse(struct session *s)
 {
-    if (s->state.running != 0) {
-        note_result(s, true);
+    if ((s->state.failed & LOGIN_BIT) == 0) {
+        s->state.running = 0;
     }
 }
 
 void client_state_end_queued(struct session *s, const struct client_request *r, struct iovec error)
 {
-    const uint32_t bits = bits_of(s, r);
+    const uint32_t bits = bits_of(r);
 
     if (bits != 0 && !is_as_in_redis(s, error)) {
         s->state.failed |= bits;

@@ -16,7 +16,7 @@
 struct client_request;
 struct session;
 
-/* Starts as zeros. A set of commands has the `state_bit` of each (calls/table.h). */
+/* Starts as zeros. A set of commands has the `state_bit` of each (calls/table.h). All logins share one bit. */
 struct client_state {
     uint32_t running;       /* the command whose reply is due */
     uint32_t failed;        /* the commands other than WATCH that have failed */
@@ -28,8 +28,8 @@ struct client_state {
 void client_state_begin(struct session *session, const struct client_request *request);
 /* Call it when such a request has been answered. `error` is the text of the error, or null after a success. */
 void client_state_end(struct session *session, struct iovec error);
-/* The running command fails for a reason that Redis does not have, although the error begins with "ERR". */
-void client_state_fail(struct session *session);
+/* The running command gets an -ERR that Redis would give too. Without this call, each -ERR counts as a failure. */
+void client_state_excuse(struct session *session);
 /* Call it for a command in a transaction that is refused with this error, or whose EXEC is. */
 void client_state_end_queued(struct session *session, const struct client_request *request, struct iovec error);
 

@@ -151,6 +151,9 @@ static void run_here(struct session *s, const struct command_entry *entry, const
     out->max = s->owner->config->client_output_bytes; /* above it the connection closes */
     dispatch_run(entry, &call);
     out->max = max;
+    if (call.is_invalid) {
+        client_state_excuse(s);
+    }
 }
 
 /* True if a command that can block, such as XREAD, won't this time. GETFILL may always wait for a lease. */

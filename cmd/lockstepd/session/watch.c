@@ -199,7 +199,6 @@ static void read_reply(struct session *s, struct reply_view *reply, void *data, 
         reply_other_group(wait_call(wait), ERROR_CROSSSLOT);
         wait_end(wait);
     } else if (!take_revisions(w, reply)) {
-        client_state_fail(s);
         wait_fail(wait, "ERR unexpected answer to the read of revisions");
     } else {
         confirm(w);
@@ -325,7 +324,6 @@ void run_watch(struct call *call)
         call_ok(call); /* all were watched before */
     } else if (error != NULL || !submit(s, command)) {
         keep_first(s->watch, s->watch->n_read);
-        client_state_fail(s);
         call_error(call, "%s", error != NULL ? error : ERROR_NO_MEMORY);
     }
 }

@@ -81,7 +81,7 @@ void run_client_tracking(struct call *call)
     } else if (!arg_is(call->argv[2], "on")) {
         call_syntax_error(call);
     } else if (options.has_since && session_forwards(call->session)) {
-        call_error(call, ERROR_PER_SHARD);
+        call_invalid(call, ERROR_PER_SHARD);
     } else if (tracking_options_check(call, &options, t != NULL ? &t->scope : NULL)) {
         turn_on(call, &options);
     }

@@ -6,7 +6,7 @@
 static bool parse_redirect(struct call *call, struct iovec id, struct tracking_options *options)
 {
     if (options->redirect != 0) {
-        call_error(call, "ERR A client can only redirect to a single other client");
+        call_invalid(call, "ERR A client can only redirect to a single other client");
         return false;
     }
     if (!arg_integer(id, &options->redirect)) {
@@ -15,7 +15,7 @@ static bool parse_redirect(struct call *call, struct iovec id, struct tracking_o
     }
     options->to = options->redirect > 0 ? sessions_find(call->session->owner, (uint64_t)options->redirect) : NULL;
     if (options->to == NULL) {
-        call_error(call, "ERR The client ID you want redirect to does not exist");
+        call_invalid(call, "ERR The client ID you want redirect to does not exist");
     }
     return options->to != NULL;
 }
@@ -47,7 +47,7 @@ bool tracking_options_parse(struct call *call, struct tracking_options *options)
         } else if (more && arg_is(word, "since")) {
             options->has_since = true;
             if (!since_parse(call->argv[++i], &options->since)) {
-                call_error(call, "ERR SINCE wants a position from an earlier reply, or $");
+                call_invalid(call, "ERR SINCE wants a position from an earlier reply, or $");
                 return false;
             }
         } else if (flag_of(options, word) != NULL) {
@@ -95,9 +95,9 @@ static bool check_prefixes(struct call *call, const struct tracking_options *opt
         if (other != NULL) {
             (void)arg_text(prefix, text, sizeof text);
             (void)arg_text(*other, other_text, sizeof other_text);
-            call_error(call,
-                       "ERR Prefix '%s' overlaps with %s prefix '%s'. Prefixes for a single client must not overlap.",
-                       text, existing != NULL ? "an existing" : "another provided", other_text);
+            call_invalid(call,
+                         "ERR Prefix '%s' overlaps with %s prefix '%s'. Prefixes for a single client must not overlap.",
+                         text, existing != NULL ? "an existing" : "another provided", other_text);
             return false;
         }
     }
@@ -143,7 +143,7 @@ bool tracking_options_check(struct call *call, const struct tracking_options *op
         error = "ERR SINCE needs HELLO 3: otherwise the client gets no invalidations";
     }
     if (error != NULL) {
-        call_error(call, "%s", error);
+        call_invalid(call, "%s", error);
         return false;
     }
     if (has_too_many(options, scope)) {

@@ -114,6 +114,9 @@ void wait_run_again(struct wait *wait)
     call.argc = wait->argc;
     call.is_last_try = true;
     call.command->run(&call);
+    if (call.is_invalid) {
+        client_state_excuse(call.session);
+    }
 }
 
 void wait_cancel(struct wait *wait)
