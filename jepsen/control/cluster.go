@@ -196,6 +196,7 @@ type Status struct {
 	Term    uint64 `json:"term"`
 	Leader  int    `json:"leader"`
 	Ready   bool   `json:"ready"`
+	Loading bool   `json:"loading"`
 	Commit  uint64 `json:"commit"`
 	Applied uint64 `json:"applied"`
 	Last    uint64 `json:"last"`

@@ -59,7 +59,8 @@ func await(node *control.Node, what string, holds func(control.Status) bool) (co
 	}
 }
 
-func isWhole(status control.Status) bool { return !status.Damage.IsRepairing() }
+// isWhole is false while the node loads its snapshot: it answers then, but has not read its log yet.
+func isWhole(status control.Status) bool { return !status.Loading && !status.Damage.IsRepairing() }
 
 // drawVictim chooses the damage. A crashed node that loses the end of its log can't know what it has acknowledged, and then
 // votes for nobody. The others need a majority among themselves, so only one victim `mayForget`.
