@@ -282,6 +282,9 @@ void store_add_work(struct store *store, uint64_t bytes);
 /* An estimate of the work of all entries that were applied, as the bytes of an ordinary log that take at least as long
  * to replay. Only grows; not replicated. */
 uint64_t store_replay_bytes(const struct store *store);
+/* An estimate of the CPU time of all commands so far, from the work that they count. Not replicated. It
+ * may fall a little when a read is given up. */
+uint64_t store_work_ns(const struct store *store);
 
 /* --- Observers ---------------------------------------------------------------------------------------------------- */
 

@@ -7,6 +7,7 @@
 #define CHUNK_BYTES ((size_t)256 * 1024)
 /* The work that counts as one byte of log in store_replay_bytes. Several times what ordinary writes cause. */
 #define WORK_PER_LOG_BYTE 128u
+#define WORK_PER_NS 4u
 
 struct dataset_totals pause_totals(const struct store *store)
 {
@@ -66,6 +67,7 @@ bool pause_ask(struct store *store)
         return false;
     }
     store->applied_work += store->applying ? store->work : 0;
+    store->earlier_work += store->work;
     store->work = 0;
     if (store->pause.ask == NULL) {
         return true;
@@ -81,6 +83,11 @@ bool pause_ask(struct store *store)
 void store_add_work(struct store *store, uint64_t bytes)
 {
     store->work += bytes;
+}
+
+uint64_t store_work_ns(const struct store *store)
+{
+    return (store->earlier_work + store->work) / WORK_PER_NS;
 }
 
 uint64_t store_replay_bytes(const struct store *store)

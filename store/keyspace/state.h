@@ -116,6 +116,7 @@ struct store {
     /* Long work: see pause.h */
     struct store_pause pause;
     uint64_t work;                /* since the last call of pause.ask */
+    uint64_t earlier_work;        /* of all commands, up to the last store_pause.ask */
     uint64_t applied_work;        /* of all entries, up to the last store_pause.ask */
     bool applying;                /* an entry is being applied: nothing else may read or change the dataset */
     struct dataset_totals before; /* the totals before the running entry */

@@ -183,6 +183,8 @@ const struct sim_plant sim_plants[] = {
     {"job-ignores-quorum", PLANT_JOB_IGNORES_QUORUM, "a job restarts a voter that its group needs", "job-quorum"},
     {"job-gives-up", PLANT_JOB_GIVES_UP, "a job ends without a node that is slow to restart", "job-slow-restart"},
     {"jobs-overlap", PLANT_JOBS_OVERLAP, "two repairs of one group run together", "job-queue"},
+    {"turn-is-free", PLANT_TURN_IS_FREE, "a connection is not charged for its turns, and starves a costlier one",
+     "neighbours-greedy"},
 #include "tests/sim/merge/plants.def"
 #include "tests/sim/sites/move_plants.def"
 #include "tests/sim/shards/plants.def"

@@ -15,7 +15,8 @@ extern const struct sim_scenario sim_scenarios_crashes[], sim_scenarios_links[],
     sim_scenarios_shard_cost[], sim_scenarios_shard_regions[], sim_scenarios_shard_restores[],
     sim_scenarios_shard_tunnels[], sim_scenarios_shard_admin[], sim_scenarios_shard_recovery[], sim_scenarios_merge[],
     sim_scenarios_merge_shards[], sim_scenarios_followers[], sim_scenarios_spares[], sim_scenarios_renewals[],
-    sim_scenarios_limits[], sim_scenarios_overlap[], sim_scenarios_jobs[], sim_scenarios_damage[];
+    sim_scenarios_limits[], sim_scenarios_overlap[], sim_scenarios_jobs[], sim_scenarios_neighbours[],
+    sim_scenarios_damage[];
 
 #define TABLE(name) extern const struct sim_scenario name[];
 #include "tests/sim/transactions/tables.def"
@@ -35,7 +36,7 @@ static const struct sim_scenario *const tables[] = {
     sim_scenarios_shard_regions, sim_scenarios_shard_restores, sim_scenarios_shard_tunnels,  sim_scenarios_shard_admin,
     sim_scenarios_merge,         sim_scenarios_followers,      sim_scenarios_shard_recovery, sim_scenarios_spares,
     sim_scenarios_merge_shards,  sim_scenarios_renewals,       sim_scenarios_limits,         sim_scenarios_overlap,
-    sim_scenarios_jobs,          sim_scenarios_damage,
+    sim_scenarios_jobs,          sim_scenarios_damage,         sim_scenarios_neighbours,
 #define TABLE(name) name,
 #include "tests/sim/transactions/tables.def"
 #undef TABLE
@@ -80,7 +81,8 @@ bool sim_scenario_has_groups(const struct sim_scenario *scenario)
     return is_in(sim_scenarios_groups, scenario) || is_in(sim_scenarios_waiting, scenario) ||
            is_in(sim_scenarios_once, scenario) || is_in(sim_scenarios_node_sessions, scenario) ||
            is_in(sim_scenarios_parts, scenario) || is_in(sim_scenarios_renewals, scenario) ||
-           is_in(sim_scenarios_limits, scenario) || is_in(sim_scenarios_jobs, scenario);
+           is_in(sim_scenarios_limits, scenario) || is_in(sim_scenarios_jobs, scenario) ||
+           is_in(sim_scenarios_neighbours, scenario);
 }
 
 bool sim_scenario_has_shards(const struct sim_scenario *scenario)

@@ -29,6 +29,9 @@ START_TEST(an_entry_that_grows_is_split)
 {
     static char value[64800];
     const struct iovec set[] = {{"SET", 3}, {"m", 1}, {value, sizeof value}};
+    (void)submit("IDMP p 0 EX 10 INCR n"); /* the leader learns that such writes are cheap */
+    turn();
+    fake_commit(ex);
     struct test_request *writes[10], *last = request_new();
     for (unsigned i = 0; i < 10; i++) {
         writes[i] = submit("IDMP p 1 EX 10 INCR n");
@@ -39,7 +42,7 @@ START_TEST(an_entry_that_grows_is_split)
     mem_env_advance(mem, 6000000);
     fake.propose = REPLICA_OK;
     turn();
-    ck_assert_uint_eq(fake.n, 2);
+    ck_assert_uint_eq(fake.n - fake.first, 2);
     fake_commit(ex);
     for (unsigned i = 0; i < 10; i++) {
         assert_reply(writes[i], "-UNKNOWN");

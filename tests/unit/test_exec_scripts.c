@@ -102,6 +102,8 @@ START_TEST(an_endless_script_is_cut_out)
     fake_commit(ex);
     assert_reply(first, ":1");
     assert_reply(endless, "-ERR the script took longer");
+    ck_assert_uint_eq(set->ended, 0);
+    commit_next();
     assert_reply(set, "+OK");
     ck_assert_uint_eq(second->ended, 0);
     commit_next();
@@ -121,10 +123,12 @@ START_TEST(a_read_stays_behind_the_newest_write)
     }
     struct test_request *get = submit("GET n");
     fake_commit(ex);
-    commit_next();
+    turn();
     fake_confirm(REPLICA_OK);
     ck_assert_uint_eq(get->ended, 0);
-    commit_next();
+    while (set->ended == 0) {
+        commit_next();
+    }
     turn();
     assert_reply(set, "+OK");
     assert_reply(get, "$1\r\n9");

@@ -58,18 +58,26 @@ void executor_schedule(struct executor *ex)
     executor_schedule_at(ex, 0);
 }
 
+static bool has_requests_to_route(const struct executor *ex)
+{
+    return !list_empty(&ex->queues.due) || (scheduler_has_backlog(&ex->scheduler) && scheduler_is_due(ex));
+}
+
 void executor_iteration_end(struct executor *ex)
 {
     if (PLANT(PLANT_WRITES_STARVE) && transactions_are_on(ex)) {
         transactions_poll(ex);
     }
     indexes_poll(ex);
-    admission_poll(&ex->writes.admission);
+    scheduler_poll(ex);
     route_poll(ex);
     recovery_iteration_end(ex);
     local_reads_ask_for_newest(ex);
     do {
         route_advance(ex);
+        if (scheduler_has_backlog(&ex->scheduler)) {
+            scheduler_serve(ex);
+        }
         reads_answer(ex);
         reads_confirm(ex);
         if (!list_empty(&ex->reclaims.keys)) {
@@ -80,7 +88,7 @@ void executor_iteration_end(struct executor *ex)
         }
         writes_propose(ex);
         forward_iteration_end(ex);
-    } while (!list_empty(&ex->queues.due));
+    } while (has_requests_to_route(ex));
     proxies_flush(ex);
     eviction_report_uses(ex);
     relieve(ex);
@@ -98,8 +106,7 @@ void executor_flush(struct executor *ex)
 
 void executor_check_buffers(struct executor *ex)
 {
-    const bool has_more =
-        !list_empty(&ex->queues.due) || reads_are_due(ex) || stops_are_due(ex) || proxies_can_send(ex);
+    const bool has_more = has_requests_to_route(ex) || reads_are_due(ex) || stops_are_due(ex) || proxies_can_send(ex);
 
     executor_schedule_at(ex, has_more ? 0 : ex->queues.wake_us);
 }
@@ -192,6 +199,9 @@ bool executor_receive(struct executor *ex, uint64_t from, const void *frame, siz
     case WIRE_PARKED:
         proxies_parked(ex, from, reader.subject);
         break;
+    case WIRE_HUNG_UP:
+        proxies_hang_up(ex, from, reader.subject);
+        break;
     case WIRE_STOP:
     case WIRE_GO:
         proxies_stop(ex, from, reader.subject, reader.type == WIRE_STOP);
@@ -257,7 +267,7 @@ struct executor *executor_new(const struct executor_config *config)
         free(ex);
         return NULL;
     }
-    if (!writes_init(ex) || !work_init(ex) || !scripts_init(ex)) {
+    if (!writes_init(ex) || !scheduler_init(ex) || !work_init(ex) || !scripts_init(ex)) {
         executor_free(ex); /* safe on a partly initialised executor */
         return NULL;
     }
@@ -300,6 +310,7 @@ void executor_stop(struct executor *ex)
     forward_stop(ex);
     reads_give_back(ex, EXEC_READ, EXEC_NOT_LEADER);
     reads_give_back(ex, EXEC_LOCAL, EXEC_REFUSED);
+    scheduler_serve(ex);
     queues_wake(&ex->queues);
     route_advance(ex);
 }
@@ -320,6 +331,7 @@ void executor_free(struct executor *ex)
     reclaims_fini(ex);
     work_fini(ex);
     writes_fini(ex);
+    scheduler_fini(ex);
     assert(list_empty(&ex->reads.sessions));
     route_fini(ex);
     ex->config.env->ops->timer_fini(ex->config.env, &ex->timer);
@@ -357,4 +369,8 @@ void executor_stats(const struct executor *ex, struct executor_stats *stats)
 void executor_stats_reset(struct executor *ex)
 {
     ex->stats = (struct executor_stats){0};
+    for (unsigned i = 0; i < ex->scheduler.shares.n; i++) {
+        struct executor_usage *usage = &ex->scheduler.shares.all[i]->usage;
+        usage->work_ns = usage->waited_ns = 0;
+    }
 }

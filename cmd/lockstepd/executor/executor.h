@@ -91,6 +91,17 @@ struct executor_stats {
     uint64_t reply_bytes;     /* gauge: replies that are queued or kept for other nodes */
 };
 
+/* The executor tells so many users apart. Those that have not written for longest are forgotten. */
+#define EXECUTOR_USERS_MAX 256u
+
+/* What one user's writes have got of this node's time while it led. */
+struct executor_usage {
+    uint64_t user;      /* exec_user.id. 0: `default` while it has no stored rules; later it has a second row */
+    uint64_t work_ns;   /* estimated CPU time */
+    uint64_t waited_ns; /* how long they have waited for their turn, or for the work of other users */
+    bool delays_others; /* in 3 of the last 10 seconds, a write of another user has waited 10 ms for this one */
+};
+
 /* NULL: out of memory. */
 struct executor *executor_new(const struct executor_config *config);
 /* The replica starts after the executor, because the executor is part of its state machine. */
@@ -216,6 +227,8 @@ void executor_set_batch_bytes(struct executor *executor, uint32_t bytes); /* exe
 /* Set forward_timeout_ms, and the group's election timeout, from which the timeouts of requests are derived. */
 void executor_set_timeouts(struct executor *executor, uint32_t election_timeout_ms, uint32_t forward_timeout_ms);
 void executor_stats(const struct executor *executor, struct executor_stats *stats);
+/* The usage of user number `i`, counted from 0. False: there are no more users. */
+bool executor_usage(const struct executor *executor, unsigned i, struct executor_usage *usage);
 void executor_stats_reset(struct executor *executor);
 
 /* The first byte of frames between executors. */

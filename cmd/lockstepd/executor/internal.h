@@ -5,6 +5,7 @@
  *   timing       the phases of sampled requests
  *   routing/     which node and which group executes a request, and when
  *   admission/   the memory check before a write, and eviction
+ *   fairness/    the order in which the leader takes the writes of users and sessions
  *   writes/      from a command to a log entry, and from a committed entry to replies; scripts
  *   reads/       reads at the leader, and from this node's own copy
  *   remote/      requests that another node executes, and those of other nodes
@@ -18,6 +19,7 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/executor/admission/eviction.h"
 #include "cmd/lockstepd/executor/executor.h"
+#include "cmd/lockstepd/executor/fairness/scheduler.h"
 #include "cmd/lockstepd/executor/is_write.h"
 #include "cmd/lockstepd/executor/queue.h"
 #include "cmd/lockstepd/executor/render.h"
@@ -54,6 +56,7 @@ struct executor {
     struct queues queues;
     struct route route;
     struct writes writes;
+    struct scheduler scheduler;
     struct eviction eviction;
     struct scripts scripts;
     struct work work;

@@ -21,6 +21,7 @@ enum exec_outcome {
     EXEC_SEVERAL_SHARDS, /* a script needs keys of other shards: submit it with EXEC_REACH_CLUSTER */
     /* Not executed, for a transient reason: */
     EXEC_BEHIND,           /* earlier requests of the session are parked, or take another route */
+    EXEC_QUEUED,           /* the write waits for its session's turn at the leader (fairness/scheduler.h) */
     EXEC_NOT_LEADER,       /* the node that had the request does not lead any more, or the link to it broke */
     EXEC_NOT_SENT,         /* the link to the leader has too much to send, or is just closing */
     EXEC_NO_LEADER,        /* no leader is known */

@@ -79,6 +79,9 @@ static inline void count(const struct exec_request *request, uint64_t sign)
 
     assert(request->record != NULL || (request->state != EXEC_PARKED && request->state != EXEC_REMOTE));
     if (request->state == EXEC_PARKED) {
+        if (s->queued == request) {
+            scheduler_leave(s);
+        }
         s->parked += sign;
         s->executor->queues.parked_bytes += sign * request->record->len;
     } else if (request->state == EXEC_REMOTE) {
@@ -413,8 +416,8 @@ static uint64_t shard_wait_began_us(struct exec_request *request, uint64_t now_u
 static uint64_t deadline_for_shard(struct exec_request *request, uint64_t now_us)
 {
     const struct executor *ex = request->session->executor;
-    const uint64_t first_us = shard_wait_began_us(request, now_us), ran_us = request->session->query_ran_us;
-    const uint64_t began_us = first_us > ran_us ? first_us : ran_us; /* a query's own time does not count */
+    const uint64_t first_us = shard_wait_began_us(request, now_us), ran_us = request->session->progress_us;
+    const uint64_t began_us = first_us > ran_us ? first_us : ran_us; /* nor do queries and turns */
     const uint64_t open_us = ex->transactions != NULL ? ex->transactions->busy_us : 0;
 
     return (began_us > open_us ? began_us : open_us) +
@@ -461,9 +464,14 @@ void queue_report(struct exec_request *request, enum exec_outcome outcome)
         request->lost_term = (uint8_t)s->route.term;
         request->losses++;
     }
+    s->only_awaits_turn = outcome == EXEC_QUEUED || (outcome == EXEC_BEHIND && s->only_awaits_turn);
+    if (s->queued != NULL && request->state != EXEC_NEW) { /* an earlier request has come back, and goes first */
+        scheduler_leave(s);
+        queue_make_due(s);
+    }
     const struct exec_attempt facts = {.is_forwarded = s->is_proxy,
                                        .only_here = request->only_here,
-                                       .is_abandoned = s->detached || ex->stopping,
+                                       .is_abandoned = queue_is_abandoned(s) || ex->stopping,
                                        .is_late = request->losses >= LOSSES_MAX || now_us >= deadline_us};
 
     if (!exec_outcome_parks(outcome, &facts)) {
@@ -478,16 +486,21 @@ void queue_report(struct exec_request *request, enum exec_outcome outcome)
     request->error = NULL;
     request->outcome = (uint8_t)outcome;
     set_state(request, EXEC_PARKED);
-    if (s->away == 0 && list_empty(&s->link)) {
+    if (outcome == EXEC_QUEUED) {
+        scheduler_enter(request, now_us);
+    }
+    if (s->away == 0 && s->queued == NULL && list_empty(&s->link)) {
         list_push(&ex->queues.waiting, &s->link);
     }
-    s->query_ran_us = outcome == EXEC_QUERY_RUNS ? now_us : s->query_ran_us;
+    s->progress_us = outcome == EXEC_QUERY_RUNS ? now_us : s->progress_us;
     const uint64_t wake_us =
         outcome == EXEC_QUERY_RUNS ? now_us + STORE_SEARCH_RENEWAL_MS * UINT64_C(1000) : deadline_us;
     ex->queues.wake_us = wake_us < ex->queues.wake_us ? wake_us : ex->queues.wake_us;
     if (s->is_proxy && (awaits_shard(outcome) || outcome == EXEC_BACKLOG || outcome == EXEC_QUERY_RUNS)) {
-        const uint64_t again_us = proxy_await_shard(request, now_us);
+        const uint64_t again_us = proxy_keep_waiting(request, now_us);
         ex->queues.wake_us = again_us < ex->queues.wake_us ? again_us : ex->queues.wake_us;
+    } else if (s->is_proxy && outcome == EXEC_QUEUED) {
+        (void)proxy_keep_waiting(request, now_us);
     }
 }
 

@@ -33,7 +33,7 @@ enum exec_state {
 
 struct queues {
     struct list due;       /* sessions with replies to deliver or requests to route */
-    struct list waiting;   /* sessions whose first request is parked */
+    struct list waiting;   /* sessions whose first request is parked, except for a turn */
     uint64_t wake_us;      /* the earliest deadline of a parked request; UINT64_MAX: none */
     uint64_t parked_bytes; /* size of the records of parked requests */
     uint64_t remote_bytes; /* size of the records of forwarded requests */
@@ -56,6 +56,12 @@ static inline struct exec_request *queue_before(const struct exec_request *reque
     struct list *before = request->queue_link.prev;
 
     return before == &request->session->queue ? NULL : LIST_OWNER(before, struct exec_request, queue_link);
+}
+
+/* True if the session's parked requests are to be dropped, since its owner is gone. */
+static inline bool queue_is_abandoned(const struct exec_session *s)
+{
+    return s->detached && !s->only_awaits_turn;
 }
 
 /* Like queue_before, but skips requests that are done. */

@@ -16,8 +16,17 @@ void exec_session_init(struct executor *ex, struct exec_session *s)
     list_init(&s->reads_link);
 }
 
+void exec_session_hang_up(struct executor *ex, struct exec_session *s)
+{
+    if (!s->has_hung_up) {
+        scheduler_hang_up(s);
+        forward_hang_up(ex, s);
+    }
+}
+
 void exec_session_detach(struct executor *ex, struct exec_session *s)
 {
+    exec_session_hang_up(ex, s);
     stops_session_ends(ex, s);
     s->detached = true;
     if (s->parked > 0) {

@@ -9,6 +9,7 @@
 
 #include "cmd/lockstepd/executor/outcome.h"
 #include "cmd/lockstepd/executor/reads/read_mode.h"
+#include "cmd/lockstepd/util/fair_queue.h"
 #include "net/list.h"
 #include "store/store.h"
 
@@ -101,6 +102,8 @@ struct exec_session {
     struct executor *executor;
     uint64_t id;           /* names the session in frames between nodes */
     bool detached;         /* the owner is gone, and wants no replies */
+    bool has_hung_up;      /* the client has closed its connection, or only its own direction */
+    bool only_awaits_turn; /* the parked requests wait for nothing but turns, so they outlive the owner */
     bool is_proxy;         /* the session stands in for a session of another node */
     uint64_t peer;         /* if is_proxy: the id of that node */
     uint64_t node_session; /* if is_proxy: the node session in which that node numbers its writes */
@@ -113,7 +116,11 @@ struct exec_session {
     uint64_t away, parked;   /* numbers of requests in flight, and of parked ones (queue.h) */
     size_t kept_bytes;       /* size of the replies that wait for earlier requests */
     struct exec_route route; /* the route of the requests in flight */
-    uint64_t query_ran_us;   /* when a request was last parked for its own long query */
+    uint64_t progress_us;    /* when it last had a turn, or a request was parked for its own long query */
+    /* fairness/scheduler.c */
+    struct exec_request *queued; /* the request with which it waits for a turn; NULL: it does not wait */
+    uint64_t queued_us;          /* since when */
+    struct fair_flow flow;
     /* reads/read.c */
     struct list reads;      /* reads that wait to be answered, oldest first */
     struct list reads_link; /* in reads.sessions */
@@ -124,6 +131,13 @@ struct exec_session {
 };
 
 struct exec_request;
+
+/* The estimated cost of a write (fairness/costs.h). */
+struct exec_cost {
+    uint32_t ns;   /* as far as it counts in the leader's window */
+    uint16_t slot; /* of the estimate, which the real cost will update */
+};
+#define EXEC_NO_COST_SLOT UINT16_MAX
 
 /* How the owner of a request gets its reply. */
 struct exec_request_ops {
@@ -194,6 +208,7 @@ struct exec_request {
     bool has_met_backlog;     /* its last speculation met overdue expiry work (writes/reclaim.h) */
     uint64_t stale_max_us;    /* the session's value at submission */
     struct exec_user user;    /* the session's user at submission */
+    struct exec_cost cost;    /* of a write at the leader */
 };
 
 /* `ops` is borrowed. The private part is set when the request is submitted. */
@@ -212,6 +227,8 @@ static inline void exec_request_init(struct exec_request *request, const struct 
 void exec_session_init(struct executor *executor, struct exec_session *session);
 /* Call this when the session's owner goes away. `begin` and `raw` are no longer called; `end` is, for each request. */
 void exec_session_detach(struct executor *executor, struct exec_session *session);
+/* Call this when the client has sent its last request. It has probably gone, so the requests of others go first. */
+void exec_session_hang_up(struct executor *executor, struct exec_session *session);
 /* A request that its owner took back from the executor before it ended. Zero-initialise it; it is reusable. */
 struct exec_taken {
     struct exec_request *request;
@@ -276,7 +293,8 @@ bool executor_is_full_for(struct executor *executor, const struct store_command 
 enum exec_script { EXEC_NO_SCRIPT, EXEC_SCRIPT, EXEC_FUNCTION };
 /* The kind of script that the leader has been running for at least `ms`, as far as this node knows. */
 enum exec_script executor_long_script(const struct executor *executor, uint64_t ms);
-/* Backpressure: true if too many requests are queued. Then submit no more until executor_config.relieved is called. */
+/* Backpressure: true if too many requests are queued. Then submit no more until executor_config.relieved is called,
+ * or until the requests of the session have ended: the backlog may be that of others. */
 bool executor_congested(struct executor *executor);
 
 #endif

@@ -40,6 +40,9 @@ void session_unpause(struct session *s, enum session_pause reason)
 
 void session_answered(struct session *s)
 {
+    if ((s->paused & SESSION_PAUSE_CONGESTED) != 0) {
+        session_unpause(s, SESSION_PAUSE_CONGESTED);
+    }
     if (s->wait != NULL) {
         wait_begin(s->wait);
     }
@@ -192,7 +195,7 @@ bool session_eof(void *data, struct conn *conn)
     struct session *s = data;
 
     (void)conn;
-    s->input_ended = true;
+    parts_hang_up(s);
     if (s->wait != NULL) {
         wait_input_ended(s->wait);
     }

@@ -13,12 +13,14 @@ struct work_limits {
     size_t forward_bytes;    /* above which a frame of forwarded requests, or of their replies, is sent early */
     size_t move_bytes;       /* of one batch of a slot move */
     unsigned slow_commit_us; /* from this commit time on, requests spend CPU time to avoid waiting for a commit */
+    /* Estimated work in flight, beyond the time of a commit: while one user writes, and while several do. */
+    unsigned window_us, shared_window_us;
 };
 
 #define WORK_LIMITS_DEFAULT                                                                                            \
     {                                                                                                                  \
         .entries_in_flight = 8, .round_trips = 64, .victims = 1000, .forward_bytes = 1u << 20,                         \
-        .move_bytes = 64u << 10, .slow_commit_us = 700                                                                 \
+        .move_bytes = 64u << 10, .slow_commit_us = 700, .window_us = 4000, .shared_window_us = 500                     \
     }
 
 /* Returns the defaults, unless a test links its own definition. */

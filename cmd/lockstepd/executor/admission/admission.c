@@ -343,7 +343,7 @@ static bool awaits_buffers(const struct executor *ex, const struct store_request
     return bytes >= ACCOUNT_LARGE_BYTES && 2 * in_flight >= bytes && !account_grants(ex->config.account, 0, 2 * bytes);
 }
 
-/* The worst-case growth of the write after the unapplied scripts before it; 0 if they make no difference. */
+/* The worst-case growth of the write after the scripts before it that have not run; 0 if they make no difference. */
 static uint64_t worst_bound(struct executor *ex, const struct store_request *in)
 {
     struct admission *a = &ex->writes.admission;
@@ -386,7 +386,7 @@ enum error_code admission_check(struct executor *ex, const struct store_request 
         bound = needs ? argument_bytes(in) : 0;
     } else if (worst > bound && !can_reserve_loose_bound(ex, worst)) {
         store_growth_refused(a->growth);
-        a->defers_scripts = true;
+        admitted->awaits_scripts = true;
         return ERROR_CODE(ERROR_TRYAGAIN);
     } else if (worst > bound) {
         bound = worst;
@@ -514,8 +514,12 @@ void admission_scripted(struct executor *ex, struct exec_batch *batch)
     batch->is_scripted = true;
 }
 
-void admission_proposed(struct executor *ex, const struct exec_batch *batch)
+void admission_proposed(struct executor *ex, struct exec_batch *batch)
 {
+    if (batch->is_scripted && !batch->is_shared) { /* admission_effect has seen all its effects */
+        batch->is_scripted = false;
+        ex->writes.admission.scripted_batches--;
+    }
     ex->writes.admission.proposed_bytes += batch->bytes;
     admission_update(ex);
 }
@@ -554,9 +558,6 @@ void admission_end(struct executor *ex, const struct exec_batch *batch)
         eviction_end(ex, batch);
     }
     a->scripted_batches -= batch->is_scripted;
-    if (a->defers_scripts && a->scripted_batches == 0 && !ex->stopping) {
-        executor_schedule(ex);
-    }
     if (batch->proposed) {
         assert(a->proposed_bytes >= batch->bytes);
         a->proposed_bytes -= batch->bytes;

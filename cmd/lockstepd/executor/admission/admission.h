@@ -6,8 +6,8 @@
  * the write is *measured*: it runs in a speculation, like a script. So no write is refused, and little is evicted, for
  * a worst case.
  *
- * A script may give any key any value. Until it is applied, a later write whose growth depends on values reserves its
- * worst case. If that is too much, as for COPY, the write waits, and further scripts wait behind it.
+ * A script may give any key any value. Until its effects are proposed, a later write whose growth depends on values
+ * reserves its worst case. If that is too much, as for COPY, the write waits for them.
  *
  * If disk space runs out, commands that add data are refused as well (replica_accepts_growth).
  *
@@ -30,10 +30,9 @@ struct admission {
     /* public, read only */
     /* While writes.queue_bytes is below this, and there is disk space, a plain command needs no admission_check. */
     uint64_t plenty_bytes;
-    bool defers_scripts; /* true while a write waits for earlier scripts: new scripts are deferred */
     /* private */
     struct store_growth *growth;
-    unsigned scripted_batches; /* unapplied batches with scripts, whose growth has no bound */
+    unsigned scripted_batches; /* batches with scripts whose effects are not known yet */
     uint64_t limit_bytes;      /* limit on store_memory; 0: none */
     uint64_t grace_bytes;      /* by how much the dataset may exceed the limit */
     uint64_t pause_bytes;      /* writes that may add data wait above this size (executor_pause_above) */
@@ -59,10 +58,10 @@ static inline bool admission_has_growth_rule(const struct store_request *input)
 {
     return input->command == NULL || input->command->growth != NULL;
 }
-/* Call before parked requests are routed again, so that the write that waited gets ahead of the deferred scripts. */
-static inline void admission_poll(struct admission *admission)
+/* True while a write may be refused with `admitted.awaits_scripts`. */
+static inline bool admission_awaits_scripts(const struct admission *admission)
 {
-    admission->defers_scripts = admission->defers_scripts && admission->scripted_batches > 0;
+    return admission->scripted_batches > 0;
 }
 /* Call when a script or a cross-shard request is added to the batch. */
 void admission_scripted(struct executor *ex, struct exec_batch *batch);
@@ -70,6 +69,7 @@ struct admitted {
     uint64_t growth; /* for admission_accepted */
     bool is_measured;
     const char *refusal; /* with ERROR_DATABASE_OOM: its text, which names the database */
+    bool awaits_scripts; /* with ERROR_TRYAGAIN: check again when earlier scripts have run */
 };
 static inline const char *admission_error_text(enum error_code error, const struct admitted *admitted)
 {
@@ -80,7 +80,7 @@ static inline const char *admission_error_text(enum error_code error, const stru
 enum error_code admission_check(struct executor *ex, const struct store_request *input, struct admitted *admitted);
 /* Call after the write was added to the open batch, unless it is plain and at most STORE_GROWTH_PLAIN_BYTES long. */
 void admission_accepted(struct executor *ex, const struct store_request *input, uint64_t growth);
-/* Call instead of admission_accepted if the write was admitted with a `growth`, but did not fit into an entry. */
+/* Call instead of admission_accepted if the write was admitted with a `growth`, but is not added. */
 void admission_not_accepted(struct executor *ex);
 /* The same rules for requests across shards, in their speculation. The context is the executor. */
 extern const struct store_cross_admission admission_across;
@@ -109,7 +109,7 @@ void admission_evicts(struct executor *ex, struct exec_batch *batch, uint64_t by
 
 /* Call these when a batch is created, and when it is proposed. */
 void admission_begin(struct executor *ex, struct exec_batch *batch);
-void admission_proposed(struct executor *ex, const struct exec_batch *batch);
+void admission_proposed(struct executor *ex, struct exec_batch *batch);
 /* Call when the batch was applied, or never will be. */
 void admission_end(struct executor *ex, const struct exec_batch *batch);
 

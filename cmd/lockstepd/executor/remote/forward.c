@@ -153,6 +153,26 @@ void forward_submit(struct executor *ex, struct exec_request *request, const str
     ex->stats.forwarded_out++;
 }
 
+static bool has_forwarded_write(const struct exec_session *s)
+{
+    bool has = false;
+
+    for (const struct list *l = s->queue.next; l != &s->queue && !has; l = l->next) {
+        const struct exec_request *request = LIST_OWNER(l, struct exec_request, queue_link);
+        has = request->state == EXEC_REMOTE && exec_is_logged(request);
+    }
+    return has;
+}
+
+void forward_hang_up(struct executor *ex, const struct exec_session *s)
+{
+    if (has_forwarded_write(s) && s->route.node != ex->config.id && !ex->stopping &&
+        replica_feature_level(ex->replica) >= WIRE_HUNG_UP_LEVEL) {
+        send_frame(ex);
+        (void)wire_send(ex->config.env, s->route.node, WIRE_HUNG_UP, s->id, 0, NULL);
+    }
+}
+
 /* Sends a barrier (recovery.h): an empty transaction, whose reply nobody waits for. */
 void forward_barrier(struct executor *ex, uint64_t leader)
 {

@@ -27,7 +27,7 @@ struct proxy {
     bool stopped;         /* the client's node has sent a STOP (stops.h) */
     bool is_outdated;     /* a request has ended with EXEC_OTHER_PREFIXES */
     struct list holding;  /* in proxies.holding, which keeps the proxy alive without requests */
-    uint64_t busy_due_us; /* when the next WIRE_BUSY is due; 0: no request has waited for a shard */
+    uint64_t busy_due_us; /* when the next WIRE_BUSY is due; 0: no request has waited for long */
     /* The reply that is being written. */
     size_t item;                /* its offset in out->frame; SIZE_MAX: there is no reply */
     struct render render;       /* renders the reply into out->frame */
@@ -400,7 +400,7 @@ uint64_t proxy_arrival_us(const struct exec_request *request)
     return ((const struct proxy_request *)request)->came_us;
 }
 
-uint64_t proxy_await_shard(const struct exec_request *request, uint64_t now_us)
+uint64_t proxy_keep_waiting(const struct exec_request *request, uint64_t now_us)
 {
     struct proxy *p = (struct proxy *)request->session;
     const struct executor *ex = p->session.executor;
@@ -496,6 +496,15 @@ bool proxies_receive_requests(struct executor *ex, uint64_t from, struct wire_re
 
 /* --- Events ------------------------------------------------------------------------------------------------------- */
 
+void proxies_hang_up(struct executor *ex, uint64_t peer, uint64_t session)
+{
+    struct proxy *p = proxy_find(&ex->proxies, peer, session);
+
+    if (p != NULL) {
+        scheduler_hang_up(&p->session);
+    }
+}
+
 void proxies_stop(struct executor *ex, uint64_t peer, uint64_t session, bool stop)
 {
     struct proxy *p = proxy_find(&ex->proxies, peer, session);
@@ -541,12 +550,16 @@ void proxies_frame_arriving(struct executor *ex, uint64_t peer)
     }
 }
 
-/* While a script or a large command runs, send WIRE_BUSY so that the nodes that wait for replies don't time out. */
+/* While a script or a large command runs, or writes take turns, send WIRE_BUSY so that the nodes that wait for replies
+ * don't time out. */
 static void notify_busy(struct executor *ex)
 {
     struct proxies *proxies = &ex->proxies;
+    const bool is_busy =
+        executor_uses_store(ex) || (scheduler_has_backlog(&ex->scheduler) &&
+                                    scheduler_is_advancing(ex, ex->config.forward_timeout_ms * UINT64_C(500)));
 
-    if (!executor_uses_store(ex) || replica_feature_level(ex->replica) < BUSY_LEVEL) {
+    if (!is_busy || replica_feature_level(ex->replica) < BUSY_LEVEL) {
         proxies->busy_us = 0;
         return;
     }

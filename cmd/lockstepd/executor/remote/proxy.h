@@ -36,14 +36,15 @@ bool proxies_receive_requests(struct executor *ex, uint64_t from, struct wire_re
 enum exec_outcome proxy_check(struct executor *ex, struct exec_request *request, const struct store_request *input,
                               const struct exec_route *route);
 uint64_t proxy_arrival_us(const struct exec_request *request);
-/* While a proxy's request waits for another shard, keep its node from timing out. Returns when to call again. */
-uint64_t proxy_await_shard(const struct exec_request *request, uint64_t now_us);
+/* While a proxy's request waits for long, keep its node from timing out. Returns when to call again. */
+uint64_t proxy_keep_waiting(const struct exec_request *request, uint64_t now_us);
 /* Send the call to the node of a proxy's request, ahead of the reply. */
 void proxy_report(const struct exec_request *request, struct wire_call call, const struct iovec *argv, unsigned argc);
 /* Call when a request of this proxy is returned to its node. Later requests, which may be in flight, are returned too,
  * until that node reports that it has parked the session, or its link is reset. */
 void proxy_decline_later(struct exec_session *session);
 void proxies_parked(struct executor *ex, uint64_t peer, uint64_t session);
+void proxies_hang_up(struct executor *ex, uint64_t peer, uint64_t session);
 /* Handle a STOP or GO for a session of `peer` (stops.h). */
 void proxies_stop(struct executor *ex, uint64_t peer, uint64_t session, bool stop);
 /* Resume all sessions of `peer`: their STOPs were for requests that they have since given up. */

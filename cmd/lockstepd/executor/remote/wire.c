@@ -264,7 +264,7 @@ bool wire_reader_init(struct wire_reader *reader, const void *frame, size_t len)
     reader->left -= bytes;
     reader->route = (struct wire_route){head.subject, words[0], words[1], words[2], head.wants};
     return head.channel == EXECUTOR_CHANNEL && head.version == VERSION && head.type >= WIRE_REQUEST &&
-           head.type <= WIRE_PARKED;
+           head.type <= WIRE_HUNG_UP;
 }
 
 /* The fixed part of an item, which ends with the length of what follows and 4 more bytes. */

@@ -18,6 +18,8 @@
 
 /* From this feature level on, all nodes know wire_request.is_timed. */
 #define WIRE_TIMED_LEVEL 10u
+/* Likewise for WIRE_HUNG_UP. */
+#define WIRE_HUNG_UP_LEVEL 11u
 
 enum wire_type {
     WIRE_REQUEST = 1, /* commands for the leader of the term in the head */
@@ -31,7 +33,8 @@ enum wire_type {
     WIRE_USES,          /* keys that a follower has read. Since feature level 8 */
     WIRE_CALLS,         /* commands that the leader has executed for requests (calls.h). Since feature level 8 */
     WIRE_SCRIPT,        /* how long the leader's script has run (long_script.h). Since feature level 8 */
-    WIRE_PARKED         /* the session in the head sends nothing until its requests are back. Since feature level 9 */
+    WIRE_PARKED,        /* the session in the head sends nothing until its requests are back. Since feature level 9 */
+    WIRE_HUNG_UP        /* the client of the session in the head has hung up */
 };
 
 /* What the sender of numbered requests wants reported in WIRE_CALLS. */

@@ -108,10 +108,15 @@ void route_declined(struct executor *ex, uint64_t leader, uint64_t term)
 
 /* --- Routing ------------------------------------------------------------------------------------------------------ */
 
-/* Each session may park one small request, however much others have parked. */
-static bool is_exempt_from_limit(const struct exec_request *request, const struct store_request *in)
+/* Parked requests may take as much memory as the queue of batches. While writes wait for turns, they may also take what
+ * that queue leaves unused. Each session may park one small request, however much others have parked. */
+static bool may_park(const struct executor *ex, const struct exec_request *request, const struct store_request *in)
 {
-    return request->session->parked == 0 && store_request_bytes(in) <= EXEMPT_BYTES_MAX;
+    const uint64_t bytes = ex->queues.parked_bytes, bytes_max = ex->config.queue_bytes_max;
+
+    return bytes <= bytes_max ||
+           (scheduler_has_backlog(&ex->scheduler) && bytes + ex->writes.queue_bytes <= 2 * bytes_max) ||
+           (request->session->parked == 0 && store_request_bytes(in) <= EXEMPT_BYTES_MAX);
 }
 
 /* Park a request that can't be executed now, or refuse it. */
@@ -122,8 +127,7 @@ static void park_or_refuse(struct executor *ex, struct exec_request *request, co
         queue_refuse(request, ERROR_REMOVED);
         return;
     }
-    if (request->state == EXEC_NEW && ex->queues.parked_bytes > ex->config.queue_bytes_max &&
-        !is_exempt_from_limit(request, in)) {
+    if (request->state == EXEC_NEW && !may_park(ex, request, in)) {
         queue_report(request, EXEC_REFUSED);
         return;
     }
@@ -333,7 +337,7 @@ static void release_one(struct executor *ex, struct exec_request *request)
 {
     const struct store_request *in = &ex->route.reader.request;
 
-    if (request->session->detached || ex->stopping) {
+    if (queue_is_abandoned(request->session) || ex->stopping) {
         queue_report(request, request->session->is_proxy ? EXEC_NOT_LEADER : EXEC_REFUSED);
     } else if (exec_is_expired(ex, request)) {
         queue_refuse(request, ERROR_UNKNOWN);
@@ -352,15 +356,11 @@ static void release_one(struct executor *ex, struct exec_request *request)
     }
 }
 
-static void advance_session(struct executor *ex, struct exec_session *s)
+void route_from(struct executor *ex, struct exec_request *first)
 {
-    if (s->away == 0 && s->parked > 0) {
-        queue_restore_order(s);
-    }
-    if (!queue_deliver(s) || s->away > 0) {
-        return;
-    }
-    for (struct list *l = s->queue.next; l != &s->queue; l = l->next) {
+    const struct exec_session *s = first->session;
+
+    for (struct list *l = &first->queue_link; l != &s->queue; l = l->next) {
         struct exec_request *request = LIST_OWNER(l, struct exec_request, queue_link);
         const uint64_t parked = s->parked;
         if (request->state != EXEC_PARKED) {
@@ -370,6 +370,16 @@ static void advance_session(struct executor *ex, struct exec_session *s)
         if (s->parked >= parked) {
             break; /* a request was parked again */
         }
+    }
+}
+
+static void advance_session(struct executor *ex, struct exec_session *s)
+{
+    if (s->away == 0 && s->parked > 0 && s->queued == NULL) {
+        queue_restore_order(s);
+    }
+    if (queue_deliver(s) && s->away == 0 && s->queued == NULL) {
+        route_from(ex, queue_head(s));
     }
 }
 

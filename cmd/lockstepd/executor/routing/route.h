@@ -2,7 +2,8 @@
  *
  * All requests of a session that are away take one route: to one node, in one term. That keeps their order. A request
  * that can't take this route, or is behind a parked one, is parked. When no request of the session is away any more,
- * the session is *advanced*: its parked requests are routed again, in their order. */
+ * the session is *advanced*: its parked requests are routed again, in their order. A session that
+ * waits for a turn goes on when it gets one, as if its parked requests had only just come. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_ROUTING_ROUTE_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_ROUTING_ROUTE_H
 
@@ -33,6 +34,8 @@ bool route_awaits_log(const struct executor *ex);
 bool route_awaits_origin(const struct executor *ex);
 /* Route a request after queue_add: execute it here, forward it, park it or refuse it. */
 void route_request(struct executor *ex, struct exec_request *request, const struct store_request *input);
+/* Route the parked requests of a session, from `first` on, until one is parked again. None before it may be parked. */
+void route_from(struct executor *ex, struct exec_request *first);
 
 /* The node that led in `term` has declined a request, because it does not lead any more. */
 void route_declined(struct executor *ex, uint64_t leader, uint64_t term);

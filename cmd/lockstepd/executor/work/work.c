@@ -55,7 +55,9 @@ static bool pause_here(struct executor *ex)
     if (replies) {
         request->ops->pause(request);
     }
+    const uint64_t paused_us = exec_now_us(ex);
     exec_switch_stack(ex, ex->work.coroutine);
+    ex->work.paused_us += exec_now_us(ex) - paused_us;
     account_claim_resume(ex->config.account, &ex->work.shed.claim);
     return !replies || (request->ops->go_on(request) && !request->session->detached);
 }
@@ -157,6 +159,7 @@ static void go_on(struct executor *ex)
         applied = run(ex, WORK_ENTRY, apply_main);
     }
     if (applied) {
+        reads_answer(ex);                    /* or a run of entries that each pause would starve them */
         replica_apply_finished(ex->replica); /* the replica may pass the next entry at once */
     }
 }

@@ -31,6 +31,7 @@ struct work_entry {
 struct work {
     /* public, read only */
     enum work_kind kind;
+    uint64_t paused_us; /* the sum of all pauses */
     /* public */
     struct exec_request *request; /* the request whose reply is being written; NULL: none */
     struct shed shed;             /* sheds the reply of `request` if memory is short */

@@ -26,6 +26,13 @@ struct exec_batch *batch_new(struct executor *ex)
     return batch;
 }
 
+void batch_drop_work(struct exec_batch *batch, uint64_t ns)
+{
+    assert(batch->work_ns >= ns);
+    batch->work_ns -= ns;
+    batch->executor->scheduler.flying_ns -= ns;
+}
+
 void batch_free(struct exec_batch *batch)
 {
     assert(batch->executor->scripts.batch != batch);
@@ -36,6 +43,10 @@ void batch_free(struct exec_batch *batch)
         transactions_batch_ends(batch);
     }
     admission_end(batch->executor, batch);
+    batch_drop_work(batch, batch->work_ns);
+    if (batch->number > batch->executor->scheduler.ended_batch) {
+        batch->executor->scheduler.ended_batch = batch->number;
+    }
     batch->executor->writes.user_changes -= batch->proposed && batch->changes_users;
     if (batch->changes_slots) {
         ownership_update(batch->executor, -1);
@@ -69,6 +80,10 @@ enum store_status batch_add(struct exec_batch *batch, struct exec_request *reque
         return status;
     }
     batch->bytes += batch->commands.len - before + BATCH_COMMAND_BYTES;
+    if (request->cost.ns > 0) {
+        batch->work_ns += request->cost.ns;
+        batch->executor->scheduler.flying_ns += request->cost.ns;
+    }
     if (batch_needs_speculation(request, in)) {
         batch->scripts++;
         if (!request->is_measured || store_request_has_script(in)) {
@@ -120,6 +135,7 @@ static void move_command(struct exec_batch *from, struct exec_request *request, 
 {
     from->clients -= is_from_client(from->executor, request) ? 1 : 0;
     from->count--;
+    batch_drop_work(from, request->cost.ns);
     if (batch_add(to, request, in) != STORE_OK) {
         queue_refuse(request, ERROR_NO_MEMORY);
     }

@@ -25,6 +25,7 @@ struct exec_batch {
     size_t bytes;                          /* what the batch adds to writes.queue_bytes */
     uint64_t number;                       /* ascending sequence number, for admission control */
     uint64_t growth;                       /* bytes that the commands may add to the dataset beyond `bytes` */
+    uint64_t work_ns;                      /* what the batch adds to scheduler.flying_ns */
     uint64_t evicting;                     /* size of the keys that the batch evicts */
     uint64_t evicting_in[STORE_DATABASES]; /* the same, by database */
     unsigned count;                        /* commands; known when the batch is sealed */
@@ -80,6 +81,8 @@ bool batch_seal(struct exec_batch *batch, uint64_t time_ms, unsigned feature_lev
  * twice. Replace such commands with a lookup of the earlier reply, which gives -UNKNOWN if there is none. The batch
  * must be out of the queue, and its scripts not begun. False: out of memory, and nothing has changed. */
 bool batch_replace_expired_idmp(struct exec_batch *batch);
+/* Take so much of the estimated work out of the batch, and out of the window. */
+void batch_drop_work(struct exec_batch *batch, uint64_t ns);
 /* Discard the effects and replies of the batch's scripts, which will run again. */
 void batch_forget_effects(struct exec_batch *batch);
 /* Move all commands but the first `n`, and the piggybacked reads behind those, to the empty batch `to`. The batch is

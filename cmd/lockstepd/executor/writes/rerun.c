@@ -87,11 +87,16 @@ static void keep_or_park_write(struct exec_batch *to, struct exec_request *write
     }
 }
 
+struct requeueing {
+    enum rerun_scope scope;
+    struct list firsts; /* the first request of each session that has left */
+};
+
 /* A node's own commands can't be parked. */
-static bool may_requeue(const struct exec_request *write, const struct store_request *in)
+static bool may_requeue(const struct exec_request *write, const struct store_request *in, enum rerun_scope scope)
 {
-    return write->reach != EXEC_REACH_SLOT && batch_needs_speculation(write, in) && !write->session->is_internal &&
-           !write->only_here && !PLANT(PLANT_BATCH_OVERTAKES);
+    return (scope == RERUN_ALL_SCRIPTS || write->reach != EXEC_REACH_SLOT) && batch_needs_speculation(write, in) &&
+           !write->session->is_internal && !write->only_here && !PLANT(PLANT_BATCH_OVERTAKES);
 }
 
 /* Time in the backlog must not count as waiting for a move, or as silence of the leader. */
@@ -99,9 +104,10 @@ static void requeue(struct exec_request *write, const struct store_request *in, 
 {
     if (!would_overtake(write)) {
         list_push(firsts, &write->link);
+        write->session->only_awaits_turn = write->session->only_awaits_turn || write->session->parked == 0;
     }
     if (write->session->is_proxy) {
-        (void)proxy_await_shard(write, exec_now_us(write->session->executor));
+        (void)proxy_keep_waiting(write, exec_now_us(write->session->executor));
     }
     write->parked_until_us = write->awaited != 0 ? write->parked_until_us : 0;
     write->clears = 0;
@@ -109,9 +115,8 @@ static void requeue(struct exec_request *write, const struct store_request *in, 
     queue_report(write, EXEC_BEHIND);
 }
 
-/* Rebuild the sealed batch from the requests that stay. If `firsts` is not NULL, requests that may cross shards leave,
- * and the first of each session is added to that list. */
-static void rebuild_batch(struct exec_batch *batch, const struct store_failure *failure, struct list *firsts)
+/* Rebuild the sealed batch from the requests that stay. `leaving` may be NULL. */
+static void rebuild_batch(struct exec_batch *batch, const struct store_failure *failure, struct requeueing *leaving)
 {
     struct store_entry_reader reader;
     struct exec_request *request;
@@ -122,6 +127,7 @@ static void rebuild_batch(struct exec_batch *batch, const struct store_failure *
     list_take(&requests, &batch->requests);
     batch->data = NULL;
     batch->bytes = 0;
+    batch_drop_work(batch, batch->work_ns);
     batch->scripts = batch->clients = batch->tags = 0;
     for (unsigned i = 0; (request = exec_first(&requests)) != NULL;) {
         list_remove(&request->link);
@@ -134,8 +140,9 @@ static void rebuild_batch(struct exec_batch *batch, const struct store_failure *
             list_push(&batch->requests, &request->link);
         } else if (reader.no_memory || !store_entry_next(&reader)) {
             queue_refuse(request, ERROR_NO_MEMORY);
-        } else if (firsts != NULL && (may_requeue(request, &reader.request) || would_overtake(request))) {
-            requeue(request, &reader.request, firsts);
+        } else if (leaving != NULL &&
+                   (may_requeue(request, &reader.request, leaving->scope) || would_overtake(request))) {
+            requeue(request, &reader.request, &leaving->firsts);
         } else {
             const bool is_blamed = failure != NULL && (i++ == failure->request || PLANT(PLANT_REFUSAL_SPREADS));
             keep_or_park_write(batch, request, &reader.request, is_blamed ? failure : NULL);
@@ -145,7 +152,7 @@ static void rebuild_batch(struct exec_batch *batch, const struct store_failure *
     free(data);
 }
 
-static void rebuild_queue(struct executor *ex, const struct store_failure *failure, struct list *firsts)
+static void rebuild_queue(struct executor *ex, const struct store_failure *failure, struct requeueing *leaving)
 {
     struct writes *w = &ex->writes;
 
@@ -162,7 +169,7 @@ static void rebuild_queue(struct executor *ex, const struct store_failure *failu
             batch_fail(batch, ERROR_CODE(ERROR_NO_MEMORY));
             continue;
         }
-        rebuild_batch(batch, failure, firsts);
+        rebuild_batch(batch, failure, leaving);
         w->queue_bytes += batch->bytes;
         if (list_empty(&batch->requests)) {
             writes_withdraw(ex, batch);
@@ -178,15 +185,15 @@ void rerun_prepare(struct executor *ex, const struct store_failure *failure)
     rebuild_queue(ex, failure, NULL);
 }
 
-void rerun_requeue(struct executor *ex)
+void rerun_requeue(struct executor *ex, enum rerun_scope scope)
 {
     struct exec_request *first;
-    struct list firsts;
+    struct requeueing leaving = {.scope = scope};
 
     assert(ex->scripts.batch == NULL);
-    list_init(&firsts);
-    rebuild_queue(ex, NULL, &firsts);
-    while ((first = exec_first(&firsts)) != NULL) {
+    list_init(&leaving.firsts);
+    rebuild_queue(ex, NULL, &leaving);
+    while ((first = exec_first(&leaving.firsts)) != NULL) {
         list_remove(&first->link);
         queue_make_due(first->session);
     }

@@ -15,14 +15,25 @@
 #define TIME_SLICE_US 5000u
 /* Admission control processes this many effects between two checks of the clock. */
 #define EFFECTS_PER_CLOCK_CHECK 1024u
+/* Even an empty script costs as much as this many commands. */
+#define SCRIPT_COMMANDS 3u
 
 /* --- On the scripts' stack ---------------------------------------------------------------------------------------- */
+
+static void pause_now(struct executor *ex, uint64_t now_us)
+{
+    struct scripts *s = &ex->scripts;
+
+    s->ran_us += now_us - s->resumed_us;
+    exec_switch_stack(ex, s->coroutine);
+    account_claim_resume(ex->config.account, &s->claim);
+    s->resumed_us = s->began_us;
+}
 
 static void pause_if_due(struct executor *ex, uint64_t now_us)
 {
     if (!ex->scripts.gives_up && now_us - ex->scripts.began_us >= TIME_SLICE_US) {
-        exec_switch_stack(ex, ex->scripts.coroutine);
-        account_claim_resume(ex->config.account, &ex->scripts.claim);
+        pause_now(ex, now_us);
     }
 }
 
@@ -217,8 +228,7 @@ bool scripts_wait(struct executor *ex)
     assert(s->batch != NULL && !s->waits);
     if (!s->gives_up) {
         s->waits = true;
-        exec_switch_stack(ex, s->coroutine);
-        account_claim_resume(ex->config.account, &s->claim);
+        pause_now(ex, exec_now_us(ex));
         s->waits = false;
     }
     return !s->gives_up;
@@ -271,7 +281,8 @@ static void begin_request(struct executor *ex, struct exec_request *request, con
     struct scripts *s = &ex->scripts;
 
     account_claim_end(ex->config.account, &s->claim);
-    s->request_us = exec_now_us(ex);
+    s->request_us = s->resumed_us;
+    s->ran_us = 0;
     s->killed = false;
     s->has_script = store_request_has_script(in);
     s->loads = is_load(in);
@@ -284,11 +295,27 @@ static void begin_request(struct executor *ex, struct exec_request *request, con
     }
 }
 
+/* Learn what the request has cost. Each command that it has called costs at least as much as a client's. */
+static void end_request(struct executor *ex)
+{
+    struct scripts *s = &ex->scripts;
+    const uint64_t now_us = exec_now_us(ex), ran_ns = (s->ran_us + now_us - s->resumed_us) * 1000;
+    const uint64_t least_ns = (uint64_t)(s->n_calls + SCRIPT_COMMANDS) * COST_BASE_NS,
+                   ns = ran_ns > least_ns ? ran_ns : least_ns;
+
+    s->resumed_us = now_us;
+    if (s->request->is_answered || s->has_script) { /* other writes are measured when they are applied */
+        scheduler_learn(ex, s->request, ns);
+        s->spent_ns += ns;
+        s->has_overrun = s->spent_ns > 2 * s->batch->work_ns + scheduler_batch_ns(&ex->scheduler);
+    }
+}
+
 static bool accepts_more(const struct executor *ex, const struct store_batch *effects, bool coordinates)
 {
     const struct scripts *s = &ex->scripts;
 
-    return !s->gives_up && s->failure.kind == STORE_FAILURE_NONE &&
+    return !s->gives_up && s->failure.kind == STORE_FAILURE_NONE && !s->has_overrun &&
            store_batch_bytes(effects) <= ex->config.entry_bytes_max &&
            (s->batch->run_max == 0 || s->n_run < s->batch->run_max) &&
            !(coordinates && s->n_run > 0 && coordinator_is_full(ex));
@@ -303,6 +330,7 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
     unsigned scripts_left = s->batch->scripts;
     const bool coordinates = !s->is_early && coordinator_begin(ex);
 
+    s->resumed_us = exec_now_us(ex);
     store_entry_reader_init(&reader, s->batch->data, s->batch->len);
     while (accepts_more(ex, effects, coordinates) && store_entry_next(&reader)) {
         request = batch_next_write(s->batch, request);
@@ -323,6 +351,7 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
         request->checksum = store_speculation_checksum(s->engine);
         scripts_left -= s->has_script || request->is_measured || request->reach == EXEC_REACH_CLUSTER ? 1 : 0;
         s->n_run++;
+        end_request(ex);
         if (coordinates && (request->reach == EXEC_REACH_CLUSTER || s->has_crossed)) {
             ex->transactions->coordinator.requests++;
         }
@@ -509,6 +538,8 @@ static bool begin(struct executor *ex, struct exec_batch *batch)
     s->batch = batch;
     s->term = replica_term(ex->replica);
     s->n_run = 0;
+    s->spent_ns = 0;
+    s->has_overrun = false;
     s->session = NULL;
     run(ex, true);
     return true;

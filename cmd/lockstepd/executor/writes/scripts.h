@@ -19,6 +19,8 @@
 struct coroutine;
 
 struct scripts {
+    /* public */
+    bool has_overrun; /* the last speculation ended early, since it cost more than was estimated. write.c clears it */
     /* private */
     struct store_scripts *engine;
     struct account_claim claim; /* memory claim of the running request, or of a participant's speculation */
@@ -35,6 +37,9 @@ struct scripts {
     uint64_t term;       /* Raft term in which the speculation began */
     uint64_t began_us;   /* when the coroutine was last resumed */
     uint64_t request_us; /* when the request that runs began */
+    uint64_t resumed_us; /* when that request began, or the coroutine was last resumed, whichever is later */
+    uint64_t ran_us;     /* for how long that request had run by then */
+    uint64_t spent_ns;   /* what the earlier requests of the speculation have cost */
     bool loads;          /* that request is a FUNCTION LOAD */
     struct exec_request *request;
     const struct exec_session *session; /* of the last request begun in this speculation; NULL: none yet */

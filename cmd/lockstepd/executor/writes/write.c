@@ -51,7 +51,9 @@ static enum store_status add(struct executor *ex, struct exec_request *request, 
         const size_t before = batch->bytes;
         const bool is_full =
             batch->commands.count + batch->tags + (request->tag != NULL) >= STORE_REQUEST_IDS_RECORDS_MAX ||
-            (batch->commands.count > 0 && batch->commands.len >= ex->config.batch_bytes_max);
+            (batch->commands.count > 0 &&
+             (batch->commands.len >= ex->config.batch_bytes_max ||
+              (request->cost.ns > 0 && batch->work_ns + request->cost.ns > scheduler_batch_ns(&ex->scheduler))));
         status = is_full ? STORE_FULL : batch_add(batch, request, in);
         bytes = batch->bytes - before;
         if (status == STORE_FULL) {
@@ -123,20 +125,24 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
     if (park_reason != EXEC_UNDECIDED) {
         return park_reason;
     }
-    if (ex->writes.admission.defers_scripts && request->session != &ex->own &&
-        (request->reach == EXEC_REACH_CLUSTER || store_request_has_script(in))) {
-        return EXEC_NOT_READY;
-    }
     const enum error_code error =
         is_sharded && request->reach == EXEC_REACH_CLUSTER ? admit_across(ex) : admit(ex, &in, &recall, &admitted);
     if (error == ERROR_CODE(ERROR_TRYAGAIN) && request->session != &ex->own) {
-        return EXEC_NOT_READY; /* not the node's own commands: evictions would wait behind them */
+        /* not the node's own commands: evictions would wait behind them */
+        return admitted.awaits_scripts ? scheduler_await_scripts(ex, request, in) : EXEC_NOT_READY;
     }
     if (error != ERROR_NONE) {
         queue_refuse(request, admission_error_text(error, &admitted));
         return EXEC_UNDECIDED;
     }
     request->is_measured = admitted.is_measured;
+    if (!scheduler_passes(&ex->scheduler, request, admitted.growth) &&
+        !scheduler_admit(ex, request, in, admitted.growth)) {
+        if (admitted.growth > 0 || admitted.is_measured) {
+            admission_not_accepted(ex);
+        }
+        return EXEC_QUEUED;
+    }
     const enum store_status status = add(ex, request, in, admitted.growth);
     if (admitted.is_measured) {
         store_growth_measured(ex->writes.admission.growth);
@@ -290,14 +296,18 @@ static void queue_put_back(struct writes *w, struct exec_batch *batch)
     w->queue_bytes += batch->bytes;
 }
 
-/* Call between two batches: lets other writes pass the backlog of a lagging coordinator (rerun.h). */
+/* Call between two batches: lets other writes pass scripts that cost more than was estimated, and the backlog of a
+ * lagging coordinator (rerun.h). */
 static void requeue_if_lagging(struct executor *ex)
 {
-    if (transactions_are_on(ex) && coordinator_ends_round(ex)) {
+    const bool has_overrun = ex->scripts.has_overrun;
+
+    if ((transactions_are_on(ex) && coordinator_ends_round(ex)) || has_overrun) {
+        ex->scripts.has_overrun = false;
         if (ex->writes.open != NULL) {
             close_open(&ex->writes);
         }
-        rerun_requeue(ex);
+        rerun_requeue(ex, has_overrun ? RERUN_ALL_SCRIPTS : RERUN_CROSS_SHARD);
     }
 }
 
@@ -379,7 +389,9 @@ static bool open_waits_no_longer(struct executor *ex)
 {
     struct writes *w = &ex->writes;
 
-    return w->open != NULL && may_close(ex) && group_commit_is_due(&w->group_commit, w->open->clients, exec_now_us(ex));
+    return w->open != NULL && may_close(ex) &&
+           (w->open->work_ns >= scheduler_batch_ns(&ex->scheduler) ||
+            group_commit_is_due(&w->group_commit, w->open->clients, exec_now_us(ex)));
 }
 
 void executor_pause_writes(struct executor *ex, uint32_t ms)

@@ -116,6 +116,14 @@ struct session_part *parts_get(struct session *s, struct group *group)
     return new;
 }
 
+void parts_hang_up(struct session *s)
+{
+    s->input_ended = true;
+    for (struct session_part *part = &s->first; part != NULL; part = part->next) {
+        exec_session_hang_up(part->executor, &part->exec);
+    }
+}
+
 void parts_detach(struct session *s)
 {
     for (struct session_part *part = &s->first; part != NULL; part = part->next) {

@@ -26,6 +26,8 @@ struct session_part {
 void parts_init(struct session *session);
 /* The session's part in a group, made when it is first asked for. NULL: out of memory. */
 struct session_part *parts_get(struct session *session, struct group *group);
+/* Call when the client has sent its last request. */
+void parts_hang_up(struct session *session);
 /* Detaches all parts from their executors, when the connection has closed. */
 void parts_detach(struct session *session);
 /* Frees the parts, after all requests have ended. */

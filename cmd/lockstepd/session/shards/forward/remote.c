@@ -477,7 +477,7 @@ static void take_message(struct remote *r, const struct forward_head *head, stru
     } else if (head->kind == FORWARD_UNBLOCK) {
         (void)session_unblock(r->session, (head->flags & FORWARD_WITH_ERROR) != 0);
     } else if (head->kind == FORWARD_INPUT_ENDED) {
-        r->session->input_ended = true;
+        parts_hang_up(r->session);
         if (r->session->wait != NULL) {
             wait_input_ended(r->session->wait);
         }

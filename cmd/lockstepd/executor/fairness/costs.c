@@ -1,0 +1,101 @@
+#include "cmd/lockstepd/executor/fairness/costs.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "store/script.h"
+
+/* The estimate for a kind of write that has not run yet. It keeps most of a first pipeline out of the first batch. */
+#define UNKNOWN_NS 250000u
+/* A new sample makes up 1/SAMPLE_PART of the estimate. */
+#define SAMPLE_PART 4u
+/* So many bytes of a script's text or name tell it from others, together with its length. */
+#define SCRIPT_SAMPLES 8u
+
+void costs_init(struct costs *costs)
+{
+    const struct store_command *command;
+
+    memset(costs, 0, sizeof *costs);
+    costs->first = store_command_at(0);
+    for (unsigned i = 0; (command = store_command_at(i)) != NULL; i++) {
+        const bool only_stores = (command->flags & COMMAND_DENYOOM) != 0 && command->growth == NULL; /* as SET */
+        assert(i < COST_COMMANDS);
+        if (((command->flags & COMMAND_FAST) != 0 || only_stores) &&
+            (command->flags & (COMMAND_SCRIPT | COMMAND_GUARD)) == 0) {
+            costs->ns[i] = COST_TRIVIAL;
+        }
+    }
+}
+
+static uint64_t mix(uint64_t hash, uint64_t value)
+{
+    return (hash + value + 1) * 0x9E3779B97F4A7C15u;
+}
+
+static uint64_t mix_word(uint64_t hash, struct iovec word, unsigned samples)
+{
+    uint64_t bytes = word.iov_len;
+
+    for (unsigned i = 0; i < samples && word.iov_len > 0; i++) {
+        bytes = bytes * 257 + ((const uint8_t *)word.iov_base)[word.iov_len * i / samples];
+    }
+    return mix(hash, bytes);
+}
+
+/* Sizes within a factor of four have the same magnitude. */
+static unsigned magnitude(uint64_t n)
+{
+    return n == 0 ? 0 : (65u - (unsigned)__builtin_clzll(n)) / 2;
+}
+
+/* A hash of all that tells the write from others with its command; 0: there is nothing. */
+static uint64_t variant_of(const struct costs *costs, const struct exec_request *write, const struct store_request *in,
+                           uint64_t growth)
+{
+    const struct list *reads = &write->session->reads;
+    uint64_t hash = growth >= COST_GROWTH_BYTES ? mix(0, magnitude(growth)) : 0, n_reads = 0;
+
+    if (in->command == NULL) {
+        hash = mix(hash, magnitude(in->n_commands));
+        hash = in->n_commands > 0 ? mix_word(hash, in->commands[0].argv[0], 1) : hash;
+    } else if ((in->command->flags & COMMAND_SCRIPT) != 0 && in->argc > 1) {
+        hash = mix_word(hash, in->argv[1], SCRIPT_SAMPLES);
+    } else if ((in->command->flags & COMMAND_GUARD) != 0) {
+        hash = mix(hash, 2 * magnitude(in->argc) + store_request_has_script(in));
+    }
+    for (const struct list *l = reads->next; l != reads; l = l->next) {
+        n_reads++;
+    }
+    if (n_reads > 0) {
+        const struct store_command *read = LIST_OWNER(reads->prev, struct exec_request, link)->command;
+        hash = mix(mix(hash, magnitude(n_reads)), (uint64_t)(read - costs->first));
+    }
+    return hash;
+}
+
+static uint32_t saturate(uint64_t ns)
+{
+    return ns < UINT32_MAX / 2 ? (uint32_t)ns : UINT32_MAX / 2;
+}
+
+struct exec_cost costs_estimate(const struct costs *costs, const struct exec_request *write,
+                                const struct store_request *in, uint64_t growth)
+{
+    const uint64_t variant = variant_of(costs, write, in, growth);
+    const unsigned row = in->command != NULL ? (unsigned)(in->command - costs->first) : 0;
+    const unsigned slot = variant == 0 ? row : COST_COMMANDS + (unsigned)(mix(variant, row) >> 40) % COST_VARIANTS;
+    const uint32_t known = costs->ns[slot];
+    /* Copying a byte takes about a nanosecond. */
+    const uint32_t guess = growth > UNKNOWN_NS ? saturate(growth) : UNKNOWN_NS;
+
+    return (struct exec_cost){.ns = known == 0 ? guess : known == COST_TRIVIAL ? 0 : known, .slot = (uint16_t)slot};
+}
+
+void costs_learn(struct costs *costs, unsigned slot, uint64_t ns)
+{
+    const uint64_t known = costs->ns[slot];
+    const uint64_t mean = known == 0 ? ns : (known * (SAMPLE_PART - 1) + ns) / SAMPLE_PART;
+
+    costs->ns[slot] = mean < COST_TRIVIAL_NS ? COST_TRIVIAL : saturate(mean);
+}

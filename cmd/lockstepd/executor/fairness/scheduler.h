@@ -1,0 +1,92 @@
+/* Inside the executor: shares the leader's time fairly, first among users and then among the connections of a user.
+ *
+ * Every node applies what is logged, in the order of the log. So a write waits for all work that was logged before it,
+ * and fairness is decided before logging. The leader keeps only a small *window* of estimated work (costs.h) in
+ * flight. A write that finds the window full is parked in its session with EXEC_QUEUED, and the session's later
+ * requests behind it. When entries are applied, the waiting sessions get *turns* by fair queueing (util/fair_queue.h).
+ *
+ *   the write                                      what happens
+ *   is the node's own                              it passes
+ *   is trivial, and one user writes                it passes: the limits on bytes bound such work
+ *   fits into the window, and nobody waits         it passes, and counts in the window
+ *   is cheap, and its sender has none in flight    it passes. The sender is its user, or its session if one user writes
+ *   otherwise                                      it waits for its session's turn
+ *
+ * Sessions whose clients have hung up wait together, as one user with a small share. */
+#ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_FAIRNESS_SCHEDULER_H
+#define LOCKSTEP_LOCKSTEPD_EXECUTOR_FAIRNESS_SCHEDULER_H
+
+#include "cmd/lockstepd/executor/fairness/shares.h"
+#include "cmd/lockstepd/executor/queue.h"
+
+struct scheduler {
+    /* public: batch.c keeps them */
+    uint64_t flying_ns;   /* estimated work of the batches that are not applied yet */
+    uint64_t ended_batch; /* the newest batch that has been applied, or never will be */
+    /* private */
+    uint64_t window_ns;
+    uint64_t writer_id;        /* exec_user.id of the last write */
+    struct share *writer;      /* its share */
+    struct share *costly;      /* the share of the last write that was not cheap */
+    bool has_written;          /* there has been a write */
+    bool is_shared;            /* several users have written lately */
+    bool has_switched;         /* `writer` has changed in this loop iteration */
+    uint64_t shared_until_us;  /* when `is_shared` ends */
+    struct fair_queue users;   /* the lanes in which sessions wait */
+    struct lane hung_up;       /* the lane of the sessions whose clients have hung up */
+    struct exec_session *turn; /* the session that is being served */
+    uint64_t turn_ns;          /* the work that it has got */
+    struct exec_session *next; /* its turn has come, but its write waits for earlier scripts to run */
+    uint64_t served_us;        /* when a session last had a turn */
+    struct shares shares;
+};
+
+/* False: out of memory. */
+bool scheduler_init(struct executor *ex);
+void scheduler_fini(struct executor *ex);
+
+/* True if the write passes without counting in the window. This is the quick form of scheduler_admit. */
+static inline bool scheduler_passes(struct scheduler *scheduler, struct exec_request *write, uint64_t growth)
+{
+    if (scheduler->is_shared || write->user.id != scheduler->writer_id || write->state != EXEC_NEW ||
+        !costs_is_trivial(&scheduler->writer->costs, write, growth)) {
+        return false;
+    }
+    write->cost = (struct exec_cost){.slot = (uint16_t)(write->command - scheduler->writer->costs.first)};
+    scheduler->writer->usage.work_ns += COST_BASE_NS;
+    return true;
+}
+/* Sets the write's cost, given the bound on its growth. False: it must be parked with EXEC_QUEUED. */
+bool scheduler_admit(struct executor *ex, struct exec_request *write, const struct store_request *input,
+                     uint64_t growth);
+/* For a write whose growth can't be bounded until earlier scripts have run (admission.h). Returns why to park it. */
+enum exec_outcome scheduler_await_scripts(struct executor *ex, struct exec_request *write,
+                                          const struct store_request *input);
+/* The estimated work from which on a batch is full. One batch is replicated while another is applied. */
+static inline uint64_t scheduler_batch_ns(const struct scheduler *scheduler)
+{
+    return scheduler->window_ns / 2;
+}
+/* Call when a write has run at the leader, with what it has cost. */
+void scheduler_learn(struct executor *ex, const struct exec_request *write, uint64_t ns);
+
+/* For queue.c: the session waits for a turn with this request, or no longer waits. */
+void scheduler_enter(struct exec_request *write, uint64_t now_us);
+void scheduler_leave(struct exec_session *session);
+/* The session's client has hung up. */
+void scheduler_hang_up(struct exec_session *session);
+
+/* Once in each loop iteration. */
+void scheduler_poll(struct executor *ex);
+/* True if sessions wait, and scheduler_serve would let some go on. */
+bool scheduler_is_due(const struct executor *ex);
+/* Give sessions their turns until the window is full. If this node does not lead, all of them are routed again. */
+void scheduler_serve(struct executor *ex);
+static inline bool scheduler_has_backlog(const struct scheduler *scheduler)
+{
+    return scheduler->users.first != NULL;
+}
+/* True if a session had a turn in the last `us`. */
+bool scheduler_is_advancing(const struct executor *ex, uint64_t us);
+
+#endif
