@@ -2,6 +2,7 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/util/small_file.h"
 #include "cmd/lockstepd/session/permissions.h"
+#include "cmd/lockstepd/session/users/accounting.h"
 #include "tests/unit/fake_node.h"
 #include "tests/unit/suite.h"
 
@@ -52,6 +53,32 @@ START_TEST(a_client_has_the_rights_of_its_user)
     client_assert(&a, "ACL WHOAMI", "$3\r\nann\r\n");
     client_assert(&a, "RESET", "+RESET\r\n");
     client_assert(&a, "ACL WHOAMI", "$7\r\ndefault\r\n");
+}
+END_TEST
+
+START_TEST(usage_is_counted_for_a_user_until_it_is_deleted)
+{
+    const struct user_usages *usages = &fake_sessions->observer.users;
+    const struct user_usage *standard = user_usages_find(usages, acl_user_id(arg_of("default")));
+    const uint64_t id = acl_user_id(arg_of("ann"));
+
+    change_user("ann", "0", "on\tnopass\t+@all");
+    ck_assert_uint_eq(standard->connections, 2);
+    client_assert(&a, "AUTH ann x", "+OK\r\n");
+    client_assert(&a, "ACL WHOAMI", "$3\r\nann\r\n");
+    const struct user_usage *ann = user_usages_find(usages, id);
+    ck_assert_uint_eq(ann->connections, 1);
+    ck_assert_uint_eq(standard->connections, 1);
+    ck_assert_uint_gt(ann->cpu_ns, 0);
+    client_assert(&a, "RESET", "+RESET\r\n");
+    accounting_tick(fake_sessions);
+    ck_assert_ptr_eq(user_usages_find(usages, id), ann);
+    ck_assert_uint_eq(ann->connections, 0);
+    ck_assert_uint_eq(ann->requests, 2);
+    ck_assert_uint_eq(standard->requests, 1);
+    change_user("ann", "1", "");
+    accounting_tick(fake_sessions);
+    ck_assert_ptr_null(user_usages_find(usages, id));
 }
 END_TEST
 
@@ -355,6 +382,7 @@ int main(void)
     TCase *tests = tcase_create("rights");
     tcase_add_checked_fixture(tests, setup, teardown);
     tcase_add_test(tests, a_client_has_the_rights_of_its_user);
+    tcase_add_test(tests, usage_is_counted_for_a_user_until_it_is_deleted);
     tcase_add_test(tests, conditions_of_exec_need_the_right_to_read_their_keys);
     tcase_add_test(tests, clients_of_a_removed_user_are_disconnected);
     tcase_add_loop_test(tests, a_node_that_lags_asks_the_leader_before_a_login, 0, 2);

@@ -16,8 +16,11 @@ static void set_limits(const struct sessions *owner, struct user_usage *row)
 static struct user_usage *row_of(struct sessions *owner, const struct acl_user *user)
 {
     struct user_usages *usages = &owner->observer.users;
-    struct user_usage *row = user != NULL ? user_usages_find(usages, user->id) : &usages->nobody;
 
+    if (user == NULL) {
+        return &usages->nobody;
+    }
+    struct user_usage *row = user_usages_find(usages, user->id);
     if (row == NULL && (row = user_usages_get(usages, user->id, user->name)) != NULL) {
         set_limits(owner, row);
     }
