@@ -153,6 +153,16 @@ def a_burst_of_a_cache_is_not_refused_but_protected_data_stops_at_maxmemory(clus
         expect_equal([w["code"] for w in json.loads(node.call("LOCKSTEP", "WARNINGS"))], ["memory"], "the warnings")
 
 
+@cluster_test(1, flags=["--maxmemory", "2mb", "--maxmemory-policy", "allkeys-lru", "--evict-databases", "2"])
+def ledgers_do_not_count_on_the_memory_of_protected_keys(cluster):
+    node = cluster.nodes[0]
+    with node.client() as app:
+        store(app, "state", 400)
+        app.call("LEDGER.OPEN", "books", "a")
+    info = wait_for(lambda: int((info := node.info("ledgers"))["ledgers"]) == 1 and info, what="the ledger to be counted")
+    expect(int(info["ledger_room_bytes"]) < MB // 2, "ledgers expect %s more bytes", info["ledger_room_bytes"])
+
+
 @sharded_test([1, 1])
 def each_shard_has_the_limit_and_moves_ignore_it(cluster):
     first, second = cluster.shards

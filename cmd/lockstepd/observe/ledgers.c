@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "store/database_rules.h"
 #include "store/ledger.h"
 #include "store/ledger_search.h"
 #include "store/idmp.h"
@@ -107,10 +108,11 @@ static uint64_t evictable_bytes(const struct ledgers_report *r, struct store *st
     if (policy == STORE_NOEVICTION || keys == 0) {
         return 0;
     }
-    if (policy >= STORE_ALLKEYS_LRU) {
-        return bytes;
-    }
-    return bytes / keys * minus(store_keys_with_deadline(store), r->count);
+    const uint64_t most =
+        policy >= STORE_ALLKEYS_LRU ? bytes : bytes / keys * minus(store_keys_with_deadline(store), r->count);
+    const uint64_t unprotected =
+        store_database_rules(store)->protected_databases != 0 ? store_unprotected_bytes(store) : most;
+    return most < unprotected ? most : unprotected;
 }
 
 static void forecast(struct ledgers_report *r, struct store *store, const struct ledgers_moment *now)

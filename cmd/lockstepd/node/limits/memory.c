@@ -191,13 +191,15 @@ static void limit_merges(const struct node_memory *m, const struct usage *u, boo
     const struct config *c = node_config(m->node);
     const uint64_t part = merge_part(u, c->maxmemory_default), most = shares ? part : config_maxmemory(c);
     const uint64_t safe = larger(part, most) + grace;
-    const bool reserves = merge_memory_reserves((enum store_policy)c->maxmemory_policy);
+    const bool reserves =
+        merge_memory_reserves((enum store_policy)c->maxmemory_policy, c->database_rules.protected_databases);
     const uint64_t limit = shares ? merge_limit(m, u, u->home_bytes) : most;
     const uint64_t unclaimed = shares ? merge_limit(m, u, u->home_counted + (reserves ? u->other_claims : 0)) : most;
     const struct merge_memory memory = {.limit_bytes = limit,
                                         .claimed_bytes = limit - unclaimed,
                                         .grace_bytes = grace,
                                         .policy = (enum store_policy)c->maxmemory_policy,
+                                        .protected_databases = c->database_rules.protected_databases,
                                         .merged_bytes_max = most + grace / 2,
                                         .safe_bytes = safe,
                                         .fatal_bytes = larger(safe, merge_part(u, memory_budget_fatal(&m->budget)))};

@@ -11,15 +11,16 @@ struct merge_memory {
     uint64_t limit_bytes, grace_bytes;
     uint64_t claimed_bytes; /* the part of the limit that the node's budget reserves for silent groups */
     enum store_policy policy;
-    uint64_t merged_bytes_max; /* the leader merges until the group has this size */
+    unsigned protected_databases; /* store/database_rules.h */
+    uint64_t merged_bytes_max;    /* the leader merges until the group has this size */
     /* The node is safe if no group exceeds safe_bytes, and out of memory if all exceed fatal_bytes. 0: unknown. */
     uint64_t safe_bytes, fatal_bytes;
 };
 
 /* True if memory is reserved for other regions' writes. If any key may be evicted, it is freed when they arrive. */
-static inline bool merge_memory_reserves(enum store_policy policy)
+static inline bool merge_memory_reserves(enum store_policy policy, unsigned protected_databases)
 {
-    return policy < STORE_ALLKEYS_LRU;
+    return policy < STORE_ALLKEYS_LRU || protected_databases != 0;
 }
 
 /* A merge group on this node. */

@@ -158,7 +158,7 @@ static struct store_merger_reserve reserve_of(const struct merging *m)
     const struct merge_memory *memory = &m->limits.memory;
     struct store_merger_reserve reserve = {0};
 
-    if (merge_memory_reserves(memory->policy)) {
+    if (merge_memory_reserves(memory->policy, memory->protected_databases)) {
         reserve = store_merger_reserve(m->merger, memory->limit_bytes);
     }
     reserve.bytes = reserve.bytes > memory->claimed_bytes ? reserve.bytes : memory->claimed_bytes;
