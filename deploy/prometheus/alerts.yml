@@ -308,6 +308,14 @@ groups:
           summary: "a database whose keys can't be evicted is near its limit, or above it"
           description: "Above its limit in database-limits, writes that add to it get -OOM. lockstep status names it."
 
+      - alert: LockstepUserKeepsOthersWaiting
+        expr: max by (job) (lockstep_warnings_by_code{code="busy-user"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the long commands of one user delay the writes of others"
+          description: "lockstep status names the user, and lockstep trace shows its commands."
+
       - alert: LockstepLedgersFillMemory
         expr: lockstep_ledger_room_bytes / lockstep_ledger_growth_bytes_per_second < 21600
         for: 15m

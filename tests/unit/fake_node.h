@@ -580,6 +580,12 @@ void node_stats(struct node *node, struct node_stats *stats)
     (void)node;
     *stats = (struct node_stats){0};
 }
+bool executor_usage(const struct executor *executor, unsigned i, struct executor_usage *usage)
+{
+    (void)executor, (void)i, (void)usage;
+    return false;
+}
+
 void executor_stats(const struct executor *executor, struct executor_stats *stats)
 {
     (void)executor;

@@ -10,6 +10,7 @@
 #include "cmd/lockstepd/control/jobs/runner.h"
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/metrics/shards.h"
+#include "cmd/lockstepd/metrics/users.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/backups/notices.h"
 #include "cmd/lockstepd/node/links/handshake.h"
@@ -54,6 +55,9 @@ static void measure_node(struct sessions *owner, const struct replica_info *info
         node->history = &known->history;
         node->requests = last_point(node, NODE_METRIC_REQUESTS) * TIME_SERIES_POINT_S;
         node->failed = last_point(node, NODE_METRIC_FAILED);
+        const char *user = users_name_of_code(owner, node->has_metrics ? node->readings[NODE_METRIC_DELAYING_USER] : 0);
+        (void)snprintf(node->delaying_user, sizeof node->delaying_user, "%.95s",
+                       user_label_of(user != NULL ? user : "").text);
     }
 }
 

@@ -42,6 +42,7 @@ struct state_node {
     uint64_t unreported_s;             /* for how long it has been up without sending metrics */
     uint64_t weaker_s;                 /* for how long it has lacked a protection that another node has */
     uint64_t requests, failed;         /* in the last full 10 seconds */
+    char delaying_user[96];            /* user_label_of one that keeps others waiting there, cut off; "": none */
     const uint64_t *readings;          /* of enum node_metric */
     const struct time_series *history; /* NULL in tests */
 };

@@ -11,6 +11,7 @@
 #include "cmd/lockstepd/console/health_poll.h"
 #include "cmd/lockstepd/console/overview.h"
 #include "cmd/lockstepd/control/balancer/balancer.h"
+#include "cmd/lockstepd/metrics/users.h"
 #include "cmd/lockstepd/session/session.h"
 
 #define SLOW_SHOWN 8u
@@ -426,10 +427,33 @@ static void write_other_shard(struct resp_buffer *out, const struct state_shard 
     text(out, "]}");
 }
 
+static void write_users(struct resp_buffer *out, struct sessions *owner)
+{
+    struct users_sample users;
+
+    users_sample_take(&users, owner);
+    name(out, "users");
+    text(out, "[");
+    for (unsigned i = 0; i < users.n; i++) {
+        const struct user_metrics *user = &users.at[i];
+        next(out, i, "{");
+        string(out, "name", user_label_of(user->name).text);
+        number(out, "connections", user->connections);
+        number(out, "requests", user->requests);
+        number(out, "cpu_us", user->cpu_us);
+        number(out, "work_us", user->work_us);
+        number(out, "waited_us", user->waited_us);
+        number(out, "throttled_us", user->throttled_us);
+        text(out, "}");
+    }
+    text(out, "]");
+}
+
 static void write_all(struct resp_buffer *out, struct sessions *owner, const struct cluster_state *facts,
                       const struct document_permissions *permissions)
 {
     write_view(out, owner, facts);
+    write_users(out, owner);
     name(out, "other_shards");
     text(out, "[");
     for (unsigned i = 0; i < facts->n_shards; i++) {

@@ -3,6 +3,7 @@
  *   warnings.c              this node's shard
  *   warnings_invariants.c   its history ids, slots and security settings
  *   warnings_memory.c       its data and databases near their limits
+ *   warnings_users.c        its users that keep others waiting
  *   warnings_damage.c       its damaged files
  *   warnings_backups.c      its backups and restore points
  *   warnings_shards.c       the other shards, and the cluster as a whole */
@@ -200,6 +201,7 @@ void finder_check_invariants(struct finder *f);
 void finder_check_exposure(struct finder *f);
 void finder_check_backups(struct finder *f);
 void finder_check_jobs(struct finder *f);
+void finder_check_users(struct finder *f);
 void finder_check_shards(struct finder *f);
 /* Call it after finder_check_shards. */
 void finder_check_levels(struct finder *f);

@@ -826,6 +826,7 @@ static void find(const struct cluster_state *facts, struct warnings *found, bool
     check_failures(&f);
     check_replacement(&f);
     finder_check_jobs(&f);
+    finder_check_users(&f);
     check_spares(&f);
     for (unsigned i = 0; i < facts->n_nodes; i++) {
         check_node(&f, i);

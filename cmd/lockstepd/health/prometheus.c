@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/console/document.h"
 #include "cmd/lockstepd/metrics/databases.h"
+#include "cmd/lockstepd/metrics/users.h"
 #include "cmd/lockstepd/session/session.h"
 
 /* Markdown's backquotes are left out. */
@@ -228,6 +229,45 @@ static void write_databases(struct resp_buffer *out, const struct sample *s)
     }
 }
 
+/* Those in seconds read microseconds. */
+#define OF_USER(field) offsetof(struct user_metrics, field)
+static const struct labelled_metric user_rows[] = {
+    {"lockstep_user_connections", "gauge", "Clients of this node that are logged in as each user.",
+     OF_USER(connections)},
+    {"lockstep_user_rejected_connections_total", "counter", "Those that its limit has refused.",
+     OF_USER(rejected_connections)},
+    {"lockstep_user_requests_total", "counter", "Requests that its clients have sent to this node.", OF_USER(requests)},
+    {"lockstep_user_cpu_seconds_total", "counter", "Execution time of its commands.", OF_USER(cpu_us)},
+    {"lockstep_user_work_seconds_total", "counter", "Work for its writes, as this node estimated it while it led.",
+     OF_USER(work_us)},
+    {"lockstep_user_waited_seconds_total", "counter", "How long those writes waited for their turn.",
+     OF_USER(waited_us)},
+    {"lockstep_user_throttled_seconds_total", "counter", "How long its rate limit has paused its connections.",
+     OF_USER(throttled_us)},
+};
+
+static void write_users(struct resp_buffer *out, struct sessions *owner)
+{
+    struct users_sample users;
+
+    users_sample_take(&users, owner);
+    for (size_t k = 0; k < sizeof user_rows / sizeof user_rows[0]; k++) {
+        const struct labelled_metric *row = &user_rows[k];
+        write_head(out, row->name, row->type, row->help);
+        for (const struct user_metrics *user = users.at; user < users.at + users.n; user++) {
+            const uint64_t value = number_at(user, row);
+            buffer_printf(out, "%s{user=\"%s\"} ", row->name, user_label_of(user->name).text);
+            if (strstr(row->name, "_seconds_") != NULL) {
+                buffer_printf(out, "%.6f\n", (double)value / 1e6);
+            } else {
+                buffer_printf(out, "%" PRIu64 "\n", value);
+            }
+        }
+    }
+    write_head(out, "lockstep_users_left_out", "gauge", "Users that have used this node too little to have series.");
+    buffer_printf(out, "lockstep_users_left_out %u\n", users.n_left_out);
+}
+
 static void write_warnings(struct resp_buffer *out, struct sessions *sessions)
 {
     struct findings *found = findings_measure(sessions);
@@ -259,6 +299,7 @@ void prometheus_write(struct sessions *sessions, struct resp_buffer *out)
     write_warnings(out, sessions);
     write_view(out, VIEW_PROMETHEUS_GROUP, &s);
     write_databases(out, &s);
+    write_users(out, sessions);
     for (size_t i = 0; i < sizeof command_metrics / sizeof command_metrics[0]; i++) {
         write_command_metric(out, sessions, &command_metrics[i]);
     }

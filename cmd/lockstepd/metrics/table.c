@@ -19,6 +19,7 @@
 #include "cmd/lockstepd/metrics/merge.h"
 #include "cmd/lockstepd/metrics/shards.h"
 #include "cmd/lockstepd/metrics/status.h"
+#include "cmd/lockstepd/metrics/users.h"
 #include "cmd/lockstepd/node/backups/notices.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/primary.h"

@@ -10,6 +10,7 @@
 
 #define COMMAND_PREFIX "cmdstat_"
 #define DATABASE_PREFIX "database_"
+#define USER_PREFIX "userstat_"
 
 /* The fields of INFO, or a string that says why they are missing. */
 static json_t *sample_cb(const struct cluster_cursor *at, unsigned timeout_ms)
@@ -122,6 +123,41 @@ static void databases_add(json_t *databases, const json_t *before, json_t *now)
     }
 }
 
+/* Adds the users of one node to their rows. `before` NULL: rates are not known. */
+static void users_add(json_t *users, const json_t *before, json_t *now)
+{
+    static const struct {
+        const char *counter, *rate;
+        double factor; /* from the counter's growth per millisecond */
+    } rates[] = {{"requests", "requests_per_s", 1000},
+                 {"cpu_usec", "cpu_ms_per_s", 1},
+                 {"work_usec", "work_ms_per_s", 1},
+                 {"waited_usec", "waited_ms_per_s", 1},
+                 {"throttled_usec", "throttled_ms_per_s", 1}};
+    const char *field;
+    json_t *counts;
+
+    json_object_foreach(now, field, counts)
+    {
+        const char *name = after(field, USER_PREFIX);
+        if (name == NULL) {
+            continue;
+        }
+        (void)json_object_update_missing_new(users, json_pack("{s:{s:s}}", name, "user", name));
+        json_t *row = json_object_get(users, name);
+        const json_t *earlier = json_object_get(before, field);
+        /* A user without an earlier line began at 0, unless that sample left users out. */
+        const bool has_rates = before != NULL && (earlier != NULL || number(before, "users_left_out") == 0);
+        add(row, "clients", number(counts, "connections"));
+        for (size_t i = 0; i < sizeof rates / sizeof rates[0]; i++) {
+            add(row, rates[i].rate,
+                has_rates
+                    ? rates[i].factor * growth(earlier, counts, rates[i].counter) / growth(before, now, "sampled_ms")
+                    : 0);
+        }
+    }
+}
+
 /* Takes an object of rows, and returns them as an array, the largest by `order` first. */
 static json_t *sorted_rows(json_t *rows, const char *order)
 {
@@ -164,7 +200,7 @@ static json_t *node_row(const struct cluster_cursor *at, const json_t *info)
 json_t *cluster_load_compare(const struct cluster_status *cluster_status, const json_t *before, const json_t *now,
                              const char *order)
 {
-    json_t *nodes = json_array(), *commands = json_object(), *databases = json_object(),
+    json_t *nodes = json_array(), *commands = json_object(), *databases = json_object(), *users = json_object(),
            *problems = health_problems(cluster_status);
     double requests = 0;
 
@@ -179,13 +215,15 @@ json_t *cluster_load_compare(const struct cluster_status *cluster_status, const 
         } else if (earlier != NULL) {
             rates_add(row, commands, earlier, info);
         }
+        users_add(users, earlier, info);
         if (at.node == at.view->leader) { /* all nodes of a shard have the same data */
             databases_add(databases, earlier, info);
         }
         requests += number(row, "requests_per_s");
         insert_sorted(nodes, row, order);
     }
-    return json_pack("{s:I, s:f, s:o, s:o, s:o, s:o}", "time_ms", (json_int_t)wall_ms(), "requests_per_s", requests,
-                     "nodes", nodes, "commands", sorted_rows(commands, "calls_per_s"), "databases",
-                     sorted_rows(databases, "bytes"), "problems", problems);
+    return json_pack("{s:I, s:f, s:o, s:o, s:o, s:o, s:o}", "time_ms", (json_int_t)wall_ms(), "requests_per_s",
+                     requests, "nodes", nodes, "commands", sorted_rows(commands, "calls_per_s"), "databases",
+                     sorted_rows(databases, "bytes"), "users", sorted_rows(users, "cpu_ms_per_s"), "problems",
+                     problems);
 }

@@ -9,6 +9,7 @@
 
 #define REDACTED "(redacted)"
 #define ERROR_PREFIX "errorstat_"
+#define USER_PREFIX "userstat_" /* before the name of a user */
 #define CLIENTS_SHOWN 20u
 
 static const char harmless_fields[] =
@@ -95,6 +96,9 @@ json_t *redact_info(json_t *info)
 
     json_object_foreach(info, field, value)
     {
+        if (strncmp(field, USER_PREFIX, strlen(USER_PREFIX)) == 0) {
+            continue;
+        }
         if (strncmp(field, ERROR_PREFIX, strlen(ERROR_PREFIX)) != 0) {
             (void)json_object_set(kept, field, value);
         } else if (is_in(error_codes, field + strlen(ERROR_PREFIX))) {

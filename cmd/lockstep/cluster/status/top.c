@@ -17,7 +17,8 @@
 #define OTHER_LINES (COMMANDS_SHOWN + PROBLEMS_SHOWN + 7u) /* of a screen, besides the nodes */
 
 static const char usage_text[] = "Usage: lockstep top [OPTION]...\n"
-                                 "Show the load of all nodes, and the most frequent commands.\n"
+                                 "Show the load of all nodes, and the most frequent commands. If there are\n"
+                                 "several, also the largest databases and the busiest users.\n"
                                  "\n" SEEDS_TEXT "  --interval SECONDS      time between two samples (default 1)\n"
                                  "  --count N               end after N samples; 0: at Ctrl-C (default: 0 at a\n"
                                  "                          terminal, else 1)\n"
@@ -36,6 +37,10 @@ static const char usage_text[] = "Usage: lockstep top [OPTION]...\n"
                                  "  full    data as a share of maxmemory; for a database, of its limit in the\n"
                                  "          shard where it is fullest\n"
                                  "  lag     entries that the leader has committed and the node has not applied\n"
+                                 "  work    the leaders' estimate of the time that a user's writes take\n"
+                                 "  waiting how long its writes wait for their turn, summed over them\n"
+                                 "  throttled\n"
+                                 "          how long its rate limit pauses its connections, summed over them\n"
                                  "\n"
                                  "Exit codes, by the last sample:\n"
                                  "  0  all nodes answer, and follow their leaders\n"
@@ -124,15 +129,31 @@ static void commands_print(const json_t *commands)
 }
 
 /* The lines of a table of databases or users, with the empty one before it. A single row says nothing that the table of
- * nodes doesn't, unless it has the field `notable`. */
-static size_t lines_of(const json_t *rows, const char *notable)
+ * nodes doesn't, unless it `is_notable`. */
+static size_t lines_of(const json_t *rows, bool is_notable)
 {
     const size_t n = json_array_size(rows);
 
-    if (n <= 1 && !json_is_number(json_object_get(json_array_get(rows, 0), notable))) {
-        return 0;
+    return n > 1 || is_notable ? 2 + (n < TENANTS_SHOWN ? n : TENANTS_SHOWN) : 0;
+}
+
+static void users_print(const json_t *users)
+{
+    static const char *const headings[] = {"user", "clients", "req/s", "cpu", "work", "waiting", "throttled"};
+    static const char *const times[] = {"cpu_ms_per_s", "work_ms_per_s", "waited_ms_per_s", "throttled_ms_per_s"};
+    struct table table = {.headings = headings, .n_columns = sizeof headings / sizeof headings[0], .n_left = 1};
+
+    for (size_t i = 0; i < json_array_size(users) && i < TENANTS_SHOWN; i++) {
+        const json_t *user = json_array_get(users, i);
+        table_add(&table, "%.40s", shard_text(user, "user"));
+        number_add(&table, user, "clients", "");
+        number_add(&table, user, "requests_per_s", "");
+        for (size_t k = 0; k < sizeof times / sizeof times[0]; k++) {
+            number_add(&table, user, times[k], " ms/s");
+        }
     }
-    return 2 + (n < TENANTS_SHOWN ? n : TENANTS_SHOWN);
+    putchar('\n');
+    table_print(&table);
 }
 
 static void databases_print(const json_t *databases)
@@ -156,7 +177,10 @@ static void databases_print(const json_t *databases)
 static void load_print(const json_t *load)
 {
     const json_t *problems = json_object_get(load, "problems"), *databases = json_object_get(load, "databases");
-    const size_t database_lines = lines_of(databases, "full_percent");
+    const size_t database_lines =
+        lines_of(databases, json_is_number(json_object_get(json_array_get(databases, 0), "full_percent")));
+    const json_t *users = json_object_get(load, "users");
+    const size_t user_lines = lines_of(users, false);
 
     printf("%.0f requests/s%s\n", json_number_value(json_object_get(load, "requests_per_s")),
            json_array_size(problems) > 0 ? "; NOT HEALTHY: see lockstep status" : "");
@@ -164,10 +188,13 @@ static void load_print(const json_t *load)
         puts(json_string_value(json_array_get(problems, i)));
     }
     putchar('\n');
-    nodes_print(json_object_get(load, "nodes"), database_lines);
+    nodes_print(json_object_get(load, "nodes"), database_lines + user_lines);
     commands_print(json_object_get(load, "commands"));
     if (database_lines > 0) {
         databases_print(databases);
+    }
+    if (user_lines > 0) {
+        users_print(users);
     }
 }
 

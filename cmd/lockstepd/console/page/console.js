@@ -3,7 +3,7 @@
 
 const CHART_MINUTES = [3, 6, 15], ASK_MS = 2000, EVENTS_SHOWN = 20;
 const page = document.getElementById("page"), news = document.getElementById("news");
-const state = { data: null, refused: null, error: "", heard: 0, moment: null, copied: "", host: "" };
+const state = { data: null, before: null, refused: null, error: "", heard: 0, moment: null, copied: "", host: "" };
 
 /* --- Elements --- */
 
@@ -347,6 +347,20 @@ function databases(data) {
       limit ? [`${bytes(used)} of ${bytes(limit)}`, level(used, limit, !evictable_keys)] : bytes(used)]), ""));
 }
 
+/* The document has counters, so rates are known from the second answer on. */
+function users(data) {
+  if (!data.users?.some(user => user.name !== "default")) return null;
+  const rate = (user, counter) => {
+    const earlier = state.before.users?.find(other => other.name === user.name)?.[counter];
+    return earlier <= user[counter] ? (user[counter] - earlier) * 1000 / Math.max(1, state.heard - state.before.heard) : null;
+  };
+  const ms_per_s = (user, counter) => unknown(rate(user, counter)) ? "–" : short(rate(user, counter) / 1000);
+  return section("Users", `on node ${data.name}; times in ms per second. Only a leader counts work and waiting.`,
+    table([["User", "whole"], ...["Clients", "Requests/s", "CPU", "Work", "Waiting", "Throttled"].map(name => [name, "number", 1])],
+      data.users.map(user => [el("b", null, user.name), short(user.connections), short(rate(user, "requests")),
+        ...["cpu_us", "work_us", "waited_us", "throttled_us"].map(counter => ms_per_s(user, counter))]), ""));
+}
+
 function merging(merge) {
   const conflicts = Object.entries(merge.conflicts).filter(([, n]) => n).map(([rule, n]) => `${short(n)} ${rule.replace("_", " ")}`);
   const skew = ms => Math.abs(ms) > 1000 ? el("span", { class: "warn" }, `▲ ${span(Math.abs(ms) / 1000)} ${ms > 0 ? "ahead" : "behind"}`) : el("span", { class: "calm" }, "in step");
@@ -464,7 +478,7 @@ function view(data) {
     answer(data), data.nodes.length ? traffic(data) : null, data.nodes.length ? phases(data) : null,
     data.sharding ? shards(data) : null,
     section("Nodes", "", nodes(data)), section(regions ? "Groups of keys" : "Data", "", groups(data)),
-    databases(data), sizing(data), data.merge ? merging(data.merge) : null,
+    databases(data), users(data), sizing(data), data.merge ? merging(data.merge) : null,
     el("div", { class: "halves" },
       el("div", null, section("Events", "", events(data)), data.slow && section("Slow commands", `on node ${data.name}`, slow(data))),
       el("div", null, section("Backups", "", backups(data)), data.hot && section("Hot keys", `on node ${data.name}, last minute`, hot(data)))))];
@@ -502,7 +516,8 @@ async function ask() {
   if (document.hidden) return;
   try {
     const answer = await fetch("console.json", { signal: AbortSignal.timeout(5000) });
-    if (answer.ok) Object.assign(state, { data: unite(await answer.json()), refused: null, error: "", heard: Date.now() });
+    if (answer.ok) Object.assign(state, { data: unite(await answer.json()), before: { users: state.data?.users, heard: state.heard },
+      refused: null, error: "", heard: Date.now() });
     else if (answer.status === 401) Object.assign(state, { refused: true, data: null });
     else Object.assign(state, { refused: answer.status === 403, data: null, error: await answer.text() });
   } catch {
