@@ -108,8 +108,9 @@ def a_full_database_refuses_what_adds_to_it_and_nothing_else(cluster):
         expect_equal(app.call("SET", "k", "v"), "OK", "a write below the limit")
 
 
-@cluster_test(3, flags=["--evict-databases", "0,3"])
+@cluster_test(3)
 def protected_and_evictable_databases_are_not_swapped(cluster):
+    configure(cluster.leader(), "evict-databases", "0,3")
     with cluster.followers()[0].client() as client:
         client.call("SET", "k", "v")
         for command in (("SWAPDB", 0, 1), ("SWAPDB", 2, 3), ("EVAL", "return redis.call('SWAPDB', 0, 1)", 0)):
