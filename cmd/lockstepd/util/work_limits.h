@@ -13,7 +13,7 @@ struct work_limits {
     size_t forward_bytes;    /* above which a frame of forwarded requests, or of their replies, is sent early */
     size_t move_bytes;       /* of one batch of a slot move */
     unsigned slow_commit_us; /* from this commit time on, requests spend CPU time to avoid waiting for a commit */
-    /* Estimated work in flight, beyond the time of a commit: while one user writes, and while several do. */
+    /* Estimated work in flight, beyond the time of a commit: while several sessions write, and several users. */
     unsigned window_us, shared_window_us;
 };
 

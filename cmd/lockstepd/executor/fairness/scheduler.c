@@ -10,18 +10,39 @@
 #define QUANTUM_NS 50000u
 /* The work of clients that have hung up counts this many times. */
 #define HUNG_UP_WEIGHT 16u
-/* The leader counts as shared for so long after two users have written. */
-#define SHARED_US 1000000u
+/* How long contention lasts after two sessions have written, and after two users have. */
+#define SESSIONS_US 10000000u
+#define USERS_US 1000000u
+/* The window without contention. It only limits how long the first write of another session waits. */
+#define LONE_WINDOW_US 100000u
 
 /* --- The window --------------------------------------------------------------------------------------------------- */
 
-/* Work that is being replicated delays nobody, so the window grows with the time of a commit. */
-static uint64_t window_ns(const struct executor *ex)
+static void update_contention(struct scheduler *s, uint64_t now_us)
 {
+    if (s->other_session != 0) {
+        s->until_us[CONTENTION_SESSIONS] = now_us + SESSIONS_US;
+    }
+    if (s->has_other_user) {
+        s->until_us[CONTENTION_USERS] = now_us + USERS_US;
+    }
+    s->other_session = 0;
+    s->has_other_user = false;
+    s->contention = now_us < s->until_us[CONTENTION_USERS]      ? CONTENTION_USERS
+                    : now_us < s->until_us[CONTENTION_SESSIONS] ? CONTENTION_SESSIONS
+                                                                : CONTENTION_NONE;
+}
+
+/* Work that is being replicated delays nobody, so the window grows with the time of a commit. */
+static void update_window(struct executor *ex)
+{
+    struct scheduler *s = &ex->scheduler;
     const uint64_t commit_us = replica_commit_us_min(ex->replica);
 
-    return 1000 *
-           (ex->scheduler.is_shared ? ex->limits.shared_window_us + commit_us : ex->limits.window_us + 2 * commit_us);
+    update_contention(s, exec_now_us(ex));
+    const uint64_t base_us = s->contention == CONTENTION_NONE ? LONE_WINDOW_US : ex->limits.window_us;
+    s->window_ns =
+        1000 * (s->contention == CONTENTION_USERS ? ex->limits.shared_window_us + commit_us : base_us + 2 * commit_us);
 }
 
 static bool has_capacity(const struct scheduler *s)
@@ -33,14 +54,10 @@ void scheduler_poll(struct executor *ex)
 {
     struct scheduler *s = &ex->scheduler;
 
-    if (s->is_shared) {
-        const uint64_t now_us = exec_now_us(ex);
-        s->shared_until_us = s->has_switched ? now_us + SHARED_US : s->shared_until_us;
-        s->has_switched = false;
-        s->is_shared = now_us < s->shared_until_us;
-    }
     if (s->flying_ns > 0) {
-        s->window_ns = window_ns(ex);
+        update_window(ex);
+    } else if (s->other_session != 0 || s->contention == CONTENTION_USERS) {
+        update_contention(s, exec_now_us(ex));
     }
 }
 
@@ -51,21 +68,29 @@ static bool is_of_node(const struct exec_request *write)
     return write->session->is_internal || write->only_here;
 }
 
+/* The number of the batch that takes the next write, unless that one is full. */
+static uint64_t next_batch(const struct executor *ex)
+{
+    return ex->writes.admission.batches + (ex->writes.open == NULL);
+}
+
 static struct share *writer_of(struct executor *ex, const struct exec_request *write)
 {
     struct scheduler *s = &ex->scheduler;
+    const bool is_first = s->session_id == 0;
 
     if (write->user.id != s->writer_id) {
         const uint64_t last = s->writer->usage.user;
         s->writer = shares_get(&s->shares, write->user);
         s->writer_id = write->user.id;
-        s->has_switched = s->has_switched || (s->writer->usage.user != last && s->has_written);
-        if (s->has_switched && !s->is_shared) {
-            s->is_shared = true;
-            s->window_ns = window_ns(ex);
-        }
+        s->has_other_user = s->has_other_user || (s->writer->usage.user != last && !is_first);
     }
-    s->has_written = true;
+    s->session_id = is_first ? write->session->id : s->session_id;
+    scheduler_note_session(s, write->session);
+    if (s->flying_ns == 0 || (s->has_other_user && s->contention < CONTENTION_USERS) ||
+        (s->other_session != 0 && s->contention < CONTENTION_SESSIONS)) {
+        update_window(ex);
+    }
     return s->writer;
 }
 
@@ -73,20 +98,33 @@ static void estimate(const struct scheduler *s, struct exec_request *write, cons
                      uint64_t growth)
 {
     write->cost = costs_estimate(&s->writer->costs, write, in, growth);
-    if (s->is_shared) { /* logging and sending a byte takes about a nanosecond */
+    if (s->contention == CONTENTION_USERS) { /* logging and sending a byte takes about a nanosecond */
         write->cost.ns += COST_BASE_NS + (uint32_t)store_request_bytes(in);
     }
 }
 
-/* True if the write passes a full window. While a write waits for scripts to run, no further script does. */
-static bool overtakes(const struct scheduler *s, const struct exec_request *write, const struct store_request *in)
+/* Each user may pass the window with QUANTUM_NS of work in each commit. */
+static bool take_allowance(const struct executor *ex, struct share *share, uint64_t ns)
 {
-    const bool is_idle = s->is_shared ? s->writer->batch <= s->ended_batch : write->session->away == 0;
+    if (share->passed_batch <= ex->scheduler.ended_batch) {
+        share->passed_batch = next_batch(ex);
+        share->passed_ns = 0;
+    }
+    const bool fits = share->passed_ns + ns <= QUANTUM_NS;
+    share->passed_ns += fits ? ns : 0;
+    return fits;
+}
+
+/* True if the write passes a full window. While a write waits for scripts to run, no further script does. */
+static bool overtakes(struct executor *ex, const struct exec_request *write, const struct store_request *in)
+{
+    const struct scheduler *s = &ex->scheduler;
+    const struct exec_session *session = write->session;
 
     if (s->next != NULL && batch_needs_speculation(write, in)) {
         return false;
     }
-    return write->cost.ns == 0 || (write->cost.ns <= QUANTUM_NS && is_idle && !write->session->has_hung_up);
+    return write->cost.ns == 0 || (!session->has_hung_up && take_allowance(ex, s->writer, write->cost.ns));
 }
 
 bool scheduler_admit(struct executor *ex, struct exec_request *write, const struct store_request *in, uint64_t growth)
@@ -105,16 +143,16 @@ bool scheduler_admit(struct executor *ex, struct exec_request *write, const stru
         }
         s->turn_ns += write->cost.ns > COST_BASE_NS ? write->cost.ns : COST_BASE_NS;
     } else if (scheduler_has_backlog(s) || !has_capacity(s)) {
-        if (!overtakes(s, write, in)) {
+        if (!overtakes(ex, write, in)) {
             return false;
         }
         write->cost.ns = 0; /* such writes must not fill the window, or those that wait would never get a turn */
-        if (s->is_shared && s->costly != share) {
+        if (s->contention == CONTENTION_USERS && s->costly != share) {
             share_waited(share, s->flying_ns, s->costly, exec_now_us(ex));
         }
     }
     s->costly = write->cost.ns > QUANTUM_NS || s->costly == NULL ? share : s->costly;
-    share->batch = ex->writes.admission.batches + (ex->writes.open == NULL);
+    share->batch = next_batch(ex);
     share->usage.work_ns += COST_BASE_NS;
     return true;
 }

@@ -9,7 +9,7 @@
  *   is the node's own                              it passes
  *   is trivial, and one user writes                it passes: the limits on bytes bound such work
  *   fits into the window, and nobody waits         it passes, and counts in the window
- *   is cheap, and its sender has none in flight    it passes. The sender is its user, or its session if one user writes
+ *   is cheap                                       it passes, up to a small allowance for each user and commit
  *   otherwise                                      it waits for its session's turn
  *
  * Sessions whose clients have hung up wait together, as one user with a small share. */
@@ -19,25 +19,29 @@
 #include "cmd/lockstepd/executor/fairness/shares.h"
 #include "cmd/lockstepd/executor/queue.h"
 
+/* Who has written lately. The more contention, the smaller the window. */
+enum contention { CONTENTION_NONE, CONTENTION_SESSIONS, CONTENTION_USERS, CONTENTIONS };
+
 struct scheduler {
     /* public: batch.c keeps them */
     uint64_t flying_ns;   /* estimated work of the batches that are not applied yet */
     uint64_t ended_batch; /* the newest batch that has been applied, or never will be */
     /* private */
     uint64_t window_ns;
-    uint64_t writer_id;        /* exec_user.id of the last write */
-    struct share *writer;      /* its share */
-    struct share *costly;      /* the share of the last write that was not cheap */
-    bool has_written;          /* there has been a write */
-    bool is_shared;            /* several users have written lately */
-    bool has_switched;         /* `writer` has changed in this loop iteration */
-    uint64_t shared_until_us;  /* when `is_shared` ends */
-    struct fair_queue users;   /* the lanes in which sessions wait */
-    struct lane hung_up;       /* the lane of the sessions whose clients have hung up */
-    struct exec_session *turn; /* the session that is being served */
-    uint64_t turn_ns;          /* the work that it has got */
-    struct exec_session *next; /* its turn has come, but its write waits for earlier scripts to run */
-    uint64_t served_us;        /* when a session last had a turn */
+    enum contention contention;
+    uint64_t until_us[CONTENTIONS]; /* when each kind of contention ends */
+    uint64_t writer_id;             /* exec_user.id of the last write */
+    struct share *writer;           /* its share */
+    uint64_t session_id;            /* of the last write; 0: there was none */
+    uint64_t other_session;         /* not 0 if `session_id` has changed since the window was set */
+    bool has_other_user;            /* likewise for `writer` */
+    struct share *costly;           /* the share of the last write that was not cheap */
+    struct fair_queue users;        /* the lanes in which sessions wait */
+    struct lane hung_up;            /* the lane of the sessions whose clients have hung up */
+    struct exec_session *turn;      /* the session that is being served */
+    uint64_t turn_ns;               /* the work that it has got */
+    struct exec_session *next;      /* its turn has come, but its write waits for earlier scripts to run */
+    uint64_t served_us;             /* when a session last had a turn */
     struct shares shares;
 };
 
@@ -45,13 +49,20 @@ struct scheduler {
 bool scheduler_init(struct executor *ex);
 void scheduler_fini(struct executor *ex);
 
+static inline void scheduler_note_session(struct scheduler *scheduler, const struct exec_session *session)
+{
+    scheduler->other_session |= scheduler->session_id ^ session->id;
+    scheduler->session_id = session->id;
+}
+
 /* True if the write passes without counting in the window. This is the quick form of scheduler_admit. */
 static inline bool scheduler_passes(struct scheduler *scheduler, struct exec_request *write, uint64_t growth)
 {
-    if (scheduler->is_shared || write->user.id != scheduler->writer_id || write->state != EXEC_NEW ||
-        !costs_is_trivial(&scheduler->writer->costs, write, growth)) {
+    if (scheduler->contention == CONTENTION_USERS || write->user.id != scheduler->writer_id ||
+        write->session->is_internal || !costs_is_trivial(&scheduler->writer->costs, write, growth)) {
         return false;
     }
+    scheduler_note_session(scheduler, write->session);
     write->cost = (struct exec_cost){.slot = (uint16_t)(write->command - scheduler->writer->costs.first)};
     scheduler->writer->usage.work_ns += COST_BASE_NS;
     return true;

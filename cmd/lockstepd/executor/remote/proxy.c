@@ -86,6 +86,7 @@ static struct proxy *proxy_get(struct executor *ex, struct reply_queue *out, uin
         *p = (struct proxy){.remote_id = id, .out = out, .item = SIZE_MAX};
         exec_session_init(ex, &p->session);
         list_init(&p->holding);
+        p->session.id = id; /* the same for each proxy that stands for this session */
         p->session.is_proxy = true;
         p->session.peer = out->peer;
         p->session.backlog = backlog_cb;
