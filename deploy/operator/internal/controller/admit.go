@@ -23,7 +23,7 @@ func (p *pass) readSecrets(ctx context.Context) error {
 		if err := p.kube.Get(ctx, client.ObjectKey{Name: spec.SecretName}, &secret); err != nil {
 			return err
 		}
-		text, err := parsePassword(string(secret.Data[spec.Key]), p.Record.Password)
+		text, err := parsePassword(string(secret.Data[spec.Key]))
 		if err != nil {
 			return fmt.Errorf("the key %s of the Secret %s %w", spec.Key, spec.SecretName, err)
 		}
