@@ -63,7 +63,7 @@
     X(NODE_METRIC_REPAIR_GROUP, "repair_group")   /* that group: node_metrics_group_code */                            \
     X(NODE_METRIC_MISSING_FIRST, "missing_first") /* the range of entries that this group waits for */                 \
     X(NODE_METRIC_MISSING_LAST, "missing_last")                                                                        \
-    X(NODE_METRIC_DELAYING_USER, "delaying_user") /* user_metrics_code of a user that keeps others waiting; 0: none */
+    X(NODE_METRIC_DELAYING_USER, "delaying_user") /* users_find_delaying (metrics/users.h) */
 
 enum node_metric {
 #define NODE_METRIC(constant, name) constant,
