@@ -288,7 +288,7 @@ def guide_regions():
 
 @test
 def guide_active_active():
-    """Write in every region: through a cut."""
+    """Active-active keys: through a cut."""
     return run_on_one_machine("active-active")
 
 
@@ -304,7 +304,7 @@ def guide_shards():
 
 @test
 def guide_grow():
-    """Grow into regions: machines 4 to 6 as a second region of the installed cluster."""
+    """Add regions: machines 4 to 6 as a second region of the installed cluster."""
     with Machines(6) as machines:
         install(machines)
         for machine in machines[3:]:
