@@ -16,10 +16,15 @@ struct throttled {
     uint64_t since_ms;
 };
 
+static int64_t tokens_max(const struct user_usage *row)
+{
+    return (int64_t)row->requests_max * BURST_MS + TOKEN;
+}
+
 static void refill(struct user_usage *row, uint64_t now_ms)
 {
     struct token_bucket *bucket = &row->bucket;
-    const int64_t rate = row->requests_max, max = rate * BURST_MS + TOKEN;
+    const int64_t rate = row->requests_max, max = tokens_max(row);
     const uint64_t ms = bucket->filled_ms != 0 ? now_ms - bucket->filled_ms : UINT32_MAX;
     const int64_t tokens = bucket->tokens + rate * (int64_t)(ms < UINT32_MAX ? ms : UINT32_MAX);
 
@@ -32,7 +37,8 @@ static struct throttled *first_waiting(const struct token_bucket *bucket)
     return LIST_OWNER(bucket->waiting.next, struct throttled, link);
 }
 
-/* The rounds end with the first one for which nobody has waited. */
+/* The rounds end if nobody has waited, or if unused shares have filled half of the bucket. The user is then below its
+ * rate, and its requests wait only because there are rounds. */
 static void round_cb(struct timeout *timeout)
 {
     struct user_usage *row = LIST_OWNER(timeout, struct user_usage, bucket.round);
@@ -44,8 +50,8 @@ static void round_cb(struct timeout *timeout)
     }
     struct sessions *owner = first_waiting(bucket)->wait.session->owner;
     const uint64_t now_ms = uv_now(owner->loop);
+    const bool is_below_rate = bucket->tokens >= tokens_max(row) / 2;
     refill(row, now_ms);
-    timeout_set(&owner->timeouts, timeout, now_ms + ROUND_MS);
     /* If the limit has been lifted, all go on. */
     uint64_t tokens = row->requests_max != 0 ? (uint64_t)(bucket->tokens / TOKEN) : bucket->n_waiting;
     while (tokens > 0 && bucket->n_waiting > 0) {
@@ -56,6 +62,10 @@ static void round_cb(struct timeout *timeout)
         bucket->tokens -= row->requests_max != 0 ? TOKEN : 0;
         first->wait.session->share = (struct throttle_share){.round_ms = now_ms, .requests = share - 1};
         dispatch_again(&first->wait);
+    }
+    bucket->has_rounds = bucket->n_waiting > 0 || !is_below_rate;
+    if (bucket->has_rounds) {
+        timeout_set(&owner->timeouts, timeout, now_ms + ROUND_MS);
     }
 }
 
