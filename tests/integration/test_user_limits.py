@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 import socket
 import time
 
@@ -13,7 +14,6 @@ from test_tls import TlsCluster
 from test_upgrade import BUILD
 
 FULL = "ERR max number of clients reached"
-USER_FULL = FULL + " for this user"
 MAXCLIENTS = 12
 SMALL = ["--maxclients", str(MAXCLIENTS)]
 MORE_THAN_RESERVED = 40
@@ -38,11 +38,11 @@ def log_in(stack, node, user):
     return client
 
 
-def expect_turned_away(client, text, *commands):
-    """The first reply is the error, and it is the last."""
+def expect_turned_away(client, *commands):
+    """The first reply is the error, and it is the last. redis-py recognises only this exact text."""
     client.socket.sendall(b"".join(client.encode(*command) for command in commands))
     reply = client.read()
-    expect(isinstance(reply, RespError) and str(reply).split(":", 1)[0] == text, "%r gives %r", commands, reply)
+    expect(isinstance(reply, RespError) and str(reply) == FULL, "%r gives %r", commands, reply)
     with contextlib.suppress(EOFError, OSError):
         expect(False, "the connection is open: %r", client.read())
 
@@ -74,7 +74,7 @@ def an_administrator_reaches_a_full_node(cluster):
         for node in cluster.nodes:
             fill(stack, node, "batch")
             for _ in range(MORE_THAN_RESERVED):
-                expect_turned_away(stack.enter_context(node.client()), FULL, ("AUTH", "batch", "secret"))
+                expect_turned_away(stack.enter_context(node.client()), ("AUTH", "batch", "secret"))
         node = cluster.nodes[0]
         status = lockstep("status", "--addr", "%s:%d" % (HOST, node.port))
         expect(status.returncode == 0, "status: %s %s", status.stdout, status.stderr)
@@ -91,21 +91,44 @@ def applications_get_no_reserved_connection(cluster):
         accepted = statistic(watcher, "total_connections_received")
         firsts = [("PING",), ("SELECT", 1), ("SET", "k", "v"), ("NO-SUCH-COMMAND",), ("CLIENT",), ("MULTI",), ("EXEC",)]
         for first in firsts:
-            expect_turned_away(stack.enter_context(node.client()), FULL, first, ("SET", "k", "v"))
-        library = stack.enter_context(node.client())
-        library.call("HELLO", 3, "AUTH", "default", "any")
-        library.call("CLIENT", "SETINFO", "LIB-NAME", "library")
-        library.call("INFO", "persistence")
-        expect_turned_away(library, FULL, ("SET", "k", "v"))
+            expect_turned_away(stack.enter_context(node.client()), first, ("SET", "k", "v"))
         expect_equal(watcher.call("GET", "k"), None, "the key")
 
         operator = stack.enter_context(node.client())
         operator.call("CLIENT", "LIST")
         silent = stack.enter_context(node.client())
-        expect_turned_away(silent, FULL)
+        expect_turned_away(silent)
         expect_equal(operator.call("PING"), "PONG", "the reply to an administrator after the deadline")
         expect_equal([statistic(watcher, name) for name in ("rejected_connections", "total_connections_received")],
-                     [len(firsts) + 2, accepted + 1], "rejected and accepted connections")
+                     [len(firsts) + 1, accepted + 1], "rejected and accepted connections")
+
+
+def expect_handshakes_fail(stack, node):
+    """A library that completed its handshake would reconnect without backoff. Some ignore errors of CLIENT SETINFO."""
+    login, setinfo = ("AUTH", "default", "any"), ("CLIENT", "SETINFO", "LIB-NAME", "library")
+    for handshake in ([("HELLO", 3)], [("HELLO", 3, *login)], [login, setinfo], [setinfo], [("INFO",)]):
+        expect_turned_away(stack.enter_context(node.client()), *handshake)
+    for second in (setinfo, ("CLIENT", "SETNAME", "library"), ("HELLO", 3), ("INFO",)):
+        expect_turned_away(log_in(stack, node, "default"), second)
+
+    expect_equal(log_in(stack, node, "default").call("CLIENT", "KILL", "ID", 999999), 0, "as redis-cli sends it")
+    for words in (["cli", "CLIENT", "KILL", "ID", "999999"], ["cli", "INFO", "clients"], ["status"]):
+        done = lockstep(words[0], "--addr", "%s:%d" % (HOST, node.port), *words[1:])
+        expect(done.returncode == 0, "%s: %s %s", words, done.stdout, done.stderr)
+
+
+@cluster_test(1, flags=SMALL)
+def libraries_are_refused_in_their_handshake(cluster):
+    """Also as an administrator, both above its limit of connections and at a full node. Operators' tools get in."""
+    node = cluster.nodes[0]
+    with contextlib.ExitStack() as stack:
+        watcher = stack.enter_context(node.client())
+        watcher.call("CONFIG", "SET", "per-user-limits", "default:connections=1")
+        expect_handshakes_fail(stack, node)
+        watcher.call("CONFIG", "SET", "per-user-limits", "")
+    with contextlib.ExitStack() as stack:
+        fill(stack, node)
+        expect_handshakes_fail(stack, node)
 
 
 @cluster_test(1, flags=SMALL)
@@ -119,11 +142,11 @@ def nobody_holds_the_reserved_connections(cluster):
             for _ in range(MORE_THAN_RESERVED):
                 leaked.append(stack.enter_context(node.client()))
                 leaked[-1].call(*command)
-            expect_equal(node.call("CLIENT", "KILL", "USER", "default", "ID", leaked[-1].call("HELLO")[7]), 1, "killed")
+            expect_equal(node.call("CLIENT", "KILL", "ADDR", "%s:%d" % leaked[-1].socket.getsockname()), 1, "killed")
         expect(statistic(watcher, "connected_clients") <= MAXCLIENTS + 8, "the reserve has no bound")
         silent = [stack.enter_context(node.client()) for _ in range(MORE_THAN_RESERVED)]
         for client in silent:
-            expect_turned_away(client, FULL)
+            expect_turned_away(client)
 
 
 @test
@@ -134,7 +157,7 @@ def reserved_connections_with_tls():
         fill(stack, node)
         for _ in range(MORE_THAN_RESERVED):
             stack.enter_context(socket.create_connection((HOST, node.port)))
-        expect_turned_away(stack.enter_context(node.client()), FULL, ("GET", "k"))
+        expect_turned_away(stack.enter_context(node.client()), ("GET", "k"))
         status = lockstep("status", "--addr", "%s:%d" % (HOST, node.port), env=cluster.authority.environment())
         expect(status.returncode == 0, "status: %s %s", status.stdout, status.stderr)
 
@@ -144,9 +167,9 @@ def reserved_connections_need_the_password():
     with Cluster(1, flags=SMALL) as cluster, contextlib.ExitStack() as stack:
         node = cluster.nodes[0]
         fill(stack, node).call("CONFIG", "SET", "requirepass", "secret")
-        expect_turned_away(stack.enter_context(node.client()), FULL, ("CLIENT", "LIST"))
+        expect_turned_away(stack.enter_context(node.client()), ("CLIENT", "LIST"))
         expect_error(stack.enter_context(node.client()), "WRONGPASS", "AUTH", "wrong")
-        expect_turned_away(log_in(stack, node, "default"), FULL, ("GET", "k"))
+        expect_turned_away(log_in(stack, node, "default"), ("GET", "k"))
         expect(b"user=default" in log_in(stack, node, "default").call("CLIENT", "LIST"), "no list of clients")
 
 
@@ -162,11 +185,11 @@ def a_user_has_so_many_connections_at_each_node(cluster):
         with contextlib.ExitStack() as stack:
             first, second = log_in(stack, node, "batch"), log_in(stack, node, "batch")
             for login in (("AUTH", "batch", "secret"), ("HELLO", 3, "AUTH", "batch", "secret")):
-                expect_turned_away(stack.enter_context(node.client()), USER_FULL, login, ("SET", "k", "v"))
-            expect_turned_away(log_in(stack, node, "web"), USER_FULL, ("AUTH", "batch", "secret"), ("SET", "k", "v"))
+                expect_turned_away(stack.enter_context(node.client()), login, ("SET", "k", "v"))
+            expect_turned_away(log_in(stack, node, "web"), ("AUTH", "batch", "secret"), ("SET", "k", "v"))
             queued = stack.enter_context(node.client())
             expect_equal(queued.pipeline([("MULTI",), ("AUTH", "batch", "secret"), ("EXEC",)])[2], ["OK"], "EXEC")
-            expect_turned_away(queued, USER_FULL, ("SET", "k", "v"))
+            expect_turned_away(queued, ("SET", "k", "v"))
             expect_equal(first.call("AUTH", "batch", "secret"), "OK", "a second login of the same connection")
             expect_equal(first.call("GET", "k"), None, "the key")
 
@@ -183,7 +206,7 @@ def a_lower_limit_spares_open_connections(cluster):
     with contextlib.ExitStack() as stack:
         clients = [log_in(stack, node, "batch") for _ in range(3)]
         set_limits([node], "batch:connections=1")
-        expect_turned_away(stack.enter_context(node.client()), USER_FULL, ("AUTH", "batch", "secret"))
+        expect_turned_away(stack.enter_context(node.client()), ("AUTH", "batch", "secret"))
         expect_equal([client.call("PING") for client in clients], ["PONG"] * 3, "the open connections")
         set_limits([node], "")
         log_in(stack, node, "batch")
@@ -198,8 +221,8 @@ def an_operator_can_lift_his_own_limits(cluster):
         busy = stack.enter_context(node.client())
         busy.call("CONFIG", "SET", "per-user-limits", "default:connections=1,requests=1")
         busy.socket.sendall(busy.encode("INCR", "n") * 1000)
-        expect_turned_away(stack.enter_context(node.client()), USER_FULL, ("GET", "k"))
-        expect_turned_away(stack.enter_context(node.client()), USER_FULL)
+        expect_turned_away(stack.enter_context(node.client()), ("GET", "k"))
+        expect_turned_away(stack.enter_context(node.client()))
         web = log_in(stack, node, "web")
         operator = stack.enter_context(node.client(timeout=10))
         replies = operator.pipeline([("INFO", "server"), ("LOCKSTEP", "STATUS"), ("CLIENT", "LIST")] * 20)
@@ -261,6 +284,30 @@ def connections_share_the_rate_of_their_user(cluster):
 
 
 @cluster_test(1)
+def a_user_below_its_rate_is_no_longer_slowed(cluster):
+    """After a burst, connections take turns at half the rate or less, so some request arrives in every round."""
+    node = cluster.nodes[0]
+    add_users([node], "batch")
+    set_limits([node], "batch:requests=2000")
+    with contextlib.ExitStack() as stack:
+        watcher = stack.enter_context(node.client())
+        clients = [log_in(stack, node, "batch") for _ in range(40)]
+
+        def throttled_usec():
+            return int(re.search(rb"batch.*throttled_usec=(\d+)", watcher.call("INFO", "everything"))[1])
+
+        clients[0].socket.sendall(clients[0].encode("PING") * 300)
+        totals = [0]
+        while len(totals) < 3 or totals[-1] != totals[-2]:
+            expect(len(totals) < 12, "requests still wait; microseconds so far: %r", totals)
+            for client in clients * 4:
+                client.socket.sendall(client.encode("PING"))
+                time.sleep(0.001)  # the pace of the load
+            totals.append(throttled_usec())
+        expect(totals[-1] > 0, "the burst was not slowed")
+
+
+@cluster_test(1)
 def a_slowed_client_is_not_read(cluster):
     """Its pipeline stays in the socket. It can be killed, and its user deleted, while it waits."""
     node = cluster.nodes[0]
@@ -293,7 +340,7 @@ def limits_count_only_at_the_node_of_the_client(cluster):
             keys = [cluster.key_in(shard, "n%d-" % number) for shard in cluster.shards]
             expect_rate(lambda client=client, keys=keys: count_up(client, keys, 300), 300, 500)
             expect_equal(client.call("BLPOP", cluster.key_in(cluster.shards[1 - number]), 0.01), None, "BLPOP")
-            expect_turned_away(stack.enter_context(nodes[number].client()), USER_FULL, ("AUTH", "batch", "secret"))
+            expect_turned_away(stack.enter_context(nodes[number].client()), ("AUTH", "batch", "secret"))
 
 
 # --- The option ---
@@ -328,7 +375,7 @@ def user_limits_of_the_configuration_hold(cluster):
     add_users([node], "batch")
     with contextlib.ExitStack() as stack:
         log_in(stack, node, "batch")
-        expect_turned_away(stack.enter_context(node.client()), USER_FULL, ("AUTH", "batch", "secret"))
+        expect_turned_away(stack.enter_context(node.client()), ("AUTH", "batch", "secret"))
 
 
 @test

@@ -69,6 +69,7 @@ struct cli {
 
 /* --- the connection ---------------------------------------------------------------------------------------------- */
 
+/* False: the connection is lost. */
 static bool cli_hello(struct cli *cli)
 {
     const char *const words[] = {"HELLO", "3"};
@@ -79,7 +80,7 @@ static bool cli_hello(struct cli *cli)
     if (item.type == '-') {
         cli->proto = 2; /* a server that knows no RESP3 speaks RESP2 on the same connection */
     }
-    return true;
+    return !reply_has_code(&item, "ERR max number of clients reached");
 }
 
 /* False: `error` says why. */
@@ -101,14 +102,23 @@ static bool cli_prepare(struct cli *cli, char error[CONNECTION_ERROR_MAX])
     return !reply_is_error(&item);
 }
 
-static bool cli_connect(struct cli *cli)
+static void cli_open(struct cli *cli, char error[CONNECTION_ERROR_MAX])
 {
-    char error[CONNECTION_ERROR_MAX];
-    cli->transaction = false;
     cli->connection = connection_open(&cli->address, CONNECT_TIMEOUT_MS, true, error);
     if (cli->connection != NULL && !cli_prepare(cli, error)) {
         connection_close(cli->connection);
         cli->connection = NULL;
+    }
+}
+
+static bool cli_connect(struct cli *cli)
+{
+    char error[CONNECTION_ERROR_MAX];
+    const uint32_t proto = cli->proto;
+    cli->transaction = false;
+    cli_open(cli, error);
+    if (cli->connection == NULL && cli->proto != proto) {
+        cli_open(cli, error); /* a full node refuses HELLO, but takes an administrative command in RESP2 */
     }
     if (cli->connection == NULL) {
         fprintf(stderr, "lockstep: %s:%u: %s\n", cli->address.host, cli->address.port, error);

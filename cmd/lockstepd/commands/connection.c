@@ -61,9 +61,9 @@ void run_select(struct call *call)
 
 /* After a login. False: the client is above a limit of connections, and gets the error as its last reply. Inside EXEC
  * the connection can't close, so the client's next command is refused instead. */
-static bool may_stay(struct call *call)
+static bool may_stay(struct call *call, bool is_hello)
 {
-    const char *error = call->in_exec ? NULL : connection_limits_login(call->session);
+    const char *error = call->in_exec ? NULL : connection_limits_login(call->session, is_hello);
 
     if (error != NULL) {
         call_error(call, "%s", error);
@@ -79,7 +79,7 @@ static bool log_in(struct call *call, struct iovec user, struct iovec password)
         return false;
     }
     if (permissions_login(call->session, user, password)) {
-        return may_stay(call);
+        return true;
     }
     if (!login_waits(call)) {
         permissions_note_refusal(call->session, user);
@@ -98,7 +98,7 @@ void run_auth(struct call *call)
             call_invalid(call, "ERR AUTH <password> called without any password configured for the default user. Are "
                                "you sure your configuration is correct?");
         }
-    } else if (log_in(call, user, call->argv[call->argc - 1])) {
+    } else if (log_in(call, user, call->argv[call->argc - 1]) && may_stay(call, false)) {
         call_ok(call);
     }
 }
@@ -196,6 +196,9 @@ void run_hello(struct call *call)
                    "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> "
                    "AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol "
                    "version at the same time");
+        return;
+    }
+    if (!may_stay(call, true)) {
         return;
     }
     if (hello.has_mode && !parts_set_read_mode(s, &hello.mode)) {

@@ -5,8 +5,6 @@
 #include "cmd/lockstepd/session/users/accounting.h"
 
 #define PENDING_MS 2000u
-/* Client libraries recognise Redis's error by its beginning. */
-#define ERROR_USER_FULL SERVER_ERROR_FULL " for this user: close some, or raise its connections in per-user-limits"
 
 static bool is_administrator(const struct session *s)
 {
@@ -22,24 +20,24 @@ static const struct store_command *leaf_of(const struct client_request *r)
     return (r->conditions & WHEN_INVALID) == 0 ? command_leaf(r->entry, r->argv, r->argc)->row : NULL;
 }
 
+/* INFO counts only with a section: without one, libraries send it to check that the server is ready. */
 static bool administers(const struct session *s, const struct client_request *r)
 {
     const struct store_command *leaf = leaf_of(r);
 
-    return leaf != NULL && ((leaf->flags & COMMAND_ADMIN) != 0 || (leaf->traits & TRAIT_CLUSTER_STATUS) != 0) &&
+    return leaf != NULL &&
+           ((leaf->flags & COMMAND_ADMIN) != 0 || ((leaf->traits & TRAIT_CLUSTER_STATUS) != 0 && r->argc > 1)) &&
            is_administrator(s) && checks_would_permit(s, r->entry, r->argv, r->argc);
-}
-
-static bool is_handshake(const struct store_command *leaf)
-{
-    return leaf != NULL && ((leaf->flags & COMMAND_NO_AUTH) != 0 || (leaf->traits & TRAIT_HANDSHAKE) != 0);
 }
 
 bool connection_limits_exempt(const struct session *s, const struct client_request *r)
 {
     const struct store_command *leaf = leaf_of(r);
 
-    return is_handshake(leaf) ? (leaf->traits & TRAIT_LOGIN) != 0 || is_administrator(s) : administers(s, r);
+    if (leaf != NULL && ((leaf->flags & COMMAND_NO_AUTH) != 0 || (leaf->traits & TRAIT_HANDSHAKE) != 0)) {
+        return (leaf->traits & TRAIT_LOGIN) != 0 || is_administrator(s);
+    }
+    return administers(s, r);
 }
 
 static void admit(struct session *s)
@@ -49,25 +47,23 @@ static void admit(struct session *s)
     session_update_conditions(s);
 }
 
-/* Admits a pending session if it fits under the limits. Otherwise gives the error. */
-static const char *try_admit(struct session *s)
+/* Admits a pending session if it fits under the limits. */
+static bool try_admit(struct session *s)
 {
     const struct user_usage *row = accounting_row(s);
 
-    if (conn_is_candidate(s->conn)) {
-        return SERVER_ERROR_FULL;
-    }
-    if (row->connections_max != 0 && row->connections >= row->connections_max) {
-        return ERROR_USER_FULL;
+    if (conn_is_candidate(s->conn) || (row->connections_max != 0 && row->connections >= row->connections_max)) {
+        return false;
     }
     admit(s);
-    return NULL;
+    return true;
 }
 
-static const char *reject(struct session *s, const char *error)
+/* Both limits give Redis's error, since redis-py compares the whole text. */
+static const char *reject(struct session *s)
 {
     accounting_row(s)->rejected_connections += !conn_is_candidate(s->conn); /* the server counts the others */
-    return error;
+    return SERVER_ERROR_FULL;
 }
 
 /* Fires a second time if the client does not even take the error. */
@@ -79,9 +75,8 @@ static void deadline_cb(struct timeout *deadline)
         conn_close(s->conn, SERVER_ERROR_FULL);
         return;
     }
-    const char *error = try_admit(s);
-    if (error != NULL) {
-        replies_error(s, reject(s, error));
+    if (!try_admit(s)) {
+        replies_error(s, reject(s));
         session_finish(s);
         timeout_set(&s->owner->timeouts, deadline, uv_now(s->owner->loop) + PENDING_MS);
     }
@@ -108,22 +103,25 @@ void connection_limits_closed(struct session *s)
     accounting_assign(s, NULL);
 }
 
-const char *connection_limits_login(struct session *s)
+const char *connection_limits_login(struct session *s, bool is_hello)
 {
-    const char *error = s->is_pending ? try_admit(s) : NULL;
-
-    return error != NULL && !is_administrator(s) ? reject(s, error) : NULL;
+    if (!s->is_pending || try_admit(s)) {
+        return NULL;
+    }
+    const bool may_be_tool = !is_hello && conn_query_bytes(s->conn) == 0;
+    return may_be_tool && is_administrator(s) ? NULL : reject(s);
 }
 
 const char *connection_limits_check(struct session *s, const struct client_request *r)
 {
-    if (is_handshake(leaf_of(r))) {
+    const struct store_command *leaf = leaf_of(r);
+
+    if ((leaf != NULL && (leaf->flags & COMMAND_NO_AUTH) != 0) || try_admit(s)) {
         return NULL;
     }
-    const char *error = try_admit(s);
-    if (error != NULL && administers(s, r)) {
-        admit(s);
-        return NULL;
+    if (!administers(s, r)) {
+        return reject(s);
     }
-    return error != NULL ? reject(s, error) : NULL;
+    admit(s);
+    return NULL;
 }

@@ -3,11 +3,14 @@
  *   - it has a reserved connection, above `maxclients` (net/conn_reserve.c), or
  *   - its user has a limit of connections (the option `per-user-limits`), and the session has no place in it yet.
  *
- * A pending session may only send the commands of a handshake, such as AUTH. It is admitted as soon as it turns out to
- * fit under the limits. An administrator that does not fit is admitted by its first administrative command, so that it
- * can always repair the cluster. Logging in does not suffice: without ACL users, every application is an administrator.
- * Everybody else gets Redis's error and is disconnected: at the login, at its first other command, or after two
- * seconds. Loop thread only. */
+ * A pending session is admitted as soon as it turns out to fit under the limits. An administrator that does not fit is
+ * admitted by its first administrative command, so that it can always repair the cluster. Logging in does not suffice:
+ * without ACL users, every application is an administrator. Everybody else gets Redis's error and is disconnected: at
+ * the login, at its first other command, or after two seconds.
+ *
+ * A client library must get that error in its handshake, or it reconnects without backoff. Libraries ignore errors of
+ * some commands there, but not of the login. So an administrator that does not fit can log in only as redis-cli does:
+ * with AUTH, and with no request pipelined after it. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_USERS_CONNECTION_LIMITS_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_USERS_CONNECTION_LIMITS_H
 
@@ -22,8 +25,8 @@ void connection_limits_update(struct session *session);
 void connection_limits_closed(struct session *session);
 
 /* These two give NULL, or a static error after which the connection must close. */
-/* The session has just logged in. */
-const char *connection_limits_login(struct session *session);
+/* The session has just passed AUTH or HELLO. */
+const char *connection_limits_login(struct session *session, bool is_hello);
 /* A pending session has sent this request, which may be invalid. */
 const char *connection_limits_check(struct session *session, const struct client_request *request);
 
