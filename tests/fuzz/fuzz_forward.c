@@ -28,7 +28,7 @@
 #define CHANNEL 2u       /* pinned: frames are understood by other versions */
 
 enum { TYPE_REQUEST = 1, TYPE_REPLY, TYPE_RESET, TYPE_STOP, TYPE_GO, TYPE_JUDGED, TYPE_BUSY, TYPE_NUMBERED };
-enum { TYPE_CALLS = 10, TYPE_SCRIPT, TYPE_PARKED };
+enum { TYPE_CALLS = 10, TYPE_SCRIPT, TYPE_PARKED, TYPE_HUNG_UP };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -138,7 +138,7 @@ static bool sent_cb(void *ctx, uint64_t peer, const struct iovec *pieces, unsign
         return false;
     const uint8_t *head = pieces[0].iov_base;
     check(head[0] == CHANNEL && head[1] == 1);
-    check((head[2] >= TYPE_REQUEST && head[2] <= TYPE_NUMBERED) || (head[2] >= TYPE_CALLS && head[2] <= TYPE_PARKED));
+    check((head[2] >= TYPE_REQUEST && head[2] <= TYPE_NUMBERED) || (head[2] >= TYPE_CALLS && head[2] <= TYPE_HUNG_UP));
     const size_t route = head[2] == TYPE_NUMBERED ? 24 : head[2] == TYPE_JUDGED ? 8 : 0; /* bytes before the items */
     check(pieces[0].iov_len == HEAD_BYTES + route);
     sent_items_check(n == 2 ? pieces[1].iov_base : head, n == 2 ? pieces[1].iov_len : 0,

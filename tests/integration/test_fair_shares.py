@@ -85,6 +85,22 @@ def a_script_passes_scripts_that_have_become_costly(cluster):
 
 
 @cluster_test(3, flags=CALM)
+def one_costly_call_does_not_hold_back_the_next_cheap_one(cluster):
+    leader, follower = cluster.leader(), cluster.followers()[0]
+    script = ("EVAL", SPIN + " -- of the modest user", 1, "{a}done")
+    add_users(leader)
+    with login(follower, "greedy") as greedy, login(follower, "modest") as modest:
+        for _ in range(4):
+            modest.call(*script, DEPTH * COSTLY[-1])
+        leader.call("DEL", "{a}done")
+        with stopped(leader):
+            send_through(follower, greedy, [COSTLY] * DEPTH)
+            send_through(follower, modest, [(*script, 1)])
+        position = modest.read()
+        expect(position < DEPTH / 2, "the cheap call waited for %d scripts", position - 1)
+
+
+@cluster_test(3, flags=CALM)
 def a_write_passes_a_pipeline_of_set_unions(cluster):
     leader = cluster.leader()
     add_users(leader)
@@ -93,6 +109,25 @@ def a_write_passes_a_pipeline_of_set_unions(cluster):
     position, replies = probe_after(cluster, commands, ("greedy", "modest"))
     expect(position < DEPTH / 2, "the write waited for %d unions", position)
     expect_equal(replies[1::2], list(range(1, DEPTH + 1)), "the replies of the pipeline")
+
+
+@cluster_test(3, flags=CALM)
+def a_write_passes_costly_reads_before_a_write(cluster):
+    """The reads must not become a part of the entry of the write that follows them."""
+    leader = cluster.leader()
+    leader.call("SADD", "a", *range(20000))
+    commands = [("SET", "first", 1)] + [("SINTERCARD", 2, "a", "a")] * 5 * DEPTH + [("INCR", "{a}done")]
+    position, replies = probe_after(cluster, commands, (None, None))
+    expect_equal((position, replies[-1]), (0, 1), "the counter, before and after the pipeline's last write")
+
+
+@cluster_test(1, flags=["--maxmemory", "32mb"])
+def copies_of_what_a_script_has_built_stay_below_maxmemory(cluster):
+    build = "for i = 1, 5000 do redis.call('RPUSH', KEYS[1], ARGV[1]) end"
+    with cluster.leader().client() as client:
+        client.pipeline([("COPY", "big", "warm")] * DEPTH)
+        replies = client.pipeline([("EVAL", build, 1, "big", "x" * 800)] + [("COPY", "big", i) for i in range(DEPTH)])
+    expect(0 < replies.count(1) < 8, "%d copies of 4 MB were made", replies.count(1))
 
 
 @cluster_test(3, flags=CALM)
@@ -126,6 +161,17 @@ def what_closed_connections_sent_is_executed_after_other_work(cluster):
         position = waiting.read()
     expect(position < DEPTH / 2, "the script waited for %d abandoned ones", position - 1)
     wait_for(lambda: leader.call(*PROBE) == 2 * DEPTH + 1, what="all abandoned scripts to run")
+
+
+@cluster_test(1)
+def what_a_closed_connection_sent_outlives_a_change_of_users(cluster):
+    node = cluster.leader()
+    with node.client() as gone:
+        send(gone, [COSTLY] * 2 * DEPTH)
+        gone.read()
+    for _ in range(10):
+        add_users(node)
+    wait_for(lambda: node.call(*PROBE) == 2 * DEPTH, what="all abandoned scripts to run")
 
 
 @cluster_test(3, flags=["--election-timeout-ms", "200"])

@@ -91,6 +91,40 @@ START_TEST(reads_wait_for_a_long_entry)
 }
 END_TEST
 
+/* The replica may pass the next long entry as soon as this one is done. */
+START_TEST(reads_are_answered_between_two_long_entries)
+{
+    (void)submit("SETRANGE big 30000000 x");
+    commit_next();
+    struct test_request *read = submit_other("GET k1");
+    turn();
+    fake_confirm(REPLICA_OK);
+    while (executor_uses_store(ex)) {
+        ck_assert_uint_eq(read->ended, 0);
+        executor_work(ex);
+    }
+    assert_reply(read, "$2\r\nk1");
+}
+END_TEST
+
+START_TEST(entries_that_have_waited_for_a_long_read_go_before_the_next)
+{
+    struct test_request *first = submit("KEYS nosuch*"), *second = submit("KEYS nosuch*");
+    struct test_request *write = submit_other("SET k1 new");
+    turn();
+    fake_confirm(REPLICA_OK);
+    fake_commit(ex);
+    while (write->ended == 0) {
+        executor_work(ex);
+    }
+    ck_assert_uint_ne(first->ended, 0);
+    ck_assert(!executor_uses_store(ex));
+    ck_assert_uint_eq(second->ended, 0);
+    (void)finish();
+    (void)finish();
+}
+END_TEST
+
 START_TEST(others_read_during_a_long_read_and_writes_wait)
 {
     struct test_request *keys = submit("KEYS nosuch*");
@@ -216,6 +250,8 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup_slow, teardown);
     tcase_add_test(tcase, a_long_entry_takes_several_turns);
     tcase_add_test(tcase, reads_wait_for_a_long_entry);
+    tcase_add_test(tcase, reads_are_answered_between_two_long_entries);
+    tcase_add_test(tcase, entries_that_have_waited_for_a_long_read_go_before_the_next);
     tcase_add_test(tcase, others_read_during_a_long_read_and_writes_wait);
     tcase_add_test(tcase, a_long_read_is_not_answered_at_once);
     tcase_add_test(tcase, requests_end_in_order_when_leadership_is_lost_meanwhile);

@@ -48,6 +48,7 @@
 #include "store/levels.h"
 
 #define EXEC_SMALL_RECORD_BYTES 188u /* records up to this size come from executor.small_records */
+#define EXEC_LIGHT_BYTES 16384u      /* a session may have so much waiting, whatever the backlog of others */
 
 struct executor {
     struct executor_config config;

@@ -22,6 +22,7 @@ enum exec_outcome {
     /* Not executed, for a transient reason: */
     EXEC_BEHIND,           /* earlier requests of the session are parked, or take another route */
     EXEC_QUEUED,           /* the write waits for its session's turn at the leader (fairness/scheduler.h) */
+    EXEC_AFTER_READS,      /* the reads before this write cost too much to be piggybacked (reads/read.h) */
     EXEC_NOT_LEADER,       /* the node that had the request does not lead any more, or the link to it broke */
     EXEC_NOT_SENT,         /* the link to the leader has too much to send, or is just closing */
     EXEC_NO_LEADER,        /* no leader is known */

@@ -83,6 +83,7 @@ static inline void count(const struct exec_request *request, uint64_t sign)
             scheduler_leave(s);
         }
         s->parked += sign;
+        s->parked_bytes += sign * request->record->len;
         s->executor->queues.parked_bytes += sign * request->record->len;
     } else if (request->state == EXEC_REMOTE) {
         s->executor->queues.remote_bytes += sign * request->record->len;
@@ -117,6 +118,7 @@ void queue_add(struct exec_session *s, struct exec_request *request, const struc
     request->session = s;
     request->command = command;
     request->user = s->user;
+    request->cost = (struct exec_cost){.slot = EXEC_NO_COST_SLOT};
     request->stale_max_us = s->stale_max_us;
     request->mode = (uint8_t)s->mode;
     list_push(&s->queue, &request->queue_link);
@@ -274,6 +276,7 @@ static inline void leave(struct exec_session *s, struct exec_request *request)
     list_remove(&request->queue_link);
     if (list_empty(&s->queue)) {
         list_remove(&s->link);
+        s->keeps_requests = false;
     }
     s->ended++;
     s->executor->queues.outstanding--;
@@ -464,7 +467,8 @@ void queue_report(struct exec_request *request, enum exec_outcome outcome)
         request->lost_term = (uint8_t)s->route.term;
         request->losses++;
     }
-    s->only_awaits_turn = outcome == EXEC_QUEUED || (outcome == EXEC_BEHIND && s->only_awaits_turn);
+    const bool is_deferred = outcome == EXEC_QUEUED || outcome == EXEC_AFTER_READS;
+    s->keeps_requests = s->keeps_requests || is_deferred;
     if (s->queued != NULL && request->state != EXEC_NEW) { /* an earlier request has come back, and goes first */
         scheduler_leave(s);
         queue_make_due(s);
@@ -475,6 +479,7 @@ void queue_report(struct exec_request *request, enum exec_outcome outcome)
                                        .is_late = request->losses >= LOSSES_MAX || now_us >= deadline_us};
 
     if (!exec_outcome_parks(outcome, &facts)) {
+        s->keeps_requests = s->keeps_requests && !s->detached; /* what a closed connection sent has no gaps */
         fail_for(request, outcome);
         return;
     }
@@ -482,6 +487,7 @@ void queue_report(struct exec_request *request, enum exec_outcome outcome)
         queue_refuse(request, ERROR_NO_MEMORY);
         return;
     }
+    s->awaits_reads = outcome == EXEC_AFTER_READS || (outcome == EXEC_BEHIND && s->awaits_reads && s->parked > 0);
     drop_kept(request);
     request->error = NULL;
     request->outcome = (uint8_t)outcome;
@@ -499,7 +505,7 @@ void queue_report(struct exec_request *request, enum exec_outcome outcome)
     if (s->is_proxy && (awaits_shard(outcome) || outcome == EXEC_BACKLOG || outcome == EXEC_QUERY_RUNS)) {
         const uint64_t again_us = proxy_keep_waiting(request, now_us);
         ex->queues.wake_us = again_us < ex->queues.wake_us ? again_us : ex->queues.wake_us;
-    } else if (s->is_proxy && outcome == EXEC_QUEUED) {
+    } else if (s->is_proxy && is_deferred) {
         (void)proxy_keep_waiting(request, now_us);
     }
 }

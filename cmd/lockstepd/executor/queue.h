@@ -61,7 +61,7 @@ static inline struct exec_request *queue_before(const struct exec_request *reque
 /* True if the session's parked requests are to be dropped, since its owner is gone. */
 static inline bool queue_is_abandoned(const struct exec_session *s)
 {
-    return s->detached && !s->only_awaits_turn;
+    return s->detached && !s->keeps_requests;
 }
 
 /* Like queue_before, but skips requests that are done. */

@@ -24,6 +24,16 @@ void exec_session_hang_up(struct executor *ex, struct exec_session *s)
     }
 }
 
+bool exec_session_is_light(const struct exec_session *s)
+{
+    if (list_empty(&s->queue)) {
+        return false;
+    }
+    const struct store_record *record = LIST_OWNER(s->queue.prev, struct exec_request, queue_link)->record;
+    /* A write in a batch has no record. If it has passed a backlog, it is cheap. */
+    return record != NULL ? record->len <= EXEC_LIGHT_BYTES : scheduler_has_backlog(&s->executor->scheduler);
+}
+
 void exec_session_detach(struct executor *ex, struct exec_session *s)
 {
     exec_session_hang_up(ex, s);

@@ -103,7 +103,9 @@ struct exec_session {
     uint64_t id;           /* names the session in frames between nodes */
     bool detached;         /* the owner is gone, and wants no replies */
     bool has_hung_up;      /* the client has closed its connection, or only its own direction */
-    bool only_awaits_turn; /* the parked requests wait for nothing but turns, so they outlive the owner */
+    bool keeps_requests;   /* the leader may have deferred a write for the sake of others, so its requests outlive the
+                              owner */
+    bool awaits_reads;     /* while requests are parked: the first has EXEC_AFTER_READS */
     bool is_proxy;         /* the session stands in for a session of another node */
     uint64_t peer;         /* if is_proxy: the id of that node */
     uint64_t node_session; /* if is_proxy: the node session in which that node numbers its writes */
@@ -114,6 +116,7 @@ struct exec_session {
     struct list queue;       /* requests that have not ended, oldest first */
     struct list link;        /* in queues.due or queues.waiting */
     uint64_t away, parked;   /* numbers of requests in flight, and of parked ones (queue.h) */
+    size_t parked_bytes;     /* size of the records of parked requests */
     size_t kept_bytes;       /* size of the replies that wait for earlier requests */
     struct exec_route route; /* the route of the requests in flight */
     uint64_t progress_us;    /* when it last had a turn, or a request was parked for its own long query */
@@ -132,7 +135,7 @@ struct exec_session {
 
 struct exec_request;
 
-/* The estimated cost of a write (fairness/costs.h). */
+/* The estimated cost of a request (fairness/costs.h). */
 struct exec_cost {
     uint32_t ns;   /* as far as it counts in the leader's window */
     uint16_t slot; /* of the estimate, which the real cost will update */
@@ -208,7 +211,7 @@ struct exec_request {
     bool has_met_backlog;     /* its last speculation met overdue expiry work (writes/reclaim.h) */
     uint64_t stale_max_us;    /* the session's value at submission */
     struct exec_user user;    /* the session's user at submission */
-    struct exec_cost cost;    /* of a write at the leader */
+    struct exec_cost cost;    /* at the leader */
 };
 
 /* `ops` is borrowed. The private part is set when the request is submitted. */
@@ -229,6 +232,8 @@ void exec_session_init(struct executor *executor, struct exec_session *session);
 void exec_session_detach(struct executor *executor, struct exec_session *session);
 /* Call this when the client has sent its last request. It has probably gone, so the requests of others go first. */
 void exec_session_hang_up(struct executor *executor, struct exec_session *session);
+/* True if the session's newest request is small. */
+bool exec_session_is_light(const struct exec_session *session);
 /* A request that its owner took back from the executor before it ended. Zero-initialise it; it is reusable. */
 struct exec_taken {
     struct exec_request *request;
@@ -294,7 +299,7 @@ enum exec_script { EXEC_NO_SCRIPT, EXEC_SCRIPT, EXEC_FUNCTION };
 /* The kind of script that the leader has been running for at least `ms`, as far as this node knows. */
 enum exec_script executor_long_script(const struct executor *executor, uint64_t ms);
 /* Backpressure: true if too many requests are queued. Then submit no more until executor_config.relieved is called,
- * or until the requests of the session have ended: the backlog may be that of others. */
+ * or until the requests of a light session have ended: the backlog may be that of others. */
 bool executor_congested(struct executor *executor);
 
 #endif

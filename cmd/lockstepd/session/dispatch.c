@@ -29,6 +29,7 @@
 void dispatch_check_load(struct session *s)
 {
     if (executor_congested(s->at->executor)) {
+        s->is_light = exec_session_is_light(&s->at->exec);
         session_pause(s, SESSION_PAUSE_CONGESTED);
     }
 }

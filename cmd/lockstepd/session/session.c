@@ -40,7 +40,7 @@ void session_unpause(struct session *s, enum session_pause reason)
 
 void session_answered(struct session *s)
 {
-    if ((s->paused & SESSION_PAUSE_CONGESTED) != 0) {
+    if ((s->paused & SESSION_PAUSE_CONGESTED) != 0 && s->is_light) {
         session_unpause(s, SESSION_PAUSE_CONGESTED);
     }
     if (s->wait != NULL) {

@@ -103,6 +103,7 @@ struct session {
     uint8_t pipeline_order;              /* if chosen: enum config_pipeline_order */
     bool takes_redirects;                /* CLIENT CAPA */
     bool closes;                         /* close the connection once all requests are answered */
+    bool is_light;                       /* SESSION_PAUSE_CONGESTED ends when its own requests have */
     bool input_ended;                    /* the client can send nothing more */
     char *name, *lib_name, *lib_version; /* NULL: none */
     /* Limits */

@@ -343,7 +343,7 @@ static bool awaits_buffers(const struct executor *ex, const struct store_request
     return bytes >= ACCOUNT_LARGE_BYTES && 2 * in_flight >= bytes && !account_grants(ex->config.account, 0, 2 * bytes);
 }
 
-/* The worst-case growth of the write after the scripts before it that have not run; 0 if they make no difference. */
+/* The worst-case growth of the write after the unapplied scripts before it; 0 if they make no difference. */
 static uint64_t worst_bound(struct executor *ex, const struct store_request *in)
 {
     struct admission *a = &ex->writes.admission;
@@ -516,7 +516,8 @@ void admission_scripted(struct executor *ex, struct exec_batch *batch)
 
 void admission_proposed(struct executor *ex, struct exec_batch *batch)
 {
-    if (batch->is_scripted && !batch->is_shared) { /* admission_effect has seen all its effects */
+    /* admission_effect records no small writes, and many of them can make a large value. */
+    if (batch->is_scripted && !batch->is_shared && batch->effects_len <= STORE_GROWTH_PLAIN_BYTES) {
         batch->is_scripted = false;
         ex->writes.admission.scripted_batches--;
     }

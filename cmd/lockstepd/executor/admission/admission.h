@@ -6,8 +6,8 @@
  * the write is *measured*: it runs in a speculation, like a script. So no write is refused, and little is evicted, for
  * a worst case.
  *
- * A script may give any key any value. Until its effects are proposed, a later write whose growth depends on values
- * reserves its worst case. If that is too much, as for COPY, the write waits for them.
+ * A script may give any key any value. Until it is applied, or has turned out to write little, a later write whose
+ * growth depends on values reserves its worst case. If that is too much, as for COPY, the write waits.
  *
  * If disk space runs out, commands that add data are refused as well (replica_accepts_growth).
  *
@@ -32,7 +32,7 @@ struct admission {
     uint64_t plenty_bytes;
     /* private */
     struct store_growth *growth;
-    unsigned scripted_batches; /* batches with scripts whose effects are not known yet */
+    unsigned scripted_batches; /* unapplied batches with scripts that may make large values */
     uint64_t limit_bytes;      /* limit on store_memory; 0: none */
     uint64_t grace_bytes;      /* by how much the dataset may exceed the limit */
     uint64_t pause_bytes;      /* writes that may add data wait above this size (executor_pause_above) */
@@ -69,7 +69,7 @@ struct admitted {
     uint64_t growth; /* for admission_accepted */
     bool is_measured;
     const char *refusal; /* with ERROR_DATABASE_OOM: its text, which names the database */
-    bool awaits_scripts; /* with ERROR_TRYAGAIN: check again when earlier scripts have run */
+    bool awaits_scripts; /* with ERROR_TRYAGAIN: check again when admission_awaits_scripts is false */
 };
 static inline const char *admission_error_text(enum error_code error, const struct admitted *admitted)
 {

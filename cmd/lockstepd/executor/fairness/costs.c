@@ -9,6 +9,8 @@
 #define UNKNOWN_NS 250000u
 /* A new sample makes up 1/SAMPLE_PART of the estimate. */
 #define SAMPLE_PART 4u
+/* After a much cheaper sample, no more than this remains of an estimate. */
+#define STALE_NS 1000000u
 /* So many bytes of a script's text or name tell it from others, together with its length. */
 #define SCRIPT_SAMPLES 8u
 
@@ -50,11 +52,9 @@ static unsigned magnitude(uint64_t n)
 }
 
 /* A hash of all that tells the write from others with its command; 0: there is nothing. */
-static uint64_t variant_of(const struct costs *costs, const struct exec_request *write, const struct store_request *in,
-                           uint64_t growth)
+static uint64_t variant_of(const struct store_request *in, uint64_t growth)
 {
-    const struct list *reads = &write->session->reads;
-    uint64_t hash = growth >= COST_GROWTH_BYTES ? mix(0, magnitude(growth)) : 0, n_reads = 0;
+    uint64_t hash = growth >= COST_GROWTH_BYTES ? mix(0, magnitude(growth)) : 0;
 
     if (in->command == NULL) {
         hash = mix(hash, magnitude(in->n_commands));
@@ -64,38 +64,37 @@ static uint64_t variant_of(const struct costs *costs, const struct exec_request 
     } else if ((in->command->flags & COMMAND_GUARD) != 0) {
         hash = mix(hash, 2 * magnitude(in->argc) + store_request_has_script(in));
     }
-    for (const struct list *l = reads->next; l != reads; l = l->next) {
-        n_reads++;
-    }
-    if (n_reads > 0) {
-        const struct store_command *read = LIST_OWNER(reads->prev, struct exec_request, link)->command;
-        hash = mix(mix(hash, magnitude(n_reads)), (uint64_t)(read - costs->first));
-    }
     return hash;
 }
 
-static uint32_t saturate(uint64_t ns)
+static uint32_t estimate(const struct costs *costs, unsigned slot, uint32_t guess)
 {
-    return ns < UINT32_MAX / 2 ? (uint32_t)ns : UINT32_MAX / 2;
+    const uint32_t known = costs->ns[slot];
+
+    return known == 0 ? guess : known == COST_TRIVIAL ? 0 : known;
 }
 
-struct exec_cost costs_estimate(const struct costs *costs, const struct exec_request *write,
-                                const struct store_request *in, uint64_t growth)
+struct exec_cost costs_of_write(const struct costs *costs, const struct store_request *in, uint64_t growth)
 {
-    const uint64_t variant = variant_of(costs, write, in, growth);
+    const uint64_t variant = variant_of(in, growth);
     const unsigned row = in->command != NULL ? (unsigned)(in->command - costs->first) : 0;
     const unsigned slot = variant == 0 ? row : COST_COMMANDS + (unsigned)(mix(variant, row) >> 40) % COST_VARIANTS;
-    const uint32_t known = costs->ns[slot];
-    /* Copying a byte takes about a nanosecond. */
-    const uint32_t guess = growth > UNKNOWN_NS ? saturate(growth) : UNKNOWN_NS;
+    const uint32_t guess = growth > UNKNOWN_NS ? costs_saturate(growth) : UNKNOWN_NS; /* a nanosecond for each byte */
 
-    return (struct exec_cost){.ns = known == 0 ? guess : known == COST_TRIVIAL ? 0 : known, .slot = (uint16_t)slot};
+    return (struct exec_cost){.ns = estimate(costs, slot, guess), .slot = (uint16_t)slot};
+}
+
+struct exec_cost costs_of_read(const struct costs *costs, const struct store_command *command)
+{
+    const unsigned slot = (unsigned)(command - costs->first);
+
+    return (struct exec_cost){.ns = estimate(costs, slot, UNKNOWN_NS), .slot = (uint16_t)slot};
 }
 
 void costs_learn(struct costs *costs, unsigned slot, uint64_t ns)
 {
-    const uint64_t known = costs->ns[slot];
+    const uint64_t most = ns * SAMPLE_PART + STALE_NS, known = costs->ns[slot] < most ? costs->ns[slot] : most;
     const uint64_t mean = known == 0 ? ns : (known * (SAMPLE_PART - 1) + ns) / SAMPLE_PART;
 
-    costs->ns[slot] = mean < COST_TRIVIAL_NS ? COST_TRIVIAL : saturate(mean);
+    costs->ns[slot] = mean < COST_TRIVIAL_NS ? COST_TRIVIAL : costs_saturate(mean);
 }

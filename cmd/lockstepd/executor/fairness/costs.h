@@ -1,10 +1,9 @@
-/* Inside the executor: estimates what a write will cost, from what similar writes of the same user have cost.
+/* Inside the executor: estimates what a request will cost, from what similar requests of the same user have cost.
  *
- * Costs are in nanoseconds of the leader's time. Scripts are timed, and so are writes whose estimate is not trivial.
- * For other writes the store's
- * count of its own work stands in for the clock, which is too slow to read for each command. Writes are similar if they
- * have the same command, and agree in what else is known beforehand: the script, the commands of a transaction, the
- * piggybacked reads, and the order of magnitude of the bound on their growth. Pure. */
+ * Costs are in nanoseconds of the leader's time. Scripts are timed, and so are commands whose estimate is not trivial.
+ * For the others the store's count of its own work stands in for the clock, which is too slow to read for each command.
+ * Writes are similar if they have the same command, and agree in what else is known beforehand: the script, the
+ * commands of a transaction, and the order of magnitude of the bound on their growth. Pure. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_FAIRNESS_COSTS_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_FAIRNESS_COSTS_H
 
@@ -29,16 +28,20 @@ struct costs {
 
 void costs_init(struct costs *costs);
 
-/* True if the write is certainly estimated as trivial. Quicker than costs_estimate. */
-static inline bool costs_is_trivial(const struct costs *costs, const struct exec_request *write, uint64_t growth)
+/* True if the command is certainly estimated as trivial. Quicker than costs_of_write. */
+static inline bool costs_is_trivial(const struct costs *costs, const struct store_command *command, uint64_t growth)
 {
-    return write->command != NULL && costs->ns[write->command - costs->first] == COST_TRIVIAL &&
-           growth < COST_GROWTH_BYTES && list_empty(&write->session->reads);
+    return command != NULL && costs->ns[command - costs->first] == COST_TRIVIAL && growth < COST_GROWTH_BYTES;
 }
-/* The cost of a write that has not been added to a batch yet, without COST_BASE_NS. */
-struct exec_cost costs_estimate(const struct costs *costs, const struct exec_request *write,
-                                const struct store_request *input, uint64_t growth);
-/* A write with this exec_cost.slot has cost `ns`. */
+/* These estimates leave out COST_BASE_NS. */
+struct exec_cost costs_of_write(const struct costs *costs, const struct store_request *input, uint64_t growth);
+struct exec_cost costs_of_read(const struct costs *costs, const struct store_command *command);
+/* Limits a cost so that a request's bytes can be added to it. */
+static inline uint32_t costs_saturate(uint64_t ns)
+{
+    return ns < UINT32_MAX / 2 ? (uint32_t)ns : UINT32_MAX / 2;
+}
+/* A request with this exec_cost.slot has cost `ns`. */
 void costs_learn(struct costs *costs, unsigned slot, uint64_t ns);
 
 #endif

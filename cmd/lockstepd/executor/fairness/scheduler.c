@@ -8,6 +8,12 @@
 
 /* A write that costs at most this is *cheap*. A turn takes further writes up to the same amount. */
 #define QUANTUM_NS 50000u
+/* An estimate may be far too high, so turns count at most this much of it. The rest of the real cost counts later. */
+#define TURN_NS_MAX 2000000u
+/* The clock also runs while the process lacks a core, so one call counts at most this many times its estimate. */
+#define OUTLIER_FACTOR 8u
+/* A write piggybacks reads up to this cost, plus the time of the commit that waiting for them may take. */
+#define READS_NS_MAX 2000000u
 /* The work of clients that have hung up counts this many times. */
 #define HUNG_UP_WEIGHT 16u
 /* How long contention lasts after two sessions have written, and after two users have. */
@@ -39,6 +45,7 @@ static void update_window(struct executor *ex)
     struct scheduler *s = &ex->scheduler;
     const uint64_t commit_us = replica_commit_us_min(ex->replica);
 
+    s->commit_us = commit_us;
     update_contention(s, exec_now_us(ex));
     const uint64_t base_us = s->contention == CONTENTION_NONE ? LONE_WINDOW_US : ex->limits.window_us;
     s->window_ns =
@@ -62,6 +69,11 @@ void scheduler_poll(struct executor *ex)
 }
 
 /* --- Admitting ---------------------------------------------------------------------------------------------------- */
+
+static uint64_t turn_cost(const struct exec_request *write)
+{
+    return write->cost.ns < COST_BASE_NS ? COST_BASE_NS : write->cost.ns < TURN_NS_MAX ? write->cost.ns : TURN_NS_MAX;
+}
 
 static bool is_of_node(const struct exec_request *write)
 {
@@ -94,13 +106,25 @@ static struct share *writer_of(struct executor *ex, const struct exec_request *w
     return s->writer;
 }
 
-static void estimate(const struct scheduler *s, struct exec_request *write, const struct store_request *in,
-                     uint64_t growth)
+/* The cost of the reads that a write of the session would piggyback. */
+static uint64_t reads_ns(const struct exec_session *session)
 {
-    write->cost = costs_estimate(&s->writer->costs, write, in, growth);
-    if (s->contention == CONTENTION_USERS) { /* logging and sending a byte takes about a nanosecond */
-        write->cost.ns += COST_BASE_NS + (uint32_t)store_request_bytes(in);
+    uint64_t ns = 0;
+
+    for (const struct list *l = session->reads.next; l != &session->reads; l = l->next) {
+        ns += LIST_OWNER(l, struct exec_request, link)->cost.ns;
     }
+    return ns;
+}
+
+static void estimate(const struct scheduler *s, struct exec_request *write, const struct store_request *in,
+                     uint64_t growth, uint64_t more_ns)
+{
+    write->cost = costs_of_write(&s->writer->costs, in, growth);
+    if (s->contention == CONTENTION_USERS) { /* logging and sending a byte takes about a nanosecond */
+        more_ns += COST_BASE_NS + store_request_bytes(in);
+    }
+    write->cost.ns = costs_saturate(write->cost.ns + more_ns);
 }
 
 /* Each user may pass the window with QUANTUM_NS of work in each commit. */
@@ -127,24 +151,28 @@ static bool overtakes(struct executor *ex, const struct exec_request *write, con
     return write->cost.ns == 0 || (!session->has_hung_up && take_allowance(ex, s->writer, write->cost.ns));
 }
 
-bool scheduler_admit(struct executor *ex, struct exec_request *write, const struct store_request *in, uint64_t growth)
+enum exec_outcome scheduler_admit(struct executor *ex, struct exec_request *write, const struct store_request *in,
+                                  uint64_t growth)
 {
     struct scheduler *s = &ex->scheduler;
 
     if (is_of_node(write)) {
-        write->cost = (struct exec_cost){.slot = EXEC_NO_COST_SLOT};
-        return true;
+        return EXEC_UNDECIDED;
     }
     struct share *share = writer_of(ex, write);
-    estimate(s, write, in, growth);
+    const uint64_t piggybacked_ns = reads_ns(write->session);
+    if (piggybacked_ns > READS_NS_MAX + s->commit_us * 1000) {
+        return EXEC_AFTER_READS;
+    }
+    estimate(s, write, in, growth, piggybacked_ns);
     if (write->session == s->turn) {
         if (s->turn_ns > 0 && (s->turn_ns >= QUANTUM_NS || write->cost.ns > QUANTUM_NS || !has_capacity(s))) {
-            return false;
+            return EXEC_QUEUED;
         }
-        s->turn_ns += write->cost.ns > COST_BASE_NS ? write->cost.ns : COST_BASE_NS;
+        s->turn_ns += turn_cost(write);
     } else if (scheduler_has_backlog(s) || !has_capacity(s)) {
         if (!overtakes(ex, write, in)) {
-            return false;
+            return EXEC_QUEUED;
         }
         write->cost.ns = 0; /* such writes must not fill the window, or those that wait would never get a turn */
         if (s->contention == CONTENTION_USERS && s->costly != share) {
@@ -154,7 +182,7 @@ bool scheduler_admit(struct executor *ex, struct exec_request *write, const stru
     s->costly = write->cost.ns > QUANTUM_NS || s->costly == NULL ? share : s->costly;
     share->batch = next_batch(ex);
     share->usage.work_ns += COST_BASE_NS;
-    return true;
+    return EXEC_UNDECIDED;
 }
 
 enum exec_outcome scheduler_await_scripts(struct executor *ex, struct exec_request *write,
@@ -164,19 +192,8 @@ enum exec_outcome scheduler_await_scripts(struct executor *ex, struct exec_reque
         return EXEC_NOT_READY;
     }
     (void)writer_of(ex, write);
-    estimate(&ex->scheduler, write, in, 0);
+    estimate(&ex->scheduler, write, in, 0, 0);
     return EXEC_QUEUED;
-}
-
-void scheduler_learn(struct executor *ex, const struct exec_request *write, uint64_t ns)
-{
-    struct scheduler *s = &ex->scheduler;
-    struct share *share = write->user.id == s->writer_id ? s->writer : shares_find(&s->shares, write->user);
-
-    if (share != NULL && write->cost.slot != EXEC_NO_COST_SLOT) {
-        costs_learn(&share->costs, write->cost.slot, ns);
-        share->usage.work_ns += ns;
-    }
 }
 
 /* --- Waiting ------------------------------------------------------------------------------------------------------ */
@@ -202,7 +219,7 @@ static void update_lane(struct scheduler *s, struct lane *lane)
     if (lane->sessions.first == NULL) {
         fair_queue_remove(&lane->flow);
     } else {
-        fair_queue_put(&s->users, &lane->flow, weigh(s, lane, first_of(lane)->queued->cost.ns));
+        fair_queue_put(&s->users, &lane->flow, weigh(s, lane, turn_cost(first_of(lane)->queued)));
     }
 }
 
@@ -210,7 +227,7 @@ static void enter_lane(struct scheduler *s, struct exec_session *session)
 {
     struct lane *lane = session->has_hung_up ? &s->hung_up : &shares_get(&s->shares, session->queued->user)->lane;
 
-    fair_queue_put(&lane->sessions, &session->flow, session->queued->cost.ns);
+    fair_queue_put(&lane->sessions, &session->flow, turn_cost(session->queued));
     if (first_of(lane) == session) {
         update_lane(s, lane);
     }
@@ -260,6 +277,73 @@ void scheduler_hang_up(struct exec_session *session)
     }
 }
 
+/* --- Learning ----------------------------------------------------------------------------------------------------- */
+
+static struct share *share_of(const struct scheduler *s, const struct exec_request *request)
+{
+    return request->user.id == s->writer_id ? s->writer : shares_find(&s->shares, request->user);
+}
+
+void scheduler_estimate_read(const struct scheduler *s, struct exec_request *read)
+{
+    const struct share *share = share_of(s, read);
+
+    read->cost = costs_of_read(&(share != NULL ? share : s->shares.all[0])->costs, read->command);
+}
+
+/* Charge a session that has waited, and its user, for work beyond its turn. */
+static void charge(struct scheduler *s, struct exec_session *session, uint64_t ns)
+{
+    struct lane *lane = lane_of(session);
+
+    fair_queue_charge(&session->flow, ns);
+    fair_queue_charge(&lane->flow, weigh(s, lane, ns));
+    if (session->queued != NULL) {
+        fair_queue_put(&lane->sessions, &session->flow, turn_cost(session->queued));
+    }
+    update_lane(s, lane);
+}
+
+void scheduler_learn(struct executor *ex, const struct exec_request *request, uint64_t counted_ns, uint64_t timed_ns)
+{
+    struct share *share = share_of(&ex->scheduler, request);
+    const uint64_t ns = timed_ns > counted_ns ? timed_ns : counted_ns;
+    const uint64_t likely_ns = counted_ns + (uint64_t)request->cost.ns * OUTLIER_FACTOR;
+
+    if (share == NULL || request->cost.slot == EXEC_NO_COST_SLOT) {
+        return;
+    }
+    costs_learn(&share->costs, request->cost.slot, ns < likely_ns ? ns : likely_ns);
+    share->usage.work_ns += ns;
+    if (ns > TURN_NS_MAX && request->session->flow.queue != NULL) {
+        charge(&ex->scheduler, request->session, ns - TURN_NS_MAX);
+    }
+}
+
+/* A clock that stands still while the work is paused. */
+static uint64_t work_clock_us(const struct executor *ex)
+{
+    return exec_now_us(ex) - ex->work.paused_us;
+}
+
+struct cost_probe scheduler_probe(const struct executor *ex, const struct exec_request *request)
+{
+    return (struct cost_probe){.work_ns = store_work_ns(ex->config.store),
+                               .began_us = request->cost.ns >= COST_TRIVIAL_NS ? work_clock_us(ex) : 0};
+}
+
+void scheduler_measure(struct executor *ex, const struct exec_request *request, struct cost_probe probe)
+{
+    const uint64_t work_ns = store_work_ns(ex->config.store);
+    const uint64_t counted_ns = work_ns > probe.work_ns ? work_ns - probe.work_ns : 0;
+
+    if (counted_ns >= COST_TRIVIAL_NS || request->cost.ns > 0) { /* else it was estimated as trivial, and is */
+        const bool is_timed = request->cost.ns >= COST_TRIVIAL_NS && counted_ns >= COST_TRIVIAL_NS;
+        const uint64_t timed_ns = is_timed ? (work_clock_us(ex) - probe.began_us) * 1000 : 0;
+        scheduler_learn(ex, request, counted_ns, timed_ns);
+    }
+}
+
 /* --- Turns -------------------------------------------------------------------------------------------------------- */
 
 static void serve_one(struct executor *ex, struct exec_session *session, uint64_t now_us)
@@ -289,8 +373,8 @@ static void serve_one(struct executor *ex, struct exec_session *session, uint64_
     update_lane(s, lane);
 }
 
-/* The scripts for which `next` waits were admitted before any other waiting write, so holding its turn costs the others
- * little. Without that, a stream of scripts would starve it. */
+/* The scripts for which `next` waits were admitted before any other waiting write, so holding its turn delays the
+ * others by at most one commit. Without that, a stream of scripts would starve it. */
 bool scheduler_is_due(const struct executor *ex)
 {
     const struct scheduler *s = &ex->scheduler;
@@ -308,6 +392,13 @@ void scheduler_serve(struct executor *ex)
     while (scheduler_is_due(ex)) {
         serve_one(ex, s->next != NULL ? s->next : first_of(LIST_OWNER(s->users.first, struct lane, flow)), now_us);
     }
+}
+
+bool scheduler_has_waiting_user(const struct scheduler *s, const struct exec_request *request)
+{
+    const struct share *share = share_of(s, request);
+
+    return share == NULL || fair_flow_waits(&share->lane.flow);
 }
 
 bool scheduler_is_advancing(const struct executor *ex, uint64_t us)

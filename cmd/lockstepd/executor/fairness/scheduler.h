@@ -7,6 +7,7 @@
  *
  *   the write                                      what happens
  *   is the node's own                              it passes
+ *   follows waiting reads that cost milliseconds   it waits until they are answered, instead of piggybacking them
  *   is trivial, and one user writes                it passes: the limits on bytes bound such work
  *   fits into the window, and nobody waits         it passes, and counts in the window
  *   is cheap                                       it passes, up to a small allowance for each user and commit
@@ -27,7 +28,7 @@ struct scheduler {
     uint64_t flying_ns;   /* estimated work of the batches that are not applied yet */
     uint64_t ended_batch; /* the newest batch that has been applied, or never will be */
     /* private */
-    uint64_t window_ns;
+    uint64_t window_ns, commit_us;
     enum contention contention;
     uint64_t until_us[CONTENTIONS]; /* when each kind of contention ends */
     uint64_t writer_id;             /* exec_user.id of the last write */
@@ -59,7 +60,8 @@ static inline void scheduler_note_session(struct scheduler *scheduler, const str
 static inline bool scheduler_passes(struct scheduler *scheduler, struct exec_request *write, uint64_t growth)
 {
     if (scheduler->contention == CONTENTION_USERS || write->user.id != scheduler->writer_id ||
-        write->session->is_internal || !costs_is_trivial(&scheduler->writer->costs, write, growth)) {
+        write->session->is_internal || !costs_is_trivial(&scheduler->writer->costs, write->command, growth) ||
+        !list_empty(&write->session->reads)) {
         return false;
     }
     scheduler_note_session(scheduler, write->session);
@@ -67,9 +69,9 @@ static inline bool scheduler_passes(struct scheduler *scheduler, struct exec_req
     scheduler->writer->usage.work_ns += COST_BASE_NS;
     return true;
 }
-/* Sets the write's cost, given the bound on its growth. False: it must be parked with EXEC_QUEUED. */
-bool scheduler_admit(struct executor *ex, struct exec_request *write, const struct store_request *input,
-                     uint64_t growth);
+/* Sets the write's cost, given the bound on its growth. Returns why to park it, or EXEC_UNDECIDED. */
+enum exec_outcome scheduler_admit(struct executor *ex, struct exec_request *write, const struct store_request *input,
+                                  uint64_t growth);
 /* For a write whose growth can't be bounded until earlier scripts have run (admission.h). Returns why to park it. */
 enum exec_outcome scheduler_await_scripts(struct executor *ex, struct exec_request *write,
                                           const struct store_request *input);
@@ -78,8 +80,17 @@ static inline uint64_t scheduler_batch_ns(const struct scheduler *scheduler)
 {
     return scheduler->window_ns / 2;
 }
-/* Call when a write has run at the leader, with what it has cost. */
-void scheduler_learn(struct executor *ex, const struct exec_request *write, uint64_t ns);
+/* Call when a request has run at the leader, with what it has cost by a count of its work and by the clock (0: not
+ * timed). */
+void scheduler_learn(struct executor *ex, const struct exec_request *request, uint64_t counted_ns, uint64_t timed_ns);
+/* Call these around a request that runs on the work stack of the leader (work/work.h). */
+struct cost_probe {
+    uint64_t work_ns, began_us;
+};
+struct cost_probe scheduler_probe(const struct executor *ex, const struct exec_request *request);
+void scheduler_measure(struct executor *ex, const struct exec_request *request, struct cost_probe probe);
+/* Sets the cost of a read that is about to wait at the leader. */
+void scheduler_estimate_read(const struct scheduler *scheduler, struct exec_request *read);
 
 /* For queue.c: the session waits for a turn with this request, or no longer waits. */
 void scheduler_enter(struct exec_request *write, uint64_t now_us);
@@ -97,6 +108,8 @@ static inline bool scheduler_has_backlog(const struct scheduler *scheduler)
 {
     return scheduler->users.first != NULL;
 }
+/* True if a session of the request's user waits for a turn. */
+bool scheduler_has_waiting_user(const struct scheduler *scheduler, const struct exec_request *request);
 /* True if a session had a turn in the last `us`. */
 bool scheduler_is_advancing(const struct executor *ex, uint64_t us);
 

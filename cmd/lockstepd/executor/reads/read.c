@@ -69,6 +69,7 @@ void read_submit(struct executor *ex, struct exec_request *request, const struct
 {
     if (exec_keep_record(request, in)) {
         read_wait(ex, request, EXEC_READ, ex->reads.rounds + 1);
+        scheduler_estimate_read(&ex->scheduler, request);
         ex->reads.needs_round = true;
     } else {
         queue_refuse(request, ERROR_NO_MEMORY);
@@ -110,10 +111,12 @@ void reads_confirm(struct executor *ex)
 
 /* --- Answering ---------------------------------------------------------------------------------------------------- */
 
-/* True if the session's client has so many unread replies that its reads should be deferred. */
+/* True if the session's client has so many unread replies that its reads should be deferred. They are not while a
+ * write waits for them: the client may read nothing until it has sent its whole pipeline. */
 static bool is_full(const struct exec_session *s)
 {
-    return s->backlog != NULL && !s->detached && s->backlog(s) > EXEC_BACKLOG_BYTES;
+    return s->backlog != NULL && !s->detached && s->backlog(s) > EXEC_BACKLOG_BYTES &&
+           !(s->awaits_reads && s->parked > 0);
 }
 
 enum read_action { ACTION_WAIT, ACTION_ANSWER, ACTION_PARK, ACTION_ASK_LEADER };
@@ -317,8 +320,13 @@ void read_answer_now(struct executor *ex, struct exec_request *request)
     ex->work.request = request;
     ex->work.shed.sink = reply;
     store_search_set_since(ex->config.store, request->since);
+    const bool has_cost = request->cost.slot != EXEC_NO_COST_SLOT;
+    const struct cost_probe probe = has_cost ? scheduler_probe(ex, request) : (struct cost_probe){0};
     (void)read_execute(ex, request->session, in, reply,
                        request->is_internal_read); /* false only if the reply is unwanted */
+    if (has_cost) {
+        scheduler_measure(ex, request, probe);
+    }
     store_search_set_since(ex->config.store, 0);
     shed_end(ex, &ex->work.shed, request);
     ex->work.request = NULL;

@@ -7,7 +7,8 @@
  *
  * It may then see newer data than at the time of its confirmation, which is still linearizable. But it must not see
  * later writes of its session. So a write turns the waiting reads before it into *piggybacked reads* of its batch
- * (writes/batch.h). They need no confirmation: the commit of the entry proves that this node led after they arrived. */
+ * (writes/batch.h). They need no confirmation: the commit of the entry proves that this node led after they arrived.
+ * If they are too costly for one entry, the write waits for them instead (fairness/scheduler.h). */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_READS_READ_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_READS_READ_H
 

@@ -164,10 +164,11 @@ static bool has_forwarded_write(const struct exec_session *s)
     return has;
 }
 
-void forward_hang_up(struct executor *ex, const struct exec_session *s)
+void forward_hang_up(struct executor *ex, struct exec_session *s)
 {
     if (has_forwarded_write(s) && s->route.node != ex->config.id && !ex->stopping &&
         replica_feature_level(ex->replica) >= WIRE_HUNG_UP_LEVEL) {
+        s->keeps_requests = true;
         send_frame(ex);
         (void)wire_send(ex->config.env, s->route.node, WIRE_HUNG_UP, s->id, 0, NULL);
     }

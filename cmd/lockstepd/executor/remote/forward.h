@@ -33,7 +33,7 @@ void forward_fini(struct executor *ex);
 /* Forward a request to the node that the session's route names. */
 void forward_submit(struct executor *ex, struct exec_request *request, const struct store_request *input);
 /* Notify the leader, if it has writes of this session, that their client has hung up. */
-void forward_hang_up(struct executor *ex, const struct exec_session *s);
+void forward_hang_up(struct executor *ex, struct exec_session *s);
 /* Extend the deadlines of requests at `peer`, which is busy with long work or with a large frame. */
 void forward_peer_works(struct executor *ex, uint64_t peer);
 /* Handle a frame of replies. False: it is malformed. */

@@ -108,15 +108,21 @@ void route_declined(struct executor *ex, uint64_t leader, uint64_t term)
 
 /* --- Routing ------------------------------------------------------------------------------------------------------ */
 
-/* Parked requests may take as much memory as the queue of batches. While writes wait for turns, they may also take what
- * that queue leaves unused. Each session may park one small request, however much others have parked. */
+/* Parked requests may take as much memory as the queue of batches. Each session may park one small request, however
+ * much others have parked. */
 static bool may_park(const struct executor *ex, const struct exec_request *request, const struct store_request *in)
 {
+    const struct exec_session *s = request->session;
     const uint64_t bytes = ex->queues.parked_bytes, bytes_max = ex->config.queue_bytes_max;
 
-    return bytes <= bytes_max ||
-           (scheduler_has_backlog(&ex->scheduler) && bytes + ex->writes.queue_bytes <= 2 * bytes_max) ||
-           (request->session->parked == 0 && store_request_bytes(in) <= EXEMPT_BYTES_MAX);
+    if (bytes <= bytes_max || (s->parked == 0 && store_request_bytes(in) <= EXEMPT_BYTES_MAX)) {
+        return true;
+    }
+    /* Writes that wait for turns may also take what the queue leaves unused, and must not crowd out modest clients. */
+    return scheduler_has_backlog(&ex->scheduler) &&
+           (bytes + ex->writes.queue_bytes <= 2 * bytes_max ||
+            s->parked_bytes + store_request_bytes(in) <= EXEC_LIGHT_BYTES ||
+            (s->parked == 0 && !scheduler_has_waiting_user(&ex->scheduler, request)));
 }
 
 /* Park a request that can't be executed now, or refuse it. */

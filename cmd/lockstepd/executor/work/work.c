@@ -156,11 +156,15 @@ static void go_on(struct executor *ex)
     }
     if (w->entry_waits) {
         w->entry_waits = false;
+        w->catches_up = true;
         applied = run(ex, WORK_ENTRY, apply_main);
     }
+    if (applied && !w->catches_up) {
+        reads_answer(ex); /* or a run of entries that each pause would starve them */
+    }
     if (applied) {
-        reads_answer(ex);                    /* or a run of entries that each pause would starve them */
         replica_apply_finished(ex->replica); /* the replica may pass the next entry at once */
+        w->catches_up = w->catches_up && w->kind == WORK_ENTRY;
     }
 }
 

@@ -42,6 +42,7 @@ struct work {
     uint64_t began_us;      /* when the store first took long in this loop iteration; 0: it did not */
     struct work_entry entry;
     bool entry_waits; /* `entry` waits for a paused read to end */
+    bool catches_up;  /* entries have waited for a long read, so all of them go before further reads */
     bool hurries;     /* the node is stopping, so work no longer pauses */
 };
 

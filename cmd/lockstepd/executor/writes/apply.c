@@ -15,27 +15,17 @@ struct applying {
     struct reply_reader answers;  /* reads batch.replies */
     struct exec_request *request; /* the request of the current record; NULL: it has none */
     uint64_t revision;            /* the store's revision before the current record */
-    uint64_t work_ns;             /* store_work_ns before the current record and its piggybacked reads */
-    uint64_t began_us;            /* work_clock_us at that point, if the record is timed */
+    struct cost_probe probe;      /* taken before the current record */
     bool is_metered;              /* the record counts as a command of a client */
     bool has_mismatch;            /* the speculation's remaining replies may be wrong */
     struct in_doubt_entry *tags;  /* NULL: the entry has none */
 };
 
-/* A clock that stands still while the entry is paused. */
-static uint64_t work_clock_us(const struct executor *ex)
-{
-    return exec_now_us(ex) - ex->work.paused_us;
-}
-
 /* Execute the piggybacked reads in front of the next write. Returns that write. */
-static struct exec_request *run_piggybacked_reads(struct applying *a)
+static struct exec_request *run_piggybacked_reads(const struct applying *a)
 {
     struct exec_request *request = exec_first(a->requests);
 
-    if (request != NULL) {
-        a->began_us = work_clock_us(a->executor);
-    }
     for (; request != NULL && request->state == EXEC_PIGGYBACKED; request = exec_first(a->requests)) {
         list_remove(&request->link);
         read_answer(a->executor, request);
@@ -56,11 +46,9 @@ static inline struct exec_request *request_of(struct applying *a, unsigned i)
         return NULL; /* a `prepare` or `commit` record has no request */
     }
     assert(first != NULL);
-    if (first->state == EXEC_PIGGYBACKED) {
-        return run_piggybacked_reads(a);
-    }
-    if (a->batch != NULL && first->cost.ns >= COST_TRIVIAL_NS) {
-        a->began_us = work_clock_us(a->executor);
+    if (first->state == EXEC_PIGGYBACKED || first->cost.ns >= COST_TRIVIAL_NS) {
+        first = run_piggybacked_reads(a);
+        a->probe = scheduler_probe(a->executor, first);
     }
     return first;
 }
@@ -161,18 +149,15 @@ static void answer_from_speculation(struct applying *a, struct exec_request *req
     }
 }
 
-/* A write that was estimated as trivial, and is, teaches nothing. Scripts were timed when they ran. */
+/* Scripts were timed when they ran. */
 static void learn_cost(struct applying *a, const struct exec_request *write)
 {
     const uint64_t work_ns = store_work_ns(a->executor->config.store);
-    const uint64_t counted_ns = work_ns > a->work_ns ? work_ns - a->work_ns : 0;
 
-    a->work_ns = work_ns;
-    if ((counted_ns >= COST_TRIVIAL_NS || write->cost.ns > 0) && !write->is_answered) {
-        const bool is_timed = write->cost.ns >= COST_TRIVIAL_NS && counted_ns >= COST_TRIVIAL_NS;
-        const uint64_t timed_ns = is_timed ? (work_clock_us(a->executor) - a->began_us) * 1000 : 0;
-        scheduler_learn(a->executor, write, timed_ns > counted_ns ? timed_ns : counted_ns);
+    if ((work_ns - a->probe.work_ns >= COST_TRIVIAL_NS || write->cost.ns > 0) && !write->is_answered) {
+        scheduler_measure(a->executor, write, a->probe);
     }
+    a->probe.work_ns = work_ns;
 }
 
 static void end_cb(void *ctx, unsigned i)
@@ -252,7 +237,7 @@ static void apply_own(struct executor *ex, struct exec_batch *batch, const struc
     assert(ex->writes.group_commit.entries > 0);
     group_commit_applied(&ex->writes.group_commit, batch->clients, open != NULL ? open->clients : 0, exec_now_us(ex));
     reply_reader_init(&a.answers, batch->replies.data, batch->replies.len);
-    a.work_ns = store_work_ns(ex->config.store);
+    a.probe.work_ns = store_work_ns(ex->config.store);
     apply_requests(&a, entry);
     batch->is_applied = true;
     if (batch->is_shared && batch == ex->transactions->participant.batch) {

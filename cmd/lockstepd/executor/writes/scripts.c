@@ -305,7 +305,7 @@ static void end_request(struct executor *ex)
 
     s->resumed_us = now_us;
     if (s->request->is_answered || s->has_script) { /* other writes are measured when they are applied */
-        scheduler_learn(ex, s->request, ns);
+        scheduler_learn(ex, s->request, least_ns, ran_ns);
         s->spent_ns += ns;
         s->has_overrun = s->spent_ns > 2 * s->batch->work_ns + scheduler_batch_ns(&ex->scheduler);
     }

@@ -136,12 +136,14 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
         return EXEC_UNDECIDED;
     }
     request->is_measured = admitted.is_measured;
-    if (!scheduler_passes(&ex->scheduler, request, admitted.growth) &&
-        !scheduler_admit(ex, request, in, admitted.growth)) {
+    const enum exec_outcome wait_reason = scheduler_passes(&ex->scheduler, request, admitted.growth)
+                                              ? EXEC_UNDECIDED
+                                              : scheduler_admit(ex, request, in, admitted.growth);
+    if (wait_reason != EXEC_UNDECIDED) {
         if (admitted.growth > 0 || admitted.is_measured) {
             admission_not_accepted(ex);
         }
-        return EXEC_QUEUED;
+        return wait_reason;
     }
     const enum store_status status = add(ex, request, in, admitted.growth);
     if (admitted.is_measured) {
