@@ -105,6 +105,11 @@ void exec_session_init(struct executor *executor, struct exec_session *session)
 {
     *session = (struct exec_session){.executor = executor};
 }
+bool exec_session_is_light(const struct exec_session *session)
+{
+    (void)session;
+    return false;
+}
 void exec_session_hang_up(struct executor *executor, struct exec_session *session)
 {
     (void)executor, (void)session;
