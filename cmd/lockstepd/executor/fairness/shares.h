@@ -16,8 +16,8 @@ struct lane {
 struct share {
     struct executor_usage usage;
     struct lane lane;
-    uint64_t batch;          /* the newest batch with a write of the user */
-    uint64_t passed_ns;      /* the work that has passed a full window since batch `passed_batch` was opened */
+    uint64_t batch;     /* the newest batch with a write of the user */
+    uint64_t passed_ns; /* the work that has passed a full window since batch `passed_batch` was opened */
     uint64_t passed_batch;
     uint64_t delays;         /* bit i: it delayed another user i seconds before `delayed_second` */
     uint64_t delayed_second; /* on the executor's clock */
