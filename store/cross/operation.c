@@ -124,7 +124,7 @@ static const char *database_refusal(const struct store_scripts *s, const struct 
 {
     const bool checks =
         (operation->flags & (OPERATION_CHECKS_MEMORY | OPERATION_USES_RESERVE)) == OPERATION_CHECKS_MEMORY;
-    return checks && s->speculation.full_databases != 0 && !removes_key(&operation->request)
+    return checks && s->limited != 0 && !removes_key(&operation->request)
                ? speculation_database_refusal(s, &operation->request)
                : NULL;
 }
@@ -159,6 +159,9 @@ static void run(struct store_scripts *s, const struct operation *operation, stru
         s->speculation.memory_max = is_full ? UINT64_MAX : memory_max; /* lifts the limit, to use the reserve */
         speculation_command(s, request->command, &words, &reply->reply);
         s->speculation.memory_max = memory_max;
+        if ((operation->flags & OPERATION_USES_RESERVE) == 0 && !removes_key(request)) {
+            speculation_check_database(s, request);
+        }
     }
     if ((operation->flags & OPERATION_ESSENTIAL) != 0 && reply->len > begin && reply->data[begin] == REPLY_ERROR) {
         speculation_fail(s, STORE_FAILURE_AGAIN);

@@ -222,18 +222,20 @@ static bool is_own(const struct iovec *argv, unsigned argc)
 static void run_command(struct store_scripts *s, const struct store_command *command, const struct iovec *argv,
                         unsigned argc)
 {
+    const struct store_request request = {.command = command, .argv = argv, .argc = argc, .database = s->database};
     if (s->host.calls != NULL) {
         s->host.calls(s->host.ctx, command);
     }
     if (s->reach == STORE_REACH_CLUSTER) {
         struct cross_call call = {.scripts = s,
-                                  .request = {.command = command, .argv = argv, .argc = argc, .database = s->database},
+                                  .request = request,
                                   .flags = s->has_written || s->allows_oom ? 0 : OPERATION_CHECKS_MEMORY,
                                   .may_refuse = true,
                                   .reply = &s->reply};
         cross_command(&call, false);
     } else if (s->ended == NULL) {
         speculation_command(s, command, &(struct store_queued){argv, argc, s->database}, &s->reply.reply);
+        speculation_check_database(s, &request);
     }
 }
 

@@ -56,6 +56,9 @@ struct store_scripts {
     uint32_t checksum;          /* of the replies to `effects` */
     bool effects_lost;          /* the effects have exceeded their size limit */
     uint64_t overlay_reserved;  /* overlay_bytes when the host was last asked for memory */
+    unsigned limited;           /* bit mask: the databases that have a limit (store/database_rules.h) */
+    uint64_t bytes_before[STORE_DATABASES]; /* of those, when the running request began */
+    uint64_t discarded;                     /* growth of the overlay by requests that such a limit has ended */
     struct store_script_caller caller;
     unsigned slot;                       /* store_request_slot of the request that runs, in a sharded store */
     bool has_written;                    /* the request that runs has executed a write command */
@@ -102,6 +105,11 @@ void speculation_command(struct store_scripts *s, const struct store_command *co
 bool speculation_is_full(struct store_scripts *s, uint64_t bytes);
 /* The error if the command adds to a full database (store/database_rules.h), and is no retry. Otherwise NULL. */
 const char *speculation_database_refusal(const struct store_scripts *s, const struct store_request *request);
+/* Call when a request begins, for speculation_check_database. */
+void speculation_note_databases(struct store_scripts *s);
+/* Call after a command. Ends its request if that has added more to a database than its limit, or has taken a full
+ * database beyond the grace. A request that frees as much as it adds always passes. */
+void speculation_check_database(struct store_scripts *s, const struct store_request *request);
 size_t speculation_argument_bytes(const struct iovec *argv, unsigned argc);
 /* Clears the reason for which the last request was aborted. */
 void speculation_resume(struct store_scripts *s);

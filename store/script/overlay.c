@@ -114,8 +114,12 @@ static void copy_in(struct overlay *o, const struct key *key, bool is_blank)
     const uint64_t before = store_memory(o->store);
     const struct fill *fill = fill_find(&o->store->tokens, o->store->selected, key_name(key));
     const struct fill kept = fill != NULL ? *fill : (struct fill){.token = 0};
+    const uint64_t in_database = o->store->logical_bytes;
     o->copying = true;
     keyspace_import(o->store, key, is_blank);
+    if (o->store->selected < STORE_DATABASES) {
+        o->copied_from[o->origins[o->store->selected]] += o->store->logical_bytes - in_database;
+    }
     if (kept.token != 0) {
         (void)fill_add(&o->store->tokens, &kept); /* restore the fill, which the import has ended */
     }
@@ -666,6 +670,15 @@ uint64_t overlay_value_bytes(struct overlay *o, unsigned database, struct iovec 
     return key != NULL ? key_value_bytes(key) : 0;
 }
 
+uint64_t overlay_database_bytes(const struct overlay *o, unsigned database)
+{
+    const unsigned origin = o->origins[database];
+    struct store_database beneath;
+    store_database(o->beneath, origin, &beneath);
+    const bool has_more = !o->flushed[origin] && beneath.bytes > o->copied_from[origin];
+    return database_bytes(o->store, database) + (has_more ? beneath.bytes - o->copied_from[origin] : 0);
+}
+
 uint64_t overlay_bytes(const struct overlay *o)
 {
     return o->copied - o->shared + o->bytes_len + o->names_capacity * sizeof *o->names;
@@ -699,6 +712,7 @@ void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level)
     mutation_raise(o->store, store_revision(o->beneath)); /* keys that are changed get higher revisions */
     memset(o->flushed, 0, sizeof o->flushed);
     memset(o->hidden, 0, sizeof o->hidden);
+    memset(o->copied_from, 0, sizeof o->copied_from);
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
         o->origins[i] = i;
     }

@@ -71,7 +71,8 @@ struct overlay {
     unsigned origins[STORE_DATABASES];
     /* By database: it was flushed, so the keys beneath are no longer visible. */
     bool flushed[STORE_DATABASES];
-    uint64_t hidden[STORE_DATABASES]; /* keys beneath whose names were touched */
+    uint64_t hidden[STORE_DATABASES];      /* keys beneath whose names were touched */
+    uint64_t copied_from[STORE_DATABASES]; /* bytes of the keys that were copied in */
     struct overlay_name *names;
     /* By bucket: its fills (GETFILL) were copied in. Nothing more is copied once all fills have ended. */
     bool fills_copied[FILL_BUCKETS];
@@ -102,6 +103,8 @@ bool overlay_is_unchanged(struct overlay *overlay, const struct store_watch *wat
 void overlay_depends_on(struct overlay *overlay, uint64_t deadline_ms);
 /* key_value_bytes, or 0 if there is no such key. Copies no long value. */
 uint64_t overlay_value_bytes(struct overlay *overlay, unsigned database, struct iovec name);
+/* store_database.bytes as it will be when the changes are applied. */
+uint64_t overlay_database_bytes(const struct overlay *overlay, unsigned database);
 /* The approximate memory of what the overlay has copied from the store beneath. */
 uint64_t overlay_bytes(const struct overlay *overlay);
 

@@ -23,6 +23,9 @@
 
 /* Commands that are allowed when memory is full, such as EXPIRE, may pass store_speculation.memory_max by so much. */
 #define MEMORY_SLACK ((uint64_t)1024 * 1024)
+/* A script that has begun to write may pass a database's limit by this part of it, or by MEMORY_SLACK if that is more.
+ */
+#define DATABASE_GRACE_PART 8u
 /* The most memory that a pipelined speculation may add. More could take long, and delay the entries in flight. */
 #define EARLY_GROWTH_MAX ((uint64_t)4 * 1024 * 1024)
 /* The size limit of one request's reply, and of all replies of a speculation, which ends when it has more. */
@@ -256,6 +259,9 @@ static void run_one(struct store_scripts *s, const struct store_command *command
         run_across(s, command, words, has_idmp, reply);
     } else {
         speculation_command(s, command, words, &reply->reply);
+        speculation_check_database(
+            s, &(struct store_request){
+                   .command = command, .argv = words->argv, .argc = words->argc, .database = words->database});
     }
 }
 
@@ -582,12 +588,18 @@ static enum store_speculation_result run_next(struct store_scripts *s, const str
         return STORE_SPECULATION_LATER;
     }
     effects_clear(s);
+    speculation_note_databases(s);
+    const uint64_t growth = s->limited != 0 ? store_speculation_growth(s) : 0;
     s->has_written = s->has_read_time = false;
     replies->max = begin + REPLY_BYTES_MAX;
     run_request(s, request, replies);
     replies->max = 0;
     if (s->failure.kind != STORE_FAILURE_NONE) {
         return STORE_SPECULATION_FAILED;
+    }
+    if (s->ended != NULL && store_full_database_of(arg_of(s->ended)) < STORE_DATABASES &&
+        store_speculation_growth(s) > growth) {
+        s->discarded += store_speculation_growth(s) - growth; /* no key must be evicted for it */
     }
     check_early(s);
     if (s->cross.exchange.host.exchange != NULL && !s->writes) {
@@ -631,7 +643,7 @@ static void begin_overlay(struct store_scripts *s)
 {
     overlay_begin(&s->overlay, s->speculation.time_ms, s->speculation.level);
     s->overlay.view.speculation = s;
-    s->overlay_reserved = 0;
+    s->overlay_reserved = s->discarded = 0;
     s->overlay.reserve_mapping = memory_limit(s->store->memory) != 0 ? reserve_mapping_cb : NULL;
     s->overlay.expire_due = effects_expire_due_cb;
     s->overlay.expire_due_ctx = s;
@@ -639,6 +651,7 @@ static void begin_overlay(struct store_scripts *s)
     s->overlay.pending_ctx = s->host.ctx;
     s->overlay.store->origin_ms =
         s->speculation.origin_ms != store_time_ms(s->overlay.store) ? s->speculation.origin_ms : 0;
+    speculation_note_databases(s);
 }
 
 void store_speculation_begin(struct store_scripts *s, const struct store_speculation *speculation)
@@ -656,6 +669,10 @@ void store_speculation_begin(struct store_scripts *s, const struct store_specula
     s->spoiled = false;
     s->texts_flushed = false;
     s->libraries_copied = false;
+    s->limited = 0;
+    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+        s->limited |= s->store->rules.limit_bytes[i] != 0 ? 1u << i : 0;
+    }
     if (speculation->data != NULL) {
         prefetch_begin(&s->ahead, (const uint8_t *)speculation->data + ENTRY_HEADER_BYTES,
                        speculation->len - ENTRY_HEADER_BYTES);
@@ -691,11 +708,41 @@ bool speculation_is_full(struct store_scripts *s, uint64_t bytes)
     return is_full;
 }
 
+/* True if the database has a limit, is more than `grace` bytes above it, and eviction will not change that. */
+static bool exceeds_limit(const struct store_scripts *s, unsigned database, uint64_t grace)
+{
+    return (s->limited >> database & 1) != 0 &&
+           (s->store->policy == STORE_NOEVICTION || database_is_protected(s->store, database) ||
+            (s->speculation.full_databases >> database & 1) != 0) &&
+           overlay_database_bytes(&s->overlay, database) > s->store->rules.limit_bytes[database] + grace;
+}
+
+void speculation_note_databases(struct store_scripts *s)
+{
+    for (unsigned left = s->limited; left != 0; left &= left - 1) {
+        const unsigned database = (unsigned)__builtin_ctz(left);
+        s->bytes_before[database] = overlay_database_bytes(&s->overlay, database);
+    }
+}
+
+void speculation_check_database(struct store_scripts *s, const struct store_request *r)
+{
+    const unsigned database = s->limited != 0 ? store_growing_database(r) : STORE_DATABASES;
+    if ((s->limited >> database & 1) == 0 || s->ended != NULL) {
+        return;
+    }
+    const uint64_t limit = s->store->rules.limit_bytes[database], before = s->bytes_before[database];
+    const uint64_t grace = limit / DATABASE_GRACE_PART > MEMORY_SLACK ? limit / DATABASE_GRACE_PART : MEMORY_SLACK;
+    const uint64_t bytes = overlay_database_bytes(&s->overlay, database);
+    if (bytes > before && (bytes - before > limit || exceeds_limit(s, database, grace))) {
+        s->ended = store_full_database_error(database, false);
+    }
+}
+
 const char *speculation_database_refusal(const struct store_scripts *s, const struct store_request *r)
 {
-    const unsigned database = s->speculation.full_databases != 0 ? store_growing_database(r) : STORE_DATABASES;
-    if ((s->speculation.full_databases >> database & 1) == 0 ||
-        ledger_repeats(s->overlay.store, r->database, r->command, r->argv, r->argc) ||
+    const unsigned database = s->limited != 0 ? store_growing_database(r) : STORE_DATABASES;
+    if (!exceeds_limit(s, database, 0) || ledger_repeats(s->overlay.store, r->database, r->command, r->argv, r->argc) ||
         ledger_repeats(s->store, s->overlay.origins[r->database], r->command, r->argv, r->argc)) {
         return NULL;
     }
@@ -705,7 +752,8 @@ const char *speculation_database_refusal(const struct store_scripts *s, const st
 uint64_t store_speculation_growth(const struct store_scripts *s)
 {
     const uint64_t bytes = store_memory(s->overlay.store) + s->overlay.postings;
-    return bytes > s->overlay.copied ? bytes - s->overlay.copied : 0;
+    const uint64_t not_added = s->overlay.copied + s->discarded;
+    return bytes > not_added ? bytes - not_added : 0;
 }
 
 /* A TTL that is over by the participant's time ends 1 ms after it (keyspace_deadline_after), and so is too long. */

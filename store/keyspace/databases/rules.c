@@ -51,6 +51,9 @@ unsigned store_growing_database(const struct store_request *r)
     if (command_databases(command, r->argv, r->argc, named) > 0) {
         return command->id != COMMAND_ID_SWAPDB ? named[0] : STORE_DATABASES;
     }
+    if (command->cross == CROSS_ELEMENT) {
+        return STORE_DATABASES; /* LMOVE and its relatives add at most a key, and workers need them to drain a queue */
+    }
     command = store_command_measured(command, r->argv, r->argc);
     return (command->flags & COMMAND_DENYOOM) != 0 && command->keys[0].use != 0 ? r->database : STORE_DATABASES;
 }

@@ -379,9 +379,11 @@ enum error_code admission_check(struct executor *ex, const struct store_request 
     if (evicts_later(ex, 0) && store_request_has_script(in) && admission_lags(ex) && !evict_for_script(ex, in)) {
         return ERROR_CODE(ERROR_TRYAGAIN);
     }
+    const bool may_never_fit =
+        ex->eviction.limits.limited != 0 && database_limits_may_never_fit(ex, in) && !is_for_reserve(ex, in);
     const uint64_t worst = worst_bound(ex, in);
     uint64_t bound = store_growth_bound(a->growth, in, a->batches + 1); /* it may also join the previous batch */
-    const bool is_measured = store_growth_is_rough(a->growth) && !can_reserve_loose_bound(ex, bound);
+    const bool is_measured = may_never_fit || (store_growth_is_rough(a->growth) && !can_reserve_loose_bound(ex, bound));
     if (is_measured) {
         bound = needs ? argument_bytes(in) : 0;
     } else if (worst > bound && !can_reserve_loose_bound(ex, worst)) {

@@ -46,15 +46,39 @@ unsigned database_limits_full(const struct executor *ex)
     return full;
 }
 
+/* Removes IDMP and CHECK from a command. Returns the database to which a client adds by it, or STORE_DATABASES. */
+static unsigned unwrap(struct store_request *one)
+{
+    one->command = one->command != NULL ? store_command_guarded(one->command, &one->argv, &one->argc) : NULL;
+    return one->command != NULL && (one->command->flags & COMMAND_INTERNAL) == 0 ? store_growing_database(one)
+                                                                                 : STORE_DATABASES;
+}
+
+bool database_limits_may_never_fit(struct executor *ex, const struct store_request *in)
+{
+    struct admission *a = &ex->writes.admission;
+    bool is_too_large = false;
+
+    for (unsigned i = 0; i < store_request_count(in); i++) {
+        struct store_request one = store_request_at(in, i);
+        const unsigned database = unwrap(&one);
+        if (one.command != NULL && (one.command->categories & CATEGORY_SEARCH) != 0) {
+            return false; /* a speculation has no indexes */
+        }
+        if ((ex->eviction.limits.limited >> database & 1) != 0) {
+            const uint64_t bound = store_growth_bound(a->growth, &one, a->batches + 1);
+            store_growth_refused(a->growth);
+            is_too_large = is_too_large || bound > ex->config.settings.databases.limit_bytes[database];
+        }
+    }
+    return is_too_large;
+}
+
 const char *database_limits_check(struct executor *ex, const struct store_request *in, uint64_t bytes)
 {
     for (unsigned i = 0; i < store_request_count(in); i++) {
         struct store_request one = store_request_at(in, i);
-        one.command = one.command != NULL ? store_command_guarded(one.command, &one.argv, &one.argc) : NULL;
-        if (one.command == NULL || (one.command->flags & COMMAND_INTERNAL) != 0) {
-            continue;
-        }
-        const unsigned database = store_growing_database(&one);
+        const unsigned database = unwrap(&one);
         if (database == STORE_DATABASES || database_limits_excess(ex, database) == 0) {
             continue;
         }

@@ -28,5 +28,8 @@ unsigned database_limits_full(const struct executor *ex);
 /* Evicts for a write of `bytes`, if it adds to a database above its limit. Returns the static text of the error if that
  * database is full, and otherwise NULL. What scripts write is checked while they run (store_speculation). */
 const char *database_limits_check(struct executor *ex, const struct store_request *in, uint64_t bytes);
+/* True if a command of the write may add more to a database than its limit. A bound can be far too high, so such a
+ * write is measured in a speculation, which refuses it if it does. */
+bool database_limits_may_never_fit(struct executor *ex, const struct store_request *in);
 
 #endif
