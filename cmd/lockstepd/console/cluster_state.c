@@ -13,6 +13,7 @@
 #include "cmd/lockstepd/metrics/users.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/backups/notices.h"
+#include "cmd/lockstepd/node/cluster_options.h"
 #include "cmd/lockstepd/node/links/handshake.h"
 #include "cmd/lockstepd/node/members.h"
 #include "cmd/lockstepd/node/shards/confirmation.h"
@@ -93,6 +94,7 @@ static void measure_group(struct sessions *owner, unsigned i, struct cluster_sta
     g->is_copy =
         store_is_merge_group(g->name) && (facts->merge.name == NULL || strcmp(g->name, facts->merge.name) != 0);
     facts->database_rules = owner->config->database_rules;
+    facts->dormant_option = cluster_options_dormant(owner->config, owner->first_group);
     for (unsigned k = 0; k < STORE_DATABASES; k++) {
         store_database(group_store(group), k, &g->databases[k]);
         g->protected_bytes += (facts->database_rules.protected_databases >> k & 1) != 0 ? g->databases[k].bytes : 0;

@@ -124,6 +124,7 @@ struct cluster_state {
     struct state_group groups[STATE_GROUPS_MAX];
     unsigned n_groups;
     struct store_database_rules database_rules;
+    const char *dormant_option;    /* cluster_options_dormant */
     const struct state_node *self; /* NULL: this node is no member */
     bool is_removed;               /* this node was removed from the cluster */
     uint64_t refused_by;           /* members refuse this node */

@@ -793,6 +793,19 @@ static void sort(struct warnings *w)
     }
 }
 
+static void check_dormant_option(struct finder *f)
+{
+    if (f->facts->dormant_option == NULL || f->facts->self == NULL) {
+        return;
+    }
+    struct warning *w = add(f, WARNING_NORMAL, "dormant-option", f->facts->id);
+    title(w, "The option %s of node %s is not in force.", f->facts->dormant_option, f->facts->self->name.text);
+    explain(w, "Below feature level 11 the cluster can't store it, so other nodes ignore it, also when they lead.");
+    step(w, "Upgrade all nodes, then raise the level.", NULL, "lockstep upgrade %s", f->addresses);
+    step(w, "The leader then stores its own value, so set the option again.", NULL,
+         "lockstep cli %s CONFIG SET %s VALUE", f->addresses, f->facts->dormant_option);
+}
+
 static void find(const struct cluster_state *facts, struct warnings *found, bool in_all_shards)
 {
     struct finder f = {.facts = facts, .found = found};
@@ -827,6 +840,7 @@ static void find(const struct cluster_state *facts, struct warnings *found, bool
     check_replacement(&f);
     finder_check_jobs(&f);
     finder_check_users(&f);
+    check_dormant_option(&f);
     check_spares(&f);
     for (unsigned i = 0; i < facts->n_nodes; i++) {
         check_node(&f, i);

@@ -113,6 +113,39 @@ static bool is_dormant(const struct cluster_options *o, struct group *group, con
                           : strcmp(option->name, "spare-after-min") == 0);
 }
 
+const char *cluster_options_dormant(const struct config *config, struct group *group)
+{
+    char value[CLUSTER_OPTION_VALUE_MAX];
+    const struct config_option *option;
+    unsigned i = 0;
+
+    if (replica_feature_level_newest(group_replica(group)) >= STORE_LEVEL_DATABASE_RULES || !group_is_current(group)) {
+        return NULL;
+    }
+    while ((option = next_option(&i)) != NULL) {
+        (void)config_get(config, option, value, sizeof value);
+        if (config_needs_level_11(option) && strcmp(value, option->fallback) != 0) {
+            return option->name;
+        }
+    }
+    return NULL;
+}
+
+static void log_dormant(struct cluster_options *o, struct group *group)
+{
+    const char *name = o->has_logged_dormant ? NULL : cluster_options_dormant(o->config, group);
+    char text[256];
+
+    if (name != NULL) {
+        (void)snprintf(text, sizeof text,
+                       "%s is set on this node, but other nodes ignore it below feature level 11: upgrade all nodes, "
+                       "then run lockstep upgrade",
+                       name);
+        say(o, group, LOG_LEVEL_WARNING, text);
+        o->has_logged_dormant = true;
+    }
+}
+
 /* Store this leader's values of all options that the cluster has none for. */
 static void give_first_values(const struct cluster_options *o, struct group *group)
 {
@@ -244,6 +277,7 @@ void cluster_options_tick(struct cluster_options *o, struct group *group)
 {
     const struct replica *replica = group_replica(group);
 
+    log_dormant(o, group);
     if (replica_is_loading(replica) || !cluster_options_are_shared(group)) {
         return;
     }

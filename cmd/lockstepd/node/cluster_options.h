@@ -30,6 +30,7 @@ struct cluster_options {
     } own[CLUSTER_OPTIONS_MAX]; /* the values from this node's file and flags */
     unsigned n_own;
     bool compared; /* `own` was compared with the cluster's values, and the differences were logged */
+    bool has_logged_dormant;
 };
 
 /* `config` is borrowed, and has the values of file and flags. */
@@ -45,6 +46,8 @@ bool cluster_options_are_in(struct group *first, struct group *group);
 
 /* True if the values are replicated. False while the cluster still has nodes of feature level 1. */
 bool cluster_options_are_shared(struct group *group);
+/* The name of an option that this node has set, but the cluster can't store at its feature level. NULL: none. */
+const char *cluster_options_dormant(const struct config *config, struct group *group);
 /* Name, type and value of an option, as the arguments of STORE_SETTINGS_COMMAND. `value` is borrowed. */
 void cluster_option_args(const struct config_option *option, const char *value, struct iovec words[3]);
 

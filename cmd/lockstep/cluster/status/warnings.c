@@ -46,6 +46,20 @@ struct inquiry {
     json_t **replies; /* of each shard; NULL: none */
 };
 
+/* Adds the warning that only a follower itself knows of: it has an option that the cluster's level does not allow. */
+static void ask_for_dormant_option(const struct cluster_node *node, unsigned timeout_ms, json_t *warnings)
+{
+    json_t *own =
+        node->up && node->status.feature_level < node->status.feature_level_max ? ask(node, timeout_ms) : NULL;
+
+    for (size_t i = 0; i < json_array_size(own); i++) {
+        if (shard_is(json_array_get(own, i), "code", "dormant-option")) {
+            (void)json_array_append(warnings, json_array_get(own, i));
+        }
+    }
+    json_decref(own);
+}
+
 /* Each shard is asked, since a node of version 0.3 knows only its own, and so does one that is cut off. */
 static void shard_ask_cb(void *ctx, unsigned index)
 {
@@ -56,6 +70,11 @@ static void shard_ask_cb(void *ctx, unsigned index)
     for (unsigned i = 0; i < view->n && warnings == NULL; i++) {
         if (view->nodes[i].up && &view->nodes[i] != view->leader) {
             warnings = ask(&view->nodes[i], inquiry->timeout_ms);
+        }
+    }
+    for (unsigned i = 0; i < view->n && view->leader != NULL; i++) {
+        if (&view->nodes[i] != view->leader) {
+            ask_for_dormant_option(&view->nodes[i], inquiry->timeout_ms, warnings);
         }
     }
     for (size_t i = 0; i < json_array_size(warnings) && view->shard[0] != '\0'; i++) {
