@@ -84,7 +84,8 @@ def a_full_database_refuses_what_adds_to_it_and_nothing_else(cluster):
         paid = app.call("LEDGER.TRANSFER", "books", "t1", "a", "b", 5)
         expect_equal(app.call("IDMP", "app", "1", "INCR", "n"), 1, "the first attempt")
         other.call("SET", "mine", "v")
-        app.call("MSET", "large", "x" * 110000, "small", "v")
+        app.call("MSET", "half", "x" * 50000, "small", "v")
+        app.call("SET", "large", "x" * 60000)
         add = "return redis.call('SET', KEYS[1], 1)"
         for client, *command in ((app, "SET", "k", "v"), (app, "RPUSH", "queue", "job"), (app, "COPY", "small", "k"),
                                  (app, "IDMP", "app", "2", "INCR", "n"),
@@ -96,7 +97,7 @@ def a_full_database_refuses_what_adds_to_it_and_nothing_else(cluster):
             expect(refusal(client, *command).startswith(FULL % 1), "the error of %s", command)
         expect_equal(str(transaction(other, ("SET", "k", "v"), ("SELECT", 1), ("SET", "k", "v"), ("SELECT", 0))),
                      DISCARDED + FULL % 1, "a transaction")
-        expect_equal([app.call("DBSIZE"), other.call("DBSIZE")], [4, 1], "the keys after the refusals")
+        expect_equal([app.call("DBSIZE"), other.call("DBSIZE")], [5, 1], "the keys after the refusals")
 
         expect_equal(app.call("IDMP", "app", "1", "INCR", "n"), 1, "a retry")
         expect_equal(app.call("LEDGER.TRANSFER", "books", "t1", "a", "b", 5), paid, "a retried transfer")
@@ -106,6 +107,53 @@ def a_full_database_refuses_what_adds_to_it_and_nothing_else(cluster):
         app.call("LEDGER.CONFIG", "books", "KEEP", 1000000)
         expect_equal([app.call("COPY", "small", "copy", "DB", 2), app.call("MOVE", "large", 2)], [1, 1], "leaving it")
         expect_equal(app.call("SET", "k", "v"), "OK", "a write below the limit")
+
+
+@cluster_test(3, flags=["--database-limits", "1=1mb"])
+def a_script_that_has_begun_to_write_stops_at_the_grace(cluster):
+    node = cluster.followers()[0]
+    push = "redis.call('INCR', 'calls') redis.call('LPUSH', 'queue', ARGV[1])"
+    with connect(node, 1) as app:
+        for start in ("redis.call('DEL', 'none') ", "#!lua flags=allow-oom\n"):
+            app.call("FLUSHDB")
+            replies = app.pipeline([("EVAL", start + push, 0, VALUE)] * 700)
+            replies += [app.pipeline([("EVAL", start + push, 0, VALUE)])[0] for _ in range(20)]
+            expect(str(replies[-1]).startswith(FULL % 1), "the last reply: %s", replies[-1])
+            expect_equal([int(app.call("GET", "calls")), app.call("LLEN", "queue")], [replies.count(None)] * 2, "the writes")
+        app.call("FLUSHDB")
+        while app.pipeline([("EVAL", start + push, 0, VALUE * 10)])[0] is None:
+            expect(usage(node, 1)["bytes"] <= 2 * MB, "the database is beyond its grace")
+        expect(usage(node, 1)["bytes"] > 1.9 * MB, "the script has not used the grace")
+        configure(node, "database-limits", "1=100kb")
+        app.call("EVAL", "redis.call('SET', 'job', redis.call('RPOP', 'queue'):sub(1, 1000))", 0)  # it shrinks the database
+
+
+@cluster_test(1, flags=["--maxmemory", "8mb", "--maxmemory-policy", "allkeys-lru", "--evict-databases", "0",
+                        "--database-limits", "0=4mb,1=1mb"])
+def a_write_larger_than_the_limit_is_refused_and_evicts_nothing(cluster):
+    node = cluster.nodes[0]
+    with connect(node, 0) as cache, connect(node, 1) as app:
+        store(cache, "page", 900)
+        for client, database in ((cache, 0), (app, 1)):
+            for command in (("SETBIT", "k", 48000000, 1), ("IDMP", "app", "1", "SETRANGE", "k", 6000000, "x"),
+                            ("SET", "k", "x" * 4200000), ("EVAL", "redis.call('SETBIT', 'k', 48000000, 1)", 0)):
+                expect_equal(refusal(client, *command), FULL % database, "the error of %s" % command[0])
+            reply = transaction(client, ("SET", "a", 1), ("SETBIT", "k", 48000000, 1))
+            expect(FULL % database in str(reply), "a transaction: %s", reply)
+        app.call("SADD", "set", "x" * 300000)
+        expect_equal(app.call("SUNIONSTORE", "union", *["set"] * 5), 1, "a write of which only the bound is too large")
+        expect_equal([cache.call("DBSIZE"), app.call("DBSIZE")], [900, 2], "the keys")
+
+
+@cluster_test(1, flags=["--database-limits", "1=100kb"])
+def workers_drain_a_full_queue(cluster):
+    with connect(cluster.nodes[0], 1) as app:
+        app.pipeline([("EVAL", "redis.call('LPUSH', 'queue', ARGV[1])", 0, VALUE)] * 100)
+        take = "local job = redis.call('RPOPLPUSH', 'queue', 'active') redis.call('SET', 'lock', 1) return job"
+        for command in (("LMOVE", "queue", "active", "RIGHT", "LEFT"), ("BLMOVE", "queue", "active", "RIGHT", "LEFT", 1),
+                        ("RPOPLPUSH", "queue", "active"), ("BRPOPLPUSH", "queue", "active", 1), ("EVAL", take, 0)):
+            expect_equal(app.call(*command), VALUE.encode(), "the job of %s" % command[0])
+        expect_equal(refusal(app, "LPUSH", "queue", "job"), FULL % 1, "the producer's error")
 
 
 @cluster_test(3)
@@ -128,11 +176,12 @@ def a_cache_above_its_limit_evicts_only_its_own_keys(cluster):
         for policy in ("allkeys-lfu", "allkeys-random", "volatile-lru", "volatile-ttl"):
             configure(node, "maxmemory-policy", policy)
             store(cache, policy, 1000, "EX", 9999)
-            cache.call("EVAL", "for i = 1, 300 do redis.call('SET', 's' .. i, ARGV[1], 'EX', 9999) end", 0, VALUE)
+            cache.call("EVAL", "for i = 1, 200 do redis.call('SET', 's' .. i, ARGV[1], 'EX', 9999) end", 0, VALUE)
             wait_for(lambda: 0.98 * MB < usage(node, 1)["bytes"] <= MB, what="the cache to be at its limit under " + policy)
         configure(node, "database-limits", "1=100kb")
         wait_for(lambda: usage(node, 1)["bytes"] <= 102400, what="an idle cache to shrink to a lower limit")
-        cache.call("SET", "persistent", "x" * 110000)
+        cache.call("SET", "persistent", "x" * 60000)
+        cache.call("APPEND", "persistent", "x" * 50000)
         wait_for(lambda: cache.call("DBSIZE") == 1, what="the keys with a TTL to go")
         expect_equal(refusal(cache, "SET", "k", "v", "EX", 9), FULL % 1, "the error without evictable keys")
         cache.call("EXPIRE", "persistent", 999)
@@ -174,7 +223,8 @@ def each_shard_has_the_limit_and_moves_ignore_it(cluster):
         other.call("SET", here, "v")
         retried = ("IDMP", "app", "1", "MSET", here, "v", there, "v")
         app.call(*retried)
-        app.call("SET", large, "x" * 110000)
+        app.call("SET", large, "x" * 60000)
+        app.call("APPEND", large, "x" * 50000)
         both = "redis.call('GET', KEYS[1]) return redis.call('SET', KEYS[2], 1)"
         for client, *command in ((app, "SET", there, 1), (app, "MSET", here, 1, there, 1), (app, "RENAME", here, there),
                                  (app, "IDMP", "app", "2", "MSET", here, 1, there, 1), (app, "EVAL", both, 2, here, there),
@@ -182,6 +232,9 @@ def each_shard_has_the_limit_and_moves_ignore_it(cluster):
                                  (other, "COPY", here, there, "DB", 1, "REPLACE")):
             expect(refusal(client, *command).startswith(FULL % 1), "the error of %s", command)
         expect_equal(str(transaction(app, ("SET", here, 1), ("SET", there, 1))), DISCARDED + FULL % 1, "a transaction")
+        grow = ("redis.call('SET', KEYS[1], 1) for i = 1, 12 do redis.call('APPEND', KEYS[2], ARGV[1]) end",
+                2, here, large, "x" * 10000)
+        expect(refusal(app, "EVAL", *grow).startswith(FULL % 1), "a script that has begun to write in the other shard")
         expect_equal(app.call(*retried), "OK", "a retry")
         expect_equal(app.call("MGET", here, there), [b"v", b"v"], "the values after the refusals")
         expect_equal(other.call("MSET", here, 1, there, 1), "OK", "another database")
@@ -204,7 +257,8 @@ def a_restored_cluster_has_the_database_rules(cluster):
     configure(node, "evict-databases", "0", "database-limits", "1=1kb", "maxmemory", "1mb",
               "maxmemory-policy", "allkeys-random")
     with connect(node, 1) as app:
-        app.call("SET", "state", VALUE)
+        app.call("SET", "state", "x" * 600)
+        app.call("APPEND", "state", "x" * 600)
     run("backup", path, "--addr", addr(cluster))
     with RestoredCluster(1, path) as restored, connect(restored.nodes[0], 1) as app, restored.nodes[0].client() as cache:
         store(cache, "page", 2000)
@@ -221,14 +275,19 @@ def database_rules_wait_for_feature_level_11():
             for pair in (("evict-databases", "0"), ("database-limits", "1=1mb")):
                 expect("level 11" in expect_error(client, "ERR", "CONFIG", "SET", *pair), "the error of %s", pair)
         cluster.binary = lockstepd_path()
-        for node in cluster.nodes:  # no leader stores its default meanwhile, which would override this flag
+        expect("evict-databases" not in status(cluster), "a warning without the option")
+        for node in [*cluster.followers(), cluster.leader()]:  # no leader stores its default, which would override this flag
             node.restart(["--evict-databases", "0"])
             cluster.wait_serving()
+            wait_for(lambda: "evict-databases is set on this node, but" in node.log_text(), what="the warning in the log")
+            wait_for(lambda: "evict-databases of node %d is not in force" % node.id in status(cluster), what="the warning")
         all_connected(cluster)
         wait_for(lambda: upgrade(cluster), what="the upgrade")
         with cluster.followers()[0].client() as client:
             wait_for(lambda: "evict-databases" in str(client.pipeline([("SWAPDB", 0, 1)])[0]), what="the stored option")
         configure(cluster.followers()[0], "database-limits", "1=1mb")
+        cluster.wait_converged()
+        expect("not in force" not in status(cluster), "a warning after the upgrade")
 
 
 @test
@@ -307,6 +366,7 @@ def every_view_shows_the_databases_and_warns_of_a_limit():
         with connect(node, 0) as cache, connect(node, 5) as app:
             store(cache, "page", 100)
             app.call("SET", "a", "x" * 50000)
+            expect(not any("is set on this node" in n.log_text() for n in cluster.nodes), "a dormant option is logged")
             wait_for(lambda: usage(node, 0)["bytes"] <= 102400, what="the cache to be at its limit")
             expect("database-limit" not in codes(port), "a warning of a cache at its limit")
             app.call("SET", "b", "x" * 45000)
