@@ -163,15 +163,29 @@ def what_closed_connections_sent_is_executed_after_other_work(cluster):
     wait_for(lambda: leader.call(*PROBE) == 2 * DEPTH + 1, what="all abandoned scripts to run")
 
 
-@cluster_test(1)
-def what_a_closed_connection_sent_outlives_a_change_of_users(cluster):
-    node = cluster.leader()
-    with node.client() as gone:
-        send(gone, [COSTLY] * 2 * DEPTH)
-        gone.read()
-    for _ in range(10):
-        add_users(node)
-    wait_for(lambda: node.call(*PROBE) == 2 * DEPTH, what="all abandoned scripts to run")
+@cluster_test(3, flags=["--election-timeout-ms", "1000"])
+def what_a_closed_connection_sent_outlives_a_change_of_its_user(cluster):
+    leader = cluster.leader()
+    add_users(leader)
+    for node in (leader, cluster.followers()[0]):
+        leader.call("DEL", "{a}done")
+        with login(node, "greedy") as gone:
+            send(gone, [COSTLY] * 2 * DEPTH)
+            gone.read()
+        leader.call("ACL", "SETUSER", "greedy", f">for node {node.id}")
+        wait_for(lambda: leader.call(*PROBE) == 2 * DEPTH, what="all abandoned scripts to run")
+
+
+@cluster_test(3, flags=["--election-timeout-ms", "300"])
+def a_backlog_at_a_follower_outlives_changes_of_its_user(cluster):
+    leader, count = cluster.leader(), 10 * DEPTH
+    add_users(leader)
+    with login(cluster.followers()[0], "greedy") as client:
+        send(client, [COSTLY] * count)
+        for n in range(1, count + 1):
+            expect_equal(client.read(), n, "the reply of a script")
+            if n in (1, count // 2):
+                leader.call("ACL", "SETUSER", "greedy", f">after {n}")
 
 
 @cluster_test(3, flags=["--election-timeout-ms", "200"])

@@ -92,6 +92,18 @@ START_TEST(an_idle_flow_earns_no_credit)
 }
 END_TEST
 
+START_TEST(the_debt_of_one_flow_does_not_delay_a_new_one)
+{
+    put(0, 100);
+    (void)serve();
+    put(1, 100);
+    fair_queue_charge(&flows[0], 1000000);
+    put(2, 100);
+    serve_busy_flows(3);
+    ck_assert_uint_ge(served[2], 100);
+}
+END_TEST
+
 START_TEST(flows_leave_from_any_position)
 {
     for (unsigned i = 0; i < FLOWS; i++) {
@@ -120,6 +132,7 @@ int main(void)
     tcase_add_test(tcase, a_cheap_item_passes_many_costly_ones);
     tcase_add_test(tcase, new_cheap_flows_dont_starve_a_costly_item);
     tcase_add_test(tcase, an_idle_flow_earns_no_credit);
+    tcase_add_test(tcase, the_debt_of_one_flow_does_not_delay_a_new_one);
     tcase_add_test(tcase, flows_leave_from_any_position);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);

@@ -85,7 +85,8 @@ bool exec_is_permitted(struct exec_request *request, const struct store_request 
 {
     struct exec_session *s = request->session;
 
-    if ((request->user.id == s->user.id && request->user.mark == s->user.mark) || s->owner == NULL) {
+    /* Nobody updates the user of a detached session. */
+    if ((request->user.id == s->user.id && request->user.mark == s->user.mark && !s->detached) || s->owner == NULL) {
         return true;
     }
     const char *error = s->owner->check_again(s, in, &request->user);

@@ -65,6 +65,9 @@ void fair_queue_charge(struct fair_flow *flow, uint64_t cost)
     /* Flows that leave take their share with them, so the virtual time must catch up with those that stay. */
     queue->now = flow->start > queue->now ? flow->start : queue->now;
     queue->now += cost / (queue->n + !fair_flow_waits(flow));
+    if (queue->first != NULL && queue->first->finish < queue->now) {
+        queue->now = queue->first->finish; /* or a new flow would wait until the others have caught up */
+    }
     flow->start += cost;
     queue->served = flow;
 }

@@ -136,6 +136,10 @@ void forward_submit(struct executor *ex, struct exec_request *request, const str
         queue_refuse(request, request->record == NULL ? ERROR_NO_MEMORY : ERROR_TOO_BIG);
         return;
     }
+    if (request->parked_until_us != 0 && exec_now_us(ex) < request->parked_until_us &&
+        (request->outcome == EXEC_STALE_USER || request->outcome == EXEC_OTHER_PREFIXES)) {
+        request->parked_until_us = 0; /* this node has caught up, and the next change may come during a long wait */
+    }
     choose_frame(ex, &request->session->route, request->record->len);
     const bool numbered = f->route.node_session != 0 && exec_is_logged(request);
     request->number = numbered ? recovery_next_number(&ex->recovery) : f->next++;
