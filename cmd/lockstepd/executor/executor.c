@@ -119,6 +119,7 @@ void executor_changed(struct executor *ex)
         return;
     }
     route_leader_changed(ex);
+    scheduler_role_changed(ex);
     if (replica_leader(ex->replica) != ex->config.id) {
         writes_route_again(ex);
         reads_give_back(ex, EXEC_READ, EXEC_NOT_LEADER);
@@ -279,6 +280,7 @@ void executor_attach(struct executor *ex, struct replica *replica)
     ex->replica = replica;
     exec_update_reads_wait(ex);
     route_leader_changed(ex);
+    scheduler_role_changed(ex);
 }
 
 bool executor_is_draining(const struct executor *ex)

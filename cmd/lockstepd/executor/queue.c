@@ -45,6 +45,18 @@ void queue_make_due(struct exec_session *s)
     list_move(&s->executor->queues.due, &s->link);
 }
 
+void queue_keep_requests(struct exec_session *s)
+{
+    if (!s->detached) { /* or what was dropped could leave a gap */
+        s->kept_until = s->executor->scheduler.failovers + 1;
+    }
+}
+
+bool queue_is_abandoned(const struct exec_session *s)
+{
+    return s->detached && s->kept_until <= s->executor->scheduler.failovers;
+}
+
 struct exec_request *queue_unfinished_before(const struct exec_request *request)
 {
     struct exec_request *before = queue_before(request);
@@ -276,7 +288,7 @@ static inline void leave(struct exec_session *s, struct exec_request *request)
     list_remove(&request->queue_link);
     if (list_empty(&s->queue)) {
         list_remove(&s->link);
-        s->keeps_requests = false;
+        s->kept_until = 0;
     }
     s->ended++;
     s->executor->queues.outstanding--;
@@ -468,7 +480,9 @@ void queue_report(struct exec_request *request, enum exec_outcome outcome)
         request->losses++;
     }
     const bool is_deferred = outcome == EXEC_QUEUED || outcome == EXEC_AFTER_READS;
-    s->keeps_requests = s->keeps_requests || is_deferred;
+    if (is_deferred) {
+        queue_keep_requests(s);
+    }
     if (s->queued != NULL && request->state != EXEC_NEW) { /* an earlier request has come back, and goes first */
         scheduler_leave(s);
         queue_make_due(s);
@@ -479,7 +493,7 @@ void queue_report(struct exec_request *request, enum exec_outcome outcome)
                                        .is_late = request->losses >= LOSSES_MAX || now_us >= deadline_us};
 
     if (!exec_outcome_parks(outcome, &facts)) {
-        s->keeps_requests = s->keeps_requests && !s->detached; /* what a closed connection sent has no gaps */
+        s->kept_until = s->detached ? 0 : s->kept_until; /* what a closed connection sent has no gaps */
         fail_for(request, outcome);
         return;
     }

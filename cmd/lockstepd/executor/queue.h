@@ -58,11 +58,10 @@ static inline struct exec_request *queue_before(const struct exec_request *reque
     return before == &request->session->queue ? NULL : LIST_OWNER(before, struct exec_request, queue_link);
 }
 
+/* Let the session's requests outlive its owner, until they have ended or this node loses leadership by a fault. */
+void queue_keep_requests(struct exec_session *s);
 /* True if the session's parked requests are to be dropped, since its owner is gone. */
-static inline bool queue_is_abandoned(const struct exec_session *s)
-{
-    return s->detached && !s->keeps_requests;
-}
+bool queue_is_abandoned(const struct exec_session *s);
 
 /* Like queue_before, but skips requests that are done. */
 struct exec_request *queue_unfinished_before(const struct exec_request *request);

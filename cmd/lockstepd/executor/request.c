@@ -20,6 +20,9 @@ void exec_session_hang_up(struct executor *ex, struct exec_session *s)
 {
     if (!s->has_hung_up) {
         scheduler_hang_up(s);
+        if (s->away > 0 && s->parked == 0 && s->route.node == ex->config.id) {
+            queue_keep_requests(s); /* its scripts may leave their batches again (writes/rerun.h) */
+        }
         forward_hang_up(ex, s);
     }
 }
@@ -29,9 +32,10 @@ bool exec_session_is_light(const struct exec_session *s)
     if (list_empty(&s->queue)) {
         return false;
     }
-    const struct store_record *record = LIST_OWNER(s->queue.prev, struct exec_request, queue_link)->record;
+    const struct exec_request *newest = LIST_OWNER(s->queue.prev, struct exec_request, queue_link);
     /* A write in a batch has no record. If it has passed a backlog, it is cheap. */
-    return record != NULL ? record->len <= EXEC_LIGHT_BYTES : scheduler_has_backlog(&s->executor->scheduler);
+    return newest->record != NULL ? newest->record->len <= EXEC_LIGHT_BYTES
+                                  : newest->state == EXEC_WRITE && scheduler_has_backlog(&s->executor->scheduler);
 }
 
 void exec_session_detach(struct executor *ex, struct exec_session *s)

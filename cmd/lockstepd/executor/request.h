@@ -103,8 +103,6 @@ struct exec_session {
     uint64_t id;           /* names the session in frames between nodes */
     bool detached;         /* the owner is gone, and wants no replies */
     bool has_hung_up;      /* the client has closed its connection, or only its own direction */
-    bool keeps_requests;   /* the leader may have deferred a write for the sake of others, so its requests outlive the
-                              owner */
     bool awaits_reads;     /* while requests are parked: the first has EXEC_AFTER_READS */
     bool is_proxy;         /* the session stands in for a session of another node */
     uint64_t peer;         /* if is_proxy: the id of that node */
@@ -122,7 +120,10 @@ struct exec_session {
     uint64_t progress_us;    /* when it last had a turn, or a request was parked for its own long query */
     /* fairness/scheduler.c */
     struct exec_request *queued; /* the request with which it waits for a turn; NULL: it does not wait */
-    uint64_t queued_us;          /* since when */
+    /* The leader may have deferred a write for the sake of others. So the requests outlive the owner, while
+     * scheduler.failovers is below this. */
+    uint64_t kept_until;
+    uint64_t queued_us; /* since when it waits */
     struct fair_flow flow;
     /* reads/read.c */
     struct list reads;      /* reads that wait to be answered, oldest first */

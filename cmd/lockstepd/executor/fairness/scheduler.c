@@ -406,6 +406,16 @@ bool scheduler_is_advancing(const struct executor *ex, uint64_t us)
     return exec_now_us(ex) - ex->scheduler.served_us < us;
 }
 
+/* Before a handover, sessions get turns. A leader that is cut off or stalled has given none for an election timeout. */
+void scheduler_role_changed(struct executor *ex)
+{
+    struct scheduler *s = &ex->scheduler;
+    const bool leads = replica_leader(ex->replica) == ex->config.id;
+
+    s->failovers += s->leads && !leads && !scheduler_is_advancing(ex, ex->config.election_timeout_ms * UINT64_C(500));
+    s->leads = leads;
+}
+
 /* --- Life --------------------------------------------------------------------------------------------------------- */
 
 bool scheduler_init(struct executor *ex)

@@ -27,7 +27,10 @@ struct scheduler {
     /* public: batch.c keeps them */
     uint64_t flying_ns;   /* estimated work of the batches that are not applied yet */
     uint64_t ended_batch; /* the newest batch that has been applied, or never will be */
+    /* public, read only */
+    uint64_t failovers; /* how often this node has stopped leading other than by a handover */
     /* private */
+    bool leads;
     uint64_t window_ns, commit_us;
     enum contention contention;
     uint64_t until_us[CONTENTIONS]; /* when each kind of contention ends */
@@ -98,6 +101,8 @@ void scheduler_leave(struct exec_session *session);
 /* The session's client has hung up. */
 void scheduler_hang_up(struct exec_session *session);
 
+/* Call after this node's role has changed. */
+void scheduler_role_changed(struct executor *ex);
 /* Once in each loop iteration. */
 void scheduler_poll(struct executor *ex);
 /* True if sessions wait, and scheduler_serve would let some go on. */

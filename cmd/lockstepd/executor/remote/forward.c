@@ -172,7 +172,9 @@ void forward_hang_up(struct executor *ex, struct exec_session *s)
 {
     if (has_forwarded_write(s) && s->route.node != ex->config.id && !ex->stopping &&
         replica_feature_level(ex->replica) >= WIRE_HUNG_UP_LEVEL) {
-        s->keeps_requests = s->keeps_requests || s->parked == 0; /* not during a failover */
+        if (s->parked == 0) { /* not during a failover */
+            queue_keep_requests(s);
+        }
         send_frame(ex);
         (void)wire_send(ex->config.env, s->route.node, WIRE_HUNG_UP, s->id, 0, NULL);
     }

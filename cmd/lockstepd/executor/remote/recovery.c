@@ -55,7 +55,7 @@ static void end_doubts(struct executor *ex)
         struct exec_request *write = ring_get(&r->open, r->open.first);
         ring_remove(&r->open, write);
         ex->stats.writes_retried += !write->may_be_executed;
-        write->session->keeps_requests = false; /* a client that gives up during a failover retries by itself */
+        write->session->kept_until = 0; /* a client that gives up during a failover retries by itself */
         queue_report(write, write->may_be_executed ? EXEC_NOT_KNOWN : EXEC_NOT_LEADER);
     }
     forward_take_back_reads(ex);

@@ -104,7 +104,7 @@ static void requeue(struct exec_request *write, const struct store_request *in, 
 {
     if (!would_overtake(write)) {
         list_push(firsts, &write->link);
-        write->session->keeps_requests = true;
+        queue_keep_requests(write->session);
     }
     if (write->session->is_proxy) {
         (void)proxy_keep_waiting(write, exec_now_us(write->session->executor));
