@@ -381,7 +381,7 @@ bool scheduler_is_due(const struct executor *ex)
 
     return scheduler_has_backlog(s) &&
            (route_leader(ex) != ex->config.id ||
-            (s->next != NULL ? !admission_awaits_scripts(&ex->writes.admission) : has_capacity(s)));
+            (s->next != NULL ? !admission_awaits_scripts(&ex->writes.admission) : has_capacity(s) && !s->has_replies));
 }
 
 void scheduler_serve(struct executor *ex)

@@ -27,6 +27,8 @@ struct scheduler {
     /* public: batch.c keeps them */
     uint64_t flying_ns;   /* estimated work of the batches that are not applied yet */
     uint64_t ended_batch; /* the newest batch that has been applied, or never will be */
+    /* public */
+    bool has_replies; /* an entry was applied in this loop iteration. Its replies go out before further turns begin */
     /* public, read only */
     uint64_t failovers; /* how often this node has stopped leading other than by a handover */
     /* private */

@@ -176,6 +176,7 @@ void executor_work(struct executor *ex)
         go_on(ex);
     }
     scripts_resume(ex);
+    ex->scheduler.has_replies = false;
     executor_check_buffers(ex);
 }
 
