@@ -1,5 +1,5 @@
 /* A record is a list of named byte strings: an entry of a journal, a map in a reply, a line of a file. Converts records
- * from RESP, and from and to JSON (docs/guides/ledger-archive.md, File formats). Running out of memory ends the
+ * from RESP, and from and to JSON (docs/reference/ledger-archive.md, File formats). Running out of memory ends the
  * process, which every ledger tool survives. */
 #ifndef LOCKSTEP_LOCKSTEP_LEDGER_RECORD_H
 #define LOCKSTEP_LOCKSTEP_LEDGER_RECORD_H

@@ -20,7 +20,7 @@ static const struct {
       "dual-channel-*", "propagation-error-behavior", "import-mode"},
      {.reason = "nodes replicate with Raft, and elect their leader", .instead = "name the nodes with member"}},
     {{"cluster-*", "tls-cluster", "slot-migration-*"},
-     {.reason = "every node has all keys", .instead = "name the nodes with member"}},
+     {.reason = "Lockstep has shards of its own", .instead = "name the nodes with member"}},
     {{"availability-zone"}, {.reason = "nodes have regions", .instead = "name the region in each member line"}},
     {{"daemonize", "supervised", "syslog-*", "*proc-title*", "always-show-logo", "oom-score-adj*", "crash-*"},
      {.reason = "lockstepd runs in the foreground, and leaves this to systemd or the container"}},

@@ -1,4 +1,4 @@
-/* The refusals in a ledger's archive (docs/guides/ledger-archive.md, File formats). They are not in the journal, so
+/* The refusals in a ledger's archive (docs/reference/ledger-archive.md, File formats). They are not in the journal, so
  * they have files of their own, which are named by the cluster time at which the archiver read them. */
 #ifndef LOCKSTEP_LOCKSTEP_LEDGER_ARCHIVE_REFUSALS_H
 #define LOCKSTEP_LOCKSTEP_LEDGER_ARCHIVE_REFUSALS_H

@@ -1,4 +1,4 @@
-/* The files of a ledger's archive (docs/guides/ledger-archive.md, File formats): a label that names the ledger, and
+/* The files of a ledger's archive (docs/reference/ledger-archive.md, File formats): a label that names the ledger, and
  * numbered segments, each with the checksum of the one before. Writers need no lock: they compete for the next number.
  */
 #ifndef LOCKSTEP_LOCKSTEP_LEDGER_ARCHIVE_SEGMENTS_H

@@ -99,7 +99,7 @@ static struct share *writer_of(struct executor *ex, const struct exec_request *w
     }
     s->session_id = is_first ? write->session->id : s->session_id;
     scheduler_note_session(s, write->session);
-    if (s->flying_ns == 0 || (s->has_other_user && s->contention < CONTENTION_USERS) ||
+    if ((s->has_other_user && s->contention < CONTENTION_USERS) ||
         (s->other_session != 0 && s->contention < CONTENTION_SESSIONS)) {
         update_window(ex);
     }
@@ -165,6 +165,9 @@ enum exec_outcome scheduler_admit(struct executor *ex, struct exec_request *writ
         return EXEC_AFTER_READS;
     }
     estimate(s, write, in, growth, piggybacked_ns);
+    if (s->flying_ns == 0 && write->cost.ns > 0) {
+        update_window(ex); /* scheduler_poll does so only while work is in flight */
+    }
     if (write->session == s->turn) {
         if (s->turn_ns > 0 && (s->turn_ns >= QUANTUM_NS || write->cost.ns > QUANTUM_NS || !has_capacity(s))) {
             return EXEC_QUEUED;
