@@ -156,6 +156,17 @@ def workers_drain_a_full_queue(cluster):
         expect_equal(refusal(app, "LPUSH", "queue", "job"), FULL % 1, "the producer's error")
 
 
+@cluster_test(1, flags=["--database-limits", "1=100kb"])
+def payments_between_ledgers_stop_at_the_limit(cluster):
+    with connect(cluster.nodes[0], 1) as app:
+        app.call("LEDGER.OPEN", "east", "alice", "UNIT", "EUR", "NOFLOOR")
+        app.call("LEDGER.OPEN", "west", "bob", "UNIT", "EUR")
+        payment = ("alice", "bob", 1, "UNIT", "EUR", "DATA", "x" * 1000)
+        replies = [app.pipeline([("LEDGER.SEND", "east", "west", n, *payment)])[0] for n in range(300)]
+        expect(isinstance(replies[0], bytes | list), "the first payment: %r", replies[0])
+        expect_equal(str(replies[-1]), FULL % 1, "the last payment")
+
+
 @cluster_test(3)
 def protected_and_evictable_databases_are_not_swapped(cluster):
     configure(cluster.leader(), "evict-databases", "0,3")

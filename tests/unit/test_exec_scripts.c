@@ -136,6 +136,27 @@ START_TEST(a_read_stays_behind_the_newest_write)
 }
 END_TEST
 
+/* In each loop iteration an entry is applied, whose replies go out before the next turns. */
+START_TEST(a_stream_of_cheap_writes_does_not_stop_the_turns)
+{
+    struct test_request *last = NULL;
+    other.user = (struct exec_user){.id = 3, .mark = 1};
+    (void)submit_of(&other, request_new(), "SET m 1");
+    for (unsigned i = 0; i < 4; i++) {
+        last = submit(INCR);
+    }
+    turn();
+    for (unsigned i = 0; i < 11; i++) {
+        while (fake.first < fake.n) {
+            fake_commit(ex);
+        }
+        (void)submit_of(&other, request_new(), "SET m 1");
+        turn();
+    }
+    assert_reply(last, ":4");
+}
+END_TEST
+
 /* Lua ends the recursion, not the end of the stack. */
 START_TEST(nested_calls_have_room)
 {
@@ -282,6 +303,7 @@ int main(void)
     tcase_add_test(tcase, a_script_has_the_rights_of_its_user);
     tcase_add_test(tcase, an_endless_script_is_cut_out);
     tcase_add_test(tcase, a_read_stays_behind_the_newest_write);
+    tcase_add_test(tcase, a_stream_of_cheap_writes_does_not_stop_the_turns);
     tcase_add_test(tcase, nested_calls_have_room);
     tcase_add_test(tcase, a_script_can_be_killed);
     tcase_add_test(tcase, the_next_leader_runs_the_scripts);

@@ -51,7 +51,7 @@ unsigned store_growing_database(const struct store_request *r)
     if (command_databases(command, r->argv, r->argc, named) > 0) {
         return command->id != COMMAND_ID_SWAPDB ? named[0] : STORE_DATABASES;
     }
-    if (command->cross == CROSS_ELEMENT) {
+    if (command->cross == CROSS_ELEMENT && (command->flags & COMMAND_LEDGER) == 0) {
         return STORE_DATABASES; /* LMOVE and its relatives add at most a key, and workers need them to drain a queue */
     }
     command = store_command_measured(command, r->argv, r->argc);

@@ -27,12 +27,12 @@ struct scheduler {
     /* public: batch.c keeps them */
     uint64_t flying_ns;   /* estimated work of the batches that are not applied yet */
     uint64_t ended_batch; /* the newest batch that has been applied, or never will be */
-    /* public */
-    bool has_replies; /* an entry was applied in this loop iteration. Its replies go out before further turns begin */
     /* public, read only */
     uint64_t failovers; /* how often this node has stopped leading other than by a handover */
     /* private */
     bool leads;
+    bool has_replies; /* an entry was applied in this loop iteration. Its replies go out before further turns begin */
+    bool has_yielded; /* that was so in the last iteration, so it does not count in this one */
     uint64_t window_ns, commit_us;
     enum contention contention;
     uint64_t until_us[CONTENTIONS]; /* when each kind of contention ends */
@@ -107,6 +107,16 @@ void scheduler_hang_up(struct exec_session *session);
 void scheduler_role_changed(struct executor *ex);
 /* Once in each loop iteration. */
 void scheduler_poll(struct executor *ex);
+/* Call after an entry of this leader was applied, and when the replies of the loop iteration have been sent. */
+static inline void scheduler_applied(struct scheduler *scheduler)
+{
+    scheduler->has_replies = !scheduler->has_yielded;
+}
+static inline void scheduler_replies_sent(struct scheduler *scheduler)
+{
+    scheduler->has_yielded = scheduler->has_replies;
+    scheduler->has_replies = false;
+}
 /* True if sessions wait, and scheduler_serve would let some go on. */
 bool scheduler_is_due(const struct executor *ex);
 /* Give sessions their turns until the window is full. If this node does not lead, all of them are routed again. */

@@ -176,7 +176,7 @@ void executor_work(struct executor *ex)
         go_on(ex);
     }
     scripts_resume(ex);
-    ex->scheduler.has_replies = false;
+    scheduler_replies_sent(&ex->scheduler);
     executor_check_buffers(ex);
 }
 

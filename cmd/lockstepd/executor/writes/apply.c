@@ -240,7 +240,7 @@ static void apply_own(struct executor *ex, struct exec_batch *batch, const struc
     a.probe.work_ns = store_work_ns(ex->config.store);
     apply_requests(&a, entry);
     batch->is_applied = true;
-    ex->scheduler.has_replies = true;
+    scheduler_applied(&ex->scheduler);
     if (batch->is_shared && batch == ex->transactions->participant.batch) {
         participant_vote(ex);
     }
