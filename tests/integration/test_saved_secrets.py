@@ -59,7 +59,11 @@ def saved_passwords_that_are_in_use_stay():
                               {"LOCKSTEPD_REQUIREPASS_FILE": str(folder / "secret")}):
                 (folder / "log").unlink(missing_ok=True)
                 with running(folder, START, env=container(folder, port, **variables)) as node, Client(port) as client:
-                    expect_error(client, "WRONGPASS", "AUTH", "horse")
+                    expect_error(client, "WRONGPASS", "AUTH", "hors")
+                    if password.startswith("\ufeff"):
+                        client.call("AUTH", "horse")
+                    else:
+                        expect_error(client, "WRONGPASS", "AUTH", "horse")
                     client.call("AUTH", password)
                     expect("requirepass has " + cause in node.log_text(), "%s", node.log_text())
 

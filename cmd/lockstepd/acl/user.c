@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -130,15 +131,11 @@ static const char *apply_password(struct acl_user *user, struct iovec rule)
     return NULL;
 }
 
-bool acl_user_check_password(const struct acl_user *user, struct iovec password)
+static bool has_hash(const struct acl_user *user, const char given[PASSWORD_HASH_BYTES])
 {
-    char given[PASSWORD_HASH_BYTES], known[PASSWORD_HASH_BYTES] = "#";
-    bool fits = user->no_password;
+    char known[PASSWORD_HASH_BYTES] = "#";
+    bool fits = false;
 
-    if (!user->enabled || fits || password.iov_len > PASSWORD_BYTES_MAX) {
-        return user->enabled && fits;
-    }
-    password_hash_bytes(password, given);
     for (unsigned i = 0; i < user->passwords.n; i++) {
         memcpy(known + 1, user->passwords.at[i], HASH_LEN + 1);
         fits |= password_hashes_equal(known, given);
@@ -146,19 +143,49 @@ bool acl_user_check_password(const struct acl_user *user, struct iovec password)
     return fits;
 }
 
+/* The hash by which the user may know this password. A password from a file may begin with a byte order mark. Clients
+ * that read the same file send the mark, and people don't, so both work. */
+static void hash_for(const struct acl_user *user, struct iovec password, char hash[PASSWORD_HASH_BYTES])
+{
+    enum { MARK_BYTES = 3 };
+    char marked[MARK_BYTES + PASSWORD_BYTES_MAX] = "\xEF\xBB\xBF";
+
+    assert(password.iov_len <= PASSWORD_BYTES_MAX);
+    password_hash_bytes(password, hash);
+    if (password.iov_len > 0 && !has_hash(user, hash)) {
+        memcpy(marked + MARK_BYTES, password.iov_base, password.iov_len);
+        password_hash_bytes((struct iovec){marked, MARK_BYTES + password.iov_len}, hash);
+    }
+}
+
+bool acl_user_check_password(const struct acl_user *user, struct iovec password)
+{
+    char given[PASSWORD_HASH_BYTES];
+
+    if (!user->enabled || user->no_password || password.iov_len > PASSWORD_BYTES_MAX) {
+        return user->enabled && user->no_password;
+    }
+    hash_for(user, password, given);
+    return has_hash(user, given);
+}
+
 static uint64_t mark_of_hash(const char *hash)
 {
     return XXH3_64bits(hash, HASH_LEN) | 1;
 }
 
-uint64_t acl_password_fingerprint(struct iovec password)
+uint64_t acl_password_fingerprint(const struct acl_user *user, struct iovec password)
 {
     char hash[PASSWORD_HASH_BYTES];
 
     if (password.iov_len > PASSWORD_BYTES_MAX) {
         return 0;
     }
-    password_hash_bytes(password, hash);
+    if (user->no_password) {
+        password_hash_bytes(password, hash);
+    } else {
+        hash_for(user, password, hash);
+    }
     return mark_of_hash(hash + 1);
 }
 

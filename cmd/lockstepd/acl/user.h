@@ -46,7 +46,7 @@ void acl_user_write(const struct acl_user *user, struct resp_buffer *to, char se
 /* True if the user is enabled, and has this password. */
 bool acl_user_check_password(const struct acl_user *user, struct iovec password);
 /* A fingerprint by which a password can be checked again later. 0: the password is too long for any user. */
-uint64_t acl_password_fingerprint(struct iovec password);
+uint64_t acl_password_fingerprint(const struct acl_user *user, struct iovec password);
 /* Like acl_user_check_password, with the result of acl_password_fingerprint. */
 bool acl_user_check_fingerprint(const struct acl_user *user, uint64_t mark);
 

@@ -19,7 +19,7 @@ const char *logins_add(struct logins *logins, const struct acl_user *user, struc
     }
     *place = (struct login){.user = user->id,
                             .serial = user->serial,
-                            .mark = acl_password_fingerprint(password),
+                            .mark = acl_password_fingerprint(user, password),
                             .until_ms = now_ms + LOGIN_S * (uint64_t)1000};
     for (unsigned i = 0; i < RANDOM_BYTES; i++) {
         (void)snprintf(place->token + 2 * (size_t)i, 3, "%02x", random[i]);

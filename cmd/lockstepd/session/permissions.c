@@ -148,7 +148,7 @@ bool permissions_login(struct session *s, struct iovec name, struct iovec passwo
     s->logins++;
     s->is_trusted = true;
     mark_if_provisional(s);
-    s->password_mark = s->is_provisional ? acl_password_fingerprint(password) : 0;
+    s->password_mark = s->is_provisional ? acl_password_fingerprint(user, password) : 0;
     apply_user(s);
     audit_login(s, name, true);
     return true;
