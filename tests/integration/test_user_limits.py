@@ -48,7 +48,7 @@ def expect_turned_away(client, *commands):
 
 
 def statistic(client, name):
-    lines = client.call("INFO", "everything").decode().split()
+    lines = client.call("INFO", "everything", "userstats").decode().split()
     return int(next(line for line in lines if line.startswith(name + ":")).split(":")[1])
 
 
@@ -294,7 +294,7 @@ def a_user_below_its_rate_is_no_longer_slowed(cluster):
         clients = [log_in(stack, node, "batch") for _ in range(40)]
 
         def throttled_usec():
-            return int(re.search(rb"batch.*throttled_usec=(\d+)", watcher.call("INFO", "everything"))[1])
+            return int(re.search(rb"batch.*throttled_usec=(\d+)", watcher.call("INFO", "userstats"))[1])
 
         clients[0].socket.sendall(clients[0].encode("PING") * 300)
         totals = [0]

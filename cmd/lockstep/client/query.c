@@ -106,7 +106,7 @@ json_t *query_pairs(const char *text, size_t len, char separator)
 
 json_t *query_info(const struct address *address, unsigned timeout_ms, char error[CONNECTION_ERROR_MAX])
 {
-    json_t *reply = query_run(address, timeout_ms, "INFO everything", error);
+    json_t *reply = query_run(address, timeout_ms, "INFO everything userstats", error);
     const char *line = json_string_value(reply);
     json_t *fields = line != NULL ? json_object() : NULL;
 

@@ -213,12 +213,14 @@ static void field_write(struct resp_buffer *out, const struct metric *row, struc
     resp_buffer_append(out, "\r\n", 2);
 }
 
+/* User names are shown only on request: tools such as older support bundles take the names of fields for harmless. */
 static bool section_wanted(const struct metric *title, const struct call *call)
 {
+    const bool is_in_all = strcmp(title->name, "Userstats") != 0;
     bool wanted = call->argc == 1 && title->is_default;
     for (unsigned i = 1; i < call->argc && !wanted; i++) {
-        wanted = arg_is(call->argv[i], title->name) || arg_is(call->argv[i], "all") ||
-                 (arg_is(call->argv[i], "default") && title->is_default) || arg_is(call->argv[i], "everything");
+        wanted = arg_is(call->argv[i], title->name) || (arg_is(call->argv[i], "default") && title->is_default) ||
+                 (is_in_all && (arg_is(call->argv[i], "all") || arg_is(call->argv[i], "everything")));
     }
     return wanted;
 }
