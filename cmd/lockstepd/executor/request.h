@@ -209,6 +209,7 @@ struct exec_request {
     uint64_t since;           /* a query's argument `since` for store_search_prepare */
     uint32_t checksum;        /* with is_answered, at the leader: store_speculation_checksum */
     uint32_t calls_counted;   /* calls of its scripts that are counted already; a rerun skips them */
+    bool has_had_turn;        /* it has left its batch at the end of a coordinator's round, which sets its place */
     bool has_met_backlog;     /* its last speculation met overdue expiry work (writes/reclaim.h) */
     uint64_t stale_max_us;    /* the session's value at submission */
     struct exec_user user;    /* the session's user at submission */

@@ -168,7 +168,11 @@ enum exec_outcome scheduler_admit(struct executor *ex, struct exec_request *writ
     if (s->flying_ns == 0 && write->cost.ns > 0) {
         update_window(ex); /* scheduler_poll does so only while work is in flight */
     }
-    if (write->session == s->turn) {
+    const bool passes = write->has_had_turn && s->next == NULL && write->session != s->turn;
+    write->has_had_turn = false;
+    if (passes) {
+        write->cost.ns = 0;
+    } else if (write->session == s->turn) {
         if (s->turn_ns > 0 && (s->turn_ns >= QUANTUM_NS || write->cost.ns > QUANTUM_NS || !has_capacity(s))) {
             return EXEC_QUEUED;
         }

@@ -95,7 +95,7 @@ struct requeueing {
 /* A node's own commands can't be parked. */
 static bool may_requeue(const struct exec_request *write, const struct store_request *in, enum rerun_scope scope)
 {
-    return (scope == RERUN_ALL_SCRIPTS || write->reach != EXEC_REACH_SLOT) && batch_needs_speculation(write, in) &&
+    return (scope == RERUN_ALL || (write->reach != EXEC_REACH_SLOT && batch_needs_speculation(write, in))) &&
            !write->session->is_internal && !write->only_here && !PLANT(PLANT_BATCH_OVERTAKES);
 }
 
@@ -142,6 +142,7 @@ static void rebuild_batch(struct exec_batch *batch, const struct store_failure *
             queue_refuse(request, ERROR_NO_MEMORY);
         } else if (leaving != NULL &&
                    (may_requeue(request, &reader.request, leaving->scope) || would_overtake(request))) {
+            request->has_had_turn = leaving->scope == RERUN_CROSS_SHARD;
             requeue(request, &reader.request, &leaving->firsts);
         } else {
             const bool is_blamed = failure != NULL && (i++ == failure->request || PLANT(PLANT_REFUSAL_SPREADS));

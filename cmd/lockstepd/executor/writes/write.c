@@ -309,7 +309,7 @@ static void requeue_if_lagging(struct executor *ex)
         if (ex->writes.open != NULL) {
             close_open(&ex->writes);
         }
-        rerun_requeue(ex, has_overrun ? RERUN_ALL_SCRIPTS : RERUN_CROSS_SHARD);
+        rerun_requeue(ex, has_overrun ? RERUN_ALL : RERUN_CROSS_SHARD);
     }
 }
 
