@@ -161,6 +161,7 @@ enum exec_outcome scheduler_admit(struct executor *ex, struct exec_request *writ
     }
     struct share *share = writer_of(ex, write);
     const uint64_t piggybacked_ns = reads_ns(write->session);
+    assert(share != NULL);
     if (piggybacked_ns > READS_NS_MAX + s->commit_us * 1000) {
         return EXEC_AFTER_READS;
     }
