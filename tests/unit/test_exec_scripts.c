@@ -105,6 +105,8 @@ START_TEST(an_endless_script_is_cut_out)
     ck_assert_uint_eq(set->ended, 0);
     commit_next();
     assert_reply(set, "+OK");
+    ck_assert_uint_eq(second->ended, 0);
+    commit_next();
     assert_reply(second, ":2");
 }
 END_TEST

@@ -12,6 +12,7 @@
 #define TURN_NS_MAX 2000000u
 /* The clock also runs while the process lacks a core, so one call counts at most this many times its estimate. */
 #define OUTLIER_FACTOR 8u
+#define OUTLIER_NS_MAX 20000000u /* a longer call counts in full */
 /* A write piggybacks reads up to this cost, plus the time of the commit that waiting for them may take. */
 #define READS_NS_MAX 2000000u
 /* The work of clients that have hung up counts this many times. */
@@ -321,7 +322,7 @@ void scheduler_learn(struct executor *ex, const struct exec_request *request, ui
     if (share == NULL || request->cost.slot == EXEC_NO_COST_SLOT) {
         return;
     }
-    costs_learn(&share->costs, request->cost.slot, ns < likely_ns ? ns : likely_ns);
+    costs_learn(&share->costs, request->cost.slot, ns < likely_ns || ns > OUTLIER_NS_MAX ? ns : likely_ns);
     share->usage.work_ns += ns;
     if (ns > TURN_NS_MAX && request->session->flow.queue != NULL) {
         charge(&ex->scheduler, request->session, ns - TURN_NS_MAX);

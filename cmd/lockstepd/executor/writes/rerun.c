@@ -95,8 +95,10 @@ struct requeueing {
 /* A node's own commands can't be parked. */
 static bool may_requeue(const struct exec_request *write, const struct store_request *in, enum rerun_scope scope)
 {
-    return (scope == RERUN_ALL || (write->reach != EXEC_REACH_SLOT && batch_needs_speculation(write, in))) &&
-           !write->session->is_internal && !write->only_here && !PLANT(PLANT_BATCH_OVERTAKES);
+    const bool is_in_scope = scope == RERUN_ALL ? batch_needs_speculation(write, in) || admission_has_growth_rule(in)
+                                                : batch_needs_speculation(write, in) && write->reach != EXEC_REACH_SLOT;
+
+    return is_in_scope && !write->session->is_internal && !write->only_here && !PLANT(PLANT_BATCH_OVERTAKES);
 }
 
 /* Time in the backlog must not count as waiting for a move, or as silence of the leader. */
