@@ -12,6 +12,7 @@ static const struct row {
 } rows[] = {
     {"+OK ", "this node restarts", "", ANSWER_RESTARTS},
     {"+OK nothing to do yet: ", "this node restarts", "", ANSWER_RESTARTS_ALREADY},
+    {"+OK nothing to do yet: ", "`lockstep status --may-stop`", "", ANSWER_HELD},
     {"+OK nothing to do yet: ", "", "", ANSWER_NOT_YET},
     {"+OK nothing to do", "", "", ANSWER_NOT_YET},
     {"+OK not yet", "", "", ANSWER_NOT_YET},

@@ -20,6 +20,7 @@ enum answer_kind {
     ANSWER_UNKNOWN, /* also if there was no reply, or one that this version does not know */
     /* Nothing has changed */
     ANSWER_RESTARTS_ALREADY,
+    ANSWER_HELD,        /* the node has promised to stay up for a while */
     ANSWER_NOT_YET,     /* `text` may say what the node waits for */
     ANSWER_OTHER_SLOTS, /* two merge groups serve different slots */
     ANSWER_ELSEWHERE,   /* ask `address` */

@@ -195,6 +195,25 @@ def a_job_waits_for_a_voter_and_others_queue_behind_it():
 
 
 @test
+def a_job_restarts_no_node_after_a_yes_from_may_stop():
+    """The user has only the permission that the question needs."""
+    with Merged(regions=("eu",), nodes=3) as cluster:
+        first, second, third = cluster.nodes
+        first.call("ACL", "SETUSER", "hook", "on", ">secret", "+lockstep|status")
+
+        def may_stop(node):
+            return lockstep("status", "--may-stop", node.id, "--addr", f"{HOST}:{first.port}",
+                            env={"LOCKSTEP_USER": "hook", "LOCKSTEP_PASSWORD": "secret"}).returncode
+
+        wait_for(lambda: may_stop(third) == 0, what="a yes")
+        command = begin(cluster, "group", "add", "orders", "eu")
+        wait_for(lambda: "has just let another node stop" in command.log_text(), what="the job to wait")
+        expect_equal(may_stop(second), 3, "the answer while the job is next")
+        expect_equal([node.log_text().count("serving clients on") for node in cluster.nodes], [1] * 3, "starts")
+        expect_equal(command.wait(timeout=120), 0, command.log_text())
+
+
+@test
 def the_console_shows_a_waiting_job():
     if browser.missing():
         raise Skip(f"{browser.missing()} is not installed: ./dev deps browser")

@@ -2,6 +2,7 @@
 
 #include <xxhash.h>
 
+#include "cmd/topology/quorum.h"
 #include "cmd/topology/report/absence.h"
 #include "consensus/plant.h"
 
@@ -31,54 +32,41 @@ static bool may_return(const struct plan *p, uint64_t id)
     return !is_given_up(p, id) && (awaits_all || node_set_has(&p->job.visit.up, id));
 }
 
-/* The voters of a group, but for the one that is to restart. */
-struct tally {
-    unsigned ready, expected;
-    uint64_t awaited; /* one of the expected ones */
-    bool votes;       /* the one that is to restart */
-};
-
-static struct tally count_voters(const struct plan *p, const struct node_group *state, uint64_t id)
+/* A node that answers without a usable copy gets a new one only from a job, which may be this one. */
+static bool may_return_cb(const void *plan, const char *group, uint64_t id)
 {
-    struct tally t = {0};
+    const struct plan *p = plan;
 
-    for (const struct group_member *m = state->members; m < state->members + state->n_members; m++) {
-        const struct cluster_node *node = cluster_view_node(p->view, m->id);
-        const bool is_up = node != NULL && node->up;
-        const struct node_group *said = is_up ? node_status_group(&node->status, state->name) : NULL;
-        if (!m->voter || m->id == id) {
-            t.votes = t.votes || m->voter;
-        } else if (said != NULL && regions_is_fresh(said)) {
-            t.ready++;
-        } else if (is_up ? regions_has_copy(p->view, state->name, m->id) : may_return(p, m->id)) {
-            t.expected++;
-            t.awaited = m->id;
-        }
-    }
-    return t;
+    return cluster_view_is_up(p->view, id) ? regions_has_copy(p->view, group, id) : may_return(p, id);
+}
+
+/* The name of a group, for messages. */
+static const char *subject_of(const char *group)
+{
+    return group[0] != '\0' ? group : "the cluster";
 }
 
 /* False: the job waits for another voter. If none could help, `*pauses` names a group that pauses for the restart. */
 static bool keeps_quorums(struct plan *p, uint64_t id, const char **pauses)
 {
+    const struct quorum_answer v =
+        quorum_without(&(struct quorum_question){.view = p->view, .id = id, .may_return = may_return_cb, .ctx = p});
+    const char *group = subject_of(v.group);
     char why[200];
 
-    for (const struct region_group *g = p->regions.groups; g < p->regions.groups + p->regions.n_groups; g++) {
-        const struct tally t = count_voters(p, g->state, id);
-        if (!t.votes || !g->is_served || g->state->successor.uuid[0] != '\0' || 2 * t.ready > g->n_voters) {
-            continue;
-        }
-        if (2 * (t.ready + t.expected) <= g->n_voters || PLANT(PLANT_JOB_IGNORES_QUORUM)) {
-            *pauses = g->state->name;
-            continue;
-        }
-        (void)snprintf(why, sizeof why, ", and %s needs its vote while node %s restarts", g->state->name, NAMED(p, id));
-        (void)(cluster_view_is_up(p->view, t.awaited)
-                   ? plan_wait(p, JOB_AWAITS_QUORUM, "node %s catches up%s", NAMED(p, t.awaited), why)
-                   : await_node(p, JOB_AWAITS_QUORUM, t.awaited, why));
-        return false;
+    if (quorum_allows(v.result) || PLANT(PLANT_JOB_IGNORES_QUORUM)) {
+        *pauses = v.result != QUORUM_KEPT ? group : NULL;
+        return true;
     }
-    return true;
+    (void)snprintf(why, sizeof why, ", and %s needs its vote while node %s restarts", group, NAMED(p, id));
+    if (v.awaited == 0) {
+        (void)plan_wait(p, JOB_AWAITS_QUORUM, "the voters of %s are changing", group);
+    } else if (cluster_view_is_up(p->view, v.awaited)) {
+        (void)plan_wait(p, JOB_AWAITS_QUORUM, "node %s catches up%s", NAMED(p, v.awaited), why);
+    } else {
+        (void)await_node(p, JOB_AWAITS_QUORUM, v.awaited, why);
+    }
+    return false;
 }
 
 /* True if any node is restarting, perhaps for a job that another leader runs. */
@@ -135,6 +123,11 @@ const struct answer *restart_ask(struct plan *p, uint64_t id, const char *const 
     p->job.restarting = id;
     const struct answer *answer = plan_ask(p, id, words);
     p->job.visit.attempts = answer_may_have_changed(answer) ? p->job.visit.attempts : before;
+    if (answer->kind == ANSWER_HELD) {
+        p->job.restarting = 0;
+        (void)plan_wait(p, JOB_AWAITS_QUORUM, "node %s restarts in a moment: %s", NAMED(p, id), answer->text);
+        return NULL;
+    }
     if (!answer_may_have_changed(answer) && answer->kind != ANSWER_RESTARTS_ALREADY) {
         p->job.restarting = 0;
     } else if (pauses != NULL) {

@@ -114,6 +114,8 @@ static bool status_read(const json_t *root, struct node_status *status)
     node_founding_read(root, &status->founding);
     handover_read(json_object_get(root, "handover"), &status->handover);
     (void)get_u64(root, "process", &status->process);
+    status->age_ms = UINT64_MAX;
+    (void)get_u64(root, "age_ms", &status->age_ms);
     status->is_restarting = json_is_true(json_object_get(root, "restarting"));
     status->is_unconfirmed = json_is_true(json_object_get(root, "shard_unconfirmed"));
     status->change_pending = json_is_true(json_object_get(root, "change_pending"));

@@ -75,6 +75,7 @@ struct node_status {
     uint64_t restore_point_s, restore_point_age_s; /* the newest one, since 1970; 0: none is known */
     uint64_t rehearsal_s, rehearsal_age_s;         /* likewise for the last good test restore */
     uint64_t process;                              /* differs after each restart */
+    uint64_t age_ms; /* of its copy in the only or first group, at most; UINT64_MAX: not known */
     bool is_restarting;
     char version[32];
     uint64_t feature_level, feature_level_max; /* level of the cluster; highest level that the node knows; 0: unknown */

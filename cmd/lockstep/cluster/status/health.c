@@ -4,11 +4,11 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "cmd/lockstep/cluster/quorum.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/format.h"
+#include "cmd/topology/quorum.h"
 
 static void add(json_t *problems, const char *format, ...) __attribute__((format(printf, 2, 3)));
 static void add(json_t *problems, const char *format, ...)

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "cmd/lockstep/clock.h"
-#include "cmd/lockstep/cluster/quorum.h"
+#include "cmd/lockstep/cluster/may_stop.h"
 #include "cmd/lockstep/cluster/status/report.h"
 #include "cmd/lockstep/cluster/view/locate.h"
 #include "cmd/lockstep/command.h"
@@ -19,7 +19,8 @@ static const char usage_text[] =
     "\n" SEEDS_TEXT "  --watch                 show them again every second, until Ctrl-C\n"
     "  --may-stop NODE         exit with 3 if a group would lose its majority without\n"
     "                          this node, since others are down, lagging or repairing\n"
-    "                          their logs, or if that can't be told; else with 0\n"
+    "                          their logs, or if that can't be told; else with 0.\n"
+    "                          Then stop it within 20 s: jobs wait so long\n"
     "  --timeout-ms T          timeout to connect and for each reply (default 1000,\n"
     "                          and 10000 for the list of shards)\n"
     "  --json                  print one JSON object; what is unknown is null\n"
@@ -62,7 +63,7 @@ struct status_options {
 static bool may_stop(const struct status_report *report, uint64_t id, unsigned timeout_ms)
 {
     struct cluster_view *view = &report->cluster_status->own->view;
-    const enum quorum_result verdict = report->has_twin ? QUORUM_UNKNOWN : quorum_check(view, id, timeout_ms);
+    const enum quorum_result verdict = report->has_twin ? QUORUM_UNKNOWN : may_stop_ask(view, id, timeout_ms);
 
     (void)fflush(stdout);
     if (verdict == QUORUM_NEEDS) {
@@ -75,7 +76,7 @@ static bool may_stop(const struct status_report *report, uint64_t id, unsigned t
     } else if (cluster_view_node(view, id) == NULL) {
         fprintf(stderr, "lockstep: note: node %s is not a member\n", NODE_NAME(id, view->shard));
     }
-    return verdict == QUORUM_SPARES;
+    return quorum_allows(verdict);
 }
 
 static int show_cluster_status(const struct status_options *options, const struct cluster_status *cluster_status)

@@ -9,6 +9,8 @@
 #include "cmd/files/merge_uuid.h"
 #include "cmd/lockstepd/commands/lockstep/change.h"
 #include "cmd/lockstepd/commands/lockstep/groups.h"
+#include "cmd/lockstepd/control/jobs/runner.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/control/regions/renewal.h"
@@ -240,14 +242,28 @@ static void run_merged(struct call *call)
     }
 }
 
+/* True: this node may not begin a restart now, and the call is answered. */
+static bool defers_restart(struct call *call)
+{
+    const struct sessions *owner = call->session->owner;
+
+    if (owner->restarts) {
+        call_status(call, "OK nothing to do yet: this node restarts already");
+    } else if (hold_defers_restart(&owner->services->control->jobs->hold, uv_now(owner->loop))) {
+        call_status(call, "OK nothing to do yet: `lockstep status --may-stop` has just let another node stop");
+    } else {
+        return false;
+    }
+    return true;
+}
+
 /* RENEW: this node restarts if it can replace a copy. */
 static void run_renew(struct call *call)
 {
     struct sessions *owner = call->session->owner;
     const char *waits;
 
-    if (owner->restarts) {
-        call_status(call, "OK nothing to do yet: this node restarts already");
+    if (defers_restart(call)) {
         return;
     }
     switch (renewal_begin(owner->node, &waits)) {
@@ -275,8 +291,8 @@ static void run_copy(struct call *call)
         call_error(call,
                    "ERR this node still uses its copy of the group, or did so a moment ago: first LOCKSTEP RECOVER "
                    "RETIRE");
-    } else if (owner->restarts) {
-        call_status(call, "OK nothing to do yet: this node restarts already");
+    } else if (defers_restart(call)) {
+        return;
     } else if (!renewal_begin_copy(owner->node, node_number_of(owner->node, call->group), (unsigned)copy)) {
         call_error(call, "ERR can't write to the data directory: %s", strerror(errno));
     } else {
@@ -333,10 +349,10 @@ static void run_restart(struct call *call)
     }
     if (info.role != REPLICA_LEADER || voters != 1) {
         call_error(call, "ERR this node is not the only voter of the group: LOCKSTEP TRANSFER will do");
-        return;
+    } else if (!defers_restart(call)) {
+        call_status(call, "OK this node restarts");
+        sessions_restart(call->session->owner);
     }
-    call_status(call, "OK this node restarts");
-    sessions_restart(call->session->owner);
 }
 
 void run_lockstep_recover(struct call *call)

@@ -1,18 +1,34 @@
-/* LOCKSTEP STATUS. With SHARDS it is LOCKSTEP SHARD STATUS, for users who may not change shards. */
+/* LOCKSTEP STATUS. With SHARDS it is LOCKSTEP SHARD STATUS, for users who may not change shards. With HOLD the node
+ * promises that no job restarts it soon (control/jobs/hold.h). */
 #include "cmd/lockstepd/metrics/status.h"
 
 #include "cmd/lockstepd/calls/command.h"
+#include "cmd/lockstepd/control/jobs/runner.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 
 void run_lockstep_shard(struct call *call);
 
+static void run_hold(struct call *call)
+{
+    const struct sessions *owner = call->session->owner;
+
+    if (!sessions_restarts(owner) && hold_promise(&owner->services->control->jobs->hold, uv_now(owner->loop))) {
+        call_ok(call);
+    } else {
+        call_error(call, ERROR_CHANGE_LATER, "a job is about to restart this node");
+    }
+}
+
 void run_lockstep_status(struct call *call)
 {
     const struct sessions *owner = call->session->owner;
 
-    if (call->argc != 3 || !arg_is(call->argv[2], "shards")) {
+    if (call->argc == 3 && arg_is(call->argv[2], "hold")) {
+        run_hold(call);
+    } else if (call->argc != 3 || !arg_is(call->argv[2], "shards")) {
         status_reply(call);
     } else if (owner->permissions->users_unknown || replica_is_loading(group_replica(owner->first_group))) {
         call_error(call, ERROR_LOADING);

@@ -4,12 +4,14 @@
 #define LOCKSTEP_LOCKSTEPD_CONTROL_JOBS_RUNNER_H
 
 #include "cmd/lockstepd/control/jobs/calls.h"
+#include "cmd/lockstepd/control/jobs/hold.h"
 #include "cmd/lockstepd/control/jobs/table.h"
 
 struct job_runner {
     /* public */
     struct job_table table;
     struct job_calls calls;
+    struct hold hold; /* on the restarts of this node, whoever runs the job */
     /* private */
     struct job_round *round; /* NULL: none is under way */
     uint64_t last_id;        /* of the job that had the last round */

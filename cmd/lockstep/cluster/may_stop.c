@@ -1,0 +1,89 @@
+#include "cmd/lockstep/cluster/may_stop.h"
+
+#include <stdlib.h>
+
+#include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/cluster/view/leader.h"
+#include "cmd/lockstep/parallel.h"
+
+/* A follower that seems to lag gets so long to store what the leader had committed. A number of entries would be no
+ * measure: a few may stand for a whole snapshot. */
+#define CATCH_UP_MS 300u
+
+static bool is_linked(const struct cluster_view *view, uint64_t id)
+{
+    for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n; node++) {
+        for (unsigned i = 0; node->up && i < node->status.n_members; i++) {
+            if (node->status.members[i].id == id && node->status.members[i].is_linked) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* True if the node may run although it gave no status: it may be slow, refuse this user, or be unreachable from
+ * here. */
+static bool is_hidden(const struct cluster_view *view, const struct cluster_node *node)
+{
+    const bool is_absent =
+        node->is_foreign || (strstr(node->error, "cannot connect") != NULL && strstr(node->error, "timed out") == NULL);
+
+    return !node->up && (!is_absent || is_linked(view, node->member.id));
+}
+
+/* Asks a node for the ends of its logs once more. The leaders' commit indexes stay those of the first request. */
+static void update_logs(struct cluster_node *node, unsigned timeout_ms)
+{
+    struct node_status *now = malloc(sizeof *now), *status = &node->status;
+    char error[CONNECTION_ERROR_MAX];
+
+    if (now != NULL && node_status_fetch(&node->member.address, timeout_ms, now, error)) {
+        status->last = now->last;
+        for (struct node_group *g = status->groups; g < status->groups + status->n_groups; g++) {
+            const struct node_group *newer = node_status_group(now, g->name);
+            g->last = newer != NULL ? newer->last : g->last;
+        }
+    }
+    free(now);
+}
+
+struct holding {
+    struct cluster_view *view;
+    uint64_t id;
+    unsigned timeout_ms;
+};
+
+/* A node that gives no promise counts as restarting. Versions before 0.6.0 can't give one, and count as they are. */
+static void hold_cb(void *ctx, unsigned index)
+{
+    static const char *const words[] = {"LOCKSTEP", "STATUS", "HOLD"};
+    const struct holding *h = ctx;
+    struct cluster_node *node = &h->view->nodes[index];
+    char reply[LEADER_REPLY_MAX];
+
+    if (node->up && node->member.id != h->id && !leader_ask(&node->member.address, h->timeout_ms, 3, words, reply) &&
+        answer_of(reply).kind != ANSWER_TOO_OLD) {
+        node->status.is_restarting = true;
+    }
+}
+
+enum quorum_result may_stop_ask(struct cluster_view *view, uint64_t id, unsigned timeout_ms)
+{
+    struct quorum_question question = {.view = view, .id = id};
+    bool has_paused = false;
+
+    for (struct cluster_node *node = view->nodes; node < view->nodes + view->n; node++) {
+        if (is_hidden(view, node)) {
+            node_set_add(&question.hidden, node->member.id);
+        } else if (quorum_node_lags(view, node)) {
+            pause_ms(has_paused ? 0 : CATCH_UP_MS);
+            has_paused = true;
+            update_logs(node, timeout_ms);
+        }
+    }
+    if (quorum_allows(quorum_without(&question).result)) {
+        parallel_run(view->n, hold_cb, &(struct holding){view, id, timeout_ms});
+    }
+    return quorum_without(&question).result;
+}

@@ -1,0 +1,12 @@
+/* The requests behind `lockstep status --may-stop`. cmd/topology/quorum.h makes the decision. */
+#ifndef LOCKSTEP_LOCKSTEP_CLUSTER_MAY_STOP_H
+#define LOCKSTEP_LOCKSTEP_CLUSTER_MAY_STOP_H
+
+#include "cmd/lockstep/cluster/view/view.h"
+#include "cmd/topology/quorum.h"
+
+/* Checks whether any group would lose its majority without node `id`. Before a yes, the other nodes promise that no job
+ * restarts them soon (cmd/lockstepd/control/jobs/hold.h). Updates the view with what it learns. */
+enum quorum_result may_stop_ask(struct cluster_view *view, uint64_t id, unsigned timeout_ms);
+
+#endif
