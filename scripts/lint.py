@@ -11,6 +11,7 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
+import advised_options
 import layers
 import lint_tools
 import retired_words
@@ -358,6 +359,7 @@ def main():
     sources = {path: read_text(path) for path in tracked_files()
                if path.startswith(retired_words.SOURCES) and path.endswith((".c", ".h", ".def"))}
     findings.extend(retired_words.check(sources, "scripts/retired_names.txt", read_text("scripts/retired_names.txt")))
+    findings.extend(advised_options.check({path: lines for path, lines in sources.items() if path.startswith("cmd/")}))
     cores = len(os.sched_getaffinity(0))
     with ThreadPoolExecutor(cores) as pool:
         list(pool.map(check_format, (c_paths[first::cores] for first in range(cores))))

@@ -207,6 +207,18 @@ static bool has_addr(const struct option_rule *rules)
     return rules->name != NULL;
 }
 
+static const char *rule_names[RULES_MAX + 1]; /* of the running command */
+
+bool options_has(const char *name)
+{
+    const char *const *at = rule_names;
+
+    while (*at != NULL && strcmp(*at, name) != 0) {
+        at++;
+    }
+    return *at != NULL;
+}
+
 static char tls_given[4096];
 
 const char *options_tls_given(void)
@@ -283,6 +295,7 @@ static const struct {
     {"lockstep restore", "set-aside"},
     {"lockstep shard", "set-aside"},
     {"lockstep shard", "join"},
+    {"lockstep init", "timeout-ms"},
 };
 
 /* The lowest rank gets an abbreviation. */
@@ -356,6 +369,9 @@ int options_read(const struct command_line *line, int argc, char **argv)
         return EXIT_OK;
     }
     const unsigned n = table_make(line, options, letters, sizeof letters);
+    for (unsigned i = 0; i <= n; i++) {
+        rule_names[i] = line->rules[i].name;
+    }
     while ((code = option_next(argc, argv, letters, options)) != -1) {
         if (code >= OPTION_TLS) {
             if (!tls_take((unsigned)(code - OPTION_TLS), optarg)) {

@@ -60,6 +60,9 @@ struct command_line {
  * printed as advice. */
 const char *options_tls_given(void);
 
+/* True if the running command has this option, without its dashes. A message of shared code advises only those. */
+bool options_has(const char *name);
+
 #define OPTIONS_OK (-1)
 /* Reads all options. The operands then begin at argv[optind]. Returns OPTIONS_OK, or the exit code if help or a message
  * was printed. */

@@ -11,6 +11,7 @@
 
 #include "net/scan/resp_scan.h"
 #include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/options.h"
 #include "net/tls/client.h"
 #include "cmd/files/saved_text.h"
 
@@ -315,8 +316,8 @@ static bool connection_wait(struct connection *connection, uint64_t since_ms)
         return false;
     }
     if (!wait_until(connection, connection->answer_ms != 0 ? since_ms + ms : UINT64_MAX)) {
-        snprintf(connection->error, sizeof(connection->error), "no answer within %llu ms (--timeout-ms)",
-                 (unsigned long long)ms);
+        snprintf(connection->error, sizeof(connection->error), "no answer within %llu ms%s", (unsigned long long)ms,
+                 options_has("timeout-ms") ? " (--timeout-ms)" : "");
         return false;
     }
     return true;

@@ -10,7 +10,7 @@
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
 
-#define TIMEOUT_MS 2000u
+#define TIMEOUT_MS_DEFAULT 2000u
 #define WAIT_S_DEFAULT 15u
 #define POLL_MS 100u
 #define ELECTION_WAIT_MS 130000u /* two of the longest election timeouts */
@@ -23,6 +23,7 @@ static const char usage_text[] =
     "them has data, or if a running cluster knows one of them. After the loss of all disks,\n"
     "use `lockstep restore` instead.\n"
     "\n" SEEDS_TEXT "  --wait SECONDS          how long to wait for nodes that are starting (default 15)\n"
+    "  --timeout-ms T          timeout to connect and for each reply (default 2000)\n"
     "  --if-new                exit with 0 also if the cluster exists already\n"
     "  --json                  print one JSON object\n"
     "  --help                  show this help\n"
@@ -35,7 +36,7 @@ enum finding { FINDING_READY, FINDING_WAITS, FINDING_EXISTS };
 
 struct init {
     struct seeds seeds;
-    uint32_t wait_s;
+    uint32_t wait_s, timeout_ms;
     bool if_new, json;
     struct node_founding plan; /* as the first node that answers has it */
     char cluster[33];
@@ -65,7 +66,7 @@ static void check_founder(struct init *init, const struct node_founder *founder)
     const char *stage = status.founding.stage;
 
     address_format(address, &founder->address);
-    if (!node_status_fetch(&founder->address, TIMEOUT_MS, &status, error)) {
+    if (!node_status_fetch(&founder->address, init->timeout_ms, &status, error)) {
         find(init, FINDING_WAITS, "node %" PRIu64 " at %s does not answer, so it may have data: %s", founder->id,
              address, error);
     } else if (strcmp(status.cluster, init->cluster) != 0 || status.id != founder->id) {
@@ -85,7 +86,7 @@ static void poll_nodes(struct init *init)
     unsigned at;
 
     init->finding = FINDING_READY;
-    if (!node_status_first(&init->seeds, TIMEOUT_MS, &status, &at, error)) {
+    if (!node_status_first(&init->seeds, init->timeout_ms, &status, &at, error)) {
         find(init, FINDING_WAITS, "no node answers: %s", error);
         return;
     }
@@ -108,7 +109,8 @@ static bool permit(const struct init *init)
 
     for (unsigned i = 0; i < init->plan.n_founders; i++) {
         const struct node_founder *founder = &init->plan.founders[i];
-        if (!leader_ask(&founder->address, TIMEOUT_MS, 2, words, reply) && answer_of(reply).kind != ANSWER_HAS_DATA) {
+        if (!leader_ask(&founder->address, init->timeout_ms, 2, words, reply) &&
+            answer_of(reply).kind != ANSWER_HAS_DATA) {
             fprintf(stderr, "lockstep init: node %" PRIu64 ": %s\nRun the command again.\n", founder->id,
                     leader_reason(reply));
             return false;
@@ -134,7 +136,7 @@ static int await_leaders(const struct init *init)
     struct node_status status = {0};
 
     for (unsigned i = 0; i < init->plan.n_founders; i++) {
-        while (!node_status_fetch(&init->plan.founders[i].address, TIMEOUT_MS, &status, error) ||
+        while (!node_status_fetch(&init->plan.founders[i].address, init->timeout_ms, &status, error) ||
                !has_all_leaders(&status)) {
             if (now_ms() >= until_ms) {
                 fprintf(stderr, "lockstep init: node %" PRIu64 " has no leader: see `lockstep status` and its log\n",
@@ -167,9 +169,10 @@ static int report_existing(const struct init *init)
 
 int command_init(int argc, char **argv)
 {
-    struct init init = {.wait_s = WAIT_S_DEFAULT};
+    struct init init = {.wait_s = WAIT_S_DEFAULT, .timeout_ms = TIMEOUT_MS_DEFAULT};
     const struct option_rule rules[] = {{.name = "addr", .seeds = &init.seeds},
                                         {.name = "wait", .u32 = &init.wait_s, .min = 0, .max = 86400},
+                                        {.name = "timeout-ms", .u32 = &init.timeout_ms, .min = 1, .max = 3600000},
                                         {.name = "if-new", .flag = &init.if_new},
                                         {.name = "json", .flag = &init.json},
                                         {.name = NULL}};

@@ -28,11 +28,14 @@
 #include "cmd/lockstep/timestamp.h"
 #include "cmd/files/point.h"
 #include "cmd/lockstep/files/source.h"
+#include "consensus/env/data_dir.h"
 #include "store/merge.h"
 
 /* As for the server's option. */
 #define ELECTION_TIMEOUT_MS_MIN 20u
 #define ELECTION_TIMEOUT_MS_MAX 60000u
+
+#define IS_DATADIR "the data directory of a node. If a majority is lost, use lockstep recover"
 
 static const char restore_usage[] =
     "Usage: lockstep restore FILE|DIR --to DATADIR --id N --nodes LIST [OPTION]...\n"
@@ -301,6 +304,10 @@ static bool paths_are_right(const struct restore *r, char source[DATADIR_PATH_MA
         fprintf(stderr, "lockstep: %s: %s\n", r->from, strerror(errno));
         return false;
     }
+    if (!r->recover && data_dir_groups(r->from, (unsigned[DATA_DIR_GROUPS_MAX]){0}) > 1) {
+        fprintf(stderr, "lockstep: %s is " IS_DATADIR "\n", r->from);
+        return false;
+    }
     if (!datadir_folder(r->from, r->group, source, no_group)) {
         fprintf(stderr, "lockstep: %s: %s\n", r->from, no_group);
         return false;
@@ -308,7 +315,7 @@ static bool paths_are_right(const struct restore *r, char source[DATADIR_PATH_MA
     if (r->recover != (artifact_of(source) == ARTIFACT_DATADIR)) {
         fprintf(stderr, "lockstep: %s is %s\n", r->from,
                 r->recover ? "not the data directory of a node. For backups and archives, use lockstep restore"
-                           : "the data directory of a node. If a majority is lost, use lockstep recover");
+                           : IS_DATADIR);
         return false;
     }
     return target_is_outside(r);

@@ -147,7 +147,7 @@ enum repository_state repository_examine(struct storage *r, struct repository_se
     } else {
         (void)storage_fail_file(r, STORAGE_EXISTS, taken,
                                 "it is of no repository, or of one that has been emptied: bring its files back, give "
-                                "an empty directory, or run autobackup once with --new");
+                                "an empty directory, or run lockstep autobackup once with --new");
     }
     return state;
 }

@@ -62,15 +62,18 @@ unsigned cluster_view_groups(const struct cluster_view *view, char names[NODE_GR
 static void explain(const char *group, char names[NODE_GROUPS_MAX][NODE_GROUP_NAME_MAX], unsigned n,
                     char error[CONNECTION_ERROR_MAX])
 {
+    const bool has_option = options_has("group");
     size_t len;
 
     if (names[0][0] == '\0') {
-        (void)snprintf(error, CONNECTION_ERROR_MAX, "this cluster has no groups: leave out --group");
+        (void)snprintf(error, CONNECTION_ERROR_MAX, "this cluster has no groups%s",
+                       has_option ? ": leave out --group" : "");
         return;
     }
-    (void)snprintf(error, CONNECTION_ERROR_MAX, "%s. Choose one with --group:",
+    (void)snprintf(error, CONNECTION_ERROR_MAX, "%s. %s:",
                    group[0] == '\0' ? "this cluster has several groups, and each has keys of its own"
-                                    : "there is no group of this name");
+                                    : "there is no group of this name",
+                   has_option ? "Choose one with --group" : "Its groups are");
     for (unsigned i = 0; i < n; i++) {
         len = strlen(error);
         (void)snprintf(error + len, CONNECTION_ERROR_MAX - len, " %s", names[i]);
