@@ -17,6 +17,7 @@
 #define FIRST_TIMEOUT_MS 3000u
 
 #define SELECT_ERROR "SELECT: "
+#define READMODE_ERROR "READMODE: "
 
 struct target_command {
     size_t begin;
@@ -115,11 +116,12 @@ static void disconnect(struct target *t)
     t->seed = (t->seed + 1) % t->seeds.n;
 }
 
-/* Without its database, a command would change another key. Gives false. */
-static bool select_refused(struct target *t, const struct reply_item *reply)
+/* Without its database a command would change another key, and without its read mode it might read stale data. Returns
+ * false. */
+static bool setup_refused(struct target *t, const char *label, const struct reply_item *reply)
 {
     t->refused = !passes(reply);
-    snprintf(t->error, sizeof t->error, SELECT_ERROR "%.*s", (int)(reply->len < 300 ? reply->len : 300), reply->text);
+    snprintf(t->error, sizeof t->error, "%s%.*s", label, (int)(reply->len < 300 ? reply->len : 300), reply->text);
     return false;
 }
 
@@ -133,6 +135,19 @@ static bool order_slots(struct target *t)
         snprintf(t->error, sizeof t->error, "%s", connection_error(t->connection));
     }
     return t->orders_slots;
+}
+
+/* HELLO needs no permission, unlike the command READMODE. */
+static bool set_read_mode(struct target *t)
+{
+    static const char *const words[] = {"HELLO", "2", "READMODE", "LINEARIZABLE"};
+    struct reply_item item;
+
+    if (!connection_call(t->connection, 4, words, &item)) {
+        snprintf(t->error, sizeof t->error, "%s", connection_error(t->connection));
+        return false;
+    }
+    return !reply_is_error(&item) || setup_refused(t, READMODE_ERROR, &item);
 }
 
 /* Send the flying batch from its first unanswered command on. */
@@ -165,11 +180,9 @@ static bool batch_send(struct target *t)
         }
         reply_begin(&cursor, reply, len);
         if (!reply_read(&cursor, &item) || reply_is_error(&item)) {
-            return select_refused(t, &item);
+            return setup_refused(t, SELECT_ERROR, &item);
         }
-        if (t->is_linearizable &&
-            !connection_call(t->connection, 2, (const char *const[]){"READMODE", "LINEARIZABLE"}, &item)) {
-            snprintf(t->error, sizeof t->error, "%s", connection_error(t->connection));
+        if (t->is_linearizable && !set_read_mode(t)) {
             return false;
         }
     }
@@ -232,7 +245,7 @@ static bool batch_receive(struct target *t)
             return false;
         }
         if (command->silent && reply_is_error(&item)) {
-            return select_refused(t, &item);
+            return setup_refused(t, SELECT_ERROR, &item);
         }
         batch->answered++;
         t->any_answer = true;

@@ -38,7 +38,7 @@ struct target {
     struct connection *connection;
     unsigned seed; /* index of the seed that `connection` goes to */
     bool any_answer;
-    bool refused;      /* the cluster has refused a database, or the keys of a shard */
+    bool refused;      /* the cluster has refused a database, the read mode, or the keys of a shard */
     bool orders_slots; /* `is_sharded` is in effect on this connection */
     struct target_batch batches[2], *filling, *flying;
 };
