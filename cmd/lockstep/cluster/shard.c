@@ -8,6 +8,7 @@
 #include "cmd/lockstep/cluster/recovery/shard_join.h"
 #include "cmd/lockstep/cluster/recovery/shard_recover.h"
 #include "cmd/lockstep/cluster/shard_check.h"
+#include "cmd/lockstep/cluster/shard_confirm.h"
 #include "cmd/lockstep/cluster/shard_follow.h"
 #include "cmd/lockstep/cluster/shard_print.h"
 #include "cmd/lockstep/cluster/shard_retired.h"
@@ -364,14 +365,7 @@ static int run_stop(struct shard_options *o)
 
 static int run_confirm(struct shard_options *o)
 {
-    json_t *reply = shard_ask(&o->asker, (const char *[]){"CONFIRM"}, 1);
-
-    if (reply == NULL) {
-        return shard_fail(&o->asker);
-    }
-    json_decref(reply);
-    puts("The shard is confirmed, until all its nodes have stopped again.");
-    return EXIT_OK;
+    return shard_confirm(&o->asker.seeds, o->asker.wait_s);
 }
 
 static int run_recover(struct shard_options *o)

@@ -366,6 +366,12 @@ static void confirm_shard(struct call *call)
 {
     struct sessions *owner = call->session->owner;
 
+    if (!confirmation_is_awaited(owner->shards) && shards_is_surely_outside(owner->shards)) {
+        call_error(
+            call,
+            "ERR this node's shard is not part of a cluster, so there is nothing to confirm: see `lockstep status`");
+        return;
+    }
     if (!confirmation_is_awaited(owner->shards) && shards_is_outside(owner->shards)) {
         call_error(call, ERROR_CHANGE_LATER,
                    "this node has not found its shard in the list of shards yet: see `lockstep status`");
