@@ -57,6 +57,20 @@ bool listed_shard_parse(struct iovec row, struct listed_shard *shard, struct new
     return ok;
 }
 
+/* While a group is being added, only some nodes have it. The recovered shard gets the groups of the witness. */
+static bool is_better_witness(struct lost_shard *lost, const struct address *node, const char *list)
+{
+    static struct node_status status; /* too large for the stack */
+    const uint64_t version = strtoull(list, NULL, 10), known = lost->list != NULL ? strtoull(lost->list, NULL, 10) : 0;
+
+    if (version < known || !node_status_fetch(node, TIMEOUT_MS, &status, lost->error) ||
+        (lost->list != NULL && version == known && status.n_groups < lost->status.n_groups)) {
+        return false;
+    }
+    lost->status = status;
+    return true;
+}
+
 /* Keeps the node's list, unless that is older. Returns the node's feature level; 0: `error` says why it has no list. */
 static uint64_t ask_list(struct lost_shard *lost, const struct address *node)
 {
@@ -71,12 +85,17 @@ static uint64_t ask_list(struct lost_shard *lost, const struct address *node)
                               "the shard of %s:%u has restarted, and no other one has confirmed it. If these are its "
                               "newest nodes, run `lockstep shard confirm` with this --addr, then this command again",
                               node->host, node->port);
+    } else if (reply == NULL && answer_of(asker.error).kind == ANSWER_NO_LEADER) {
+        (void)lost_shard_fail(lost,
+                              "%s:%u has just restarted, or its shard has no leader: run this command again in a "
+                              "moment, or name a node of another shard",
+                              node->host, node->port);
     } else if (found == 0) {
         (void)lost_shard_fail(lost,
                               "%s. --addr must name a node of another shard, of version 0.4 or later. For a "
                               "cluster with one shard, see `lockstep recover --help`",
                               reply == NULL ? leader_reason(asker.error) : "the reply makes no sense");
-    } else if (lost->list == NULL || strtoull(list, NULL, 10) >= strtoull(lost->list, NULL, 10)) {
+    } else if (is_better_witness(lost, node, list)) {
         char *copy = strdup(list);
         if (copy != NULL) {
             free(lost->list);
@@ -177,8 +196,7 @@ bool lost_shard_find(struct lost_shard *lost, const struct seeds *seeds, const c
     for (unsigned i = 0; i < seeds->n && lost->list == NULL; i++) {
         (void)ask_list(lost, &seeds->at[i]);
     }
-    if (lost->list == NULL || !ask_all(lost, name) || !find_row(lost, name) ||
-        !node_status_fetch(&lost->witness, TIMEOUT_MS, &lost->status, lost->error)) {
+    if (lost->list == NULL || !ask_all(lost, name) || !find_row(lost, name)) {
         return false;
     }
     find_running(lost);

@@ -113,11 +113,15 @@ static void note_prefixes(struct shard_copy *copy, const struct store *store)
     }
 }
 
-/* True if the group was added after the backup. A backup of the first group alone must not pass for an older one. */
+/* True if the group was added after the copy was made, or its addition had not reached the copy's node. A backup of the
+ * first group alone must not pass for an older one. */
 static bool is_younger(const struct shard_copy *copy)
 {
     if (copy->from == NULL || copy->first == NULL || folder_number(copy->from, copy->group->name) != 0) {
         return false;
+    }
+    if (folder_number(copy->from, copy->first->group->name) != 0) {
+        return true;
     }
     const enum shard_backup_cover cover = shard_backup_cover(copy->from, copy->group->name);
     return cover == BACKUP_PREDATES_GROUP || (cover == BACKUP_OF_ONE_GROUP && !copy->first->has_given_prefixes);
