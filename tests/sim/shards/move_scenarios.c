@@ -334,6 +334,40 @@ static void shards_rate(struct sim_cluster *first)
     shard_step_expect(s, TARGET, "GET {m}key", "b");
 }
 
+/* --- A slow target ------------------------------------------------------------------------------------------------ */
+
+static void slow_down_target(struct sharded *s, uint64_t latency_us)
+{
+    for (unsigned i = 0; i < s->n_shards * s->n_nodes; i++) {
+        struct sim_node *node = s->processes[i].groups[0].node;
+        if (node->config.shard == TARGET) {
+            node->disk.latency_us = node->disk.latency_max_us = latency_us;
+        }
+    }
+}
+
+/* Each write to the target's disks takes longer than an election timeout, and 800 KB are rewritten all the time. */
+static void shards_target_slow(struct sim_cluster *first)
+{
+    struct sharded *s = begin_with_key(first);
+    const uint64_t timeout_us = first->election_timeout_us;
+    char line[64];
+
+    shard_step_fill(s, 40);
+    slow_down_target(s, timeout_us * 5 / 4);
+    (void)shard_step_begin_move(s, SOURCE);
+    const uint64_t until_us = s->world.now_us + 300 * timeout_us;
+    for (unsigned i = 0; shard_step_move_of(s, SOURCE)->stage == STORE_MOVE_SENDING && !s->world.violated; i++) {
+        const uint64_t asked_us = s->world.now_us;
+        (void)snprintf(line, sizeof line, "SETRANGE {m}large%u 0 %u", i % 40, i);
+        (void)shard_step_ask(s, SOURCE, line);
+        shard_step_require(s, s->world.now_us - asked_us < 12 * timeout_us, "no write waits for long");
+        shard_step_require(s, s->world.now_us < until_us, "the move catches up with the writer");
+    }
+    shard_step_settle(s, TARGET);
+    shard_step_expect(s, TARGET, "GET {m}key", "a");
+}
+
 /* --- Clocks ------------------------------------------------------------------------------------------------------- */
 
 /* Cluster time follows the wall clocks at once only after a restart. */
@@ -387,6 +421,7 @@ const struct sim_scenario sim_scenarios_shard_moves[] = {
     {"shards-source-crash", "the leader of the source crashes during the walk", 3, 3, shards_source_crash},
     {"shards-target-crash", "the leader of the target crashes between two batches", 3, 3, shards_target_crash},
     {"shards-target-silent", "the target is cut off while the slots are frozen", 3, 3, shards_target_silent},
+    {"shards-target-slow", "a move to a target with slow disks ends, and is not aborted", 3, 3, shards_target_slow},
     {"shards-target-down", "the source ends an aborted move without its target", 3, 3, shards_target_down},
     {"shards-source-down", "the source is down while the target is ready", 3, 3, shards_source_down},
     {"shards-given-crash", "both leaders crash after the slots were given", 3, 3, shards_given_crash},

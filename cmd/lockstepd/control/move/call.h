@@ -26,8 +26,9 @@ typedef void move_call_cb(const struct move_call *call, const struct reply_eleme
 struct move_call {
     move_call_cb *done;
     void *ctx;
-    uint64_t epoch;  /* of its move */
-    uint64_t number; /* for `done` */
+    uint64_t epoch;   /* of its move */
+    uint64_t number;  /* for `done` */
+    uint64_t sent_us; /* for `done`; 0: the call is not timed */
 };
 
 /* Send a command to this shard (executed only while this node leads) or to another one. Both copy `call`. Its `done` is

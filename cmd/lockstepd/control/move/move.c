@@ -165,7 +165,7 @@ static void note_outcome(struct mover *mover, const struct store_move *move)
     const struct move_sender *sender = &mover->sender;
     const char *why = sender->epoch != move->epoch ? "the leader of the source has changed"
                       : sender->why[0] != '\0'     ? sender->why
-                      : sender->frozen_us != 0     ? "the target was not ready within two election timeouts"
+                      : sender->frozen_us != 0     ? "the target was not ready before the freeze ended"
                                                    : "the source was flushed, or its leader has changed";
 
     mover->noted_epoch = move->epoch;

@@ -17,14 +17,19 @@
 #define IN_FLIGHT_BATCHES_MAX 32u
 /* Above this backlog `shard-move-rate` does not hold: the limit must never be why writers are slowed. */
 #define PACED_BACKLOG_BYTES_MAX ((uint64_t)4 * 1024 * 1024)
-/* The most batches that may be left to send and apply when the slots are frozen. */
+/* The most batches that may be left to send and apply when the slots are frozen. For a slow target it is one. */
 #define FREEZE_BATCHES_MAX 4u
+/* A freeze ends after so many election timeouts, plus some round trips to the target. */
+#define FREEZE_TIMEOUTS_MIN 2u
+#define FREEZE_TIMEOUTS_MAX 10u
+#define FREEZE_ROUND_TRIPS 4u
 /* Writers to the moving slots are throttled above this backlog, or if catching up after the scan takes longer than
- * CATCH_UP_US_MAX. They are then held for most of each period. */
+ * CATCH_UP_US_MAX. They are then held and released in turn. The time for which they are held doubles while the
+ * backlog does not shrink, up to FREEZE_TIMEOUTS_MIN. */
 #define BACKLOG_BYTES_MAX ((uint64_t)64 * 1024 * 1024)
 #define CATCH_UP_US_MAX 500000u
-#define SLOW_PERIOD_US 12000u
-#define SLOW_HELD_US 10000u
+#define SLOW_RELEASED_US 2000u
+#define SLOW_HELD_US_MIN 10000u
 /* The largest clock skew for a move: a target whose clock is ahead expires locks early. */
 #define CLOCKS_APART_MS_MAX 100u
 /* While a merge group waits for the other regions: the interval of checks, and how long one may be missing. */
@@ -41,12 +46,36 @@ static const struct store_move *move_of(const struct move_sender *sender)
     return store_move(group_store(group_of(sender)));
 }
 
-static void throttle_writers(struct move_sender *sender, bool holds)
+static uint64_t timeout_us(const struct move_sender *sender)
+{
+    return replica_election_timeout_ms(group_replica(group_of(sender))) * UINT64_C(1000);
+}
+
+static void hold_writers(struct move_sender *sender, bool holds)
 {
     if (holds != sender->holds_writers) {
         sender->holds_writers = holds;
         executor_slow_slots(group_executor(group_of(sender)), holds ? &move_of(sender)->slots : NULL);
     }
+}
+
+/* `left` is the number of bytes that the target has not applied yet. */
+static void throttle_writers(struct move_sender *sender, uint64_t left)
+{
+    struct move_throttle *t = &sender->throttle;
+    const uint64_t now_us = group_now_us(group_of(sender)), held_us_max = FREEZE_TIMEOUTS_MIN * timeout_us(sender);
+
+    if (now_us >= t->review_us) {
+        t->held_us = t->held_us == 0 ? SLOW_HELD_US_MIN : left >= t->left ? 2 * t->held_us : t->held_us;
+        t->held_us = t->held_us < held_us_max ? t->held_us : held_us_max;
+        t->left = left;
+        t->review_us = now_us + CATCH_UP_US_MAX;
+    }
+    if (now_us >= t->switch_us) {
+        hold_writers(sender, !sender->holds_writers);
+        t->switch_us = now_us + (sender->holds_writers ? t->held_us : SLOW_RELEASED_US);
+    }
+    executor_schedule_at(group_executor(group_of(sender)), t->switch_us);
 }
 
 static void fail(struct move_sender *sender, struct iovec why)
@@ -76,6 +105,9 @@ static struct move_sender *take_reply(const struct move_call *call, const struct
     if (reply->kind == REPLY_ERROR) {
         fail(sender, reply->text);
         return NULL;
+    }
+    if (call->sent_us != 0 && group_now_us(group_of(sender)) - call->sent_us > sender->slowest_us) {
+        sender->slowest_us = group_now_us(group_of(sender)) - call->sent_us;
     }
     return sender;
 }
@@ -123,6 +155,7 @@ static void batch_replied_cb(const struct move_call *call, const struct reply_el
         assert(sender->bytes_in_flight >= call->number);
         sender->bytes_in_flight -= call->number;
         sender->batches_applied++;
+        sender->batch_us = group_now_us(group_of(sender)) - call->sent_us;
     }
 }
 
@@ -138,7 +171,11 @@ static void args_for_target(const struct move_sender *sender, struct move_args *
 
 static void call_target(struct move_sender *sender, const struct move_args *args, move_call_cb *done, uint64_t number)
 {
-    const struct move_call call = {.done = done, .ctx = sender, .epoch = sender->epoch, .number = number};
+    const struct move_call call = {.done = done,
+                                   .ctx = sender,
+                                   .epoch = sender->epoch,
+                                   .number = number,
+                                   .sent_us = group_now_us(group_of(sender))};
 
     move_call_shard(sender->shards, move_of(sender)->target, args, &call);
 }
@@ -188,12 +225,14 @@ static void expect(struct move_sender *sender)
 static void freeze(struct move_sender *sender)
 {
     struct replica *replica = group_replica(group_of(sender));
+    const uint64_t wanted_us = FREEZE_TIMEOUTS_MIN * timeout_us(sender) + FREEZE_ROUND_TRIPS * sender->slowest_us;
+    const uint64_t limit_us = FREEZE_TIMEOUTS_MAX * timeout_us(sender);
     struct move_args args;
 
     sender->frozen_us = group_now_us(group_of(sender));
     move_args_init(&args, STORE_SLOTS_COMMAND, "freeze");
     move_args_add_number(&args, sender->epoch);
-    move_args_add_number(&args, replica_cluster_time(replica) + (uint64_t)2 * replica_election_timeout_ms(replica));
+    move_args_add_number(&args, replica_cluster_time(replica) + (wanted_us < limit_us ? wanted_us : limit_us) / 1000);
     step_at_source(sender, MOVE_FREEZING, &args);
 }
 
@@ -285,6 +324,14 @@ static bool send_some(struct move_sender *sender, struct store_migration_progres
     return is_all && sender->step != MOVE_FAILED;
 }
 
+/* What the target can apply during a short pause. Its speed is not known before it has applied a batch. */
+static uint64_t freeze_bytes_max(const struct move_sender *sender)
+{
+    const bool is_quick = sender->batches_applied > 0 && sender->batch_us < timeout_us(sender) / 4;
+
+    return (is_quick ? FREEZE_BATCHES_MAX : 1) * work_limits()->move_bytes;
+}
+
 /* True: so little is left that the slots may be frozen. */
 static bool walk(struct move_sender *sender)
 {
@@ -298,9 +345,14 @@ static bool walk(struct move_sender *sender)
     }
     const bool lags = progress.backlog_bytes > BACKLOG_BYTES_MAX ||
                       (progress.has_walked && now_us - sender->walked_us > CATCH_UP_US_MAX);
-    throttle_writers(sender, lags && now_us % SLOW_PERIOD_US < SLOW_HELD_US);
-    return sender->step == MOVE_WALKING && progress.has_walked &&
-           progress.backlog_bytes + sender->bytes_in_flight <= FREEZE_BATCHES_MAX * work_limits()->move_bytes;
+    const uint64_t left = progress.backlog_bytes + sender->bytes_in_flight;
+    if (lags) {
+        throttle_writers(sender, left);
+    } else {
+        hold_writers(sender, false);
+        sender->throttle = (struct move_throttle){0};
+    }
+    return sender->step == MOVE_WALKING && progress.has_walked && left <= freeze_bytes_max(sender);
 }
 
 /* --- Other regions ------------------------------------------------------------------------------------------------ */
@@ -379,7 +431,7 @@ void move_sender_advance(struct move_sender *sender)
     }
     if (sender->step == MOVE_FREEZING) {
         enter(sender, MOVE_FLUSHING, 0);
-        throttle_writers(sender, false);
+        hold_writers(sender, false);
     }
     if (sender->step == MOVE_WALKING && walk_with_peers(sender)) {
         freeze(sender);
@@ -393,7 +445,7 @@ void move_sender_advance(struct move_sender *sender)
 
 void move_sender_end(struct move_sender *sender)
 {
-    throttle_writers(sender, false);
+    hold_writers(sender, false);
     if (sender->migration != NULL) {
         store_migration_end(sender->migration);
         sender->migration = NULL;

@@ -42,7 +42,14 @@ struct move_sender {
     uint64_t last_batch_bytes, last_batch_us;
     unsigned replies_due; /* before the next step */
     uint64_t began_us, walked_us;
-    uint64_t peers_us; /* when all regions were last seen to take part (peers.h) */
+    uint64_t peers_us;   /* when all regions were last seen to take part (peers.h) */
+    uint64_t batch_us;   /* the round trip of the last batch */
+    uint64_t slowest_us; /* the longest round trip of any call to the target */
+    struct move_throttle {
+        uint64_t held_us;         /* for how long writers are held each time; 0: they are not throttled */
+        uint64_t switch_us;       /* when they are held or released next */
+        uint64_t review_us, left; /* when `held_us` may double, unless fewer bytes than these are left */
+    } throttle;
     bool has_logged_walk, holds_writers;
 };
 
