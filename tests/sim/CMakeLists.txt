@@ -15,6 +15,7 @@ target_link_options(sim_process INTERFACE
     -Wl,--wrap=executor_set_time_slice_us # groups/knob_taps.h
     LINKER:--wrap=executor_set_maxmemory,--wrap=replica_set_backlog_memory # the same
     LINKER:--wrap=merging_limits_of,--wrap=merging_set_memory # the same
+    LINKER:--wrap=early_snapshot_attach # the same
     LINKER:--wrap=getrandom,--wrap=time,--wrap=log_write) # groups/system.h
 set(program_sources main.c sim_hunt.c sim_plants.c)
 list(FILTER sources EXCLUDE REGEX "/(main|sim_fsm|sim_hunt|sim_mismatch|sim_plants|sim_taps)[.]c$")

@@ -3,9 +3,39 @@
 #include <stdio.h>
 #include <xxhash.h>
 
+#include "cmd/files/artifact.h"
+#include "cmd/lockstep/cluster/recovery/lost_shard.h"
 #include "cmd/lockstep/files/data_end.h"
 #include "cmd/lockstep/files/source.h"
 #include "store/recovery.h"
+#include "store/settings.h"
+
+/* The slots don't tell: a node that lagged may have missed the first move. */
+static void warn_of_other_shards(const char *name, const struct store *store)
+{
+    char own[SHARD_NAME_MAX + 1] = "NAME", others[STORE_SHARDS_MAX * (SHARD_NAME_MAX + 1) + 1] = "", setting[24];
+    struct store_setting found;
+    struct listed_shard row;
+    size_t len = 0;
+
+    for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
+        (void)snprintf(setting, sizeof setting, SHARD_ROW_SETTING_FORMAT, number);
+        if (!store_setting_find(store, setting, &found) || !listed_shard_parse(found.value, &row, NULL)) {
+            continue;
+        }
+        if (number == store_shard(store)) {
+            (void)snprintf(own, sizeof own, "%s", row.name);
+        } else {
+            len += (size_t)snprintf(others + len, sizeof others - len, " %s", row.name);
+        }
+    }
+    if (len > 0) {
+        fprintf(stderr,
+                "lockstep: warning: the cluster of %s has further shards, WHOSE KEYS THE NEW CLUSTER LACKS:%s. To "
+                "keep them, run `lockstep shard recover %s` instead\n",
+                name, others, own);
+    }
+}
 
 bool shard_source_divide(struct new_shards *shards, const char *name, struct dataset *dataset,
                          char error[POINT_ERROR_MAX])
@@ -27,6 +57,9 @@ bool shard_source_divide(struct new_shards *shards, const char *name, struct dat
             "lockstep: warning: %s is of one shard, and has the keys of %u of the %u slots. The new cluster is one of "
             "its own: it has no other keys, and is not part of the old one\n",
             name, slot_set_count(&slots), KEY_SLOTS);
+    }
+    if (is_shard && artifact_of(name) == ARTIFACT_DATADIR) {
+        warn_of_other_shards(name, whole.store);
     }
     *dataset = (struct dataset){0};
     return new_shards_take(shards, dataset, &whole, &slots, error);

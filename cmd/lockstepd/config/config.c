@@ -401,6 +401,11 @@ void config_show(const struct config *config, const struct config_option *option
     }
 }
 
+bool config_is_flag(const struct config *config, const struct config_option *option)
+{
+    return config->flagged[config_option_number(option)];
+}
+
 bool config_is_given(const struct config *config, const struct config_option *option)
 {
     return config->given[config_option_number(option)];

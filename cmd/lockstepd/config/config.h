@@ -168,6 +168,7 @@ struct config {
     bool unshared[CONFIG_OPTIONS_MAX];     /* by option number: CONFIG SET has changed this option of the whole cluster
                                               on this node only, since the feature level was too low */
     bool included[CONFIG_OPTIONS_MAX];     /* private: by option number: an included file has the option */
+    bool flagged[CONFIG_OPTIONS_MAX];      /* private: by option number: a flag gave the option */
     bool given[CONFIG_OPTIONS_MAX];        /* private: by option number: the file or a flag gave the option */
     const char *flaws[CONFIG_OPTIONS_MAX]; /* by option number: saved_text_secret_flaw of a password */
 };
@@ -280,6 +281,8 @@ void config_show_size(uint64_t bytes, char *text, size_t capacity);
 const char *config_choices(enum config_type type);
 /* True if the file or a flag gave this option. */
 bool config_is_given(const struct config *config, const struct config_option *option);
+/* True if a flag gave the option, which then overrules the file. */
+bool config_is_flag(const struct config *config, const struct config_option *option);
 
 /* Reads a file of lines `name value`, and the files that it includes. An error names the file and the line. `error`
  * gets the first one, and config->more_errors the others. */

@@ -220,6 +220,8 @@ bool config_read_flags(struct config *config, int argc, char **argv, int first, 
         }
         if (value == NULL || !set(&in, &flags, option, value, why)) {
             config_errors_add(&in.errors, "%.100s: %.900s", flag, why);
+        } else {
+            config->flagged[config_option_number(option)] = true;
         }
         (void)read_sources(&in);
     }

@@ -154,6 +154,7 @@ static void measure_shards(struct sessions *owner, struct cluster_state *facts)
         facts->n_shards += health_poll_get(owner->services->overview->poll, number, &facts->shards[facts->n_shards]);
     }
     facts->poll_round_s = health_poll_round_s(owner->services->overview->poll);
+    facts->has_shards = shards_are_known_to_exist(owner->shards);
     facts->is_unconfirmed = confirmation_is_overdue(owner->shards);
     facts->is_outdated = rollback_is_proven(owner->shards);
 }

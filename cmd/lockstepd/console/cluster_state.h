@@ -136,6 +136,7 @@ struct cluster_state {
     bool is_outdated;                                /* node/shards/rollback.h */
     unsigned protection_of_shard, protection_of_any; /* enum protection: what any node of this shard, or of any, has */
     uint64_t poll_round_s;                           /* the reports of other shards may be this old */
+    bool has_shards;                                 /* shards_are_known_to_exist; `shard` may be "" */
     bool is_outside;                                 /* this node's shard is not part of the cluster */
     struct state_shard shards[STORE_SHARDS_MAX];     /* the others */
     unsigned n_shards;

@@ -5,6 +5,7 @@
  *   warnings_memory.c       its data and databases near their limits
  *   warnings_users.c        its users that keep others waiting
  *   warnings_damage.c       its damaged files
+ *   warnings_unfinished.c   its nodes that load, refuse keys, or could not rejoin
  *   warnings_backups.c      its backups and restore points
  *   warnings_shards.c       the other shards, and the cluster as a whole */
 #ifndef LOCKSTEP_LOCKSTEPD_CONSOLE_FINDER_H
@@ -103,6 +104,32 @@ static inline void step(struct warning *w, const char *text, const char *host, c
     }
 }
 
+/* HOST:PORT */
+struct address_of {
+    char text[140];
+};
+static inline struct address_of address_of(const struct state_node *node)
+{
+    struct address_of address;
+
+    (void)snprintf(address.text, sizeof address.text, strchr(node->host, ':') != NULL ? "[%s]:%u" : "%s:%u", node->host,
+                   node->port);
+    return address;
+}
+
+/* The flags with which `lockstep` asks this node. */
+struct flags_for {
+    char text[160];
+};
+static inline struct flags_for flags_for(const struct cluster_state *facts, const struct state_node *node)
+{
+    struct flags_for flags;
+
+    (void)snprintf(flags.text, sizeof flags.text, "--addr %s%s", address_of(node).text,
+                   facts->speaks_tls ? " --tls" : "");
+    return flags;
+}
+
 /* A step whose command only works under systemd. Otherwise the text stands alone. */
 static inline void service_step(const struct finder *f, struct warning *w, const char *text, const char *host,
                                 const char *command)
@@ -180,6 +207,12 @@ static inline struct span span_of(uint64_t s)
     return span;
 }
 
+/* `lockstep recover` must not be advised then: its cluster would lack the keys of the other shards. */
+static inline bool is_sharded(const struct cluster_state *facts)
+{
+    return facts->has_shards || facts->shard[0] != '\0';
+}
+
 static inline void recover_shard_step(struct warning *w)
 {
     step(w, "Only if most of its nodes have lost their disks: see how to rebuild the shard.", NULL,
@@ -197,6 +230,8 @@ void finder_check_memory(struct finder *f, const struct state_group *group);
 void finder_check_repair(struct finder *f, const struct state_group *group);
 /* `node` must have recent metrics. */
 void finder_check_damage(struct finder *f, const struct state_node *node);
+/* The same. `troubles` has bits of enum trouble. */
+void finder_check_unfinished(struct finder *f, const struct state_node *node, uint64_t troubles);
 void finder_check_invariants(struct finder *f);
 void finder_check_exposure(struct finder *f);
 void finder_check_backups(struct finder *f);

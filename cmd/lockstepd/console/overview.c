@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/console/health_poll.h"
 #include "cmd/lockstepd/console/protection.h"
 #include "cmd/lockstepd/control/services.h"
+#include "cmd/lockstepd/join/gate.h"
 #include "cmd/lockstepd/metrics/shards.h"
 #include "cmd/lockstepd/metrics/table.h"
 #include "cmd/lockstepd/node/backups/notices.h"
@@ -80,6 +81,8 @@ static uint64_t troubles_of(struct overview *o, const struct sample *s)
 {
     uint64_t troubles = s->owner->audit.fails ? TROUBLE_AUDIT : 0u;
 
+    troubles |= shards_refuse_keys(s->owner->shards) ? TROUBLE_REFUSES_KEYS : 0u;
+    troubles |= gate_refuses_own_credential(s->owner->services->gate) ? TROUBLE_CREDENTIAL : 0u;
     for (unsigned i = 0; i < s->n_groups; i++) {
         troubles |= troubles_of_group(&o->snapshots[i], &s->groups[i]);
     }

@@ -17,32 +17,6 @@ const char *const warning_severities[WARNING_SEVERITIES] = {"critical", "warning
 
 /* --- Writing ------------------------------------------------------------------------------------------------------ */
 
-/* HOST:PORT */
-struct address_of {
-    char text[140];
-};
-static struct address_of address_of(const struct state_node *node)
-{
-    struct address_of address;
-
-    (void)snprintf(address.text, sizeof address.text, strchr(node->host, ':') != NULL ? "[%s]:%u" : "%s:%u", node->host,
-                   node->port);
-    return address;
-}
-
-/* The flags with which `lockstep` asks this node. */
-struct flags_for {
-    char text[160];
-};
-static struct flags_for flags_for(const struct cluster_state *facts, const struct state_node *node)
-{
-    struct flags_for flags;
-
-    (void)snprintf(flags.text, sizeof flags.text, "--addr %s%s", address_of(node).text,
-                   facts->speaks_tls ? " --tls" : "");
-    return flags;
-}
-
 /* The step that starts a new node with these `options`. */
 static void join_step(const struct finder *f, struct warning *w, const char *text, const char *options)
 {
@@ -159,7 +133,7 @@ static void check_leader(struct finder *f, const struct state_group *group)
             step(w,
                  "Only if the region is lost for good, and what it had not sent may be lost: give its keys a new home.",
                  NULL, "lockstep region recover %s", f->addresses);
-        } else if (f->facts->shard[0] != '\0') {
+        } else if (is_sharded(f->facts)) {
             recover_shard_step(w);
         }
     } else {
@@ -397,12 +371,14 @@ static void check_lost_data(struct finder *f, const struct state_node *node)
                                             : "Nodes without data begin no new cluster while it refuses them.");
     step(w, "If most voting nodes still have their data, start those, and then replace this node.", NULL,
          "lockstep member %s remove %s", flags_for(f->facts, has).text, lost->name.text);
-    if (f->facts->shard[0] != '\0') {
+    if (is_sharded(f->facts)) {
         recover_shard_step(w);
         return;
     }
-    step(w, "Otherwise stop all nodes, and make a new cluster from the last copy.", has->host,
-         "lockstep recover %s --to NEWDIR --id %" PRIu64 " --nodes %" PRIu64 "=%s%s%s",
+    step(w,
+         "Otherwise stop all nodes, and make a new cluster from the last copy. Its dry run says if that is only one of "
+         "several shards.",
+         has->host, "lockstep recover %s --to NEWDIR --id %" PRIu64 " --nodes %" PRIu64 "=%s%s%s",
          f->facts->launcher == LAUNCHER_SYSTEMD ? "/var/lib/lockstep" : "OLDDIR", has->id, has->id,
          address_of(has).text, has->region[0] != '\0' ? "/" : "", has->region);
 }
@@ -589,6 +565,7 @@ static void check_node(struct finder *f, unsigned i)
     check_audit(f, node, troubles);
     check_lag(f, node, troubles);
     check_merging(f, node, troubles);
+    finder_check_unfinished(f, node, troubles);
 }
 
 /* --- Ledgers ------------------------------------------------------------------------------------------------------ */

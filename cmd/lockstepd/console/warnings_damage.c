@@ -141,7 +141,7 @@ static void warn_of_loss(struct finder *f, const struct state_group *group, cons
              "lockstep region recover --home %s %s", group->home, f->addresses);
         return;
     }
-    if (facts->shard[0] != '\0') {
+    if (is_sharded(facts)) {
         (void)snprintf(text, sizeof text, "Stop the shard's nodes, and rebuild it from the data directory of node %s.",
                        longest->name.text);
         step(w, text, NULL, "lockstep shard recover --help");

@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/join/publish.h"
 #include "cmd/lockstepd/join/tokens.h"
 #include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/join/joining_node.h"
 #include "cmd/lockstepd/node/join/removed_certs.h"
 #include "cmd/lockstepd/session/permissions.h"
@@ -251,6 +252,28 @@ bool gate_admit(struct gate *gate, struct call *call, const struct gate_request 
 }
 
 /* --- This node as an applicant ------------------------------------------------------------------------------------ */
+
+/* Checks the proofs that this node would give as a spare. `config` has the password that is in force instead. */
+bool gate_refuses_own_credential(const struct gate *gate)
+{
+    static struct config configured; /* too large for the stack */
+    char name[RECORD_BYTES], password[RECORD_BYTES];
+
+    if (gate == NULL || gate->config->spare == NULL || gate->permissions->users_unknown ||
+        gate->permissions->uses_file || !group_is_current(gate->first_group)) {
+        return false;
+    }
+    configured = *gate->config;
+    memcpy(configured.password, gate->permissions->configured_password, sizeof configured.password);
+    const struct join_requirements terms = find_requirements(gate, name, password);
+    struct join_probe_result result = {.profile.safeguards = profile_safeguards(&configured)};
+    const bool has_certificate = certificates_for_nodes(configured.certificates) != NULL;
+    struct applicant self = {.credential = has_certificate ? CREDENTIAL_CERTIFICATE : CREDENTIAL_NONE};
+
+    profile_prove(&result.profile, &configured, result.nonce);
+    verify_proofs(gate, &terms, &(struct gate_candidate){.node = configured.spare_address, .result = &result}, &self);
+    return (terms.needs_credential && self.credential == CREDENTIAL_NONE) || self.has_other_password;
+}
 
 static void apply_decision(struct gate *gate, const struct join_decision *verdict)
 {

@@ -44,6 +44,10 @@ void gate_close(struct gate *gate);
 /* Implements node_sessions.query: answers offers of spares, and challenges. Returns 0 if `gate` is NULL or closed. */
 size_t gate_query(struct gate *gate, const void *frame, size_t len, const struct tls *tls, void *answer);
 
+/* True if this node has the option `spare`, but the credential in its configuration would not let it rejoin after a
+ * lost disk. False if `gate` is NULL, or this node's copy is not current. */
+bool gate_refuses_own_credential(const struct gate *gate);
+
 /* One node that is checked for joining. */
 struct gate_candidate {
     enum applicant_kind kind;

@@ -76,13 +76,15 @@ extern const char *const node_metric_names[NODE_METRICS_N];
 enum trouble {
     TROUBLE_QUARANTINED = 1u << 0, /* its data differs from that of a majority */
     TROUBLE_DISK_FULL = 1u << 1,
-    TROUBLE_CLOCK = 1u << 2,        /* a clock runs too fast or too slow for reads from memory */
-    TROUBLE_SNAPSHOTS = 1u << 3,    /* the last snapshots have failed */
-    TROUBLE_LOADING = 1u << 4,      /* it loads its data after a start */
-    TROUBLE_AUDIT = 1u << 5,        /* its audit log can't be written */
-    TROUBLE_MERGE_LAG = 1u << 6,    /* its region lacks recent writes of another region */
-    TROUBLE_MERGE_MEMORY = 1u << 7, /* it lacks the memory to merge other regions' writes */
-    TROUBLE_MISMATCH = 1u << 8      /* a script's effects gave other replies than in speculation */
+    TROUBLE_CLOCK = 1u << 2,         /* a clock runs too fast or too slow for reads from memory */
+    TROUBLE_SNAPSHOTS = 1u << 3,     /* the last snapshots have failed */
+    TROUBLE_LOADING = 1u << 4,       /* it loads its data after a start */
+    TROUBLE_AUDIT = 1u << 5,         /* its audit log can't be written */
+    TROUBLE_MERGE_LAG = 1u << 6,     /* its region lacks recent writes of another region */
+    TROUBLE_MERGE_MEMORY = 1u << 7,  /* it lacks the memory to merge other regions' writes */
+    TROUBLE_REFUSES_KEYS = 1u << 16, /* it lacks the group of some prefix */
+    TROUBLE_CREDENTIAL = 1u << 17,   /* with an empty directory it would not be admitted as a spare */
+    TROUBLE_MISMATCH = 1u << 8       /* a script's effects gave other replies than in speculation */
 };
 
 #define NODE_METRIC_UNKNOWN UINT64_MAX

@@ -625,6 +625,7 @@ void permissions_attach(struct permissions *permissions)
 {
     struct config *config = permissions->sessions->config;
 
+    memcpy(permissions->configured_password, config->password, sizeof config->password);
     permissions->users.own_default = config->own_default_user;
     permissions->uses_file = acl_users_load(&permissions->users, config->dir);
     permissions->users_unknown = config->n_joined > 0 && !permissions->uses_file && !config->own_default_user;

@@ -28,13 +28,15 @@ struct permissions {
     struct acl_log log;
     /* private */
     struct sessions *sessions;
-    struct watcher watcher;  /* follows the settings of the cluster as soon as they are loaded */
-    struct timeout saving;   /* writes the file of users */
-    uint64_t saved_ms;       /* when that file was last written; scale of uv_now */
-    bool is_unsaved;         /* the file lacks a change */
-    bool uses_file;          /* the users were read from the file, as the replica may be older */
-    bool users_unknown;      /* this node has joined a cluster, and has never known its users: clients must wait */
-    bool inherits;           /* it has no `requirepass` of its own: inherited_password.h */
+    struct watcher watcher; /* follows the settings of the cluster as soon as they are loaded */
+    struct timeout saving;  /* writes the file of users */
+    uint64_t saved_ms;      /* when that file was last written; scale of uv_now */
+    bool is_unsaved;        /* the file lacks a change */
+    bool uses_file;         /* the users were read from the file, as the replica may be older */
+    bool users_unknown;     /* this node has joined a cluster, and has never known its users: clients must wait */
+    bool inherits;          /* it has no `requirepass` of its own: inherited_password.h */
+    /* The hash of `requirepass` with which this node would start; config->password follows the cluster's. */
+    char configured_password[PASSWORD_HASH_BYTES];
     uint64_t provisional_us; /* time of the newest provisional login, on the scale of env; 0: none */
     char error[320];         /* of the last permissions_check */
 };

@@ -117,6 +117,8 @@ static bool status_read(const json_t *root, struct node_status *status)
     status->age_ms = UINT64_MAX;
     (void)get_u64(root, "age_ms", &status->age_ms);
     status->is_restarting = json_is_true(json_object_get(root, "restarting"));
+    status->is_loading = json_is_true(json_object_get(root, "loading"));
+    status->refuses_keys = json_is_true(json_object_get(root, "refuses_keys"));
     status->is_unconfirmed = json_is_true(json_object_get(root, "shard_unconfirmed"));
     status->change_pending = json_is_true(json_object_get(root, "change_pending"));
     return get_u64(root, "id", &status->id) && get_u64(root, "term", &status->term) &&

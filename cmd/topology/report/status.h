@@ -77,6 +77,8 @@ struct node_status {
     uint64_t process;                              /* differs after each restart */
     uint64_t age_ms; /* of its copy in the only or first group, at most; UINT64_MAX: not known */
     bool is_restarting;
+    bool is_loading;   /* also while it replays its log, when `role` does not say so */
+    bool refuses_keys; /* it lacks the group of some prefix */
     char version[32];
     uint64_t feature_level, feature_level_max; /* level of the cluster; highest level that the node knows; 0: unknown */
 };

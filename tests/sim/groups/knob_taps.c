@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/executor/internal.h"
+#include "cmd/lockstepd/node/shards/early_snapshot.h"
 #include "consensus/replica/internal.h"
 #include "tests/sim/groups/envs.h"
 #include "tests/sim/groups/system.h"
@@ -21,6 +22,14 @@ TAP(void, executor_set_maxmemory, struct executor *executor, uint64_t bytes, uin
 TAP(void, replica_set_backlog_memory, struct replica *replica, uint64_t bytes);
 TAP(struct merging_limits, merging_limits_of, const struct config *config);
 TAP(void, merging_set_memory, struct merging *merging, const struct merge_memory *memory);
+TAP(void, early_snapshot_attach, struct early_snapshot *early, struct shards *shards);
+
+/* A run chooses when snapshots are taken. A crash can always come before this one, so replays must be right without it.
+ */
+void tap_early_snapshot_attach(struct early_snapshot *early, struct shards *shards)
+{
+    (void)early, (void)shards;
+}
 
 /* --- Groups ------------------------------------------------------------------------------------------------------- */
 

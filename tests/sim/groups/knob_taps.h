@@ -1,6 +1,6 @@
 /* Lets a run choose what no option of a node can say: a group's uuid, settings that differ between the groups of a node
  * or lie outside an option's range, and limits that are pinned whatever the node derives. The linker sends the node's
- * calls here (--wrap in CMakeLists.txt), and each goes on to the real function. */
+ * calls here (--wrap in CMakeLists.txt), and most go on to the real function. */
 #ifndef LOCKSTEP_TESTS_SIM_GROUPS_KNOB_TAPS_H
 #define LOCKSTEP_TESTS_SIM_GROUPS_KNOB_TAPS_H
 

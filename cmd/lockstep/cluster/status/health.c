@@ -55,6 +55,13 @@ static void node_check(const struct cluster_view *view, const struct cluster_nod
     } else if (view->leader != NULL && strcmp(status->shard, view->shard) != 0) {
         add(problems, "node %s does not answer as a part of its shard: it is catching up, or the shard has lost data",
             name.text);
+    } else if (status->is_loading && view->leader != NULL) {
+        add(problems, "node %s replays its log, and its clients get -LOADING", name.text);
+    } else if (status->refuses_keys) {
+        address_format(address, &node->member.address);
+        add(problems,
+            "node %s refuses the keys of a prefix: see lockstep job list, and lockstep prefix list %s--addr %s",
+            name.text, options_tls_given(), address);
     }
 }
 

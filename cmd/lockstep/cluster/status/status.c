@@ -49,9 +49,10 @@ static const char usage_text[] =
     "     don't change that\n"
     "  1  no node answers, or the shard of NODE was not found\n"
     "  2  wrong command line\n"
-    "  3  a node is down, loading, refused, rejoining or repairing damaged files, there is\n"
-    "     no leader, or the shards don't reach each other. Or a group has two histories or\n"
-    "     two leaders, a slot has no owner or two, or a node is less protected than others\n";
+    "  3  a node is down, loading, refused, rejoining or repairing damaged files, or refuses\n"
+    "     the keys of a prefix. Or there is no leader, or the shards don't reach each\n"
+    "     other. Or a group has two histories or two leaders, a slot has no owner or two, or\n"
+    "     a node is less protected than others\n";
 
 struct status_options {
     struct seeds seeds;

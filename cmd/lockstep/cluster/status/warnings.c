@@ -7,6 +7,7 @@
 
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/status/health.h"
+#include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/parallel.h"
 
@@ -68,7 +69,7 @@ static void shard_ask_cb(void *ctx, unsigned index)
     json_t *warnings = view->leader != NULL ? ask(view->leader, inquiry->timeout_ms) : NULL;
 
     for (unsigned i = 0; i < view->n && warnings == NULL; i++) {
-        if (view->nodes[i].up && &view->nodes[i] != view->leader) {
+        if (view->nodes[i].up && &view->nodes[i] != view->leader && cluster_node_knows_shard(view, &view->nodes[i])) {
             warnings = ask(&view->nodes[i], inquiry->timeout_ms);
         }
     }

@@ -19,12 +19,22 @@ bool cluster_view_confirm_unsharded(const struct cluster_view *view, unsigned ti
     return status.shard[0] == '\0';
 }
 
+bool cluster_node_knows_shard(const struct cluster_view *view, const struct cluster_node *node)
+{
+    bool is_known = false;
+
+    for (unsigned i = 0; i < view->n; i++) {
+        is_known = is_known || (view->nodes[i].up && view->nodes[i].status.shard[0] != '\0');
+    }
+    return !is_known || node->status.shard[0] != '\0';
+}
+
 json_t *shard_list_get(const struct cluster_view *view, unsigned timeout_ms, char error[CONNECTION_ERROR_MAX])
 {
     struct shard_asker asker = {.timeout_ms = timeout_ms, .error = "!no node answers"};
 
     for (unsigned i = 0; i < view->n && asker.seeds.n < SEEDS_MAX; i++) {
-        if (view->nodes[i].up) {
+        if (view->nodes[i].up && cluster_node_knows_shard(view, &view->nodes[i])) {
             asker.seeds.at[asker.seeds.n++] = view->nodes[i].member.address;
         }
     }

@@ -41,4 +41,8 @@ struct shard_visit {
 /* Runs something with the nodes of one shard after the other. Returns the worst exit code. */
 int shard_list_visit(const struct shard_visit *visit);
 
+/* False if the node names no shard, but another node of the view does. It may have lost its data, and then speaks as if
+ * the cluster had no shards. */
+bool cluster_node_knows_shard(const struct cluster_view *view, const struct cluster_node *node);
+
 #endif

@@ -23,7 +23,8 @@ struct rewrite {
     bool working;
     bool abandoned; /* the client has gone: the end of the work frees this */
     struct config_changes changes;
-    int error; /* errno */
+    char password[PASSWORD_HASH_BYTES]; /* with which the node starts once the file is written */
+    int error;                          /* errno */
     char path[4096];
     char data_dir[4096];
 };
@@ -81,6 +82,9 @@ static void done_cb(uv_work_t *work, int status)
 
     r->working = false;
     r->owner->services->rewriting = false;
+    if (status == 0 && r->error == 0) {
+        memcpy(r->owner->permissions->configured_password, r->password, sizeof r->password);
+    }
     if (r->abandoned) {
         free(r);
         return;
@@ -138,9 +142,15 @@ void run_config_rewrite(struct call *call)
     (void)snprintf(r->path, sizeof r->path, "%s", config->file);
     (void)snprintf(r->data_dir, sizeof r->data_dir, "%s", config->dir);
     config_changes_get(config, &r->changes);
-    if (r->owner->permissions->inherits && r->owner->permissions->users.standard->revision == 0) {
-        config_changes_omit(&r->changes, config_option_find("requirepass")); /* keep inheriting it */
+    const struct permissions *permissions = r->owner->permissions;
+    const struct config_option *password = config_option_find("requirepass");
+    const bool keeps_inheriting = permissions->inherits && permissions->users.standard->revision == 0;
+    if (keeps_inheriting) {
+        config_changes_omit(&r->changes, password);
     }
+    memcpy(r->password,
+           keeps_inheriting || config_is_flag(config, password) ? permissions->configured_password : config->password,
+           sizeof r->password);
     r->wait = (struct wait){.begin = begin_cb, .release = release_cb, .deadline_ms = WAIT_NO_DEADLINE};
     session_wait(call->session, &r->wait);
 }

@@ -4,6 +4,7 @@
 
 #include "cmd/lockstepd/control/balancer/report.h"
 #include "cmd/lockstepd/node/shards/calls.h"
+#include "cmd/lockstepd/node/shards/early_snapshot.h"
 #include "store/eviction.h"
 #include "store/merge_slots.h"
 #include "store/migration.h"
@@ -167,7 +168,8 @@ static void describe(const struct reporter *r, const struct store *store, struct
 
     /* A shard has joined once its first group has, which joins last. */
     numbers[REPORT_IS_JOINED] = store_is_sharded(group_store(node_first_group(r->node))) &&
-                                store_slots_are_counted(store) && !store_is_recovering(store);
+                                store_slots_are_counted(store) && !store_is_recovering(store) &&
+                                !early_snapshot_is_awaited(r->shards);
     numbers[REPORT_MEMORY] = store_charged_memory(store);
     numbers[REPORT_MAXMEMORY] = config->maxmemory_of_group[node_number_of(r->node, shards_group(r->shards))];
     numbers[REPORT_EVICTS] = config->maxmemory_policy != STORE_NOEVICTION;

@@ -172,3 +172,18 @@ void routing_each(struct node *node, void (*each)(void *ctx, const struct routin
         }
     }
 }
+
+static void note_missing_cb(void *ctx, const struct routing_row *row)
+{
+    *(bool *)ctx |= row->state == ROUTING_MISSING;
+}
+
+bool routing_lacks_group(struct node *node)
+{
+    bool lacks = false;
+
+    if (group_is_current(node_first_group(node))) {
+        routing_each(node, note_missing_cb, &lacks);
+    }
+    return lacks;
+}

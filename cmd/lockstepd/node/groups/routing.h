@@ -32,6 +32,8 @@ struct routing_row {
 };
 /* The row of group `from` that decides about a key, if it names a group that the cluster does not have. */
 bool routing_find_missing(struct node *node, struct group *from, struct iovec key, struct store_prefix *row);
+/* True if this node refuses the keys of some prefix, since it lacks their group. False while its copies lag. */
+bool routing_lacks_group(struct node *node);
 /* Calls `each` for the empty prefix, and for every prefix of which a group has a row, in the order of groups. */
 void routing_each(struct node *node, void (*each)(void *ctx, const struct routing_row *row), void *ctx);
 

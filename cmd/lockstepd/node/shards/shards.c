@@ -3,6 +3,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "cmd/lockstepd/node/groups/routing.h"
+#include "cmd/lockstepd/node/merge/merge_groups.h"
+#include "consensus/members/region.h"
 #include "store/recovery.h"
 
 /* The limit of queued frames to this node itself. As on a link, a single frame may exceed it. */
@@ -31,7 +34,7 @@ struct loopback_frame {
         }                                                                                                              \
     }
 
-struct shards *shards_new(struct node *node)
+static struct shards *new_for_group(struct node *node)
 {
     struct shards *shards = calloc(1, sizeof *shards);
 
@@ -52,9 +55,19 @@ struct shards *shards_new(struct node *node)
     return shards;
 }
 
+struct shards *shards_new(struct node *node)
+{
+    struct shards *shards = new_for_group(node);
+
+    if (shards != NULL) {
+        early_snapshot_attach(&shards->early_snapshot, shards);
+    }
+    return shards;
+}
+
 bool shards_add_group(struct shards *shards, struct group *group)
 {
-    struct shards *added = shards_new(shards->node), *last = shards;
+    struct shards *added = new_for_group(shards->node), *last = shards;
 
     if (added == NULL) {
         return false;
@@ -171,6 +184,39 @@ bool shards_is_surely_outside(const struct shards *shards)
 bool shards_are_on(const struct shards *shards)
 {
     return store_is_sharded(group_store(shards_group(shards))) && !shards_is_outside(shards);
+}
+
+bool shards_are_known_to_exist(const struct shards *shards)
+{
+    const struct store *store = group_store(shards_group(shards));
+
+    return shards_is_further(shards) || store_is_sharded(store) ||
+           (shards->rollback.has_list && shard_list_stored_version(store) == 0);
+}
+
+/* A region that this node does not know yet may be the one. */
+static bool may_have_region(const struct shard *shard, const char *merge_group)
+{
+    bool may = false;
+
+    for (const struct shard_member *m = shard->members; m < shard->members + shard->n_members; m++) {
+        may = may || m->region[0] == '\0' || region_has_merge_group(m->region, merge_group);
+    }
+    return may;
+}
+
+bool shards_refuse_keys(const struct shards *shards)
+{
+    const struct group *merging = shards_are_on(shards) ? merge_group_own(shards->node) : NULL;
+    const struct shards *own = merging != NULL ? shards_of(shards, merging) : NULL;
+    bool refuses = routing_lacks_group(shards->node);
+
+    for (unsigned slot = 0; own != NULL && shards_are_on(own) && slot < KEY_SLOTS && !refuses;
+         slot = shards_run_end(own, slot)) {
+        const struct shard *owner = shards_get(shards, shards_owner(own, slot, NULL));
+        refuses = owner != NULL && !may_have_region(owner, group_name(shards_group(own)));
+    }
+    return refuses;
 }
 
 bool shards_are_behind(const struct shards *shards)

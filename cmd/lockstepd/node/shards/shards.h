@@ -55,6 +55,11 @@ struct shard {
 
 /* True if the cluster is sharded, according to this node's replica. */
 bool shards_are_on(const struct shards *shards);
+/* True also if this node lacks the list, but its uuid or a node of another shard shows that there is one. */
+bool shards_are_known_to_exist(const struct shards *shards);
+/* True if this node refuses some keys for good: it lacks their group, or they are merge keys of a shard that has no
+ * node in its region. For the first group's object. */
+bool shards_refuse_keys(const struct shards *shards);
 /* True if requests may use several slots: no shard is known to be below the feature level of transactions. */
 bool shards_have_transactions(const struct shards *shards);
 /* True if the list of shards has no secondary shard below this feature level. */

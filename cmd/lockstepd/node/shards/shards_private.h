@@ -4,6 +4,7 @@
  *   directory.c       what this node knows: the list, leaders, links and owners
  *   gossip.c          how nodes exchange that knowledge
  *   directory_log.c   what leaders write to their logs
+ *   early_snapshot.c  a snapshot after a shard was added or retired
  *   list_check.c      whether the list is current
  *   seed.c            how shards find each other at new addresses
  *   calls.c           calls to leaders */
@@ -11,6 +12,7 @@
 #define LOCKSTEP_LOCKSTEPD_NODE_SHARDS_SHARDS_PRIVATE_H
 
 #include "cmd/lockstepd/node/shards/confirmation.h"
+#include "cmd/lockstepd/node/shards/early_snapshot.h"
 #include "cmd/lockstepd/node/shards/list_check.h"
 #include "cmd/lockstepd/node/shards/rollback.h"
 #include "cmd/lockstepd/node/shards/seed.h"
@@ -100,6 +102,7 @@ struct shards {
     struct rollback rollback;
     struct shard_confirmation confirmation; /* only in `first` */
     struct list_check list_check;
+    struct early_snapshot early_snapshot; /* only in `first` */
     struct shard_calls *calls;
     struct list loopback; /* frames to this node itself */
     uint64_t loopback_bytes;
