@@ -54,6 +54,7 @@ enum env_disk_op {
     ENV_DISK_WRITE,  /* file, offset, buf, len: durable when the callback fires with ENV_OK */
     ENV_DISK_READ,   /* file, offset, buf, len: short reads past the end are zero-filled */
     ENV_DISK_CREATE, /* name, len: a zero-filled durable file of len bytes; gives `file` */
+    ENV_DISK_OPEN,   /* name: opens an existing file; gives `file`, and its size as `len` */
     ENV_DISK_RENAME, /* name -> name_to, durable (directory synced); an open file stays usable */
     ENV_DISK_REMOVE, /* name, durable; the file must be closed */
     /* Bulk files, for snapshots. They grow by writes that begin at or before their end, and their reads and writes run
@@ -114,8 +115,9 @@ struct env_ops {
      * within a connection. Returns false if dropped. */
     bool (*send)(struct env *env, uint64_t peer_id, const struct iovec *pieces, unsigned n);
 
-    /* Synchronous disk calls, for start-up and for the term-and-vote slots. Names are relative to the data directory.
-     * `list` calls `each` for every file, in any order. `write_sync` is durable on return. */
+    /* Synchronous disk calls, for the start, the stop and repairs: they block the loop if the disk hangs. Names are
+     * relative to the data directory. `list` calls `each` for every file, in any order. `write_sync` is durable on
+     * return. */
     enum env_status (*list)(struct env *env, void (*each)(void *ctx, const char *name, uint64_t size), void *ctx);
     enum env_status (*open)(struct env *env, const char *name, struct env_file **file, uint64_t *size);
     enum env_status (*create)(struct env *env, const char *name, uint64_t size, struct env_file **file);

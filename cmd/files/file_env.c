@@ -276,10 +276,11 @@ static enum env_status run(struct env *env, struct env_disk_req *req)
         return remove_sync(env, req->name);
     case ENV_DISK_BULK_CREATE:
         return file_create(env, req->name, 0, true, &req->file);
+    case ENV_DISK_OPEN:
     case ENV_DISK_BULK_OPEN:
         status = file_open(env, req->name, &req->file, &size);
         if (status == ENV_OK) {
-            req->file->bulk = true;
+            req->file->bulk = req->op == ENV_DISK_BULK_OPEN;
             req->len = (size_t)size;
         }
         return status;

@@ -249,7 +249,7 @@ static void timer_cb(struct env_timer *timer)
         r->env->ops->timer_set(r->env, &r->election.timer, r->election.gives_way_until_us);
         return;
     }
-    if (replica_founding_is_blocked(r)) {
+    if (replica_founding_is_blocked(r) || (!replica_leads(r) && replica_votes_are_saving(r))) {
         r->env->ops->timer_set(r->env, &r->election.timer, now_us + replica_timeout_us(r) / STEPS);
         return;
     }

@@ -70,14 +70,54 @@ void replica_votes_close(struct replica *r)
     }
 }
 
-bool replica_votes_save(struct replica *r)
+static bool check_write(struct replica *r, enum slots_status status)
 {
-    if (slots_write(r->votes.slots, &r->votes.state) != SLOTS_OK) {
+    if (status != SLOTS_OK) {
         replica_fail_stop(r, ENV_CAUSE_MACHINE, "writing term and vote failed",
                           "check the disk, then start this node again");
-        return false;
     }
-    return true;
+    return status == SLOTS_OK;
+}
+
+static void saved_cb(void *ctx, enum slots_status status)
+{
+    struct replica *r = ctx;
+    struct replica_votes *v = &r->votes;
+
+    if (r->dead || !check_write(r, status)) {
+        return;
+    }
+    if (v->is_dirty) {
+        v->is_dirty = false;
+        slots_write_start(v->slots, &v->state, saved_cb, r);
+        return;
+    }
+    v->is_saving = false;
+    replica_send_release(r);
+    wal_hold(r->log.wal, false);
+    replica_advance(r);
+}
+
+bool replica_votes_save(struct replica *r)
+{
+    struct replica_votes *v = &r->votes;
+
+    if (!r->started) {
+        return check_write(r, slots_write(v->slots, &v->state));
+    }
+    if (v->is_saving) {
+        v->is_dirty = true;
+    } else {
+        v->is_saving = true;
+        wal_hold(r->log.wal, true);
+        slots_write_start(v->slots, &v->state, saved_cb, r);
+    }
+    return !r->dead;
+}
+
+bool replica_votes_are_saving(const struct replica *r)
+{
+    return r->votes.is_saving;
 }
 
 bool replica_votes_write(struct replica *r, uint64_t term, uint64_t vote)
@@ -124,7 +164,7 @@ void replica_votes_stop(struct replica *r)
     replica_votes_lead_ends(r);
     r->votes.state.log = wal_end(r->log.wal);
     r->votes.state.is_closed = true;
-    if (slots_write(r->votes.slots, &r->votes.state) != SLOTS_OK) {
+    if (replica_log_is_stalled(r) || slots_write(r->votes.slots, &r->votes.state) != SLOTS_OK) {
         replica_print(r, 1, "the end of the log can't be recorded: the next start takes this stop for a crash");
     }
 }

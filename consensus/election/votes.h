@@ -1,4 +1,8 @@
-/* This node's persistent identity, term and vote (Raft thesis, section 3.8). Owns the file `state` (wal/slots.h). */
+/* This node's persistent identity, term and vote (Raft thesis, section 3.8). Owns the file `state` (wal/slots.h).
+ *
+ * A running replica saves the state in the background, and goes on in memory. Until the state is durable, nothing that
+ * depends on it leaves the process: messages to peers are held (messages/send.h), the log is not written, and neither
+ * a snapshot nor an election begins. So a crash meanwhile is like one just before the change. */
 #ifndef LOCKSTEP_CONSENSUS_ELECTION_VOTES_H
 #define LOCKSTEP_CONSENSUS_ELECTION_VOTES_H
 
@@ -10,7 +14,9 @@ struct replica_votes {
     struct slots_state state;
     /* private */
     struct slots *slots;
-    bool is_new; /* the directory was empty */
+    bool is_new;    /* the directory was empty */
+    bool is_saving; /* a write is in flight */
+    bool is_dirty;  /* `state` has changed since that write began */
 };
 
 enum replica_status replica_votes_open(struct replica *r, const char **error);
@@ -19,9 +25,11 @@ enum replica_status replica_votes_open(struct replica *r, const char **error);
 enum replica_status replica_votes_create(struct replica *r, const char **error);
 bool replica_votes_are_new(const struct replica *r); /* the directory was empty */
 void replica_votes_close(struct replica *r);
-/* Both functions return when the state is durable. False: this node has stopped. */
+/* Before libraft has started, both functions return when the state is durable. False: this node has stopped. */
 bool replica_votes_write(struct replica *r, uint64_t term, uint64_t vote);
 bool replica_votes_save(struct replica *r); /* after a change of `state` */
+/* True while a change is not durable yet. */
+bool replica_votes_are_saving(const struct replica *r);
 /* The log is open, and libraft is about to start. A sole voter elects itself, in a new term. False: this node has
  * stopped. */
 bool replica_votes_start(struct replica *r, bool has_entries, bool sole_voter);
@@ -32,7 +40,7 @@ void replica_votes_lead_ends(struct replica *r);
 /* The node stops cleanly: record the end of its log. */
 void replica_votes_stop(struct replica *r);
 
-/* For the scrubber: slots_seq, slots_match and slots_renew. */
+/* For the scrubber: slots_seq, slots_match and slots_renew. Call the last two only while nothing is being saved. */
 uint64_t replica_votes_seq(const struct replica *r);
 bool replica_votes_match(const struct replica *r, const uint8_t *bytes);
 void replica_votes_renew(struct replica *r);

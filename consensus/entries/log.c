@@ -314,6 +314,19 @@ bool replica_log_is_stuck(const struct replica *r)
            (r->log.backlog_bytes_max != 0 && pending > r->log.backlog_bytes_max);
 }
 
+bool replica_log_hangs(const struct replica *r)
+{
+    struct wal_stats stats;
+
+    wal_stats(r->log.wal, &stats);
+    return stats.waits_us > replica_timeout_us(r);
+}
+
+bool replica_log_is_stalled(const struct replica *r)
+{
+    return replica_votes_are_saving(r) || replica_log_hangs(r);
+}
+
 /* True if a write to the leader's own disk can advance the commit index (Raft thesis, section 10.2.1). Otherwise the
  * commit waits for followers, whose acknowledgements wake the loop anyway. */
 static bool quorum_is_ahead(const struct replica *r)

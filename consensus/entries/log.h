@@ -56,6 +56,10 @@ void replica_log_unannounce(struct replica *r);
 /* True if the local disk lags far behind while the others commit without it. Entries that are not durable stay in
  * memory, so nothing more may be proposed for now. */
 bool replica_log_is_stuck(const struct replica *r);
+/* True if a write has been waiting for the disk for an election timeout. */
+bool replica_log_hangs(const struct replica *r);
+/* True if the log can't be written at present: the disk hangs, or term and vote are being saved. */
+bool replica_log_is_stalled(const struct replica *r);
 /* True if this follower has no memory for more entries until its disk has caught up. The limit is one entry above a
  * leader's, which is what a leader may have in flight to a healthy disk. */
 bool replica_log_fills_memory(const struct replica *r);

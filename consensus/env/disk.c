@@ -74,6 +74,15 @@ static enum env_status create(struct env_uv *env, struct env_disk_req *req)
     return status;
 }
 
+static enum env_status open_file(struct env_uv *env, struct env_disk_req *req)
+{
+    uint64_t size = 0;
+    const enum env_status status = env_uv_file_open(env, req->name, &req->file, &size);
+
+    req->len = (size_t)size;
+    return status;
+}
+
 static enum env_status run(struct env_uv *env, struct env_disk_req *req)
 {
     if (is_close(req)) {
@@ -95,6 +104,8 @@ static enum env_status run(struct env_uv *env, struct env_disk_req *req)
         return env_uv_file_read(env, req->file->fd, req->offset, req->buf, req->len);
     case ENV_DISK_CREATE:
         return create(env, req);
+    case ENV_DISK_OPEN:
+        return open_file(env, req);
     case ENV_DISK_RENAME:
         return env_uv_file_rename(env, req->name, req->name_to);
     case ENV_DISK_REMOVE:
@@ -213,6 +224,8 @@ static enum disk_class class_of(const struct env_disk_req *req)
         return req->file->bulk ? DISK_BULK : req->is_background ? DISK_NAMES : DISK_WRITES;
     case ENV_DISK_READ:
         return req->file->bulk ? DISK_BULK : DISK_READS;
+    case ENV_DISK_OPEN: /* a write may wait for it, so it must not queue behind the creation of a file */
+        return DISK_READS;
     case ENV_DISK_SYNC:
         return DISK_BULK;
     case ENV_DISK_WORK:

@@ -20,7 +20,7 @@ static inline bool replica_awaits_snapshot(const struct replica *r)
 
 static inline bool replica_may_campaign(const struct replica *r)
 {
-    return !replica_quarantine_applies(r) && !replica_install_hinders_leading(r) &&
+    return !replica_quarantine_applies(r) && !replica_install_hinders_leading(r) && !replica_log_hangs(r) &&
            (!replica_is_repairing(r) || PLANT(PLANT_VOTE_FLOOR_STANDS));
 }
 

@@ -135,7 +135,8 @@ void replica_leases_report(struct replica *r, struct message_heartbeat_ack *hear
         l->received = heartbeat_ack->received;
         l->received_us = heartbeat_ack->instant;
     }
-    heartbeat_ack->is_idle = is_idle(l, heartbeat_ack->instant);
+    /* The leader soon sends no more entries to a node that can't store them, and would then wait for its grant. */
+    heartbeat_ack->is_idle = is_idle(l, heartbeat_ack->instant) || replica_log_is_stalled(r);
 }
 
 void replica_leases_receive_append(struct replica *r, const struct message_append *append)

@@ -1,13 +1,19 @@
 #include "consensus/messages/send.h"
 
 #include <assert.h>
+#include <string.h>
 
 #include "consensus/integrity/restrictions.h"
 #include "consensus/replica/core_step.h"
 
 static const uint8_t zeros[8];
 
-static bool send_chunks(struct replica *r, uint64_t to, const struct iovec *pieces, unsigned n)
+struct held_frame {
+    uint64_t to;
+    size_t len;
+};
+
+static bool send_now(struct replica *r, uint64_t to, const struct iovec *pieces, unsigned n)
 {
     if (!r->env->ops->send(r->env, to, pieces, n)) {
         r->send.dropped++;
@@ -17,12 +23,81 @@ static bool send_chunks(struct replica *r, uint64_t to, const struct iovec *piec
     return true;
 }
 
+static bool hold(struct replica_send *s, uint64_t to, const struct iovec *pieces, unsigned n)
+{
+    struct held_frame frame = {.to = to};
+
+    for (unsigned i = 0; i < n; i++) {
+        frame.len += pieces[i].iov_len;
+    }
+    if (sizeof frame + frame.len > sizeof s->held - s->held_bytes) {
+        s->dropped++;
+        return false;
+    }
+    memcpy(s->held + s->held_bytes, &frame, sizeof frame);
+    s->held_bytes += sizeof frame;
+    for (unsigned i = 0; i < n; i++) {
+        if (pieces[i].iov_len > 0) {
+            memcpy(s->held + s->held_bytes, pieces[i].iov_base, pieces[i].iov_len);
+            s->held_bytes += pieces[i].iov_len;
+        }
+    }
+    return true;
+}
+
+void replica_send_release(struct replica *r)
+{
+    struct replica_send *s = &r->send;
+    struct held_frame frame;
+
+    for (size_t at = 0; at < s->held_bytes; at += sizeof frame + frame.len) {
+        memcpy(&frame, s->held + at, sizeof frame);
+        (void)send_now(r, frame.to, &(struct iovec){s->held + at + sizeof frame, frame.len}, 1);
+    }
+    s->held_bytes = 0;
+}
+
+static bool needs_durable_state(enum message_type type)
+{
+    switch (type) {
+    case MESSAGE_HEARTBEAT_ACK: /* it says that this node has voted in no later term, which a crash can't make false */
+    case MESSAGE_PULL:
+        return false;
+    case MESSAGE_APPEND:
+    case MESSAGE_APPEND_RESULT:
+    case MESSAGE_VOTE:
+    case MESSAGE_VOTE_RESULT:
+    case MESSAGE_TIMEOUT_NOW:
+    case MESSAGE_PING:
+    case MESSAGE_SNAPSHOT_OFFER:
+    case MESSAGE_SNAPSHOT_ASK:
+    case MESSAGE_SNAPSHOT_CHUNK:
+    case MESSAGE_SNAPSHOT_DONE:
+    case MESSAGE_SNAPSHOT_REFUSED:
+    case MESSAGE_REMOVED:
+    case MESSAGE_DIGEST_RESULT:
+    case MESSAGE_TIME:
+    case MESSAGE_INVENTORY:
+    case MESSAGE_ENTRIES_ASK:
+    case MESSAGE_ENTRIES:
+        break;
+    }
+    return true;
+}
+
+static bool send_chunks(struct replica *r, uint64_t to, const struct message *message, const struct iovec *pieces,
+                        unsigned n)
+{
+    return replica_votes_are_saving(r) && needs_durable_state(message->type) ? hold(&r->send, to, pieces, n)
+                                                                             : send_now(r, to, pieces, n);
+}
+
 bool replica_send(struct replica *r, uint64_t to, const struct message *message)
 {
     uint8_t head[MESSAGE_HEAD_MAX];
     const struct iovec piece = {head, message_encode(message, head)};
 
-    return send_chunks(r, to, &piece, 1);
+    return send_chunks(r, to, message, &piece, 1);
 }
 
 bool replica_send_data(struct replica *r, uint64_t to, const struct message *message, const void *data, uint32_t len)
@@ -32,7 +107,7 @@ bool replica_send_data(struct replica *r, uint64_t to, const struct message *mes
                                    {(void *)(uintptr_t)data, len},
                                    {(void *)(uintptr_t)zeros, message_padded(len) - len}};
 
-    return send_chunks(r, to, pieces, 3);
+    return send_chunks(r, to, message, pieces, 3);
 }
 
 bool replica_send_entries(struct replica *r, uint64_t to, const struct message *message,
@@ -54,7 +129,7 @@ bool replica_send_entries(struct replica *r, uint64_t to, const struct message *
             s->pieces[k++] = (struct iovec){(void *)(uintptr_t)zeros, pad};
         }
     }
-    return send_chunks(r, to, s->pieces, k);
+    return send_chunks(r, to, message, s->pieces, k);
 }
 
 static struct message append_result(const struct raft_append_entries_result *result)

@@ -1,4 +1,5 @@
-/* Sends frames to peers (message.h), and turns libraft's messages into frames. */
+/* Sends frames to peers (message.h), and turns libraft's messages into frames. While term and vote are being saved
+ * (election/votes.h), frames are held, and then sent in order. */
 #ifndef LOCKSTEP_CONSENSUS_MESSAGES_SEND_H
 #define LOCKSTEP_CONSENSUS_MESSAGES_SEND_H
 
@@ -7,6 +8,9 @@
 
 struct raft_message;
 
+/* Further frames are dropped, as by a link whose queue is full. */
+#define REPLICA_HELD_BYTES (64u * 1024)
+
 struct replica_send {
     /* public */
     uint64_t sent, dropped;                            /* numbers of frames */
@@ -14,6 +18,8 @@ struct replica_send {
     /* private */
     uint8_t table[MESSAGE_ENTRIES_MAX * MESSAGE_ENTRY_HEAD];
     struct iovec pieces[2 + 2 * MESSAGE_ENTRIES_MAX];
+    size_t held_bytes;
+    uint8_t held[REPLICA_HELD_BYTES]; /* for each frame a struct held_frame, and its bytes */
 };
 
 /* Send to the server `to`. False: dropped, since the link is down or its queue is full. */
@@ -23,6 +29,8 @@ bool replica_send_data(struct replica *r, uint64_t to, const struct message *mes
 /* Like replica_send, and append the entries of an APPEND or ENTRIES. */
 bool replica_send_entries(struct replica *r, uint64_t to, const struct message *message,
                           const struct message_entry *entries);
+/* Term and vote are durable: send the frames that were held. */
+void replica_send_release(struct replica *r);
 /* Send a message of libraft's. Entries go through replicate.h, snapshots through snapshot/ship.h. */
 void replica_send_core(struct replica *r, const struct raft_message *message);
 

@@ -3,10 +3,10 @@
  * This file must keep the following rules when it calls `raft_step`. The packaged library is compiled without
  * assertions, so breaking a rule corrupts data silently.
  *
- * 1. Term and vote first. handle_update() writes both slots synchronously before it does anything else. So term and
- *    vote are durable before an entry of that term goes to the WAL, and before a message of this or a later update is
- *    sent. The node refuses to start if the log holds a higher term than the slots, or if the two slots contradict each
- *    other (wal/slots.c).
+ * 1. Term and vote first. handle_update() begins to save them before it does anything else. They are durable before
+ *    an entry of that term is written, and before a message of this or a later update leaves (election/votes.h). The
+ *    node refuses to start if the log holds a higher term than the slots, or if the two slots contradict each other
+ *    (wal/slots.c).
  * 2. RAFT_PERSISTED names index and term of an entry that is on disk and still in the log. The WAL reports the highest
  *    such entry (wal/wal.h). log.c checks the term again, and never reports an index twice.
  * 3. Configuration entries. A received AppendEntries is given to libraft in parts, so that each RAFT_CHANGE is the

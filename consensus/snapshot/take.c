@@ -325,7 +325,8 @@ void replica_take_iteration_end(struct replica *r, uint64_t now_us)
     if (t->state == TAKE_IDLE && t->waiting != NULL && replica_snapshots_are_current(r) && replica_fetch_is_idle(r)) {
         snapshot_requests_answer(&t->waiting, REPLICA_OK, &r->snapshots.newest);
     }
-    if (!r->apply.busy && replica_schedule_may_begin(r, now_us)) {
+    /* A start refuses a snapshot whose term is above the stored one. */
+    if (!r->apply.busy && !replica_votes_are_saving(r) && replica_schedule_may_begin(r, now_us)) {
         begin(r, now_us);
     }
     if (!r->apply.busy && t->state == TAKE_EMITTING) {

@@ -137,7 +137,13 @@ struct wal {
     unsigned n_submitted;
     struct wal_chunk *submitted; /* the last chunk in flight, or NULL */
     uint32_t writing_generation;
-    uint64_t flush_seq; /* write everything up to here, as soon as possible */
+    uint64_t flush_seq;    /* write everything up to here, as soon as possible */
+    bool is_held;          /* wal_hold */
+    uint64_t held_us;      /* since when */
+    uint64_t file_wait_us; /* since when the next write has waited for its segment's file; 0: it doesn't */
+    bool opening;          /* that file is being opened */
+    struct env_disk_req open_req;
+    char open_name[WAL_NAME_BYTES];
     struct wal_overlap overlap;
     struct env_write_budget *budget; /* NULL until the env has opened its lanes */
     struct env_timer overlap_timer;
@@ -217,8 +223,13 @@ bool wal_spares_trim(struct wal *wal);
 /* segment.c */
 /* The first segment that is not READY has its file now. */
 void wal_segment_ready(struct wal *wal, struct wal_segment *segment);
-/* Open the file of an unused segment. One that is gone, has the wrong size, or has no `sums` is created again. */
+/* Open the file of an unused segment. One that is gone, has the wrong size, or has no `sums` is created again.
+ * Blocking. */
 enum env_status wal_segment_open(struct wal *wal, struct wal_segment *segment);
+/* The same in the background, for the next write, which is submitted afterwards. */
+void wal_segment_open_start(struct wal *wal, const struct wal_segment *segment);
+/* Submit `req`, whose `data` and `cb` are set, to open a segment's file. `name` is its buffer. */
+void wal_segment_submit_open(struct wal *wal, uint32_t generation, struct env_disk_req *req, char name[WAL_NAME_BYTES]);
 void wal_segment_close(struct wal *wal, struct wal_segment *segment);
 /* A file operation has ended: start the next one, and a write that has waited for it. */
 void wal_segments_changed(struct wal *wal);
@@ -243,8 +254,10 @@ void wal_segments_has_space(struct wal *wal);
 /* Remove a segment from the list of old segments that are kept open for reading. */
 void wal_segment_forget(struct wal *wal, uint32_t generation);
 void wal_segments_retry_cb(struct env_timer *timer);
-/* The open file of a segment. */
-enum env_status wal_segment_file(struct wal *wal, struct wal_segment *segment, struct env_file **file);
+/* The file of a segment, for reading. NULL: it is not open. */
+struct env_file *wal_segment_file(struct wal *wal, const struct wal_segment *segment);
+/* Takes the file of a segment, which was opened for reading. */
+void wal_segment_opened(struct wal *wal, struct wal_segment *segment, struct env_file *file);
 /* Segments before `generation` won't be written any more. */
 void wal_segments_retire(struct wal *wal, uint32_t from, uint32_t to);
 void wal_segments_fini(struct wal *wal);

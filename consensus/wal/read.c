@@ -27,8 +27,9 @@ struct wal_read_op {
     struct wal_location *places;
     struct wal_entry *entries;
     unsigned entries_cap;
-    enum wal_status early; /* result that needs no disk, given by the timer */
-    struct env_timer timer;
+    size_t len;             /* bytes to read */
+    struct env_timer timer; /* reports a result that needs no disk */
+    char name[WAL_NAME_BYTES];
     struct env_disk_req req;
 };
 
@@ -114,18 +115,47 @@ static void read_done_cb(struct env_disk_req *req, enum env_status status)
         return;
     }
     unsigned n = 0;
-    enum wal_status result = wal_status_of(status);
+    enum wal_status result = status == ENV_NOT_FOUND ? WAL_CORRUPT : wal_status_of(status);
     if (result == WAL_OK) {
         result = verify(op, &n);
     }
     op->read->cb(op->read, result, op->entries, result == WAL_OK ? n : 0);
 }
 
+static void submit_read(struct wal_read_op *op, struct env_file *file)
+{
+    op->req = (struct env_disk_req){
+        .op = ENV_DISK_READ,
+        .file = file,
+        .offset = op->places[0].offset - op->skip,
+        .buf = op->buf,
+        .len = op->len,
+        .data = op,
+        .cb = read_done_cb,
+    };
+    op->wal->env->ops->submit(op->wal->env, &op->req);
+}
+
+static void open_done_cb(struct env_disk_req *req, enum env_status status)
+{
+    struct wal_read_op *op = req->data;
+    struct wal_segment *segment = wal_segment_of(op->wal, op->places[0].generation);
+
+    if (status == ENV_OK) {
+        wal_segment_opened(op->wal, segment, req->file);
+    }
+    if (status == ENV_OK && op->read != NULL) {
+        submit_read(op, segment->file);
+    } else {
+        read_done_cb(req, status);
+    }
+}
+
 static void read_early_cb(struct env_timer *timer)
 {
     struct wal_read_op *op = timer->data;
     if (op_land(op)) {
-        op->read->cb(op->read, op->early, NULL, 0);
+        op->read->cb(op->read, WAL_OK, NULL, 0);
     }
 }
 
@@ -219,14 +249,6 @@ static void op_launch(struct wal_read_op *op, uint64_t first, bool on_disk)
     op->limit = UINT64_MAX;
 }
 
-static void launch_early(struct wal_read_op *op, uint64_t first, enum wal_status result)
-{
-    struct wal *wal = op->wal;
-    op->early = result;
-    op_launch(op, first, false);
-    wal->env->ops->timer_set(wal->env, &op->timer, wal->env->ops->now_us(wal->env));
-}
-
 enum wal_status wal_read_start(struct wal *wal, struct wal_read *read, uint64_t first, uint64_t last, size_t bytes_max,
                                unsigned entries_max)
 {
@@ -244,7 +266,8 @@ enum wal_status wal_read_start(struct wal *wal, struct wal_read *read, uint64_t 
         last = wal->durable;
     }
     if (first > last) {
-        launch_early(op, first, WAL_OK);
+        op_launch(op, first, false);
+        wal->env->ops->timer_set(wal->env, &op->timer, wal->env->ops->now_us(wal->env));
         return WAL_OK;
     }
     if (!op_plan(op, first, last, bytes_max, entries_max)) {
@@ -256,25 +279,17 @@ enum wal_status wal_read_start(struct wal *wal, struct wal_read *read, uint64_t 
     if (!op_buf_reserve(op, (size_t)(to - from))) {
         return WAL_NO_MEMORY;
     }
-    struct env_file *file;
-    enum env_status status = wal_segment_file(wal, wal_segment_of(wal, op->places[0].generation), &file);
-    if (status != ENV_OK) {
-        launch_early(op, first, status == ENV_NOT_FOUND ? WAL_CORRUPT : wal_status_of(status));
-        return WAL_OK;
-    }
     op->skip = (size_t)(op->places[0].offset - from);
-    op->req = (struct env_disk_req){
-        .op = ENV_DISK_READ,
-        .file = file,
-        .offset = from,
-        .buf = op->buf,
-        .len = (size_t)(to - from),
-        .data = op,
-        .cb = read_done_cb,
-    };
+    op->len = (size_t)(to - from);
     op_launch(op, first, true);
-    wal->in_flight++;
-    wal->env->ops->submit(wal->env, &op->req);
+    struct env_file *file = wal_segment_file(wal, wal_segment_of(wal, op->places[0].generation));
+    if (file != NULL) {
+        wal->in_flight++;
+        submit_read(op, file);
+    } else {
+        op->req = (struct env_disk_req){.data = op, .cb = open_done_cb};
+        wal_segment_submit_open(wal, op->places[0].generation, &op->req, op->name);
+    }
     return WAL_OK;
 }
 
@@ -329,10 +344,17 @@ enum wal_status wal_read_sync(struct wal *wal, uint64_t index, void **data, size
     assert(index >= wal->index.first);
     assert(index <= wal->durable);
     wal_index_get(&wal->index, index, &place);
-    struct env_file *file;
-    enum env_status status = wal_segment_file(wal, wal_segment_of(wal, place.generation), &file);
-    if (status != ENV_OK) {
-        return wal_status_of(status);
+    struct wal_segment *segment = wal_segment_of(wal, place.generation);
+    struct env_file *file = wal_segment_file(wal, segment);
+    if (file == NULL) {
+        char name[WAL_NAME_BYTES];
+        uint64_t size;
+        wal_name_format(name, place.generation);
+        const enum env_status status = wal->env->ops->open(wal->env, name, &file, &size);
+        if (status != ENV_OK) {
+            return wal_status_of(status);
+        }
+        wal_segment_opened(wal, segment, file);
     }
     uint64_t from = place.offset / ENV_BLOCK * ENV_BLOCK;
     uint64_t to = (place.offset + wal_record_size(place.len) + ENV_BLOCK - 1) / ENV_BLOCK * ENV_BLOCK;

@@ -103,6 +103,7 @@ void wal_segments_refused(struct wal *wal, const struct wal_segment *segment, en
         return;
     }
     wal->refused_generation = segment->generation;
+    wal->file_wait_us = 0; /* the disk has answered */
     if (!wal->no_space) {
         log_space(wal, status);
         wal->retry_us = WAL_RETRY_MIN_US;
@@ -200,6 +201,53 @@ enum env_status wal_segment_open(struct wal *wal, struct wal_segment *segment)
     }
     segment->file = status == ENV_OK ? file : NULL;
     return status;
+}
+
+void wal_segment_submit_open(struct wal *wal, uint32_t generation, struct env_disk_req *req, char name[WAL_NAME_BYTES])
+{
+    wal_name_format(name, generation);
+    *req = (struct env_disk_req){.op = ENV_DISK_OPEN, .name = name, .data = req->data, .cb = req->cb};
+    wal->in_flight++;
+    wal->env->ops->submit(wal->env, req);
+}
+
+static void open_done_cb(struct env_disk_req *req, enum env_status status)
+{
+    struct wal *wal = req->data;
+    uint32_t generation = 0;
+
+    wal->opening = false;
+    wal->in_flight--;
+    const bool named = wal_name_parse(wal->open_name, &generation);
+    assert(named);
+    struct wal_segment *segment = wal_segment_of(wal, generation);
+    if (status == ENV_OK && segment->file == NULL && req->len == segment->size && segment->sums != NULL) {
+        segment->file = req->file;
+    } else if (status == ENV_OK) {
+        wal->env->ops->close(wal->env, req->file);
+    }
+    if (wal->closing) {
+        wal_destroy_if_done(wal);
+        return;
+    }
+    if (status == ENV_OK || status == ENV_NOT_FOUND) {
+        status = wal_segment_open(wal, segment); /* blocks only if the file has to be replaced */
+    }
+    if (status != ENV_OK) {
+        wal_segments_refused(wal, segment, status);
+        return;
+    }
+    wal_segments_has_space(wal);
+    wal_submit(wal);
+}
+
+void wal_segment_open_start(struct wal *wal, const struct wal_segment *segment)
+{
+    if (!wal->opening) {
+        wal->opening = true;
+        wal->open_req = (struct env_disk_req){.data = wal, .cb = open_done_cb};
+        wal_segment_submit_open(wal, segment->generation, &wal->open_req, wal->open_name);
+    }
 }
 
 void wal_segments_changed(struct wal *wal)
@@ -306,24 +354,21 @@ static void open_old_touch(struct wal *wal, uint32_t generation)
     }
 }
 
-enum env_status wal_segment_file(struct wal *wal, struct wal_segment *segment, struct env_file **file)
+struct env_file *wal_segment_file(struct wal *wal, const struct wal_segment *segment)
 {
     assert(segment->state == WAL_SEGMENT_READY);
-    if (segment->file == NULL) {
-        char name[WAL_NAME_BYTES];
-        uint64_t size;
-        wal_name_format(name, segment->generation);
-        enum env_status status = wal->env->ops->open(wal->env, name, &segment->file, &size);
-        if (status != ENV_OK) {
-            segment->file = NULL;
-            return status;
-        }
-        open_old_add(wal, segment->generation);
-    } else {
-        open_old_touch(wal, segment->generation);
+    open_old_touch(wal, segment->generation);
+    return segment->file;
+}
+
+void wal_segment_opened(struct wal *wal, struct wal_segment *segment, struct env_file *file)
+{
+    if (segment->file != NULL) { /* another read was quicker */
+        wal->env->ops->close(wal->env, file);
+        return;
     }
-    *file = segment->file;
-    return ENV_OK;
+    segment->file = file;
+    open_old_add(wal, segment->generation);
 }
 
 void wal_segments_retire(struct wal *wal, uint32_t from, uint32_t to)

@@ -1,7 +1,7 @@
 /* Two slots, one rule: an acknowledged state is in both.
  *
- * A write of state n+1 makes slot A durable, then slot B, and then returns. Whatever depends on state n+1 (a vote, a
- * message of the new term, an entry in the log) happens after the return. So these are all the possibilities:
+ * A write of state n+1 makes slot A durable, then slot B, and then ends. Whatever depends on state n+1 (a vote, a
+ * message of the new term, an entry in the log) happens after its end. So these are all the possibilities:
  *
  *     A      B      the last acknowledged state
  *     n      n      n
@@ -79,6 +79,10 @@ struct slots {
     uint8_t *block; /* ENV_BLOCK bytes, aligned: the slot that was written last */
     uint64_t seq;
     bool failed; /* a write failed: what is on disk is unknown until the next open */
+    bool is_writing, is_closed;
+    struct env_disk_req req;
+    void (*done)(void *ctx, enum slots_status status);
+    void *ctx;
 };
 
 enum slot_condition { SLOT_GOOD, SLOT_BAD, SLOT_NEWER };
@@ -234,9 +238,13 @@ void slots_close(struct slots *slots)
     }
     if (slots->file != NULL) {
         slots->env->ops->close(slots->env, slots->file);
+        slots->file = NULL;
     }
-    free(slots->block);
-    free(slots);
+    slots->is_closed = true;
+    if (!slots->is_writing) {
+        free(slots->block);
+        free(slots);
+    }
 }
 
 static enum env_status write_slot(struct slots *slots, unsigned which)
@@ -261,6 +269,7 @@ enum slots_status slots_renew(struct slots *slots, const struct slots_state *sta
     struct env *env = slots->env;
     struct env_file *file;
 
+    assert(!slots->is_writing);
     enum env_status status = env->ops->remove_sync(env, SLOTS_NAME_NEW);
     if (status == ENV_OK || status == ENV_NOT_FOUND) {
         status = env->ops->create(env, SLOTS_NAME_NEW, SLOTS_BYTES, &file);
@@ -401,6 +410,7 @@ err:
 
 enum slots_status slots_write(struct slots *slots, const struct slots_state *state)
 {
+    assert(!slots->is_writing);
     if (slots->failed) {
         return SLOTS_IO;
     }
@@ -411,4 +421,45 @@ enum slots_status slots_write(struct slots *slots, const struct slots_state *sta
     }
     slots->seq++;
     return SLOTS_OK;
+}
+
+static void written_cb(struct env_disk_req *req, enum env_status status);
+
+static void submit_slot(struct slots *slots, unsigned which)
+{
+    slots->req = (struct env_disk_req){.op = ENV_DISK_WRITE,
+                                       .file = slots->file,
+                                       .offset = (uint64_t)which * ENV_BLOCK,
+                                       .buf = slots->block,
+                                       .len = ENV_BLOCK,
+                                       .data = slots,
+                                       .cb = written_cb};
+    slots->is_writing = true;
+    slots->env->ops->submit(slots->env, &slots->req);
+}
+
+static void written_cb(struct env_disk_req *req, enum env_status status)
+{
+    struct slots *slots = req->data;
+
+    slots->is_writing = false;
+    if (slots->is_closed) {
+        slots_close(slots);
+    } else if (status == ENV_OK && req->offset == 0) {
+        submit_slot(slots, 1);
+    } else {
+        slots->failed = slots->failed || status != ENV_OK;
+        slots->seq += !slots->failed;
+        slots->done(slots->ctx, slots->failed ? SLOTS_IO : SLOTS_OK);
+    }
+}
+
+void slots_write_start(struct slots *slots, const struct slots_state *state,
+                       void (*done)(void *ctx, enum slots_status status), void *ctx)
+{
+    assert(!slots->is_writing);
+    slots->done = done;
+    slots->ctx = ctx;
+    slot_encode(slots->block, slots->seq + 1, state);
+    submit_slot(slots, 0);
 }

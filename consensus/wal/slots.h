@@ -1,5 +1,5 @@
 /* Term, vote and identity of one copy of a group, in two slots with checksums in one file. Owns the file `state`. Knows
- * nothing of the log. Its functions block, since the node must not continue before the result is known. Format:
+ * nothing of the log. All functions but slots_write_start block. Format:
  * docs/internals/FORMATS.md, section Slots. */
 #ifndef LOCKSTEP_CONSENSUS_WAL_SLOTS_H
 #define LOCKSTEP_CONSENSUS_WAL_SLOTS_H
@@ -50,6 +50,10 @@ enum slots_status slots_open(struct env *env, struct slots **slots, struct slots
     __attribute__((warn_unused_result));
 /* Durably replace the state, in both slots, before returning. */
 enum slots_status slots_write(struct slots *slots, const struct slots_state *state) __attribute__((warn_unused_result));
+/* The same without blocking. Until `done` is called, only slots_close and slots_seq may be. */
+void slots_write_start(struct slots *slots, const struct slots_state *state,
+                       void (*done)(void *ctx, enum slots_status status), void *ctx);
+/* A write in flight is abandoned as by a crash, and its `done` is not called. */
 void slots_close(struct slots *slots);
 
 #define SLOTS_NAME "state"

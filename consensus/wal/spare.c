@@ -110,18 +110,15 @@ static void table_written_cb(struct env_disk_req *req, enum env_status status)
     wal_segments_changed(wal);
 }
 
-void wal_spares_adopt(struct wal *wal, struct wal_segment *segment)
+/* False: out of memory. */
+static bool write_table(struct wal *wal, const struct wal_segment *segment)
 {
     const struct wal_image image = {.size = segment->size, .generation = segment->generation, .salt = wal->salt};
     const uint64_t capacity = wal_capacity(segment->size);
     uint8_t *table = aligned_alloc(ENV_BLOCK, (size_t)(segment->size - capacity));
 
-    if (table == NULL || wal_segment_open(wal, segment) != ENV_OK) {
-        free(table);
-        free(segment->sums);
-        segment->sums = NULL; /* so wal_segment_open replaces the file */
-        wal_segment_ready(wal, segment);
-        return;
+    if (table == NULL) {
+        return false;
     }
     wal_table_encode(table, &image, segment->sums);
     wal->create_req = (struct env_disk_req){.op = ENV_DISK_WRITE,
@@ -138,6 +135,32 @@ void wal_spares_adopt(struct wal *wal, struct wal_segment *segment)
     wal->creating = true;
     wal->in_flight++;
     wal->env->ops->submit(wal->env, &wal->create_req);
+    return true;
+}
+
+static void opened_cb(struct env_disk_req *req, enum env_status status)
+{
+    struct wal *wal = req->data;
+
+    if (status == ENV_OK) {
+        wal->segments[wal->n_ready].file = req->file;
+    }
+    struct wal_segment *segment = landed(wal);
+    if (segment == NULL || (status == ENV_OK && req->len == segment->size && write_table(wal, segment))) {
+        return;
+    }
+    wal_segment_close(wal, segment);
+    free(segment->sums);
+    segment->sums = NULL; /* so wal_segment_open replaces the file */
+    wal_segment_ready(wal, segment);
+    wal_segments_changed(wal);
+}
+
+void wal_spares_adopt(struct wal *wal, struct wal_segment *segment)
+{
+    wal->creating = true;
+    wal->create_req = (struct env_disk_req){.data = wal, .cb = opened_cb};
+    wal_segment_submit_open(wal, segment->generation, &wal->create_req, wal->create_name);
 }
 
 static void removed_cb(struct env_disk_req *req, enum env_status status)

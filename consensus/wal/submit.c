@@ -184,26 +184,33 @@ static void start_write(struct wal *wal, struct wal_chunk *chunk, struct wal_seg
     wal->env->ops->submit(wal->env, &chunk->req);
 }
 
+/* The end of the file's creation or opening submits the write again. */
+static void await_file(struct wal *wal, const struct wal_segment *segment, uint64_t now_us)
+{
+    if (wal->file_wait_us == 0 && !wal->no_space) {
+        wal->file_wait_us = now_us;
+    }
+    if (segment->state != WAL_SEGMENT_READY) {
+        wal_segments_prepare(wal);
+    } else if (!wal->retrying || wal->refused_generation != segment->generation) {
+        wal_segment_open_start(wal, segment);
+    }
+}
+
 void wal_submit(struct wal *wal)
 {
     struct wal_chunk *chunk = wal->submitted != NULL ? wal->submitted->next : wal->head;
-    if (chunk == NULL || wal->failed || wal->closing || (wal->submitted != NULL && !may_overlap(wal, chunk))) {
+    if (chunk == NULL || wal->failed || wal->closing || wal->is_held ||
+        (wal->submitted != NULL && !may_overlap(wal, chunk))) {
         return;
     }
     struct wal_segment *segment = wal_segment_of(wal, chunk->generation);
-    if (segment->state != WAL_SEGMENT_READY) {
-        wal_segments_prepare(wal); /* its creation submits the chunk */
+    const uint64_t now_us = wal->env->ops->now_us(wal->env);
+    if (segment->state != WAL_SEGMENT_READY || segment->file == NULL) {
+        await_file(wal, segment, now_us);
         return;
     }
-    if (segment->file == NULL) {
-        const enum env_status status = wal_segment_open(wal, segment);
-        if (status != ENV_OK) {
-            wal_segments_refused(wal, segment, status);
-            return;
-        }
-        wal_segments_has_space(wal);
-    }
-    const uint64_t now_us = wal->env->ops->now_us(wal->env);
+    wal->file_wait_us = 0;
     if (chunk == wal->open) {
         if (!chunk->begins_segment && overlap_is_on(wal, chunk, now_us)) {
             wal_write_pad(wal);

@@ -160,7 +160,7 @@ void wal_destroy_if_done(struct wal *wal)
 /* Leave a mark after the last record, so that the next recovery knows all of it was durable. */
 static void close_clean(struct wal *wal)
 {
-    if (wal->failed || wal_is_writing(wal) || wal->pending_bytes > 0) {
+    if (wal->failed || wal->is_held || wal->opening || wal_is_writing(wal) || wal->pending_bytes > 0) {
         return;
     }
     if (!wal->last_is_mark && !wal_write_seal(wal)) {
@@ -328,12 +328,21 @@ void wal_flush(struct wal *wal)
     wal_submit(wal);
 }
 
+void wal_hold(struct wal *wal, bool hold)
+{
+    wal->is_held = hold;
+    wal->held_us = wal->env->ops->now_us(wal->env);
+    if (!hold && wal->flush_seq > wal->durable_seq) {
+        wal_submit(wal);
+    }
+}
+
 void wal_set_awaited(struct wal *wal, bool awaited)
 {
     const bool has_next = wal->tail != wal->head && wal->tail != wal->submitted;
 
     if (wal->env->ops->defer_writes != NULL) {
-        wal->env->ops->defer_writes(wal->env, !awaited && !has_next);
+        wal->env->ops->defer_writes(wal->env, !awaited && !has_next && !wal->is_held);
     }
 }
 
@@ -393,10 +402,23 @@ uint64_t wal_take_longest_us(struct wal *wal)
     return longest_us;
 }
 
+static uint64_t oldest_wait_us(const struct wal *wal)
+{
+    uint64_t since_us = wal_is_writing(wal) ? wal->head->write.started_us : UINT64_MAX;
+
+    if (wal->is_held && wal->held_us < since_us) {
+        since_us = wal->held_us;
+    }
+    if (wal->file_wait_us != 0 && wal->file_wait_us < since_us) {
+        since_us = wal->file_wait_us;
+    }
+    return since_us != UINT64_MAX ? wal->env->ops->now_us(wal->env) - since_us : 0;
+}
+
 void wal_stats(const struct wal *wal, struct wal_stats *stats)
 {
     *stats = wal->stats;
     stats->segments = wal->n_ready;
     stats->disk_bytes = wal->disk_bytes;
-    stats->waits_us = wal_is_writing(wal) ? wal->env->ops->now_us(wal->env) - wal->head->write.started_us : 0;
+    stats->waits_us = oldest_wait_us(wal);
 }

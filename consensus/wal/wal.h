@@ -119,6 +119,8 @@ void wal_drop_prefix(struct wal *wal, uint64_t index);
 enum wal_status wal_reset(struct wal *wal, uint64_t index, uint64_t term) __attribute__((warn_unused_result));
 /* Start writing what was appended. If a write is in flight, the rest follows when that is done, or sooner. */
 void wal_flush(struct wal *wal);
+/* While `hold` is set, no write starts, because another write to this disk has to be durable first. */
+void wal_hold(struct wal *wal, bool hold);
 /* Set whether anything waits for `persisted`. If not, and no further write waits either, the end of a write does not
  * wake the loop: it is reported with the next event. Call it again at the end of each loop iteration. */
 void wal_set_awaited(struct wal *wal, bool awaited);
@@ -187,7 +189,9 @@ struct wal_stats {
     uint64_t last_write_us, max_write_us, ewma_write_us;
     uint64_t min_write_us; /* the recent minimum: what the disk alone takes */
     uint64_t total_write_us;
-    uint64_t waits_us;   /* age of the oldest write in flight, 0: there is none */
+    /* Age of the oldest unfinished write, 0: there is none. It may be in flight, wait for its segment's file, or be the
+     * one that wal_hold waits for. */
+    uint64_t waits_us;
     uint64_t overlapped; /* writes that started while another was in flight */
     uint64_t padding_bytes;
     uint64_t segments, disk_bytes;

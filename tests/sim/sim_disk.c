@@ -45,7 +45,9 @@ static void op_start(struct sim_disk *disk, struct sim_disk_op *op)
     uint64_t us = sim_random_delay(&disk->random, disk->latency_us, disk->latency_max_us);
 
     us += op->req->len / disk->bytes_per_us;
-    sim_world_after(disk->world, &op->task, us * disk->slow_factor);
+    const bool is_fast = disk->fast_file != NULL && op->req->op == ENV_DISK_WRITE &&
+                         strcmp(op->req->file->file->name, disk->fast_file) == 0;
+    sim_world_after(disk->world, &op->task, is_fast ? us : us * disk->slow_factor);
 }
 
 /* The running request of a lane, or NULL. */
@@ -244,8 +246,13 @@ static enum env_status name_execute(struct sim_disk *disk, struct env_disk_req *
 {
     struct env_file *handle = NULL;
     enum env_status status;
+    uint64_t size = 0;
 
     switch (req->op) {
+    case ENV_DISK_OPEN:
+        status = dying ? ENV_IO : sim_disk_open(disk, req->name, &req->file, &size);
+        req->len = (size_t)size;
+        return status;
     case ENV_DISK_CREATE:
         status = sim_disk_create(disk, req->name, req->len, &handle, dying);
         if (status == ENV_OK) {

@@ -36,6 +36,7 @@ struct sim_disk {
     uint64_t latency_max_us;  /* 20,000 */
     uint64_t bytes_per_us;    /* added to the latency, 500 */
     uint32_t slow_factor;     /* multiplies both, 1 */
+    const char *fast_file;    /* slow_factor does not apply to writes to this file; NULL: none */
     uint64_t capacity_bytes;  /* of all files */
     uint32_t write_error_ppm; /* probability that a write, create, rename or remove fails; a part of such a write may
                                * reach the disk */

@@ -532,6 +532,12 @@ static enum env_status perform(struct mem_env *mem, struct env_disk_req *req)
     }
     case ENV_DISK_READ:
         return read_sync(&mem->env, req->file, req->offset, req->buf, req->len);
+    case ENV_DISK_OPEN: {
+        uint64_t size = 0;
+        status = open_file(&mem->env, req->name, &req->file, &size);
+        req->len = (size_t)size;
+        return status;
+    }
     case ENV_DISK_CREATE:
         status = file_add(mem, req->name, req->len);
         if (status == ENV_OK) {

@@ -104,7 +104,8 @@ START_TEST(a_crash_at_every_step_of_dropping_loses_nothing)
                 for (unsigned i = 0; i < steps && mem_env_pending(fix.mem) > 0; i++) {
                     mem_env_complete(fix.mem, 0, ENV_OK);
                 }
-                if (happened != 0 && mem_env_pending(fix.mem) > 0) {
+                if (happened != 0 && mem_env_pending(fix.mem) > 0 &&
+                    mem_env_pending_req(fix.mem, 0)->op != ENV_DISK_OPEN) {
                     /* The operation reached the disk, the news of it did not reach the log. */
                     struct env_disk_req *req = mem_env_pending_req(fix.mem, 0);
                     struct env *env = mem_env_env(fix.mem);
@@ -153,6 +154,7 @@ static uint64_t fill_to_recycled(struct fix *fix, const struct mem_env *image)
         last++;
         fix_append(fix, last, last, 1, LEN);
         wal_flush(fix->wal);
+        (void)mem_env_complete_op(fix->mem, ENV_DISK_OPEN, ENV_OK); /* a spare is opened for its first write */
         struct wal_header header;
         const struct env_disk_req *req = mem_env_pending_req(fix->mem, 0);
         ck_assert_int_eq(req->op, ENV_DISK_WRITE);
@@ -420,6 +422,8 @@ START_TEST(a_segment_that_is_being_read_goes_afterwards)
     wal_drop_prefix(fix.wal, LOG_LAST);
     ck_assert_uint_eq(mem_env_pending(fix.mem), 1);
     ck_assert_uint_eq(wal_first(fix.wal), 1);
+    ck_assert(mem_env_complete_op(fix.mem, ENV_DISK_OPEN, ENV_OK));
+    ck_assert_uint_eq(wal_first(fix.wal), 1);
     ck_assert(mem_env_complete_op(fix.mem, ENV_DISK_READ, ENV_OK));
     ck_assert_uint_eq(reading.calls, 1);
     ck_assert_int_eq(reading.status, WAL_OK);
@@ -680,6 +684,7 @@ START_TEST(a_refused_removal_is_tried_again_and_an_error_stops_the_log)
     wal_drop_prefix(fix.wal, LOG_LAST);
     mem_env_complete(fix.mem, 0, ENV_OK);
     ck_assert_ptr_null(mem_env_file(fix.mem, "wal-00000001", NULL));
+    ck_assert(mem_env_complete_op(fix.mem, ENV_DISK_OPEN, ENV_OK));
     ck_assert_uint_eq(fix.n_failed, 0);
     mem_env_complete(fix.mem, 0, ENV_IO);
     ck_assert_uint_eq(fix.n_failed, 1);

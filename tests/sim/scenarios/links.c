@@ -210,7 +210,8 @@ static void link_replaced(struct sim_cluster *cluster)
     sim_workload_stop(&cluster->workload);
     sim_cluster_run(cluster, 5 * SECOND); /* no write is on its way, and no key expires any more */
     step_set(cluster, "replaced", "0", 1);
-    cluster->nodes[apart[1]].disk.slow_factor = 1000; /* one slow write; the entries after it gather behind it */
+    cluster->nodes[apart[1]].disk.fast_file = "state"; /* or each new term would be over before it is stored */
+    cluster->nodes[apart[1]].disk.slow_factor = 1000;  /* one slow write; the entries after it gather behind it */
     for (unsigned i = 0; i < 5; i++) {
         if (i != apart[0] && i != apart[1]) {
             sim_cluster_isolate(cluster, i, true, true);
