@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -34,10 +35,12 @@
 #include "cmd/lockstepd/node/small_files/scrubber.h"
 #include "cmd/lockstepd/node/spare/lost_vote.h"
 #include "cmd/lockstepd/node/spare/spare.h"
+#include "cmd/lockstepd/node/stop_watchdog.h"
 #include "cmd/lockstepd/sentinel/sentinel.h"
 #include "cmd/lockstepd/session/shards/redirect_port.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/util/detached.h"
+#include "cmd/lockstepd/util/disk_work.h"
 #include "cmd/lockstepd/wiring.h"
 #include "store/search.h"
 
@@ -154,6 +157,9 @@ static int convert_config(const char *path)
 static void left_cb(void *ctx)
 {
     struct program *program = ctx;
+    if (!sessions_restarts(program->sessions) && !program->becomes_spare) {
+        stop_watchdog_start(program->log, EXIT_IO);
+    }
     health_close(program->health);
     sentinel_close(program->sentinel);
     gate_close(program->sessions->services->gate);
@@ -376,6 +382,7 @@ static int run(struct program *program)
     }
     program->restarts = status == START_OK && sessions_restarts(program->sessions);
     wiring_free(program->sessions);
+    (void)disk_work_drain(UINT_MAX);
     log_write(program->log, LOG_LEVEL_INFO, 0, "stopped");
     return status == START_OK ? EXIT_OK : exit_code(status);
 }
@@ -465,6 +472,7 @@ static int start(struct program *program)
     if (!audit_file_free(config->audit)) {
         log_write(program->log, LOG_LEVEL_ERROR, 0, "the last lines of the audit log can't be written, and are lost");
     }
+    stop_watchdog_cancel();
     log_free(program->log);
     return code;
 }

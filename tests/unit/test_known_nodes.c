@@ -1,6 +1,7 @@
 /* Which disk every other node had: remembered across restarts, and never taken for granted. */
 #include <check.h>
 #include <errno.h>
+#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,6 +9,7 @@
 #include <unistd.h>
 
 #include "cmd/lockstepd/node/links/known_nodes.h"
+#include "cmd/lockstepd/util/disk_work.h"
 #include "tests/unit/suite.h"
 
 static const uint8_t cluster[16] = {0xc0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15};
@@ -228,6 +230,35 @@ START_TEST(removed_nodes_make_room)
 }
 END_TEST
 
+static sem_t disk;
+
+static bool hang_cb(const char *folder, const char *name, const void *bytes, size_t len)
+{
+    (void)folder, (void)name, (void)bytes, (void)len;
+    return sem_wait(&disk) == 0;
+}
+
+START_TEST(a_node_is_accepted_only_when_a_disk_that_hung_has_stored_it)
+{
+    struct known_nodes *known;
+
+    ck_assert_int_eq(known_nodes_open(&known, dir, cluster, error), KNOWN_NODES_OK);
+    ck_assert_int_eq(meet(known, 2, 22), KNOWN_NODES_OK);
+    ck_assert_int_eq(sem_init(&disk, 0, 0), 0);
+    ck_assert_int_eq(disk_work_write(hang_cb, dir, "other", "", 0), EINPROGRESS);
+    ck_assert_int_eq(meet(known, 3, 33), KNOWN_NODES_IO);
+    ck_assert_int_eq(meet(known, 3, 33), KNOWN_NODES_IO);
+    ck_assert_int_eq(meet(known, 2, 22), KNOWN_NODES_OK);
+    ck_assert_int_eq(sem_post(&disk), 0);
+    ck_assert(disk_work_drain(60000));
+    ck_assert_int_eq(meet(known, 3, 33), KNOWN_NODES_OK);
+    known_nodes_free(known);
+    ck_assert_int_eq(known_nodes_open(&known, dir, cluster, error), KNOWN_NODES_OK);
+    ck_assert_int_eq(meet(known, 3, 34), KNOWN_NODES_OTHER);
+    known_nodes_free(known);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("known_nodes");
@@ -241,6 +272,7 @@ int main(void)
     tcase_add_test(cases, another_cluster_is_refused);
     tcase_add_test(cases, what_cannot_be_noted_is_not_known);
     tcase_add_test(cases, removed_nodes_make_room);
+    tcase_add_test(cases, a_node_is_accepted_only_when_a_disk_that_hung_has_stored_it);
     suite_add_tcase(suite, cases);
     return suite_run(suite);
 }

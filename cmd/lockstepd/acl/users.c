@@ -10,6 +10,7 @@
 #include <sys/random.h>
 
 #include "cmd/lockstepd/util/small_file.h"
+#include "cmd/lockstepd/util/small_file_save.h"
 #include "store/arg.h"
 #include "store/settings.h"
 
@@ -322,7 +323,7 @@ bool acl_users_save(const struct acl_users *users, const char *dir)
     }
     resp_buffer_append(&text, "", 1);
     errno = ENOMEM;
-    saved = !text.failed && small_file_write(dir, FILE_NAME, text.data);
+    saved = !text.failed && small_file_save(dir, FILE_NAME, text.data);
     resp_buffer_fini(&text);
     return saved;
 }

@@ -7,15 +7,18 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cmd/lockstepd/util/io_thread.h"
 #include "net/resp.h"
+
+#define FILE_MODE 0600u
 
 struct audit_file {
     char *path;
     int fd;
-    int next_fd; /* replaces `fd` after the write that is in progress; -1: none */
+    bool is_reopened; /* `fd` has become another file since the last write began */
     uv_loop_t *loop;
     uv_work_t work;
-    bool is_writing;            /* the writer thread owns `fd` and the next three fields */
+    bool is_writing;            /* the writer thread owns the next three fields */
     struct resp_buffer writing; /* whole lines */
     size_t written;             /* bytes of `writing` that are in the file */
     int result;                 /* errno of the current write; 0: success */
@@ -24,10 +27,7 @@ struct audit_file {
     uint64_t lines, lost;
 };
 
-static int open_file(const char *path)
-{
-    return open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
-}
+static struct io_thread opener = IO_THREAD_INIT;
 
 struct audit_file *audit_file_new(const char *path)
 {
@@ -38,9 +38,8 @@ struct audit_file *audit_file_new(const char *path)
     }
     resp_buffer_init(&file->writing);
     resp_buffer_init(&file->waiting);
-    file->next_fd = -1;
     file->path = strdup(path);
-    file->fd = file->path != NULL ? open_file(path) : -1;
+    file->fd = file->path != NULL ? open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, FILE_MODE) : -1;
     if (file->fd < 0) {
         const int saved = errno;
         free(file->path);
@@ -66,15 +65,13 @@ static void write_lines(struct audit_file *file)
     }
 }
 
-/* Switch to the reopened file, if there is one. A partly written line is written again from its beginning. */
+/* If the file was reopened, a partly written line is written again from its beginning. */
 static void change_file(struct audit_file *file)
 {
-    if (file->next_fd < 0) {
+    if (!file->is_reopened) {
         return;
     }
-    (void)close(file->fd);
-    file->fd = file->next_fd;
-    file->next_fd = -1;
+    file->is_reopened = false;
     while (file->written > 0 && file->writing.data[file->written - 1] != '\n') {
         file->written--;
     }
@@ -162,15 +159,10 @@ void audit_file_tick(struct audit_file *file)
 
 bool audit_file_reopen(struct audit_file *file)
 {
-    const int fd = open_file(file->path);
-
-    if (fd < 0) {
+    if (!io_thread_reopen(&opener, file->fd, file->path, FILE_MODE)) {
         return false;
     }
-    if (file->next_fd >= 0) {
-        (void)close(file->next_fd);
-    }
-    file->next_fd = fd;
+    file->is_reopened = true;
     if (!file->is_writing) {
         change_file(file);
         begin(file);

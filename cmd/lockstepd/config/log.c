@@ -1,16 +1,23 @@
 #include "cmd/lockstepd/config/log.h"
 
 #include "cmd/lockstepd/config/log_limit.h"
+#include "cmd/lockstepd/util/io_thread.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdarg.h>
+#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
+
+#define FILE_MODE 0640u
+/* How long a line is waited for. After an error the process may end at once, and the line would be lost. */
+#define WAIT_MS 100u
+#define LAST_WAIT_MS 1000u
 
 struct log {
     char *path; /* NULL: stderr */
@@ -21,6 +28,7 @@ struct log {
 };
 
 static const struct log log_stderr = {.fd = STDERR_FILENO, .level = LOG_LEVEL_INFO};
+static struct io_thread writer = IO_THREAD_INIT;
 
 const char *log_level_name(int level)
 {
@@ -29,11 +37,6 @@ const char *log_level_name(int level)
         return "debug";
     }
     return names[level];
-}
-
-static int log_open_file(const char *path)
-{
-    return open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0640);
 }
 
 struct log *log_new(const char *path, int level, uint64_t node_id)
@@ -47,7 +50,7 @@ struct log *log_new(const char *path, int level, uint64_t node_id)
     log->fd = STDERR_FILENO;
     if (path != NULL) {
         log->path = strdup(path);
-        log->fd = log->path == NULL ? -1 : log_open_file(path);
+        log->fd = log->path == NULL ? -1 : open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, FILE_MODE);
         if (log->fd < 0) {
             int saved = errno;
             free(log->path);
@@ -59,30 +62,28 @@ struct log *log_new(const char *path, int level, uint64_t node_id)
     return log;
 }
 
+static int close_cb(const void *fd)
+{
+    (void)close(*(const int *)fd);
+    return 0;
+}
+
 void log_free(struct log *log)
 {
     if (log == NULL) {
         return;
     }
     if (log->path != NULL) {
-        (void)close(log->fd);
+        (void)io_thread_call(&writer, close_cb, &log->fd, sizeof log->fd, 0);
     }
+    (void)io_thread_drain(&writer, LAST_WAIT_MS);
     free(log->path);
     free(log);
 }
 
 bool log_reopen(struct log *log)
 {
-    if (log->path == NULL) {
-        return true;
-    }
-    int fd = log_open_file(log->path);
-    if (fd < 0) {
-        return false;
-    }
-    (void)close(log->fd);
-    log->fd = fd;
-    return true;
+    return log->path == NULL || io_thread_reopen(&writer, log->fd, log->path, FILE_MODE);
 }
 
 void log_set_node(struct log *log, uint64_t node_id)
@@ -118,19 +119,39 @@ void log_clean(char *text)
     }
 }
 
+struct line {
+    int fd;
+    size_t len;
+    char text[LOG_LINE_MAX];
+};
+
+static int write_cb(const void *arg)
+{
+    const char *bytes = arg; /* a struct line, cut off after its text */
+    struct line head;
+
+    memcpy(&head, bytes, offsetof(struct line, text));
+    return write(head.fd, bytes + offsetof(struct line, text), head.len) >= 0 ? 0 : EIO;
+}
+
 static void write_line(const struct log *log, int level, uint64_t term, const char *text)
 {
-    char line[LOG_LINE_MAX];
-    size_t len = log_timestamp(line, sizeof line);
-    const int n = snprintf(line + len, sizeof line - len, " %s node=%" PRIu64 " term=%" PRIu64 " %s",
+    struct line line = {.fd = log->fd};
+    const size_t len = log_timestamp(line.text, sizeof line.text);
+    const int n = snprintf(line.text + len, sizeof line.text - len, " %s node=%" PRIu64 " term=%" PRIu64 " %s",
                            log_level_name(level), log->node_id, term, text);
 
-    log_clean(line);
-    len = n > 0 ? strlen(line) : len;
-    line[len++] = '\n';
+    log_clean(line.text);
+    line.len = n > 0 ? strlen(line.text) : len;
+    line.text[line.len++] = '\n';
     /* A log that can't be written must not stop the server; there is nowhere left to say so. */
-    const ssize_t written = write(log->fd, line, len);
-    (void)written;
+    (void)io_thread_call(&writer, write_cb, &line, offsetof(struct line, text) + line.len,
+                         level == LOG_LEVEL_ERROR ? LAST_WAIT_MS : WAIT_MS);
+}
+
+void log_last_line(const struct log *log, const char *text)
+{
+    write_line(log, LOG_LEVEL_ERROR, 0, text);
 }
 
 static uint64_t now_ms(void)

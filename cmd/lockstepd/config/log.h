@@ -1,5 +1,7 @@
 /* The log file. Each event is one line: "2026-01-31T12:00:00.123Z info node=1 term=4 text". A line is written with one
- * write(2), so lines of several processes do not mix. Owns the file descriptor. Loop thread only. */
+ * write(2), so lines of several processes do not mix. Owns the file descriptor. Loop thread only.
+ *
+ * Another thread writes the lines (util/io_thread.h). If the file or pipe hangs, they queue, and then are dropped. */
 #ifndef LOCKSTEP_LOCKSTEPD_CONFIG_LOG_H
 #define LOCKSTEP_LOCKSTEPD_CONFIG_LOG_H
 
@@ -25,6 +27,8 @@ void log_set_node(struct log *log, uint64_t node_id);
 void log_write(struct log *log, int level, uint64_t term, const char *text);
 /* Like log_write, with a format and without a term. The text is truncated at LOG_LINE_MAX. */
 void log_printf(struct log *log, int level, const char *format, ...) __attribute__((format(printf, 3, 4)));
+/* Writes an error, whatever the level and the rate limit. Any thread. */
+void log_last_line(const struct log *log, const char *text);
 /* Call it periodically: logs how many lines the rate limit has dropped. */
 void log_tick(struct log *log);
 /* Replaces control characters by spaces, so that text from other parties can't control a terminal. */

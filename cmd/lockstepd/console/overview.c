@@ -2,7 +2,6 @@
 
 #include <string.h>
 #include <sys/resource.h>
-#include <sys/statvfs.h>
 #include <time.h>
 
 #include "cmd/lockstepd/console/health_poll.h"
@@ -13,6 +12,7 @@
 #include "cmd/lockstepd/metrics/table.h"
 #include "cmd/lockstepd/node/backups/notices.h"
 #include "cmd/lockstepd/session/session.h"
+#include "cmd/lockstepd/util/disk_work.h"
 #include "cmd/lockstepd/util/wall_clock.h"
 
 /* The tolerated difference between the clocks of two nodes. */
@@ -100,15 +100,14 @@ static void measure(struct sessions *owner, uint64_t f[NODE_METRICS_N])
     const struct metric *rows[VIEW_ROWS_MAX];
     const unsigned n = metrics_of_view(VIEW_CONSOLE, NULL, rows);
     struct sample s;
-    struct statvfs disk;
 
     sample_take(&s, owner);
     for (unsigned i = 0; i < n; i++) {
         const struct metric_value value = metric_read(rows[i], &s, NULL);
         f[rows[i]->views[VIEW_CONSOLE].place - 1] = value.kind != METRIC_UNKNOWN ? value.number : NODE_METRIC_UNKNOWN;
     }
-    if (o->disk_total == 0 && statvfs(owner->config->dir, &disk) == 0) {
-        o->disk_total = (uint64_t)disk.f_blocks * disk.f_frsize;
+    if (o->disk_total == 0) {
+        o->disk_total = disk_work_space(owner->config->dir).total_bytes;
     }
     f[NODE_METRIC_DISK_TOTAL] = o->disk_total;
     f[NODE_METRIC_BUSY] = take_busy(o, uv_now(owner->loop));

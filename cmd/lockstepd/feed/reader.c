@@ -65,9 +65,9 @@ enum feed_outcome feed_reader_go(struct feed_reader *r, uv_loop_t *loop, struct 
         r->n_places = 0;
         return FEED_ENOUGH;
     }
-    r->work.data = r;
-    r->is_busy = uv_queue_work(loop, &r->work, work_cb, work_done_cb) == 0;
-    assert(r->is_busy);
+    r->work.work.data = r;
+    r->is_busy = true;
+    disk_work_queue(loop, &r->work, work_cb, work_done_cb);
     return FEED_IN_FILES;
 }
 

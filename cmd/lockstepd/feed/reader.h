@@ -6,6 +6,7 @@
 #include <uv.h>
 
 #include "cmd/lockstepd/feed/feed.h"
+#include "cmd/lockstepd/util/disk_work.h"
 
 /* Embedded by its owner. Begins with zeros, but for the public fields. */
 struct feed_reader {
@@ -14,7 +15,7 @@ struct feed_reader {
     /* The other thread is done. Call feed_reader_go again, or release the memory after feed_reader_stop. */
     void (*ready)(struct feed_reader *reader);
     /* private */
-    uv_work_t work;
+    struct disk_work work;
     bool is_busy;
     bool enough; /* the other thread has found what is wanted */
     char *dir;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/feed/ring_file.h"
+#include "cmd/lockstepd/util/disk_work.h"
 
 #define FILES 16u                            /* the approximate number of files in the ring */
 #define FILE_BYTES_MIN ((uint64_t)64 * 1024) /* so that a small ring works, too */
@@ -26,7 +27,7 @@ struct block {
 
 /* The work of the writer thread, which owns `file` while it runs. */
 struct job {
-    uv_work_t work;
+    struct disk_work work;
     struct feed_ring *ring;
     struct block *blocks[JOB_BLOCKS_MAX];
     unsigned n;
@@ -306,8 +307,8 @@ static void work_on(struct feed_ring *ring)
         return;
     }
     ring->removed = ring->oldest;
-    ring->is_busy = uv_queue_work(ring->loop, &job->work, work_cb, done_cb) == 0;
-    assert(ring->is_busy);
+    ring->is_busy = true;
+    disk_work_queue(ring->loop, &job->work, work_cb, done_cb);
 }
 
 void feed_ring_sync(struct feed_ring *ring)
@@ -411,7 +412,7 @@ struct feed_ring *feed_ring_open(uv_loop_t *loop, const char *dir, const uint8_t
     }
     *ring = (struct feed_ring){.loop = loop, .dir = strdup(dir), .log = log, .bytes_max = bytes_max};
     ring->job.ring = ring;
-    ring->job.work.data = &ring->job;
+    ring->job.work.work.data = &ring->job;
     ring_file_init(&ring->job.file, ring->dir, group);
     if (ring->dir == NULL || !ring_files_scan(&files, ring->dir, group)) {
         feed_ring_close(ring, NULL, NULL);

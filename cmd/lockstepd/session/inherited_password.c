@@ -6,6 +6,7 @@
 
 #include "cmd/lockstepd/node/join/records.h"
 #include "cmd/lockstepd/util/small_file.h"
+#include "cmd/lockstepd/util/small_file_save.h"
 
 static const char file_name[] = "password";
 
@@ -13,7 +14,7 @@ static void save(const struct config *config)
 {
     char text[LOG_LINE_MAX];
 
-    if (!small_file_write(config->dir, file_name, config->password)) {
+    if (!small_file_save(config->dir, file_name, config->password)) {
         (void)snprintf(text, sizeof text, "can't write %.400s/%s: %s. Set requirepass before this node restarts",
                        config->dir, file_name, strerror(errno));
         log_write(config->log, LOG_LEVEL_ERROR, 0, text);

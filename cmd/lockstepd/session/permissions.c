@@ -13,6 +13,7 @@
 #include "cmd/lockstepd/session/messages/tracking_state.h"
 #include "cmd/lockstepd/session/multi.h"
 #include "cmd/lockstepd/session/session.h"
+#include "cmd/lockstepd/util/disk_work.h"
 #include "cmd/lockstepd/util/wall_clock.h"
 #include "store/settings.h"
 #include "store/recovery.h"
@@ -309,6 +310,10 @@ static void save(struct permissions *permissions)
     permissions->is_unsaved = true;
     if (permissions->saved_ms != 0 && now_ms < permissions->saved_ms + SAVE_MS) {
         timeout_set(&owner->timeouts, &permissions->saving, permissions->saved_ms + SAVE_MS);
+        return;
+    }
+    if (!disk_work_drain(0)) { /* the disk is slow, and versions of the file must not pile up in memory */
+        timeout_set(&owner->timeouts, &permissions->saving, now_ms + SAVE_MS);
         return;
     }
     permissions->saved_ms = now_ms;

@@ -6,6 +6,7 @@
 
 #include "cmd/lockstepd/node/dir_claim.h"
 #include "cmd/lockstepd/node/folder.h"
+#include "cmd/lockstepd/util/disk_work.h"
 #include "cmd/lockstepd/util/small_file.h"
 #include "tests/sim/groups/process.h"
 #include "tests/sim/groups/system.h"
@@ -193,6 +194,38 @@ bool folder_write_record(const char *path, const char *name, const void *record,
     assert(file->text != NULL);
     memcpy(file->text, record, bytes);
     return true;
+}
+
+/* --- cmd/lockstepd/util/disk_work.h ------------------------------------------------------------------------------- */
+
+void disk_work_queue(uv_loop_t *loop, struct disk_work *work, uv_work_cb run, uv_after_work_cb done)
+{
+    (void)loop, (void)work, (void)run, (void)done;
+    abort(); /* nothing that is simulated uses libuv's thread pool */
+}
+
+int disk_work_write(bool (*write)(const char *dir, const char *name, const void *bytes, size_t len), const char *dir,
+                    const char *name, const void *bytes, size_t len)
+{
+    return write(dir, name, bytes, len) ? 0 : EIO;
+}
+
+bool disk_work_drain(unsigned wait_ms)
+{
+    (void)wait_ms;
+    return true;
+}
+
+struct disk_space disk_work_space(const char *dir)
+{
+    (void)dir;
+    return (struct disk_space){0};
+}
+
+uint64_t disk_work_late_failures(int *error)
+{
+    *error = 0;
+    return 0;
 }
 
 /* --- cmd/lockstepd/util/small_file.h ------------------------------------------------------------------------------ */

@@ -9,6 +9,7 @@
 #include "cmd/lockstepd/config/rewrite.h"
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/util/disk_work.h"
 #include "cmd/lockstepd/util/small_file.h"
 #include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
@@ -19,7 +20,7 @@ static const char copy_name[] = "configuration.new";
 struct rewrite {
     struct wait wait; /* first */
     struct sessions *owner;
-    uv_work_t work;
+    struct disk_work work;
     bool working;
     bool abandoned; /* the client has gone: the end of the work frees this */
     struct config_changes changes;
@@ -108,10 +109,10 @@ static void begin_cb(struct wait *wait)
         wait_end(wait);
         return;
     }
-    r->work.data = r;
+    r->work.work.data = r;
     r->working = true;
     r->owner->services->rewriting = true;
-    (void)uv_queue_work(r->owner->loop, &r->work, work_cb, done_cb);
+    disk_work_queue(r->owner->loop, &r->work, work_cb, done_cb);
 }
 
 static void release_cb(struct wait *wait)

@@ -6,6 +6,7 @@
 
 #include "cmd/lockstepd/config/log.h"
 #include "cmd/lockstepd/node/node.h"
+#include "cmd/lockstepd/util/disk_work.h"
 #include "cmd/lockstepd/util/small_file.h"
 #include "cmd/lockstepd/util/wall_clock.h"
 #include "store/settings.h"
@@ -21,7 +22,7 @@ struct notices {
     struct repositories list, received;
     char frame[1 + REPOSITORIES_TEXT_BYTES];
     struct {
-        uv_work_t work;
+        struct disk_work work;
         const char *dir;
         int error;
         char text[REPOSITORIES_TEXT_BYTES];
@@ -37,7 +38,7 @@ struct notices *notices_new(struct node *node, uv_loop_t *loop)
     }
     n->node = node;
     n->loop = loop;
-    n->write.work.data = n;
+    n->write.work.work.data = n;
     n->write.dir = node_config(node)->dir;
     if (small_file_exists(n->write.dir, file_name) &&
         !(small_file_read(n->write.dir, file_name, n->write.text, sizeof n->write.text) &&
@@ -71,7 +72,7 @@ static void write_begin(struct notices *n)
     if (n->begun == n->settled && n->changed > n->begun) {
         n->begun = n->changed;
         (void)repositories_format(&n->list, repositories_version(&n->list), n->write.text);
-        (void)uv_queue_work(n->loop, &n->write.work, write_work_cb, write_done_cb);
+        disk_work_queue(n->loop, &n->write.work, write_work_cb, write_done_cb);
     }
 }
 

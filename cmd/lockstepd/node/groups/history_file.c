@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "cmd/lockstepd/util/small_file.h"
+#include "cmd/lockstepd/util/small_file_save.h"
 
 #define TEXT_BYTES 128u
 
@@ -41,5 +42,5 @@ bool history_file_write(const char *dir, const struct history_id *history)
     char text[TEXT_BYTES];
 
     format(history, text);
-    return small_file_write(dir, file_name, text);
+    return small_file_save(dir, file_name, text);
 }

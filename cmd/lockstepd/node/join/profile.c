@@ -3,10 +3,10 @@
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/statvfs.h>
 #include <uv.h>
 
 #include "cmd/lockstepd/node/limits/capacity.h"
+#include "cmd/lockstepd/util/disk_work.h"
 #include "consensus/members/feature_level.h"
 #include "net/tls/keys.h"
 
@@ -75,8 +75,7 @@ const char *profile_cluster_name(const struct config *c)
 
 struct profile profile_describe(const struct config *c, const struct memory_budget *budget)
 {
-    struct statvfs disk;
-    const uint64_t free_bytes = statvfs(c->dir, &disk) == 0 ? (uint64_t)disk.f_bavail * disk.f_frsize : 0;
+    const uint64_t free_bytes = disk_work_space(c->dir).free_bytes;
     struct profile profile = {.magic = PROFILE_MAGIC,
                               .id = c->id,
                               .process = profile_process(),

@@ -7,26 +7,32 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "cmd/lockstepd/util/disk_work.h"
 #include "cmd/lockstepd/util/small_file.h"
+#include "cmd/lockstepd/util/small_file_save.h"
 #include "consensus/plant.h"
 
 static const char file_name[] = "nodes";
 
 /* The first two lines, "node ID.COPY INCARNATION\n" for each, and the last line. */
-#define LINE_MAX 56u
+#define LINE_BYTES_MAX 56u
 #define LAST_LINE (sizeof "end 0123456789abcdef" - 1 + 1) /* its length, with the line feed before it */
-#define TEXT_MAX (128u + KNOWN_NODES_MAX * LINE_MAX)
+#define TEXT_MAX (128u + KNOWN_NODES_MAX * LINE_BYTES_MAX)
 
 struct known_nodes {
     const char *dir;
     char head[64]; /* version and cluster: the file's first two lines */
     unsigned n;
     struct known_node nodes[KNOWN_NODES_MAX]; /* the newest copy of each node */
+    bool is_unsaved[KNOWN_NODES_MAX];         /* its record is being written in the background */
+    uint64_t late_failures;                   /* disk_work_late_failures before the last write */
 };
 
-static bool write_file(const struct known_nodes *k)
+/* Write the table, in which the record at `changed` is new. */
+static bool write_file(struct known_nodes *k, unsigned changed)
 {
     char text[TEXT_MAX];
+    int error;
     size_t len = (size_t)snprintf(text, sizeof text, "%s", k->head);
 
     for (unsigned i = 0; i < k->n; i++) {
@@ -39,7 +45,29 @@ static bool write_file(const struct known_nodes *k)
                                 node->incarnation);
     }
     (void)snprintf(text + len, sizeof text - len, "end %016" PRIx64 "\n", (uint64_t)XXH3_64bits(text, len));
-    return small_file_write(k->dir, file_name, text);
+    const uint64_t late_failures = disk_work_late_failures(&error);
+    if (!small_file_save(k->dir, file_name, text)) {
+        return false;
+    }
+    k->is_unsaved[changed] = errno == EINPROGRESS;
+    k->late_failures = late_failures;
+    return true;
+}
+
+/* True if the record at `i` is on stable storage. Otherwise errno says why not. */
+static bool is_saved(struct known_nodes *k, unsigned i)
+{
+    int error;
+
+    errno = EINPROGRESS;
+    if (!k->is_unsaved[i] || !disk_work_drain(0)) {
+        return !k->is_unsaved[i];
+    }
+    if (disk_work_late_failures(&error) == k->late_failures) {
+        k->is_unsaved[i] = false;
+        return true;
+    }
+    return write_file(k, i) && !k->is_unsaved[i];
 }
 
 /* "node ID INCARNATION" or "node ID.COPY INCARNATION"; `*used` is the length of the line. */
@@ -152,7 +180,7 @@ static enum known_nodes_status replace(struct known_nodes *known, struct known_n
     const struct known_node kept = *old;
 
     *old = *node;
-    if (!write_file(known)) {
+    if (!write_file(known, (unsigned)(old - known->nodes))) {
         *old = kept;
         return KNOWN_NODES_IO;
     }
@@ -165,13 +193,14 @@ static enum known_nodes_status add(struct known_nodes *known, const struct known
     for (unsigned i = 0; known->n == KNOWN_NODES_MAX && i < known->n; i++) {
         if (!is_needed(ctx, known->nodes[i].id)) {
             known->nodes[i] = known->nodes[--known->n];
+            known->is_unsaved[i] = known->is_unsaved[known->n];
         }
     }
     if (known->n == KNOWN_NODES_MAX) {
         return KNOWN_NODES_NO_MEMORY;
     }
     known->nodes[known->n++] = *node;
-    if (!write_file(known)) {
+    if (!write_file(known, known->n - 1)) {
         known->n--;
         return KNOWN_NODES_IO;
     }
@@ -195,13 +224,13 @@ enum known_nodes_status known_nodes_check(const struct known_nodes *known, const
 enum known_nodes_status known_nodes_meet(struct known_nodes *known, const struct known_node *node,
                                          bool (*is_needed)(void *ctx, uint64_t id), void *ctx)
 {
-    const enum known_nodes_status status = known_nodes_check(known, node);
+    enum known_nodes_status status = known_nodes_check(known, node);
     const unsigned i = find(known, node->id);
 
-    if (status != KNOWN_NODES_NEW) {
-        return status;
+    if (status == KNOWN_NODES_NEW) {
+        status = i < known->n ? replace(known, &known->nodes[i], node) : add(known, node, is_needed, ctx);
     }
-    return i < known->n ? replace(known, &known->nodes[i], node) : add(known, node, is_needed, ctx);
+    return status != KNOWN_NODES_OK || is_saved(known, find(known, node->id)) ? status : KNOWN_NODES_IO;
 }
 
 bool known_nodes_is_empty(const struct known_nodes *k)

@@ -44,7 +44,8 @@ struct known_node {
 /* Compare a node's claimed identity with the record. Returns OK, NEW, OTHER or REPLACED, and changes nothing. */
 enum known_nodes_status known_nodes_check(const struct known_nodes *known, const struct known_node *node);
 /* Like known_nodes_check, but records a NEW node. OK: its disk is the recorded one, also on stable storage. If the
- * table is full, it drops ids for which `is_needed` is false. NO_MEMORY: there are more than KNOWN_NODES_MAX others. */
+ * table is full, it drops ids for which `is_needed` is false. NO_MEMORY: there are more than KNOWN_NODES_MAX others.
+ * IO with EINPROGRESS: the record is still being written, so call it again later. */
 enum known_nodes_status known_nodes_meet(struct known_nodes *known, const struct known_node *node,
                                          bool (*is_needed)(void *ctx, uint64_t id), void *ctx);
 /* True if no other node was ever met. This node may then have the only replica. */

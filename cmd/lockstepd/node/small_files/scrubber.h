@@ -6,11 +6,13 @@
 #include <uv.h>
 
 #include "cmd/lockstepd/node/small_files/check.h"
+#include "cmd/lockstepd/util/disk_work.h"
 
 struct small_files_scrubber {
     /* private */
     uv_timer_t timer;
-    uv_work_t work;
+    struct disk_work work;
+    uint64_t late_failures; /* of disk_work.h, which were logged */
     bool is_working;
     struct log *log;
     struct small_files_check check;

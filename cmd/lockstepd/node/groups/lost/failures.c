@@ -1,10 +1,12 @@
 #include "cmd/lockstepd/node/groups/lost/failures.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <signal.h>
 #include <stddef.h>
 
 #include "cmd/lockstepd/node/folder.h"
+#include "cmd/lockstepd/util/disk_work.h"
 
 #define STACK_BYTES (64u * 1024) /* the signal handler's own stack, since the crash may be a stack overflow */
 
@@ -24,6 +26,17 @@ static void store(struct failures *f, struct failures_record record)
 {
     record.check = check_of(&record);
     if (f->dir != NULL && folder_write_record(f->dir, file_name, &record, sizeof record)) {
+        f->record = record;
+    }
+}
+
+/* The same for a node that goes on running, also if its disk hangs. */
+static void store_soon(struct failures *f, struct failures_record record)
+{
+    record.check = check_of(&record);
+    const int error =
+        f->dir != NULL ? disk_work_write(folder_write_record, f->dir, file_name, &record, sizeof record) : ENOENT;
+    if (error == 0 || error == EINPROGRESS) {
         f->record = record;
     }
 }
@@ -90,7 +103,7 @@ void failures_try_once_more(struct failures *f)
 void failures_forget(struct failures *f)
 {
     if (f->record.count != 0 || f->record.tried_s != 0) {
-        store(f, (struct failures_record){.copies = f->record.copies});
+        store_soon(f, (struct failures_record){.copies = f->record.copies});
     }
 }
 
@@ -100,7 +113,7 @@ void failures_note_copies(struct failures *f, enum failures_copies copies)
 
     if (r.copies != copies) {
         r.copies = copies;
-        store(f, r);
+        store_soon(f, r);
     }
 }
 
