@@ -38,7 +38,7 @@ class Delays(systems.Hardware):
 
     def syncs(self) -> list[tuple[int, ...]]:
         """For each node, their number and their total delay in microseconds."""
-        return [struct.unpack("QQ", path.read_bytes()) for path in self.counters]
+        return [struct.unpack_from("QQ", path.read_bytes()) for path in self.counters]
 
     def relayed_bytes(self) -> int:
         return sum(int(Path(f"/proc/{link.pid}/io").read_bytes().partition(b"wchar:")[2].split()[0]) for link in self.links)

@@ -23,6 +23,7 @@ import encryption  # noqa: E402
 import expiry  # noqa: E402
 import failover  # noqa: E402
 import gigabyte  # noqa: E402
+import half_broken  # noqa: E402
 import instructions  # noqa: E402
 import jobs  # noqa: E402
 import ledger  # noqa: E402
@@ -48,7 +49,7 @@ from meters import load, say  # noqa: E402
 SCENARIOS = {module.__name__.replace("_", "-"): module for module in (
     compare, stall, gigabyte, regions, values, ledger, jobs, messages, failover, clients, cost, expiry, memory_limit,
     resharding, long_cut, merge_apps, merge_outage, sync_cache, sync_ledger, ledger_archive, sweep, instructions,
-    compressed, encryption, repository_requests, disk_writes, neighbours)}
+    compressed, encryption, repository_requests, disk_writes, neighbours, half_broken)}
 
 
 def arguments():
@@ -82,6 +83,7 @@ def arguments():
                         "merge-outage: new clients while each region is dead in turn; "
                         "sync-cache: a cache of PostgreSQL stays fresh while the connector and the servers are killed; "
                         "sync-ledger: transfers reach a table and a topic once, under such kills; "
+                        "half-broken: a disk, CPU or link is slow or hangs, beside etcd; "
                         "failover: errors and pauses of four client libraries when the leader is killed or changed")
     parser.add_argument("--report", action="store_true",
                         help="write the comparison into docs/BENCHMARKS.md, docs/benchmarks/ and README.md; "
@@ -130,6 +132,7 @@ def arguments():
                         "growth scripts; of ledger: set accounts postgres; of jobs: celery rq bullmq; "
                         "of expiry: ttl instant shuffled; of resharding: libraries bullmq; "
                         "of merge-apps: express django flask-limiter; of merge-outage: one-shard two-shards; "
+                        "of half-broken: stopped follower-disk leader-disk slow-disk slow-links cpu broken-link; "
                         "of messages: blocked publish; of clients: sentinel cluster balancer redis queues (default all)")
     parser.add_argument("--elements", type=int, help="in a dataset of compare, values, cost and long-cut; "
                         "transfers in sync-ledger "

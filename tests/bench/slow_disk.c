@@ -31,6 +31,7 @@
 
 struct counters {
     uint64_t syncs, delayed_us;
+    uint64_t added_us; /* another process may set it: later syncs take that much longer */
 };
 
 struct held {
@@ -104,7 +105,8 @@ static _Noreturn void serve(int listener, uint64_t delay_us, uint64_t spacing_us
         }
         if (is_sync(&call)) {
             const uint64_t start_us = now_us > free_us ? now_us : free_us;
-            held[end++ % HELD_MAX] = (struct held){.id = call.id, .came_us = now_us, .due_us = start_us + delay_us};
+            held[end++ % HELD_MAX] =
+                (struct held){.id = call.id, .came_us = now_us, .due_us = start_us + delay_us + counters->added_us};
             free_us = start_us + spacing_us;
         } else {
             release(listener, call.id);

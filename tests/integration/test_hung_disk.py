@@ -102,7 +102,7 @@ def a_follower_whose_disk_hangs_keeps_serving_through_changes(cluster):
         expect_serves(node, second)
         second.call("ACL", "SETUSER", "reader", "on", ">secret", "~*", "+@read")
         wait_for(lambda: b"reader" in node.call("ACL", "USERS"), what="the user to arrive")
-        subprocess.run([lockstep_path(), "group", "set", "election-timeout", "1500", "--addr", "%s:%d" % (HOST, second.port)],
+        subprocess.run([lockstep_path(), "group", "set", "election-timeout", "1500", "--addr", f"{HOST}:{second.port}"],
                        check=True, capture_output=True)
         node.call("CONFIG", "SET", "slowlog-max-len", 7)
         node.process.signal(signal.SIGHUP)
