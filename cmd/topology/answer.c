@@ -64,10 +64,8 @@ static const struct row {
     {"-ERR ", "Library ", "", ANSWER_LIBRARY_EXISTS},
     {"-ERR ", "", "", ANSWER_REFUSED},
     {"-", "", "", ANSWER_REFUSED},
-    {"+", "OK ", "", ANSWER_UNKNOWN},
-    {"+OK", "", "", ANSWER_OK},
-    {"$", "", "", ANSWER_OK},
-    {":", "", "", ANSWER_OK},
+    {"$", "", "", ANSWER_DATA},
+    {"+", "", "", ANSWER_UNKNOWN},
     {"", "", "", ANSWER_UNKNOWN},
 };
 
@@ -81,8 +79,12 @@ static bool matches(const struct row *row, const char *reply)
 
 static const struct row *row_of(const char *reply)
 {
+    static const struct row ok = {"+OK", "", "", ANSWER_OK};
     const struct row *row = rows;
 
+    if (strcmp(reply, ok.skipped) == 0) {
+        return &ok;
+    }
     while (!matches(row, reply)) {
         row++;
     }

@@ -14,6 +14,7 @@
 enum answer_kind {
     /* The command was executed, or may have been */
     ANSWER_OK,
+    ANSWER_DATA, /* a string, which confirms no change */
     ANSWER_RESTARTS,
     ANSWER_UNOPENED, /* the prefix was assigned, but a group has not opened it yet */
     ANSWER_CONVERTING,

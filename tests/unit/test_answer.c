@@ -50,6 +50,9 @@ START_TEST(an_unknown_reply_is_no_success)
 {
     ck_assert_int_eq(answer_of("+OK").kind, ANSWER_OK);
     ck_assert_int_eq(answer_of("+OK half merged").kind, ANSWER_UNKNOWN);
+    ck_assert_int_eq(answer_of("+OKAY").kind, ANSWER_UNKNOWN);
+    ck_assert_int_eq(answer_of(":0").kind, ANSWER_UNKNOWN);
+    ck_assert_int_eq(answer_of("$not yet").kind, ANSWER_DATA);
     ck_assert_int_eq(answer_of("+QUEUED").kind, ANSWER_UNKNOWN);
     ck_assert_int_eq(answer_of("").kind, ANSWER_UNKNOWN);
 }

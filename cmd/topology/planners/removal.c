@@ -170,7 +170,7 @@ static bool is_merged(struct plan *p, const struct region_group *own, const stru
     const enum answer_kind confirmed =
         plan_query(p, own->leader, PLAN_ARGS("STATUS", "LINEARIZABLE", "GROUP", ending->name))->kind;
 
-    if (confirmed != ANSWER_OK && confirmed != ANSWER_TOO_OLD) {
+    if (confirmed != ANSWER_DATA && confirmed != ANSWER_TOO_OLD) {
         (void)plan_wait(p, JOB_AWAITS_LEADER, "the group %s has no leader yet", ending->name);
         return false;
     }
