@@ -7,7 +7,10 @@
  *                           end
  *
  * The planner's state is committed, and leadership is confirmed, before each action. A round ends at once if this node
- * no longer leads, or if somebody else has changed the job. */
+ * no longer leads, or if somebody else has changed the job.
+ *
+ * The rounds of different jobs overlap, so that a node that hangs delays only the jobs that wait for it. A round ends
+ * before an action that conflicts with what another job has done since the survey. */
 #include "cmd/lockstepd/control/jobs/runner.h"
 
 #include <inttypes.h>
@@ -26,6 +29,9 @@
 enum stage { POLL_NODES, RECORD, CONFIRM, ACT, END };
 
 struct job_round {
+    struct job_runner *runner;
+    struct list link;
+    struct timeout timeout;
     enum stage stage;
     struct job job; /* as it is recorded, or is about to be */
     unsigned group, shard;
@@ -36,6 +42,7 @@ struct job_round {
     char reply[ANSWER_TEXT_BYTES];
     bool has_action;
     struct read_barrier barrier;
+    bool has_missed_restart; /* another job may have restarted a node since this round began */
     char blocked[100], restart_blocked[100];
     struct cluster_view view;
     struct cluster_node nodes[REPLICA_SERVERS_MAX];
@@ -47,17 +54,25 @@ static uint64_t now_ms(const struct job_runner *j)
     return uv_now(j->calls.loop);
 }
 
-static void wake_at(struct job_runner *j, uint64_t at_ms)
+static void wake_at(struct job_round *r, uint64_t at_ms)
 {
-    timeout_set(j->calls.timeouts, &j->timeout, at_ms);
+    timeout_set(r->runner->calls.timeouts, &r->timeout, at_ms);
+}
+
+/* The round after `r`, or the first one if `r` is NULL. NULL: there is none. */
+static struct job_round *next_round(const struct job_runner *j, const struct job_round *r)
+{
+    struct list *link = r != NULL ? r->link.next : j->rounds.next;
+
+    return link != &j->rounds ? LIST_OWNER(link, struct job_round, link) : NULL;
 }
 
 /* --- Calls -------------------------------------------------------------------------------------------------------- */
 
-static void call_nodes(struct job_runner *j, const struct cluster_node *nodes, unsigned n,
+static void call_nodes(struct job_round *r, const struct cluster_node *nodes, unsigned n,
                        const struct plan_action *action)
 {
-    struct job_round *r = j->round;
+    struct job_runner *j = r->runner;
 
     r->first_number = j->next_number;
     r->until_ms = now_ms(j) + action->timeout_ms;
@@ -75,16 +90,24 @@ static void call_nodes(struct job_runner *j, const struct cluster_node *nodes, u
     }
 }
 
+static bool awaits(const struct job_round *r, uint64_t number)
+{
+    return number - r->first_number < REPLICA_SERVERS_MAX && (r->unanswered >> (number - r->first_number) & 1) != 0;
+}
+
 static void answered_cb(void *ctx, uint64_t number, struct iovec reply)
 {
     struct job_runner *j = ctx;
-    struct job_round *r = j->round;
-    const uint64_t i = r != NULL ? number - r->first_number : UINT64_MAX;
+    struct job_round *r = next_round(j, NULL);
     const char *text = reply.iov_base, *end = memchr(text, '\r', reply.iov_len);
 
-    if (i >= REPLICA_SERVERS_MAX || (r->unanswered >> i & 1) == 0 || end == NULL) {
+    while (r != NULL && !awaits(r, number)) {
+        r = next_round(j, r);
+    }
+    if (r == NULL || end == NULL) {
         return;
     }
+    const uint64_t i = number - r->first_number;
     r->unanswered &= ~(1u << i);
     (void)snprintf(r->reply, sizeof r->reply, "%.*s", (int)(end - text), text);
     if (r->stage == POLL_NODES) {
@@ -93,16 +116,16 @@ static void answered_cb(void *ctx, uint64_t number, struct iovec reply)
                    node_status_parse(end, reply.iov_len - (size_t)(end - text), &node->status, node->error) &&
                    node->status.id == node->member.id;
     }
-    wake_at(j, now_ms(j));
+    wake_at(r, now_ms(j));
 }
 
 /* --- The survey --------------------------------------------------------------------------------------------------- */
 
-static void poll_send(struct job_runner *j)
+static void poll_send(struct job_round *r)
 {
-    const struct plan_action status = {.words = {"STATUS"}, .n_words = 1, .timeout_ms = j->round->job.timeout_ms};
+    const struct plan_action status = {.words = {"STATUS"}, .n_words = 1, .timeout_ms = r->job.timeout_ms};
 
-    call_nodes(j, j->round->nodes, j->round->view.n, &status);
+    call_nodes(r, r->nodes, r->view.n, &status);
 }
 
 /* The first shard from this number on; 0: there is none. */
@@ -115,10 +138,10 @@ static unsigned shard_from(const struct job_runner *j, uint64_t number)
 }
 
 /* Starts polling the nodes of the job's shard. If that shard was removed, polls this node's shard instead. */
-static void poll_begin(struct job_runner *j)
+static void poll_begin(struct job_round *r)
 {
+    struct job_runner *j = r->runner;
     const struct shards *shards = node_shards(j->calls.node);
-    struct job_round *r = j->round;
     struct replica_info info;
 
     r->shard =
@@ -131,13 +154,13 @@ static void poll_begin(struct job_runner *j)
     for (unsigned i = 0; i < r->view.n; i++) {
         r->nodes[i].member.id = is_own ? info.servers[i].id : shard->members[i].id;
     }
-    poll_send(j);
+    poll_send(r);
 }
 
 /* The first group's leader knows the members best. False: its members differ from those polled, and are polled now. */
-static bool poll_end(struct job_runner *j)
+static bool poll_end(struct job_round *r)
 {
-    struct job_round *r = j->round;
+    struct job_runner *j = r->runner;
 
     for (unsigned i = 0; i < r->view.n; i++) {
         if ((r->unanswered >> i & 1) != 0) {
@@ -158,17 +181,18 @@ static bool poll_end(struct job_runner *j)
         for (unsigned i = 0; i < r->view.n; i++) {
             r->nodes[i].up = false;
         }
-        poll_send(j);
+        poll_send(r);
     }
     return is_same;
 }
 
 /* --- A round ------------------------------------------------------------------------------------------------------ */
 
-/* A recovery yields to nothing: the node that another job awaits may be among the lost ones. */
-static void begin_plan(struct job_runner *j)
+/* Adds what other jobs forbid now. A recovery yields to nothing: the node that another job awaits may be among the lost
+ * ones. */
+static struct plan_input input_of(struct job_round *r)
 {
-    struct job_round *r = j->round;
+    struct job_runner *j = r->runner;
     struct plan_input input = {.view = &r->view, .next_shard = shard_from(j, r->job.shard + 1)};
 
     for (struct job_cursor at = {0}; job_table_next(&j->table, &at) && !PLANT(PLANT_JOBS_OVERLAP);) {
@@ -187,13 +211,23 @@ static void begin_plan(struct job_runner *j)
             input.restart_blocked = r->restart_blocked;
         }
     }
-    plan_begin(&r->plan, &r->job, &input);
+    return input;
+}
+
+/* True if the planner has chosen its action on grounds that another job has outdated. */
+static bool conflicts(struct job_round *r)
+{
+    const struct plan_input now = input_of(r);
+    const struct job *next = &r->plan.job;
+
+    return (next->is_committed && now.blocked != NULL) ||
+           (next->restarting != 0 && (now.restart_blocked != NULL || r->has_missed_restart));
 }
 
 /* Proposes the planner's state, if that has changed. */
-static enum stage record(struct job_runner *j)
+static enum stage record(struct job_round *r)
 {
-    struct job_round *r = j->round;
+    struct job_runner *j = r->runner;
     struct job next = r->plan.job;
     char before[JOB_RECORD_BYTES], after[JOB_RECORD_BYTES];
 
@@ -214,9 +248,9 @@ static enum stage record(struct job_runner *j)
 }
 
 /* True if the table has the runner's own proposal. If that was lost, another change may have the same version. */
-static bool is_recorded(const struct job_runner *j)
+static bool is_recorded(const struct job_round *r)
 {
-    const struct job_round *r = j->round;
+    const struct job_runner *j = r->runner;
     struct job_cursor at = {0};
 
     while (job_table_next(&j->table, &at) && (at.group != r->group || at.job->id != r->job.id)) {
@@ -226,17 +260,18 @@ static bool is_recorded(const struct job_runner *j)
 }
 
 /* False: the stage waits. */
-static bool step(struct job_runner *j)
+static bool step(struct job_round *r)
 {
-    struct job_round *r = j->round;
+    struct job_runner *j = r->runner;
     struct group *group = node_group(j->table.node, r->group);
 
     if (r->stage == POLL_NODES || r->stage == ACT) {
-        if ((r->unanswered != 0 && now_ms(j) < r->until_ms) || (r->stage == POLL_NODES && !poll_end(j))) {
+        if ((r->unanswered != 0 && now_ms(j) < r->until_ms) || (r->stage == POLL_NODES && !poll_end(r))) {
             return false;
         }
         if (r->stage == POLL_NODES) {
-            begin_plan(j);
+            const struct plan_input input = input_of(r);
+            plan_begin(&r->plan, &r->job, &input);
         } else {
             plan_answer(&r->plan, r->reply);
         }
@@ -248,23 +283,35 @@ static bool step(struct job_runner *j)
     if (!job_table_may_write(&j->table, r->group)) {
         return false;
     }
-    if (!is_recorded(j) || (r->stage == CONFIRM && !r->has_action)) {
+    if (!is_recorded(r) || (r->stage == CONFIRM && !r->has_action)) {
         r->stage = END;
     } else if (r->stage == RECORD) {
-        r->stage = record(j);
+        r->stage = r->has_action && conflicts(r) ? END : record(r);
     } else if (read_barrier_is_passed(&r->barrier, group)) {
         r->stage = ACT;
-        call_nodes(j, r->plan.action.node, 1, &r->plan.action);
+        call_nodes(r, r->plan.action.node, 1, &r->plan.action);
     } else {
         return false;
     }
     return true;
 }
 
+static void end_round(struct job_round *r)
+{
+    struct job_runner *j = r->runner;
+
+    timeout_clear(j->calls.timeouts, &r->timeout);
+    list_remove(&r->link);
+    for (struct job_round *other = next_round(j, NULL); other != NULL; other = next_round(j, other)) {
+        other->has_missed_restart |= r->job.restarting != 0 && other->job.request.kind != JOB_REGION_RECOVER;
+    }
+    free(r);
+}
+
 static void advance_cb(struct timeout *timeout)
 {
-    struct job_runner *j = LIST_OWNER(timeout, struct job_runner, timeout);
-    struct job_round *r = j->round;
+    struct job_round *r = LIST_OWNER(timeout, struct job_round, timeout);
+    struct job_runner *j = r->runner;
     struct group *group = node_group(j->table.node, r->group);
 
     job_table_refresh(&j->table);
@@ -272,15 +319,23 @@ static void advance_cb(struct timeout *timeout)
         group_is_retired(group)) {
         r->stage = END;
     }
-    while (r->stage != END && step(j)) {
+    while (r->stage != END && step(r)) {
     }
     if (r->stage != END) {
-        wake_at(j, now_ms(j) + POLL_MS);
-        return;
+        wake_at(r, now_ms(j) + POLL_MS);
+    } else {
+        end_round(r);
     }
-    timeout_clear(j->calls.timeouts, &j->timeout);
-    j->round = NULL;
-    free(r);
+}
+
+static bool has_round(const struct job_runner *j, const struct job *job)
+{
+    const struct job_round *r = next_round(j, NULL);
+
+    while (r != NULL && (r->job.id != job->id || r->job.request.kind != job->request.kind)) {
+        r = next_round(j, r);
+    }
+    return r != NULL;
 }
 
 /* Jobs are served round-robin, in the order of their ids. */
@@ -289,7 +344,7 @@ static struct job_cursor next_due(struct job_runner *j)
     struct job_cursor due = {0};
 
     for (struct job_cursor at = {0}; job_table_next(&j->table, &at);) {
-        if (at.job->state == JOB_RUNNING &&
+        if (at.job->state == JOB_RUNNING && !has_round(j, at.job) &&
             (now_ms(j) >= j->next_round_ms || (uint64_t)time(NULL) < at.job->progress_s + IDLE_S) &&
             (due.job == NULL || at.job->id - j->last_id - 1 < due.job->id - j->last_id - 1) &&
             job_table_may_write(&j->table, at.group)) {
@@ -304,22 +359,26 @@ static void tick_cb(void *ctx)
     struct job_runner *j = ctx;
 
     job_table_refresh(&j->table);
-    if (j->round != NULL || sessions_restarts(j->calls.sessions) || shards_are_behind(node_shards(j->calls.node))) {
+    if (sessions_restarts(j->calls.sessions) || shards_are_behind(node_shards(j->calls.node))) {
         return;
     }
     const struct job_cursor due = next_due(j);
-    if (due.job == NULL || (j->round = calloc(1, sizeof *j->round)) == NULL) {
+    struct job_round *r = due.job != NULL ? calloc(1, sizeof *r) : NULL;
+    if (r == NULL) {
         return;
     }
     j->last_id = due.job->id;
     if ((uint64_t)time(NULL) >= due.job->progress_s + IDLE_S) {
         j->next_round_ms = now_ms(j) + IDLE_ROUND_MS;
     }
-    j->round->job = *due.job;
-    j->round->group = due.group;
-    j->round->term = replica_term(group_replica(node_group(j->table.node, due.group)));
-    poll_begin(j);
-    wake_at(j, now_ms(j));
+    r->runner = j;
+    r->timeout.fired = advance_cb;
+    list_push(&j->rounds, &r->link);
+    r->job = *due.job;
+    r->group = due.group;
+    r->term = replica_term(group_replica(node_group(j->table.node, due.group)));
+    poll_begin(r);
+    wake_at(r, now_ms(j));
 }
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
@@ -328,9 +387,10 @@ static void stop_cb(void *ctx)
 {
     struct job_runner *j = ctx;
 
-    timeout_clear(j->calls.timeouts, &j->timeout);
-    free(j->round);
-    j->round = NULL;
+    for (struct job_round *r = next_round(j, NULL), *next; r != NULL; r = next) {
+        next = next_round(j, r);
+        end_round(r);
+    }
     job_calls_stop(&j->calls);
 }
 
@@ -363,7 +423,7 @@ struct job_runner *job_runner_attach(struct sessions *sessions)
                                   .answered = answered_cb,
                                   .ctx = j};
     j->next_number = now_ms(j) << 20; /* replies to an earlier process may still arrive */
-    j->timeout.fired = advance_cb;
+    list_init(&j->rounds);
     j->module = (struct shards_module){
         .ctx = j, .channel = SHARD_CHANNEL_JOBS, .frame = frame_cb, .tick = tick_cb, .stop = stop_cb, .free = free_cb};
     job_calls_init(&j->calls);

@@ -1,4 +1,4 @@
-/* Runs the jobs of the groups that this node leads, a round of one job at a time (docs/internals/JOBS.md). Loop thread
+/* Runs the jobs of the groups that this node leads, each in rounds of its own (docs/internals/JOBS.md). Loop thread
  * only. */
 #ifndef LOCKSTEP_LOCKSTEPD_CONTROL_JOBS_RUNNER_H
 #define LOCKSTEP_LOCKSTEPD_CONTROL_JOBS_RUNNER_H
@@ -13,11 +13,10 @@ struct job_runner {
     struct job_calls calls;
     struct hold hold; /* on the restarts of this node, whoever runs the job */
     /* private */
-    struct job_round *round; /* NULL: none is under way */
-    uint64_t last_id;        /* of the job that had the last round */
-    uint64_t next_number;    /* the number of the next call */
+    struct list rounds;   /* those under way, at most one of each job */
+    uint64_t last_id;     /* of the job that had the last round */
+    uint64_t next_number; /* the number of the next call */
     uint64_t next_round_ms;
-    struct timeout timeout;
     struct shards_module module;
 };
 
