@@ -1,7 +1,8 @@
 # Delays the end of a deleted pod until the cluster can spare it, also while that can't be told.
 id=$(cat /data/node/spare-id 2>/dev/null || cat /data/id)
-may_stop() { LOCKSTEP_PASSWORD=$1 lockstep status --may-stop "$id" >/dev/null 2>&1; }
-is_spare() { lockstep cli --addr 127.0.0.1:7379 PING 2>&1 | grep -q 'Connection refused'; }
+nodes=${LOCKSTEP_ADDR:-127.0.0.1:7379},$PEERS # if this node hangs, another one answers for it
+may_stop() { LOCKSTEP_PASSWORD=$1 lockstep status --may-stop "$id" --addr "$nodes" >/dev/null 2>&1; }
+is_spare() { timeout 2 lockstep cli --addr 127.0.0.1:7379 PING 2>&1 | grep -q 'Connection refused'; }
 # True if all pods of the shard are deleted or not ready. A name server that does not answer gives another message.
 none_stays() {
     for service in $READY_SERVICES; do

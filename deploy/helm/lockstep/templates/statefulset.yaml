@@ -144,6 +144,8 @@ spec:
             {{- end }}
             {{- $namespaces := concat (list .Release.Namespace .Values.joinNamespace) (.Values.otherRegions | default list) }}
             - {name: READY_SERVICES, value: "{{ range compact $namespaces | uniq }}{{ $name }}-ready.{{ . }}.svc {{ end }}"}
+            {{- /* Independent of `replicas`, so that scaling restarts no pod. Certificates need not name the services -ready. */}}
+            - {name: PEERS, value: "{{ range until 3 }}{{ $name }}-{{ . }}.{{ $name }}-nodes.{{ $.Release.Namespace }}.svc:7379,{{ end }}{{ $name }}-ready.{{ compact $namespaces | uniq | join (printf ".svc:7379,%s-ready." $name) }}.svc:7379"}
             - {name: LOCKSTEP_LAUNCHER, value: kubernetes} # warnings then advise no systemctl
             {{- /* Server-side apply refuses a variable that is listed twice. */}}
             {{- $options := dict "dir" "/data/node" "bind" "0.0.0.0" "health-port" "8379" "health-tls" "no" }}
@@ -198,6 +200,7 @@ spec:
             httpGet: {path: /live, port: health}
             periodSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 30 # a node that hangs helps no majority, even if the hook can't tell
           readinessProbe:
             httpGet: {path: /ready, port: health}
             periodSeconds: 1

@@ -61,6 +61,8 @@ func nodePod(c *state.Cluster, shard int) corev1.PodTemplateSpec {
 	}
 	node.StartupProbe = probe("/live", 1, 1800) // it is closed while the node reads its log
 	node.LivenessProbe = probe("/live", 5, 6)
+	// A node that hangs helps no majority, even if the hook can't tell.
+	node.LivenessProbe.TerminationGracePeriodSeconds = new(int64(30))
 	node.ReadinessProbe = probe("/ready", 1, 2)
 	return p.PodTemplateSpec
 }
@@ -77,6 +79,7 @@ func setNodeVariables(c *state.Cluster, shard int, p *pod) {
 		p.set("SHARD_OF", fmt.Sprintf("%s-ready.%s.svc:7379", c.Name, c.Namespace))
 	}
 	p.set("LOCKSTEP_ADDR", address)
+	p.set("PEERS", c.Address(shard, 0)+","+c.Address(shard, 1)+","+c.Address(shard, 2))
 	p.set("LOCKSTEP_LAUNCHER", "kubernetes")
 	p.set("LOCKSTEPD_DIR", "/data/node")
 	p.set("LOCKSTEPD_BIND", "0.0.0.0")
