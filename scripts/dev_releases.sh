@@ -13,6 +13,7 @@
 #
 # upgrade builds each recorded release from its commit, starts a cluster of it, and replaces one
 # node after the other with today's program, under writes and with a killed leader after each step.
+# `lockstep restart` runs before and after the feature level rises.
 # No acknowledged write may be lost or doubled. It takes some minutes.
 # The topologies are plain, regions, shards (slots move in each step) and merge (regions write merge
 # prefixes, and are cut off in each step). The default is all that a release has. Digests are compared

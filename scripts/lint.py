@@ -25,7 +25,7 @@ COLUMNS_MAX = 125  # 120 is the aim; in C, clang-format decides
 
 LIBC = set("""assert ctype errno fcntl fenv float inttypes limits locale math signal stdalign stdarg stdatomic stdbool
 stddef stdint stdio stdlib string strings time unistd pthread poll dirent getopt netdb syslog termios execinfo sched malloc
-fnmatch ftw glob pwd wchar wctype endian libgen sysexits semaphore search""".split())
+fnmatch ftw glob pwd wchar wctype endian libgen sysexits semaphore search spawn""".split())
 LIBC_DIRECTORIES = ("sys/", "linux/", "netinet/", "arpa/", "sanitizer/")
 # What decides an answer must not come from outside: the core is a pure function.
 IMPURE = {"time", "sys/time", "sys/random", "sys/socket", "sys/epoll", "sys/timerfd", "netdb", "netinet/in", "netinet/tcp",

@@ -36,6 +36,7 @@ int command_cli(int argc, char **argv);
 int command_member(int argc, char **argv);
 int command_region(int argc, char **argv);
 int command_group(int argc, char **argv);
+int command_restart(int argc, char **argv);
 int command_upgrade(int argc, char **argv);
 int command_job(int argc, char **argv);
 int command_prefix(int argc, char **argv);

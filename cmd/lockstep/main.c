@@ -19,6 +19,7 @@ static const struct subcommand subcommands[] = {
     {"transfer", command_transfer, "hand leadership to another node"},
     {"prefix", command_prefix, "show and change which group owns which keys"},
     {"job", command_job, "list, follow and cancel changes of topology"},
+    {"restart", command_restart, "restart all nodes in turn, into the installed program"},
     {"upgrade", command_upgrade, "switch on the new features of a version"},
     {"check", command_check, "check that all nodes hold the same data"},
     {"backup", command_backup, "copy all data to a file"},

@@ -17,6 +17,7 @@
 #include "cmd/lockstepd/config/log.h"
 #include "cmd/lockstepd/config/machine.h"
 #include "cmd/lockstepd/config/usage.h"
+#include "cmd/lockstepd/control/jobs/program.h"
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/health/health.h"
 #include "cmd/lockstepd/health/startup.h"
@@ -477,10 +478,10 @@ static int start(struct program *program)
     return code;
 }
 
-/* Re-executes the program with the same arguments and pid, so a supervisor notices nothing. Returns only on failure. */
-static int restart(char **argv)
+/* Returns only on failure. */
+static int restart(void)
 {
-    (void)execv("/proc/self/exe", argv);
+    program_exec();
     fprintf(stderr, "lockstepd: can't start again: %s\n", strerror(errno));
     return EXIT_SYSTEM;
 }
@@ -496,6 +497,7 @@ int main(int argc, char **argv)
     }
     (void)signal(SIGPIPE, SIG_IGN);
     failures_watch();
+    program_init(argv);
     bool check_only = take_check_flag(&argc, argv);
     int code = read_config(&program.config, argc, argv, check_only);
     if (code == 0 && check_only) {
@@ -505,5 +507,5 @@ int main(int argc, char **argv)
     }
     certificates_free(program.config.certificates);
     config_fini(&program.config);
-    return program.restarts ? restart(argv) : code;
+    return program.restarts ? restart() : code;
 }

@@ -4,15 +4,15 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-const char *const job_kinds[JOB_KINDS] = {"group add",      "group repair", "region add", "region remove",
-                                          "region recover", "prefix merge", "prefix give"};
+const char *const job_kinds[JOB_KINDS] = {"group add",      "group repair", "region add",  "region remove",
+                                          "region recover", "prefix merge", "prefix give", "restart"};
 const char *const job_states[JOB_STATES] = {"running", "done", "failed", "cancelled"};
 const char *const job_reasons[JOB_REASONS] = {"",       "step", "node", "leader",   "catch-up", "restart",
                                               "quorum", "job",  "keys", "operator", "refused",  "memory"};
 
 /* Jobs of one class exclude each other; class 0 runs beside any. Recovery and repair can thus unblock other jobs. */
-static const unsigned classes[JOB_KINDS] = {
-    [JOB_GROUP_ADD] = 1, [JOB_REGION_ADD] = 1, [JOB_REGION_REMOVE] = 1, [JOB_PREFIX_MERGE] = 1, [JOB_GROUP_REPAIR] = 2};
+static const unsigned classes[JOB_KINDS] = {[JOB_GROUP_ADD] = 1,    [JOB_REGION_ADD] = 1, [JOB_REGION_REMOVE] = 1,
+                                            [JOB_PREFIX_MERGE] = 1, [JOB_RESTART] = 1,    [JOB_GROUP_REPAIR] = 2};
 
 void job_end(struct job *job, enum job_state state)
 {
@@ -20,6 +20,11 @@ void job_end(struct job *job, enum job_state state)
     assert(state != JOB_RUNNING);
     assert(state == JOB_DONE || !job->is_committed);
     job->state = state;
+}
+
+unsigned job_level(const struct job *job)
+{
+    return job->request.kind == JOB_RESTART ? JOB_LEVEL_RESTART : JOB_LEVEL;
 }
 
 bool job_is_in_one_shard(const struct job *job)

@@ -7,6 +7,7 @@
 
 /* From this feature level on, the cluster stores and runs jobs. */
 #define JOB_LEVEL 10u
+#define JOB_LEVEL_RESTART 11u /* an older leader would not run a job of this kind */
 #define JOB_TEXT_BYTES 1024u
 #define JOB_ADVICE_BYTES 200u
 #define JOB_STALLED_S 10u
@@ -22,6 +23,7 @@ enum job_kind {
     JOB_REGION_RECOVER,
     JOB_PREFIX_MERGE,
     JOB_PREFIX_GIVE,
+    JOB_RESTART,
     JOB_KINDS
 };
 enum job_state { JOB_RUNNING, JOB_DONE, JOB_FAILED, JOB_CANCELLED, JOB_STATES };
@@ -77,6 +79,8 @@ struct job_visit {
     uint64_t refused_term; /* repair: the term in which the last action was refused */
     bool had_vote;
     char repaired[NODE_GROUP_UUID_BYTES]; /* the group's uuid */
+    struct node_set restarted;            /* restart: the nodes that run the installed program */
+    uint64_t asked, asked_process;        /* restart: the node that was asked last, and its process at that time */
     struct job_attempts {
         uint64_t state, process; /* of the node that was last asked to restart; the state is a hash of its copies */
         uint64_t n;              /* of its processes that were asked in this state; or of failed conversions */
@@ -107,6 +111,8 @@ struct job {
 
 /* Ends the job. No other function changes `state`. */
 void job_end(struct job *job, enum job_state state);
+/* The feature level from which the cluster stores and runs the job. */
+unsigned job_level(const struct job *job);
 /* True if the job works in one shard, which also runs it. The first shard runs the jobs that span all shards. */
 bool job_is_in_one_shard(const struct job *job);
 /* True if the job must delay its first change until `other` has ended. */

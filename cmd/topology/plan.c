@@ -8,7 +8,7 @@
 #include "cmd/topology/planners/restart.h"
 
 #define PHASES_MAX 6u
-/* A transfer of leadership, or a change of a prefix, is answered when it has ended. */
+/* A transfer of leadership, a change of a prefix, or the check of a program, is answered when it has ended. */
 #define LONG_ACTION_MS 15000u
 
 /* Records store the position in these rows. */
@@ -30,6 +30,7 @@ static const struct phase {
                           {"add", addition_plan, true},
                           {"merge", prefix_merge, false}},
     [JOB_PREFIX_GIVE] = {{"give", prefix_give, false}},
+    [JOB_RESTART] = {{"check", rolling_check, true}, {"restart", rolling_restart, true}},
 };
 
 const char *plan_phase_name(const struct job *job)
@@ -87,7 +88,8 @@ const struct answer *plan_query(struct plan *p, uint64_t id, const char *const *
     if (p->n_asked < p->n_answers) {
         return &p->answers[p->n_asked++];
     }
-    const bool is_long = strcmp(words[0], "TRANSFER") == 0 || strcmp(words[0], "PREFIX") == 0;
+    const bool is_long = strcmp(words[0], "TRANSFER") == 0 || strcmp(words[0], "PREFIX") == 0 ||
+                         (words[1] != NULL && strcmp(words[1], "EXEC") == 0);
     p->action = (struct plan_action){.node = cluster_view_node(p->view, id),
                                      .timeout_ms = is_long ? LONG_ACTION_MS : p->job.timeout_ms};
     for (; *words != NULL; words++) {

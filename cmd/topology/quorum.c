@@ -104,6 +104,20 @@ bool quorum_node_lags(const struct cluster_view *view, const struct cluster_node
     return false;
 }
 
+bool quorum_node_has_caught_up(const struct cluster_view *view, const struct cluster_node *node)
+{
+    const char *name;
+
+    for (unsigned i = 0; node->up && (name = group_at(&node->status, i)) != NULL; i++) {
+        const struct replica_report r = report_of(node, name), best = best_report(view, name);
+        if (r.leader == 0 || !has_role(&best, "leader") || has_role(&r, "loading") ||
+            node_repair_has_vote_floor(r.repair) || !has_reached(&r, r.applied, &best)) {
+            return false;
+        }
+    }
+    return node->up && !node->status.is_unconfirmed;
+}
+
 /* --- One group ---------------------------------------------------------------------------------------------------- */
 
 bool quorum_lacks_voter(const struct cluster_view *view)

@@ -25,10 +25,10 @@ from cluster import HOST, PATIENCE, Cluster, RespError, free_ports, wait_for
 PASSING_INFO = ("cmdstat_", "errorstat_", "latency_percentiles_")
 
 
-def run(programs, name, *words, check=True):
+def run(programs, name, *words, check=True, timeout=2 * PATIENCE):
     """Runs a program of the directory `programs`."""
     done = subprocess.run([os.path.join(programs, name), *map(str, words)], stdin=subprocess.DEVNULL,
-                          capture_output=True, text=True, timeout=2 * PATIENCE, check=False)
+                          capture_output=True, text=True, timeout=timeout, check=False)
     if check and done.returncode != 0:
         raise AssertionError(f"{name} {words}: exit code {done.returncode}: {done.stdout}{done.stderr}")
     return done

@@ -11,7 +11,7 @@ from types import SimpleNamespace
 from typing import Any
 from unittest import mock
 
-from cluster import HOST, Cluster, Node, lockstepd_path, wait_for
+from cluster import HOST, PATIENCE, Cluster, Node, lockstepd_path, wait_for
 from expiring import Expiring
 from harness import Load, expect, expect_equal
 from merge import Merged
@@ -153,7 +153,8 @@ def compare_digests(programs: str, nodes: list[Node]) -> None:
 
 
 def upgrade(old: str, name: str, can_go_back: bool) -> str:
-    """Every mix of versions loses a leader to kill -9, and one node goes back before the feature level is raised."""
+    """Every mix of versions loses a leader to kill -9, and one node goes back before the feature level is raised.
+    `lockstep restart` runs before and after that."""
     new = os.path.dirname(lockstepd_path())
     with contextlib.ExitStack() as stack:
         with mock.patch.dict(os.environ, LOCKSTEPD=os.path.join(old, "lockstepd"), LOCKSTEP=os.path.join(old, "lockstep")):
@@ -178,7 +179,17 @@ def upgrade(old: str, name: str, can_go_back: bool) -> str:
             node.call("SET", "restarted", node.port)  # the loads would get by with the other nodes
             wait_writes(loads)
 
+        def restart_all() -> None:
+            before = [wait_for(node.status)["process"] for node in nodes]
+            run(new, "lockstep", "restart", *addr(nodes[0].cluster), timeout=len(nodes) * 2 * PATIENCE)
+            expect(all(wait_for(node.status)["process"] != process for node, process in zip(nodes, before)),
+                   "a node has not restarted")
+            wait_writes(loads)
+            topology.settle()
+
         wait_writes(loads)
+        refused = run(new, "lockstep", "restart", *addr(nodes[0].cluster), check=False)
+        expect(refused.returncode == 1 and "by hand" in refused.stderr, "a restart of old nodes: %r", refused)
         for node, programs in [(nodes[0], new), (nodes[0], old)] * can_go_back + [(node, new) for node in nodes]:
             expect_equal(node.stop(), 0, f"the exit code of {node}")
             runs[node] = programs
@@ -193,12 +204,14 @@ def upgrade(old: str, name: str, can_go_back: bool) -> str:
             finish_step("rounds", 1)
         all_are_new.set()
         finish_step("judged", JUDGED_ROUNDS)
+        restart_all()  # the command line does the work
         run(new, "lockstep", "upgrade", *addr(nodes[0].cluster))
         wait_for(lambda: all(map(is_upgraded, nodes)), what="the highest feature level")
         topology.disturb()
         topology.check_features()
         wait_writes(loads)
         topology.settle()
+        restart_all()  # a job
         finish_step("judged", JUDGED_ROUNDS)
         expired = [load.verify() for load in expiring]
         for load in loads:

@@ -45,5 +45,6 @@ planner growth_check, growth_join, growth_merge;
 planner removal_check, removal_leave, removal_end;
 planner recovery_plan;
 planner prefix_try_merge, prefix_merge, prefix_give, prefix_give_to_region;
+planner rolling_check, rolling_restart;
 
 #endif

@@ -14,7 +14,7 @@ static bool is_given_up(const struct plan *p, uint64_t id)
     return plan_is_without(p, id) || (p->view->leader != NULL && cluster_view_node(p->view, id) == NULL);
 }
 
-static enum plan_result await_node(struct plan *p, enum job_reason reason, uint64_t id, const char *why)
+enum plan_result restart_await_node(struct plan *p, enum job_reason reason, uint64_t id, const char *why)
 {
     const bool takes_option = p->job.request.kind != JOB_GROUP_REPAIR && p->job.request.kind != JOB_REGION_REMOVE;
 
@@ -64,7 +64,7 @@ static bool keeps_quorums(struct plan *p, uint64_t id, const char **pauses)
     } else if (cluster_view_is_up(p->view, v.awaited)) {
         (void)plan_wait(p, JOB_AWAITS_QUORUM, "node %s catches up%s", NAMED(p, v.awaited), why);
     } else {
-        (void)await_node(p, JOB_AWAITS_QUORUM, v.awaited, why);
+        (void)restart_await_node(p, JOB_AWAITS_QUORUM, v.awaited, why);
     }
     return false;
 }
@@ -145,7 +145,7 @@ bool restart_is_over(struct plan *p)
     const uint64_t id = p->job.restarting;
 
     if (id != 0 && !is_given_up(p, id) && !cluster_view_is_up(p->view, id) && !PLANT(PLANT_JOB_GIVES_UP)) {
-        (void)await_node(p, JOB_AWAITS_RESTART, id, " since its restart");
+        (void)restart_await_node(p, JOB_AWAITS_RESTART, id, " since its restart");
         return false;
     }
     if (cluster_view_is_up(p->view, id) && cluster_view_node(p->view, id)->status.is_restarting) {
@@ -178,13 +178,13 @@ bool restart_is_calm(struct plan *p, bool (*is_awaited)(const struct plan *p, co
     }
     for (unsigned i = 0; i < up->n && !PLANT(PLANT_JOB_GIVES_UP); i++) {
         if (!cluster_view_is_up(p->view, up->ids[i]) && !is_given_up(p, up->ids[i])) {
-            (void)await_node(p, JOB_AWAITS_NODE, up->ids[i], "");
+            (void)restart_await_node(p, JOB_AWAITS_NODE, up->ids[i], "");
             return false;
         }
     }
     for (const struct cluster_node *node = p->view->nodes; node < p->view->nodes + p->view->n; node++) {
         if (absence_is_restart(p->view, node->member.id) && may_return(p, node->member.id)) {
-            (void)await_node(p, JOB_AWAITS_RESTART, node->member.id, " since its restart");
+            (void)restart_await_node(p, JOB_AWAITS_RESTART, node->member.id, " since its restart");
             return false;
         }
         for (unsigned g = 0; node->up && g < node->status.n_groups; g++) {

@@ -16,6 +16,7 @@
 #define MERGE "\"kind\":\"prefix\\u0020merge\",\"prefix\":\"cart:\""
 #define GROW "\"kind\":\"region\\u0020add\",\"region\":\"b\",\"number\":3"
 #define SHRINK "\"kind\":\"region\\u0020remove\",\"region\":\"b\""
+#define RESTART "\"kind\":\"restart\""
 #define OFFER_US (200 * MS)
 /* A runner may not have heard yet of a more recent crash. */
 #define NEWS_US (1500 * MS)
@@ -27,16 +28,18 @@ struct watch {
     bool has_crashes;
     unsigned crashes_left; /* at random */
     uint64_t seen_up_us[SIM_NODES_MAX];
-    bool restarts[SIM_NODES_MAX];
+    bool restarts[SIM_NODES_MAX], has_crashed[SIM_NODES_MAX];
     uint64_t offer_us;          /* when the spares offer themselves next */
     unsigned crashed_phases[3]; /* of each job, a bit for each */
     struct job jobs[3];         /* the newest versions that any node has applied */
+    unsigned timeout_ms;        /* of the jobs that are submitted next */
     int hanging;                /* this node stays down when it restarts; -1: none */
 };
 
 static struct watch watch_of(struct sim_cluster *first, unsigned crashes)
 {
-    struct watch w = {.g = groups_of(first), .has_crashes = crashes > 0, .crashes_left = crashes, .hanging = -1};
+    struct watch w = {
+        .g = groups_of(first), .has_crashes = crashes > 0, .crashes_left = crashes, .timeout_ms = 500, .hanging = -1};
 
     sim_random_init(&w.random, w.g->world.seed);
     return w;
@@ -48,8 +51,8 @@ static void submit(struct watch *w, const char *fields, char group)
 
     w->n_jobs++;
     (void)snprintf(line, sizeof line,
-                   "LOCKSTEP JOB SUBMIT {%s,\"timeout_ms\":500,\"token\":\"0123456789ab%020x\"} GROUP %c", fields,
-                   w->n_jobs, group);
+                   "LOCKSTEP JOB SUBMIT {%s,\"timeout_ms\":%u,\"token\":\"0123456789ab%020x\"} GROUP %c", fields,
+                   w->timeout_ms, w->n_jobs, group);
     groups_expect(w->g, line, ""); /* an integer has no text */
     step_require(w->g->clusters, w->g->caller.number == w->n_jobs, "the job has the next id");
 }
@@ -91,6 +94,7 @@ static void follow_jobs(struct watch *w, const struct process *p)
     }
     if (must_crash || (crashes && w->crashes_left > 0)) {
         w->crashes_left -= !must_crash;
+        w->has_crashed[p->position] = true;
         groups_crash(w->g, p->position);
     }
 }
@@ -244,7 +248,8 @@ static void job_queue(struct sim_cluster *first)
 
 static void job_pairs(struct sim_cluster *first)
 {
-    static const char *const kinds[] = {ADD, GIVE, REPAIR("c", 2), REPAIR("c", 8), REPAIR("b", 7), REPAIR("a", 5)};
+    static const char *const kinds[] = {ADD,           GIVE, RESTART, REPAIR("c", 2), REPAIR("c", 8), REPAIR("b", 7),
+                                        REPAIR("a", 5)};
     const uint64_t n = sizeof kinds / sizeof *kinds;
     struct watch w = watch_of(first, 5);
     const uint64_t one = sim_random_below(&w.random, n), other = (one + sim_random_range(&w.random, 1, n - 1)) % n;
@@ -304,6 +309,34 @@ static void run_job(struct watch *w, const char *fields)
     expect_job(w, job, job->state == JOB_DONE && w->crashed_phases[w->n_jobs - 1] == (2u << job->phase) - 1);
 }
 
+static void job_restart(struct sim_cluster *first)
+{
+    struct watch w = watch_of(first, 2);
+
+    run_job(&w, RESTART);
+    for (const struct process *p = w.g->processes; p < w.g->processes + w.g->n_nodes && !w.g->world.violated; p++) {
+        step_require(first, p->n_restarts > 0 || w.has_crashed[p->position], "each node has restarted");
+        step_require(first, p->n_restarts <= 1, "no node has restarted twice");
+    }
+}
+
+/* The first job waits a minute for the status of a node that hangs. */
+static void job_beside_hanging(struct sim_cluster *first)
+{
+    struct watch w = watch_of(first, 0);
+
+    groups_stop_clients(w.g);
+    process_pause(&w.g->processes[8], 20 * SECOND);
+    w.timeout_ms = 60000;
+    submit(&w, REPAIR("c", 7), 'a');
+    w.timeout_ms = 500;
+    submit(&w, GIVE, 'a');
+    run(&w, 15 * SECOND);
+    expect_job(&w, &w.jobs[0], !w.jobs[0].is_committed);
+    expect_job(&w, &w.jobs[1], w.jobs[1].state != JOB_RUNNING);
+    finish(&w);
+}
+
 static void job_regions(struct sim_cluster *first)
 {
     struct watch w = watch_of(first, 2);
@@ -332,6 +365,8 @@ const struct sim_scenario sim_scenarios_jobs[] = {
     {"job-recover", "a job replaces a lost group, while its runners crash", 9, 0, job_recover},
     {"job-regions", "jobs merge a prefix, add a region and remove it, while their runners crash", 3, 3, job_regions},
     {"job-pairs", "two random jobs run together, while their runners crash", 9, 0, job_pairs},
+    {"job-restart", "a job restarts all nodes, while its runners crash", 9, 0, job_restart},
+    {"job-beside-hanging", "a job ends while another one waits for a node that hangs", 9, 0, job_beside_hanging},
     {"job-queue", "the second repair of a group waits for the first", 9, 0, job_queue},
     {"job-quorum", "a job restarts no voter while another one is down", 9, 0, job_quorum},
     {"job-slow-restart", "a job waits for a restart that takes a minute", 9, 0, job_slow_restart},

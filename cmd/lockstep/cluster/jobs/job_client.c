@@ -41,7 +41,7 @@ static void note_no_runner(struct job_client *p, const struct cluster_view *view
         id = cluster_view_is_up(view, job->visit.up.ids[i]) ? 0 : job->visit.up.ids[i];
     }
     note(p, "the group that runs the job has no leader");
-    if (id != 0 && job->shard == 0) {
+    if (id != 0 && job->shard == 0 && job->request.kind != JOB_RESTART) {
         (void)snprintf(p->job.text, sizeof p->job.text, "node %s does not answer, and the job waits for a leader",
                        NODE_NAME(id, view->shard));
         (void)snprintf(p->job.advice, sizeof p->job.advice,
@@ -147,6 +147,9 @@ static bool run_here_cb(struct job_client *p, void *arg)
                                           .next_shard = at + 1 < p->n_shards ? p->shards[at + 1].number : 0,
                                           .is_unrecorded = true});
     }
+    if (p->is_dry && p->job.state == JOB_RUNNING && p->job.phase > 0) {
+        job_end(&p->job, JOB_DONE);
+    }
     return true;
 }
 
@@ -163,24 +166,26 @@ static void interrupted_cb(int number)
     (void)raise(number);
 }
 
-static bool has_level(const struct node_status *status)
+/* Only a restart can do without regions. */
+static bool has_level(const struct node_status *status, const struct job *job)
 {
-    bool has = status->process != 0 && status->n_groups > 0;
+    bool has = status->process != 0 && (status->n_groups > 0 || job->request.kind == JOB_RESTART) &&
+               (status->leader != status->id || status->feature_level >= job_level(job));
 
     for (const struct node_group *g = status->groups; has && g < status->groups + status->n_groups; g++) {
-        has = g->leader != status->id || g->feature_level >= JOB_LEVEL;
+        has = g->leader != status->id || g->feature_level >= job_level(job);
     }
     return has;
 }
 
-static bool have_level(const struct cluster_status *cluster_status)
+static bool have_level(const struct cluster_status *cluster_status, const struct job *job)
 {
     bool have = true;
 
     for (const struct cluster_status_shard *shard = cluster_status->shards;
          shard < cluster_status->shards + cluster_status->n; shard++) {
         for (unsigned i = 0; have && i < shard->view.n; i++) {
-            have = !shard->view.nodes[i].up || has_level(&shard->view.nodes[i].status);
+            have = !shard->view.nodes[i].up || has_level(&shard->view.nodes[i].status, job);
         }
     }
     return have;
@@ -205,15 +210,16 @@ static const struct region_group *choose_group(const struct job_client *p, const
     return chosen;
 }
 
-static enum attempt send_to(struct job_client *p, const struct region_group *group)
+/* `group` is "" in a cluster without regions. */
+static enum attempt send_to(struct job_client *p, const struct address *leader, const char *group)
 {
     char record[JOB_RECORD_BYTES], reply[LEADER_REPLY_MAX];
-    const char *const words[] = {"LOCKSTEP", "JOB", "SUBMIT", record, "GROUP", group->state->name};
+    const char *const words[] = {"LOCKSTEP", "JOB", "SUBMIT", record, "GROUP", group};
 
     if (!job_record_write(&p->job, record)) {
         return HERE;
     }
-    if (leader_ask(regions_leader(plan.view, group), COMMIT_MS, 6, words, reply)) {
+    if (leader_ask(leader, COMMIT_MS, group[0] != '\0' ? 6 : 4, words, reply)) {
         p->job.id = strtoull(reply + 1, NULL, 10);
         note(p, "");
         p->job.reason = JOB_NO_REASON;
@@ -279,17 +285,25 @@ static enum attempt attempt(struct job_client *p, struct cluster_status *cluster
     note_shards(p, cluster_status);
     cluster_view_seeds(view, &p->seeds);
     memcpy(p->shard, view->shard, sizeof p->shard);
+    if (p->is_dry) {
+        return HERE;
+    }
     if (running != NULL && running->state != JOB_RUNNING) {
         p->job = found;
         return DECIDED;
     }
-    if (running == NULL && p->job.id == 0 && (is_alone || view->leader != NULL) && !have_level(cluster_status)) {
+    if (running == NULL && p->job.id == 0 && (is_alone || view->leader != NULL) &&
+        !have_level(cluster_status, &p->job)) {
         return HERE;
     }
     p->is_own = running == NULL;
     plan_begin(&plan, &p->job, &(struct plan_input){.view = view});
+    if (plan.regions.n_groups == 0 && view->leader != NULL) {
+        return send_to(p, &view->leader->member.address, "");
+    }
     const struct region_group *group = choose_group(p, running);
-    return group != NULL ? send_to(p, group) : attempt_without_leader(p, running);
+    return group != NULL ? send_to(p, regions_leader(view, group), group->state->name)
+                         : attempt_without_leader(p, running);
 }
 
 static bool attempt_cb(struct job_client *p, void *arg)

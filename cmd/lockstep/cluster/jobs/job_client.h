@@ -1,4 +1,4 @@
-/* Submits a job and follows it. If the cluster can't run it, as below JOB_LEVEL, this process runs the same planner,
+/* Submits a job and follows it. If the cluster can't run it, as below job_level, this process runs the same planner,
  * and the job ends with it. Progress goes to standard error. */
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_JOBS_JOB_CLIENT_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_JOBS_JOB_CLIENT_H
@@ -11,6 +11,7 @@ struct job_client {
     /* public */
     struct seeds seeds; /* of a job in one shard: of that shard */
     unsigned wait_s;    /* how long to go on without progress */
+    bool is_dry;        /* run only the first phase, which must change nothing, and in this process */
     struct job job;     /* the request, `without` and the timeout; later its state, and why a function has failed */
     /* public, read only */
     char shard[NODE_SHARD_BYTES]; /* the shard that runs the job */

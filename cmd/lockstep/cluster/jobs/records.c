@@ -99,5 +99,5 @@ const struct cluster_node *job_records_runner(const struct cluster_view *view, c
             return cluster_view_node(view, g->leader);
         }
     }
-    return NULL;
+    return regions.n_groups == 0 ? view->leader : NULL;
 }

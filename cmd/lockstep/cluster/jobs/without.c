@@ -1,4 +1,4 @@
-/* The option --without of the commands that add groups. */
+/* The option --without of the commands that add groups or restart nodes. */
 #include "cmd/lockstep/cluster/jobs/job_client.h"
 #include "cmd/lockstep/cluster/view/node_name.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"

@@ -178,8 +178,8 @@ static const char *check_permissions(struct call *call)
 
 static bool has_level(const struct call *call, const struct job *job)
 {
-    return replica_feature_level(group_replica(call->group)) >= JOB_LEVEL &&
-           (job_is_in_one_shard(job) || shards_secondaries_have_level(call->session->owner->shards, JOB_LEVEL));
+    return replica_feature_level(group_replica(call->group)) >= job_level(job) &&
+           (job_is_in_one_shard(job) || shards_secondaries_have_level(call->session->owner->shards, job_level(job)));
 }
 
 static void submit(struct call *call)
@@ -197,7 +197,9 @@ static void submit(struct call *call)
                (!job_is_in_one_shard(&c.job) && node_is_in_further_shard(owner->node))) {
         call_error(call, "ERR the first group runs this job, and the first shard if it concerns all shards");
     } else if (!has_level(call, &c.job)) {
-        call_error(call, ERROR_CHANGE_LATER, "jobs need feature level 10 in all shards");
+        call_error(call, ERROR_CHANGE_LATER,
+                   job_level(&c.job) == JOB_LEVEL ? "jobs need feature level 10 in all shards"
+                                                  : "this job needs feature level 11 in all shards");
     } else {
         await_change(call, &c);
     }

@@ -1,6 +1,6 @@
-/* LOCKSTEP RECOVER: the steps of `lockstep region recover` (node/groups/lost/successors.h), `lockstep group add` and
- * `lockstep group repair`. A job (cmd/topology/) sends them in order, and each one again until all nodes show its
- * effect in LOCKSTEP STATUS. */
+/* LOCKSTEP RECOVER: the steps of `lockstep region recover` (node/groups/lost/successors.h), `lockstep group add`,
+ * `lockstep group repair` and `lockstep restart`. A job (cmd/topology/) sends them in order, and each one again until
+ * all nodes show its effect in LOCKSTEP STATUS. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -9,6 +9,7 @@
 #include "cmd/files/merge_uuid.h"
 #include "cmd/lockstepd/commands/lockstep/change.h"
 #include "cmd/lockstepd/commands/lockstep/groups.h"
+#include "cmd/lockstepd/control/jobs/program.h"
 #include "cmd/lockstepd/control/jobs/runner.h"
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/errors/errors.h"
@@ -23,6 +24,8 @@
 #include "cmd/files/shard_uuid.h"
 #include "store/merge_slots.h"
 #include "store/slots.h"
+
+#define EXEC_POLL_MS 10u
 
 static bool is_merge_uuid(struct node *node, const uint8_t uuid[16])
 {
@@ -355,6 +358,46 @@ static void run_restart(struct call *call)
     }
 }
 
+/* The program's output goes only to the log: the reply may end up in a warning, which needs no password. */
+static void exec_poll_cb(struct wait *wait)
+{
+    const struct program_check *check = program_check_result();
+
+    if (check == NULL && !wait->late) {
+        wait_park_for(wait, EXEC_POLL_MS, false);
+        return;
+    }
+    struct call call = wait_call(wait);
+    struct sessions *owner = call.session->owner;
+    const char *problem = check != NULL ? check->problem : "hangs";
+    if (problem[0] != '\0') {
+        node_log(owner->node, 1, "the installed program %s: %s", problem, check != NULL ? check->output : "");
+        call_error(&call, "ERR the installed program %s. See the node's log, or try `lockstepd --check-config` there",
+                   problem);
+    } else if (wait->argc == 4) {
+        call_ok(&call);
+    } else if (!defers_restart(&call)) {
+        node_log(owner->node, 2, "restarting into the installed program");
+        call_status(&call, "OK this node restarts");
+        program_use_installed();
+        sessions_restart(owner);
+    }
+    wait_end(wait);
+}
+
+/* EXEC [DRYRUN]: this node restarts into the installed program, if that accepts the configuration. */
+static void run_exec(struct call *call)
+{
+    struct wait *wait = call->argc == 3 && defers_restart(call) ? NULL : wait_new_for(call, sizeof *wait);
+
+    if (wait != NULL) {
+        program_check_begin();
+        wait->run = exec_poll_cb;
+        wait->deadline_ms = uv_now(call->session->owner->loop) + PROGRAM_CHECK_MS;
+        session_wait(call->session, wait);
+    }
+}
+
 void run_lockstep_recover(struct call *call)
 {
     char uuid[UUID_TEXT_BYTES] = "";
@@ -381,9 +424,12 @@ void run_lockstep_recover(struct call *call)
         run_restart(call);
     } else if (arg_is(call->argv[2], "copy") && call->argc == 4) {
         run_copy(call);
+    } else if (arg_is(call->argv[2], "exec") &&
+               (call->argc == 3 || (call->argc == 4 && arg_is(call->argv[3], "dryrun")))) {
+        run_exec(call);
     } else {
         call_error(call, "ERR LOCKSTEP RECOVER CLOSE old-uuid new-uuid home | SOURCE new-uuid node | FOLLOW new-uuid | "
                          "RENEW | MERGED name | RETIRE | DEMOTE node | COPY number | RESTART | ADD name new-uuid home "
-                         "node [lost-node]");
+                         "node [lost-node] | EXEC [DRYRUN]");
     }
 }

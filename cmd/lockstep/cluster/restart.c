@@ -1,0 +1,104 @@
+/* `lockstep restart`: submits the job of a rolling restart (cmd/topology/planners/rolling.c), and follows it. */
+#include <stdio.h>
+
+#include "cmd/lockstep/cluster/jobs/job_client.h"
+#include "cmd/lockstep/cluster/status/health.h"
+#include "cmd/lockstep/cluster/view/locate.h"
+#include "cmd/lockstep/command.h"
+#include "cmd/lockstep/format.h"
+#include "cmd/topology/planners/rolling.h"
+
+static const char usage[] =
+    "Usage: lockstep restart [OPTION]...\n"
+    "Restart all nodes of all shards and regions, one after the other.\n"
+    "\n"
+    "Each node starts the program that is now installed at its path, and reads its\n"
+    "configuration again. Before the first one restarts, all check that this program\n"
+    "runs and accepts the configuration. The next node restarts when the last one has\n"
+    "caught up. In each shard, leaders come last, and hand leadership over first.\n"
+    "The cluster runs this as a job, which continues if the command is interrupted.\n"
+    "\n" SEEDS_TEXT "  --dry-run               only check the programs, and show the order\n"
+    "  --without NODE          leave out this node, which is lost for good\n"
+    "  --timeout-ms T          timeout to connect and for each reply (default 2000)\n"
+    "  --wait SECONDS          how long to wait without progress (default 300)\n"
+    "  --json                  print one JSON object\n"
+    "  --help                  show this help\n"
+    "\n" NODE_NAME_TEXT "\n"
+    "Exit codes:\n"
+    "  0  all nodes have restarted and caught up; --dry-run: all checks have passed\n" EXIT_CHANGE_TEXT;
+
+/* Appends the nodes that are not left out, in the order in which a job would restart them now. */
+static void list_nodes(const struct job *job, const struct cluster_status *cluster_status, json_t *rows)
+{
+    for (unsigned i = 0; i < cluster_status->n; i++) {
+        const struct cluster_view *view = &cluster_status->shards[i].view;
+        struct job rest = *job;
+        memset(&rest.visit, 0, sizeof rest.visit);
+        for (const struct cluster_node *node; (node = rolling_next(&rest, view)) != NULL;) {
+            node_set_add(&rest.visit.restarted, node->member.id);
+            (void)json_array_append_new(rows, json_pack("{s:s, s:s}", "node", NODE_NAME(node->member.id, view->shard),
+                                                        "version", node->status.version));
+        }
+    }
+}
+
+static void print_result(const struct job_client *p, const struct cluster_status *cluster_status, const json_t *rows)
+{
+    const struct levels levels = health_levels(cluster_status);
+
+    puts(p->is_dry ? "The installed programs accept their configurations. The nodes would restart in this order:"
+                   : "The nodes have restarted:");
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+        printf("  node %s runs %s\n", json_string_value(json_object_get(row, "node")),
+               json_string_value(json_object_get(row, "version")));
+    }
+    if (!p->is_dry && levels.used != 0 && levels.used < levels.known_by_all) {
+        puts("To switch on the new features, run: lockstep upgrade");
+    }
+}
+
+static int run(struct job_client *p, bool json)
+{
+    const bool is_done = job_client_run(p);
+    struct cluster_status cluster_status = {0};
+    json_t *rows = json_array();
+
+    if (!is_done) {
+        fprintf(stderr, "lockstep restart: %s: %s\n",
+                p->job.phase > 0 || job_client_is_running(p) ? "not done yet" : "no node was restarted", p->job.text);
+    } else if (cluster_status_get(&cluster_status, &p->seeds, (unsigned)p->job.timeout_ms)) {
+        list_nodes(&p->job, &cluster_status, rows);
+    }
+    if (json) {
+        json_print(json_pack("{s:b, s:b, s:O}", "done", is_done, "dry_run", p->is_dry, "nodes", rows));
+    } else if (is_done) {
+        print_result(p, &cluster_status, rows);
+    }
+    json_decref(rows);
+    cluster_status_free(&cluster_status);
+    return is_done ? EXIT_OK : job_client_fail(p);
+}
+
+int command_restart(int argc, char **argv)
+{
+    struct job_client p = {.job = {.request.kind = JOB_RESTART, .timeout_ms = 2000}};
+    uint32_t wait_s = 300;
+    char *without = NULL;
+    bool json = false;
+    const struct option_rule rules[] = {{.name = "addr", .seeds = &p.seeds},
+                                        {.name = "dry-run", .flag = &p.is_dry},
+                                        {.name = "without", .text = &without},
+                                        {.name = "timeout-ms", .u64 = &p.job.timeout_ms, .min = 1, .max = 3600000},
+                                        {.name = "wait", .u32 = &wait_s, .min = 0, .max = 86400},
+                                        {.name = "json", .flag = &json},
+                                        {.name = NULL}};
+    int code = options_read(&(struct command_line){.usage = usage, .rules = rules}, argc, argv);
+
+    if (code != OPTIONS_OK) {
+        return code;
+    }
+    p.wait_s = wait_s;
+    code = job_client_exclude_node(&p, "restart", without);
+    return code != EXIT_OK ? code : run(&p, json);
+}

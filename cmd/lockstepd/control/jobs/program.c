@@ -1,0 +1,138 @@
+#include "cmd/lockstepd/control/jobs/program.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cmd/lockstepd/util/detached.h"
+
+#define POLL_MS 10
+
+static char **arguments;
+static bool uses_installed;
+static atomic_bool is_checking; /* while it is set, the checking thread owns `check` */
+static struct program_check check;
+
+void program_init(char **argv)
+{
+    arguments = argv;
+}
+
+/* The child prints to `output`. Returns 0 or an errno. */
+static int spawn(int output, pid_t *pid)
+{
+    static char flag[] = "--check-config";
+    posix_spawn_file_actions_t actions;
+    size_t n = 0;
+
+    while (arguments[n] != NULL) {
+        n++;
+    }
+    char **argv = calloc(n + 2, sizeof *argv);
+    int error = argv != NULL ? posix_spawn_file_actions_init(&actions) : ENOMEM;
+    if (error == 0) {
+        memcpy(argv, arguments, n * sizeof *argv);
+        argv[n] = flag;
+        error = posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
+        error = error != 0 ? error : posix_spawn_file_actions_adddup2(&actions, output, STDERR_FILENO);
+        error = error != 0 ? error : posix_spawnp(pid, argv[0], &actions, NULL, argv, environ);
+        (void)posix_spawn_file_actions_destroy(&actions);
+    }
+    free(argv);
+    return error;
+}
+
+/* False: the child has not ended in time, and was killed. */
+static bool await_exit(pid_t pid, int *status)
+{
+    for (unsigned ms = 0; ms < PROGRAM_CHECK_MS; ms += POLL_MS) {
+        if (waitpid(pid, status, WNOHANG) != 0) {
+            return true;
+        }
+        (void)poll(NULL, 0, POLL_MS);
+    }
+    (void)kill(pid, SIGKILL);
+    (void)waitpid(pid, status, 0);
+    return false;
+}
+
+static void note_outcome(pid_t pid, int output)
+{
+    int status = 0; /* it stays so if this process has inherited that SIGCHLD is ignored */
+    const bool has_ended = await_exit(pid, &status);
+
+    for (ssize_t i = pread(output, check.output, sizeof check.output - 1, 0); i-- > 0;) {
+        if ((unsigned char)check.output[i] < ' ') {
+            check.output[i] = ' ';
+        }
+    }
+    if (!has_ended) {
+        (void)snprintf(check.problem, sizeof check.problem, "hangs");
+    } else if (WIFSIGNALED(status)) {
+        (void)snprintf(check.problem, sizeof check.problem, "ends with signal %d", WTERMSIG(status));
+    } else if (WEXITSTATUS(status) != 0) {
+        (void)snprintf(check.problem, sizeof check.problem, "exits with %d", WEXITSTATUS(status));
+    } else if (check.output[0] == '\0') {
+        (void)snprintf(check.problem, sizeof check.problem, "does not confirm the configuration");
+    }
+}
+
+static void note_error(int error)
+{
+    (void)snprintf(check.problem, sizeof check.problem, "can't be run (%s)", strerror(error));
+}
+
+static void *check_cb(void *unused)
+{
+    const int output = memfd_create("check-config", MFD_CLOEXEC);
+    pid_t pid = 0;
+    const int error = output < 0 ? errno : spawn(output, &pid);
+
+    if (error != 0) {
+        note_error(error);
+    } else {
+        note_outcome(pid, output);
+    }
+    if (output >= 0) {
+        (void)close(output);
+    }
+    atomic_store(&is_checking, false);
+    return unused;
+}
+
+void program_check_begin(void)
+{
+    if (arguments == NULL || atomic_exchange(&is_checking, true)) {
+        return;
+    }
+    memset(&check, 0, sizeof check);
+    if (!detached_run(check_cb, NULL)) {
+        note_error(EAGAIN);
+        atomic_store(&is_checking, false);
+    }
+}
+
+const struct program_check *program_check_result(void)
+{
+    return atomic_load(&is_checking) ? NULL : &check;
+}
+
+void program_use_installed(void)
+{
+    uses_installed = true;
+}
+
+/* After a package upgrade, /proc/self/exe is still the old file. */
+void program_exec(void)
+{
+    (void)execvp(uses_installed ? arguments[0] : "/proc/self/exe", arguments);
+}

@@ -1,0 +1,116 @@
+/* `lockstep restart`. First all nodes of all shards check their installed programs. Then they restart into them, one
+ * after the other. A node that leads groups hands them over as it stops. */
+#include "cmd/topology/planners/rolling.h"
+
+#include "cmd/topology/planners/restart.h"
+#include "cmd/topology/quorum.h"
+
+static bool is_left_out(const struct job *job, const struct cluster_view *view, uint64_t id)
+{
+    return node_set_has(&job->without, id) && strcmp(job->without_shard, view->shard) == 0;
+}
+
+static unsigned count_leaderships(const struct node_status *status)
+{
+    unsigned n = status->leader == status->id; /* the first group, which runs jobs, counts twice */
+
+    for (const struct node_group *g = status->groups; g < status->groups + status->n_groups; g++) {
+        n += g->leader == status->id;
+    }
+    return n;
+}
+
+const struct cluster_node *rolling_next(const struct job *job, const struct cluster_view *view)
+{
+    const struct cluster_node *next = NULL;
+
+    for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n; node++) {
+        if (!node->up || node_set_has(&job->visit.restarted, node->member.id) ||
+            is_left_out(job, view, node->member.id)) {
+            continue;
+        }
+        if (node->member.id == job->visit.asked) {
+            return node; /* the request of an earlier runner may still take effect */
+        }
+        next = next == NULL || count_leaderships(&node->status) < count_leaderships(&next->status) ? node : next;
+    }
+    return next;
+}
+
+/* False: the job waits. A node that has not restarted yet may lag or be damaged: its restart may be the cure. */
+static bool all_are_ready(struct plan *p)
+{
+    for (const struct cluster_node *node = p->view->nodes; node < p->view->nodes + p->view->n; node++) {
+        const uint64_t id = node->member.id;
+        if (is_left_out(&p->job, p->view, id)) {
+            continue;
+        }
+        if (!node->up) {
+            (void)restart_await_node(p, JOB_AWAITS_NODE, id, "");
+            return false;
+        }
+        if (node_set_has(&p->job.visit.restarted, id) && !quorum_node_has_caught_up(p->view, node)) {
+            (void)plan_wait(p, JOB_AWAITS_CATCH_UP, "node %s catches up", NAMED(p, id));
+            return false;
+        }
+    }
+    return p->view->leader != NULL; /* only a leader is sure to know all members */
+}
+
+static enum plan_result report(struct plan *p, uint64_t id, const struct answer *answer)
+{
+    return answer_is_refusal(answer) ? plan_refuse(p, "node %s: %s", NAMED(p, id), answer->text)
+                                     : plan_wait(p, JOB_AWAITS_STEP, "node %s: %s", NAMED(p, id), answer->text);
+}
+
+enum plan_result rolling_check(struct plan *p)
+{
+    if (!all_are_ready(p)) {
+        return WAITS;
+    }
+    for (const struct cluster_node *node = p->view->nodes; node < p->view->nodes + p->view->n; node++) {
+        const uint64_t id = node->member.id;
+        if (is_left_out(&p->job, p->view, id)) {
+            continue;
+        }
+        if (node->status.feature_level_max < JOB_LEVEL_RESTART) {
+            return plan_refuse(p,
+                               "node %s runs a version before 0.6.0, which can't start another program. This time, "
+                               "restart the nodes by hand, one after the other: wait until `lockstep status --may-stop "
+                               "%s` exits with 0, and run `systemctl restart lockstepd` on that node's host",
+                               NAMED(p, id), NAMED(p, id));
+        }
+        const struct answer *answer = plan_query(p, id, PLAN_ARGS("RECOVER", "EXEC", "DRYRUN"));
+        if (answer->kind != ANSWER_OK) {
+            return report(p, id, answer);
+        }
+    }
+    return DONE;
+}
+
+enum plan_result rolling_restart(struct plan *p)
+{
+    struct job_visit *v = &p->job.visit;
+
+    if (cluster_view_is_up(p->view, v->asked) &&
+        cluster_view_node(p->view, v->asked)->status.process != v->asked_process) {
+        node_set_add(&v->restarted, v->asked);
+        v->asked = v->asked_process = 0;
+    }
+    if (!all_are_ready(p)) {
+        return WAITS;
+    }
+    const struct cluster_node *next = rolling_next(&p->job, p->view);
+    if (next == NULL) {
+        return DONE;
+    }
+    const uint64_t asked = v->asked, asked_process = v->asked_process;
+    v->asked = next->member.id; /* before the request, since that node may be the one that runs the job */
+    v->asked_process = next->status.process;
+    const struct answer *answer = restart_ask(p, v->asked, PLAN_ARGS("RECOVER", "EXEC"));
+    if (answer == NULL || !answer_may_have_changed(answer)) {
+        v->asked = asked;
+        v->asked_process = asked_process;
+    }
+    return answer == NULL || p->job.restarting != 0 ? WAITS : report(p, next->member.id, answer);
+}

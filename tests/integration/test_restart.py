@@ -1,0 +1,137 @@
+"""`lockstep restart`, and the hooks that ask whether a pod may stop."""
+
+import contextlib
+import json
+import os
+import subprocess
+import tempfile
+from pathlib import Path
+
+from cluster import HOST, PATIENCE, ROOT, Cluster, lockstep_path, lockstepd_path, wait_for
+from harness import Load, expect, expect_equal, test
+from merge import Merged
+from shards import ShardedCluster
+from test_cli import lockstep
+from test_jobs import begin, records
+
+RESTARTS = "restarting into the installed program"
+
+
+def run(cluster, *words, code=0):
+    done = lockstep(*words, "--addr", ",".join(f"{HOST}:{node.port}" for node in cluster.nodes))
+    expect_equal(done.returncode, code, done.stdout + done.stderr)
+    return done.stdout + done.stderr
+
+
+def restarts(cluster):
+    return [Path(node.log_path).read_text().count(RESTARTS) for node in cluster.nodes]
+
+
+def install(path, script):
+    """As a package does it: the old file stays with its processes. `script` None: the real program."""
+    new = path.with_suffix(".new")
+    if script is None:
+        new.symlink_to(os.path.abspath(lockstepd_path()))
+    else:
+        new.write_text(f"#!/bin/bash\n{script}\n")
+        new.chmod(0o755)
+    new.rename(path)
+
+
+def wrapper(path, first):
+    """A program that runs `first` unless it only checks, and then becomes the real one."""
+    return f'[[ $* = *--check-config ]] || {first}\nexec -a {path} {os.path.abspath(lockstepd_path())} "$@"'
+
+
+@contextlib.contextmanager
+def installed_cluster():
+    with tempfile.TemporaryDirectory() as folder:
+        path = Path(folder, "lockstepd")
+        install(path, None)
+        with Cluster(3, binary=str(path), flags=["--hand-over-when-slow", "no"]) as cluster:
+            yield cluster, path
+
+
+@test
+def restart_starts_the_installed_program_on_the_leader_last():
+    with installed_cluster() as (cluster, path), Load(cluster) as load:
+        started, leader = path.with_name("started"), cluster.leader()
+        install(path, wrapper(path, f"echo $2 >>{started}"))
+        planned = [row["node"] for row in json.loads(run(cluster, "restart", "--dry-run", "--json"))["nodes"]]
+        expect_equal((planned[-1], restarts(cluster), records(leader)), (str(leader.id), [0] * 3, []), "the dry run")
+        load.wait_acks(50)
+        expect("node 3 runs" in run(cluster, "restart"), "no list of the nodes")
+        expect_equal(started.read_text().split(), planned, "the order")
+        expect("done       restart" in run(cluster, "job", "list"), "no job")
+        load.wait_acks(50)
+        load.verify(leader)
+
+
+@test
+def restart_stops_no_node_for_a_program_that_does_not_work():
+    with installed_cluster() as (cluster, path):
+        for script, problem in (("echo unknown option; exit 78", "exits with 78"), ("kill -KILL $$", "ends with signal 9"),
+                                ("true", "does not confirm"), ("exec sleep 600", "hangs")):
+            install(path, script)
+            said = run(cluster, "restart", code=1)
+            expect(f"no node was restarted: node 1: the installed program {problem}" in said, "%s", said)
+            path.unlink()
+            if problem != "hangs":
+                expect("can't be run (No such file" in run(cluster, "restart", "--dry-run", code=1), "a missing program")
+        expect("unknown option" in cluster.nodes[0].log_text(), "the log lacks the program's message")
+        expect_equal(restarts(cluster), [0] * 3, "restarts")
+
+
+@test
+def restart_goes_no_further_than_a_node_that_stays_down():
+    with installed_cluster() as (cluster, path):
+        install(path, wrapper(path, "exit 0"))
+        begin(cluster, "restart").kill()
+        lost = wait_for(lambda: next((node for node in cluster.nodes if not node.alive()), None), what="the first restart")
+        wait_for(lambda: "since its restart" in run(cluster, "job", "list"), what="the job to wait")
+        expect(f"--without {lost.id}" in run(cluster, "restart", "--wait", 0, code=1), "no advice")
+        expect_equal(sum(restarts(cluster)), 1, "restarts")
+        install(path, None)
+        lost.start()
+        run(cluster, "job", "wait", 1)
+        expect_equal(restarts(cluster), [1] * 3, "restarts")
+
+
+@test
+def restart_covers_all_shards_and_outlives_its_command_and_its_runner():
+    with ShardedCluster([3, 3]) as cluster, Load(cluster) as load:
+        runner = cluster.first.leader()
+        begin(cluster.first, "restart").kill()
+        wait_for(lambda: any(restarts(cluster)), what="the first restart")
+        runner.kill()
+        runner.start()
+        run(cluster, "job", "wait", 1)
+        counts = dict(zip(cluster.nodes, restarts(cluster)))
+        expect(counts.pop(runner) <= 1, "the runner has restarted twice")  # the kill may have come in its turn
+        expect_equal(list(counts.values()), [1] * 5, "restarts")
+        load.wait_acks(50)
+        load.verify(runner)
+
+
+@test
+def restart_covers_all_regions():
+    with Merged("cart:") as cluster:
+        expect("Writes to" in run(cluster, "restart"), "no word of the pauses of groups with one voter")
+        expect_equal(restarts(cluster), [1] * 3, "restarts")
+        expect_equal([node.call("INCR", "key") for node in cluster.nodes], [1, 2, 3], "writes")
+
+
+@test
+def the_hooks_of_a_pod_end_although_its_node_hangs():
+    with Cluster(3) as cluster:
+        hung = cluster.followers()[0]
+        own = f"{HOST}:{hung.port}"
+        Path(cluster.dir, "id").write_text(f"{hung.id}\n")
+        hung.pause()
+        env = {**os.environ, "LOCKSTEP_ADDR": own, "PEERS": ",".join(f"{HOST}:{node.port}" for node in cluster.nodes),
+               "READY_SERVICES": "", "PATH": os.path.dirname(lockstep_path()) + os.pathsep + os.environ["PATH"]}
+        for shell, script in ("bash", "helm/lockstep/files/pre-stop.sh"), ("sh", "operator/internal/render/stop.sh"):
+            text = Path(ROOT, "deploy", script).read_text().replace("127.0.0.1:7379", own)
+            text = text.replace("/data/", cluster.dir + "/").replace("none_stays;", "false;")  # the other pods stay
+            subprocess.run([shell, "-c", text], env=env, timeout=PATIENCE, check=True)
+        hung.resume()
