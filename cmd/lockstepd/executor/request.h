@@ -138,9 +138,14 @@ struct exec_request;
 
 /* The estimated cost of a request (fairness/costs.h). */
 struct exec_cost {
-    uint32_t ns;   /* as far as it counts in the leader's window */
-    uint16_t slot; /* of the estimate, which the real cost will update */
+    uint32_t ns;
+    uint16_t slot;  /* of the estimate, which the real cost will update */
+    bool is_exempt; /* the write has passed the leader's window, and does not count in it */
 };
+static inline uint32_t exec_cost_in_window_ns(struct exec_cost cost)
+{
+    return cost.is_exempt ? 0 : cost.ns;
+}
 #define EXEC_NO_COST_SLOT UINT16_MAX
 
 /* How the owner of a request gets its reply. */

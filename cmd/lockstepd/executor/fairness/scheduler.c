@@ -173,7 +173,7 @@ enum exec_outcome scheduler_admit(struct executor *ex, struct exec_request *writ
     const bool passes = write->has_had_turn && s->next == NULL && write->session != s->turn;
     write->has_had_turn = false;
     if (passes) {
-        write->cost.ns = 0;
+        write->cost.is_exempt = true;
     } else if (write->session == s->turn) {
         if (s->turn_ns > 0 && (s->turn_ns >= QUANTUM_NS || write->cost.ns > QUANTUM_NS || !has_capacity(s))) {
             return EXEC_QUEUED;
@@ -183,12 +183,13 @@ enum exec_outcome scheduler_admit(struct executor *ex, struct exec_request *writ
         if (!overtakes(ex, write, in)) {
             return EXEC_QUEUED;
         }
-        write->cost.ns = 0; /* such writes must not fill the window, or those that wait would never get a turn */
+        write->cost.is_exempt =
+            true; /* such writes must not fill the window, or those that wait would never get a turn */
         if (s->contention == CONTENTION_USERS && s->costly != share) {
             share_waited(share, s->flying_ns, s->costly, exec_now_us(ex));
         }
     }
-    s->costly = write->cost.ns > QUANTUM_NS || s->costly == NULL ? share : s->costly;
+    s->costly = exec_cost_in_window_ns(write->cost) > QUANTUM_NS || s->costly == NULL ? share : s->costly;
     share->batch = next_batch(ex);
     share->usage.work_ns += COST_BASE_NS;
     return EXEC_UNDECIDED;
@@ -382,8 +383,8 @@ static void serve_one(struct executor *ex, struct exec_session *session, uint64_
     update_lane(s, lane);
 }
 
-/* The scripts for which `next` waits were admitted before any other waiting write, so holding its turn delays the
- * others by at most one commit. Without that, a stream of scripts would starve it. */
+/* The scripts for which `next` waits were admitted before any other waiting write, so its turn is held until they have
+ * run. Without that, a stream of scripts would starve it. */
 bool scheduler_is_due(const struct executor *ex)
 {
     const struct scheduler *s = &ex->scheduler;

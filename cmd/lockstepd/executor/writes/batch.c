@@ -80,7 +80,7 @@ enum store_status batch_add(struct exec_batch *batch, struct exec_request *reque
         return status;
     }
     batch->bytes += batch->commands.len - before + BATCH_COMMAND_BYTES;
-    if (request->cost.ns > 0) {
+    if (exec_cost_in_window_ns(request->cost) > 0) {
         batch->work_ns += request->cost.ns;
         batch->executor->scheduler.flying_ns += request->cost.ns;
     }
@@ -135,7 +135,7 @@ static void move_command(struct exec_batch *from, struct exec_request *request, 
 {
     from->clients -= is_from_client(from->executor, request) ? 1 : 0;
     from->count--;
-    batch_drop_work(from, request->cost.ns);
+    batch_drop_work(from, exec_cost_in_window_ns(request->cost));
     if (batch_add(to, request, in) != STORE_OK) {
         queue_refuse(request, ERROR_NO_MEMORY);
     }

@@ -51,9 +51,9 @@ static enum store_status add(struct executor *ex, struct exec_request *request, 
         const size_t before = batch->bytes;
         const bool is_full =
             batch->commands.count + batch->tags + (request->tag != NULL) >= STORE_REQUEST_IDS_RECORDS_MAX ||
-            (batch->commands.count > 0 &&
-             (batch->commands.len >= ex->config.batch_bytes_max ||
-              (request->cost.ns > 0 && batch->work_ns + request->cost.ns > scheduler_batch_ns(&ex->scheduler))));
+            (batch->commands.count > 0 && (batch->commands.len >= ex->config.batch_bytes_max ||
+                                           (exec_cost_in_window_ns(request->cost) > 0 &&
+                                            batch->work_ns + request->cost.ns > scheduler_batch_ns(&ex->scheduler))));
         status = is_full ? STORE_FULL : batch_add(batch, request, in);
         bytes = batch->bytes - before;
         if (status == STORE_FULL) {
