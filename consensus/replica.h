@@ -218,13 +218,15 @@ struct replica_config {
     bool leases_off;              /* the leader confirms every read by ReadIndex */
     bool grants_off;              /* only the leader answers reads from memory */
     struct replica_snapshot_config snapshots;
-    bool keeps_leading;      /* a leader does not hand over because it is slow (election/delays.h) */
+    bool keeps_leading;      /* a leader does not hand over to a better voter (election/handover.h) */
     bool rebuild_off;        /* a node in quarantine waits for its operator (integrity/rebuild.h) */
     uint32_t clock_slew_ppm; /* how much faster than real time the cluster clock may run to catch up, default 10000 (1
                               * %) */
     uint32_t feature_level_max; /* highest feature level that this node understands, 0: the binary's
                                  * (members/feature_level.h) */
     const struct replica_fsm *fsm;
+    /* The CPU time that the calling thread has used. Optional. */
+    uint64_t (*cpu_us)(void);
     /* Role, term or leader have changed. Optional. */
     void (*changed)(void *ctx);
     /* The newest configuration in the log has changed: replica_info shows it. Optional. */
@@ -333,7 +335,8 @@ void replica_rebuild_configure(struct replica *replica, bool on);
 uint64_t replica_fresh_us(struct replica *replica);
 enum replica_handover_cause {
     HANDOVER_FULL, /* the leader's disk was full */
-    HANDOVER_SLOW  /* the leader was much slower than another voter (election/delays.h) */
+    HANDOVER_SLOW, /* the leader was much slower than another voter, or its disk hung */
+    HANDOVER_LINKS /* another voter had fewer broken or slow links */
 };
 /* The leadership transfers that this node started on its own initiative. */
 struct replica_handover {
@@ -344,15 +347,17 @@ struct replica_handover {
     char why[200]; /* reason for the last transfer, with measurements */
 };
 const struct replica_handover *replica_last_handover(const struct replica *replica);
-/* How long the thread of this replica waits for a CPU core when it has something to do: the mean of the last
- * second. Call it once a second; a replica that never hears of it counts as fast. */
-void replica_core_wait(struct replica *replica, uint64_t mean_us);
-/* Set whether a slow leader transfers leadership on its own. */
-void replica_delays_configure(struct replica *replica, bool on);
-/* Transfer leadership to `id`, or with 0 to the voter with the longest log, at home if possible. Waits until no read
+/* Set whether a leader transfers leadership to a better voter on its own. */
+void replica_handover_configure(struct replica *replica, bool on);
+/* The host of member `id` has the leaders of `n` other shards. `shard` is the number of this group's shard. */
+void replica_set_host_leaders(struct replica *replica, unsigned shard, uint64_t id, unsigned n);
+/* Transfer leadership to `id`, or with 0 to the best voter, at home if possible. Waits until no read
  * grant is out and nothing is in flight, for at most two election timeouts. REPLICA_OK: begun; `changed` reports the
  * outcome. */
 enum replica_status replica_transfer(struct replica *replica, uint64_t id) __attribute__((warn_unused_result));
+/* The same for an operator, whose choice the successor respects (election/handover.h). */
+enum replica_status replica_transfer_by_operator(struct replica *replica, uint64_t id)
+    __attribute__((warn_unused_result));
 
 /* Membership */
 

@@ -57,7 +57,7 @@ struct program {
     struct node *node;
     struct sessions *sessions;
     struct health_startup *startup; /* until `health` takes over */
-    struct health *health;
+    struct health_port *health;
     struct sentinel *sentinel;
     uv_signal_t signals[3];
     uv_async_t shutdown;

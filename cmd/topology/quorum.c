@@ -7,6 +7,7 @@ struct replica_report {
     const char *role;
     uint64_t leader, term, commit, applied, last, age_ms, election_timeout_ms;
     enum replica_repair_state repair;
+    enum health health;
     unsigned n_members;
     bool change_pending;
 };
@@ -16,7 +17,7 @@ struct replica_report {
     .role = (from)->role, .leader = (from)->leader, .term = (from)->term, .commit = (from)->commit,                    \
     .applied = (from)->applied, .last = (from)->last, .age_ms = (from)->age_ms,                                        \
     .election_timeout_ms = (from)->election_timeout_ms, .n_members = (from)->n_members,                                \
-    .change_pending = (from)->change_pending
+    .change_pending = (from)->change_pending, .health = (from)->health
 
 /* `node` may be NULL. */
 static struct replica_report report_of(const struct cluster_node *node, const char *name)
@@ -74,8 +75,11 @@ static bool takes_part(const struct replica_report *r, const struct replica_repo
  * with a vote floor may not help to elect the next leader. */
 static bool can_commit(const struct replica_report *r, const struct replica_report *best)
 {
+    const bool is_excused = r->health == HEALTH_LAGGING && !has_role(best, "leader"); /* then all lag */
+
     return takes_part(r, best) && (r->leader != 0 || !has_role(best, "leader")) &&
-           !node_repair_has_vote_floor(r->repair) && !r->status->is_restarting;
+           (is_excused || !health_is_failed(r->health)) && !node_repair_has_vote_floor(r->repair) &&
+           !r->status->is_restarting;
 }
 
 /* True if the node will regain a full vote by itself. */

@@ -50,7 +50,7 @@ static void begins(struct replica *r)
     replica_quarantine_lead_begins(r);
     replica_schedule_lead_begins(r);
     replica_space_lead_begins(r);
-    replica_delays_lead_begins(r);
+    replica_handover_lead_begins(r);
     replica_read_index_lead_begins(r);
     lease_lead_begins(&r->leases.lease);
     replica_moves_lead_begins(r);

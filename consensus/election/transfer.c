@@ -16,8 +16,7 @@
 #include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 
-/* A voter in the home region is preferred as successor, unless its log is shorter by more than this. */
-#define HOME_ENTRIES 1024u
+#define FAR_BEHIND_ENTRIES 1024u
 
 /* A leader whose transfer has failed tries another successor after T, then 2T, 4T and so on, up to 2^6 T. */
 #define PAUSE_SHIFT_MAX 6u
@@ -52,12 +51,28 @@ static bool successor_is_behind(struct replica *r)
            (replica_core_match(r, r->transfer.to, &match) && match < wal_last(r->log.wal));
 }
 
-/* Rank a successor by the length of its log, plus HOME_ENTRIES in the home region. A starting peer comes last. */
-static uint64_t score(const struct replica *r, const struct replica_peer *peer, uint64_t match)
-{
-    const bool at_home = placement_is_home(&replica_settings_newest(r)->placement, peer->address);
+/* A possible successor. */
+struct successor {
+    uint64_t id;
+    bool works; /* it has started, and has not failed */
+    bool is_home;
+    uint64_t match; /* the length of its log */
+};
 
-    return peer->has_contact ? match + (at_home ? HOME_ENTRIES : 0) : 0;
+/* A longer log makes the transfer quicker, but decides only if it is much longer, or if nothing else does. */
+static bool is_better(struct replica *r, const struct successor *a, const struct successor *b)
+{
+    if (a->works != b->works) {
+        return a->works;
+    }
+    if (a->match > b->match + FAR_BEHIND_ENTRIES || b->match > a->match + FAR_BEHIND_ENTRIES) {
+        return a->match > b->match;
+    }
+    if (a->is_home != b->is_home) {
+        return a->is_home;
+    }
+    return replica_handover_prefers(r, a->id, b->id) ||
+           (a->match >= b->match && !replica_handover_prefers(r, b->id, a->id));
 }
 
 /* The voters from which a successor is chosen. */
@@ -67,21 +82,24 @@ struct candidates {
     bool with_space; /* exclude voters whose disks are full */
 };
 
-/* The voter with the longest log, 0: nobody can take over. */
-static uint64_t choose(const struct replica *r, const struct candidates *from)
+/* 0: nobody can take over. */
+static uint64_t choose(struct replica *r, const struct candidates *from)
 {
-    uint64_t best = 0, best_score = 0, match;
+    struct successor best = {0};
 
     for (unsigned i = 0; i < r->peers.n; i++) {
         const struct replica_peer *peer = &r->peers.list[i];
+        struct successor s = {.id = peer->id};
         if (peer->voter && peer->connected && !peer->comparison.differs &&
             (!from->with_space || peer->space.has_space) && (from->only == 0 || peer->id == from->only) &&
-            peer->id != from->but && replica_core_match(r, peer->id, &match) && score(r, peer, match) >= best_score) {
-            best = peer->id;
-            best_score = score(r, peer, match);
+            peer->id != from->but && replica_core_match(r, peer->id, &s.match)) {
+            /* The judgement may be a second old, and right after an election all members lag. */
+            s.works = peer->has_contact && replica_health(r, peer->id).health < HEALTH_HUNG_DISK;
+            s.is_home = placement_is_home(&replica_settings_newest(r)->placement, peer->address);
+            best = best.id == 0 || is_better(r, &s, &best) ? s : best;
         }
     }
-    return best;
+    return best.id;
 }
 
 /* No successor has taken over in this term yet: try another one. */
@@ -152,7 +170,7 @@ void replica_transfer_lead_ends(struct replica *r)
     r->transfer.failed = 0;
 }
 
-uint64_t replica_transfer_successor_with_space(const struct replica *r)
+uint64_t replica_transfer_successor_with_space(struct replica *r)
 {
     return choose(r, &(struct candidates){.with_space = true});
 }
@@ -181,7 +199,7 @@ const struct replica_handover *replica_last_handover(const struct replica *r)
     return &r->transfer.handover;
 }
 
-enum replica_status replica_transfer(struct replica *r, uint64_t id)
+static enum replica_status begin(struct replica *r, uint64_t id, bool is_chosen)
 {
     if (r->dead || !replica_is_ready(r)) {
         return REPLICA_NOT_LEADER;
@@ -203,6 +221,19 @@ enum replica_status replica_transfer(struct replica *r, uint64_t id)
     r->transfer.transfers++;
     lease_grants_stop(&r->leases.lease, true);
     replica_print(r, 2, "handing leadership to node %llu", (unsigned long long)successor);
+    if (is_chosen) {
+        replica_monitor_send(r, replica_peer_by_id(r, successor), true);
+    }
     replica_advance(r);
     return REPLICA_OK;
+}
+
+enum replica_status replica_transfer(struct replica *r, uint64_t id)
+{
+    return begin(r, id, false);
+}
+
+enum replica_status replica_transfer_by_operator(struct replica *r, uint64_t id)
+{
+    return begin(r, id, true);
 }

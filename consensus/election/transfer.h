@@ -25,8 +25,8 @@ uint64_t replica_transfer_next_us(const struct replica *r);
 bool replica_transfer_is_ready(const struct replica *r);
 /* To whom leadership is being transferred, 0: to nobody. */
 uint64_t replica_transfer_target(const struct replica *r);
-/* The voter with the longest log among those whose disks are not full, 0: there is none. */
-uint64_t replica_transfer_successor_with_space(const struct replica *r);
+/* The best successor among those whose disks are not full, 0: there is none. */
+uint64_t replica_transfer_successor_with_space(struct replica *r);
 /* Start a transfer on the leader's own initiative; the reason goes to the log and to replica_last_handover. False: no
  * transfer can start now. */
 bool replica_transfer_away(struct replica *r, uint64_t to, enum replica_handover_cause cause, const char *format, ...)

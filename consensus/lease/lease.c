@@ -369,7 +369,7 @@ void lease_withhold(struct lease *l, uint64_t id, uint64_t until)
 {
     struct lease_peer *p = peer_of(l, id);
 
-    if (p != NULL) {
+    if (p != NULL && until > p->withheld_until) {
         p->withheld_until = until;
     }
 }

@@ -132,7 +132,7 @@ enum lease_off lease_check(const struct lease *lease, uint64_t now);
  * since writers would have to wait for it. A far peer needs only the commit index as of the last frame that it has
  * echoed. */
 uint64_t lease_grant(struct lease *lease, uint64_t id, uint64_t commit, uint64_t now, uint64_t *instant);
-/* Give `id` no grant before `until`: it is to be removed, and writers must not wait for it then. */
+/* Give `id` no grant before `until`, so that writers need not wait for it: it is slow, or is to be removed. */
 void lease_withhold(struct lease *lease, uint64_t id, uint64_t until);
 /* Record whether `id` is idle, and so wants no read grants. */
 void lease_set_idle(struct lease *lease, uint64_t id, bool is_idle);

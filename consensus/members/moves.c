@@ -33,12 +33,13 @@ static const struct placement *placement_of(const struct replica *r)
     return &replica_settings_newest(r)->placement;
 }
 
-/* A server with a full disk would only hand leadership on. One whose dataset differs must not vote. */
+/* A server with a full or hung disk would only hand leadership on. One whose dataset differs must not vote. */
 static bool is_fit(struct replica *r, uint64_t id)
 {
     const struct replica_peer *peer = replica_peer_by_id(r, id);
 
-    return peer == NULL || (peer->space.has_space && !peer->comparison.differs);
+    return peer == NULL ||
+           (peer->space.has_space && !peer->comparison.differs && replica_health(r, id).health != HEALTH_HUNG_DISK);
 }
 
 void replica_withhold_vote(struct replica *r, uint64_t id)

@@ -89,7 +89,7 @@ void replica_heartbeat_ack_receive(struct replica *r, struct replica_peer *peer,
     replica_schedule_receive_ack(r, peer, heartbeat_ack);
     replica_space_receive(peer, heartbeat_ack);
     if (heartbeat_ack->has_delays) {
-        replica_delays_receive(peer, &heartbeat_ack->delays);
+        replica_monitor_receive_delays(r, peer, &heartbeat_ack->delays);
     }
     replica_comparison_reported(
         r, peer, &(struct digest_point){heartbeat_ack->digest_index, heartbeat_ack->digest, heartbeat_ack->formula});
@@ -124,7 +124,7 @@ void replica_heartbeat_ack_send(struct replica *r, const struct replica_peer *pe
                                                      .formula = digest.formula,
                                                      .disk_full = replica_space_was_full(r),
                                                      .has_delays = with_delays,
-                                                     .delays = *replica_delays_own(r)};
+                                                     .delays = replica_monitor_delays(r)};
     replica_leases_report(r, &m.heartbeat_ack);
     replica_schedule_report(r, &m.heartbeat_ack);
     (void)replica_send(r, peer->id, &m);

@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "consensus/health/health.h"
 #include "consensus/snapshot/permit.h"
 #include "consensus/wal/position.h"
 
@@ -20,6 +21,8 @@
 #define MESSAGE_APPEND_BYTES 262144u
 /* Most ranges in one INVENTORY. */
 #define MESSAGE_RANGES_MAX 256u
+/* Most links in one HEALTH. */
+#define MESSAGE_LINKS_MAX 15u
 /* Bounds of a snapshot file's chunks: its header, and one of its blocks. */
 #define MESSAGE_SNAPSHOT_HEADER_MAX 69632u
 #define MESSAGE_SNAPSHOT_CHUNK_MAX 262208u
@@ -46,7 +49,8 @@ enum message_type {
     /* Repairing logs without a leader (repair/exchange.h). */
     MESSAGE_INVENTORY,   /* I can supply these entries */
     MESSAGE_ENTRIES_ASK, /* send the first entries of this range */
-    MESSAGE_ENTRIES      /* the answer. Like an APPEND, of which only prev_index, prev_term and the entries count */
+    MESSAGE_ENTRIES,     /* the answer. Like an APPEND, of which only prev_index, prev_term and the entries count */
+    MESSAGE_HEALTH       /* any member to any other: my metrics (health/monitor.h) */
 };
 
 struct message_entry {
@@ -205,6 +209,20 @@ struct message_inventory {
     const void *ranges; /* struct log_range, not aligned */
 };
 
+struct message_link {
+    uint64_t id;
+    struct round_trip rtt;
+};
+
+struct message_health {
+    uint64_t send_time; /* on the sender's clock */
+    uint64_t echo;      /* send_time of the receiver's newest HEALTH, plus the time since it arrived; 0: none has */
+    struct health_metrics metrics;
+    bool is_chosen; /* the sender leads, and an operator has chosen the receiver as its successor */
+    uint32_t n_links;
+    const void *links; /* struct message_link, not aligned */
+};
+
 struct message {
     enum message_type type;
     uint64_t term;
@@ -226,12 +244,13 @@ struct message {
         struct message_snapshot_done snapshot_done;
         struct message_snapshot_refused snapshot_refused;
         struct message_inventory inventory;
+        struct message_health health;
         struct log_range entries_ask; /* `prev_term` may be the range's own */
     };
 };
 
 /* The largest head of a message. After it an APPEND has MESSAGE_ENTRY_HEAD bytes per entry and the padded data; a
- * SNAPSHOT_OFFER and a SNAPSHOT_CHUNK have their padded data, and an INVENTORY its ranges. */
+ * SNAPSHOT_OFFER and a SNAPSHOT_CHUNK have their padded data, an INVENTORY its ranges, and a HEALTH its links. */
 #define MESSAGE_HEAD_MAX 96u
 #define MESSAGE_ENTRY_HEAD 16u
 

@@ -98,6 +98,28 @@ static bool decode_inventory(struct cursor *c, const struct wire_head *h, struct
     return inventory->last.term <= m->term && inventory->led.term <= m->term;
 }
 
+static bool decode_health(struct cursor *c, const struct wire_head *h, struct message *m)
+{
+    struct wire_health w;
+
+    if (h->count > MESSAGE_LINKS_MAX || !take(c, &w, sizeof w)) {
+        return false;
+    }
+    m->health = (struct message_health){.send_time = w.send_time,
+                                        .echo = w.echo,
+                                        .metrics = {.durable = w.durable,
+                                                    .stall_ms = w.stall_ms,
+                                                    .age_ms = w.age_ms,
+                                                    .write_us = w.write_us,
+                                                    .loop_us = w.loop_us,
+                                                    .cpu_wait_us = w.cpu_wait_us,
+                                                    .is_repairing = (h->flags & FLAG_REPAIRING) != 0,
+                                                    .is_backlog_full = (h->flags & FLAG_BACKLOG) != 0},
+                                        .is_chosen = (h->flags & FLAG_CHOSEN) != 0,
+                                        .n_links = h->count};
+    return take_data(c, h->count * (uint32_t)sizeof(struct message_link), &m->health.links);
+}
+
 static struct message_position decode_position(const struct wire_position *w)
 {
     return (struct message_position){w->number, w->offset, w->payload, w->check};
@@ -330,6 +352,8 @@ bool message_decode(const void *frame, size_t len, struct message *m, struct mes
     switch (m->type) {
     case MESSAGE_INVENTORY:
         return decode_inventory(&c, &h, m) && c.left == 0;
+    case MESSAGE_HEALTH:
+        return decode_health(&c, &h, m) && c.left == 0;
     case MESSAGE_ENTRIES_ASK:
         return take(&c, &m->entries_ask, sizeof m->entries_ask) && range_is_valid(&m->entries_ask, m->term) &&
                m->entries_ask.first <= m->entries_ask.last &&

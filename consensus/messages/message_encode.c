@@ -25,6 +25,10 @@ static uint8_t encode_flags(const struct message *m)
                          (m->heartbeat_ack.has_delays ? FLAG_DELAYS : 0) | (m->heartbeat_ack.is_idle ? FLAG_IDLE : 0));
     case MESSAGE_DIGEST_RESULT:
         return m->digest_result.disputed ? FLAG_DISPUTED : 0;
+    case MESSAGE_HEALTH:
+        return (uint8_t)((m->health.is_chosen ? FLAG_CHOSEN : 0) |
+                         (m->health.metrics.is_repairing ? FLAG_REPAIRING : 0) |
+                         (m->health.metrics.is_backlog_full ? FLAG_BACKLOG : 0));
     case MESSAGE_INVENTORY:
         return m->inventory.has_floor ? FLAG_FLOOR : 0;
     default:
@@ -50,6 +54,8 @@ static uint32_t encode_count(const struct message *m)
     case MESSAGE_APPEND:
     case MESSAGE_ENTRIES:
         return m->append.n_entries;
+    case MESSAGE_HEALTH:
+        return m->health.n_links;
     case MESSAGE_INVENTORY:
         return m->inventory.n_ranges;
     case MESSAGE_SNAPSHOT_OFFER:
@@ -148,6 +154,20 @@ static size_t encode_lease(const struct message *m, uint8_t *out, size_t n)
     }
 }
 
+static size_t encode_health(const struct message_health *health, uint8_t *out, size_t n)
+{
+    const struct wire_health w = {.send_time = health->send_time,
+                                  .echo = health->echo,
+                                  .durable = health->metrics.durable,
+                                  .stall_ms = health->metrics.stall_ms,
+                                  .age_ms = health->metrics.age_ms,
+                                  .write_us = health->metrics.write_us,
+                                  .loop_us = health->metrics.loop_us,
+                                  .cpu_wait_us = health->metrics.cpu_wait_us};
+
+    return put(out, n, &w, sizeof w);
+}
+
 size_t message_encode(const struct message *m, void *head)
 {
     uint8_t *out = head;
@@ -163,6 +183,8 @@ size_t message_encode(const struct message *m, void *head)
     case MESSAGE_INVENTORY:
         n = put(out, n, &m->inventory.last, sizeof m->inventory.last);
         return put(out, n, &m->inventory.led, sizeof m->inventory.led);
+    case MESSAGE_HEALTH:
+        return encode_health(&m->health, out, n);
     case MESSAGE_ENTRIES_ASK:
         return put(out, n, &m->entries_ask, sizeof m->entries_ask);
     case MESSAGE_ENTRIES:

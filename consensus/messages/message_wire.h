@@ -12,8 +12,9 @@ static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "frames are little-endi
 /* Wire structs: naturally aligned, no padding, reserved bytes zero. */
 struct wire_head {
     uint8_t channel, version, type, flags;
-    /* APPEND, ENTRIES: number of entries. INVENTORY: of ranges. SNAPSHOT_OFFER, SNAPSHOT_CHUNK: bytes of data.
-     * HEARTBEAT_ACK, DIGEST_RESULT, SNAPSHOT_ASK: number of the digest's formula, 0 for the first one. Else 0. */
+    /* APPEND, ENTRIES: number of entries. INVENTORY: of ranges. HEALTH: of links. SNAPSHOT_OFFER, SNAPSHOT_CHUNK: bytes
+     * of data. HEARTBEAT_ACK, DIGEST_RESULT, SNAPSHOT_ASK: number of the digest's formula, 0 for the first one. Else 0.
+     */
     uint32_t count;
     uint64_t term;
 };
@@ -58,6 +59,13 @@ struct wire_heartbeat_ack {
     uint64_t send_time, instant, received, wall_ms, applied, digest_index, digest;
 };
 static_assert(sizeof(struct wire_heartbeat_ack) == 56, "wire format");
+
+struct wire_health {
+    uint64_t send_time, echo, durable;
+    uint32_t stall_ms, age_ms, write_us, loop_us, cpu_wait_us, reserved;
+};
+static_assert(sizeof(struct wire_health) == 48, "wire format");
+static_assert(sizeof(struct message_link) == 16, "wire format");
 
 /* Follows a wire_heartbeat_ack with FLAG_DELAYS. */
 struct wire_delays {
@@ -141,8 +149,11 @@ static_assert(sizeof(struct wire_entry) == MESSAGE_ENTRY_HEAD, "wire format");
 
 enum {
     FLAG_GRANTED = 1,
-    FLAG_IDLE = 1,  /* of a heartbeat response */
-    FLAG_FLOOR = 1, /* of an INVENTORY */
+    FLAG_IDLE = 1,   /* of a heartbeat response */
+    FLAG_FLOOR = 1,  /* of an INVENTORY */
+    FLAG_CHOSEN = 1, /* this and the next two: of a HEALTH */
+    FLAG_REPAIRING = 2,
+    FLAG_BACKLOG = 4,
     FLAG_PRE_VOTE = 2,
     FLAG_DISRUPT = 4,
     FLAG_ACCEPTED = 8,

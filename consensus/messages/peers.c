@@ -110,6 +110,7 @@ bool replica_peer_note_contact(struct replica_peer *peer, uint64_t connection)
     }
     peer->connection = connection;
     peer->has_contact = true;
+    peer->health.has_spoken = true;
     return true;
 }
 
@@ -153,6 +154,7 @@ void replica_frame_arriving(struct replica *r, uint64_t id)
     if (peer == NULL || r->dead || !r->started) {
         return;
     }
+    peer->health.has_spoken = true;
     if (replica_leads(r)) {
         replica_append_result_receive(r, peer, &nothing_new);
     } else if (replica_follows(r, id, r->core.term)) {

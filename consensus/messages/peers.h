@@ -11,7 +11,8 @@
 #include "consensus/messages/heartbeat_ack.h"
 #include "consensus/entries/replicate.h"
 #include "consensus/entries/space.h"
-#include "consensus/election/delays.h"
+#include "consensus/election/handover.h"
+#include "consensus/health/monitor.h"
 #include "consensus/election/terms.h"
 #include "consensus/snapshot/schedule.h"
 
@@ -38,7 +39,8 @@ struct replica_peer {
     struct peer_schedule schedule;
     struct peer_terms terms;
     struct peer_space space;
-    struct peer_delays delays;
+    struct peer_health health;
+    struct peer_handover handover;
 };
 
 struct replica_peers {

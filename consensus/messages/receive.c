@@ -52,6 +52,9 @@ static void dispatch(struct replica *r, struct replica_peer *peer, struct messag
     case MESSAGE_HEARTBEAT_ACK:
         replica_heartbeat_ack_receive(r, peer, m);
         break;
+    case MESSAGE_HEALTH:
+        replica_monitor_receive(r, peer, m);
+        break;
     case MESSAGE_TIME:
         if (replica_follows(r, peer->id, m->term)) {
             replica_time_receive(r, &m->time);

@@ -28,7 +28,8 @@
 #include "consensus/election/timeouts.h"
 #include "consensus/members/features.h"
 #include "consensus/election/leadership.h"
-#include "consensus/election/delays.h"
+#include "consensus/election/handover.h"
+#include "consensus/health/monitor.h"
 #include "consensus/entries/log.h"
 #include "consensus/members/members.h"
 #include "consensus/members/moves.h"
@@ -78,7 +79,8 @@ struct replica {
     struct replica_timeouts timeouts;
     struct replica_leadership leadership;
     struct replica_transfer transfer;
-    struct replica_delays delays;
+    struct replica_monitor monitor;
+    struct replica_handovers handovers;
     struct replica_departed departed;
     struct replica_removed removed;
     struct replica_replay replay;

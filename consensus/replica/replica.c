@@ -139,7 +139,6 @@ void replica_iteration_end(struct replica *r)
     replica_read_index_iteration_end(r);
     const uint64_t now_us = replica_now_us(r);
     replica_space_iteration_end(r, now_us);
-    replica_delays_iteration_end(r, now_us);
     if (r->dead) {
         return;
     }

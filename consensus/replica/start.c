@@ -180,6 +180,7 @@ static void start_with(struct replica *r, const struct log_entries *log)
     replica_compaction_started(r);
     replica_replay_started(r);
     replica_heal_started(r);
+    replica_monitor_started(r);
     r->started = true;
     core_raft(r)->id = may_lead ? r->config.id : UINT64_MAX; /* a false id keeps libraft from electing itself */
     const int rv = replica_step(r, &event, CORE_FROM_CALLER);

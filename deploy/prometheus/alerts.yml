@@ -274,7 +274,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} gave leadership away by itself"
-          description: "Its disk is full, or it is much slower than another node. `lockstep status` says why."
+          description: "Its disk is full, or it is half broken. `lockstep status` says why."
+
+      - alert: LockstepHalfBroken
+        expr: max by (job, code) (lockstep_warnings_by_code{code=~"hung-disk|slow-disk|slow-cpu|slow-links|slow-link|broken-link"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "a node or link is half broken: {{ $labels.code }}"
+          description: "lockstep status names it."
 
       - alert: LockstepSlowDisk
         expr: lockstep_log_write_seconds > 0.1

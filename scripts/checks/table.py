@@ -119,6 +119,9 @@ CHECKS = [
     *seeds("merge", "--merge", range(21, 221), in_gate=20, per_row=200),
     *seeds("damage", "--scenario damage-random", range(21, 421), in_gate=20, per_row=400),
     *seeds("damage-five", "--scenario damage-random-five", range(21, 221), in_gate=5, per_row=200),
+    *seeds("half-broken", "--scenario half-broken", range(21, 421), in_gate=30, per_row=400),
+    *seeds("half-broken-five", "--scenario half-broken-five", range(21, 221), in_gate=5, per_row=200),
+    *seeds("all-slow", "--scenario all-slow", range(21, 221), in_gate=8, per_row=200),
     *seeds("merged-moves", "--merge --shards 2", range(1460, 1480), in_gate=4, per_row=20),
     # slow/sim has the seeds before these.
     *seeds("scenarios", "--scenario all", range(3, 16), in_gate=1, per_row=4),

@@ -56,6 +56,10 @@ static size_t encode(const struct message *m, const struct message_entry *of, co
         check(m->inventory.n_ranges <= MESSAGE_RANGES_MAX);
         check_inside(frame, size, m->inventory.ranges, m->inventory.n_ranges * sizeof(struct log_range));
         n = put(out, n, m->inventory.ranges, m->inventory.n_ranges * sizeof(struct log_range));
+    } else if (m->type == MESSAGE_HEALTH) {
+        check(m->health.n_links <= MESSAGE_LINKS_MAX);
+        check_inside(frame, size, m->health.links, m->health.n_links * sizeof(struct message_link));
+        n = put(out, n, m->health.links, m->health.n_links * sizeof(struct message_link));
     } else if (m->type == MESSAGE_SNAPSHOT_OFFER) {
         check(m->snapshot_offer.header_len <= MESSAGE_SNAPSHOT_HEADER_MAX);
         check_inside(frame, size, m->snapshot_offer.header, m->snapshot_offer.header_len);

@@ -150,6 +150,7 @@ tests:
       - {series: 'lockstep_warnings_by_code{job="l", instance="a", code="job-waits"}', values: 0 1x70}
       - {series: 'lockstep_warnings_by_code{job="l", instance="a", code="database-limit"}', values: 0 1x9 0x60}
       - {series: 'lockstep_warnings_by_code{job="l", instance="a", code="busy-user"}', values: 0 1x9 0x60}
+      - {series: 'lockstep_warnings_by_code{job="l", instance="a", code="slow-cpu"}', values: 0 1x9 0x60}
     promql_expr_test:
       - expr: count by (alertname, shard) (ALERTS{alertstate="firing", alertname="LockstepTwoLeaders"})
         eval_time: 2m
@@ -165,6 +166,7 @@ tests:
           - {labels: '{alertname="LockstepOpenPort"}', value: 1}
           - {labels: '{alertname="LockstepDatabaseNearlyFull"}', value: 1}
           - {labels: '{alertname="LockstepUserKeepsOthersWaiting"}', value: 1}
+          - {labels: '{alertname="LockstepHalfBroken"}', value: 1}
           - {labels: '{alertname="LockstepCertificateExpires"}', value: 1}
           - {labels: '{alertname="LockstepNodeNotAdmitted"}', value: 1}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})

@@ -216,6 +216,10 @@ static void frame_schedule(struct sim_net *net, struct sim_frame *frame)
         if (sim_random_chance(&net->random, net->spike_ppm)) {
             at += sim_random_below(&net->random, net->spike_us + 1);
         }
+        if (net->loss_ppm[frame->from][frame->to] != 0 &&
+            sim_random_chance(&net->random, net->loss_ppm[frame->from][frame->to])) {
+            at += net->spike_us;
+        }
         at = at > link->last_us ? at : link->last_us;
         link->last_us = at;
     }

@@ -53,9 +53,10 @@ struct sim_net_config {
 
 struct sim_net {
     /* public: may be changed at any time */
-    uint64_t delay_us;                             /* typical, one way, 150 */
-    uint64_t delay_max_us;                         /* 50,000 */
-    uint64_t far_us[SIM_NODES_MAX][SIM_NODES_MAX]; /* [from][to]: so much longer takes each frame, one way */
+    uint64_t delay_us;                               /* typical, one way, 150 */
+    uint64_t delay_max_us;                           /* 50,000 */
+    uint64_t far_us[SIM_NODES_MAX][SIM_NODES_MAX];   /* [from][to]: so much longer takes each frame, one way */
+    uint32_t loss_ppm[SIM_NODES_MAX][SIM_NODES_MAX]; /* [from][to]: a frame is sent again after spike_us */
     uint64_t bytes_per_s; /* of each connection, one frame after the other; 0: no frame delays others */
     uint32_t spike_ppm;   /* a frame, and those behind it, wait up to spike_us, as after a retransmission */
     uint64_t spike_us;

@@ -16,7 +16,7 @@ extern const struct sim_scenario sim_scenarios_crashes[], sim_scenarios_links[],
     sim_scenarios_shard_tunnels[], sim_scenarios_shard_admin[], sim_scenarios_shard_recovery[], sim_scenarios_merge[],
     sim_scenarios_merge_shards[], sim_scenarios_followers[], sim_scenarios_spares[], sim_scenarios_renewals[],
     sim_scenarios_limits[], sim_scenarios_overlap[], sim_scenarios_jobs[], sim_scenarios_neighbours[],
-    sim_scenarios_damage[];
+    sim_scenarios_damage[], sim_scenarios_health[];
 
 #define TABLE(name) extern const struct sim_scenario name[];
 #include "tests/sim/transactions/tables.def"
@@ -37,7 +37,7 @@ static const struct sim_scenario *const tables[] = {
     sim_scenarios_shard_regions, sim_scenarios_shard_restores, sim_scenarios_shard_tunnels,  sim_scenarios_shard_admin,
     sim_scenarios_merge,         sim_scenarios_followers,      sim_scenarios_shard_recovery, sim_scenarios_spares,
     sim_scenarios_merge_shards,  sim_scenarios_renewals,       sim_scenarios_limits,         sim_scenarios_overlap,
-    sim_scenarios_jobs,          sim_scenarios_damage,         sim_scenarios_neighbours,
+    sim_scenarios_jobs,          sim_scenarios_damage,         sim_scenarios_health,         sim_scenarios_neighbours,
 #define TABLE(name) name,
 #include "tests/sim/transactions/tables.def"
 #undef TABLE

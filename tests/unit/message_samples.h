@@ -9,7 +9,7 @@
 
 #define SAMPLE_FRAME_MAX (512u * 1024)
 #define SAMPLE_ENTRIES 3u
-#define SAMPLES (MESSAGE_ENTRIES + 0u)
+#define SAMPLES (MESSAGE_HEALTH + 0u)
 
 static const struct message_entry sample_entries[SAMPLE_ENTRIES] = {
     {.term = 3, .type = 3, .len = 9, .data = "configure"},
@@ -17,6 +17,13 @@ static const struct message_entry sample_entries[SAMPLE_ENTRIES] = {
     {.term = 7, .type = 2, .len = 0, .data = ""},
 };
 
+static const struct message_link sample_links[] = {{0x21, {0x22, 0}}, {0x23, {UINT32_MAX, 0}}};
+static const struct message_health sample_health = {.send_time = 0x11,
+                                                    .echo = 0x12,
+                                                    .metrics = {0x13, 0x14, 0x15, 0x16, 0x17, 0x18, true, true},
+                                                    .is_chosen = true,
+                                                    .n_links = 2,
+                                                    .links = sample_links};
 static const struct log_range sample_ranges[] = {{3, 0x21, 0x22, 2}, {7, 0x23, 0x24, 0}};
 
 #define SAMPLE_FILE_ID                                                                                                 \
@@ -63,6 +70,9 @@ static inline struct message sample_of(enum message_type type)
     case MESSAGE_INVENTORY:
         m.inventory = (struct message_inventory){
             .last = {5, 0x11}, .led = {4, 0x12}, .has_floor = true, .n_ranges = 2, .ranges = sample_ranges};
+        break;
+    case MESSAGE_HEALTH:
+        m.health = sample_health;
         break;
     case MESSAGE_ENTRIES_ASK:
         m.entries_ask = sample_ranges[0];
@@ -143,6 +153,8 @@ static inline size_t frame_of(const struct message *m, const struct message_entr
             n = sample_put(frame, n, entries[i].data, entries[i].len);
     } else if (m->type == MESSAGE_INVENTORY) {
         n = sample_put(frame, n, m->inventory.ranges, m->inventory.n_ranges * sizeof(struct log_range));
+    } else if (m->type == MESSAGE_HEALTH) {
+        n = sample_put(frame, n, m->health.links, m->health.n_links * sizeof(struct message_link));
     } else if (m->type == MESSAGE_SNAPSHOT_OFFER) {
         n = sample_put(frame, n, m->snapshot_offer.header, m->snapshot_offer.header_len);
     } else if (m->type == MESSAGE_SNAPSHOT_CHUNK) {

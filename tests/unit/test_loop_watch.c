@@ -40,26 +40,6 @@ START_TEST(processor_time_is_never_excused)
 }
 END_TEST
 
-/* Whatever else runs here, a mean is not above the sum. */
-START_TEST(the_mean_wait_for_a_core_begins_anew_each_time)
-{
-    struct loop_watch w;
-    uv_loop_t loop;
-    ck_assert_int_eq(uv_loop_init(&loop), 0);
-    loop_watch_init(&w, &loop);
-    (void)loop_watch_mean_wait_us(&w);
-    const uint64_t waited_us = w.waited_us;
-    for (unsigned i = 0; i < 20; i++) {
-        uv_sleep(1);
-    }
-    const uint64_t slices = w.slices, mean_us = loop_watch_mean_wait_us(&w);
-    ck_assert_uint_le(mean_us, w.waited_us - waited_us);
-    ck_assert(w.schedstat < 0 || w.slices >= slices + 20);
-    loop_watch_fini(&w);
-    ck_assert_int_eq(uv_loop_close(&loop), 0);
-}
-END_TEST
-
 static uint64_t cpu_us(void)
 {
     struct timespec t;
@@ -124,7 +104,6 @@ int main(void)
 {
     Suite *suite = suite_create("loop_watch");
     TCase *tcase = tcase_create("all");
-    tcase_add_test(tcase, the_mean_wait_for_a_core_begins_anew_each_time);
     tcase_add_test(tcase, waiting_for_a_core_is_not_our_own);
     tcase_add_test(tcase, what_blocks_a_turn_is_our_own);
     tcase_add_test(tcase, processor_time_is_never_excused);

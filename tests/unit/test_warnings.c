@@ -248,12 +248,30 @@ END_TEST
 
 START_TEST(a_node_that_lags)
 {
-    readings[1][NODE_METRIC_AGE_MS] = 4999;
+    facts.nodes[1].health = (struct health_status){HEALTH_LAGGING, {.age_ms = 4999}};
     expect_calm();
-    readings[1][NODE_METRIC_AGE_MS] = 12000;
+    facts.nodes[1].health.metrics.age_ms = 12000;
     ck_assert_str_eq(expect("behind", WARNING_NORMAL)->title, "Node 2 lags by 12 s.");
-    readings[1][NODE_METRIC_TROUBLES] = TROUBLE_LOADING; /* that takes a while */
-    expect_calm();
+}
+END_TEST
+
+START_TEST(a_half_broken_node_is_named)
+{
+    for (enum health health = HEALTH_SLOW_LINKS; health <= HEALTH_SLOW_CPU; health++) {
+        facts.nodes[1].health.health = health;
+        ck_assert_uint_eq(expect(health_name(health), WARNING_NORMAL)->node, 2);
+    }
+    facts.nodes[1].health.health = HEALTH_HUNG_DISK;
+    ck_assert_uint_eq(expect("hung-disk", WARNING_CRITICAL)->node, 2);
+    ck_assert_int_eq(cluster_state_survival(&facts, &facts.groups[0]).next, SURVIVES_NOTHING);
+}
+END_TEST
+
+START_TEST(a_broken_link_is_no_node_to_start)
+{
+    end_node(2, 20);
+    facts.nodes[0].links[2].health = facts.nodes[2].links[0].health = LINK_BROKEN;
+    ck_assert_str_eq(expect("broken-link", WARNING_NORMAL)->title, "The link between the nodes 1 and 3 is broken.");
 }
 END_TEST
 
@@ -790,6 +808,8 @@ int main(void)
     tcase_add_test(tcase, disks_and_certificates_of_all_nodes);
     tcase_add_test(tcase, what_a_node_tells_of_itself);
     tcase_add_test(tcase, a_node_that_lags);
+    tcase_add_test(tcase, a_half_broken_node_is_named);
+    tcase_add_test(tcase, a_broken_link_is_no_node_to_start);
     tcase_add_test(tcase, unknown_figures_are_no_trouble);
     tcase_add_test(tcase, requests_that_fail);
     tcase_add_test(tcase, advice_fits_the_cluster);

@@ -126,7 +126,7 @@ static bool is_dispensable(struct sessions *owner)
         for (unsigned i = 0; i < info.n_servers; i++) {
             voters += info.servers[i].voter;
             others += info.servers[i].voter && info.servers[i].id != info.id && info.peers[i].connected &&
-                      overview_is_caught_up(owner->services->overview, info.servers[i].id, uv_now(owner->loop));
+                      overview_can_commit(owner, info.servers[i].id);
         }
         if (others <= voters / 2) {
             return false;

@@ -141,9 +141,8 @@ static const struct config_option options[] = {
      "What a node does when its data differs from the majority's. yes: it takes the leader's data. no: it waits for an "
      "operator."},
     {"hand-over-when-slow", CONFIG_BOOL, FIELD(hand_over_when_slow), 0, 0, "yes", CONFIG_NODE,
-     "yes: a leader whose disk or CPU delays writes four times as long as those of another node, and by at least "
-     "5 "
-     "ms, hands leadership to that node after 10 s. It does so at most twice an hour."},
+     "yes: a leader hands over to a voter that has fewer broken links, is four times as fast, or is on a host with "
+     "fewer leaders. no: it does so only if its disk hangs or is full."},
     {"databases", CONFIG_NUMBER32, FIELD(databases), 1, STORE_DATABASES, "16", CONFIG_CLUSTER,
      "How many databases clients can use: SELECT takes 0 to one less. With a lower number, keys in the databases above "
      "stay, and can be reached again when the number is raised."},

@@ -43,6 +43,7 @@ static void measure_node(struct sessions *owner, const struct replica_info *info
         }
     }
     node->is_up = m->connected;
+    node->health = overview_health(owner, m->id);
     node->lost_data = node_lost_data(owner->node, m->id);
     if (known != NULL) {
         node->silent_s = known->silent_ms != 0 ? (now_ms - known->silent_ms) / 1000 : 0;
@@ -197,6 +198,10 @@ void cluster_state_measure(struct cluster_state *facts, struct sessions *owner)
     for (unsigned i = 0; i < facts->n_nodes; i++) {
         measure_node(owner, &info, &members[i], &facts->nodes[i]);
         facts->nodes[i].name = cluster_state_name(members[i].id, facts->shard);
+        for (unsigned k = 0; k < facts->n_nodes; k++) {
+            facts->nodes[i].links[k] =
+                replica_link_health(group_replica(owner->first_group), members[i].id, members[k].id);
+        }
         facts->self = members[i].self ? &facts->nodes[i] : facts->self;
     }
     node_stats(owner->node, &stats);
@@ -288,14 +293,15 @@ struct state_levels cluster_state_levels(const struct cluster_state *facts)
 
 /* --- What a group survives ---------------------------------------------------------------------------------------- */
 
-/* Counts the voters that are up, except those in one region, which may be NULL. */
+/* Counts the voters that are up and can write, except those in one region, which may be NULL. */
 static unsigned count_up(const struct cluster_state *facts, const struct state_group *group, const char *but)
 {
     unsigned up = 0;
 
     for (unsigned i = 0; i < facts->n_nodes; i++) {
         const struct state_node *node = &facts->nodes[i];
-        up += group->votes[i] && node->is_up && (but == NULL || strcmp(node->region, but) != 0);
+        up += group->votes[i] && node->is_up && node->health.health != HEALTH_HUNG_DISK &&
+              (but == NULL || strcmp(node->region, but) != 0);
     }
     return up;
 }

@@ -12,6 +12,7 @@
 #include "cmd/lockstepd/node/shards/shards.h"
 #include "cmd/lockstepd/observe/time_series.h"
 #include "cmd/lockstepd/observe/ledgers.h"
+#include "consensus/health/health.h"
 #include "consensus/members/replacement.h"
 #include "consensus/repair/damage.h"
 
@@ -34,17 +35,19 @@ struct state_node {
     unsigned port; /* for clients */
     char region[CONFIG_REGION_MAX + 1];
     bool is_self;
-    bool is_up;                        /* this node has a link to it */
-    uint64_t silent_s;                 /* for how long the link has been down */
-    enum lost_data lost_data;          /* this node or that one has come back without its data */
-    bool differs;                      /* its data has diverged from the majority's */
-    bool has_metrics;                  /* `figures` are at most a few seconds old */
-    uint64_t unreported_s;             /* for how long it has been up without sending metrics */
-    uint64_t weaker_s;                 /* for how long it has lacked a protection that another node has */
-    uint64_t requests, failed;         /* in the last full 10 seconds */
-    char delaying_user[96];            /* user_label_of one that keeps others waiting there, cut off; "": none */
-    const uint64_t *readings;          /* of enum node_metric */
-    const struct time_series *history; /* NULL in tests */
+    bool is_up;                  /* this node has a link to it */
+    uint64_t silent_s;           /* for how long the link has been down */
+    enum lost_data lost_data;    /* this node or that one has come back without its data */
+    bool differs;                /* its data has diverged from the majority's */
+    bool has_metrics;            /* `figures` are at most a few seconds old */
+    uint64_t unreported_s;       /* for how long it has been up without sending metrics */
+    uint64_t weaker_s;           /* for how long it has lacked a protection that another node has */
+    uint64_t requests, failed;   /* in the last full 10 seconds */
+    char delaying_user[96];      /* user_label_of one that keeps others waiting there, cut off; "": none */
+    struct health_status health; /* overview_health */
+    struct link_report links[STATE_NODES_MAX]; /* in the order of facts.nodes */
+    const uint64_t *readings;                  /* of enum node_metric */
+    const struct time_series *history;         /* NULL in tests */
 };
 
 /* As in struct replica_damage_info. */

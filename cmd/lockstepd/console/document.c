@@ -347,7 +347,10 @@ static void write_events(struct resp_buffer *out, struct sessions *owner)
             number(out, "to", e->to);
         }
         if (e->kind == EVENT_HANDOVER) {
-            string(out, "why", e->was_full ? "its disk was full" : "its disk or its CPU was slow");
+            string(out, "why",
+                   e->cause == HANDOVER_FULL    ? "its disk was full"
+                   : e->cause == HANDOVER_LINKS ? "its links were broken or slow"
+                                                : "its disk, its CPU or its network was slow");
         }
         text(out, "}");
     }

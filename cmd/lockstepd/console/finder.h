@@ -2,6 +2,7 @@
  *
  *   warnings.c              this node's shard
  *   warnings_invariants.c   its history ids, slots and security settings
+ *   warnings_health.c       its half-broken nodes and links
  *   warnings_memory.c       its data and databases near their limits
  *   warnings_users.c        its users that keep others waiting
  *   warnings_damage.c       its damaged files
@@ -226,6 +227,9 @@ bool finder_awaits_repair(const struct cluster_state *facts, const struct state_
 /* True if finder_awaits_repair holds for some group. No advice may then remove a node. */
 bool finder_needs_all_nodes(const struct cluster_state *facts);
 
+bool finder_has_leaders(const struct cluster_state *facts);
+
+void finder_check_health(struct finder *f, const struct state_node *node);
 void finder_check_memory(struct finder *f, const struct state_group *group);
 void finder_check_repair(struct finder *f, const struct state_group *group);
 /* `node` must have recent metrics. */

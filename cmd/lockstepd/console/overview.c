@@ -14,11 +14,12 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/util/disk_work.h"
 #include "cmd/lockstepd/util/wall_clock.h"
+#include "consensus/health/classify.h"
 
 /* The tolerated difference between the clocks of two nodes. */
 #define CLOCKS_DIFFER_S 3600u
 /* Twice the interval at which nodes send their metrics. */
-#define CAUGHT_UP_MS 2000u
+#define RECENT_MS 2000u
 
 /* The errors that count as failures. Others are the clients' fault, or redirections. */
 static const char *const failures[] = {"CLUSTERDOWN", "TRYAGAIN", "SKIPPED", "UNKNOWN", "OOM", "NOSPACE"};
@@ -182,7 +183,7 @@ static void follow_handovers(struct overview *o, const struct overview_node *nod
         note(o, (struct overview_event){.kind = EVENT_HANDOVER,
                                         .node = node->id,
                                         .to = readings[NODE_METRIC_HANDOVER_TO],
-                                        .was_full = readings[NODE_METRIC_HANDOVER_CAUSE] == HANDOVER_FULL});
+                                        .cause = readings[NODE_METRIC_HANDOVER_CAUSE]});
     }
 }
 
@@ -217,15 +218,47 @@ struct overview_node *overview_find(struct overview *o, uint64_t id)
     return NULL;
 }
 
-bool overview_is_caught_up(struct overview *o, uint64_t id, uint64_t now_ms)
+/* Nodes of older versions send no health reports, but their metrics show whether they lag or repair. */
+static struct health_status health_by_metrics(struct sessions *owner, const struct overview_node *node)
 {
-    const struct overview_node *node = overview_find(o, id);
+    const uint64_t age_ms = node->readings[NODE_METRIC_AGE_MS], repair = node->readings[NODE_METRIC_REPAIR];
+    const struct health_metrics known = {.age_ms = age_ms < UINT32_MAX ? (uint32_t)age_ms : UINT32_MAX,
+                                         .is_repairing = repair >= REPAIR_FETCHING && repair != NODE_METRIC_UNKNOWN};
 
-    return node != NULL && node->received_ms >= node->up_ms && now_ms - node->received_ms < CAUGHT_UP_MS &&
-           (node->readings[NODE_METRIC_TROUBLES] & (TROUBLE_LOADING | TROUBLE_DISK_FULL)) == 0 &&
-           node->readings[NODE_METRIC_AGE_MS] < CAUGHT_UP_MS &&
-           (node->readings[NODE_METRIC_REPAIR] < REPAIR_FETCHING ||
-            node->readings[NODE_METRIC_REPAIR] == NODE_METRIC_UNKNOWN);
+    return (struct health_status){
+        health_classify_metrics(&known, replica_election_timeout_ms(group_replica(owner->first_group))), known};
+}
+
+struct health_status overview_health(struct sessions *owner, uint64_t id)
+{
+    const struct overview_node *node = overview_find(owner->services->overview, id);
+    struct health_status worst = {0};
+
+    if (node != NULL && node->received_ms >= node->up_ms && uv_now(owner->loop) - node->received_ms < RECENT_MS) {
+        if ((node->readings[NODE_METRIC_TROUBLES] & TROUBLE_LOADING) != 0) {
+            return worst;
+        }
+        if (node->readings[NODE_METRIC_LEVEL_MAX] < HEALTH_FEATURE_LEVEL ||
+            node->readings[NODE_METRIC_LEVEL_MAX] == NODE_METRIC_UNKNOWN) {
+            return health_by_metrics(owner, node);
+        }
+    }
+    for (unsigned i = 0; i < node_groups(owner->node); i++) {
+        struct group *group = node_group(owner->node, i);
+        const struct health_status health = replica_health(group_replica(group), id);
+        worst = !group_is_retired(group) && health.health > worst.health ? health : worst;
+    }
+    return worst;
+}
+
+bool overview_can_commit(struct sessions *owner, uint64_t id)
+{
+    const struct overview_node *node = overview_find(owner->services->overview, id);
+    const enum health health = overview_health(owner, id).health;
+
+    return node != NULL && node->received_ms >= node->up_ms && uv_now(owner->loop) - node->received_ms < RECENT_MS &&
+           (node->readings[NODE_METRIC_TROUBLES] & TROUBLE_DISK_FULL) == 0 && health != HEALTH_UNKNOWN &&
+           !health_is_failed(health);
 }
 
 static bool is_member(const struct replica_info *info, uint64_t id)

@@ -7,6 +7,7 @@
 #include "cmd/lockstepd/console/ownership.h"
 #include "cmd/lockstepd/observe/time_series.h"
 #include "cmd/files/shard_text.h"
+#include "consensus/health/health.h"
 #include "consensus/members/replacement.h"
 #include "store/slots.h"
 
@@ -47,7 +48,7 @@ struct overview_event {
     unsigned group;                 /* of EVENT_LEADER and EVENT_LEADERLESS */
     uint64_t took_ms;               /* how long the node was away, or the group without a leader */
     uint64_t to;                    /* EVENT_HANDOVER: the node to which `node` transferred leadership */
-    bool was_full;                  /* EVENT_HANDOVER: the cause was a full disk, not a slow one */
+    uint64_t cause;                 /* EVENT_HANDOVER: enum replica_handover_cause */
     char shard[SHARD_NAME_MAX + 1]; /* of EVENT_SHARD_DOWN and EVENT_SHARD_UP */
 };
 
@@ -84,9 +85,10 @@ bool overview_receive(struct sessions *sessions, uint64_t id, const void *frame,
 void overview_note_backup(struct overview *overview);
 /* NULL: nothing is known of this node. */
 struct overview_node *overview_find(struct overview *overview, uint64_t id);
-/* True if this member has just reported that it has loaded its data, follows the leaders of all its groups, and has no
- * vote floor. */
-bool overview_is_caught_up(struct overview *overview, uint64_t id, uint64_t now_ms);
+/* The worst health that a member has in any group. HEALTH_UNKNOWN while it loads its data. */
+struct health_status overview_health(struct sessions *sessions, uint64_t id);
+/* True if this member has just reported, has not failed, and has disk space. */
+bool overview_can_commit(struct sessions *sessions, uint64_t id);
 /* Event `i`, from the newest on; i < n_events. */
 const struct overview_event *overview_event_at(const struct overview *overview, unsigned i);
 

@@ -5,7 +5,6 @@
 /* An election takes less than a second, and clients' commands wait meanwhile. */
 #define LEADERLESS_S 2u
 #define UNREPORTED_S 5u
-#define BEHIND_MS 5000u
 /* Fewer failures cause no warning, even if they are a large share of few requests. */
 #define FAILURES_MIN 10u
 #define CERTIFICATE_DAYS 14u
@@ -79,7 +78,7 @@ static void check_self(struct finder *f)
 
 /* --- Groups ------------------------------------------------------------------------------------------------------- */
 
-static bool has_leaders(const struct cluster_state *facts)
+bool finder_has_leaders(const struct cluster_state *facts)
 {
     bool all = true;
 
@@ -89,6 +88,12 @@ static bool has_leaders(const struct cluster_state *facts)
     return all;
 }
 
+/* True if the node runs, and only its link to this node is broken. That has a warning of its own. */
+static bool is_cut_off(const struct cluster_state *facts, const struct state_node *node)
+{
+    return facts->self != NULL && node->links[facts->self - facts->nodes].health == LINK_BROKEN;
+}
+
 /* One step for each voter that is down. */
 static void start_voters(const struct finder *f, const struct state_group *group, struct warning *w)
 {
@@ -96,7 +101,7 @@ static void start_voters(const struct finder *f, const struct state_group *group
 
     for (unsigned i = 0; i < facts->n_nodes; i++) {
         const struct state_node *node = &facts->nodes[i];
-        if (group->votes[i] && !node->is_up && node->lost_data == LOST_DATA_NONE) {
+        if (group->votes[i] && !node->is_up && node->lost_data == LOST_DATA_NONE && !is_cut_off(facts, node)) {
             char text[120];
             (void)snprintf(text, sizeof text, "Start node %s, or repair its network.", node->name.text);
             start_step(f, w, text, node);
@@ -387,7 +392,8 @@ static void check_down(struct finder *f, unsigned i)
 {
     const struct state_node *node = &f->facts->nodes[i];
 
-    if (node->is_up || node->silent_s < STATE_DOWN_S || node->lost_data != LOST_DATA_NONE || is_named(f->facts, i)) {
+    if (node->is_up || node->silent_s < STATE_DOWN_S || node->lost_data != LOST_DATA_NONE || is_named(f->facts, i) ||
+        is_cut_off(f->facts, node)) {
         return;
     }
     struct warning *w = add(f, WARNING_NORMAL, "node-down", node->id);
@@ -498,24 +504,9 @@ static void check_audit(struct finder *f, const struct state_node *node, uint64_
     service_step(f, w, "Its log says why.", node->host, "journalctl -u lockstepd | grep 'audit log' | tail -n 3");
 }
 
-static void check_lag(struct finder *f, const struct state_node *node, uint64_t troubles)
-{
-    const uint64_t age_ms = node->readings[NODE_METRIC_AGE_MS];
-
-    if (!has_leaders(f->facts) || age_ms == NODE_METRIC_UNKNOWN || age_ms < BEHIND_MS ||
-        (troubles & TROUBLE_LOADING) != 0) {
-        return;
-    }
-    struct warning *w = add(f, WARNING_NORMAL, "behind", node->id);
-    title(w, "Node %s lags by %s.", node->name.text, span_of(age_ms / 1000).text);
-    explain(w,
-            "It forwards reads to the leader, which takes longer. Its CPU or disk may be busy, or its network slow.");
-    step(w, "See what keeps the host busy.", node->host, "top -b -n 1 | head -n 15");
-}
-
 static void check_reporting(struct finder *f, const struct state_node *node)
 {
-    if (!node->is_up || node->unreported_s < UNREPORTED_S) {
+    if (!node->is_up || node->unreported_s < UNREPORTED_S || is_cut_off(f->facts, node)) {
         return;
     }
     struct warning *w = add(f, WARNING_NORMAL, "node-unknown", node->id);
@@ -549,6 +540,7 @@ static void check_node(struct finder *f, unsigned i)
 
     check_lost_data(f, node);
     check_down(f, i);
+    finder_check_health(f, node);
     if (!node->has_metrics) {
         check_reporting(f, node);
         return;
@@ -563,7 +555,6 @@ static void check_node(struct finder *f, unsigned i)
     check_clock(f, node, troubles);
     check_snapshots(f, node, troubles);
     check_audit(f, node, troubles);
-    check_lag(f, node, troubles);
     check_merging(f, node, troubles);
     finder_check_unfinished(f, node, troubles);
 }
@@ -703,7 +694,7 @@ static void check_failures(struct finder *f)
         requests += node->requests;
         worst = worst == NULL || node->failed > worst->failed ? node : worst;
     }
-    if (failed < FAILURES_MIN || failed < requests / 100 || !has_leaders(f->facts)) {
+    if (failed < FAILURES_MIN || failed < requests / 100 || !finder_has_leaders(f->facts)) {
         return;
     }
     struct warning *w = add(f, WARNING_CRITICAL, "failures", 0);
@@ -737,7 +728,7 @@ static void check_joining(struct finder *f)
 
 static bool is_checked(const struct cluster_state *facts)
 {
-    bool all = facts->self != NULL && has_leaders(facts);
+    bool all = facts->self != NULL && finder_has_leaders(facts);
 
     for (unsigned i = 0; i < facts->n_nodes && all; i++) {
         all = facts->nodes[i].has_metrics && (facts->nodes[i].readings[NODE_METRIC_TROUBLES] & TROUBLE_LOADING) == 0;

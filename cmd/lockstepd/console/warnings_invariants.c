@@ -8,7 +8,8 @@ const struct warning_kind warning_kinds[WARNING_KINDS] = {
     {"protection-differs", true}, {"tls-rollout", false},       {"open-port", false},    {"certificate", false},
     {"waiting-for-init", false},  {"shard-unconfirmed", false}, {"refused", false},      {"restore-point", false},
     {"job-waits", false},         {"repair-waits", false},      {"entries-lost", false}, {"rehearsal", false},
-    {"database-limit", false},    {"busy-user", false}};
+    {"database-limit", false},    {"busy-user", false},         {"hung-disk", false},    {"slow-disk", false},
+    {"slow-cpu", false},          {"slow-links", false},        {"slow-link", false},    {"broken-link", false}};
 
 const struct warning_kind *warning_kind_find(const char *code)
 {

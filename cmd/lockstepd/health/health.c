@@ -14,6 +14,7 @@
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/shards/confirmation.h"
 #include "cmd/lockstepd/node/shards/shards.h"
+#include "consensus/health/health.h"
 #include "consensus/repair/damage.h"
 #include "net/http/http_keys.h"
 #include "net/http/http_server.h"
@@ -28,7 +29,7 @@ struct service {
     const char *trouble; /* why it does not work now; NULL: it does */
 };
 
-struct health {
+struct health_port {
     struct node *node;
     struct sessions *sessions;
     struct http_server *server;
@@ -75,15 +76,13 @@ static bool is_older(struct group *group, uint64_t age_ms)
     return fresh_us == 0 || group_now_us(group) - fresh_us > age_ms * 1000;
 }
 
-/* A follower learns its age from heartbeats, whose interval grows with the election timeout. */
-static const char *trouble_of_lag(struct group *group)
+static const char *trouble_of_health(struct node *node, struct group *group)
 {
-    const uint64_t age_ms_max = COPY_AGE_MS_MAX + replica_election_timeout_ms(group_replica(group));
+    static const char *const texts[HEALTHS] = {[HEALTH_LAGGING] = "this node lags behind the leader",
+                                               [HEALTH_REPAIRING] = "this node repairs its log",
+                                               [HEALTH_HUNG_DISK] = "this node's disk hangs"};
 
-    if (replica_is_repairing(group_replica(group))) {
-        return "this node repairs its log";
-    }
-    return is_older(group, age_ms_max) ? "this node lags behind the leader" : NULL;
+    return texts[replica_health(group_replica(group), node_config(node)->id).health];
 }
 
 static const char *trouble_of_copy(struct group *group)
@@ -121,7 +120,7 @@ static bool load_keys(const struct config *c, const char **error)
 }
 
 /* The node has read a new certificate. */
-static void follow_certificate(struct health *h)
+static void follow_certificate(struct health_port *h)
 {
     const struct config *c = node_config(h->node);
     const unsigned version = certificates_version(c->certificates);
@@ -138,7 +137,7 @@ static void follow_certificate(struct health *h)
 
 /* A partitioned region stays ready for its merge keys. So a group without a leader is ignored until it is ready again:
  * otherwise all nodes of the region would fail the check together when the partition heals. */
-static void ignore_if_partitioned(struct health *h, unsigned i, uint64_t now_ms)
+static void ignore_if_partitioned(struct health_port *h, unsigned i, uint64_t now_ms)
 {
     struct group *group = node_group(h->node, i), *own = autonomy_group(h->node);
     const bool is_cut_off = !executor_has_leader(group_executor(group)) &&
@@ -153,7 +152,7 @@ static void ignore_if_partitioned(struct health *h, unsigned i, uint64_t now_ms)
 
 static void timer_cb(uv_timer_t *timer)
 {
-    struct health *h = timer->data;
+    struct health_port *h = timer->data;
     const uint64_t now_ms = uv_now(timer->loop);
 
     follow_certificate(h);
@@ -164,7 +163,8 @@ static void timer_cb(uv_timer_t *timer)
         const char *no_leader = executor_has_leader(group_executor(group)) ? NULL : "this node reaches no leader";
         const char *unreached = trouble != NULL ? trouble : no_leader;
         observe_service(&h->groups[i].leader, unreached, now_ms);
-        observe_service(&h->groups[i].member, unreached != NULL ? unreached : trouble_of_lag(group), now_ms);
+        observe_service(&h->groups[i].member, unreached != NULL ? unreached : trouble_of_health(h->node, group),
+                        now_ms);
         h->groups[i].has_caught_up |= h->groups[i].member.trouble == NULL;
         observe_service(&h->groups[i].copy, trouble != NULL ? trouble : trouble_of_copy(group), now_ms);
         if (h->groups[i].progress_ms == 0 || no_leader == NULL || replica_is_loading(group_replica(group))) {
@@ -194,7 +194,7 @@ static struct http_answer answer(unsigned status, const char *format, ...)
     return a;
 }
 
-static struct http_answer service_page(const struct health *h, unsigned i, const struct service *service)
+static struct http_answer service_page(const struct health_port *h, unsigned i, const struct service *service)
 {
     const char *name = group_name(node_group(h->node, i)), *of = name[0] != '\0' ? " of the group " : "";
     const unsigned long long s = (uv_now(h->timer.loop) - service->steady.since_ms) / 1000;
@@ -213,7 +213,7 @@ static struct http_answer service_page(const struct health *h, unsigned i, const
 
 /* A rolling restart stops the next node once this one is ready. So after a start, the groups of other regions count too
  * if they need this node's vote, unless their leader is out of reach. */
-static bool awaits_catching_up(const struct health *h, unsigned i)
+static bool awaits_catching_up(const struct health_port *h, unsigned i)
 {
     struct group *group = node_group(h->node, i);
     const struct replica *replica = group_replica(group);
@@ -225,7 +225,7 @@ static bool awaits_catching_up(const struct health *h, unsigned i)
 }
 
 /* A node is ready if all groups with their home in its region work. If there are none, the first group decides. */
-static struct http_answer ready_page(const struct health *h)
+static struct http_answer ready_page(const struct health_port *h)
 {
     unsigned worst = 0;
     bool found = false;
@@ -243,7 +243,7 @@ static struct http_answer ready_page(const struct health *h)
 }
 
 /* The group of a prefix. */
-static struct http_answer prefix_page(const struct health *h, const char *prefix, bool write)
+static struct http_answer prefix_page(const struct health_port *h, const char *prefix, bool write)
 {
     const struct group *group =
         node_group_of_key(h->node, (struct iovec){.iov_base = (char *)(uintptr_t)prefix, .iov_len = strlen(prefix)});
@@ -256,7 +256,7 @@ static struct http_answer prefix_page(const struct health *h, const char *prefix
     return answer(503, "not ready: this node has no copy of these keys\n");
 }
 
-static struct http_answer metrics_page(const struct health *h)
+static struct http_answer metrics_page(const struct health_port *h)
 {
     struct resp_buffer text;
 
@@ -274,7 +274,7 @@ static struct http_answer metrics_page(const struct health *h)
 
 static struct http_answer answer_cb(void *ctx, const struct http_request *request)
 {
-    const struct health *h = ctx;
+    const struct health_port *h = ctx;
     const char *prefix = NULL;
     bool write = false;
     struct http_answer page;
@@ -308,15 +308,15 @@ static struct http_answer answer_cb(void *ctx, const struct http_request *reques
 
 static void paused_cb(void *ctx, const char *why)
 {
-    const struct health *h = ctx;
+    const struct health_port *h = ctx;
 
     node_log(h->node, 1, "the health port accepts no connections for a second: %s", why);
 }
 
-enum start_error health_open(struct node *node, struct sessions *sessions, uv_loop_t *loop, struct health **out)
+enum start_error health_open(struct node *node, struct sessions *sessions, uv_loop_t *loop, struct health_port **out)
 {
     const struct config *c = node_config(node);
-    struct health *h = c->health_port != 0 ? calloc(1, sizeof *h) : NULL;
+    struct health_port *h = c->health_port != 0 ? calloc(1, sizeof *h) : NULL;
     const bool https = c->certificates != NULL && c->health_tls;
     const struct http_config config = {.loop = loop,
                                        .host = c->addresses,
@@ -355,7 +355,7 @@ enum start_error health_open(struct node *node, struct sessions *sessions, uv_lo
     return START_OK;
 }
 
-void health_leave(struct health *h)
+void health_leave(struct health_port *h)
 {
     if (h != NULL) {
         h->leaving = true;
@@ -364,13 +364,13 @@ void health_leave(struct health *h)
 
 static void closed_cb(uv_handle_t *handle)
 {
-    struct health *h = handle->data;
+    struct health_port *h = handle->data;
 
     console_free(h->console);
     free(h);
 }
 
-void health_close(struct health *h)
+void health_close(struct health_port *h)
 {
     if (h != NULL) {
         http_server_close(h->server);

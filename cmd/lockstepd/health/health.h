@@ -6,15 +6,16 @@
 
 #include "cmd/lockstepd/node/node.h"
 
-struct health;
+struct health_port;
 struct sessions;
 
 /* Open the port. `node` and `sessions` are borrowed until health_close. Without the option `health-port`, `*health`
  * becomes NULL, which the other functions allow. On failure `*health` is NULL too, and the log says what to do. */
-enum start_error health_open(struct node *node, struct sessions *sessions, uv_loop_t *loop, struct health **health);
+enum start_error health_open(struct node *node, struct sessions *sessions, uv_loop_t *loop,
+                             struct health_port **health);
 /* Call when the node begins to stop: it then reports that it is not ready. */
-void health_leave(struct health *health);
+void health_leave(struct health_port *health);
 /* Call before the node is stopped. The loop frees the memory. */
-void health_close(struct health *health);
+void health_close(struct health_port *health);
 
 #endif

@@ -28,6 +28,7 @@
 #include "cmd/lockstepd/observe/node_metrics.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/permissions.h"
+#include "consensus/health/health.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/topology/report/node_damage.h"
 
@@ -240,6 +241,17 @@ static double batch_commands_mean(const struct group_sample *g, unsigned n)
 static bool reads_locally(const struct group_sample *g)
 {
     return strcmp(g->replica.local_reads, "none") == 0;
+}
+
+static enum health worst_health(const struct group_sample *g, unsigned n, uint64_t id)
+{
+    enum health worst = HEALTH_UNKNOWN;
+
+    for (unsigned i = 0; i < n; i++) {
+        const enum health health = replica_health(group_replica(g[i].group), id).health;
+        worst = health > worst ? health : worst;
+    }
+    return worst;
 }
 
 /* The staleness of the oldest of `n` replicas: all have every write that was acknowledged longer ago. */

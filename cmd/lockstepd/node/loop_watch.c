@@ -17,23 +17,22 @@ uint64_t loop_watch_cpu_us(void)
 }
 
 /* How long the thread has waited for a core since the last call. In schedstat (proc(5)) the second number is that wait
- * in nanoseconds, and the third is how often the thread got a core. */
+ * in nanoseconds. */
 static uint64_t core_wait_us(struct loop_watch *watch)
 {
     char text[96];
-    unsigned long long ran_ns, waited_ns, slices;
+    unsigned long long ran_ns, waited_ns;
     const ssize_t n = watch->schedstat < 0 ? -1 : pread(watch->schedstat, text, sizeof text - 1, 0);
 
     if (n <= 0) {
         return 0;
     }
     text[n] = '\0';
-    if (sscanf(text, "%llu %llu %llu", &ran_ns, &waited_ns, &slices) != 3 || waited_ns / 1000 < watch->waited_us) {
+    if (sscanf(text, "%llu %llu", &ran_ns, &waited_ns) != 2 || waited_ns / 1000 < watch->waited_us) {
         return 0;
     }
     const uint64_t more = waited_ns / 1000 - watch->waited_us;
     watch->waited_us += more;
-    watch->slices = slices;
     watch->figures.core_wait += more;
     return more;
 }
@@ -116,16 +115,6 @@ void loop_watch_iteration(struct loop_watch *watch, struct loop_metrics *also)
 void loop_watch_tick(struct loop_watch *watch)
 {
     (void)core_wait_us(watch);
-}
-
-uint64_t loop_watch_mean_wait_us(struct loop_watch *watch)
-{
-    (void)core_wait_us(watch);
-    const uint64_t waited_us = watch->waited_us - watch->mean_waited_us, slices = watch->slices - watch->mean_slices;
-
-    watch->mean_waited_us = watch->waited_us;
-    watch->mean_slices = watch->slices;
-    return slices > 0 ? waited_us / slices : 0;
 }
 
 void loop_watch_reset(struct loop_watch *watch)

@@ -26,10 +26,8 @@ struct loop_watch {
     uv_loop_t *loop;
     int schedstat; /* < 0: the kernel has no statistics, so waiting for a core counts in max_own */
     uint64_t at_us, idle_us;
-    uint64_t cpu_us, unread_us;           /* CPU time as last read, and how long the iterations since then took */
-    uint64_t waited_us;                   /* time spent waiting for a core, as last read */
-    uint64_t slices;                      /* how often the thread got a core, as last read */
-    uint64_t mean_waited_us, mean_slices; /* both values at the last loop_watch_mean_wait_us */
+    uint64_t cpu_us, unread_us; /* CPU time as last read, and how long the iterations since then took */
+    uint64_t waited_us;         /* time spent waiting for a core, as last read */
     struct loop_metrics figures;
 };
 
@@ -42,8 +40,6 @@ void loop_watch_iteration(struct loop_watch *watch, struct loop_metrics *also);
 /* Call it every 100 ms or so: reads the kernel's statistics, so that old waits don't count in a later iteration. */
 void loop_watch_tick(struct loop_watch *watch);
 void loop_watch_reset(struct loop_watch *watch);
-/* How long the thread has waited for a core each time, on average since the last call. 0: not known. */
-uint64_t loop_watch_mean_wait_us(struct loop_watch *watch);
 
 /* Processor time that the calling thread has used. */
 uint64_t loop_watch_cpu_us(void);

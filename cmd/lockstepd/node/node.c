@@ -61,7 +61,6 @@ struct node {
     uint64_t start_ms;
     struct cluster_options cluster_options;
     struct loop_watch watch;
-    uint64_t core_wait_ms; /* when the thread's wait for a core was last reported to the groups */
     struct loop_metrics snapshot_turns;
 };
 
@@ -260,21 +259,6 @@ static void iteration_end_cb(uv_prepare_t *handle)
     }
 }
 
-/* The leader compares how long members wait for a processor (consensus/election/delays.h). */
-static void report_core_wait(struct node *node)
-{
-    const uint64_t now_ms = uv_now(node->loop);
-
-    if (now_ms < node->core_wait_ms + 1000) {
-        return;
-    }
-    node->core_wait_ms = now_ms;
-    const uint64_t mean_us = loop_watch_mean_wait_us(&node->watch);
-    for (unsigned i = 0; i < node_groups(node); i++) {
-        replica_core_wait(group_replica(node_group(node, i)), mean_us);
-    }
-}
-
 static void cron_cb(uv_timer_t *handle)
 {
     struct node *node = handle->data;
@@ -292,7 +276,6 @@ static void cron_cb(uv_timer_t *handle)
     node_memory_resize(&node->memory, uv_now(node->loop));
     node_memory_tick(&node->memory, uv_now(node->loop));
     loop_watch_tick(&node->watch);
-    report_core_wait(node);
     certificates_tick(node->config->certificates, uv_now(node->loop));
     for (unsigned i = 0; i < node_groups(node); i++) {
         clock_lag_tick(node_group(node, i));

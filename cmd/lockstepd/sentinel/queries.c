@@ -276,7 +276,7 @@ static const char *begin_transfer(const struct sentinel *s)
         return "NOGOODSLAVE No suitable replica to promote";
     }
     if (replica_leader(replica) == s->config->id) {
-        return replica_transfer(replica, 0) == REPLICA_OK ? NULL : "INPROG Failover already in progress";
+        return replica_transfer_by_operator(replica, 0) == REPLICA_OK ? NULL : "INPROG Failover already in progress";
     }
     return node_send_waiter(s->node, s->view.group, replica_leader(replica), (struct iovec){&request, sizeof request})
                ? NULL

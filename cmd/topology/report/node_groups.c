@@ -80,6 +80,7 @@ static bool group_read(const json_t *object, struct node_group *group)
     (void)number_read(object, "commit", &group->commit);
     (void)number_read(object, "applied", &group->applied);
     (void)number_read(object, "last", &group->last);
+    group->health = health_parse(json_string_value(json_object_get(object, "health")));
     (void)number_read(object, "feature_level", &group->feature_level);
     (void)number_read(object, "election_timeout_ms", &group->election_timeout_ms);
     if (!number_read(object, "election_timeout_next_ms", &group->election_timeout_next_ms)) {

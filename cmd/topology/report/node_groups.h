@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "cmd/topology/report/node_damage.h"
+#include "consensus/health/health.h"
 #include "consensus/members/history_id.h"
 
 #define NODE_GROUPS_MAX 16u
@@ -26,6 +27,7 @@ struct node_group {
     char move_waits[160];  /* why that step has to wait; "": it does not */
     uint64_t leader, term; /* leader 0: none known */
     uint64_t commit, applied, last;
+    enum health health; /* HEALTH_UNKNOWN: an older version */
     uint64_t feature_level;
     uint64_t election_timeout_ms;        /* 0: an older version, which does not say */
     uint64_t election_timeout_next_ms;   /* the value that a pending change will set; else the current one */

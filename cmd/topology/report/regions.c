@@ -133,7 +133,10 @@ void node_set_note(struct node_set *up, const struct cluster_view *view)
 
 bool regions_is_fresh(const struct node_group *said)
 {
-    return said->leader != 0 && said->age_ms <= FRESH_MS && !node_repair_has_vote_floor(said->repair);
+    if (said->health == HEALTH_UNKNOWN) { /* an older version */
+        return said->leader != 0 && said->age_ms <= FRESH_MS && !node_repair_has_vote_floor(said->repair);
+    }
+    return said->leader != 0 && !health_is_failed(said->health);
 }
 
 /* --- What the nodes have answered --------------------------------------------------------------------------------- */

@@ -121,6 +121,7 @@ static bool status_read(const json_t *root, struct node_status *status)
     status->refuses_keys = json_is_true(json_object_get(root, "refuses_keys"));
     status->is_unconfirmed = json_is_true(json_object_get(root, "shard_unconfirmed"));
     status->change_pending = json_is_true(json_object_get(root, "change_pending"));
+    status->health = health_parse(json_string_value(json_object_get(root, "health")));
     return get_u64(root, "id", &status->id) && get_u64(root, "term", &status->term) &&
            get_u64(root, "leader", &status->leader) && get_u64(root, "commit", &status->commit) &&
            get_u64(root, "applied", &status->applied) && get_u64(root, "last", &status->last) &&
@@ -141,6 +142,16 @@ bool node_status_parse(const char *text, size_t len, struct node_status *status,
     }
     json_decref(root);
     return ok;
+}
+
+bool node_status_has_hung_disk(const struct node_status *status)
+{
+    bool hangs = status->health == HEALTH_HUNG_DISK;
+
+    for (unsigned g = 0; g < status->n_groups; g++) {
+        hangs = hangs || status->groups[g].health == HEALTH_HUNG_DISK;
+    }
+    return hangs;
 }
 
 /* With regions, a first group with another uuid has taken the place of a lost one. */

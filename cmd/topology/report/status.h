@@ -41,6 +41,7 @@ struct node_status {
     char refused_why[NODE_STATUS_WHY_MAX];
     uint64_t term, leader; /* leader 0: none known */
     uint64_t commit, applied, last;
+    enum health health; /* as in node_groups.h */
     uint64_t pid, uptime_ms;
     unsigned peer_port; /* port for other nodes; 0: unknown */
     char cluster[33];   /* uuid of the cluster; "": unknown */
@@ -93,6 +94,8 @@ static inline const struct node_group *node_status_group(const struct node_statu
     }
     return NULL;
 }
+/* True if the disk hangs in any group: one without writes does not notice. */
+bool node_status_has_hung_disk(const struct node_status *status);
 /* True if two nodes that claim to be of one shard have different history ids. False if one has none. */
 bool node_status_histories_differ(const struct node_status *a, const struct node_status *b);
 /* Parses the JSON text of the reply. */

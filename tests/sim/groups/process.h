@@ -50,8 +50,7 @@ struct process {
     struct shards *shards;
     /* public: the machine */
     uint64_t memory_bytes;
-    uint64_t core_wait_us; /* how long the process says that it waits for a CPU */
-    bool is_lost;          /* it is gone: the process does not start */
+    bool is_lost; /* it is gone: the process does not start */
     /* For groups with new uuids, which the node gets by renewals. Each is used once. */
     struct process_spare {
         struct sim_node *node;

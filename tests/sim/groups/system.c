@@ -117,13 +117,6 @@ void loop_watch_reset(struct loop_watch *watch)
     (void)watch;
 }
 
-uint64_t loop_watch_mean_wait_us(struct loop_watch *watch)
-{
-    const struct process *p = ((struct sim_loop *)(void *)watch->loop)->ctx;
-
-    return p->core_wait_us;
-}
-
 uint64_t loop_watch_cpu_us(void)
 {
     return 0;

@@ -3,7 +3,7 @@
 #include "tests/sim/sim_damage.h"
 #include "tests/sim/scenarios/steps.h"
 #include "tests/sim/sim_settings.h"
-#include "consensus/election/delays.h"
+#include "consensus/election/handover.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -72,30 +72,6 @@ static void slow_disk_is_left(struct sim_cluster *cluster)
     sim_workload_start(&cluster->workload);
 }
 
-/* For so many seconds one node waits `wait_us` for a processor, each time that it has something to do. */
-static void starve(struct sim_cluster *cluster, unsigned node, uint64_t wait_us, unsigned seconds)
-{
-    for (unsigned i = 0; i < cluster->n_nodes; i++) {
-        cluster->processes[i].core_wait_us = i == node ? wait_us : 100;
-    }
-    for (unsigned s = 0; s < seconds && !cluster->world->violated; s++) {
-        write_slowly(cluster, 1);
-    }
-}
-
-static void slow_processor_is_left(struct sim_cluster *cluster)
-{
-    const unsigned slow = step_leader(cluster);
-
-    sim_workload_stop(&cluster->workload);
-    starve(cluster, slow, 15 * MS, 15);
-    step_require(cluster, handovers(cluster) == 0, "a leader that is only busy stays");
-    starve(cluster, slow, 50 * MS, 15);
-    step_require(cluster, step_leader(cluster) != slow, "another node leads");
-    step_require(cluster, handovers(cluster) == 1, "leadership moves once");
-    sim_workload_start(&cluster->workload);
-}
-
 /* The disk of each new leader hangs, and clients write much. */
 static void hung_disks_in_turn(struct sim_cluster *cluster)
 {
@@ -140,7 +116,7 @@ static void slow_disks_in_turn(struct sim_cluster *cluster)
     }
     sim_workload_start(&cluster->workload);
     step_require(cluster, handovers(cluster) >= 2, "slow leaders hand over");
-    step_require(cluster, handovers(cluster) <= (uint64_t)DELAYS_HANDOVERS * cluster->n_nodes,
+    step_require(cluster, handovers(cluster) <= (uint64_t)HANDOVERS_SLOW_MAX * cluster->n_nodes,
                  "leadership does not wander for ever");
 }
 
@@ -455,7 +431,6 @@ const struct sim_scenario sim_scenarios_disks[] = {
     {"slow-follower", "a follower's disk is 400 times slower", 3, 0, slow_follower},
     {"slow-leader", "the leader's disk is 400 times slower", 3, 0, slow_leader},
     {"slow-disk-left", "a leader whose disk stays slower than the others' hands over, once", 3, 0, slow_disk_is_left},
-    {"slow-processor-left", "a leader that gets no processor in time hands over, once", 3, 0, slow_processor_is_left},
     {"slow-disks-in-turn", "the disk of each new leader becomes slow: leadership moves only so often", 3, 0,
      slow_disks_in_turn},
     {"slow-log-read", "the leader reads old entries for a follower, which takes seconds: it stays the leader", 3, 0,

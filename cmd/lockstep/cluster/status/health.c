@@ -39,6 +39,8 @@ static void node_check(const struct cluster_view *view, const struct cluster_nod
     } else if (strcmp(status->role, "refused") == 0) {
         add(problems, "node %s is refused by %" PRIu64 " other node%s: %s", name.text, status->refused_by,
             status->refused_by == 1 ? "" : "s", status->refused_why);
+    } else if (node_status_has_hung_disk(status)) {
+        add(problems, "node %s: its disk hangs", name.text);
     } else if (status->damage.repair != REPAIR_NONE) {
         add(problems, "node %s repairs damaged files: %s", name.text, node_repair_name(status->damage.repair));
     } else if (status->founding.stage[0] != '\0' && strcmp(status->founding.stage, "electing") != 0) {

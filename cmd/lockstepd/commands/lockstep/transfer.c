@@ -60,7 +60,7 @@ static bool transfer_begin(struct transfer_wait *w, struct call *call)
         call_error(call, "ERR node %" PRIu64 " leads already", w->to);
         return false;
     }
-    switch (replica_transfer(replica, w->to)) {
+    switch (replica_transfer_by_operator(replica, w->to)) {
     case REPLICA_OK:
         replica_info(replica, &info);
         w->to = info.transfer_to != 0 ? info.transfer_to : w->to;

@@ -11,6 +11,7 @@
 
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/groups/cpu_clock.h"
+#include "cmd/lockstepd/node/loop_watch.h"
 #include "cmd/lockstepd/node/groups/lost/failures.h"
 #include "cmd/lockstepd/node/groups/fsm_snapshot.h"
 #include "cmd/lockstepd/node/groups/history_file.h"
@@ -511,6 +512,7 @@ static struct replica_config replica_config_of(struct group *group)
                                 .space_reserve_bytes = s->space_reserve_bytes,
                                 .snapshots = s->snapshots,
                                 .fsm = &group->fsm,
+                                .cpu_us = loop_watch_cpu_us,
                                 .changed = changed_cb,
                                 .before_apply = before_apply_cb,
                                 .servers_changed = servers_changed_cb,
@@ -766,7 +768,7 @@ void group_configure(struct group *group, const struct group_settings *settings)
     replica_leases_configure(group->replica, settings->leases, settings->read_grants);
     replica_snapshot_configure(group->replica, &settings->snapshots);
     replica_rebuild_configure(group->replica, settings->rebuild);
-    replica_delays_configure(group->replica, settings->hand_over_when_slow);
+    replica_handover_configure(group->replica, settings->hand_over_when_slow);
     feed_resize(group->feed, settings->feed_bytes);
 }
 

@@ -21,7 +21,7 @@ bool handover_receive(struct replica *replica, const void *frame, size_t len)
     }
     memcpy(&request, frame, sizeof request);
     if (request.version == VERSION && request.term == replica_term(replica)) {
-        const enum replica_status status = replica_transfer(replica, 0);
+        const enum replica_status status = replica_transfer_by_operator(replica, 0);
         (void)status; /* a transfer is under way already, or this node has just lost its leadership */
     }
     return request.version == VERSION;

@@ -6,6 +6,7 @@
 #include "cmd/lockstepd/node/groups/routing.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "consensus/members/region.h"
+#include "cmd/lockstepd/node/shards/host_leaders.h"
 #include "store/recovery.h"
 
 /* The limit of queued frames to this node itself. As on a link, a single frame may exceed it. */
@@ -501,6 +502,7 @@ void shards_tick(struct shards *shards)
             directory_follow(at); /* the members may have changed */
             gossip_tick(at);
             directory_log_tick(at);
+            host_leaders_tick(at);
         }
         rollback_tick(at);
         log_standing(at); /* the copy may have become current */

@@ -1,0 +1,33 @@
+#include "cmd/lockstepd/node/shards/host_leaders.h"
+
+#include <string.h>
+
+/* NULL: the shard has no leader. */
+static const char *host_of_leader(const struct shard *shard)
+{
+    for (unsigned i = 0; shard != NULL && shard->is_led && i < shard->n_members; i++) {
+        if (shard->members[i].id == shard->leader) {
+            return shard->members[i].host;
+        }
+    }
+    return NULL;
+}
+
+void host_leaders_tick(const struct shards *shards)
+{
+    const struct shard *own = shards_get(shards, shards_own(shards));
+    unsigned counts[REPLICA_SERVERS_MAX] = {0};
+
+    if (own == NULL) {
+        return;
+    }
+    for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
+        const char *host = number != own->number ? host_of_leader(shards_get(shards, number)) : NULL;
+        for (unsigned i = 0; host != NULL && i < own->n_members; i++) {
+            counts[i] += strcmp(own->members[i].host, host) == 0;
+        }
+    }
+    for (unsigned i = 0; i < own->n_members; i++) {
+        replica_set_host_leaders(group_replica(shards_group(shards)), own->number, own->members[i].id, counts[i]);
+    }
+}

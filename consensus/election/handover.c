@@ -1,0 +1,193 @@
+#include "consensus/election/handover.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "consensus/quorum.h"
+#include "consensus/replica/internal.h"
+
+#define HOUR_US 3600000000u
+/* A reason that has held this long when an operator's choice takes effect was presumably known to the operator. */
+#define KNOWN_S 2u
+
+/* Bad links have been so for some seconds before they are reported. */
+static const struct {
+    unsigned steady_s, per_hour;
+} limits[CHOICE_REASONS] = {[CHOICE_LINKS] = {2, HANDOVERS_MAX},
+                            [CHOICE_LATENCY] = {10, HANDOVERS_SLOW_MAX},
+                            [CHOICE_HOST] = {5, HANDOVERS_MAX}};
+
+/* The leaders of a host leave one after the other, so that each knows where the earlier ones have gone. */
+static unsigned steady_s(const struct replica *r, enum choice_reason reason)
+{
+    return limits[reason].steady_s + (reason == CHOICE_HOST ? r->handovers.shard : 0);
+}
+
+static struct candidate describe(struct replica *r, uint64_t id)
+{
+    const struct replica_peer *peer = replica_peer_by_id(r, id);
+    struct candidate c = {.id = id,
+                          .metrics = replica_health(r, id).metrics,
+                          .host_leaders = peer != NULL ? peer->handover.host_leaders : r->handovers.host_leaders};
+    uint64_t means[REPLICA_SERVERS_MAX], peaks[REPLICA_SERVERS_MAX];
+    unsigned n = 0;
+
+    for (const struct replica_server *s = r->members.servers; s < r->members.servers + r->members.n; s++) {
+        const struct link_report link = replica_link_health(r, id, s->id);
+        c.broken_links += link.health == LINK_BROKEN;
+        c.slow_links += link.health == LINK_SLOW;
+        if (s->voter) { /* negated, so that higher is better, and 0 still means that it is not known */
+            means[n] = s->id == id ? UINT32_MAX : (uint32_t)-link.rtt_us;
+            peaks[n++] = s->id == id ? UINT32_MAX : (uint32_t)-link.peak_us;
+        }
+    }
+    c.majority = (struct round_trip){(uint32_t)-quorum_reached(means, n), (uint32_t)-quorum_reached(peaks, n)};
+    return c;
+}
+
+bool replica_handover_prefers(struct replica *r, uint64_t a, uint64_t b)
+{
+    const struct candidate first = describe(r, a), second = describe(r, b);
+
+    return leader_choice_compare(&second, &first) != CHOICE_NONE;
+}
+
+/* Only a leader knows which voters have disk space and the right data. */
+static bool is_fit(struct replica *r, const struct replica_peer *peer)
+{
+    const enum health health = replica_health(r, peer->id).health;
+
+    return peer->id != 0 && peer->voter && peer->connected && health != HEALTH_UNKNOWN && !health_is_failed(health) &&
+           placement_is_home(&replica_settings_newest(r)->placement, peer->address) &&
+           (!replica_leads(r) || (peer->space.has_space && !peer->comparison.differs));
+}
+
+/* For each reason, the best voter of those to which it applies; id 0: there is none. */
+static void find_better(struct replica *r, const struct candidate *own, struct candidate best[CHOICE_REASONS])
+{
+    for (const struct replica_peer *peer = r->peers.list; peer < r->peers.list + r->peers.n; peer++) {
+        if (!is_fit(r, peer)) {
+            continue;
+        }
+        const struct candidate other = describe(r, peer->id);
+        const enum choice_reason reason = leader_choice_compare(own, &other);
+        if (best[reason].id == 0 || leader_choice_prefers(&other, &best[reason])) {
+            best[reason] = other;
+        }
+    }
+}
+
+static bool hand_over(struct replica *r, enum choice_reason reason, const struct candidate *own,
+                      const struct candidate *to)
+{
+    if (reason == CHOICE_LINKS) {
+        return replica_transfer_away(r, to->id, HANDOVER_LINKS,
+                                     "this leader had %u broken and %u slow links, and node %" PRIu64 " had %u and %u",
+                                     own->broken_links, own->slow_links, to->id, to->broken_links, to->slow_links);
+    }
+    if (reason == CHOICE_HOST) { /* nothing is wrong, so no alert counts it */
+        replica_print(r, 2, "this host has %u leaders of other shards, and that of node %" PRIu64 " has %u",
+                      own->host_leaders, to->id, to->host_leaders);
+        return replica_transfer(r, to->id) == REPLICA_OK;
+    }
+    return replica_transfer_away(r, to->id, HANDOVER_SLOW,
+                                 "a write took %.1f ms on this leader's disk, it waited %.1f ms for a CPU, and %.1f ms "
+                                 "for a majority; on node %" PRIu64 " that was %.1f ms, %.1f ms and %.1f ms",
+                                 own->metrics.write_us / 1e3, own->metrics.cpu_wait_us / 1e3,
+                                 own->majority.mean_us / 1e3, to->id, to->metrics.write_us / 1e3,
+                                 to->metrics.cpu_wait_us / 1e3, to->majority.mean_us / 1e3);
+}
+
+static bool is_due(const struct replica *r, enum choice_reason reason)
+{
+    const struct handover_reason *state = &r->handovers.reasons[reason];
+    const uint64_t oldest_us = state->acted_us[limits[reason].per_hour - 1];
+
+    return PLANT(PLANT_RESTLESS_LEADER) || (state->held_s >= steady_s(r, reason) && !state->is_ignored &&
+                                            (oldest_us == 0 || replica_now_us(r) >= oldest_us + HOUR_US));
+}
+
+/* Followers count, too: a slow node that wins an election need not find out anew that it is slow. */
+static void count_second(struct replica *r, enum choice_reason reason, bool holds)
+{
+    struct handover_reason *state = &r->handovers.reasons[reason];
+
+    if (holds) {
+        state->held_s += state->held_s < steady_s(r, reason);
+    } else {
+        state->held_s -= state->held_s > 0;
+    }
+    state->is_ignored = state->is_ignored && (state->held_s > 0 || reason == CHOICE_HOST);
+}
+
+/* No limit applies: such a leader can soon propose nothing. */
+static void leave_hung_disk(struct replica *r, const struct health_metrics *own)
+{
+    const uint64_t successor = replica_transfer_successor_with_space(r);
+
+    if (successor != 0 && replica_health(r, successor).health != HEALTH_HUNG_DISK) {
+        (void)replica_transfer_away(r, successor, HANDOVER_SLOW,
+                                    "its disk hangs: no write has ended for %.1f s, and %" PRIu64 " MB wait",
+                                    own->stall_ms / 1e3, (uint64_t)wal_pending_bytes(r->log.wal) >> 20);
+    }
+}
+
+void replica_handover_tick(struct replica *r)
+{
+    const struct candidate own = describe(r, r->config.id);
+    struct candidate best[CHOICE_REASONS] = {0};
+
+    find_better(r, &own, best);
+    for (enum choice_reason reason = CHOICE_LINKS; reason < CHOICE_REASONS; reason++) {
+        count_second(r, reason, best[reason].id != 0);
+    }
+    if (!replica_is_leader(r) || replica_transfer_target(r) != 0) {
+        return;
+    }
+    if (replica_health(r, r->config.id).health == HEALTH_HUNG_DISK) {
+        leave_hung_disk(r, &own.metrics);
+        return;
+    }
+    for (enum choice_reason reason = CHOICE_LINKS; reason < CHOICE_REASONS && !r->config.keeps_leading; reason++) {
+        struct handover_reason *state = &r->handovers.reasons[reason];
+        if (best[reason].id != 0 && is_due(r, reason) && hand_over(r, reason, &own, &best[reason])) {
+            memmove(state->acted_us + 1, state->acted_us, sizeof state->acted_us - sizeof state->acted_us[0]);
+            state->acted_us[0] = replica_now_us(r);
+            state->held_s = 0;
+            return;
+        }
+    }
+}
+
+void replica_handover_lead_begins(struct replica *r)
+{
+    struct replica_handovers *h = &r->handovers;
+
+    for (enum choice_reason reason = CHOICE_LINKS; reason < CHOICE_REASONS; reason++) {
+        h->reasons[reason].is_ignored =
+            h->chosen_term == r->core.term && (reason == CHOICE_HOST || h->reasons[reason].held_s >= KNOWN_S);
+    }
+    h->reasons[CHOICE_HOST].held_s = 0;
+}
+
+void replica_handover_chosen(struct replica *r, uint64_t term)
+{
+    r->handovers.chosen_term = term + 1;
+}
+
+void replica_handover_configure(struct replica *r, bool on)
+{
+    r->config.keeps_leading = !on;
+}
+
+void replica_set_host_leaders(struct replica *r, unsigned shard, uint64_t id, unsigned n)
+{
+    struct replica_peer *peer = replica_peer_by_id(r, id);
+
+    r->handovers.shard = shard;
+    if (peer != NULL) {
+        peer->handover.host_leaders = n;
+    } else if (id == r->config.id) {
+        r->handovers.host_leaders = n;
+    }
+}

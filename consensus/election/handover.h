@@ -1,0 +1,42 @@
+/* Decides when a leader hands over because another voter would serve better (leader_choice.h), or because its own disk
+ * hangs. Only voters in the home region are considered for the former.
+ *
+ * Leadership must not wander. So a reason must have held for some seconds, and a node acts on each kind of reason only
+ * a few times an hour. A leader that an operator has chosen ignores the reasons that held when it took over, for as
+ * long as they hold, and ignores its host for the whole term. */
+#ifndef LOCKSTEP_CONSENSUS_ELECTION_HANDOVER_H
+#define LOCKSTEP_CONSENSUS_ELECTION_HANDOVER_H
+
+#include "consensus/election/leader_choice.h"
+#include "consensus/replica.h"
+
+#define HANDOVERS_SLOW_MAX 2u /* in an hour */
+#define HANDOVERS_MAX 6u      /* in an hour, for each other reason */
+
+struct replica_peer;
+
+struct peer_handover {
+    /* private */
+    unsigned host_leaders;
+};
+
+struct replica_handovers {
+    /* private */
+    struct handover_reason {
+        unsigned held_s; /* seconds in which it held, less those in which it did not */
+        bool is_ignored;
+        uint64_t acted_us[HANDOVERS_MAX]; /* newest first; 0: never */
+    } reasons[CHOICE_REASONS];
+    unsigned host_leaders, shard;
+    uint64_t chosen_term; /* an operator has chosen this node to lead in this term */
+};
+
+void replica_handover_lead_begins(struct replica *r);
+/* Call it once a second, after the members were classified. */
+void replica_handover_tick(struct replica *r);
+/* The leader of `term` says that an operator has chosen this node as its successor. */
+void replica_handover_chosen(struct replica *r, uint64_t term);
+/* True if voter `a` would lead clearly better than voter `b`. */
+bool replica_handover_prefers(struct replica *r, uint64_t a, uint64_t b);
+
+#endif
