@@ -17,6 +17,7 @@ struct node_health {
     uint64_t progress; /* the value in its last answer to a probe */
     uint64_t avoid_until_ms;
     uint32_t stalled_ms;
+    bool is_slow;      /* by its own last probe */
     bool has_advanced; /* `progress` has changed since the last probe */
 };
 
@@ -207,8 +208,8 @@ struct routed *barrier_next_in_doubt(const struct routed *barrier, const struct 
 /* --- node_choice.c
  * ----------------------------------------------------------------------------------------------------- */
 
-/* The best node of a shard: this one, else one in this node's region, else any, else one that is stalled or avoided.
- * Followers come before the leader. `spread` chooses among equals. False: none is linked. */
+/* The best node of a shard: this one, else one in this node's region, else any, else one that is slow, avoided or
+ * stalled. Followers come before the leader. `spread` chooses among equals. False: none is linked. */
 bool node_choice_make(struct router *router, const struct destination *to, uint64_t spread, struct shard_peer *peer);
 /* True if a reply with this outcome suggests that another node of the shard would do better. */
 bool node_choice_blames_node(enum exec_outcome outcome);
@@ -216,6 +217,8 @@ bool node_choice_blames_node(enum exec_outcome outcome);
 void node_choice_avoid(struct router *router, struct group *group, struct shard_peer peer);
 /* Call at each tick while a request waits for `peer`. True: it has stalled, and another node of its shard has not. */
 bool node_choice_await(struct router *router, struct group *group, struct shard_peer peer);
+/* True if `peer` is slow, and a better node of its shard is not. */
+bool node_choice_is_slow(struct router *router, struct group *group, struct shard_peer peer);
 void node_choice_tick(struct router *router, struct group *group);
 /* Handles a health probe or its answer (tunnel_frame.probe). False: the frame is malformed. */
 bool node_choice_receive(struct router *router, struct group *group, struct shard_peer from, const uint8_t *frame,

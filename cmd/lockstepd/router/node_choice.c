@@ -1,13 +1,15 @@
 /* Which node of a shard gets the requests. While somebody waits for a shard, its nodes are probed. Each answers with a
  * number that changes whenever its replica is confirmed to be current. A node has *stalled* if that number has stood
  * still for an election timeout in which another node's has changed. So one rule covers a node that hangs, is cut off
- * from this node or from its leader, or does not apply its log. An election, or a pause of this node, blames nobody. */
+ * from this node or from its leader, or does not apply its log. An election, or a pause of this node, blames nobody.
+ * The answer also says whether the node's own shard judges it to be slow. */
 #include "cmd/lockstepd/router/internal.h"
 
 #include <assert.h>
 #include <string.h>
 
 #include "cmd/lockstepd/node/merge/merge_groups.h"
+#include "consensus/health/health.h"
 
 #define AVOID_MS 1000u
 #define PROBES_PER_TIMEOUT 4u
@@ -18,6 +20,7 @@ enum {
     RANK_UNUSABLE,
     RANK_STALLED,
     RANK_AVOIDED,
+    RANK_SLOW,
     RANK_LEADER,
     RANK_FOLLOWER,
     RANK_NEAR_LEADER,
@@ -28,6 +31,7 @@ enum {
 struct wire_probe {
     struct tunnel_frame head;
     uint64_t progress;
+    uint64_t is_slow; /* older versions end before it */
 };
 
 static const struct shard *shard_in(const struct router *router, const struct group *group, unsigned number)
@@ -61,7 +65,9 @@ static bool has_stalled(const struct node_health *health, struct group *group)
 static bool send_probe(struct router *router, struct group *group, struct shard_peer to, uint8_t kind)
 {
     const bool is_working = executor_uses_store(group_executor(group)); /* a long command does not count as a stall */
-    struct wire_probe probe = {TUNNEL_FRAME, is_working ? group_now_us(group) : replica_fresh_us(group_replica(group))};
+    const enum health own = replica_health(group_replica(group), router_self(router).id).health;
+    struct wire_probe probe = {TUNNEL_FRAME, is_working ? group_now_us(group) : replica_fresh_us(group_replica(group)),
+                               health_is_slow(own) || own == HEALTH_HUNG_DISK};
 
     probe.head.probe = kind;
     return shards_send(shards_of(router->shards, group), to, &(struct iovec){&probe, sizeof probe}, 1);
@@ -71,12 +77,15 @@ bool node_choice_receive(struct router *router, struct group *group, struct shar
                          size_t len)
 {
     struct node_health *health = health_of(router, group, from);
-    struct wire_probe probe;
+    struct wire_probe probe = {0};
 
-    if (len < sizeof probe) {
+    if (len < offsetof(struct wire_probe, is_slow)) {
         return false;
     }
-    memcpy(&probe, frame, sizeof probe);
+    memcpy(&probe, frame, len < sizeof probe ? len : sizeof probe);
+    if (health != NULL && !router_is_self(router, from)) {
+        health->is_slow = probe.is_slow != 0;
+    }
     if (probe.head.probe == PROBE_ASKS) {
         (void)send_probe(router, group, from, PROBE_ANSWERS);
     } else if (health != NULL && probe.progress != health->progress) {
@@ -107,7 +116,8 @@ static void probe_shard(struct router *router, struct group *group, unsigned num
             health->stalled_ms += elapsed_ms;
         }
         health->has_advanced = false;
-        map->awaited |= (uint64_t)(health->stalled_ms > 0) << number; /* keep probing until it recovers */
+        map->awaited |= (uint64_t)(health->stalled_ms > 0 || health->is_slow)
+                        << number; /* keep probing until it recovers */
     }
     map->probed |= (uint64_t)1 << number;
 }
@@ -124,6 +134,16 @@ bool node_choice_await(struct router *router, struct group *group, struct shard_
     return has_stalled(health_of(router, group, peer), group) &&
            node_choice_make(router, &(struct destination){.group = group, .shard = peer.shard}, 0, &best) &&
            !has_stalled(health_of(router, group, best), group);
+}
+
+bool node_choice_is_slow(struct router *router, struct group *group, struct shard_peer peer)
+{
+    const struct node_health *health = health_of(router, group, peer);
+    struct shard_peer best;
+
+    return health != NULL && health->is_slow &&
+           node_choice_make(router, &(struct destination){.group = group, .shard = peer.shard}, 0, &best) &&
+           (health = health_of(router, group, best)) != NULL && !health->is_slow;
 }
 
 void node_choice_tick(struct router *router, struct group *group)
@@ -170,7 +190,10 @@ static unsigned rank_of(const struct router *router, struct group *group, struct
     if (has_stalled(health, group)) {
         return RANK_STALLED;
     }
-    return health != NULL && health->avoid_until_ms > router_now_ms(router) ? RANK_AVOIDED : if_healthy;
+    if (health != NULL && health->avoid_until_ms > router_now_ms(router)) {
+        return RANK_AVOIDED;
+    }
+    return health != NULL && health->is_slow ? RANK_SLOW : if_healthy;
 }
 
 static const char *own_region(const struct router *router)

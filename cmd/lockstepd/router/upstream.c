@@ -163,7 +163,7 @@ static void ended_cb(void *ctx, const struct tunnel_end *how)
 }
 
 /* Abandons a stalled node: at once if no request is in flight, or else when its replies stop. The request may itself be
- * what stalls nodes, so each further node gets twice the time. */
+ * what stalls nodes, so each further node gets twice the time. A slow node is left when it has replied. */
 static void upstream_tick(struct upstream *u)
 {
     struct router_queue *q = u->queue;
@@ -172,6 +172,7 @@ static void upstream_tick(struct upstream *u)
 
     u->silent_ms = !is_idle && is_silent && !u->tunnel->is_stalled ? u->silent_ms + ROUTER_TICK_MS : 0;
     u->received = u->tunnel->received;
+    u->is_unfit = u->is_unfit || (!is_idle && node_choice_is_slow(q->router, u->group, u->peer));
     if ((is_idle && !u->tracks) || !node_choice_await(q->router, u->group, u->peer)) {
         return;
     }

@@ -569,6 +569,30 @@ static void shards_tunnel_stalled(struct sim_cluster *first)
     }
 }
 
+/* The serving node's links within its shard are slow. It makes progress, so it never stalls. */
+static void shards_tunnel_slow(struct sim_cluster *first)
+{
+    struct sharded *s = shard_step_begin(first);
+    struct plain c;
+    uint64_t took_us = 0;
+
+    client_open(&c, s, "SET {s}n 0");
+    const unsigned slow = c.serving->position;
+    for (unsigned i = 0; i < s->n_nodes; i++) {
+        first->net.far_us[slow][i] = first->net.far_us[i][slow] = 80 * MS;
+    }
+    for (unsigned second = 0; second < 14; second++) {
+        const uint64_t began_us = s->world.now_us;
+        pipeline_send(&c.p, "INCR {s}n");
+        pipeline_wait(&c.p);
+        took_us = s->world.now_us - began_us;
+        shard_step_run(s, SECOND);
+    }
+    shard_step_require(s, took_us < 160 * MS, "the router leaves the slow node");
+    finish(&c, LINES("OK", "1", "2", "3", "4", "5", "6", "7", "8", "9", "10", "11", "12", "13", "14"));
+    memset(first->net.far_us, 0, sizeof first->net.far_us);
+}
+
 static void shards_own_write(struct sim_cluster *first)
 {
     struct sharded *s = shard_step_begin(first);
@@ -740,6 +764,7 @@ const struct sim_scenario sim_scenarios_shard_tunnels[] = {
     {"shards-tunnel-unknown", "a write with -UNKNOWN reaches the leader late", 3, 3, shards_tunnel_unknown},
     {"shards-tunnel-streams", "a blocked XREAD with $ and + is sent again", 3, 3, shards_tunnel_streams},
     {"shards-tunnel-unread", "a client leaves a large reply of another shard unread", 3, 3, shards_tunnel_unread},
+    {"shards-tunnel-slow", "the node that serves a plain client has slow links", 3, 3, shards_tunnel_slow},
     {"shards-tunnel-stalled", "the node that serves a plain client hangs or is cut off", 3, 3, shards_tunnel_stalled},
     {"shards-own-write", "writes to a node's own shard need no remote session", 3, 3, shards_own_write},
     {"shards-detached", "two rounds of writes to three shards outlast their client and three faults", 3, 6,
