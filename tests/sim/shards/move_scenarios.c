@@ -103,12 +103,29 @@ static void shards_target_crash(struct sim_cluster *first)
     shard_step_fill(s, 20);
     const uint64_t epoch = shard_step_begin_move(s, SOURCE);
     (void)sharded_until(s, has_batches, NULL, "a batch arrives");
-    shard_step_crash(s, shard_step_leader(s, TARGET));
+    for (unsigned i = 0; i < s->n_nodes; i++) {
+        sim_node_crash(&s->clusters[TARGET].nodes[i]);
+    }
+    shard_step_await(s, SOURCE, STORE_MOVE_NONE);
+    sim_cluster_start_all(&s->clusters[TARGET]);
     shard_step_settle(s, SOURCE);
     shard_step_require(
         s, !shard_step_inject(s, TARGET, NULL, "lockstep.slots expect 0 %" PRIu64 " %u 1 1", epoch, key_slot("m", 1)),
         "a late `expect` is refused");
     move_and_read(s, "a");
+}
+
+static void shards_target_failover(struct sim_cluster *first)
+{
+    struct sharded *s = begin_with_key(first);
+
+    shard_step_fill(s, 100);
+    (void)shard_step_begin_move(s, SOURCE);
+    (void)sharded_until(s, has_batches, NULL, "a batch arrives");
+    shard_step_crash(s, shard_step_leader(s, TARGET));
+    shard_step_expect(s, SOURCE, "SET {m}key b", "OK");
+    shard_step_settle(s, TARGET);
+    shard_step_expect(s, TARGET, "GET {m}key", "b");
 }
 
 /* Nothing reaches the target from `freeze` on. */
@@ -419,7 +436,8 @@ const struct sim_scenario sim_scenarios_shard_moves[] = {
     {"shards-busy", "slots go back and forth under load, and no move is aborted", 3, 3, shards_busy},
     {"shards-remove", "the balancer fills a shard, empties it and retires it, under load", 3, 3, shards_remove},
     {"shards-source-crash", "the leader of the source crashes during the walk", 3, 3, shards_source_crash},
-    {"shards-target-crash", "the leader of the target crashes between two batches", 3, 3, shards_target_crash},
+    {"shards-target-crash", "the whole target crashes between two batches", 3, 3, shards_target_crash},
+    {"shards-target-failover", "a move goes on with the target's next leader", 3, 3, shards_target_failover},
     {"shards-target-silent", "the target is cut off while the slots are frozen", 3, 3, shards_target_silent},
     {"shards-target-slow", "a move to a target with slow disks ends, and is not aborted", 3, 3, shards_target_slow},
     {"shards-target-down", "the source ends an aborted move without its target", 3, 3, shards_target_down},

@@ -71,7 +71,7 @@ static void shard_replied_cb(void *ctx, struct reply_reader *reader)
         reply_next(reader, &reply);
         call->done(call, &reply);
     } else {
-        fail(call, "the target has no leader that answers");
+        fail(call, MOVE_CALL_LOST);
     }
     free(call);
 }

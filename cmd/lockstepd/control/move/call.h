@@ -18,6 +18,9 @@ void move_args_init(struct move_args *args, const char *command, const char *ver
 void move_args_add(struct move_args *args, struct iovec text);
 void move_args_add_number(struct move_args *args, uint64_t number);
 
+/* The error of a call whose reply was lost. */
+#define MOVE_CALL_LOST "the target has no leader that answers"
+
 struct move_call;
 /* `reply` is the first element, borrowed until return. A reply that was lost is an error, too. */
 typedef void move_call_cb(const struct move_call *call, const struct reply_element *reply);

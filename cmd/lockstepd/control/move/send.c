@@ -7,6 +7,7 @@
 #include "cmd/lockstepd/control/move/call.h"
 #include "cmd/lockstepd/control/move/peers.h"
 #include "cmd/lockstepd/util/work_limits.h"
+#include "cmd/topology/answer.h"
 #include "consensus/plant.h"
 #include "store/merge_slots.h"
 #include "store/prepared.h"
@@ -30,6 +31,8 @@
 #define CATCH_UP_US_MAX 500000u
 #define SLOW_RELEASED_US 2000u
 #define SLOW_HELD_US_MIN 10000u
+/* Batches are sent again for so many election timeouts, while the target has no leader. */
+#define RESEND_TIMEOUTS_MAX 10u
 /* The largest clock skew for a move: a target whose clock is ahead expires locks early. */
 #define CLOCKS_APART_MS_MAX 100u
 /* While a merge group waits for the other regions: the interval of checks, and how long one may be missing. */
@@ -93,12 +96,19 @@ static void enter(struct move_sender *sender, enum move_step step, unsigned repl
 
 /* --- Replies ------------------------------------------------------------------------------------------------------ */
 
+static bool goes_on(const struct move_call *call)
+{
+    const struct move_sender *sender = call->ctx;
+
+    return sender->step != MOVE_IDLE && sender->step != MOVE_FAILED && sender->epoch == call->epoch;
+}
+
 /* Returns the call's sender if the call has succeeded and its move goes on, or else NULL. */
 static struct move_sender *take_reply(const struct move_call *call, const struct reply_element *reply)
 {
     struct move_sender *sender = call->ctx;
 
-    if (sender->step == MOVE_IDLE || sender->step == MOVE_FAILED || sender->epoch != call->epoch) {
+    if (!goes_on(call)) {
         return NULL;
     }
     executor_schedule(group_executor(group_of(sender)));
@@ -147,15 +157,49 @@ static void time_replied_cb(const struct move_call *call, const struct reply_ele
     step_replied_cb(call, reply);
 }
 
+/* True if a new leader of the target may still take the batch. A target whose nodes are all down is not waited for. */
+static bool may_resend(const struct move_sender *sender, struct iovec error)
+{
+    const struct shard *target = shards_get(sender->shards, move_of(sender)->target);
+    const enum answer_kind kind = answer_of_error(error.iov_base, error.iov_len);
+    const uint64_t now_us = group_now_us(group_of(sender));
+    bool is_linked = false;
+
+    for (unsigned i = 0; target != NULL && i < target->n_members; i++) {
+        is_linked = is_linked || target->members[i].is_linked;
+    }
+    return sender->step == MOVE_WALKING && is_linked &&
+           (sender->failing_us == 0 || now_us - sender->failing_us < RESEND_TIMEOUTS_MAX * timeout_us(sender)) &&
+           (arg_equal(error, arg_of(MOVE_CALL_LOST)) || kind == ANSWER_UNKNOWN || kind == ANSWER_RETRY ||
+            kind == ANSWER_NO_LEADER);
+}
+
+/* True if the batch's error does not fail the move, because the batch is sent again. */
+static bool tolerate(struct move_sender *sender, const struct move_call *call, struct iovec error)
+{
+    if (sender->resend_us != 0 || call->sent_us < sender->resent_us) {
+        return true;
+    }
+    if (!may_resend(sender, error)) {
+        return false;
+    }
+    const uint64_t now_us = group_now_us(group_of(sender));
+    sender->failing_us = sender->failing_us != 0 ? sender->failing_us : now_us;
+    sender->resend_us = now_us + timeout_us(sender) / 4;
+    executor_schedule(group_executor(group_of(sender)));
+    return true;
+}
+
 static void batch_replied_cb(const struct move_call *call, const struct reply_element *reply)
 {
+    if (reply->kind == REPLY_ERROR && goes_on(call) && tolerate(call->ctx, call, reply->text)) {
+        return;
+    }
     struct move_sender *sender = take_reply(call, reply);
-
     if (sender != NULL) {
-        assert(sender->bytes_in_flight >= call->number);
-        sender->bytes_in_flight -= call->number;
-        sender->batches_applied++;
+        move_window_confirm(&sender->window, call->number);
         sender->batch_us = group_now_us(group_of(sender)) - call->sent_us;
+        sender->failing_us = 0;
     }
 }
 
@@ -243,7 +287,7 @@ static void check(struct move_sender *sender)
 
     assert(move_of(sender)->stage == STORE_MOVE_FROZEN);
     args_for_target(sender, &args, STORE_SLOTS_COMMAND, "ready");
-    move_args_add_number(&args, sender->batches);
+    move_args_add_number(&args, sender->window.sent);
     move_args_add_number(&args, move_of(sender)->checksum);
     if (merge_state.iov_len > 0) {
         move_args_add(&args, merge_state);
@@ -262,20 +306,46 @@ static void give(struct move_sender *sender)
 
 /* --- Batches ------------------------------------------------------------------------------------------------------ */
 
-static void send_batch(struct move_sender *sender, struct iovec batch)
+static void transmit(struct move_sender *sender, const struct move_batch *batch)
 {
     struct move_args args;
 
     args_for_target(sender, &args, STORE_ARRIVE_COMMAND, NULL);
-    move_args_add_number(&args, ++sender->batches);
-    move_args_add(&args, batch);
-    sender->bytes_in_flight += batch.iov_len;
-    sender->last_batch_bytes = batch.iov_len;
+    move_args_add_number(&args, batch->number);
+    move_args_add(&args, (struct iovec){(void *)(uintptr_t)batch->bytes, batch->len});
+    call_target(sender, &args, batch_replied_cb, batch->number);
+}
+
+static void send_batch(struct move_sender *sender, struct iovec bytes)
+{
+    const struct move_batch *batch = move_window_add(&sender->window, bytes);
+
+    if (batch == NULL) {
+        fail(sender, arg_of("the leader of the source is out of memory"));
+        return;
+    }
+    sender->last_batch_bytes = bytes.iov_len;
     sender->last_batch_us = group_now_us(group_of(sender));
-    sender->stats->bytes_sent += batch.iov_len;
-    sender->stats->move_bytes_sent += batch.iov_len;
-    call_target(sender, &args, batch_replied_cb, batch.iov_len);
+    sender->stats->bytes_sent += bytes.iov_len;
+    sender->stats->move_bytes_sent += bytes.iov_len;
+    transmit(sender, batch);
     store_migration_clear(sender->migration);
+}
+
+/* The target confirms the batches that it has applied already, and does not apply them twice. */
+static void resend(struct move_sender *sender)
+{
+    hold_writers(sender, false);
+    if (group_now_us(group_of(sender)) < sender->resend_us) {
+        executor_schedule_at(group_executor(group_of(sender)), sender->resend_us);
+        return;
+    }
+    sender->resent_us = sender->resend_us;
+    sender->resend_us = 0;
+    for (const struct move_batch *batch = sender->window.first; batch != NULL; batch = batch->next) {
+        transmit(sender, batch);
+    }
+    executor_schedule(group_executor(group_of(sender)));
 }
 
 /* True if a batch may be sent now. Otherwise the loop wakes up when that may have changed. */
@@ -292,9 +362,9 @@ static bool may_send(const struct move_sender *sender)
             return false;
         }
     }
-    const uint64_t batches = sender->bytes_in_flight / work_limits()->move_bytes;
+    const uint64_t batches = sender->window.bytes / work_limits()->move_bytes;
     return batches < IN_FLIGHT_BATCHES_MIN ||
-           (sender->bytes_in_flight < progress.backlog_bytes && batches < IN_FLIGHT_BATCHES_MAX);
+           (sender->window.bytes < progress.backlog_bytes && batches < IN_FLIGHT_BATCHES_MAX);
 }
 
 /* One step of the migration. True: all keys and changes so far have been sent. */
@@ -327,7 +397,7 @@ static bool send_some(struct move_sender *sender, struct store_migration_progres
 /* What the target can apply during a short pause. Its speed is not known before it has applied a batch. */
 static uint64_t freeze_bytes_max(const struct move_sender *sender)
 {
-    const bool is_quick = sender->batches_applied > 0 && sender->batch_us < timeout_us(sender) / 4;
+    const bool is_quick = sender->window.applied > 0 && sender->batch_us < timeout_us(sender) / 4;
 
     return (is_quick ? FREEZE_BATCHES_MAX : 1) * work_limits()->move_bytes;
 }
@@ -341,11 +411,11 @@ static bool walk(struct move_sender *sender)
     (void)send_some(sender, &progress);
     if (progress.has_walked && sender->walked_us == 0) {
         sender->walked_us = now_us;
-        sender->walk_batches = sender->batches;
+        sender->walk_batches = sender->window.sent;
     }
     const bool lags = progress.backlog_bytes > BACKLOG_BYTES_MAX ||
                       (progress.has_walked && now_us - sender->walked_us > CATCH_UP_US_MAX);
-    const uint64_t left = progress.backlog_bytes + sender->bytes_in_flight;
+    const uint64_t left = progress.backlog_bytes + sender->window.bytes;
     if (lags) {
         throttle_writers(sender, left);
     } else {
@@ -386,7 +456,7 @@ static bool walk_with_peers(struct move_sender *sender)
         return false;
     }
     if (has_walked && !sender->has_logged_walk && store_merge_origin(group_store(group_of(sender))) != 0) {
-        if (sender->batches_applied >= sender->walk_batches) { /* no region commits before all keys fit */
+        if (sender->window.applied >= sender->walk_batches) { /* no region commits before all keys fit */
             log_walk(sender);
         }
         return false;
@@ -419,6 +489,10 @@ void move_sender_advance(struct move_sender *sender)
         give(sender);
         sender->replies_due += due;
     }
+    if (sender->resend_us != 0) {
+        resend(sender);
+        return;
+    }
     if (sender->replies_due > 0 || executor_uses_store(group_executor(group_of(sender)))) {
         return;
     }
@@ -450,6 +524,7 @@ void move_sender_end(struct move_sender *sender)
         store_migration_end(sender->migration);
         sender->migration = NULL;
     }
+    move_window_confirm(&sender->window, UINT64_MAX);
     sender->step = MOVE_IDLE;
     sender->stats->move_bytes = sender->stats->move_bytes_sent = sender->stats->move_us = 0;
 }

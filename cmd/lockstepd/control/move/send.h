@@ -5,11 +5,12 @@
  *       |           |           |           |           |          |
  *       +-----------+-----------+-----------+-----------+----------+--> FAILED
  *
- * Nothing is retried: any error fails the move. */
+ * While it walks, batches are sent again if the target's leader changes. Any other error fails the move. */
 #ifndef LOCKSTEP_LOCKSTEPD_CONTROL_MOVE_SEND_H
 #define LOCKSTEP_LOCKSTEPD_CONTROL_MOVE_SEND_H
 
 #include "cmd/lockstepd/control/move/move.h"
+#include "cmd/lockstepd/control/move/window.h"
 #include "store/migration.h"
 
 /* Replies the cluster time of the leader. */
@@ -37,8 +38,11 @@ struct move_sender {
     char why[MOVE_REASON_BYTES]; /* why the move has failed */
     /* private */
     struct store_migration *migration;
-    uint64_t batches, batches_applied, bytes_in_flight;
-    uint64_t walk_batches; /* the value of `batches` when the scan of the keys ended */
+    struct move_window window;
+    uint64_t resend_us;    /* when the window is sent again; 0: no batch has failed */
+    uint64_t resent_us;    /* when it was last */
+    uint64_t failing_us;   /* since when batches fail; 0: the last reply was good */
+    uint64_t walk_batches; /* the value of `window.sent` when the scan of the keys ended */
     uint64_t last_batch_bytes, last_batch_us;
     unsigned replies_due; /* before the next step */
     uint64_t began_us, walked_us;
