@@ -228,7 +228,8 @@ static void sim_env_submit(struct env *base, struct env_disk_req *req)
         sim_disk_submit_dead(env->disk, req);
         return;
     }
-    if (req->op == ENV_DISK_WRITE && req->file->file->stable == NULL && !req->is_background) {
+    if (req->op == ENV_DISK_WRITE && req->file->file->stable == NULL && !req->is_background &&
+        strncmp(req->file->file->name, "wal-", 4) == 0) {
         env->log_writes[req->lane] = req;
     }
     /* If the node dies here, the request has reached the disk. The crash decides whether it has begun. */
