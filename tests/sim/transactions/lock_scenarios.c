@@ -99,8 +99,9 @@ static void cross_locks_follower(struct sim_cluster *first)
     node->config.slow_apply_ppm = 1000000;
     node->config.slow_apply_us = 3 * SECOND;
     cross_step_hold_committed(s, &transaction, WRITE_BOTH);
-    node->config.slow_apply_us = 0;
     cross_step_start(&reader, follower, "GET {b}k");
+    shard_step_run(s, 5 * MS); /* the follower may learn only now that it can apply `prepare` */
+    node->config.slow_apply_us = 0;
     release_after(s, 50 * MS, &transaction, "OK");
     cross_step_finish(&reader, "10");
 }
