@@ -70,7 +70,7 @@ uint64_t replica_term(const struct replica *replica)
     return 7;
 }
 static unsigned transfers;
-enum replica_status replica_transfer(struct replica *replica, uint64_t id)
+enum replica_status replica_transfer_by_operator(struct replica *replica, uint64_t id)
 {
     (void)replica, (void)id;
     transfers++;

@@ -20,6 +20,7 @@
 #include "cmd/lockstepd/node/merge/merging.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/wiring.h"
+#include "consensus/health/health.h"
 #include "consensus/members/founding.h"
 #include "consensus/members/replacement.h"
 #include "consensus/entries/export.h"
@@ -447,6 +448,20 @@ void replica_snapshot_cancel(struct replica *replica, struct replica_snapshot_re
     (void)replica;
     fake_snapshot_request = request == fake_snapshot_request ? NULL : fake_snapshot_request;
 }
+struct health_status replica_health(struct replica *replica, uint64_t id)
+{
+    (void)replica, (void)id;
+    return (struct health_status){.health = HEALTH_GOOD};
+}
+struct link_report replica_link_health(const struct replica *replica, uint64_t a, uint64_t b)
+{
+    (void)replica, (void)a, (void)b;
+    return (struct link_report){0};
+}
+enum replica_status replica_transfer_by_operator(struct replica *replica, uint64_t id)
+{
+    return replica_transfer(replica, id);
+}
 enum replica_status replica_transfer(struct replica *replica, uint64_t id)
 {
     (void)replica;
@@ -463,6 +478,10 @@ const struct replica_handover *replica_last_handover(const struct replica *repli
     static const struct replica_handover none;
     (void)replica;
     return &none;
+}
+void replica_set_host_leaders(struct replica *replica, unsigned shard, uint64_t id, unsigned n)
+{
+    (void)replica, (void)shard, (void)id, (void)n;
 }
 void replica_withhold_vote(struct replica *replica, uint64_t id)
 {
