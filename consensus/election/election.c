@@ -283,6 +283,14 @@ void replica_election_leader_lost(struct replica *r, uint64_t leader)
     replica_advance(r); /* sets the timer */
 }
 
+/* The wait for votes, or for the winner, begins only now. Otherwise slow disks would use it up in every term. */
+void replica_election_vote_saved(struct replica *r)
+{
+    if (!replica_leads(r) && r->core.leader == 0 && r->votes.state.vote != 0) {
+        core_raft(r)->election_timer_start = replica_now_us(r) / 1000;
+    }
+}
+
 bool replica_election_init(struct replica *r)
 {
     r->election.timer = (struct env_timer){.data = r, .cb = timer_cb};

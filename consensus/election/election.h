@@ -56,6 +56,8 @@ void replica_election_guard(struct replica *r, uint64_t until_us);
 void replica_election_deposed(struct replica *r, uint64_t until_us);
 /* This node has granted a pre-vote: delay its own campaign, so that the other node can win. */
 void replica_election_gives_way(struct replica *r);
+/* Term and vote are durable, and the messages that waited for that were sent. */
+void replica_election_vote_saved(struct replica *r);
 /* The link to the leader broke. */
 void replica_election_leader_lost(struct replica *r, uint64_t leader);
 /* True if this node campaigns in `term` because of a TimeoutNow. Then others may vote for it at once. */

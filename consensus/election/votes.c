@@ -94,6 +94,7 @@ static void saved_cb(void *ctx, enum slots_status status)
     }
     v->is_saving = false;
     replica_send_release(r);
+    replica_election_vote_saved(r);
     wal_hold(r->log.wal, false);
     replica_advance(r);
 }
