@@ -23,15 +23,23 @@ static unsigned steady_s(const struct replica *r, enum choice_reason reason)
     return limits[reason].steady_s + (reason == CHOICE_HOST ? r->handovers.shard : 0);
 }
 
+/* `id` is this node or one of its peers. */
+static struct peer_handover *known_of(struct replica *r, uint64_t id)
+{
+    struct replica_peer *peer = replica_peer_by_id(r, id);
+
+    return peer != NULL ? &peer->handover : &r->handovers.own;
+}
+
 static struct candidate describe(struct replica *r, uint64_t id)
 {
-    const struct replica_peer *peer = replica_peer_by_id(r, id);
-    struct candidate c = {.id = id,
-                          .metrics = replica_health(r, id).metrics,
-                          .host_leaders = peer != NULL ? peer->handover.host_leaders : r->handovers.host_leaders};
+    struct peer_handover *known = known_of(r, id);
+    struct candidate c = {.id = id, .metrics = replica_health(r, id).metrics, .host_leaders = known->host_leaders};
     uint64_t means[REPLICA_SERVERS_MAX], peaks[REPLICA_SERVERS_MAX];
     unsigned n = 0;
 
+    known->write_us = c.metrics.write_us != 0 ? c.metrics.write_us : known->write_us;
+    c.metrics.write_us = known->write_us;
     for (const struct replica_server *s = r->members.servers; s < r->members.servers + r->members.n; s++) {
         const struct link_report link = replica_link_health(r, id, s->id);
         c.broken_links += link.health == LINK_BROKEN;
@@ -182,12 +190,8 @@ void replica_handover_configure(struct replica *r, bool on)
 
 void replica_set_host_leaders(struct replica *r, unsigned shard, uint64_t id, unsigned n)
 {
-    struct replica_peer *peer = replica_peer_by_id(r, id);
-
     r->handovers.shard = shard;
-    if (peer != NULL) {
-        peer->handover.host_leaders = n;
-    } else if (id == r->config.id) {
-        r->handovers.host_leaders = n;
+    if (id == r->config.id || replica_peer_by_id(r, id) != NULL) {
+        known_of(r, id)->host_leaders = n;
     }
 }

@@ -15,9 +15,11 @@
 
 struct replica_peer;
 
+/* What is known of a member besides its health. */
 struct peer_handover {
     /* private */
     unsigned host_leaders;
+    uint32_t write_us; /* the last that was known: leaders must not return to a slow disk whenever nobody writes */
 };
 
 struct replica_handovers {
@@ -27,7 +29,8 @@ struct replica_handovers {
         bool is_ignored;
         uint64_t acted_us[HANDOVERS_MAX]; /* newest first; 0: never */
     } reasons[CHOICE_REASONS];
-    unsigned host_leaders, shard;
+    struct peer_handover own;
+    unsigned shard;
     uint64_t chosen_term; /* an operator has chosen this node to lead in this term */
 };
 

@@ -30,8 +30,10 @@ enum health health_classify_metrics(const struct health_metrics *metrics, uint32
     if (metrics->is_repairing) {
         return HEALTH_REPAIRING;
     }
-    const uint32_t lag_ms = metrics->age_ms > metrics->stall_ms ? metrics->age_ms : metrics->stall_ms;
-    return lag_ms > HEALTH_LAG_MS + election_timeout_ms ? HEALTH_LAGGING : HEALTH_GOOD;
+    const uint32_t lag_ms_max = HEALTH_LAG_MS + election_timeout_ms;
+    return metrics->age_ms > lag_ms_max || metrics->stall_ms > lag_ms_max || metrics->write_us / 1000 > lag_ms_max
+               ? HEALTH_LAGGING
+               : HEALTH_GOOD;
 }
 
 /* Either end may report that the link is broken. */

@@ -44,6 +44,9 @@ START_TEST(a_disk_is_slow_only_beside_faster_ones)
     expect(1, HEALTH_GOOD);
     view.members[1].metrics.write_us = 100 * MS;
     expect(1, HEALTH_SLOW_DISK);
+    view.members[1].metrics.write_us = 4000 * MS; /* also right after a write has ended */
+    expect(1, HEALTH_LAGGING);
+    view.members[1].metrics.write_us = 100 * MS;
     view.members[0].metrics.write_us = view.members[2].metrics.write_us = 30 * MS;
     expect(1, HEALTH_GOOD);
     view.members[0].metrics.write_us = view.members[2].metrics.write_us = 0; /* not known */

@@ -1,5 +1,6 @@
 /* The warnings of half-broken nodes and links. They only report the judgement of consensus/health/. */
 #include "cmd/lockstepd/console/finder.h"
+#include "consensus/health/classify.h"
 
 #define BEHIND_MS 5000u
 
@@ -23,17 +24,17 @@ static void warn_of_hung_disk(struct finder *f, const struct state_node *node)
     finder_replace_node(f, node, w, "If the disk is lost, stop the node and replace it.");
 }
 
-static void warn_of_slowness(struct finder *f, const struct state_node *node)
+static void warn_of_slowness(struct finder *f, const struct state_node *node, enum health health)
 {
     const struct health_metrics *metrics = &node->health.metrics;
-    struct warning *w = add(f, WARNING_NORMAL, health_name(node->health.health), node->id);
+    struct warning *w = add(f, WARNING_NORMAL, health_name(health), node->id);
     char finding[160];
 
-    if (node->health.health == HEALTH_SLOW_DISK) {
-        title(w, "The disk of node %s is much slower than those of the others.", node->name.text);
+    if (health == HEALTH_SLOW_DISK) {
+        title(w, "The disk of node %s is slow.", node->name.text);
         (void)snprintf(finding, sizeof finding, "A write to its log takes %u ms.", metrics->write_us / 1000);
         step(w, "See what else uses the disk.", node->host, "iostat -x 1 3");
-    } else if (node->health.health == HEALTH_SLOW_CPU) {
+    } else if (health == HEALTH_SLOW_CPU) {
         title(w, "Node %s gets too little CPU time.", node->name.text);
         (void)snprintf(finding, sizeof finding, "With work to do, it waits %u ms for a CPU.",
                        metrics->cpu_wait_us / 1000);
@@ -90,7 +91,9 @@ void finder_check_health(struct finder *f, const struct state_node *node)
     if (own->health == HEALTH_HUNG_DISK) {
         warn_of_hung_disk(f, node);
     } else if (health_is_slow(own->health)) {
-        warn_of_slowness(f, node);
+        warn_of_slowness(f, node, own->health);
+    } else if (own->health == HEALTH_LAGGING && own->metrics.write_us / 1000 > HEALTH_LAG_MS) {
+        warn_of_slowness(f, node, HEALTH_SLOW_DISK);
     } else if (own->health == HEALTH_LAGGING && own->metrics.age_ms >= BEHIND_MS && own->metrics.age_ms != UINT32_MAX &&
                finder_has_leaders(f->facts) && !has_broken_link(f->facts, node)) {
         warn_of_lag(f, node);

@@ -239,6 +239,48 @@ static void all_are_slow(struct sim_cluster *cluster)
     sim_workload_start(&cluster->workload);
 }
 
+/* Saving a vote takes two writes, and so about an election timeout. */
+static void election_on_slow_disks(struct sim_cluster *cluster)
+{
+    unsigned leader = step_leader(cluster);
+
+    prepare(cluster);
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        struct sim_disk *disk = &cluster->nodes[i].disk;
+        disk->latency_max_us = disk->latency_us;
+        disk->slow_factor = (uint32_t)(170 * MS / disk->latency_us);
+    }
+    sim_node_crash(&cluster->nodes[leader]);
+    (void)sim_cluster_expect(cluster, step_other_leads, &leader, 15 * SECOND, "liveness", "a leader is elected");
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        cluster->nodes[i].disk.slow_factor = 1;
+    }
+    sim_node_start(&cluster->nodes[leader]);
+    sim_workload_start(&cluster->workload);
+}
+
+/* The host of a slow disk has the fewest leaders, and writes come in bursts. */
+static void idle_slow_disk(struct sim_cluster *cluster)
+{
+    prepare(cluster);
+    struct fault f = {
+        .cluster = cluster, .kind = SLOW_DISK, .node = step_follower(cluster), .other = NOBODY, .us = 100 * MS};
+
+    set_fault(&f, true);
+    (void)serve(&f, 10);
+    for (unsigned second = 0; second < SETTLE_S; second++) {
+        for (unsigned at = 0; at < cluster->n_nodes; at++) {
+            for (unsigned i = 0; i < cluster->n_nodes; i++) {
+                replica_set_host_leaders(cluster->nodes[at].replica, 0, cluster->nodes[i].id, i != f.node);
+            }
+        }
+        sim_cluster_run(cluster, SECOND);
+        step_require(cluster, step_leader(cluster) != f.node, "leadership keeps away from the slow disk");
+    }
+    set_fault(&f, false);
+    sim_workload_start(&cluster->workload);
+}
+
 static void choose_as_operator(struct sim_cluster *cluster, unsigned node)
 {
     step_require(cluster,
@@ -282,6 +324,9 @@ const struct sim_scenario sim_scenarios_health[] = {
     {"half-broken-five", "the same with five nodes", 5, 0, one_is_half_broken},
     {"all-slow", "all disks, CPUs or links are equally slow: nobody is blamed, and leadership stays", 3, 0,
      all_are_slow},
+    {"slow-votes", "all disks take half an election timeout for a write: a leader is elected", 3, 0,
+     election_on_slow_disks},
+    {"idle-slow-disk", "while nobody writes, leadership does not go to a disk that was slow", 3, 0, idle_slow_disk},
     {"operator-decides", "a slow leader stays if an operator wants it to", 3, 0, operator_decides},
     {0},
 };
