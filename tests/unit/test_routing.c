@@ -22,6 +22,15 @@ struct group *node_group(struct node *node, unsigned i)
     (void)node;
     return &groups[i];
 }
+bool group_is_current(struct group *group)
+{
+    (void)group;
+    return true;
+}
+struct group *node_first_group(struct node *node)
+{
+    return node_group(node, 0);
+}
 struct group *merge_group_own(struct node *node)
 {
     (void)node;
