@@ -111,8 +111,20 @@ static bool is_due(const struct replica *r, enum choice_reason reason)
     const struct handover_reason *state = &r->handovers.reasons[reason];
     const uint64_t oldest_us = state->acted_us[limits[reason].per_hour - 1];
 
-    return PLANT(PLANT_RESTLESS_LEADER) || (state->held_s >= steady_s(r, reason) && !state->is_ignored &&
+    const bool is_overruled =
+        reason == CHOICE_HOST ? r->handovers.chosen_term == r->core.term : r->handovers.is_excused;
+
+    return PLANT(PLANT_RESTLESS_LEADER) || (state->held_s >= steady_s(r, reason) && !is_overruled &&
                                             (oldest_us == 0 || replica_now_us(r) >= oldest_us + HOUR_US));
+}
+
+/* True if this node is slow, or another voter has been better for so many seconds. */
+static bool is_inferior(struct replica *r, unsigned seconds)
+{
+    const struct handover_reason *reasons = r->handovers.reasons;
+
+    return reasons[CHOICE_LINKS].held_s >= seconds || reasons[CHOICE_LATENCY].held_s >= seconds ||
+           replica_monitor_is_slow(r, r->config.id);
 }
 
 /* Followers count, too: a slow node that wins an election need not find out anew that it is slow. */
@@ -125,15 +137,19 @@ static void count_second(struct replica *r, enum choice_reason reason, bool hold
     } else {
         state->held_s -= state->held_s > 0;
     }
-    state->is_ignored = state->is_ignored && (state->held_s > 0 || reason == CHOICE_HOST);
 }
 
-/* No limit applies: such a leader can soon propose nothing. */
+/* No limit applies: such a leader can soon propose nothing. But it can't vote, so the others must be a majority. */
 static void leave_hung_disk(struct replica *r, const struct health_metrics *own)
 {
     const uint64_t successor = replica_transfer_successor_with_space(r);
+    unsigned working = 0;
 
-    if (successor != 0 && replica_health(r, successor).health != HEALTH_HUNG_DISK) {
+    for (const struct replica_peer *peer = r->peers.list; peer < r->peers.list + r->peers.n; peer++) {
+        working +=
+            peer->id != 0 && peer->voter && peer->connected && replica_health(r, peer->id).health < HEALTH_HUNG_DISK;
+    }
+    if (successor != 0 && working > r->members.n_voters / 2) {
         (void)replica_transfer_away(r, successor, HANDOVER_SLOW,
                                     "its disk hangs: no write has ended for %.1f s, and %" PRIu64 " MB wait",
                                     own->stall_ms / 1e3, (uint64_t)wal_pending_bytes(r->log.wal) >> 20);
@@ -149,6 +165,7 @@ void replica_handover_tick(struct replica *r)
     for (enum choice_reason reason = CHOICE_LINKS; reason < CHOICE_REASONS; reason++) {
         count_second(r, reason, best[reason].id != 0);
     }
+    r->handovers.is_excused = r->handovers.is_excused && is_inferior(r, 1);
     if (!replica_is_leader(r) || replica_transfer_target(r) != 0) {
         return;
     }
@@ -171,10 +188,7 @@ void replica_handover_lead_begins(struct replica *r)
 {
     struct replica_handovers *h = &r->handovers;
 
-    for (enum choice_reason reason = CHOICE_LINKS; reason < CHOICE_REASONS; reason++) {
-        h->reasons[reason].is_ignored =
-            h->chosen_term == r->core.term && (reason == CHOICE_HOST || h->reasons[reason].held_s >= KNOWN_S);
-    }
+    h->is_excused = h->chosen_term == r->core.term && is_inferior(r, KNOWN_S);
     h->reasons[CHOICE_HOST].held_s = 0;
 }
 

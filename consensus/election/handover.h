@@ -2,8 +2,8 @@
  * hangs. Only voters in the home region are considered for the former.
  *
  * Leadership must not wander. So a reason must have held for some seconds, and a node acts on each kind of reason only
- * a few times an hour. A leader that an operator has chosen ignores the reasons that held when it took over, for as
- * long as they hold, and ignores its host for the whole term. */
+ * a few times an hour. A leader that an operator has chosen ignores its host. If it was worse than another voter then,
+ * it stays until it has recovered and gets worse again. */
 #ifndef LOCKSTEP_CONSENSUS_ELECTION_HANDOVER_H
 #define LOCKSTEP_CONSENSUS_ELECTION_HANDOVER_H
 
@@ -25,12 +25,12 @@ struct peer_handover {
 struct replica_handovers {
     /* private */
     struct handover_reason {
-        unsigned held_s; /* seconds in which it held, less those in which it did not */
-        bool is_ignored;
+        unsigned held_s;                  /* seconds in which it held, less those in which it did not */
         uint64_t acted_us[HANDOVERS_MAX]; /* newest first; 0: never */
     } reasons[CHOICE_REASONS];
     struct peer_handover own;
     unsigned shard;
+    bool is_excused;      /* it was slow or badly linked when the operator chose it, and still is */
     uint64_t chosen_term; /* an operator has chosen this node to lead in this term */
 };
 

@@ -331,6 +331,13 @@ struct link_report replica_link_health(const struct replica *r, uint64_t a, uint
     return link;
 }
 
+bool replica_monitor_is_slow(const struct replica *r, uint64_t id)
+{
+    const unsigned i = position_of(&r->monitor.view, id);
+
+    return i < r->monitor.view.n && r->monitor.members[i].result != 0;
+}
+
 bool replica_monitor_answers_slowly(const struct replica *r, uint64_t id)
 {
     const struct replica_monitor *m = &r->monitor;

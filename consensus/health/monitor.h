@@ -68,6 +68,8 @@ void replica_monitor_send(struct replica *r, const struct replica_peer *peer, bo
 /* Nodes of older versions have only two metrics, and report them to the leader in heartbeat responses. */
 struct message_delays replica_monitor_delays(const struct replica *r);
 void replica_monitor_receive_delays(struct replica *r, struct replica_peer *peer, const struct message_delays *delays);
+/* True if this member is slow, whether or not it also lags at the moment. */
+bool replica_monitor_is_slow(const struct replica *r, uint64_t id);
 /* True if this peer answers slowly, for lack of CPU time or because of its links. */
 bool replica_monitor_answers_slowly(const struct replica *r, uint64_t id);
 

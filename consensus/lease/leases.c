@@ -85,7 +85,7 @@ void replica_leases_grant(struct replica *r, struct replica_peer *peer, uint64_t
     if (!replica_is_leader(r) || peer->comparison.differs || replica_reads_refused(r)) {
         return;
     }
-    if (replica_monitor_answers_slowly(r, peer->id)) { /* every write would wait for it */
+    if (!r->config.keeps_leading && replica_monitor_answers_slowly(r, peer->id)) { /* every write would wait for it */
         lease_withhold(&r->leases.lease, peer->id, now_us + 1);
     }
     append->grant_us = (uint32_t)lease_grant(&r->leases.lease, peer->id, r->log.commit, now_us, &newest);

@@ -74,6 +74,16 @@ static void warn_of_link(struct finder *f, const struct state_node *a, const str
     step(w, "Check routes and firewalls between the two hosts, in both directions.", a->host, "ping -c 10 %s", b->host);
 }
 
+/* A node that falls silent has another warning. */
+static void warn_of_one_way_links(struct finder *f, const struct state_node *node)
+{
+    struct warning *w = add(f, WARNING_NORMAL, "broken-link", node->id);
+
+    title(w, "Node %s runs, but receives nothing from the other nodes.", node->name.text);
+    explain(w, "Its clients fail, and it does not count for a majority.");
+    step(w, "Check the firewall and the routes to its host.", node->host, "ss -tn");
+}
+
 static bool has_broken_link(const struct cluster_state *facts, const struct state_node *node)
 {
     bool has = false;
@@ -90,6 +100,8 @@ void finder_check_health(struct finder *f, const struct state_node *node)
 
     if (own->health == HEALTH_HUNG_DISK) {
         warn_of_hung_disk(f, node);
+    } else if (own->health == HEALTH_UNREACHABLE && node->has_metrics && node->unreported_s < 2) {
+        warn_of_one_way_links(f, node);
     } else if (health_is_slow(own->health)) {
         warn_of_slowness(f, node, own->health);
     } else if (own->health == HEALTH_LAGGING && own->metrics.write_us / 1000 > HEALTH_LAG_MS) {

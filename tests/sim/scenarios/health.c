@@ -281,6 +281,23 @@ static void idle_slow_disk(struct sim_cluster *cluster)
     sim_workload_start(&cluster->workload);
 }
 
+static void hung_leader_without_successors(struct sim_cluster *cluster)
+{
+    prepare(cluster);
+    const unsigned stopped = step_follower(cluster);
+    struct fault f = {.cluster = cluster, .kind = HUNG_DISK, .node = step_leader(cluster), .other = NOBODY};
+
+    set_fault(&f, true);
+    (void)probe(cluster, SIM_SET, f.node);
+    sim_node_stop(&cluster->nodes[stopped]);
+    sim_cluster_run(cluster, 15 * SECOND);
+    step_require(cluster, handovers(cluster) == 0, "no handover is tried that can't win an election");
+    sim_node_start(&cluster->nodes[stopped]);
+    (void)sim_cluster_expect(cluster, step_other_leads, &f.node, 10 * SECOND, "liveness", "another node leads");
+    set_fault(&f, false);
+    sim_workload_start(&cluster->workload);
+}
+
 static void choose_as_operator(struct sim_cluster *cluster, unsigned node)
 {
     step_require(cluster,
@@ -293,8 +310,11 @@ static void choose_as_operator(struct sim_cluster *cluster, unsigned node)
 static void operator_decides(struct sim_cluster *cluster)
 {
     prepare(cluster);
-    struct fault f = {
-        .cluster = cluster, .kind = SLOW_LINKS, .node = step_follower(cluster), .other = NOBODY, .us = 60 * MS};
+    struct fault f = {.cluster = cluster,
+                      .kind = (enum fault_kind)sim_random_below(&cluster->random, LOSSY_LINKS),
+                      .node = step_follower(cluster),
+                      .other = NOBODY,
+                      .us = 60 * MS};
 
     set_fault(&f, true);
     (void)serve(&f, 10);
@@ -302,7 +322,7 @@ static void operator_decides(struct sim_cluster *cluster)
     (void)serve(&f, SETTLE_S);
     step_require(cluster, step_leader(cluster) == f.node, "a node that was chosen although it is slow stays");
     set_fault(&f, false);
-    (void)serve(&f, 20);
+    (void)serve(&f, SETTLE_S);
     set_fault(&f, true);
     (void)serve(&f, 20);
     step_require(cluster, step_leader(cluster) != f.node, "the choice does not cover a later fault");
@@ -327,6 +347,8 @@ const struct sim_scenario sim_scenarios_health[] = {
     {"slow-votes", "all disks take half an election timeout for a write: a leader is elected", 3, 0,
      election_on_slow_disks},
     {"idle-slow-disk", "while nobody writes, leadership does not go to a disk that was slow", 3, 0, idle_slow_disk},
+    {"hung-leader-alone", "the leader's disk hangs while a follower is down: it hands over when that is back", 3, 0,
+     hung_leader_without_successors},
     {"operator-decides", "a slow leader stays if an operator wants it to", 3, 0, operator_decides},
     {0},
 };
