@@ -56,6 +56,11 @@ static uint64_t random_cb(struct env *env)
 #pragma GCC diagnostic ignored "-Wunused-parameter"
 /* NOLINTBEGIN(misc-unused-parameters) */
 
+void replica_set_host_leaders(struct replica *replica, unsigned shard, uint64_t id, unsigned n)
+{
+    (void)replica, (void)shard, (void)id, (void)n;
+}
+
 struct env *group_env(struct group *group)
 {
     static const struct env_ops ops = {.now_us = now_cb, .random = random_cb};
