@@ -7,8 +7,9 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from cluster import HOST, PATIENCE, ROOT, Cluster, lockstep_path, lockstepd_path, wait_for
-from harness import Load, expect, expect_equal, test
+from cluster import HOST, PATIENCE, ROOT, Cluster, Process, lockstep_path, lockstepd_path, wait_for
+from faults import BUILD
+from harness import Load, Skip, expect, expect_equal, test
 from merge import Merged
 from shards import ShardedCluster
 from test_cli import lockstep
@@ -50,6 +51,66 @@ def installed_cluster():
         install(path, None)
         with Cluster(3, binary=str(path), flags=["--hand-over-when-slow", "no"]) as cluster:
             yield cluster, path
+
+
+@contextlib.contextmanager
+def cluster_below_level_11(**options):
+    """Its nodes run today's program, so `lockstep restart` runs in the command line."""
+    released = os.path.join(BUILD, "tests", "integration", "lockstepd_released_level")
+    if not os.path.exists(released):
+        raise Skip("no %s" % released)
+    with tempfile.TemporaryDirectory() as folder:
+        path = Path(folder, "lockstepd")
+        path.symlink_to(os.path.abspath(released))
+        with Cluster(3, binary=str(path), **options) as cluster:
+            install(path, None)
+            for node in cluster.nodes:
+                node.restart()
+                cluster.wait_serving()
+            yield cluster, path
+
+
+def spawn_restart(cluster):
+    return Process([lockstep_path(), "restart", "--addr", ",".join(f"{HOST}:{node.port}" for node in cluster.nodes)],
+                   os.path.join(cluster.dir, "command.log"))
+
+
+def expect_success(*commands):
+    for command in commands:
+        wait_for(lambda command=command: not command.alive(), timeout=4 * PATIENCE, what="the end of the command")
+        expect_equal(command.exit_status(), 0, Path(command.log_path).read_text())
+
+
+@test
+def two_restart_commands_never_stop_two_nodes_at_once():
+    with cluster_below_level_11() as (cluster, path):
+        down, overlap = path.with_name("down"), path.with_name("overlap")
+        install(path, wrapper(path, f"{{ mkdir {down} || touch {overlap}; sleep 1; rmdir {down}; }}"))  # a slow start
+        first = spawn_restart(cluster)
+        wait_for(lambda: any(restarts(cluster)), what="the first restart")
+        expect_success(first, spawn_restart(cluster))
+        expect(not overlap.exists(), "two nodes were down at once")
+
+
+@test
+def a_node_restarts_only_for_the_last_claim_on_its_process():
+    with Cluster(1) as cluster:
+        node, mine, theirs = cluster.nodes[0], "a" * 32, "b" * 32
+        process = node.status()["process"]
+        for token in mine, theirs:
+            expect_equal(node.call("LOCKSTEP", "RECOVER", "CLAIM", token, process), "OK", "a claim")
+        for words in ("CLAIM", mine, process + 1), ("EXEC", mine):
+            expect("another restart" in node.call("LOCKSTEP", "RECOVER", *words), "%s was accepted", words)
+        expect_equal(node.call("LOCKSTEP", "RECOVER", "EXEC", theirs), "OK this node restarts", "the last claim")
+
+
+@test
+def a_restart_in_the_command_line_yields_to_a_job():
+    with cluster_below_level_11(regions=("eu",)) as (cluster, _):
+        expect_equal({node.call("LOCKSTEP", "STATUS", "HOLD") for node in cluster.nodes}, {"OK"}, "the holds")
+        begin(cluster, "group", "add", "carts", "eu").kill()
+        wait_for(lambda: "restarts in a moment" in run(cluster, "job", "list"), what="the job to wait for a hold")
+        expect("job 1 (group add) comes first" in run(cluster, "restart", "--wait", 1, code=1), "it has not yielded")
 
 
 @test

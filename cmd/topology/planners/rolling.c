@@ -88,6 +88,32 @@ enum plan_result rolling_check(struct plan *p)
     return DONE;
 }
 
+/* False: the job waits. */
+static bool claim(struct plan *p, const struct cluster_node *node)
+{
+    const uint64_t id = node->member.id;
+    const struct answer *answer =
+        plan_query(p, id, PLAN_ARGS("RECOVER", "CLAIM", p->job.token, DIGITS(node->status.process)));
+
+    if (answer->kind != ANSWER_OK) {
+        (void)plan_wait(p, JOB_AWAITS_RESTART, "node %s: %s", NAMED(p, id), answer->text);
+    }
+    return answer->kind == ANSWER_OK;
+}
+
+/* Of two runners that do this at once for different nodes, at most one keeps the claim on its own node. That holds only
+ * because each claims its own node first. A node that has gone back to an older version restarts for neither. */
+static bool claim_all(struct plan *p, const struct cluster_node *next)
+{
+    bool has_all = claim(p, next);
+
+    for (const struct cluster_node *node = p->view->nodes; has_all && node < p->view->nodes + p->view->n; node++) {
+        has_all = node == next || is_left_out(&p->job, p->view, node->member.id) ||
+                  node->status.feature_level_max < JOB_LEVEL_RESTART || claim(p, node);
+    }
+    return has_all;
+}
+
 enum plan_result rolling_restart(struct plan *p)
 {
     struct job_visit *v = &p->job.visit;
@@ -104,10 +130,13 @@ enum plan_result rolling_restart(struct plan *p)
     if (next == NULL) {
         return DONE;
     }
+    if (!claim_all(p, next)) {
+        return WAITS;
+    }
     const uint64_t asked = v->asked, asked_process = v->asked_process;
     v->asked = next->member.id; /* before the request, since that node may be the one that runs the job */
     v->asked_process = next->status.process;
-    const struct answer *answer = restart_ask(p, v->asked, PLAN_ARGS("RECOVER", "EXEC"));
+    const struct answer *answer = restart_ask(p, v->asked, PLAN_ARGS("RECOVER", "EXEC", p->job.token));
     if (answer == NULL || !answer_may_have_changed(answer)) {
         v->asked = asked;
         v->asked_process = asked_process;

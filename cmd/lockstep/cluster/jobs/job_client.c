@@ -133,6 +133,26 @@ static void run_round(struct job_client *p, const struct plan_input *input)
     p->job = plan.job;
 }
 
+/* The cluster's jobs know nothing of a rolling restart in this process, so that one yields to those that have begun.
+ * NULL, or the reason, which lasts until the next call. */
+static const char *find_job_in_the_way(const struct job_client *p, const struct cluster_view *view)
+{
+    static struct job_records records;
+    static char reason[100];
+    const struct job next_step = {.request = p->job.request};
+    char error[CONNECTION_ERROR_MAX];
+
+    (void)job_records_get(&records, view, timeout_of(p), error);
+    for (const struct job *other = records.at; other < records.at + records.n; other++) {
+        if (job_yields_to(&next_step, other) || (other->state == JOB_RUNNING && other->restarting != 0)) {
+            (void)snprintf(reason, sizeof reason, "job %s (%s) comes first", NODE_NAME(other->id, view->shard),
+                           job_kinds[other->request.kind]);
+            return reason;
+        }
+    }
+    return NULL;
+}
+
 static bool run_here_cb(struct job_client *p, void *arg)
 {
     const struct cluster_status *cluster_status = arg;
@@ -143,7 +163,13 @@ static bool run_here_cb(struct job_client *p, void *arg)
     }
     struct cluster_status_shard *shard = &cluster_status->shards[at];
     if (refresh_view(p, &shard->seeds, &shard->view)) {
+        const char *blocked = NULL;
+        if (p->job.request.kind == JOB_RESTART && p->job.phase > 0) {
+            blocked = find_job_in_the_way(p, &shard->view);
+            blocked = blocked == NULL && at > 0 ? find_job_in_the_way(p, &cluster_status->shards[0].view) : blocked;
+        }
         run_round(p, &(struct plan_input){.view = &shard->view,
+                                          .restart_blocked = blocked,
                                           .next_shard = at + 1 < p->n_shards ? p->shards[at + 1].number : 0,
                                           .is_unrecorded = true});
     }

@@ -26,6 +26,7 @@
 #include "store/slots.h"
 
 #define EXEC_POLL_MS 10u
+#define OTHER_RESTART "OK nothing to do yet: another restart is under way"
 
 static bool is_merge_uuid(struct node *node, const uint8_t uuid[16])
 {
@@ -358,9 +359,50 @@ static void run_restart(struct call *call)
     }
 }
 
+/* CLAIM token process: from now on, EXEC is refused with any other token (docs/internals/JOBS.md, section Restarts). A
+ * claim does not interrupt a check of the program, or two runners could defeat each other's EXEC for good. */
+static void run_claim(struct call *call, const char *token)
+{
+    const struct sessions *owner = call->session->owner;
+    struct job_runner *jobs = owner->services->control->jobs;
+    struct node_stats stats;
+    int64_t process;
+
+    node_stats(owner->node, &stats);
+    if (!arg_integer(call->argv[4], &process)) {
+        call_error(call, "ERR a process is the number of that name in LOCKSTEP STATUS");
+    } else if (owner->restarts || (uint64_t)process != node_process(&stats) || program_check_result() == NULL) {
+        call_status(call, OTHER_RESTART);
+    } else {
+        (void)snprintf(jobs->claim, sizeof jobs->claim, "%s", token);
+        call_ok(call);
+    }
+}
+
+struct exec {
+    struct wait wait;
+    bool is_dry;
+    char token[UUID_TEXT_BYTES]; /* "": the restart does not depend on a claim */
+};
+
+/* True: this node may not restart for `token` now, and the call is answered. */
+static bool defers_exec(struct call *call, const char *token)
+{
+    if (defers_restart(call)) {
+        return true;
+    }
+    const bool is_outdated =
+        token[0] != '\0' && strcmp(token, call->session->owner->services->control->jobs->claim) != 0;
+    if (is_outdated) {
+        call_status(call, OTHER_RESTART);
+    }
+    return is_outdated;
+}
+
 /* The program's output goes only to the log: the reply may end up in a warning, which needs no password. */
 static void exec_poll_cb(struct wait *wait)
 {
+    const struct exec *exec = (struct exec *)wait;
     const struct program_check *check = program_check_result();
 
     if (check == NULL && !wait->late) {
@@ -374,9 +416,9 @@ static void exec_poll_cb(struct wait *wait)
         node_log(owner->node, 1, "the installed program %s: %s", problem, check != NULL ? check->output : "");
         call_error(&call, "ERR the installed program %s. See the node's log, or try `lockstepd --check-config` there",
                    problem);
-    } else if (wait->argc == 4) {
+    } else if (exec->is_dry) {
         call_ok(&call);
-    } else if (!defers_restart(&call)) {
+    } else if (!defers_exec(&call, exec->token)) {
         node_log(owner->node, 2, "restarting into the installed program");
         call_status(&call, "OK this node restarts");
         program_use_installed();
@@ -385,16 +427,18 @@ static void exec_poll_cb(struct wait *wait)
     wait_end(wait);
 }
 
-/* EXEC [DRYRUN]: this node restarts into the installed program, if that accepts the configuration. */
-static void run_exec(struct call *call)
+/* EXEC [DRYRUN|token]: this node restarts into the installed program, if that accepts the configuration. */
+static void run_exec(struct call *call, const char *token, bool is_dry)
 {
-    struct wait *wait = call->argc == 3 && defers_restart(call) ? NULL : wait_new_for(call, sizeof *wait);
+    struct exec *exec = !is_dry && defers_exec(call, token) ? NULL : wait_new_for(call, sizeof *exec);
 
-    if (wait != NULL) {
+    if (exec != NULL) {
         program_check_begin();
-        wait->run = exec_poll_cb;
-        wait->deadline_ms = uv_now(call->session->owner->loop) + PROGRAM_CHECK_MS;
-        session_wait(call->session, wait);
+        exec->is_dry = is_dry;
+        (void)snprintf(exec->token, sizeof exec->token, "%s", token);
+        exec->wait.run = exec_poll_cb;
+        exec->wait.deadline_ms = uv_now(call->session->owner->loop) + PROGRAM_CHECK_MS;
+        session_wait(call->session, &exec->wait);
     }
 }
 
@@ -424,12 +468,15 @@ void run_lockstep_recover(struct call *call)
         run_restart(call);
     } else if (arg_is(call->argv[2], "copy") && call->argc == 4) {
         run_copy(call);
-    } else if (arg_is(call->argv[2], "exec") &&
-               (call->argc == 3 || (call->argc == 4 && arg_is(call->argv[3], "dryrun")))) {
-        run_exec(call);
+    } else if (arg_is(call->argv[2], "claim") && call->argc == 5 && has_uuid) {
+        run_claim(call, uuid);
+    } else if (arg_is(call->argv[2], "exec") && (call->argc == 3 || (call->argc == 4 && has_uuid))) {
+        run_exec(call, uuid, false);
+    } else if (arg_is(call->argv[2], "exec") && call->argc == 4 && arg_is(call->argv[3], "dryrun")) {
+        run_exec(call, "", true);
     } else {
         call_error(call, "ERR LOCKSTEP RECOVER CLOSE old-uuid new-uuid home | SOURCE new-uuid node | FOLLOW new-uuid | "
                          "RENEW | MERGED name | RETIRE | DEMOTE node | COPY number | RESTART | ADD name new-uuid home "
-                         "node [lost-node] | EXEC [DRYRUN]");
+                         "node [lost-node] | CLAIM token process | EXEC [DRYRUN|token]");
     }
 }

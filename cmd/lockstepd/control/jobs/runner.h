@@ -12,6 +12,8 @@ struct job_runner {
     struct job_table table;
     struct job_calls calls;
     struct hold hold; /* on the restarts of this node, whoever runs the job */
+    /* The token of the last LOCKSTEP RECOVER CLAIM. */
+    char claim[NODE_GROUP_UUID_BYTES];
     /* private */
     struct list rounds;   /* those under way, at most one of each job */
     uint64_t last_id;     /* of the job that had the last round */
