@@ -108,20 +108,6 @@ bool quorum_node_lags(const struct cluster_view *view, const struct cluster_node
     return false;
 }
 
-bool quorum_node_has_caught_up(const struct cluster_view *view, const struct cluster_node *node)
-{
-    const char *name;
-
-    for (unsigned i = 0; node->up && (name = group_at(&node->status, i)) != NULL; i++) {
-        const struct replica_report r = report_of(node, name), best = best_report(view, name);
-        if (r.leader == 0 || !has_role(&best, "leader") || has_role(&r, "loading") ||
-            node_repair_has_vote_floor(r.repair) || !has_reached(&r, r.applied, &best)) {
-            return false;
-        }
-    }
-    return node->up && !node->status.is_unconfirmed;
-}
-
 /* --- One group ---------------------------------------------------------------------------------------------------- */
 
 bool quorum_lacks_voter(const struct cluster_view *view)
@@ -142,6 +128,34 @@ static struct node_set voters_of(const struct replica_report *best)
         }
     }
     return voters;
+}
+
+/* True unless it is known that too few voters are left to elect a leader. */
+static bool may_elect(const struct cluster_view *view, const char *name, const struct replica_report *best)
+{
+    const struct node_set voters = voters_of(best);
+    unsigned able = 0;
+
+    for (const uint64_t *id = voters.ids; id < voters.ids + voters.n; id++) {
+        const struct replica_report r = report_of(cluster_view_node(view, *id), name);
+        able += r.status != NULL && !node_status_has_hung_disk(r.status) && r.repair != REPAIR_STUCK;
+    }
+    return voters.n == 0 || able > voters.n / 2;
+}
+
+const char *quorum_group_to_catch_up(const struct cluster_view *view, const struct cluster_node *node)
+{
+    const char *name;
+
+    for (unsigned i = 0; (name = group_at(&node->status, i)) != NULL; i++) {
+        const struct replica_report r = report_of(node, name), best = best_report(view, name);
+        const bool is_behind = r.leader == 0 || has_role(&r, "loading") || node_repair_has_vote_floor(r.repair) ||
+                               !has_reached(&r, r.applied, &best);
+        if (has_role(&best, "leader") ? is_behind : may_elect(view, name, &best)) {
+            return name;
+        }
+    }
+    return NULL;
 }
 
 static bool may_return(const struct quorum_question *q, const char *name, uint64_t id)

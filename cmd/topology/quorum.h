@@ -38,8 +38,10 @@ static inline bool quorum_allows(enum quorum_result result)
 
 /* True if the node answers, but lacks entries that the leader of one of its groups has committed. */
 bool quorum_node_lags(const struct cluster_view *view, const struct cluster_node *node);
-/* True if the node has a leader in each of its groups, and has applied what that has committed. */
-bool quorum_node_has_caught_up(const struct cluster_view *view, const struct cluster_node *node);
+/* A group in which the node, which must be up, has no leader yet, or has not applied what that has committed. Groups
+ * that can't elect a leader don't count. Borrowed from the view. "": the cluster has no regions. NULL: there is none.
+ */
+const char *quorum_group_to_catch_up(const struct cluster_view *view, const struct cluster_node *node);
 /* True if a replacement has removed the old node, and is not finished. The new one may have no vote yet. */
 bool quorum_lacks_voter(const struct cluster_view *view);
 

@@ -13,6 +13,7 @@ from harness import Load, Skip, expect, expect_equal, test
 from merge import Merged
 from shards import ShardedCluster
 from test_cli import lockstep
+from test_hung_disk import restarted
 from test_jobs import begin, records
 
 RESTARTS = "restarting into the installed program"
@@ -180,6 +181,29 @@ def restart_covers_all_regions():
         expect("Writes to" in run(cluster, "restart"), "no word of the pauses of groups with one voter")
         expect_equal(restarts(cluster), [1] * 3, "restarts")
         expect_equal([node.call("INCR", "key") for node in cluster.nodes], [1, 2, 3], "writes")
+
+
+@test
+def restart_does_not_wait_for_a_group_whose_voters_are_left_out():
+    with Cluster(4, regions=("eu", "eu", "eu", "us")) as cluster:
+        wait_for(lambda: lockstep("status", "--addr", f"{HOST}:{cluster.nodes[0].port}").returncode == 0, what="all leaders")
+        cluster.nodes[3].kill()
+        run(cluster, "restart", "--without", 4, "--wait", int(PATIENCE / 2))
+        expect_equal(restarts(cluster), [1, 1, 1, 0], "restarts")
+
+
+@test
+def restart_takes_a_node_whose_disk_hangs_for_down():
+    with Cluster(3) as cluster:
+        leader = cluster.nodes[2]
+        disk = restarted(cluster, leader)
+        disk.hang()
+        wait_for(lambda: leader.call("INCR", "n") and disk.node.status()["health"] == "hung-disk", what="the hung disk")
+        said = run(cluster, "restart", "--wait", 1, code=1)
+        expect("node 1 has a disk that hangs" in said and "--without 1" in said, "%s", said)
+        run(cluster, "restart", "--without", 1)
+        disk.hang(False)
+        expect_equal(restarts(cluster), [0, 1, 1], "restarts")
 
 
 @test

@@ -14,11 +14,17 @@ static bool is_given_up(const struct plan *p, uint64_t id)
     return plan_is_without(p, id) || (p->view->leader != NULL && cluster_view_node(p->view, id) == NULL);
 }
 
+static bool has_hung_disk(const struct plan *p, uint64_t id)
+{
+    return cluster_view_is_up(p->view, id) && node_status_has_hung_disk(&cluster_view_node(p->view, id)->status);
+}
+
 enum plan_result restart_await_node(struct plan *p, enum job_reason reason, uint64_t id, const char *why)
 {
     const bool takes_option = p->job.request.kind != JOB_GROUP_REPAIR && p->job.request.kind != JOB_REGION_REMOVE;
 
-    (void)plan_wait(p, reason, "node %s does not answer%s", NAMED(p, id), why);
+    (void)plan_wait(p, reason, "node %s %s%s", NAMED(p, id),
+                    has_hung_disk(p, id) ? "has a disk that hangs" : "does not answer", why);
     (void)snprintf(p->job.advice, sizeof p->job.advice, ". If node %s is lost for good, %s %s", NAMED(p, id),
                    takes_option ? "run the command with --without" : "run: lockstep member remove", NAMED(p, id));
     return WAITS;
@@ -32,11 +38,15 @@ static bool may_return(const struct plan *p, uint64_t id)
     return !is_given_up(p, id) && (awaits_all || node_set_has(&p->job.visit.up, id));
 }
 
-/* A node that answers without a usable copy gets a new one only from a job, which may be this one. */
+/* A node that answers without a usable copy gets a new one only from a job, which may be this one. One whose disk
+ * hangs can be given up, as if it were down. */
 static bool may_return_cb(const void *plan, const char *group, uint64_t id)
 {
     const struct plan *p = plan;
 
+    if (has_hung_disk(p, id) && is_given_up(p, id)) {
+        return false;
+    }
     return cluster_view_is_up(p->view, id) ? regions_has_copy(p->view, group, id) : may_return(p, id);
 }
 
@@ -61,7 +71,7 @@ static bool keeps_quorums(struct plan *p, uint64_t id, const char **pauses)
     (void)snprintf(why, sizeof why, ", and %s needs its vote while node %s restarts", group, NAMED(p, id));
     if (v.awaited == 0) {
         (void)plan_wait(p, JOB_AWAITS_QUORUM, "the voters of %s are changing", group);
-    } else if (cluster_view_is_up(p->view, v.awaited)) {
+    } else if (cluster_view_is_up(p->view, v.awaited) && !has_hung_disk(p, v.awaited)) {
         (void)plan_wait(p, JOB_AWAITS_QUORUM, "node %s catches up%s", NAMED(p, v.awaited), why);
     } else {
         (void)restart_await_node(p, JOB_AWAITS_QUORUM, v.awaited, why);

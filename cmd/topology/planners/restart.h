@@ -7,7 +7,7 @@
 
 /* Sends a command that may restart the node. NULL: it may not restart now, and the job says why. */
 const struct answer *restart_ask(struct plan *plan, uint64_t node, const char *const *words);
-/* Waits for a node that does not answer, and advises how to give it up. `why` continues that sentence. */
+/* Waits for a node that is down or whose disk hangs, and advises how to give it up. `why` continues that sentence. */
 enum plan_result restart_await_node(struct plan *plan, enum job_reason reason, uint64_t node, const char *why);
 /* False: the recorded node is not back, and the job says so. Planners run only afterwards. */
 bool restart_is_over(struct plan *plan);

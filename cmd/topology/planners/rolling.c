@@ -37,7 +37,27 @@ const struct cluster_node *rolling_next(const struct job *job, const struct clus
     return next;
 }
 
-/* False: the job waits. A node that has not restarted yet may lag or be damaged: its restart may be the cure. */
+/* False: the job waits. */
+static bool has_caught_up(struct plan *p, const struct cluster_node *node)
+{
+    const char *group = quorum_group_to_catch_up(p->view, node);
+    const uint64_t id = node->member.id;
+
+    if (group != NULL) {
+        (void)plan_wait(p, JOB_AWAITS_CATCH_UP, "node %s catches up%s%s", NAMED(p, id),
+                        group[0] != '\0' ? " with " : "", group);
+    } else if (node->status.is_unconfirmed) {
+        (void)plan_wait(p, JOB_AWAITS_CATCH_UP, "node %s waits for another shard to confirm its own", NAMED(p, id));
+    } else {
+        return true;
+    }
+    (void)snprintf(p->job.advice, sizeof p->job.advice,
+                   ". See that node's log. To go on regardless, run the command with --without %s", NAMED(p, id));
+    return false;
+}
+
+/* False: the job waits. A node that has not restarted yet may lag or be damaged: its restart may be the cure. But one
+ * whose disk hangs would not come back. */
 static bool all_are_ready(struct plan *p)
 {
     for (const struct cluster_node *node = p->view->nodes; node < p->view->nodes + p->view->n; node++) {
@@ -45,12 +65,11 @@ static bool all_are_ready(struct plan *p)
         if (is_left_out(&p->job, p->view, id)) {
             continue;
         }
-        if (!node->up) {
+        if (!node->up || node_status_has_hung_disk(&node->status)) {
             (void)restart_await_node(p, JOB_AWAITS_NODE, id, "");
             return false;
         }
-        if (node_set_has(&p->job.visit.restarted, id) && !quorum_node_has_caught_up(p->view, node)) {
-            (void)plan_wait(p, JOB_AWAITS_CATCH_UP, "node %s catches up", NAMED(p, id));
+        if (node_set_has(&p->job.visit.restarted, id) && !has_caught_up(p, node)) {
             return false;
         }
     }
