@@ -207,6 +207,19 @@ def restart_takes_a_node_whose_disk_hangs_for_down():
 
 
 @test
+def restart_fails_if_a_node_that_it_has_restarted_is_given_up():
+    for words, code in (("restart", "--without"), 1), (("member", "remove"), 0):
+        with installed_cluster() as (cluster, path):
+            install(path, wrapper(path, "exit 0"))
+            begin(cluster, "restart").kill()
+            lost = wait_for(lambda: next((node for node in cluster.nodes if not node.alive()), None), what="a restart")
+            run(cluster, *words, lost.id, code=code)
+            said = run(cluster, "job", "wait", 1, code=1)
+            expect(f"node {lost.id} was given up after its restart" in said, "%s", said)
+            expect_equal(sum(restarts(cluster)), 1, "restarts")
+
+
+@test
 def the_hooks_of_a_pod_end_although_its_node_hangs():
     with Cluster(3) as cluster:
         hung = cluster.followers()[0]

@@ -8,8 +8,7 @@
 
 #define ATTEMPTS_MAX 3u
 
-/* True if the operator has declared the node lost, or it was removed. Without a leader, a removal is not certain. */
-static bool is_given_up(const struct plan *p, uint64_t id)
+bool restart_is_given_up(const struct plan *p, uint64_t id)
 {
     return plan_is_without(p, id) || (p->view->leader != NULL && cluster_view_node(p->view, id) == NULL);
 }
@@ -25,7 +24,8 @@ enum plan_result restart_await_node(struct plan *p, enum job_reason reason, uint
 
     (void)plan_wait(p, reason, "node %s %s%s", NAMED(p, id),
                     has_hung_disk(p, id) ? "has a disk that hangs" : "does not answer", why);
-    (void)snprintf(p->job.advice, sizeof p->job.advice, ". If node %s is lost for good, %s %s", NAMED(p, id),
+    (void)snprintf(p->job.advice, sizeof p->job.advice, ". %sIf node %s is lost for good, %s %s",
+                   reason == JOB_AWAITS_RESTART ? "Read its log, and start it. " : "", NAMED(p, id),
                    takes_option ? "run the command with --without" : "run: lockstep member remove", NAMED(p, id));
     return WAITS;
 }
@@ -35,7 +35,7 @@ static bool may_return(const struct plan *p, uint64_t id)
 {
     const bool awaits_all = !p->input.is_unrecorded && p->job.request.kind != JOB_REGION_RECOVER;
 
-    return !is_given_up(p, id) && (awaits_all || node_set_has(&p->job.visit.up, id));
+    return !restart_is_given_up(p, id) && (awaits_all || node_set_has(&p->job.visit.up, id));
 }
 
 /* A node that answers without a usable copy gets a new one only from a job, which may be this one. One whose disk
@@ -44,16 +44,16 @@ static bool may_return_cb(const void *plan, const char *group, uint64_t id)
 {
     const struct plan *p = plan;
 
-    if (has_hung_disk(p, id) && is_given_up(p, id)) {
+    if (has_hung_disk(p, id) && restart_is_given_up(p, id)) {
         return false;
     }
     return cluster_view_is_up(p->view, id) ? regions_has_copy(p->view, group, id) : may_return(p, id);
 }
 
 /* The name of a group, for messages. */
-static const char *subject_of(const char *group)
+static const char *subject_of(const struct plan *p, const char *group)
 {
-    return group[0] != '\0' ? group : "the cluster";
+    return group[0] != '\0' ? group : p->view->shard[0] != '\0' ? "the shard" : "the cluster";
 }
 
 /* False: the job waits for another voter. If none could help, `*pauses` names a group that pauses for the restart. */
@@ -61,7 +61,7 @@ static bool keeps_quorums(struct plan *p, uint64_t id, const char **pauses)
 {
     const struct quorum_answer v =
         quorum_without(&(struct quorum_question){.view = p->view, .id = id, .may_return = may_return_cb, .ctx = p});
-    const char *group = subject_of(v.group);
+    const char *group = subject_of(p, v.group);
     char why[200];
 
     if (quorum_allows(v.result) || PLANT(PLANT_JOB_IGNORES_QUORUM)) {
@@ -154,7 +154,7 @@ bool restart_is_over(struct plan *p)
 {
     const uint64_t id = p->job.restarting;
 
-    if (id != 0 && !is_given_up(p, id) && !cluster_view_is_up(p->view, id) && !PLANT(PLANT_JOB_GIVES_UP)) {
+    if (id != 0 && !restart_is_given_up(p, id) && !cluster_view_is_up(p->view, id) && !PLANT(PLANT_JOB_GIVES_UP)) {
         (void)restart_await_node(p, JOB_AWAITS_RESTART, id, " since its restart");
         return false;
     }
@@ -187,7 +187,7 @@ bool restart_is_calm(struct plan *p, bool (*is_awaited)(const struct plan *p, co
         node_set_note(up, p->view);
     }
     for (unsigned i = 0; i < up->n && !PLANT(PLANT_JOB_GIVES_UP); i++) {
-        if (!cluster_view_is_up(p->view, up->ids[i]) && !is_given_up(p, up->ids[i])) {
+        if (!cluster_view_is_up(p->view, up->ids[i]) && !restart_is_given_up(p, up->ids[i])) {
             (void)restart_await_node(p, JOB_AWAITS_NODE, up->ids[i], "");
             return false;
         }

@@ -7,6 +7,8 @@
 
 /* Sends a command that may restart the node. NULL: it may not restart now, and the job says why. */
 const struct answer *restart_ask(struct plan *plan, uint64_t node, const char *const *words);
+/* True if the operator has declared the node lost, or it was removed. Without a leader, a removal is not certain. */
+bool restart_is_given_up(const struct plan *plan, uint64_t node);
 /* Waits for a node that is down or whose disk hangs, and advises how to give it up. `why` continues that sentence. */
 enum plan_result restart_await_node(struct plan *plan, enum job_reason reason, uint64_t node, const char *why);
 /* False: the recorded node is not back, and the job says so. Planners run only afterwards. */

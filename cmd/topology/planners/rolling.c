@@ -52,7 +52,7 @@ static bool has_caught_up(struct plan *p, const struct cluster_node *node)
         return true;
     }
     (void)snprintf(p->job.advice, sizeof p->job.advice,
-                   ". See that node's log. To go on regardless, run the command with --without %s", NAMED(p, id));
+                   ". Read that node's log. `lockstep job cancel JOB --force` ends the job");
     return false;
 }
 
@@ -107,6 +107,19 @@ enum plan_result rolling_check(struct plan *p)
     return DONE;
 }
 
+/* A node that this job has restarted, and that was then left out, removed or replaced; 0: there is none. */
+static uint64_t find_casualty(const struct plan *p)
+{
+    const struct job_visit *v = &p->job.visit;
+
+    for (const uint64_t *id = v->restarted.ids; id < v->restarted.ids + v->restarted.n; id++) {
+        if (restart_is_given_up(p, *id)) {
+            return *id;
+        }
+    }
+    return v->asked != 0 && restart_is_given_up(p, v->asked) ? v->asked : 0;
+}
+
 /* False: the job waits. */
 static bool claim(struct plan *p, const struct cluster_node *node)
 {
@@ -141,6 +154,14 @@ enum plan_result rolling_restart(struct plan *p)
         cluster_view_node(p->view, v->asked)->status.process != v->asked_process) {
         node_set_add(&v->restarted, v->asked);
         v->asked = v->asked_process = 0;
+    }
+    const uint64_t casualty = find_casualty(p);
+    if (casualty != 0) {
+        p->job.is_committed = false; /* so that the refusal ends the job */
+        return plan_refuse(p,
+                           "node %s was given up after its restart, and the installed program may be at fault, so no "
+                           "further node restarts. Read that node's log. If the program is sound, repeat the command",
+                           NAMED(p, casualty));
     }
     if (!all_are_ready(p)) {
         return WAITS;
