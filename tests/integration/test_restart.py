@@ -220,6 +220,23 @@ def restart_fails_if_a_node_that_it_has_restarted_is_given_up():
 
 
 @test
+def restart_refuses_a_program_that_is_too_old_for_the_feature_level():
+    def release(version):
+        return f'[[ $* = *--version* ]] && echo lockstepd {version} || echo configuration is good'
+
+    with cluster_below_level_11() as (cluster, path):
+        install(path, release("0.4.0"))
+        expect("is version 0.4.0, but feature level 10 needs 0.5.0" in run(cluster, "restart", code=1), "at level 10")
+        install(path, release("0.5.0"))
+        run(cluster, "restart", "--dry-run")
+        run(cluster, "upgrade")
+        expect("is version 0.5.0, but feature level 11 needs 0.6.0" in run(cluster, "restart", code=1), "at level 11")
+        install(path, release("0.10.0"))
+        run(cluster, "restart", "--dry-run")
+        expect_equal(restarts(cluster), [0] * 3, "restarts")
+
+
+@test
 def the_hooks_of_a_pod_end_although_its_node_hangs():
     with Cluster(3) as cluster:
         hung = cluster.followers()[0]

@@ -414,7 +414,9 @@ static void exec_poll_cb(struct wait *wait)
     const char *problem = check != NULL ? check->problem : "hangs";
     if (problem[0] != '\0') {
         node_log(owner->node, 1, "the installed program %s: %s", problem, check != NULL ? check->output : "");
-        call_error(&call, "ERR the installed program %s. See the node's log, or try `lockstepd --check-config` there",
+        call_error(&call,
+                   "ERR the installed program %s. Mend the installation or the configuration: the node's log has the "
+                   "program's output",
                    problem);
     } else if (exec->is_dry) {
         call_ok(&call);
@@ -427,13 +429,24 @@ static void exec_poll_cb(struct wait *wait)
     wait_end(wait);
 }
 
+static uint32_t highest_level(struct node *node)
+{
+    uint32_t highest = 0;
+
+    for (unsigned i = 0; i < node_groups(node); i++) {
+        const uint32_t level = replica_feature_level(group_replica(node_group(node, i)));
+        highest = level > highest ? level : highest;
+    }
+    return highest;
+}
+
 /* EXEC [DRYRUN|token]: this node restarts into the installed program, if that accepts the configuration. */
 static void run_exec(struct call *call, const char *token, bool is_dry)
 {
     struct exec *exec = !is_dry && defers_exec(call, token) ? NULL : wait_new_for(call, sizeof *exec);
 
     if (exec != NULL) {
-        program_check_begin();
+        program_check_begin(highest_level(call->session->owner->node));
         exec->is_dry = is_dry;
         (void)snprintf(exec->token, sizeof exec->token, "%s", token);
         exec->wait.run = exec_poll_cb;

@@ -17,18 +17,25 @@
 
 #define POLL_MS 10
 
+/* The first release that understands each feature level. Older programs can only be asked for their version. */
+static const struct release {
+    const char *version;
+    uint32_t level_max;
+} releases[] = {{"0.1.0", 1}, {"0.2.0", 3}, {"0.3.0", 8}, {"0.4.0", 9}, {"0.5.0", 10}, {"0.6.0", 11}};
+
 static char **arguments;
 static bool uses_installed;
-static atomic_bool is_checking; /* while it is set, the checking thread owns `check` */
+static atomic_bool is_checking; /* while it is set, the checking thread owns `check` and `level` */
 static struct program_check check;
+static uint32_t level;
 
 void program_init(char **argv)
 {
     arguments = argv;
 }
 
-/* The child prints to `output`. Returns 0 or an errno. */
-static int spawn(int output, pid_t *pid)
+/* The child prints to `output`. `extra` is a further argument, or NULL. Returns 0 or an errno. */
+static int spawn(int output, char *extra, pid_t *pid)
 {
     static char flag[] = "--check-config";
     posix_spawn_file_actions_t actions;
@@ -37,11 +44,12 @@ static int spawn(int output, pid_t *pid)
     while (arguments[n] != NULL) {
         n++;
     }
-    char **argv = calloc(n + 2, sizeof *argv);
+    char **argv = calloc(n + 3, sizeof *argv);
     int error = argv != NULL ? posix_spawn_file_actions_init(&actions) : ENOMEM;
     if (error == 0) {
         memcpy(argv, arguments, n * sizeof *argv);
-        argv[n] = flag;
+        argv[n] = extra != NULL ? extra : flag;
+        argv[n + 1] = extra != NULL ? flag : NULL;
         error = posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
         error = error != 0 ? error : posix_spawn_file_actions_adddup2(&actions, output, STDERR_FILENO);
         error = error != 0 ? error : posix_spawnp(pid, argv[0], &actions, NULL, argv, environ);
@@ -91,12 +99,13 @@ static void note_error(int error)
     (void)snprintf(check.problem, sizeof check.problem, "can't be run (%s)", strerror(error));
 }
 
-static void *check_cb(void *unused)
+static void run(char *extra)
 {
     const int output = memfd_create("check-config", MFD_CLOEXEC);
     pid_t pid = 0;
-    const int error = output < 0 ? errno : spawn(output, &pid);
+    const int error = output < 0 ? errno : spawn(output, extra, &pid);
 
+    memset(&check, 0, sizeof check);
     if (error != 0) {
         note_error(error);
     } else {
@@ -105,16 +114,43 @@ static void *check_cb(void *unused)
     if (output >= 0) {
         (void)close(output);
     }
+}
+
+static const char *oldest_version(void)
+{
+    for (const struct release *r = releases; r < releases + sizeof releases / sizeof *releases; r++) {
+        if (r->level_max >= level) {
+            return r->version;
+        }
+    }
+    return LOCKSTEP_VERSION;
+}
+
+/* --check-config does not read the data, so it does not notice that the program is too old for it. */
+static void *check_cb(void *unused)
+{
+    static char flag[] = "--version";
+    char version[24];
+
+    run(NULL);
+    if (check.problem[0] == '\0') {
+        run(flag);
+    }
+    if (check.problem[0] == '\0' && sscanf(check.output, "lockstepd %23s", version) == 1 &&
+        strverscmp(version, oldest_version()) < 0) {
+        (void)snprintf(check.problem, sizeof check.problem, "is version %s, but feature level %u needs %s or later",
+                       version, (unsigned)level, oldest_version());
+    }
     atomic_store(&is_checking, false);
     return unused;
 }
 
-void program_check_begin(void)
+void program_check_begin(uint32_t feature_level)
 {
     if (arguments == NULL || atomic_exchange(&is_checking, true)) {
         return;
     }
-    memset(&check, 0, sizeof check);
+    level = feature_level;
     if (!detached_run(check_cb, NULL)) {
         note_error(EAGAIN);
         atomic_store(&is_checking, false);
