@@ -237,6 +237,23 @@ def restart_refuses_a_program_that_is_too_old_for_the_feature_level():
 
 
 @test
+def a_second_restart_starts_its_own_installation_on_all_nodes():
+    with installed_cluster() as (cluster, path):
+        started, gate = path.with_name("started"), path.with_name("gate")
+        install(path, wrapper(path, f"{{ touch {started}; until [ -e {gate} ]; do sleep 0.05; done; }}"))
+        begin(cluster, "restart").kill()
+        wait_for(started.exists, what="a start of the first installation")
+        install(path, wrapper(path, f"echo $2 >>{started}"))
+        witness = cluster.nodes[restarts(cluster).index(0)]
+        token = records(witness)[0]["token"]
+        command = spawn_restart(cluster)
+        wait_for(lambda: records(witness)[0]["token"] != token, what="the command to join the job")
+        gate.touch()
+        expect_success(command)
+        expect_equal(set(started.read_text().split()), {"1", "2", "3"}, "the nodes that run the second installation")
+
+
+@test
 def the_hooks_of_a_pod_end_although_its_node_hangs():
     with Cluster(3) as cluster:
         hung = cluster.followers()[0]

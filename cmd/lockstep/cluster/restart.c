@@ -17,6 +17,7 @@ static const char usage[] =
     "runs and accepts the configuration. The next node restarts when the last one has\n"
     "caught up. In each shard, leaders come last, and hand leadership over first.\n"
     "The cluster runs this as a job, which continues if the command is interrupted.\n"
+    "If such a job is running already, the command awaits its end, and begins anew.\n"
     "\n" SEEDS_TEXT "  --dry-run               only check the programs, and show the order\n"
     "  --without NODE          leave out this node, which is lost for good\n"
     "  --timeout-ms T          timeout to connect and for each reply (default 2000)\n"
@@ -58,9 +59,26 @@ static void print_result(const struct job_client *p, const struct cluster_status
     }
 }
 
+/* A job that was running already may have restarted nodes before the present program was installed. */
+static bool restart_all(struct job_client *p)
+{
+    const struct job request = p->job;
+
+    if (!job_client_run(p)) {
+        return false;
+    }
+    if (p->job.id == 0 || p->is_own) {
+        return true;
+    }
+    fprintf(stderr, "job %s had begun before this command, so all nodes restart once more\n",
+            NODE_NAME(p->job.id, p->shard));
+    *p = (struct job_client){.seeds = p->seeds, .wait_s = p->wait_s, .job = request};
+    return job_client_run(p);
+}
+
 static int run(struct job_client *p, bool json)
 {
-    const bool is_done = job_client_run(p);
+    const bool is_done = restart_all(p);
     struct cluster_status cluster_status = {0};
     json_t *rows = json_array();
 

@@ -20,8 +20,8 @@ struct job_client {
         char name[NODE_SHARD_BYTES];
     } shards[STORE_SHARDS_MAX]; /* of a job in all shards, if the cluster has any */
     unsigned n_shards;
-    /* private */
     bool is_own; /* this process has made the job, and withdraws it if it has not begun in time */
+    /* private */
     char told[JOB_TEXT_BYTES];
     unsigned n_headings;
 };
