@@ -14,6 +14,7 @@ from shards import ShardedCluster, sharded_test
 from test_backup import run
 from test_cli import PATIENT_MS, lockstep
 from test_fake_cluster import LEADER, fake_cluster
+from test_jobs import begin
 from test_shard_backup import address
 from test_shard_recover import recover
 
@@ -38,6 +39,14 @@ def a_node_that_refuses_keys_fails_status():
         cluster.run("prefix", "merge", "cart:")
         expect_equal(us.call("INCR", "cart:1"), 1, "a write")
         wait_for(lambda: status(eu).returncode == 0 and ("keys-refused", us.id) not in warnings(eu), what="its end")
+
+
+@test
+def a_node_that_lacks_a_group_is_named_with_advice():
+    with Cluster(3, regions=("eu",)) as cluster:
+        expect_equal(cluster.followers()[0].call("LOCKSTEP", "STATUS", "HOLD"), "OK", "a hold, which stalls the job")
+        begin(cluster, "group", "add", "carts", "eu").kill()
+        wait_for(lambda: "repeat its lockstep group add" in status(*cluster.nodes).stdout, what="the advice")
 
 
 @test

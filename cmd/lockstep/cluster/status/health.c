@@ -83,7 +83,10 @@ static void group_check(const struct cluster_view *view, const char *name, json_
         const struct node_group *group = node_status_group(&node->status, name);
         if (node->up && takes_part(node->status.role) && (group == NULL || !takes_part(group->role))) {
             add(problems, "node %s does not follow the leader of group %s: %s", NODE_NAME(node->member.id, view->shard),
-                name, group != NULL ? group->role : "it has no copy");
+                name,
+                group != NULL ? group->role
+                              : "it has no copy. Unless lockstep job list shows a job that adds the group, repeat its "
+                                "lockstep group add");
         }
     }
 }
