@@ -15,6 +15,7 @@ from shards import ShardedCluster
 from test_cli import lockstep
 from test_hung_disk import restarted
 from test_jobs import begin, records
+from test_spares import Spare
 
 RESTARTS = "restarting into the installed program"
 
@@ -251,6 +252,15 @@ def a_second_restart_starts_its_own_installation_on_all_nodes():
         gate.touch()
         expect_success(command)
         expect_equal(set(started.read_text().split()), {"1", "2", "3"}, "the nodes that run the second installation")
+
+
+@test
+def restart_names_the_spares_that_it_leaves_out():
+    with Cluster(3) as cluster, Spare(cluster, 4, cluster.leader(), after=600) as spare:
+        wait_for(lambda: cluster.leader().status().get("spares"), what="the spare")
+        address = f"{HOST}:{spare.port}"
+        expect_equal(json.loads(run(cluster, "restart", "--dry-run", "--json"))["spares"], [address], "the spares")
+        expect(f"The spare {address} is left out" in run(cluster, "restart"), "no word of the spare")
 
 
 @test

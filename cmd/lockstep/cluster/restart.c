@@ -11,6 +11,7 @@
 static const char usage[] =
     "Usage: lockstep restart [OPTION]...\n"
     "Restart all nodes of all shards and regions, one after the other.\n"
+    "Spares are only listed: restart them on their hosts.\n"
     "\n"
     "Each node starts the program that is now installed at its path, and reads its\n"
     "configuration again. Before the first one restarts, all check that this program\n"
@@ -43,7 +44,23 @@ static void list_nodes(const struct job *job, const struct cluster_status *clust
     }
 }
 
-static void print_result(const struct job_client *p, const struct cluster_status *cluster_status, const json_t *rows)
+/* Call before the restarts: a node that has just started has not heard from the spares. The longest list counts. */
+static void list_spares(const struct cluster_status *cluster_status, json_t *addresses)
+{
+    for (unsigned i = 0; i < cluster_status->n; i++) {
+        const struct cluster_view *view = &cluster_status->shards[i].view;
+        const struct node_spares *best = NULL;
+        for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n; node++) {
+            best = node->up && (best == NULL || node->status.spares.n > best->n) ? &node->status.spares : best;
+        }
+        for (unsigned s = 0; best != NULL && s < best->n; s++) {
+            (void)json_array_append_new(addresses, json_string(best->at[s].address));
+        }
+    }
+}
+
+static void print_result(const struct job_client *p, const struct cluster_status *cluster_status, const json_t *rows,
+                         const json_t *spares)
 {
     const struct levels levels = health_levels(cluster_status);
 
@@ -53,6 +70,10 @@ static void print_result(const struct job_client *p, const struct cluster_status
         const json_t *row = json_array_get(rows, i);
         printf("  node %s runs %s\n", json_string_value(json_object_get(row, "node")),
                json_string_value(json_object_get(row, "version")));
+    }
+    for (size_t i = 0; i < json_array_size(spares); i++) {
+        printf("The spare %s is left out. Unless you have restarted it, run on its host: systemctl restart lockstepd\n",
+               json_string_value(json_array_get(spares, i)));
     }
     if (!p->is_dry && levels.used != 0 && levels.used < levels.known_by_all) {
         puts("To switch on the new features, run: lockstep upgrade");
@@ -78,10 +99,15 @@ static bool restart_all(struct job_client *p)
 
 static int run(struct job_client *p, bool json)
 {
-    const bool is_done = restart_all(p);
     struct cluster_status cluster_status = {0};
-    json_t *rows = json_array();
+    json_t *rows = json_array(), *spares = json_array();
 
+    if (cluster_status_get(&cluster_status, &p->seeds, (unsigned)p->job.timeout_ms)) {
+        list_spares(&cluster_status, spares);
+    }
+    cluster_status_free(&cluster_status);
+    cluster_status = (struct cluster_status){0};
+    const bool is_done = restart_all(p);
     if (!is_done) {
         fprintf(stderr, "lockstep restart: %s: %s\n",
                 p->job.phase > 0 || job_client_is_running(p) ? "not done yet" : "no node was restarted", p->job.text);
@@ -89,11 +115,13 @@ static int run(struct job_client *p, bool json)
         list_nodes(&p->job, &cluster_status, rows);
     }
     if (json) {
-        json_print(json_pack("{s:b, s:b, s:O}", "done", is_done, "dry_run", p->is_dry, "nodes", rows));
+        json_print(
+            json_pack("{s:b, s:b, s:O, s:O}", "done", is_done, "dry_run", p->is_dry, "nodes", rows, "spares", spares));
     } else if (is_done) {
-        print_result(p, &cluster_status, rows);
+        print_result(p, &cluster_status, rows, spares);
     }
     json_decref(rows);
+    json_decref(spares);
     cluster_status_free(&cluster_status);
     return is_done ? EXIT_OK : job_client_fail(p);
 }
