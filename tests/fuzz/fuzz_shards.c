@@ -56,11 +56,6 @@ static uint64_t random_cb(struct env *env)
 #pragma GCC diagnostic ignored "-Wunused-parameter"
 /* NOLINTBEGIN(misc-unused-parameters) */
 
-void replica_set_host_leaders(struct replica *replica, unsigned shard, uint64_t id, unsigned n)
-{
-    (void)replica, (void)shard, (void)id, (void)n;
-}
-
 struct env *group_env(struct group *group)
 {
     static const struct env_ops ops = {.now_us = now_cb, .random = random_cb};
@@ -102,6 +97,9 @@ uint32_t replica_feature_level(const struct replica *replica) { return STORE_LEV
 bool replica_feature_level_may_be(const struct replica *replica, uint32_t level) { return level <= STORE_LEVEL_SHARDS; }
 uint32_t replica_election_timeout_ms(const struct replica *replica) { return 30; }
 void replica_info(struct replica *replica, struct replica_info *info) { *info = (struct replica_info){.term = 2}; }
+void replica_set_host_leaders(struct replica *replica, unsigned shard, uint64_t id, unsigned n) {}
+enum replica_status replica_snapshot_take(struct replica *replica, struct replica_snapshot_request *request) { return REPLICA_BUSY; }
+void replica_snapshot_cancel(struct replica *replica, struct replica_snapshot_request *request) {}
 uint64_t group_term(const struct group *group) { return 2; }
 void executor_schedule(struct executor *executor) {}
 void executor_schedule_at(struct executor *executor, uint64_t at_us) {}
