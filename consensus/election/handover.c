@@ -178,7 +178,7 @@ void replica_handover_tick(struct replica *r)
         if (best[reason].id != 0 && is_due(r, reason) && hand_over(r, reason, &own, &best[reason])) {
             memmove(state->acted_us + 1, state->acted_us, sizeof state->acted_us - sizeof state->acted_us[0]);
             state->acted_us[0] = replica_now_us(r);
-            state->held_s = 0;
+            state->held_s /= 2; /* a pause before the next attempt, if this one fails */
             return;
         }
     }

@@ -120,7 +120,7 @@ static enum health find_slowness(const struct health_view *view, const struct he
     if (is_outlier(&disk)) {
         return HEALTH_SLOW_DISK;
     }
-    return links.of[LINK_SLOW] >= 2 && links.of[LINK_SLOW] >= links.of[LINK_GOOD] ? HEALTH_SLOW_LINKS : HEALTH_GOOD;
+    return links.of[LINK_SLOW] >= 2 && links.of[LINK_SLOW] > links.of[LINK_GOOD] ? HEALTH_SLOW_LINKS : HEALTH_GOOD;
 }
 
 static enum health classify_member(const struct health_view *view, const struct health_result *result, unsigned a)

@@ -93,6 +93,20 @@ START_TEST(one_slow_link_is_no_slow_node)
 }
 END_TEST
 
+START_TEST(two_slow_nodes_of_five_get_no_other_blamed)
+{
+    make(5);
+    for (unsigned b = 1; b < 5; b++) {
+        set_link(0, b, 80 * MS);
+        set_link(4, b - 1, 80 * MS);
+    }
+    health_classify(&view, &result);
+    for (unsigned a = 0; a < 5; a++) {
+        ck_assert_int_eq(result.members[a], a % 4 == 0 ? HEALTH_SLOW_LINKS : HEALTH_GOOD);
+    }
+}
+END_TEST
+
 START_TEST(links_between_regions_are_compared_with_each_other)
 {
     make(6);
@@ -187,6 +201,7 @@ int main(void)
     tcase_add_test(tcase, a_disk_hangs_sooner_with_a_full_backlog);
     tcase_add_test(tcase, a_busy_loop_is_neither_a_slow_link_nor_a_slow_cpu);
     tcase_add_test(tcase, one_slow_link_is_no_slow_node);
+    tcase_add_test(tcase, two_slow_nodes_of_five_get_no_other_blamed);
     tcase_add_test(tcase, links_between_regions_are_compared_with_each_other);
     tcase_add_test(tcase, a_node_that_others_reach_is_not_unreachable);
     tcase_add_test(tcase, a_node_blames_itself_only_if_the_others_reach_each_other);

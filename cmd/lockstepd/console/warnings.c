@@ -399,7 +399,7 @@ static void check_down(struct finder *f, unsigned i)
     struct warning *w = add(f, WARNING_NORMAL, "node-down", node->id);
     title(w, "Node %s does not answer.", node->name.text);
     explain_loss(f->facts, i, w);
-    start_step(f, w, "If its host is there, start the node. It catches up by itself.", node);
+    start_step(f, w, "If its host is there, start the node, or repair its network. It catches up by itself.", node);
     finder_replace_node(f, node, w, "If the host or its disk is lost, replace the node.");
 }
 
