@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "consensus/members/founding.h"
 #include "consensus/replica/internal.h"
 
 static_assert(HEALTH_MEMBERS_MAX == REPLICA_SERVERS_MAX, "all members are classified");
@@ -117,12 +118,13 @@ static bool has_report(const struct replica *r, const struct replica_peer *peer)
     return peer->has_contact && is_recent(r, peer->health.reported_us);
 }
 
-/* Followers of older versions have nothing to say to each other, so their silence means nothing. */
+/* Followers of older versions have nothing to say to each other, so their silence means nothing. Nor does that of a
+ * node that has connected and not spoken yet: it loads its data, or joins and does not know this node. */
 static struct round_trip own_rtt(const struct replica *r, const struct replica_peer *peer)
 {
     const struct peer_health *h = &peer->health;
 
-    if (!has_monitor(r, peer)) {
+    if (!has_monitor(r, peer) || (peer->connected && !peer->has_contact)) {
         return (struct round_trip){0};
     }
     return (struct round_trip){is_recent(r, h->spoke_us) ? h->rtt.us : HEALTH_SILENT, h->rtt.peak_us};
@@ -134,7 +136,8 @@ void replica_monitor_send(struct replica *r, const struct replica_peer *peer, bo
     struct message m = {.type = MESSAGE_HEALTH, .term = r->core.term, .health = {.is_chosen = is_chosen}};
     struct message_link links[REPLICA_SERVERS_MAX];
 
-    if (!peer->connected || !has_monitor(r, peer) || r->core.term == 0) {
+    /* An empty node that waits for the bootstrap stays silent, since the others would remember its disk. */
+    if (!peer->connected || !has_monitor(r, peer) || r->core.term == 0 || replica_founding_is_blocked(r)) {
         return;
     }
     m.health.send_time = now_us;
