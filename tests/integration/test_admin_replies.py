@@ -1,6 +1,7 @@
 """Administrative replies with and without a quorum (docs/reference/reads.md)."""
 
 import json
+import os
 import socketserver
 import threading
 
@@ -71,6 +72,9 @@ def admin_replies_from_a_snapshot_alone_deny_no_shard(cluster):
     """The second shard is in the log after the snapshot, and a node without a quorum can't replay that."""
     node, other = cluster.first.leader(), cluster.first.followers()[0]
     node.call("LOCKSTEP", "SNAPSHOT", "TAKE")
+    for i in range(64):
+        node.call("SET", "k%d" % i, os.urandom(65536))
+    node.call("CONFIG", "SET", "snapshot-rate", "64kb")  # the snapshot that a new shard causes does not end in time
     cluster.add_shard()
     other.kill()
     node.kill()

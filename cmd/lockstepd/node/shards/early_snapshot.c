@@ -7,6 +7,7 @@
 #include "store/settings.h"
 
 #define RETRY_US 30000000u
+#define AWAIT_US 2000000u
 
 /* Covers the uuids with which the rows begin, so a change of members does not count. 0: shards are off. */
 static uint64_t digest_of_shards(const struct store *store)
@@ -30,7 +31,8 @@ static void taken_cb(struct replica_snapshot_request *request, enum replica_stat
     struct early_snapshot *early = request->data;
 
     (void)info;
-    early->is_taking = early->awaits_first = false;
+    early->is_taking = false;
+    early->await_until_us = 0;
     if (status == REPLICA_OK) {
         early->saved = early->taking;
         early->retry_us = 0;
@@ -59,12 +61,13 @@ static void tick_cb(void *ctx)
         replica_lacks_dataset(group_replica(group)) || group_is_retired(group)) {
         return;
     }
-    early->awaits_first = early->awaits_first || (!store_is_sharded(group_store(group)) && group_is_current(group));
+    if (!store_is_sharded(group_store(group)) && group_is_current(group)) {
+        early->await_until_us = group_now_us(group) + AWAIT_US;
+    }
     early->taking = digest_of_shards(group_store(group));
     if (early->taking != early->saved) {
         early->retry_us = group_now_us(group) + RETRY_US;
         early->is_taking = replica_snapshot_take(group_replica(group), &early->request) == REPLICA_OK;
-        early->awaits_first = early->awaits_first && early->is_taking;
     }
 }
 
@@ -90,6 +93,6 @@ bool early_snapshot_is_awaited(const struct shards *shards)
 {
     const struct early_snapshot *early = &shards->first->early_snapshot;
 
-    return early->awaits_first &&
+    return group_now_us(shards_group(shards->first)) < early->await_until_us &&
            (early->is_taking || digest_of_shards(group_store(shards_group(shards->first))) != early->saved);
 }
