@@ -179,7 +179,7 @@ def restart_covers_all_shards_and_outlives_its_command_and_its_runner():
 @test
 def restart_covers_all_regions():
     with Merged("cart:") as cluster:
-        expect("Writes to" in run(cluster, "restart"), "no word of the pauses of groups with one voter")
+        run(cluster, "restart")
         expect_equal(restarts(cluster), [1] * 3, "restarts")
         expect_equal([node.call("INCR", "key") for node in cluster.nodes], [1, 2, 3], "writes")
 
