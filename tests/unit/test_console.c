@@ -273,7 +273,8 @@ START_TEST(handovers_are_told)
             n++;
             ck_assert_int_eq(json_integer_value(json_object_get(event, "node")), 2);
             ck_assert_int_eq(json_integer_value(json_object_get(event, "to")), 3);
-            ck_assert_str_eq(json_string_value(json_object_get(event, "why")), "its disk or its CPU was slow");
+            ck_assert_str_eq(json_string_value(json_object_get(event, "why")),
+                             "its disk, its CPU or its network was slow");
         }
     }
     ck_assert_uint_eq(n, 1);

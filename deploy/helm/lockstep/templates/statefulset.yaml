@@ -196,11 +196,12 @@ spec:
             httpGet: {path: /live, port: health}
             periodSeconds: 1
             failureThreshold: 1800
+          # The grace period is short: a node that hangs helps no majority, even if the hook can't tell.
           livenessProbe:
             httpGet: {path: /live, port: health}
             periodSeconds: 5
             failureThreshold: 6
-            terminationGracePeriodSeconds: 30 # a node that hangs helps no majority, even if the hook can't tell
+            terminationGracePeriodSeconds: 30
           readinessProbe:
             httpGet: {path: /ready, port: health}
             periodSeconds: 1
