@@ -221,6 +221,15 @@ def restart_fails_if_a_node_that_it_has_restarted_is_given_up():
 
 
 @test
+def restart_does_not_advise_leaving_out_the_node_that_it_has_lost():
+    """Below level 11 there is no job that could fail when the advice is followed."""
+    with cluster_below_level_11() as (cluster, path):
+        install(path, wrapper(path, "exit 0"))
+        said = run(cluster, "restart", "--wait", 10, code=1)
+        expect("restart no other node" in said and "--without" not in said, "%s", said)
+
+
+@test
 def restart_refuses_a_program_that_is_too_old_for_the_feature_level():
     def release(version):
         return f'[[ $* = *--version* ]] && echo lockstepd {version} || echo configuration is good'

@@ -24,6 +24,11 @@ enum plan_result restart_await_node(struct plan *p, enum job_reason reason, uint
 
     (void)plan_wait(p, reason, "node %s %s%s", NAMED(p, id),
                     has_hung_disk(p, id) ? "has a disk that hangs" : "does not answer", why);
+    if (p->job.request.kind == JOB_RESTART && reason == JOB_AWAITS_RESTART) {
+        (void)snprintf(p->job.advice, sizeof p->job.advice,
+                       ". Read its log, and start it. The installed program may be at fault, so restart no other node");
+        return WAITS;
+    }
     (void)snprintf(p->job.advice, sizeof p->job.advice, ". %sIf node %s is lost for good, %s %s",
                    reason == JOB_AWAITS_RESTART ? "Read its log, and start it. " : "", NAMED(p, id),
                    takes_option ? "run the command with --without" : "run: lockstep member remove", NAMED(p, id));
