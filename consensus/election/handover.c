@@ -165,7 +165,8 @@ void replica_handover_tick(struct replica *r)
     for (enum choice_reason reason = CHOICE_LINKS; reason < CHOICE_REASONS; reason++) {
         count_second(r, reason, best[reason].id != 0);
     }
-    r->handovers.is_excused = r->handovers.is_excused && is_inferior(r, 1);
+    r->handovers.is_excused =
+        r->handovers.is_excused && is_inferior(r, 1) && own.broken_links <= r->handovers.excused_broken_links;
     if (!replica_is_leader(r) || replica_transfer_target(r) != 0) {
         return;
     }
@@ -189,6 +190,7 @@ void replica_handover_lead_begins(struct replica *r)
     struct replica_handovers *h = &r->handovers;
 
     h->is_excused = h->chosen_term == r->core.term && is_inferior(r, KNOWN_S);
+    h->excused_broken_links = describe(r, r->config.id).broken_links;
     h->reasons[CHOICE_HOST].held_s = 0;
 }
 

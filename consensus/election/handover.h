@@ -30,8 +30,9 @@ struct replica_handovers {
     } reasons[CHOICE_REASONS];
     struct peer_handover own;
     unsigned shard;
-    bool is_excused;      /* it was slow or badly linked when the operator chose it, and still is */
-    uint64_t chosen_term; /* an operator has chosen this node to lead in this term */
+    bool is_excused;               /* it was slow or badly linked when the operator chose it, and still is */
+    unsigned excused_broken_links; /* a further one ends the excuse */
+    uint64_t chosen_term;          /* an operator has chosen this node to lead in this term */
 };
 
 void replica_handover_lead_begins(struct replica *r);

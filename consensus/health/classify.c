@@ -107,11 +107,14 @@ static enum health find_slowness(const struct health_view *view, const struct he
     const struct health_metrics *own = &view->members[a].metrics;
     const struct link_counts links = count_links(view, result, a);
     struct comparison cpu = {.us = own->cpu_wait_us}, disk = {.us = own->write_us};
+    unsigned slow_links = 0; /* without those whose other end has more of them */
 
     for (unsigned b = 0; b < view->n; b++) {
         if (b != a) {
             compare(&cpu, view->members[b].metrics.cpu_wait_us);
             compare(&disk, view->members[b].metrics.write_us);
+            slow_links += result->links[a][b].health == LINK_SLOW &&
+                          count_links(view, result, b).of[LINK_SLOW] <= links.of[LINK_SLOW];
         }
     }
     if (is_outlier(&cpu)) {
@@ -120,7 +123,7 @@ static enum health find_slowness(const struct health_view *view, const struct he
     if (is_outlier(&disk)) {
         return HEALTH_SLOW_DISK;
     }
-    return links.of[LINK_SLOW] >= 2 && links.of[LINK_SLOW] > links.of[LINK_GOOD] ? HEALTH_SLOW_LINKS : HEALTH_GOOD;
+    return slow_links >= 2 && slow_links >= links.of[LINK_GOOD] ? HEALTH_SLOW_LINKS : HEALTH_GOOD;
 }
 
 static enum health classify_member(const struct health_view *view, const struct health_result *result, unsigned a)

@@ -107,6 +107,20 @@ START_TEST(two_slow_nodes_of_five_get_no_other_blamed)
 }
 END_TEST
 
+START_TEST(far_links_do_not_excuse_a_slow_node)
+{
+    make(5);
+    view.members[3].region = view.members[4].region = 3;
+    for (unsigned a = 0; a < 3; a++) {
+        set_link(a, 3, 80 * MS);
+        set_link(a, 4, 80 * MS);
+    }
+    set_link(2, 0, 25 * MS);
+    set_link(2, 1, 25 * MS);
+    expect(2, HEALTH_SLOW_LINKS);
+}
+END_TEST
+
 START_TEST(links_between_regions_are_compared_with_each_other)
 {
     make(6);
@@ -202,6 +216,7 @@ int main(void)
     tcase_add_test(tcase, a_busy_loop_is_neither_a_slow_link_nor_a_slow_cpu);
     tcase_add_test(tcase, one_slow_link_is_no_slow_node);
     tcase_add_test(tcase, two_slow_nodes_of_five_get_no_other_blamed);
+    tcase_add_test(tcase, far_links_do_not_excuse_a_slow_node);
     tcase_add_test(tcase, links_between_regions_are_compared_with_each_other);
     tcase_add_test(tcase, a_node_that_others_reach_is_not_unreachable);
     tcase_add_test(tcase, a_node_blames_itself_only_if_the_others_reach_each_other);

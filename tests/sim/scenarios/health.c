@@ -338,6 +338,23 @@ static void operator_decides(struct sim_cluster *cluster)
     sim_workload_start(&cluster->workload);
 }
 
+static void chosen_leader_loses_link(struct sim_cluster *cluster)
+{
+    prepare(cluster);
+    const unsigned cut = step_leader(cluster);
+    struct fault f = {
+        .cluster = cluster, .kind = SLOW_DISK, .node = step_follower(cluster), .other = NOBODY, .us = 60 * MS};
+
+    set_fault(&f, true);
+    (void)serve(&f, 10);
+    choose_as_operator(cluster, f.node);
+    step_block_pair(cluster, f.node, cut, true);
+    (void)sim_cluster_expect(cluster, step_other_leads, &f.node, 15 * SECOND, "liveness", "the third node leads");
+    step_block_pair(cluster, f.node, cut, false);
+    set_fault(&f, false);
+    sim_workload_start(&cluster->workload);
+}
+
 const struct sim_scenario sim_scenarios_health[] = {
     {"half-broken", "a disk, CPU or link is slow, hung, lossy or one-way: it is named, and harms no more than a stop",
      3, 0, one_is_half_broken},
@@ -349,6 +366,8 @@ const struct sim_scenario sim_scenarios_health[] = {
     {"idle-slow-disk", "while nobody writes, leadership does not go to a disk that was slow", 3, 0, idle_slow_disk},
     {"hung-leader-alone", "the leader's disk hangs while a follower is down: it hands over when that is back", 3, 0,
      hung_leader_without_successors},
+    {"chosen-loses-link", "a slow leader that an operator has chosen hands over when a link breaks", 3, 0,
+     chosen_leader_loses_link},
     {"operator-decides", "a slow leader stays if an operator wants it to", 3, 0, operator_decides},
     {0},
 };
