@@ -101,7 +101,7 @@ bool quorum_node_lags(const struct cluster_view *view, const struct cluster_node
 
     for (unsigned i = 0; node->up && (name = group_at(&node->status, i)) != NULL; i++) {
         const struct replica_report r = report_of(node, name), best = best_report(view, name);
-        if (!has_reached(&r, r.last, &best)) {
+        if (!has_reached(&r, r.last, &best) || (r.health == HEALTH_LAGGING && has_role(&best, "leader"))) {
             return true;
         }
     }

@@ -32,7 +32,8 @@ static bool is_hidden(const struct cluster_view *view, const struct cluster_node
     return !node->up && (!is_absent || is_linked(view, node->member.id));
 }
 
-/* Asks a node for the ends of its logs once more. The leaders' commit indexes stay those of the first request. */
+/* Asks a node for its health and the ends of its logs once more. The leaders' commit indexes stay those of the first
+ * request. */
 static void update_logs(struct cluster_node *node, unsigned timeout_ms)
 {
     struct node_status *now = malloc(sizeof *now), *status = &node->status;
@@ -40,9 +41,11 @@ static void update_logs(struct cluster_node *node, unsigned timeout_ms)
 
     if (now != NULL && node_status_fetch(&node->member.address, timeout_ms, now, error)) {
         status->last = now->last;
+        status->health = now->health;
         for (struct node_group *g = status->groups; g < status->groups + status->n_groups; g++) {
             const struct node_group *newer = node_status_group(now, g->name);
             g->last = newer != NULL ? newer->last : g->last;
+            g->health = newer != NULL ? newer->health : g->health;
         }
     }
     free(now);
