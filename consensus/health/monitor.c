@@ -51,11 +51,11 @@ static void average_end_second(struct health_average *a)
 /* --- This node ---------------------------------------------------------------------------------------------------- */
 
 /* The timer is late if the loop was busy, or had no CPU. It can't have been busy for longer than its CPU time. */
-static void measure_loop(struct replica *r, uint64_t now_us)
+static void measure_loop(struct replica *r, uint64_t late_us)
 {
     struct replica_monitor *m = &r->monitor;
     const uint64_t cpu_us = r->config.cpu_us != NULL ? r->config.cpu_us() : 0;
-    const uint64_t late_us = now_us > m->due_us ? now_us - m->due_us : 0, worked_us = cpu_us - m->cpu_us;
+    const uint64_t worked_us = cpu_us - m->cpu_us;
 
     m->cpu_us = cpu_us;
     average_add(&m->loop, late_us, 1);
@@ -299,7 +299,9 @@ struct health_status replica_health(struct replica *r, uint64_t id)
     const struct replica_peer *peer = replica_peer_by_id(r, id);
     struct health_status status = {0};
 
-    if (peer != NULL && i < m->view.n && m->result.members[i] == HEALTH_UNREACHABLE) {
+    /* A peer that was silent is back with its first report. */
+    if (peer != NULL && i < m->view.n && m->result.members[i] == HEALTH_UNREACHABLE &&
+        (m->view.members[i].has_metrics || !has_report(r, peer))) {
         status.health = HEALTH_UNREACHABLE;
     } else if (id == r->config.id || (peer != NULL && has_report(r, peer))) {
         status.metrics = peer != NULL ? peer->health.metrics : own_metrics(r);
@@ -361,9 +363,11 @@ static void set_timer(struct replica *r, uint64_t now_us)
     r->env->ops->timer_set(r->env, &r->monitor.timer, r->monitor.due_us);
 }
 
-/* A new peer gets the time to connect. Round trips from before a silence are forgotten. */
-static void note_frames(struct replica *r, struct peer_health *h, uint64_t now_us)
+/* A new peer gets the time to connect, and a pause of this node is no silence of the peer. Round trips from before a
+ * silence are forgotten. */
+static void note_frames(struct replica *r, struct peer_health *h, uint64_t now_us, uint64_t late_us)
 {
+    h->spoke_us += h->spoke_us != 0 ? late_us : 0;
     if (!is_recent(r, h->spoke_us)) {
         h->rtt = (struct health_average){0};
     }
@@ -381,11 +385,12 @@ static void timer_cb(struct env_timer *timer)
     if (r->dead) {
         return;
     }
-    measure_loop(r, now_us);
+    const uint64_t late_us = now_us > r->monitor.due_us ? now_us - r->monitor.due_us : 0;
+    measure_loop(r, late_us);
     measure_disk(r, now_us);
     set_timer(r, now_us);
     for (unsigned i = 0; i < r->peers.n; i++) {
-        note_frames(r, &r->peers.list[i].health, now_us);
+        note_frames(r, &r->peers.list[i].health, now_us, late_us);
     }
     const bool is_due = now_us >= r->monitor.classify_us;
     if (is_due) {

@@ -254,11 +254,19 @@ struct health_status overview_health(struct sessions *owner, uint64_t id)
 bool overview_can_commit(struct sessions *owner, uint64_t id)
 {
     const struct overview_node *node = overview_find(owner->services->overview, id);
-    const enum health health = overview_health(owner, id).health;
+    struct health_status status = overview_health(owner, id);
 
-    return node != NULL && node->received_ms >= node->up_ms && uv_now(owner->loop) - node->received_ms < RECENT_MS &&
-           (node->readings[NODE_METRIC_TROUBLES] & TROUBLE_DISK_FULL) == 0 && health != HEALTH_UNKNOWN &&
-           !health_is_failed(health);
+    if (node == NULL || node->received_ms < node->up_ms || uv_now(owner->loop) - node->received_ms >= RECENT_MS ||
+        (node->readings[NODE_METRIC_TROUBLES] & TROUBLE_DISK_FULL) != 0) {
+        return false;
+    }
+    /* An operator who has just seen the node catch up may be ahead of its next health report. */
+    if (status.health == HEALTH_LAGGING && node->readings[NODE_METRIC_AGE_MS] < status.metrics.age_ms) {
+        status.metrics.age_ms = (uint32_t)node->readings[NODE_METRIC_AGE_MS];
+        status.health =
+            health_classify_metrics(&status.metrics, replica_election_timeout_ms(group_replica(owner->first_group)));
+    }
+    return status.health != HEALTH_UNKNOWN && !health_is_failed(status.health);
 }
 
 static bool is_member(const struct replica_info *info, uint64_t id)
