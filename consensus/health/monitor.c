@@ -186,8 +186,7 @@ void replica_monitor_receive_delays(struct replica *r, struct replica_peer *peer
     }
 }
 
-/* --- Classifying
- * ------------------------------------------------------------------------------------------------------ */
+/* --- Classifying -------------------------------------------------------------------------------------------------- */
 
 /* `view->n`: it is no member. */
 static unsigned position_of(const struct health_view *view, uint64_t id)
