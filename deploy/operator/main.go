@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/scheme"
 	coordination "k8s.io/client-go/kubernetes/typed/coordination/v1"
@@ -49,6 +50,10 @@ func run(namespace, pod string) error {
 	uncached, err := client.New(config, client.Options{})
 	if err != nil {
 		return err
+	}
+	if _, err := uncached.IsObjectNamespaced(&api.LockstepCluster{}); meta.IsNoMatchError(err) {
+		return errors.New("the CRD is missing: run kubectl apply --filename " +
+			"deploy/operator/config/lockstep.internal_lockstepclusters.yaml")
 	}
 	err = ctrl.NewControllerManagedBy(manager).For(&api.LockstepCluster{}).
 		WithEventFilter(predicate.Or[client.Object](predicate.GenerationChangedPredicate{},

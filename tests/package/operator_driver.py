@@ -19,8 +19,9 @@ def install_crd(kube):
 
 
 def install(kube):
+    install_crd(kube)
     kube.kubectl("apply", "--kustomize", SOURCE / "config")
-    kube.wait(lambda: kube.api.call("GET", RESOURCES) and kube.pods("lockstep-operator"), "the operator")
+    kube.wait(lambda: kube.pods("lockstep-operator"), "the operator")
 
 
 def manifest(name, **spec):

@@ -5,7 +5,7 @@ import json
 from cluster import RespError
 from harness import expect, expect_equal
 from on_kubernetes import CHART, kubernetes_test
-from operator_driver import Authority, Resource, install, put_secret
+from operator_driver import SOURCE, Authority, Resource, install, install_crd, put_secret
 from operator_walk import await_restore_point
 from writer import checked_writes
 
@@ -19,6 +19,25 @@ def start(kube, context=None, **spec):
     c.create(password=PASSWORD, **spec)
     c.settle()
     return c
+
+
+@kubernetes_test(operator=True)
+def clusters_outlive_the_operator(kube):
+    objects = json.loads(kube.kubectl("apply", "--kustomize", SOURCE / "config", "--output=json").stdout)["items"]
+    expect_equal([o["kind"] for o in objects if "namespace" not in o["metadata"]], [], "objects that namespaces share")
+    kube.wait(lambda: any("the CRD is missing" in pod.log() for pod in kube.pods()), "the operator's advice")
+    install_crd(kube)
+    c = Resource(kube, "cache")
+    c.create()
+    c.settle()
+    pods = c.pod_uids()
+    with checked_writes(c.connect):
+        kube.kubectl("delete", "--kustomize", SOURCE / "config")
+        c.wait(lambda: not kube.pods("lockstep-operator"), "the operator to stop")
+        install(kube)
+        c.edit(options={"timeout": "900"})
+        c.settle()
+    expect_equal(c.pod_uids(), pods, "pods")
 
 
 @kubernetes_test(operator=True)

@@ -1,6 +1,7 @@
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-resources: [lockstep.internal_lockstepclusters.yaml, rbac.yaml, operator.yaml]
+# The CRD in this folder is left out: all namespaces share it, and deleting it deletes all their clusters.
+resources: [rbac.yaml, operator.yaml]
 images:
   - name: lockstep-operator
     newName: registry.example.com/lockstep-operator # where you have pushed it

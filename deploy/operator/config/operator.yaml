@@ -19,6 +19,7 @@ spec:
       containers:
         - name: operator
           image: lockstep-operator
+          terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
