@@ -38,7 +38,6 @@ static void crash(int number, bool at_work)
             failures_blame(NULL);
         }
         (void)raise(number);
-        (void)raise(number); /* the handler has returned: now it ends the process */
         _exit(0);
     }
     ck_assert_int_eq(waitpid(pid, &status, 0), pid);

@@ -127,14 +127,14 @@ void failures_blame(struct failures *f)
     blamed = f;
 }
 
-/* The signal's default action has been restored. The signal recurs when this handler returns, and ends the process. */
+/* The signal's default action has been restored. A fault would recur by itself, but not the SIGABRT of a watchdog. */
 static void crashed(int signal)
 {
-    (void)signal;
     if (blamed != NULL) {
         failures_add(blamed);
         blamed = NULL;
     }
+    (void)raise(signal); /* it is blocked until this handler returns */
 }
 
 void failures_watch(void)
