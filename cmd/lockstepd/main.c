@@ -42,6 +42,7 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/util/detached.h"
 #include "cmd/lockstepd/util/disk_work.h"
+#include "cmd/lockstepd/util/systemd.h"
 #include "cmd/lockstepd/wiring.h"
 #include "store/search.h"
 
@@ -139,7 +140,12 @@ static int read_config(struct config *config, int argc, char **argv, bool check_
                 address);
         return 0;
     }
-    if (!config_resolve(config, error) ||
+    const enum config_bind bind = config_resolve(config, error);
+    /* Not EXIT_CONFIG, after which systemd gives up: the address or its name may come later. */
+    if (!check_only && (bind == CONFIG_BIND_ABSENT || (bind == CONFIG_BIND_OK && !config_can_listen(config, error)))) {
+        return refuse(config, error, EXIT_PORT);
+    }
+    if (bind != CONFIG_BIND_OK ||
         (config->tls_cert_file != NULL && (config->certificates = certificates_new(config, error)) == NULL) ||
         ((check_only || (config->spare != NULL && config->join != NULL)) && !config_check_machine(config, error))) {
         return refuse(config, error, EXIT_CONFIG);
@@ -174,6 +180,11 @@ static void program_stop(struct program *program)
         return;
     }
     program->stopping = true;
+    if (sessions_restarts(program->sessions) || program->becomes_spare) {
+        systemd_restarting();
+    } else {
+        systemd_stopping();
+    }
     health_leave(program->health);
     uv_close((uv_handle_t *)&program->shutdown, NULL);
     /* The signal handles stay: a second signal ends the process at once. They don't keep the loop alive. */
@@ -185,6 +196,7 @@ static void signal_cb(uv_signal_t *handle, int number)
     struct program *program = handle->data;
     char text[128];
     if (number == SIGHUP) {
+        systemd_reloading();
         bool ok = log_reopen(program->log);
         if (program->config.audit != NULL && !audit_file_reopen(program->config.audit)) {
             log_write(program->log, LOG_LEVEL_ERROR, 0,
@@ -193,6 +205,7 @@ static void signal_cb(uv_signal_t *handle, int number)
         log_write(program->log, ok ? LOG_LEVEL_INFO : LOG_LEVEL_ERROR, 0,
                   ok ? "log file opened anew" : "the log file can't be opened anew, writing on to the old one");
         certificates_reload(program->config.certificates);
+        systemd_reloaded();
         return;
     }
     if (program->stopping) {
@@ -370,6 +383,7 @@ static int run(struct program *program)
         log_write(program->log, LOG_LEVEL_INFO, replica_term(group_replica(node_first_group(program->node))), "ready");
         watch_identity(program);
         small_files_scrubber_start(&program->scrubber, &program->loop, program->config.dir, program->log);
+        systemd_ready(&program->loop);
     }
     if (program->config.audit != NULL) {
         audit_file_attach(program->config.audit, &program->loop);
@@ -419,9 +433,8 @@ static int prepare(struct program *program)
     if (status == START_OK) {
         status = lost_vote_set_aside(&program->config, &program->dir);
     }
-    if (status == START_OK && !spare_prepare(&program->config, program->dir, error)) {
+    if (status == START_OK && (status = spare_prepare(&program->config, program->dir, error)) != START_OK) {
         fprintf(stderr, "lockstepd: %s\n", error);
-        return EXIT_CONFIG;
     }
     if (status == START_OK && program->config.shard_of == NULL) { /* otherwise the cluster names the groups */
         status = node_dir_name_groups(program->dir, regions, config_regions(&program->config, regions));
@@ -448,6 +461,7 @@ static int prepare(struct program *program)
 static int start(struct program *program)
 {
     struct config *config = &program->config;
+    systemd_open();
     program->log = log_new(config->logfile, config->loglevel, config->id);
     if (program->log == NULL) {
         return cannot_create("logfile", config->logfile, errno);

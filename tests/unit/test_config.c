@@ -151,7 +151,7 @@ static const struct {
 START_TEST(bind_takes_several_addresses)
 {
     ck_assert(set("bind", binds[_i].bind));
-    ck_assert(config_resolve(&config, error) == (binds[_i].addresses != NULL));
+    ck_assert((config_resolve(&config, error) == CONFIG_BIND_OK) == (binds[_i].addresses != NULL));
     if (binds[_i].addresses == NULL) {
         ck_assert_msg(strstr(error, binds[_i].host) != NULL, "%s", error);
         return;
@@ -165,7 +165,7 @@ START_TEST(the_check_refuses_what_this_machine_cannot_start)
 {
     ck_assert(
         read_text("bind 127.0.0.1 192.0.2.1\ndir /dev/null\nlogfile /no/such/log\npidfile /\nunixsocket /dev/null\n"));
-    ck_assert(config_resolve(&config, error));
+    ck_assert(config_resolve(&config, error) == CONFIG_BIND_OK);
     ck_assert(!config_check_machine(&config, error));
     ck_assert_ptr_nonnull(strstr(error, "bind 192.0.2.1: no interface"));
     ck_assert_str_eq(config.more_errors, "dir /dev/null: another kind of file has this name\n"

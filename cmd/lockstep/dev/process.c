@@ -119,6 +119,7 @@ static void node_exec(const struct arguments *arguments, const struct dev_node *
     dup2(log_fd, STDOUT_FILENO);
     dup2(log_fd, STDERR_FILENO);
     (void)setenv("LOCKSTEP_LAUNCHER", "dev", 1); /* for the advice in warnings */
+    (void)unsetenv("NOTIFY_SOCKET");             /* one node that stops does not stop the service */
     execv(arguments->argv[0], arguments->argv);
     dprintf(STDERR_FILENO, "cannot run %s: %s\n", arguments->argv[0], strerror(errno));
     _exit(127);

@@ -64,8 +64,7 @@ static const char *add_name(struct addresses *all, const char *name)
     return wrong;
 }
 
-/* Add one address of the option `bind`. A required numeric address is not probed here. If it is missing, the listener
- * fails with another exit code, so that systemd retries: the interface may come up later. */
+/* Add one address of the option `bind`. A required numeric address is not probed here, but by probe_addresses. */
 static const char *add_token(struct addresses *all, const char *word)
 {
     const bool is_optional = word[0] == '-';
@@ -80,6 +79,13 @@ static const char *add_token(struct addresses *all, const char *word)
         addresses_add(all, host);
     }
     return NULL;
+}
+
+static bool is_name(const char *host)
+{
+    static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_";
+
+    return host[strspn(host, allowed)] == '\0' && host[strspn(host, "0123456789.")] != '\0';
 }
 
 static bool is_loopback(const char *address)
@@ -107,7 +113,7 @@ static void addresses_store(const struct addresses *all, struct config *config)
 
 _Static_assert(sizeof((struct config *)0)->addresses >= sizeof((struct addresses *)0)->at, "room for all addresses");
 
-bool config_resolve(struct config *config, char *error)
+enum config_bind config_resolve(struct config *config, char *error)
 {
     struct addresses all = {.n = 0};
     char word[CONFIG_TOKEN_BYTES];
@@ -116,17 +122,37 @@ bool config_resolve(struct config *config, char *error)
         const char *wrong = add_token(&all, word);
         if (wrong != NULL) {
             (void)snprintf(error, CONFIG_ERROR_MAX, "bind %s: %s", word, wrong);
-            return false;
+            return is_name(word) ? CONFIG_BIND_ABSENT : CONFIG_BIND_WRONG;
         }
     }
     if (all.n == 0 || all.overflows) {
         (void)snprintf(error, CONFIG_ERROR_MAX,
                        "bind %.500s: this machine has %s of these addresses, allowed are 1 to %u", config->bind,
                        all.n == 0 ? "none" : "too many", LISTENER_HOSTS_MAX);
-        return false;
+        return all.n == 0 ? CONFIG_BIND_ABSENT : CONFIG_BIND_WRONG;
     }
     addresses_store(&all, config);
-    return true;
+    return CONFIG_BIND_OK;
+}
+
+static void probe_addresses(struct config_errors *errors)
+{
+    char word[CONFIG_TOKEN_BYTES];
+
+    for (const char *rest = errors->config->addresses; config_next_token(&rest, word);) {
+        const char *wrong = socket_probe(word);
+        if (wrong != NULL) {
+            config_errors_add(errors, "bind %s: %s", word, wrong);
+        }
+    }
+}
+
+bool config_can_listen(struct config *config, char *error)
+{
+    struct config_errors errors = {.config = config, .first = error};
+
+    probe_addresses(&errors);
+    return errors.n == 0;
 }
 
 /* --- Whose configuration it is ------------------------------------------------------------------------------------ */
@@ -137,13 +163,6 @@ enum host_kind {
     HOST_OTHER,
     HOST_MALFORMED
 };
-
-static bool is_name(const char *host)
-{
-    static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_";
-
-    return host[strspn(host, allowed)] == '\0' && host[strspn(host, "0123456789.")] != '\0';
-}
 
 static enum host_kind host_kind_of(const char *host)
 {
@@ -230,14 +249,9 @@ bool config_check_machine(struct config *config, char *error)
                  {"pidfile", config->pidfile, S_IFREG},
                  {"unixsocket", config->unixsocket, S_IFSOCK}};
     struct config_errors errors = {.config = config, .first = error};
-    char word[CONFIG_TOKEN_BYTES];
     const char *wrong;
 
-    for (const char *rest = config->addresses; config_next_token(&rest, word);) {
-        if ((wrong = socket_probe(word)) != NULL) {
-            config_errors_add(&errors, "bind %s: %s", word, wrong);
-        }
-    }
+    probe_addresses(&errors);
     for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
         if (paths[i].path != NULL && (wrong = path_problem(paths[i].path, paths[i].type)) != NULL) {
             config_errors_add(&errors, "%s %.500s: %s", paths[i].option, paths[i].path, wrong);

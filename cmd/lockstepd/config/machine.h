@@ -5,8 +5,17 @@
 
 #include "cmd/lockstepd/config/config.h"
 
-/* Fills in config->addresses and config->host from the option bind. False: `error` says why not. */
-bool config_resolve(struct config *config, char *error);
+enum config_bind {
+    CONFIG_BIND_OK,
+    CONFIG_BIND_ABSENT, /* a name does not resolve, or this machine lacks an address: that may change */
+    CONFIG_BIND_WRONG   /* on every machine */
+};
+
+/* Fills in config->addresses and config->host from the option bind. On failure `error` says why. */
+enum config_bind config_resolve(struct config *config, char *error);
+/* True if this machine has all addresses. Call it after config_resolve. False: `error` and config->more_errors say
+ * which it lacks. */
+bool config_can_listen(struct config *config, char *error);
 /* True if this is the configuration of another host. `address` then gets the node's address, which this host lacks. */
 bool config_is_of_other_host(const struct config *config, char address[CONFIG_ERROR_MAX]);
 /* Check that this user could start a node here. Changes nothing, and ignores ports in use, since the node may be

@@ -10,6 +10,7 @@
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/sync_request.h"
 #include "cmd/lockstepd/util/small_file.h"
+#include "cmd/lockstepd/util/systemd.h"
 #include "cmd/lockstepd/util/uuid.h"
 #include "consensus/members/region.h"
 #include "store/merge.h"
@@ -204,6 +205,7 @@ static bool ask_patiently(struct config *config, struct sync_request q, unsigned
         }
         if (!told) {
             fprintf(stderr, "lockstepd: %s: trying again for %u s\n", error, patience_s);
+            systemd_waiting("waiting for an answer from the cluster");
         }
         (void)nanosleep(&nap, NULL);
     }

@@ -19,6 +19,7 @@
 #include "cmd/lockstepd/node/spare/offer.h"
 #include "cmd/lockstepd/node/spare/responder.h"
 #include "cmd/lockstepd/util/small_file.h"
+#include "cmd/lockstepd/util/systemd.h"
 #include "consensus/env/data_dir.h"
 #include "consensus/repair/damage.h"
 #include "net/frame.h"
@@ -225,8 +226,10 @@ static void pause_between_rounds(const struct waiting *w)
     uv_sleep(strcmp(w->problem, OFFER_IS_CHECKED) == 0 ? ROUND_MS / 5 : ROUND_MS);
     if (hung_up) {
         hung_up = 0;
+        systemd_reloading();
         (void)log_reopen(config->log);
         certificates_reload(config->certificates);
+        systemd_reloaded();
     }
     certificates_tick(config->certificates, uv_hrtime() / 1000000);
 }
@@ -296,16 +299,17 @@ static bool cannot_write(const struct config *config, char *error)
     return false;
 }
 
-static bool wait_as_spare(struct config *config, struct node_dir *dir, char *error)
+static enum start_error wait_as_spare(struct config *config, struct node_dir *dir, char *error)
 {
     struct responder *responder = responder_open(config, error);
 
     if (responder == NULL) {
-        return false;
+        return START_PORT;
     }
+    systemd_waiting("waiting as a spare");
     const bool has_id = wait_for_id(config, dir) || cannot_write(config, error);
     responder_close(responder);
-    return has_id;
+    return has_id ? START_OK : START_CONFIG;
 }
 
 static bool has_joined(const char *dir)
@@ -332,7 +336,7 @@ bool spare_knows_cluster(const struct config *config, char *error)
     return false;
 }
 
-bool spare_prepare(struct config *config, struct node_dir *dir, char *error)
+enum start_error spare_prepare(struct config *config, struct node_dir *dir, char *error)
 {
     unsigned numbers[DATA_DIR_GROUPS_MAX];
     const bool is_empty = data_dir_groups(config->dir, numbers) == 0;
@@ -341,9 +345,11 @@ bool spare_prepare(struct config *config, struct node_dir *dir, char *error)
     const bool waits = config->spare != NULL && (has_waited || (is_empty && config->join != NULL));
 
     if (is_empty && !small_file_remove(config->dir, id_file)) {
-        return cannot_write(config, error);
+        (void)cannot_write(config, error);
+        return START_CONFIG;
     }
-    return (!waits || wait_as_spare(config, dir, error)) && take_id(config, error);
+    const enum start_error status = waits ? wait_as_spare(config, dir, error) : START_OK;
+    return status != START_OK || take_id(config, error) ? status : START_CONFIG;
 }
 
 /* --- Initial members that come too late --------------------------------------------------------------------------- */

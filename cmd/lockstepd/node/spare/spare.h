@@ -14,9 +14,9 @@
  * it would bootstrap a cluster of its own. Changes nothing. False: `error` (CONFIG_ERROR_MAX bytes) says what to do. */
 bool spare_knows_cluster(const struct config *config, char *error);
 /* Before the loop runs. Blocks while this node is a spare; SIGTERM and SIGINT end the process meanwhile. If the cluster
- * has given this node an id, now or earlier, `config` gets it, and loses its member lines. False: `error`
+ * has given this node an id, now or earlier, `config` gets it, and loses its member lines. On failure `error`
  * (CONFIG_ERROR_MAX bytes) says what to do. */
-bool spare_prepare(struct config *config, struct node_dir *dir, char *error);
+enum start_error spare_prepare(struct config *config, struct node_dir *dir, char *error);
 /* True if this running node has no data, and the cluster refuses its id. `now_ms` is the loop's time. */
 bool spare_is_due(struct node *node, uint64_t now_ms);
 /* After spare_is_due, when the node has stopped: set its folders aside, so that it starts as a spare. It will also
