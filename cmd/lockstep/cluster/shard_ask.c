@@ -1,6 +1,7 @@
 #include "cmd/lockstep/cluster/shard_ask.h"
 
 #include <assert.h>
+#include <stdatomic.h>
 #include <stdio.h>
 
 #include "cmd/lockstep/clock.h"
@@ -121,11 +122,16 @@ json_t *shard_ask(struct shard_asker *asker, const char *const *words, unsigned 
 /* The second form needs only the permission for LOCKSTEP STATUS, but 0.3.0 lacks it. */
 json_t *shard_ask_status(struct shard_asker *asker)
 {
-    json_t *status = shard_ask(asker, (const char *[]){"STATUS"}, 1);
+    static atomic_bool is_forbidden; /* services ask often, and each refusal is a line in the node's audit log */
 
+    if (is_forbidden) {
+        return ask_seeds(asker, "STATUS", (const char *[]){"SHARDS"}, 1);
+    }
+    json_t *status = shard_ask(asker, (const char *[]){"STATUS"}, 1);
     if (status == NULL && answer_of(asker->error).kind == ANSWER_FORBIDDEN) {
         struct shard_asker again = *asker; /* if it fails too, the first error says what to do */
         status = ask_seeds(&again, "STATUS", (const char *[]){"SHARDS"}, 1);
+        is_forbidden = status != NULL;
     }
     return status;
 }

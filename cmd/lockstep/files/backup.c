@@ -82,6 +82,7 @@ struct backup {
     json_t *saved, *missing; /* of a set, for backup_set_end_partial */
     uint64_t owners;         /* see owners_have_changed */
     bool is_overtaken;       /* prefixes have changed their groups during this attempt */
+    bool is_unchecked;       /* the user may not list the owners */
 };
 
 /* Reads index and term of the snapshot in FILE.part. False: the file has no complete header. */
@@ -140,8 +141,12 @@ static bool is_outside(const struct fetch *f)
     char error[CONNECTION_ERROR_MAX];
     struct connection *c = connection_open(&f->address, f->timeout_ms, true, error);
     struct reply_item reply;
-    const bool is = c != NULL && connection_call(c, 3, (const char *[]){"LOCKSTEP", "SHARD", "STATUS"}, &reply) &&
-                    reply_has_code(&reply, "CLUSTERDOWN this node's shard is not part");
+    bool answered = c != NULL && connection_call(c, 3, (const char *[]){"LOCKSTEP", "SHARD", "STATUS"}, &reply);
+
+    if (answered && reply_has_code(&reply, "NOPERM")) {
+        answered = connection_call(c, 3, (const char *[]){"LOCKSTEP", "STATUS", "SHARDS"}, &reply);
+    }
+    const bool is = answered && reply_has_code(&reply, "CLUSTERDOWN this node's shard is not part");
 
     connection_close(c);
     return is;
@@ -332,7 +337,7 @@ static void salvage_run(const struct backup *all, struct backup_set *set)
 }
 
 /* A hash of the prefixes that groups own; 0: no node says. */
-static uint64_t hash_owners(const struct backup *b)
+static uint64_t hash_owners(struct backup *b)
 {
     char error[CONNECTION_ERROR_MAX];
     struct reply_item row, prefix, owner, state;
@@ -346,7 +351,9 @@ static uint64_t hash_owners(const struct backup *b)
         if (c != NULL && connection_send(c, 3, (const char *[]){"LOCKSTEP", "PREFIX", "LIST"}, NULL) &&
             connection_read(c, &data, &len)) {
             reply_begin(&cursor, data, len);
-            hash = reply_read(&cursor, &row) && row.type == '*';
+            const bool has_reply = reply_read(&cursor, &row);
+            hash = has_reply && row.type == '*';
+            b->is_unchecked = b->is_unchecked || (has_reply && reply_has_code(&row, "NOPERM"));
             while (reply_read(&cursor, &row) && reply_read(&cursor, &prefix) && reply_read(&cursor, &owner) &&
                    reply_read(&cursor, &state)) {
                 hash += XXH3_64bits_withSeed(prefix.text, prefix.len, XXH3_64bits(owner.text, owner.len));
@@ -423,6 +430,11 @@ static bool attempts_run(struct backup *b, struct backup_set *set)
     enum { ATTEMPTS_MAX = 5 };
 
     b->owners = set->is_sharded ? 0 : hash_owners(b);
+    if (b->is_unchecked) {
+        fputs("lockstep backup: warning: this user may not list prefixes. If one changes its group during the backup, "
+              "its keys may be missing\n",
+              stderr);
+    }
     for (unsigned i = 0; i < ATTEMPTS_MAX; i++) {
         (void)json_array_clear(b->results);
         (void)json_array_clear(b->saved);
