@@ -57,6 +57,9 @@ password:
 tls:
   enabled: false
   secretName: lockstep-tls
+  # tls.crt and tls.key of a client, for backup, connectors and ledgerArchives. Without it, their pods get the key of the
+  # nodes if these ask clients for a certificate.
+  clientSecretName: ""
 
 # By default, a node holds up to 70 % of the memory limit as data.
 resources:
@@ -85,6 +88,9 @@ backup:
   repository: "" # s3://BUCKET/PREFIX/
   claimName: "" # a PersistentVolumeClaim that you have made
   secretName: "" # its keys become variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, AWS_ENDPOINT_URL
+  # An ACL user that you have made; its password is the key LOCKSTEP_PASSWORD of that secret. By default the chart makes
+  # one that can only back up. Tools that only render the chart can't, and give the pod the password of the user default.
+  user: ""
   encryptionSecretName: "" # its key backup.keys is a file from lockstep key new: docs/guides/encrypt-backups.md
   # For example {every: 6h, keep: 28, rehearse-every: 1d}. A new Deployment rehearses a restore daily, unless you set
   # rehearse-every: never. One from before 0.6.0, or from `helm template`, does so only if you set the option.
@@ -113,7 +119,7 @@ podMonitor:
   labels: {} # those by which your Prometheus selects PodMonitors
 
 # Connectors to PostgreSQL and Kafka, each a Deployment of lockstep-sync: docs/reference/sync.md. They get the cluster's
-# address, password and certificate, and serve /metrics on port 8479.
+# address and credentials, and serve /metrics on port 8479.
 connectors: []
 #  - name: users
 #    replicas: 2 # one is active, the others are standbys; default 1
@@ -127,6 +133,7 @@ connectors: []
 #    # Mounted at /secret, for certificates. Its key sync.conf, if any, has further lines of the file, such as
 #    # `kafka-option sasl.password=...`.
 #    secretName: users-sync
+#    user: "" # an ACL user instead of default; its password is the key LOCKSTEP_PASSWORD of that secret
 #    resources: {} # default: connectorResources
 #    podAnnotations: {}
 connectorResources:
@@ -134,7 +141,7 @@ connectorResources:
   limits: {memory: 512Mi}
 
 # Archivers of ledgers, each a Deployment of lockstep ledger archive: docs/guides/ledger-service.md. They get the cluster's
-# address, password and certificate. Each needs name, key, and either place or claimName.
+# address and credentials. Each needs name, key, and either place or claimName.
 ledgerArchives: []
 #  - name: books
 #    key: "books:{eu}"

@@ -134,10 +134,17 @@ type Password struct {
 }
 
 // TLS encrypts the connections of clients and nodes.
+//
+// +kubebuilder:validation:XValidation:rule="!has(self.clientSecretName) || self.clientSecretName != self.secretName",message="clientSecretName needs a certificate of its own: with the key of the nodes, a pod can act as a node"
 type TLS struct {
 	// A Secret with tls.crt, tls.key and ca.crt.
+	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:MinLength=1
 	SecretName string `json:"secretName"`
+	// A Secret with tls.crt and tls.key of a client, for the backup pod. Without it, that pod gets the key of the
+	// nodes if they ask clients for a certificate.
+	// +kubebuilder:validation:MaxLength=253
+	ClientSecretName string `json:"clientSecretName,omitempty"`
 	// How long the old CA stays trusted after a change of the certificate.
 	// +kubebuilder:default=600
 	// +kubebuilder:validation:Minimum=0
@@ -215,7 +222,7 @@ type Status struct {
 	Shards      []ShardStatus `json:"shards,omitempty"`
 	// The newest point to which the backups can restore this cluster.
 	LastRestorePoint *metav1.Time `json:"lastRestorePoint,omitempty"`
-	// Available, Degraded, Progressing and Ready.
+	// Available, Degraded, Progressing, Ready and BackupHasNodeKey.
 	// +listType=map
 	// +listMapKey=type
 	Conditions []metav1.Condition `json:"conditions,omitempty"`

@@ -377,6 +377,12 @@ spec:
               tls:
                 description: TLS encrypts the connections of clients and nodes.
                 properties:
+                  clientSecretName:
+                    description: |-
+                      A Secret with tls.crt and tls.key of a client, for the backup pod. Without it, that pod gets the key of the
+                      nodes if they ask clients for a certificate.
+                    maxLength: 253
+                    type: string
                   overlapSeconds:
                     default: 600
                     description: How long the old CA stays trusted after a change
@@ -386,11 +392,16 @@ spec:
                     type: integer
                   secretName:
                     description: A Secret with tls.crt, tls.key and ca.crt.
+                    maxLength: 253
                     minLength: 1
                     type: string
                 required:
                 - secretName
                 type: object
+                x-kubernetes-validations:
+                - message: 'clientSecretName needs a certificate of its own: with
+                    the key of the nodes, a pod can act as a node'
+                  rule: '!has(self.clientSecretName) || self.clientSecretName != self.secretName'
               together:
                 description: Prefixes whose keys stay in one slot.
                 items:
@@ -435,7 +446,7 @@ spec:
             description: Status is what the operator has last observed.
             properties:
               conditions:
-                description: Available, Degraded, Progressing and Ready.
+                description: Available, Degraded, Progressing, Ready and BackupHasNodeKey.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

@@ -17,7 +17,7 @@ otherRegions:
 shardRegions:
 options:
 password: [secretName, key]
-tls: [enabled, secretName]
+tls: [enabled, secretName, clientSecretName]
 resources: [requests, limits, claims]
 storage: [size, className]
 stopWaitSeconds:
@@ -25,11 +25,11 @@ antiAffinity:
 antiAffinityTopologyKey:
 zoneSpread:
 networkPolicy:
-backup: [repository, claimName, secretName, encryptionSecretName, options, resources]
+backup: [repository, claimName, secretName, user, encryptionSecretName, options, resources]
 restore: [from, time, claimName, secretName, encryptionSecretName, resources]
 serviceAccount: [create, name, annotations]
 podMonitor: [enabled, interval, labels]
-connectors: [name, replicas, config, env, secretName, resources, podAnnotations]
+connectors: [name, replicas, config, env, secretName, user, resources, podAnnotations]
 connectorResources: [requests, limits, claims]
 ledgerArchives:
 ledgerArchiveResources: [requests, limits, claims]

@@ -19,14 +19,19 @@ tolerations: {{- toYaml . | nindent 4 }}
 {{- end }}
 {{- end }}
 
-{{/* The same for their containers. It ends within env. .Login, with user and secretName, replaces the user default. */}}
-{{- define "lockstep.clientContainer" -}}
+{{/* The same for their containers. */}}
+{{- define "lockstep.container" -}}
 image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
+{{- end }}
+
+{{/* A container that connects to the cluster. It ends within env. .Login, with user and secretName, replaces the user default. */}}
+{{- define "lockstep.clientContainer" -}}
+{{ include "lockstep.container" . }}
 env:
   - {name: LOCKSTEP_ADDR, value: "{{ include "lockstep.name" . }}.{{ .Release.Namespace }}.svc:7379"}
   {{- $password := .Values.password }}
@@ -40,8 +45,46 @@ env:
   {{- else }}{{ include "lockstep.passwordOption" $ | nindent 2 }}
   {{- end }}{{ end }}
   {{- if .Values.tls.enabled }}
+  {{- if or .Job (include "lockstep.clientKeySecret" .) }}
   - {name: LOCKSTEP_CERT, value: /tls/tls.crt}
   - {name: LOCKSTEP_KEY, value: /tls/tls.key}
+  {{- end }}
   - {name: LOCKSTEP_CACERT, value: /tls/ca.crt}
   {{- end }}
+{{- end }}
+
+{{/* The secret with the certificate of backups, archivers and connectors. It is the nodes' only if nothing else would
+work, and empty if they need none. */}}
+{{- define "lockstep.clientKeySecret" -}}
+{{- $isAsked := not (has (get (include "lockstep.options" . | fromYaml) "tls-auth-clients" | lower) (list "no" "optional")) }}
+{{- if .Values.tls.enabled }}{{ .Values.tls.clientSecretName | default (ternary .Values.tls.secretName "" $isAsked) }}{{ end }}
+{{- end }}
+
+{{/* Their volume at /tls. */}}
+{{- define "lockstep.clientTLSVolume" -}}
+name: tls
+projected:
+  defaultMode: 0440
+  sources:
+    - secret: {name: {{ toJson .Values.tls.secretName }}, items: [{key: ca.crt, path: ca.crt}]}
+    {{- with include "lockstep.clientKeySecret" . }}
+    - secret: {name: {{ toJson . }}, items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]}
+    {{- end }}
+{{- end }}
+
+{{/* "true" if the chart gives the user default a password. */}}
+{{- define "lockstep.hasPassword" -}}
+{{- if or (.Values.password).secretName (include "lockstep.passwordOption" .) }}true{{ end }}
+{{- end }}
+
+{{/* "true" if the chart makes a user for the backup pod. A tool that only renders it could not keep a random password. */}}
+{{- define "lockstep.makesBackupUser" -}}
+{{- if and (include "lockstep.hasPassword" .) (not .Values.backup.user) (lookup "apps/v1" "Deployment" .Release.Namespace "") }}true{{ end }}
+{{- end }}
+
+{{/* Fails if the entry .Settings, called .Title, has a user without a password. */}}
+{{- define "lockstep.checkUser" -}}
+{{- if and .Settings.user (not .Settings.secretName) }}
+{{- fail (print .Title " has a user, so it needs secretName, a secret with the key LOCKSTEP_PASSWORD") }}
+{{- end }}
 {{- end }}

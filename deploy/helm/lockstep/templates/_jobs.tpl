@@ -27,6 +27,7 @@ declare -A {{ $name }}=({{ range $key, $one := $value }} [{{ $key }}]={{ include
   .Variables  for the script
   .Hook       Helm's event, and .Name the end of the hook's name; other Jobs are named by script and revision
   .Once       true: a failure is final
+  .Offline    true: it does not connect to the cluster, and gets no credentials; it needs .Env
   .Env        further entries
   .Volumes    {path: source}
   .Container  further fields
@@ -35,7 +36,7 @@ declare -A {{ $name }}=({{ range $key, $one := $value }} [{{ $key }}]={{ include
 {{- with .Job }}
 {{- $volumes := .Volumes | default dict }}
 {{- $_ := set $volumes "/tmp" (dict "emptyDir" dict) }}
-{{- if $.Values.tls.enabled }}
+{{- if and $.Values.tls.enabled (not .Offline) }}
 {{- $_ := set $volumes "/tls" (dict "secret" (dict "secretName" $.Values.tls.secretName "defaultMode" 288)) }}
 {{- end }}
 {{- $small := dict "requests" (dict "cpu" "10m" "memory" "64Mi") "limits" (dict "memory" "64Mi") }}
@@ -77,7 +78,12 @@ spec:
       {{- include "lockstep.clientPod" $ | nindent 6 }}
       containers:
         - name: lockstep
+          {{- if .Offline }}
+          {{- include "lockstep.container" $ | nindent 10 }}
+          env:
+          {{- else }}
           {{- include "lockstep.clientContainer" $ | nindent 10 }}
+          {{- end }}
             {{- with .Env }}{{ toYaml . | nindent 12 }}{{ end }}
           command:
             - bash

@@ -14,7 +14,8 @@
   .Settings   name, claimName, secretName, encryptionSecretName and resources, as in values.yaml; each is optional
   .Command    a list of words
   .Variables  a map for its environment, optional
-  .Readiness  a probe, optional */}}
+  .Readiness  a probe, optional
+  .Login      as for lockstep.clientContainer, optional; the pod restarts when its checksum changes */}}
 {{- define "lockstep.storageDeployment" -}}
 {{- with .Settings }}
 {{- /* Not the nodes' name: their services, disruption budget and network policy must not select this pod. */}}
@@ -35,6 +36,9 @@ spec:
     metadata:
       labels: {{- toYaml $selector | nindent 8 }}
         {{- include "lockstep.podLabels" $ | nindent 8 }}
+      {{- with ($.Login).checksum }}
+      annotations: {checksum/login: {{ quote . }}}
+      {{- end }}
     spec:
       {{- include "lockstep.clientPod" $ | nindent 6 }}
       {{- with include "lockstep.serviceAccount" $ }}
@@ -85,8 +89,7 @@ spec:
           persistentVolumeClaim: {claimName: {{ toJson . }}}
         {{- end }}
         {{- if $.Values.tls.enabled }}
-        - name: tls
-          secret: {secretName: {{ $.Values.tls.secretName }}, defaultMode: 0440}
+        - {{- include "lockstep.clientTLSVolume" $ | nindent 10 }}
         {{- end }}
 {{- end }}
 {{- end }}

@@ -1,4 +1,4 @@
-{{/* A line for each value that has no effect. It shows only names, since a value may be a password. */}}
+{{/* A line for each value that has no effect or is unsafe. It shows only names, since a value may be a password. */}}
 {{- define "lockstep.warnings" -}}
 {{- $known := .Files.Get "files/known-values.yaml" | fromYaml }}
 {{- $unknown := list }}
@@ -25,4 +25,24 @@ WARNING: antiAffinity is neither required nor preferred, and counts as preferred
 {{- with .Values.backup }}{{ if and (or .secretName .encryptionSecretName .options) (not (or .repository .claimName)) }}
 WARNING: there are no backups without backup.repository or backup.claimName.
 {{- end }}{{ end }}
+{{- include "lockstep.credentialWarnings" . }}
+{{- end }}
+
+{{/* Names the Deployments that get more than they need. */}}
+{{- define "lockstep.credentialWarnings" -}}
+{{- $clients := dict }}
+{{- with .Values.backup }}{{ if or .repository .claimName }}
+{{- $_ := set $clients "backup" (or .user (include "lockstep.makesBackupUser" $)) }}
+{{- end }}{{ end }}
+{{- range $list := list "connectors" "ledgerArchives" }}
+{{- range $i, $entry := get $.Values $list | default list }}
+{{- if kindIs "map" $entry }}{{ $_ := set $clients (printf "%s[%d]" $list $i) $entry.user }}{{ end }}
+{{- end }}
+{{- end }}
+{{- range $name, $user := $clients }}{{ if and (not $user) (include "lockstep.hasPassword" $) }}
+WARNING: the pod of {{ $name }} has the password of the user default, and can change all data. Set {{ $name }}.user.
+{{- end }}{{ end }}
+{{- if and $clients .Values.tls.enabled (eq (include "lockstep.clientKeySecret" .) .Values.tls.secretName) }}
+WARNING: the pods of {{ keys $clients | sortAlpha | join ", " }} have the key of the nodes, and can act as nodes. Set tls.clientSecretName.
+{{- end }}
 {{- end }}

@@ -17,5 +17,29 @@ cluster, as in `helm template`, a new one can't be told from an old one. A varia
 {{- end }}
 {{- end }}
 {{- $variables := ternary (dict "LOCKSTEP_REHEARSE_EVERY" "1d") (dict) $rehearses }}
-{{- include "lockstep.storageDeployment" (merge (dict "Role" "backup" "Variables" $variables "Settings" . "Command" $command "Readiness" $probe) $) }}
+{{- $context := dict "Role" "backup" "Variables" $variables "Settings" . "Command" $command "Readiness" $probe }}
+
+{{- include "lockstep.checkUser" (dict "Title" "backup" "Settings" .) }}
+{{- if .user }}
+{{- $_ := set $context "Login" (pick . "user" "secretName") }}
+{{- else if include "lockstep.makesBackupUser" $ }}
+{{- /* Regions share their users, and each release has a password of its own. */}}
+{{- $user := print "lockstep-backup-pod" (empty $.Values.joinNamespace | ternary "" (print "-" $.Release.Namespace)) }}
+{{- $secret := print (include "lockstep.name" $) "-backup-login" }}
+{{- $password := ((lookup "v1" "Secret" $.Release.Namespace $secret).data).LOCKSTEP_PASSWORD | default "" | b64dec | default (randAlphaNum 40) }}
+{{- $_ := set $context "Login" (dict "user" $user "secretName" $secret "checksum" (sha256sum $password | trunc 8)) }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $secret }}
+  labels: {{- include "lockstep.labels" $ | nindent 4 }}
+data:
+  LOCKSTEP_PASSWORD: {{ b64enc $password | quote }}
+{{- if int $.Values.replicas }}
+{{- $env := list (dict "name" "BACKUP_PASSWORD" "valueFrom" (dict "secretKeyRef" (dict "name" $secret "key" "LOCKSTEP_PASSWORD"))) }}
+{{- include "lockstep.job" (set (omit $ "Job") "Job" (dict "Script" "login" "Variables" (dict "BACKUP_USER" $user) "Env" $env)) }}
+{{- end }}
+{{- end }}
+{{- include "lockstep.storageDeployment" (merge $context $) }}
 {{- end }}{{ end }}

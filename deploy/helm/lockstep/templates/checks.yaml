@@ -5,6 +5,9 @@
 {{- $claims := include "lockstep.claims" . | fromYamlArray }}
 
 {{- if and .Values.joinNamespace (not .Values.region) }}{{ fail "joinNamespace needs region" }}{{ end }}
+{{- if and .Values.tls.clientSecretName (eq .Values.tls.clientSecretName .Values.tls.secretName) }}
+{{- fail "tls.clientSecretName needs a certificate of its own: with the key of the nodes, a pod can act as a node" }}
+{{- end }}
 {{- if not (regexMatch "^([0-9]|1[0-5])$" (toString .Values.replicas)) }}{{ fail "replicas is a number from 0 to 15" }}{{ end }}
 {{- if not (or .Values.joinNamespace (regexMatch "^([1-9]|1[0-5])$" (toString .Values.initialNodes))) }}
 {{- fail "initialNodes is a number from 1 to 15" }}

@@ -1,5 +1,7 @@
 {{- range .Values.connectors }}
 {{- include "lockstep.checkName" (dict "List" "connectors" "Name" .name) }}
+{{- include "lockstep.checkUser" (dict "Title" (print "the connector " .name) "Settings" .) }}
+{{- $login := empty .user | ternary (dict) (pick . "user" "secretName") }}
 {{- $name := printf "%s-sync-%s" (include "lockstep.name" $) .name }}
 {{- $config := printf "name %s\n%s\n" (replace "-" "_" .name) (required (printf "the connector %s needs a config" .name) .config | trim) }}
 {{- /* Not the nodes' name: their services, disruption budget and network policy must not select these pods. */}}
@@ -40,7 +42,7 @@ spec:
                   matchLabels: {{- toYaml $selector | nindent 20 }}
       containers:
         - name: sync
-          {{- include "lockstep.clientContainer" $ | nindent 10 }}
+          {{- include "lockstep.clientContainer" (set (omit $ "Login") "Login" $login) | nindent 10 }}
             {{- with .env }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -77,7 +79,6 @@ spec:
           secret: {secretName: {{ . }}, defaultMode: 0440}
         {{- end }}
         {{- if $.Values.tls.enabled }}
-        - name: tls
-          secret: {secretName: {{ $.Values.tls.secretName }}, defaultMode: 0440}
+        - {{- include "lockstep.clientTLSVolume" $ | nindent 10 }}
         {{- end }}
 {{- end }}

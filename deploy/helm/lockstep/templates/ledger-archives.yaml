@@ -18,9 +18,7 @@
 {{- if or (eq (empty .place) (empty .claimName)) (and .place (not (regexMatch "^s3://[^/]" (toString .place)))) }}
 {{- fail (print $which "needs either place, which is s3://BUCKET/PREFIX, or claimName") }}
 {{- end }}
-{{- if and .user (not .secretName) }}
-{{- fail (print $which "has a user, so it needs secretName, a secret with the key LOCKSTEP_PASSWORD") }}
-{{- end }}
+{{- include "lockstep.checkUser" (dict "Title" (trim $which) "Settings" .) }}
 {{- $options := .options | default dict }}
 {{- if not (kindIs "map" $options) }}{{ fail (print $which "needs a map as options, such as {interval: 10}") }}{{ end }}
 {{- if hasKey $options "db" }}{{ fail (print $which "has db in its options: put it beside key") }}{{ end }}

@@ -48,6 +48,6 @@ spec: {{- include "lockstep.claimSpec" $ | nindent 2 }}
 {{- $env = append $env (dict "name" "LOCKSTEP_ENCRYPTION_KEY_FILE" "value" "/encryption/backup.keys") }}
 {{- end }}
 {{- $variables := dict "FROM" (empty .claimName | ternary .from (print "/backup/" .from)) "TIME" (include "lockstep.value" (.time | default "")) }}
-{{- include "lockstep.job" (set (omit $ "Job") "Job" (dict "Script" "restore" "Once" true "Variables" $variables "Env" $env
+{{- include "lockstep.job" (set (omit $ "Job") "Job" (dict "Script" "restore" "Once" true "Offline" true "Variables" $variables "Env" $env
       "Volumes" $volumes "Container" $container "Account" (include "lockstep.serviceAccount" $))) }}
 {{- end }}{{ end }}

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"regexp"
+	"strings"
 
 	"lockstep/operator/internal/cli"
 	"lockstep/operator/internal/plan"
@@ -43,6 +44,9 @@ func (p *pass) actOnNodes(ctx context.Context, step *plan.Step) error {
 	case plan.CreateUser:
 		return p.sendTo(ctx, first, "ACL", "SETUSER", state.User,
 			"reset", "on", hashed(p.Record.UserPassword), "~*", "&*", "+@all")
+	case plan.CreateBackupUser:
+		words := []string{"ACL", "SETUSER", state.BackupUser, "reset", "on", hashed(p.Record.BackupPassword())}
+		return p.sendTo(ctx, first, append(words, strings.Fields(state.BackupRules)...)...)
 	case plan.AddPassword:
 		return p.sendTo(ctx, first, "ACL", "SETUSER", "default", hashed(p.Password))
 	case plan.DropPasswords:

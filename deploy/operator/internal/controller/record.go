@@ -29,7 +29,7 @@ func (p *pass) saveRecord(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	data := map[string][]byte{recordKey: text,
+	data := map[string][]byte{recordKey: text, render.BackupPasswordKey: []byte(p.Record.BackupPassword()),
 		render.PasswordKey: []byte(p.Record.Password), render.UserPasswordKey: []byte(p.Record.UserPassword)}
 	if p.secret == nil {
 		p.secret = &corev1.Secret{ObjectMeta: render.Meta(&p.Cluster, p.RecordName()), Data: data}

@@ -49,6 +49,7 @@ func (p *pass) report(ctx context.Context, result outcome) error {
 	p.setCondition("Progressing", !slices.Contains([]string{reasonDone, reasonPaused, reasonRefused}, result.reason),
 		result.reason, result.message)
 	p.setCondition("Ready", result.reason == reasonDone, result.reason, result.message)
+	p.warnOfNodeKey(ctx)
 	if p.Status.Step != before.Status.Step {
 		ctrl.LoggerFrom(ctx).Info(cmp.Or(result.message, "up to date"), "health", p.Status.Health)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"lockstep/operator/api"
 	"lockstep/operator/internal/render"
+	"lockstep/operator/internal/state"
 )
 
 func TestOnlyANewClusterRehearsesRestoresByDefault(t *testing.T) {
@@ -27,12 +28,60 @@ func TestOnlyANewClusterRehearsesRestoresByDefault(t *testing.T) {
 		if err != nil {
 			t.Fatal(origin, err)
 		}
-		w.Record.Shards, w.Record.HasUser = settled(1, 3).Record.Shards, true
+		w.Record.Shards, w.Record.HasBackupUser = settled(1, 3).Record.Shards, true
 		objects, _ := render.Objects(&w.Cluster)
 		text, err := json.Marshal(objects)
 		if err != nil || !strings.Contains(string(text), "autobackup") ||
 			strings.Contains(string(text), "LOCKSTEP_REHEARSE_EVERY") != wanted {
 			t.Errorf("%s: %v %s", origin, err, text)
+		}
+	}
+}
+
+// backupPod returns the template as JSON, or "" if the operator neither writes nor deletes the Deployment.
+func (w world) backupPod(t *testing.T) string {
+	wanted, unwanted := render.Objects(&w.Cluster)
+	for _, object := range append(wanted, unwanted...) {
+		if deployment, ok := object.(*appsv1.Deployment); ok {
+			text, err := json.Marshal(deployment.Spec.Template)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return string(text)
+		}
+	}
+	return ""
+}
+
+func TestAnOlderBackupPodStaysUntilItsUserExists(t *testing.T) {
+	w := settled(1, 3)
+	w.Spec.Backup = &api.Backup{Location: api.Location{ClaimName: "b"}}
+	if pod := w.backupPod(t); pod != "" {
+		t.Fatal(pod)
+	}
+	w.expect(t, CreateBackupUser, state.BackupUser)
+	w.expectDone(t)
+	if pod := w.backupPod(t); !strings.Contains(pod, render.BackupPasswordKey) || strings.Contains(pod, render.UserPasswordKey) {
+		t.Fatal(pod)
+	}
+}
+
+func TestTheBackupPodGetsTheNodesKeyOnlyIfNothingElseWorks(t *testing.T) {
+	for _, test := range []struct{ clientSecret, option, pending, keyFrom string }{
+		{keyFrom: "c-mounted-tls"},
+		{clientSecret: "client", keyFrom: "client"},
+		{option: "no"},
+		{option: "optional"},
+		{option: "no", pending: "tls-auth-clients", keyFrom: "c-mounted-tls"},
+	} {
+		w := settled(1, 3)
+		w.Spec.Backup, w.Spec.TLS = &api.Backup{}, &api.TLS{ClientSecretName: test.clientSecret}
+		w.Record.Options, w.Record.PendingOptions = map[string]string{"tls-auth-clients": test.option}, []string{test.pending}
+		w.Record.HasBackupUser = true
+		pod := w.backupPod(t)
+		if strings.Contains(pod, "tls.key") != (test.keyFrom != "") ||
+			test.keyFrom != "" && !strings.Contains(pod, `"name":"`+test.keyFrom+`","items":[{"key":"tls.crt"`) {
+			t.Errorf("%+v: %s", test, pod)
 		}
 	}
 }

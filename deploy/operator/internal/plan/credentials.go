@@ -17,7 +17,7 @@ func createUser(w *state.World) *Step {
 		return record("recording the valid password", func(r *state.Record) { r.Password = login.Password })
 	}
 	return &Step{Action: CreateUser, Message: "creating the user " + state.User,
-		Then: func(r *state.Record) { r.HasUser = true }}
+		Then: func(r *state.Record) { r.HasUser, r.HasBackupUser = true, false }}
 }
 
 func overlapEnd(changedAt time.Time, seconds int32) time.Time {

@@ -36,6 +36,7 @@ const (
 	Rebalance        Action = "Rebalance"
 	RaiseLevel       Action = "RaiseLevel"
 	CreateUser       Action = "CreateUser"
+	CreateBackupUser Action = "CreateBackupUser"
 	AddPassword      Action = "AddPassword"
 	DropPasswords    Action = "DropPasswords"
 	LoadCertificates Action = "LoadCertificates"
@@ -63,7 +64,7 @@ var rules = []rule{
 
 	awaitLeaders,
 	createUser, changePassword, eachActive(removeVoter), eachActive(restartFaultyPod), eachActive(admitVoter),
-	removeShard, eachShard(joinShard),
+	createBackupUser, removeShard, eachShard(joinShard),
 
 	awaitHealth,
 	eachActive(restartPod), setOptions, changeCA, raiseLevel, eachActive(addPod), addShard, rebalance,

@@ -40,10 +40,40 @@ func (p *pod) useRepository(at api.Location) string {
 	return "/backup/repository"
 }
 
+// logInForBackups gives the pod its own user, and of the certificates only what it needs.
+func (p *pod) logInForBackups(c *state.Cluster) {
+	p.set("LOCKSTEP_USER", state.BackupUser)
+	p.setSecret("LOCKSTEP_PASSWORD", c.RecordName(), BackupPasswordKey)
+	if c.Spec.TLS == nil {
+		return
+	}
+	p.set("LOCKSTEP_CACERT", "/tls/ca.crt")
+	sources := []corev1.VolumeProjection{secretFiles(c.TLSName(), "ca.crt")}
+	identity := c.Spec.TLS.ClientSecretName
+	if c.BackupNeedsNodeKey() {
+		identity = c.TLSName()
+	}
+	if identity != "" {
+		sources = append(sources, secretFiles(identity, "tls.crt", "tls.key"))
+		p.set("LOCKSTEP_CERT", "/tls/tls.crt")
+		p.set("LOCKSTEP_KEY", "/tls/tls.key")
+	}
+	p.mount("tls", corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{Sources: sources, DefaultMode: new(int32(0o440))}})
+}
+
+func secretFiles(secret string, keys ...string) corev1.VolumeProjection {
+	files := &corev1.SecretProjection{LocalObjectReference: ref(secret)}
+	for _, key := range keys {
+		files.Items = append(files.Items, corev1.KeyToPath{Key: key, Path: key})
+	}
+	return corev1.VolumeProjection{Secret: files}
+}
+
 func backup(c *state.Cluster) *appsv1.Deployment {
 	p := newPod(c, "-backup", "backup")
+	p.logInForBackups(c)
 	// A new record has a new password, which reaches the variable only by a restart.
-	metav1.SetMetaDataAnnotation(&p.ObjectMeta, RevisionAnnotation, state.Hash(c.Record.UserPassword))
+	metav1.SetMetaDataAnnotation(&p.ObjectMeta, RevisionAnnotation, state.Hash(c.Record.BackupPassword()))
 	repository := p.useRepository(c.Spec.Backup.Location)
 	p.set("LOCKSTEP_ADDR", c.Address(0, 0)+","+c.Address(0, 1)+","+c.Address(0, 2))
 	if c.Record.Rehearses {

@@ -22,8 +22,9 @@ const (
 	RevisionAnnotation = "lockstep/revision"
 
 	// Keys of the record's Secret that pods use.
-	PasswordKey     = "password"
-	UserPasswordKey = "operator-password"
+	PasswordKey       = "password"
+	UserPasswordKey   = "operator-password"
+	BackupPasswordKey = "backup-password"
 )
 
 // Objects returns what must exist, each after what it refers to, and what must not.
@@ -45,7 +46,7 @@ func Objects(c *state.Cluster) (wanted, unwanted []client.Object) {
 	}
 	if c.Spec.Backup == nil {
 		unwanted = append(unwanted, &appsv1.Deployment{ObjectMeta: Meta(c, c.BackupName())})
-	} else if c.Record.HasUser {
+	} else if c.Record.HasBackupUser {
 		wanted = append(wanted, backup(c))
 	}
 	return wanted, unwanted

@@ -10,7 +10,7 @@ import (
 	"lockstep/operator/internal/state"
 )
 
-// pod builds a template with one container, which passes restricted Pod Security and can run `lockstep`.
+// pod builds a template with one container, which passes restricted Pod Security and has no credentials yet.
 type pod struct{ corev1.PodTemplateSpec }
 
 func newPod(c *state.Cluster, suffix, container string) *pod {
@@ -31,6 +31,11 @@ func newPod(c *state.Cluster, suffix, container string) *pod {
 					Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}}}}},
 		}}}
 	p.setFrom("POD_NAME", corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{FieldPath: "metadata.name"}})
+	return p
+}
+
+// logInAsOperator lets `lockstep` do everything.
+func (p *pod) logInAsOperator(c *state.Cluster) {
 	p.set("LOCKSTEP_USER", state.User)
 	p.setSecret("LOCKSTEP_PASSWORD", c.RecordName(), UserPasswordKey)
 	if c.Spec.TLS != nil {
@@ -39,7 +44,6 @@ func newPod(c *state.Cluster, suffix, container string) *pod {
 		p.set("LOCKSTEP_KEY", "/tls/tls.key")
 		p.set("LOCKSTEP_CACERT", "/tls/ca.crt")
 	}
-	return p
 }
 
 func (p *pod) main() *corev1.Container { return &p.Spec.Containers[0] }

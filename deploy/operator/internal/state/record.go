@@ -60,6 +60,7 @@ type Record struct {
 
 	UserPassword      string // of User
 	HasUser           bool
+	HasBackupUser     bool
 	Password          string    // of the user default
 	PasswordChangedAt time.Time // zero if no older password is valid
 

@@ -1,0 +1,73 @@
+"""Backups, restores, archivers and connectors get no more credentials than they need."""
+
+import json
+import re
+
+from chart_restore import wait_for_restore_point
+from chart_values import ALL_PODS, pods_of
+from credentials import BACKUPS, expect_only_backs_up, has_node_key, put_client_secret
+from harness import expect, expect_equal, test
+from helm_release import SINGLE, Release
+from on_kubernetes import CHART, HELM, kubernetes_test
+from operator_driver import Authority
+from rendering import render
+
+CLIENTS = ("lockstep-backup", "lockstep-ledger-archive-l", "lockstep-sync-c")
+USERS = [f"{entry}.user=u,{entry}.secretName=own" for entry in ("backup", "connectors[0]", "ledgerArchives[0]")]
+
+
+def secrets_of(pod):
+    """SECRET/KEY for each key that the pod gets by name, and SECRET/* for a volume with all keys."""
+    found = {"{name}/{key}".format(**variable["valueFrom"]["secretKeyRef"]) for variable in pod["containers"][0]["env"]
+             if "secretKeyRef" in variable.get("valueFrom", {})}
+    for volume in pod["volumes"]:
+        found |= {volume["secret"]["secretName"] + "/*"} if "secret" in volume else set()
+        found |= {source["secret"]["name"] + "/" + item["key"] for source in volume.get("projected", {}).get("sources", [])
+                  for item in source["secret"]["items"]}
+    return found
+
+
+@test
+def chart_warns_of_each_credential_that_a_client_need_not_have():
+    ca, login = {"lockstep-tls/ca.crt"}, {"own/LOCKSTEP_PASSWORD"}
+    for settings, asks, wanted, advice in (
+            ([], "yes", {"admin/password", "lockstep-tls/tls.crt", "lockstep-tls/tls.key"},
+             ["backup.user", "connectors[0].user", "ledgerArchives[0].user", "tls.clientSecretName"]),
+            (USERS, "no", login, []),
+            (USERS, "optional", login, []),
+            ([*USERS, "tls.clientSecretName=client"], "yes", login | {"client/tls.crt", "client/tls.key"}, [])):
+        text, documents = render(HELM, CHART, *ALL_PODS, "tls.enabled=true,password.secretName=admin", *settings,
+                                 options={"tls-auth-clients": asks})
+        pods = {name: pod["spec"] for name, pod in pods_of(documents).items()}
+        expect_equal(re.findall(r"WARNING: .* Set (\S+)\.", text), advice, "the advice")
+        expect_equal(secrets_of(pods["lockstep-restore-1"]), set(), "the secrets of the restore")
+        for name in CLIENTS:
+            expect_equal(secrets_of(pods[name]) - {"own/*"}, ca | wanted, "the secrets of " + name)
+            expect_equal("LOCKSTEP_KEY" in json.dumps(pods[name]), asks == "yes", "the variable for the key")
+
+
+@kubernetes_test()
+def chart_backs_up_with_a_login_of_its_own(kube):
+    """An older release goes on backing up with unchanged values. A client's certificate then replaces the key of the nodes."""
+    def new_backup_pod(*settings):
+        old = kube.pods("lockstep-backup")
+        notes = release.upgrade(*settings).stdout
+        release.settle()
+        kube.wait(lambda: not any(pod.exists for pod in old), "the old backup pod to end")
+        wait_for_restore_point(kube)
+        return kube.pods("lockstep-backup")[0], notes
+
+    authority = Authority(kube, "ca")
+    authority.issue("lockstep-tls", {"lockstep": 1, "lockstep-shard-1": 1})
+    kube.apply(BACKUPS)
+    release = Release(kube, *SINGLE, "tls.enabled=true", "image.tag=0.4.0", "backup.claimName=backups",
+                      "backup.options.upload-every=1s", chart=kube.old_chart())
+    wait_for_restore_point(kube)
+    pod, notes = new_backup_pod()
+    expect("Set tls.clientSecretName" in notes and has_node_key(pod, authority), "no warning of the nodes' key: %s", notes)
+
+    login = kube.get("secret", "lockstep-backup-login")["data"]
+    pod, notes = new_backup_pod("image.tag=0.6.0", "tls.clientSecretName=" + put_client_secret(kube, authority))
+    expect("WARNING" not in notes, "%s", notes)
+    expect_equal(kube.get("secret", "lockstep-backup-login")["data"], login, "the password")
+    expect_only_backs_up(pod, authority, release.password)
