@@ -48,7 +48,7 @@ def chart_warns_of_each_credential_that_a_client_need_not_have():
 
 @kubernetes_test()
 def chart_backs_up_with_a_login_of_its_own(kube):
-    """An older release goes on backing up with unchanged values. A client's certificate then replaces the key of the nodes."""
+    """A release of the chart 0.5.0 goes on backing up with unchanged values. Then it gets a client's certificate."""
     def new_backup_pod(*settings):
         old = kube.pods("lockstep-backup")
         notes = release.upgrade(*settings).stdout
@@ -61,7 +61,7 @@ def chart_backs_up_with_a_login_of_its_own(kube):
     authority.issue("lockstep-tls", {"lockstep": 1, "lockstep-shard-1": 1})
     kube.apply(BACKUPS)
     release = Release(kube, *SINGLE, "tls.enabled=true", "image.tag=0.4.0", "backup.claimName=backups",
-                      "backup.options.upload-every=1s", chart=kube.old_chart())
+                      "backup.options.upload-every=1s", chart=kube.chart_of("0.5.0"))
     wait_for_restore_point(kube)
     pod, notes = new_backup_pod()
     expect("Set tls.clientSecretName" in notes and has_node_key(pod, authority), "no warning of the nodes' key: %s", notes)

@@ -13,7 +13,7 @@ from cluster import ROOT, Client
 from control_plane import ControlPlane
 from harness import expect, register_as
 from images import Registry, build_operator
-from isolation import isolated
+from isolation import isolated, shell
 from kubelet import Kubelet
 from pod_network import Network
 
@@ -58,6 +58,11 @@ class Kubernetes:
 
     def old_chart(self):
         return str(self.registry.old_deploy / "helm/lockstep")
+
+    def chart_of(self, version):
+        commit = Path(ROOT, "tests/releases", version, "commit").read_text().strip()
+        shell('git -C "$1" archive --prefix="$2/" "$3" deploy/helm | tar -x -C "$4"', ROOT, version, commit, self.dir)
+        return f"{self.dir}/{version}/deploy/helm/lockstep"
 
     def pods(self, prefix="", namespace="default"):
         """Those that exist and have a host, by name."""
