@@ -1,4 +1,4 @@
-# kubernetes: tests the Helm chart and the operator on a real control plane
+# kubernetes: tests the Helm chart, the operator and the Terraform module on a real control plane
 #
 # usage: ./dev kubernetes [--list] [-k PATTERN]... [--programs DIR] [--old-programs DIR]
 #
@@ -7,12 +7,13 @@
 # built programs, without an image. The operator's tests need Go. Logs stay in build/kubernetes/TEST/.
 #
 # --list           names the tests, as /FILE.TEST
-# -k PATTERN       only the tests that have this text in that name, such as /chart_ or /operator_
+# -k PATTERN       only the tests that have this text in that name, such as /chart_, /operator_ or /terraform_
 # --programs       a directory with lockstepd and lockstep, which are then not built
 # --old-programs   the same for release 0.4.0, from which the tests upgrade
 #
 # micromamba installs Kubernetes, kubectl, etcd and Helm from conda-forge into ~/.cache/lockstep, unless
-# KUBERNETES names a directory with these programs. HELM names another helm.
+# KUBERNETES names a directory with these programs. HELM names another helm. It also installs OpenTofu for
+# the test that needs it, unless TOFU names a directory with bin/tofu and the providers in plugins/.
 
 # Puts those programs into PATH, and sets KUBERNETES_PYTHON to a Python with the tests' modules.
 kubernetes_tools() {
@@ -32,6 +33,16 @@ kubernetes_tools() {
     KUBERNETES_PYTHON=$venv/bin/python
 }
 
+terraform_tools() {
+    [ -z "${TOFU:-}" ] || return 0
+    export TOFU=$DEPS_ROOT/terraform
+    [ ! -x "$TOFU/bin/tofu" ] || return 0
+    command -v micromamba >/dev/null || die "OpenTofu comes from conda-forge: install micromamba, or set TOFU"
+    say "installing with micromamba: OpenTofu and its providers"
+    micromamba create --yes --quiet --prefix "$TOFU" --override-channels --channel conda-forge \
+        opentofu=1.11 terraform-provider-helm=3 terraform-provider-kubernetes=3
+}
+
 dev_kubernetes() {
     run_command deps test
     case " $* " in
@@ -39,5 +50,7 @@ dev_kubernetes() {
     *) run_command build release lockstepd lockstep ;;
     esac
     kubernetes_tools
-    exec "$KUBERNETES_PYTHON" "$ROOT/tests/package/run_kubernetes.py" "$@"
+    local tests=$ROOT/tests/package/run_kubernetes.py
+    if [[ " $* " != *" --list "* && $("$KUBERNETES_PYTHON" "$tests" --list "$@" 2>/dev/null) == */terraform_* ]]; then terraform_tools; fi
+    exec "$KUBERNETES_PYTHON" "$tests" "$@"
 }

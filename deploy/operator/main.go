@@ -28,7 +28,11 @@ import (
 
 func main() {
 	ctrl.SetLogger(logr.FromSlogHandler(slog.NewTextHandler(os.Stderr, nil)))
-	if err := run(os.Getenv("POD_NAMESPACE"), os.Getenv("POD_NAME")); err != nil {
+	task, name := run, os.Getenv("POD_NAME")
+	if len(os.Args) == 3 && os.Args[1] == "wait" {
+		task, name = waitUntilReady, os.Args[2]
+	}
+	if err := task(os.Getenv("POD_NAMESPACE"), name); err != nil {
 		ctrl.Log.Error(err, "the operator stops")
 		os.Exit(1)
 	}

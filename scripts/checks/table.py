@@ -13,6 +13,7 @@ CHART_TESTS = sorted(ROOT.glob("tests/package/chart_*.py"))
 NAMESPACES = Need("root that may mount and make namespaces", '[ "$(id -u)" = 0 ] && unshare --mount --net true')
 TUN = Need("/dev/net/tun", "[ -c /dev/net/tun ] && : </dev/net/tun")
 KUBERNETES = Need("Kubernetes and Helm, or micromamba to install them", '[ -n "$KUBERNETES" ] || command -v micromamba')
+TOFU = Need("OpenTofu, or micromamba to install it", '[ -n "$TOFU" ] || command -v micromamba')
 NEW_GO = Need("Go 1.26", "cd deploy/operator && go list -f {{context.ReleaseTags}} unsafe | grep -q go1.26")
 HISTORY = Need("the releases' commits (git fetch --unshallow)", "git rev-list --no-walk $(cat tests/releases/*/commit) --")
 
@@ -168,6 +169,7 @@ CHECKS = [
 
     *(kubernetes_run(path.stem.replace("_", "/", 1), path.stem + ".") for path in CHART_TESTS),
     kubernetes_run("operator", "operator_", NEW_GO),
+    kubernetes_run("terraform", "terraform_", NEW_GO, TOFU),
 
     bare_run("13-test", "test unprivileged container"),  # in one row, they share a root and a build
     bare_run("12", "--debian 12 --user demo test"),

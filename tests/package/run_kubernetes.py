@@ -1,4 +1,5 @@
-"""Runs the tests of chart_*.py and operator_*.py. `./dev kubernetes` installs what this needs, and explains the options."""
+"""Runs the tests of chart_*.py, operator_*.py and terraform_*.py. `./dev kubernetes` installs what this needs, and explains
+the options."""
 
 import argparse
 import importlib
@@ -28,7 +29,7 @@ def main():
             parser.error(f"{directory} lacks lockstepd or lockstep")
     if args.programs:
         os.environ.update(LOCKSTEPD=args.programs + "/lockstepd", LOCKSTEP=args.programs + "/lockstep")
-    modules = sorted(path.stem for pattern in ("chart_*.py", "operator_*.py") for path in HERE.glob(pattern))
+    modules = sorted(path.stem for part in ("chart", "operator", "terraform") for path in HERE.glob(part + "_*.py"))
     for module in modules:
         importlib.import_module(module)
     tests = [(name, function) for name, function in TESTS if function.__module__ in modules

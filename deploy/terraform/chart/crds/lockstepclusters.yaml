@@ -1,0 +1,1 @@
+../../../operator/config/lockstep.internal_lockstepclusters.yaml
