@@ -39,6 +39,7 @@ LEFT_OUT = [  # the page, how the block begins, and why test_docs.py does not ru
     (KUBERNETES, HELM + "replicas=5", LIKE_IT % "grow"),
     (KUBERNETES, EXEC + "member remove 5", LIKE_IT % "chart_scales_voters"),
     (KUBERNETES, "kubectl delete pvc data-lockstep-1", LIKE_IT % "expect_rejoin"),
+    (KUBERNETES, "kubectl taint", "needs Kubernetes; manual_replaces_a_dead_host() runs it"),
     (KUBERNETES, HELM + "image.tag=", LIKE_IT % "replace_all"),
     (KUBERNETES, HELM + "shards=3", LIKE_IT % "chart_admits_shards_and_deletes_only_retired_ones"),
     (KUBERNETES, "helm install", LIKE_IT % "chart_restores_to_a_point_in_time"),
@@ -51,6 +52,7 @@ LEFT_OUT = [  # the page, how the block begins, and why test_docs.py does not ru
     ("docs/guides/terraform.md", "provider", "no command; terraform_runs_the_guide() applies it"),
     ("docs/guides/terraform.md", "tofu init", LIKE_IT % "terraform_runs_the_guide"),
     ("docs/reference/failures.md", HELM + "replicas=0", "needs Kubernetes; manual_rescues_the_last_volume() runs it"),
+    ("docs/reference/failures.md", "kubectl delete statefulset", "needs Kubernetes; manual_recovers_a_shard() runs it"),
 ]
 
 
@@ -150,7 +152,7 @@ def blocks_that_are_left_out_fit_the_product():
         paths = re.findall(r"\bdeploy/\S+", text)
         paths += ["scripts/dev_%s.sh" % name for name in re.findall(r"\./dev (\w+)", text)]
         expect_equal([path for path in paths if not os.path.exists(os.path.join(ROOT, path))], [], where + "missing files")
-        expect_equal(set(re.findall(r"--set ([\w.]+)=", text)) - settings_of_chart(), set(), where + "unknown settings")
+        expect_equal(set(re.findall(r"--set ([\w.]+?)(?:\.shard-\d+)?=", text)) - settings_of_chart(), set(), where + "unknown settings")
         expect_equal(set(re.findall(r"lockstep-\d\.(\S+):", text)) - {service}, set(), where + "unknown services")
         expect_equal(set(re.findall(r"(?:lockstep[:_]|tag=)(\d[\d.]+)", text)) - {version}, set(), where + "other versions")
     node = re.search(r" exec (\w+)", left_out("docs/guides/install.md", "docker compose"))[1]

@@ -1,15 +1,14 @@
 """Data comes back from a backup, and from the last volume that is left."""
 
+import json
 import re
-import shlex
 import time
 from datetime import datetime
-from pathlib import Path
 
-from cluster import ROOT, lockstep_path
+from cluster import lockstep_path
 from harness import expect_equal
 from helm_release import SINGLE, Release
-from on_kubernetes import CHART, kubernetes_test
+from on_kubernetes import kubernetes_test
 
 
 def wait_for_restore_point(kube):
@@ -65,11 +64,26 @@ def manual_rescues_the_last_volume(kube):
         kube.hold(name)
     for name in ("lockstep-0", "lockstep-1"):
         kube.lose_volume(name)
-    section = Path(ROOT, "docs/reference/failures.md").read_text().partition("## When most volumes are lost")[2]
-    block = section.split("```")[1].partition("\n")[2].replace("\\\n", "")
-    block = block.replace("NAMESPACE", "default").replace("deploy/helm/lockstep", shlex.quote(CHART))
-    for command in re.findall(r".*<<END\n(?:.*\n)*?END|.+", block):
-        release.type(command)
+    release.type_block("docs/reference/failures.md", "When most volumes are lost")
     release.settle()
     expect_equal(sorted(release.voters().values()), [3, 4, 5], "voters")
     writer.verify(release.client())
+
+
+@kubernetes_test()
+def manual_recovers_a_shard(kube):
+    release = Release(kube, "shards=2")
+    kube.wait(lambda: all(row["slots"] == 8192 for row in json.loads(
+        release.client().call("LOCKSTEP", "SHARD", "STATUS"))["shards"]), "the rebalance")
+    with release.writes() as writer:
+        writer.wait_for_more(50)
+    writer.verify(kube.client(release.pod("shard-1-2").address, release.password))
+    for action in (kube.hold, kube.lose_volume):
+        for name in ("lockstep-shard-1-0", "lockstep-shard-1-1"):
+            action(name)
+    others = [release.pod(number) for number in range(3)]
+    release.type_block("docs/reference/failures.md", "When a shard has lost its majority")
+    release.settle()
+    expect_equal(sorted(release.voters("shard-1-0").values()), [3, 4, 5], "voters")
+    writer.verify(release.client())
+    expect_equal([release.pod(number) for number in range(3)], others, "the pods of the other shard")

@@ -5,7 +5,7 @@ import subprocess
 from pathlib import Path
 
 import yaml
-from cluster import ROOT
+from cluster import ROOT, lockstepd_path
 from harness import expect, expect_equal, test
 from on_kubernetes import CHART, HELM
 from rendering import render
@@ -40,6 +40,22 @@ def chart_refuses_values_that_cannot_work():
                             ("serviceAccount.annotations.a=b", "create")):
         done = subprocess.run([HELM, "template", CHART, "--set", setting], capture_output=True, text=True, check=False)
         expect(done.returncode != 0 and advice in done.stderr, "%s: %s", setting, done.stderr)
+
+
+@test
+def chart_refuses_just_the_host_names_that_lockstepd_refuses():
+    name = "lockstep-" + "x" * 21
+    for settings, pod, region, limit in (("shards=1", name + "-2", "", 119), ("replicas=11", name + "-10", "", 119),
+                                         ("shards=2", name + "-shard-1-2", "", 119), ("region=eu", name + "-2", " eu", 110)):
+        for length in (limit, limit + 1):
+            stem = f"{pod}.{pod.rpartition('-')[0]}-nodes."
+            namespace = "n" * (length - len(stem + ".svc"))
+            chart, node = (subprocess.run(words, capture_output=True, text=True, check=False) for words in (
+                [HELM, "template", name, CHART, "--namespace", namespace, "--set", settings],
+                [lockstepd_path(), "--check-config", "--bind", "192.0.2.1", "--id", "1",
+                 "--member", f"1 {stem}{namespace}.svc:7379{region}"]))
+            expect_equal([node.returncode != 0, chart.returncode != 0, "shorter name" in chart.stderr], [length > limit] * 3,
+                         f"refusals of {length} bytes with {settings}: {node.stderr} {chart.stderr}")
 
 
 @test

@@ -71,7 +71,7 @@ def connector_pod_runs():
     container = of_kind(documents, "Deployment")[0]["spec"]["template"]["spec"]["containers"][0]
     config = next(d for d in of_kind(documents, "ConfigMap") if d["metadata"]["name"] == "lockstep-sync-my-carts")
     variables = ["%s=%s" % (entry["name"], entry.get("value") or SECRETS[entry["valueFrom"]["secretKeyRef"]["name"]])
-                 for entry in container["env"]]
+                 for entry in container["env"] if entry["name"] != "POD_IP"] + ["POD_IP=10.0.0.1"]
     with Machines(1) as (machine,), contextlib.ExitStack() as end:
         end.callback(machine.run, "systemctl stop postgresql\n")  # killed, it would leave its shared memory
 

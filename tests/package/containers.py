@@ -13,7 +13,6 @@ from pathlib import Path
 from cluster import wait_for
 from isolation import shell
 from pod_inputs import Missing, expand
-from pod_network import resolv_conf
 
 BACKOFF_S_MAX = 10
 DEVICES = """cd "$1"; mkdir -p proc dev etc; mount -t tmpfs -o mode=755 none dev
@@ -81,7 +80,7 @@ class Container:
     def _make_root(self, image):
         image.mount(self.root)
         shell(DEVICES, self.root)
-        self._inside("/etc/resolv.conf").write_text(resolv_conf(self.pod.namespace))
+        self._inside("/etc/resolv.conf").write_text(self.pod.kubelet.network.resolv_conf(self.pod.namespace))
         self._inside("/etc/hosts").write_text(self.pod.hosts_file())
         self._inside("/etc/nsswitch.conf").write_text("hosts: files dns\n")
         for mount in sorted(self.spec.get("volumeMounts", []), key=lambda mount: mount["mountPath"]):

@@ -10,14 +10,13 @@ import threading
 from cluster import Process, wait_for
 from harness import expect
 from isolation import shell
-from pod_network import API_SERVICE, GATEWAY, SERVICES
 
 PATIENCE = 300  # these programs take their time on a busy machine
 PORT = 6443
 # No controller for nodes: nobody renews their leases, and it would take the pods away.
 CONTROLLERS = ("statefulset deployment replicaset job cronjob ttl-after-finished disruption endpointslice namespace "
                "persistentvolume-binder persistentvolumeclaim-protection serviceaccount garbage-collector "
-               "root-ca-certificate-publisher clusterrole-aggregation").split()
+               "root-ca-certificate-publisher clusterrole-aggregation taint-eviction pod-garbage-collector").split()
 ADMISSION = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AdmissionConfiguration", "plugins": [{
     "name": "PodSecurity", "configuration": {"apiVersion": "pod-security.admission.config.k8s.io/v1",
                                              "kind": "PodSecurityConfiguration", "defaults": {"enforce": "restricted"}}}]}
@@ -39,7 +38,8 @@ def path_of(plural, item):
 class ControlPlane:
     """call() talks to the API server, as its administrator."""
 
-    def __init__(self, directory, logs):
+    def __init__(self, directory, logs, family):
+        self.family, self.host = family, family.gateway
         self.dir, self.logs, self.processes, self.failures = directory, logs, [], []
         self.token, self.kubeconfig = secrets.token_hex(16), directory / "kubeconfig"
         directory.mkdir(mode=0o700)
@@ -50,15 +50,16 @@ class ControlPlane:
     def _configure(self):
         shell('cd "$1"; openssl ecparam -name prime256v1 -genkey -noout -out server.key\n'
               'openssl req -x509 -key server.key -out server.crt -subj /CN=kubernetes -addext "subjectAltName=$2"',
-              self.dir, f"IP:{GATEWAY},IP:{API_SERVICE},DNS:kubernetes.default.svc")
+              self.dir, f"IP:{self.host},IP:{self.family.api_service},DNS:kubernetes.default.svc")
         (self.dir / "tokens.csv").write_text(f'{self.token},test,1,"system:masters"\n')
         (self.dir / "admission.json").write_text(json.dumps(ADMISSION))
+        server = f"https://[{self.host}]:{PORT}" if ":" in self.host else f"https://{self.host}:{PORT}"
         self.kubeconfig.touch(mode=0o600)
         self.kubeconfig.write_text(json.dumps({
             "apiVersion": "v1", "kind": "Config", "current-context": "test",
             "users": [{"name": "test", "user": {"token": self.token}}],
             "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
-            "clusters": [{"name": "test", "cluster": {"server": f"https://{GATEWAY}:{PORT}",
+            "clusters": [{"name": "test", "cluster": {"server": server,
                                                       "certificate-authority": str(self.dir / "server.crt")}}]}))
 
     def _run(self, program, *flags):
@@ -66,10 +67,10 @@ class ControlPlane:
 
     def _start(self):
         self._run("etcd", "--data-dir=etcd")
-        self._run("kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", "--bind-address=" + GATEWAY,
-                  "--advertise-address=" + GATEWAY, f"--secure-port={PORT}", "--tls-cert-file=server.crt",
+        self._run("kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", "--bind-address=" + self.host,
+                  "--advertise-address=" + self.host, f"--secure-port={PORT}", "--tls-cert-file=server.crt",
                   "--tls-private-key-file=server.key", "--token-auth-file=tokens.csv", "--authorization-mode=RBAC",
-                  "--admission-control-config-file=admission.json", "--service-cluster-ip-range=" + SERVICES,
+                  "--admission-control-config-file=admission.json", "--service-cluster-ip-range=" + self.family.services,
                   "--service-account-issuer=https://kubernetes.default.svc", "--service-account-key-file=server.key",
                   "--service-account-signing-key-file=server.key")
         self.wait(lambda: self.call("GET", "/readyz", parse=False) == b"ok", "the API server")
@@ -110,7 +111,7 @@ class ControlPlane:
 
     def request(self, method, path, body=None, timeout=60):
         """The open response. A PATCH replaces the given fields."""
-        connection = http.client.HTTPSConnection(GATEWAY, PORT, context=self.context, timeout=timeout)
+        connection = http.client.HTTPSConnection(self.host, PORT, context=self.context, timeout=timeout)
         connection.request(method, path, None if body is None else json.dumps(body), {
             "Authorization": "Bearer " + self.token, "Connection": "close",
             "Content-Type": "application/merge-patch+json" if method == "PATCH" else "application/json"})

@@ -3,7 +3,9 @@
 import json
 import re
 import shlex
+from pathlib import Path
 
+from cluster import ROOT
 from control_plane import ApiError
 from harness import expect, expect_equal
 from on_kubernetes import CHART
@@ -76,6 +78,15 @@ class Release:
             expect(status == 0, "%s: %s", command, printed)
         else:
             self.kube.run("sh", "-ec", command)
+
+    def type_block(self, page, heading, **names):
+        """Runs the first block after that heading of the manual. `names` replace its placeholders."""
+        section = Path(ROOT, page).read_text().partition("# " + heading)[2]
+        block = section.split("```")[1].partition("\n")[2].replace("\\\n", "")
+        for old, new in ({"NAMESPACE": "default", "deploy/helm/lockstep": shlex.quote(CHART)} | names).items():
+            block = block.replace(old, new)
+        for command in re.findall(r".*<<END\n(?:.*\n)*?END|.+", block):
+            self.type(command)
 
     def follow(self, refusal, only=""):
         """Runs the commands that it advises."""

@@ -17,6 +17,7 @@ class Kubelet:
         self.sources = {"secret": Mirror(api, "/api/v1/secrets"), "configMap": Mirror(api, "/api/v1/configmaps")}
         self.pods = {}  # by uid, also those that are gone
         self.held = set()  # (namespace, name) of pods whose containers must not run
+        self.dead_hosts = set()
         api.in_background(network.serve_names)
         api.in_background(self._follow)
 
@@ -27,6 +28,12 @@ class Kubelet:
                                                   "topology.kubernetes.io/zone": f"zone{number % ZONES}"}},
             "status": {"capacity": room, "conditions": [{"type": "Ready", "status": "True"}]}})
         self.api.call("PATCH", "/api/v1/nodes/" + name, {"spec": {"taints": None}})  # as the controller for nodes would
+
+    def lose_host(self, name):
+        """Its pods die, and nobody confirms their deletion. The host gets the status that the controller for nodes gives."""
+        self.dead_hosts.add(name)
+        self.api.call("PATCH", f"/api/v1/nodes/{name}/status",
+                      {"status": {"conditions": [{"type": "Ready", "status": "Unknown"}]}})
 
     def _follow(self):
         pods, services = Mirror(self.api, "/api/v1/pods"), Mirror(self.api, "/api/v1/services")

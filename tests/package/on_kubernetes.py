@@ -15,7 +15,7 @@ from harness import expect, register_as
 from images import Registry, build_operator
 from isolation import isolated, shell
 from kubelet import Kubelet
-from pod_network import Network
+from pod_network import IPV4, Network
 
 CHART = os.path.join(ROOT, "deploy", "helm", "lockstep")
 HELM = os.environ.get("HELM", "helm")
@@ -23,10 +23,10 @@ NODES = "lockstep-nodes.default.svc"
 
 
 class Kubernetes:
-    def __init__(self, directory, logs, hosts, has_operator):
+    def __init__(self, directory, logs, hosts, has_operator, family):
         self.dir, self.registry = directory, Registry(Path(directory, "images"), has_operator)
-        network = Network(Path(directory))
-        self.api = ControlPlane(Path(directory, "control-plane"), logs)
+        network = Network(Path(directory), family)
+        self.api = ControlPlane(Path(directory, "control-plane"), logs, family)
         self.wait = self.api.wait
         os.environ.update(KUBECONFIG=str(self.api.kubeconfig), KUBECACHEDIR=directory + "/cache", NO_PROXY="*", no_proxy="*")
         self.kubelet = Kubelet(self.api, network, self.registry, Path(directory, "kubelet"))
@@ -100,7 +100,7 @@ class Kubernetes:
         return client
 
 
-def kubernetes_test(hosts=6, operator=False):
+def kubernetes_test(hosts=6, operator=False, family=IPV4):
     """Registers a test that takes a Kubernetes. With `operator`, the image lockstep-operator exists, which needs Go."""
 
     def register(function):
@@ -108,7 +108,7 @@ def kubernetes_test(hosts=6, operator=False):
 
         def inside(directory):
             os.umask(0o022)
-            kube = Kubernetes(directory, logs, hosts, operator)
+            kube = Kubernetes(directory, logs, hosts, operator, family)
             try:
                 result = function(kube)
                 kube.api.check()

@@ -6,8 +6,6 @@ import re
 import tempfile
 from pathlib import Path
 
-from pod_network import API_SERVICE
-
 
 class Missing(Exception):
     """A container can't start until this exists."""
@@ -58,7 +56,8 @@ class Inputs:
         return self.pod.object[part].get(field, {}).get(key, "") if key else self.pod.object[part][field]
 
     def variables(self, container):
-        variables = {"HOSTNAME": self.pod.name, "KUBERNETES_SERVICE_HOST": API_SERVICE, "KUBERNETES_SERVICE_PORT": "443"}
+        variables = {"HOSTNAME": self.pod.name, "KUBERNETES_SERVICE_HOST": self.kubelet.network.family.api_service,
+                     "KUBERNETES_SERVICE_PORT": "443"}
         for source in container.get("envFrom", []):
             kind = "secret" if "secretRef" in source else "configMap"
             for key, value in self._data(kind, source[kind + "Ref"]).items():

@@ -80,7 +80,7 @@ class Pod:
                 claim = self.kubelet.volumes.claims.get(self.namespace, volume[kind]["claimName"])
                 if not claim:
                     raise Missing(name)
-                directory = self.kubelet.volumes.directory(claim)
+                directory = self.kubelet.volumes.mount(claim)
             directory.mkdir(exist_ok=True)
             if group:
                 os.chown(directory, 0, group)
@@ -110,7 +110,8 @@ class Pod:
 
     def _step(self):
         """Returns the phase."""
-        is_held = (self.namespace, self.name) in self.kubelet.held
+        is_dead = self.host in self.kubelet.dead_hosts
+        is_held = is_dead or (self.namespace, self.name) in self.kubelet.held
         if is_held or not self.exists:
             self.kill()
         for container in self.initializers + self.containers:
@@ -129,7 +130,7 @@ class Pod:
             for container in left:
                 if may_start and not container.running and time.monotonic() >= container.restart_at:
                     container.start()
-        if not left:
+        if not left and not (is_dead and self.exists):
             return "Succeeded" if all(container.exit_code == 0 for container in self.containers) else "Failed"
         return "Running" if all(container.starts for container in self.containers) else "Pending"
 

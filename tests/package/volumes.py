@@ -4,7 +4,7 @@ import shutil
 
 from control_plane import Mirror, path_of
 
-CLASSES = {"standard": True, "fixed": False}  # whether their volumes can grow
+CLASSES = {"standard": True, "offline": True, "fixed": False}  # whether their volumes can grow; offline: at a mount
 
 
 class Volumes:
@@ -20,18 +20,27 @@ class Volumes:
     def directory(self, claim):
         return self.dir / ("pvc-" + claim["metadata"]["uid"])
 
+    def mount(self, claim):
+        """Returns its directory."""
+        self._expand(claim)
+        return self.directory(claim)
+
+    def _expand(self, claim):
+        size = claim["spec"]["resources"]["requests"]
+        if claim["status"].get("capacity", size) != size:
+            self.api.call("PATCH", "/api/v1/persistentvolumes/" + self.directory(claim).name, {"spec": {"capacity": size}})
+            self.api.call_unless_gone("PATCH", path_of("persistentvolumeclaims", claim) + "/status",
+                                      {"metadata": {"uid": claim["metadata"]["uid"]}, "status": {"capacity": size}})
+
     def update(self):
         """Provisions, expands and reclaims."""
         claims = {self.directory(claim): claim for claim in self.claims.all()
                   if claim["spec"].get("storageClassName") in CLASSES}
         for directory, claim in claims.items():
-            size = claim["spec"]["resources"]["requests"]
             if not directory.exists():
-                self._provision(directory, claim, size)
-            elif claim["status"].get("capacity", size) != size:
-                self.api.call("PATCH", "/api/v1/persistentvolumes/" + directory.name, {"spec": {"capacity": size}})
-                self.api.call_unless_gone("PATCH", path_of("persistentvolumeclaims", claim) + "/status",
-                                          {"metadata": {"uid": claim["metadata"]["uid"]}, "status": {"capacity": size}})
+                self._provision(directory, claim, claim["spec"]["resources"]["requests"])
+            elif claim["spec"]["storageClassName"] != "offline":
+                self._expand(claim)
         for directory in set(self.dir.iterdir()) - set(claims):
             shutil.rmtree(directory, ignore_errors=True)  # a pod that was deleted by force may still write
 

@@ -71,6 +71,7 @@ since older charts kept none, and kubectl may have scaled them. */}}
   shard: {{ $shard }}
   number: {{ $number }}
   size: {{ quote .spec.resources.requests.storage }}
+  capacity: {{ ((.status).capacity).storage | default .spec.resources.requests.storage | quote }}
   isWanted: {{ and (lt $shard (include "lockstep.shards" $ | int)) (lt $number (int $.Values.replicas)) }}
 {{- end }}
 {{- end }}

@@ -24,6 +24,18 @@
 {{- end }}
 {{- end }}
 
+{{- /* The last pod of the last shard has the longest name. A restore gives an address to the first pods. */}}
+{{- with max .Values.replicas (empty (.Values.restore).from | ternary 0 1) }}
+{{- $limit := empty $.Values.region | ternary 119 110 }}
+{{- range $shard := list 0 (sub (int $new.shards) 1) }}
+{{- $set := include "lockstep.shardName" (set (omit $ "Shard") "Shard" $shard) }}
+{{- $host := printf "%s-%d.%s-nodes.%s.svc" $set (sub (max $.Values.replicas 1) 1) $set $.Release.Namespace }}
+{{- if gt (len $host) $limit }}
+{{- fail (printf "the host name %s has %d bytes, and lockstepd allows %d. Use a shorter name for the release or the namespace" $host (len $host) $limit) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- if $old.shards }}
 {{- if and (ne $old.tls $new.tls) (eq $old.stopped "false") (eq $new.stopped "false") }}
 {{- fail "tls.enabled can't change while pods run, since old and new pods would not connect. First stop them with replicas=0" }}

@@ -43,6 +43,9 @@ spec:
       containers:
         - name: sync
           {{- include "lockstep.clientContainer" (set (omit $ "Login") "Login" $login) | nindent 10 }}
+            {{- if not (contains `"name":"POD_IP"` (toJson .env)) }}
+            - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+            {{- end }}
             {{- with .env }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -50,7 +53,9 @@ spec:
           command:
             - bash
             - -c
-            - exec lockstep-sync --metrics 0.0.0.0:8479 --config <(cat /config/sync.conf; [ ! -e /secret/sync.conf ] || cat /secret/sync.conf)
+            - |
+              case $POD_IP in *:*) host='[::]' ;; *) host=0.0.0.0 ;; esac
+              exec lockstep-sync --metrics "$host:8479" --config <(cat /config/sync.conf; [ ! -e /secret/sync.conf ] || cat /secret/sync.conf)
           terminationMessagePolicy: FallbackToLogsOnError
           ports:
             - {name: metrics, containerPort: 8479}

@@ -148,7 +148,7 @@ spec:
             - {name: PEERS, value: "{{ range until 3 }}{{ $name }}-{{ . }}.{{ $name }}-nodes.{{ $.Release.Namespace }}.svc:7379,{{ end }}{{ $name }}-ready.{{ compact $namespaces | uniq | join (printf ".svc:7379,%s-ready." $name) }}.svc:7379"}
             - {name: LOCKSTEP_LAUNCHER, value: kubernetes} # warnings then advise no systemctl
             {{- /* Server-side apply refuses a variable that is listed twice. */}}
-            {{- $options := dict "dir" "/data/node" "bind" "0.0.0.0" "health-port" "8379" "health-tls" "no" }}
+            {{- $options := dict "dir" "/data/node" "bind" "* -::*" "health-port" "8379" "health-tls" "no" }}
             {{- range $option, $value := include "lockstep.options" . | fromYaml }}{{ $_ := set $options $option $value }}{{ end }}
             {{- range $option, $value := $options }}
             - {name: {{ include "lockstep.variable" $option }}, value: {{ quote $value }}}
