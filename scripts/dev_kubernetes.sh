@@ -51,6 +51,8 @@ dev_kubernetes() {
     esac
     kubernetes_tools
     local tests=$ROOT/tests/package/run_kubernetes.py
-    if [[ " $* " != *" --list "* && $("$KUBERNETES_PYTHON" "$tests" --list "$@" 2>/dev/null) == */terraform_* ]]; then terraform_tools; fi
+    if [[ " $* " != *" --list "* && $("$KUBERNETES_PYTHON" "$tests" --list "$@" 2>/dev/null) == */terraform_* ]]; then
+        terraform_tools
+    fi
     exec "$KUBERNETES_PYTHON" "$tests" "$@"
 }

@@ -152,7 +152,8 @@ def blocks_that_are_left_out_fit_the_product():
         paths = re.findall(r"\bdeploy/\S+", text)
         paths += ["scripts/dev_%s.sh" % name for name in re.findall(r"\./dev (\w+)", text)]
         expect_equal([path for path in paths if not os.path.exists(os.path.join(ROOT, path))], [], where + "missing files")
-        expect_equal(set(re.findall(r"--set ([\w.]+?)(?:\.shard-\d+)?=", text)) - settings_of_chart(), set(), where + "unknown settings")
+        settings = set(re.findall(r"--set ([\w.]+?)(?:\.shard-\d+)?=", text))
+        expect_equal(settings - settings_of_chart(), set(), where + "unknown settings")
         expect_equal(set(re.findall(r"lockstep-\d\.(\S+):", text)) - {service}, set(), where + "unknown services")
         expect_equal(set(re.findall(r"(?:lockstep[:_]|tag=)(\d[\d.]+)", text)) - {version}, set(), where + "other versions")
     node = re.search(r" exec (\w+)", left_out("docs/guides/install.md", "docker compose"))[1]

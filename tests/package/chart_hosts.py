@@ -9,8 +9,8 @@ from pod_network import IPV6
 @kubernetes_test(family=IPV6)
 def chart_runs_with_ipv6(kube):
     """A second node joins. The connector's other system is absent, but the connector must pass its liveness probe."""
-    release = Release(kube, *SINGLE, "connectors[0].name=c",
-                      "connectors[0].config=direction to-postgres\npostgres host=::1\ntable t\nprefix p:", "options.feed=yes")
+    release = Release(kube, *SINGLE, "options.feed=yes", "connectors[0].name=c",
+                      "connectors[0].config=direction to-postgres\npostgres host=::1\ntable t\nprefix p:")
     with release.writes():
         release.change("replicas=2")
     expect_equal(len(release.voters()), 2, "voters")

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from cluster import ROOT
 from harness import expect, expect_equal
+from isolation import shell
 from on_kubernetes import kubernetes_test
 
 PASSWORD = "s3cret, ${x}"
@@ -16,8 +17,8 @@ def use_local_providers(kube):
     home = Path(kube.dir, "home")
     (home / ".kube").mkdir(parents=True)
     (home / ".kube/config").symlink_to(kube.api.kubeconfig)
-    (home / "mirror").mkdir()
-    (home / "mirror/registry.opentofu.org").symlink_to(Path(os.environ["TOFU"], "plugins/registry.terraform.io"))
+    shell('mkdir -p "$2"; mount --bind "$1" "$2"',  # a mirror follows no links
+          Path(os.environ["TOFU"], "plugins/registry.terraform.io"), home / "mirror/registry.opentofu.org")
     (home / ".tofurc").write_text('provider_installation {\n filesystem_mirror { path = "%s/mirror" }\n}\n' % home)
     os.environ.update(HOME=str(home), TF_CLI_CONFIG_FILE=str(home / ".tofurc"), TF_VAR_password=PASSWORD)
 
