@@ -149,7 +149,7 @@ def blocks_that_are_left_out_fit_the_product():
     service = re.search(r'^NODES = "(.*)"', read("tests/package/on_kubernetes.py"), re.M)[1].replace("default", "NAMESPACE")
     for page, begin, _ in LEFT_OUT:
         text, where = left_out(page, begin), "%s, %s: " % (page, begin)
-        paths = re.findall(r"\bdeploy/\S+", text)
+        paths = re.findall(r'\bdeploy/[^\s"]+', text)
         paths += ["scripts/dev_%s.sh" % name for name in re.findall(r"\./dev (\w+)", text)]
         expect_equal([path for path in paths if not os.path.exists(os.path.join(ROOT, path))], [], where + "missing files")
         settings = set(re.findall(r"--set ([\w.]+?)(?:\.shard-\d+)?=", text))
