@@ -30,11 +30,13 @@ def secrets_of(pod):
 @test
 def chart_warns_of_each_credential_that_a_client_need_not_have():
     ca, login = {"lockstep-tls/ca.crt"}, {"own/LOCKSTEP_PASSWORD"}
+    node_key = {"lockstep-tls/tls.crt", "lockstep-tls/tls.key"}
     for settings, asks, wanted, advice in (
-            ([], "yes", {"admin/password", "lockstep-tls/tls.crt", "lockstep-tls/tls.key"},
+            ([], "yes", {"admin/password"} | node_key,
              ["backup.user", "connectors[0].user", "ledgerArchives[0].user", "tls.clientSecretName"]),
             (USERS, "no", login, []),
             (USERS, "optional", login, []),
+            ([*USERS, "connectors[0].config=key /tls/tls.key"], "no", login | node_key, ["tls.clientSecretName"]),
             ([*USERS, "tls.clientSecretName=client"], "yes", login | {"client/tls.crt", "client/tls.key"}, [])):
         text, documents = render(HELM, CHART, *ALL_PODS, "tls.enabled=true,password.secretName=admin", *settings,
                                  options={"tls-auth-clients": asks})
@@ -43,7 +45,7 @@ def chart_warns_of_each_credential_that_a_client_need_not_have():
         expect_equal(secrets_of(pods["lockstep-restore-1"]), set(), "the secrets of the restore")
         for name in CLIENTS:
             expect_equal(secrets_of(pods[name]) - {"own/*"}, ca | wanted, "the secrets of " + name)
-            expect_equal("LOCKSTEP_KEY" in json.dumps(pods[name]), asks == "yes", "the variable for the key")
+            expect_equal("LOCKSTEP_KEY" in json.dumps(pods[name]), wanted != login, "the variable for the key")
 
 
 @kubernetes_test()

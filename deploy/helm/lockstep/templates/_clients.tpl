@@ -57,7 +57,8 @@ env:
 work, and empty if they need none. */}}
 {{- define "lockstep.clientKeySecret" -}}
 {{- $isAsked := not (has (get (include "lockstep.options" . | fromYaml) "tls-auth-clients" | lower) (list "no" "optional")) }}
-{{- if .Values.tls.enabled }}{{ .Values.tls.clientSecretName | default (ternary .Values.tls.secretName "" $isAsked) }}{{ end }}
+{{- $isNeeded := or $isAsked (contains "/tls/tls." (toJson .Values.connectors)) }}{{/* a connector may show it to Kafka */}}
+{{- if .Values.tls.enabled }}{{ .Values.tls.clientSecretName | default (ternary .Values.tls.secretName "" $isNeeded) }}{{ end }}
 {{- end }}
 
 {{/* Their volume at /tls. */}}
