@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"lockstep/operator/internal/cli"
@@ -55,6 +57,8 @@ func (p *pass) actOnNodes(ctx context.Context, step *plan.Step) error {
 		return p.loadCertificates(ctx)
 	case plan.SetOptions:
 		return p.setOptions(ctx)
+	case plan.SetProtection:
+		return p.setProtection(ctx, step.Option, step.Value)
 	}
 	panic("unknown action " + step.Action)
 }
@@ -112,6 +116,23 @@ func (p *pass) setOption(ctx context.Context, name, value string) error {
 		return p.runAt(ctx, p.Shards[0].Leader(), "group", "set", "election-timeout", value, briefly)
 	}
 	return p.sendToAll(ctx, "CONFIG", "SET", name, value)
+}
+
+// setProtection reaches every node that answers, also in a shard that is about to join. It fails unless all pods of
+// the active shards have confirmed the value.
+func (p *pass) setProtection(ctx context.Context, name, value string) (failure error) {
+	for _, s := range p.Shards {
+		for _, pod := range s.Replicas {
+			err := errors.New(s.Fault(pod))
+			if pod.Node != nil {
+				err = p.sendTo(ctx, pod, "CONFIG", "SET", name, value)
+			}
+			if slices.Contains(p.Active(), s) {
+				failure = cmp.Or(failure, err)
+			}
+		}
+	}
+	return failure
 }
 
 // setOptions orders a restart for options that were removed, or that a running node can't change.

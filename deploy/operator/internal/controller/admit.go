@@ -49,6 +49,9 @@ func (p *pass) admit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := plan.CheckSpec(p.World); err != nil {
+		return err
+	}
 	if p.secret == nil {
 		if err := plan.Begin(p.World, release); err != nil {
 			return err

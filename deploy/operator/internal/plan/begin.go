@@ -59,6 +59,14 @@ func Begin(w *state.World, release Release) error {
 	return nil
 }
 
+// CheckSpec refuses a spec with which the nodes would not start, or would lock the operator out.
+func CheckSpec(w *state.World) error {
+	if w.Spec.Password == nil && strings.EqualFold(w.WantedOptions()["protected-mode"], "yes") {
+		return errors.New("without password, the option protected-mode refuses all clients and the operator: remove it")
+	}
+	return nil
+}
+
 // CheckRecord refuses a spec that contradicts the record, which may be left from a deleted resource.
 func CheckRecord(w *state.World) error {
 	spec, r := w.Spec, w.Record

@@ -73,6 +73,15 @@ func (w world) expect(t *testing.T, action Action, text string) {
 	}
 }
 
+// rollOut expects the restart of the three pods of the first shard.
+func (w world) rollOut(t *testing.T) {
+	t.Helper()
+	for _, ordinal := range []int{2, 0, 1} {
+		w.expect(t, EvictPod, w.pod(ordinal).Name)
+		w.pod(ordinal).Revision = w.Revision()
+	}
+}
+
 func (w world) expectDone(t *testing.T) {
 	t.Helper()
 	if step := Next(w.World); step != nil {

@@ -41,6 +41,7 @@ const (
 	DropPasswords    Action = "DropPasswords"
 	LoadCertificates Action = "LoadCertificates"
 	SetOptions       Action = "SetOptions"
+	SetProtection    Action = "SetProtection"
 )
 
 // Step is an action with the operands that it needs.
@@ -51,6 +52,8 @@ type Step struct {
 	Pod     *state.Pod
 	Member  uint64
 	Claim   *corev1.PersistentVolumeClaim
+	Option  string
+	Value   string
 	Then    func(*state.Record) // is applied and stored when the action has succeeded
 }
 
@@ -63,11 +66,11 @@ var rules = []rule{
 	eachShard(checkIdentity), foundCluster,
 
 	awaitLeaders,
-	createUser, changePassword, eachActive(removeVoter), eachActive(restartFaultyPod), eachActive(admitVoter),
+	createUser, changePassword, eachActive(removeVoter), eachActive(restartFaultyPod), eachActive(admitVoter), setProtection,
 	createBackupUser, removeShard, eachShard(joinShard),
 
 	awaitHealth,
-	eachActive(restartPod), setOptions, changeCA, raiseLevel, eachActive(addPod), addShard, rebalance,
+	eachActive(restartPod), raiseLevel, setOptions, changeCA, eachActive(addPod), addShard, rebalance,
 
 	// These come last, so that they delay nothing.
 	eachShard(awaitVolumes), awaitOverlap,
