@@ -29,6 +29,9 @@ type Release struct {
 var ownOptions = strings.Fields(`id dir include bind port peer-port health-port health-tls member join spare spare-after
 	shard-of wait-for-init requirepass tls-port tls-cert-file tls-key-file tls-ca-cert-file`)
 
+// A member's address holds its host twice, in a field of fixed size: struct config_member.
+const hostLengthMax = 119
+
 // Begin fills in the first record of a resource, which is founded, restored or adopted.
 func Begin(w *state.World, release Release) error {
 	// No Helm release has an underscore in its name, so none shares the label by which Services select their pods.
@@ -61,6 +64,10 @@ func Begin(w *state.World, release Release) error {
 
 // CheckSpec refuses a spec with which the nodes would not start, or would lock the operator out.
 func CheckSpec(w *state.World) error {
+	if host := w.Host(w.Spec.Shards-1, w.Spec.Voters-1); len(host) > hostLengthMax {
+		return fmt.Errorf("the host name %s has %d characters, and lockstepd takes at most %d: "+
+			"use a shorter name or namespace, or fewer shards", host, len(host), hostLengthMax)
+	}
 	if w.Spec.Password == nil && strings.EqualFold(w.WantedOptions()["protected-mode"], "yes") {
 		return errors.New("without password, the option protected-mode refuses all clients and the operator: remove it")
 	}

@@ -86,3 +86,14 @@ func TestARestoreOverKeptVolumesIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestHostNamesMustFitIntoAMember(t *testing.T) {
+	w := settled(1, 3)
+	w.Name, w.Namespace = strings.Repeat("a", 41), "default"
+	for shards, fits := range map[int]bool{1: true, 10: true, 11: false} {
+		w.Spec.Shards = shards
+		if err := CheckSpec(w.World); (err == nil) != fits {
+			t.Error(shards, err)
+		}
+	}
+}
