@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -83,6 +84,10 @@ func describe(replica *state.Pod, pod *corev1.Pod) {
 	replica.HasAddress = pod.Status.PodIP != ""
 	if pod.DeletionTimestamp != nil {
 		replica.Problem = "terminating"
+		if time.Since(pod.DeletionTimestamp.Time) > time.Minute { // which is the end of the grace period
+			replica.Problem = "stuck terminating: if the host " + pod.Spec.NodeName + " is off, taint it with " +
+				corev1.TaintNodeOutOfService + "=nodeshutdown:NoExecute"
+		}
 		return
 	}
 	replica.Object, replica.Revision = pod, pod.Annotations[render.RevisionAnnotation]

@@ -83,7 +83,7 @@ func setNodeVariables(c *state.Cluster, shard int, p *pod) {
 	p.set("PEERS", c.Address(shard, 0)+","+c.Address(shard, 1)+","+c.Address(shard, 2))
 	p.set("LOCKSTEP_LAUNCHER", "kubernetes")
 	p.set("LOCKSTEPD_DIR", "/data/node")
-	p.set("LOCKSTEPD_BIND", "0.0.0.0")
+	p.set("LOCKSTEPD_BIND", "* -::*") // IPv6, too, if the kernel has it
 	p.set("LOCKSTEPD_HEALTH_PORT", "8379")
 	p.set("LOCKSTEPD_HEALTH_TLS", "no")
 	p.set("LOCKSTEPD_SPARE_AFTER", "31536000") // a pod replaces only its own predecessor, which needs no timeout

@@ -55,7 +55,9 @@ func Objects(c *state.Cluster) (wanted, unwanted []client.Object) {
 // Shard returns the objects of one shard. The StatefulSet is the last.
 func Shard(c *state.Cluster, shard int) []client.Object {
 	budget := &policyv1.PodDisruptionBudget{ObjectMeta: Meta(c, c.SetName(shard)), Spec: policyv1.PodDisruptionBudgetSpec{
-		MaxUnavailable: new(intstr.FromInt32(1)), Selector: selector(c, state.Suffix(shard))}}
+		// A pod that is not ready may still vote, and without a leader no pod is ready.
+		UnhealthyPodEvictionPolicy: new(policyv1.IfHealthyBudget),
+		MaxUnavailable:             new(intstr.FromInt32(1)), Selector: selector(c, state.Suffix(shard))}}
 	return append(shardServices(c, shard), founding(c, shard), budget, statefulSet(c, shard))
 }
 
