@@ -209,13 +209,13 @@ type Status struct {
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 	// Healthy, Degraded, Unavailable or Unknown.
 	Health string `json:"health,omitempty"`
-	// What the operator does or awaits. Empty if the cluster matches the spec.
+	// What the operator does or awaits. Empty, or a note, if the cluster is ready.
 	Step string `json:"step,omitempty"`
 	// Voters that are caught up, of those that the spec asks for.
 	Voters       string `json:"voters,omitempty"`
 	Version      string `json:"version,omitempty"`
 	FeatureLevel int    `json:"featureLevel,omitempty"`
-	// The size with which new volumes are made.
+	// The size that all volumes have reached. storage.size can't go below it.
 	// +kubebuilder:validation:MaxLength=32
 	StorageSize string        `json:"storageSize,omitempty"`
 	ShardCount  int           `json:"shardCount,omitempty"`

@@ -538,11 +538,12 @@ spec:
                   type: object
                 type: array
               step:
-                description: What the operator does or awaits. Empty if the cluster
-                  matches the spec.
+                description: What the operator does or awaits. Empty, or a note, if
+                  the cluster is ready.
                 type: string
               storageSize:
-                description: The size with which new volumes are made.
+                description: The size that all volumes have reached. storage.size
+                  can't go below it.
                 maxLength: 32
                 type: string
               version:

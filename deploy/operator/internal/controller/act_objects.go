@@ -23,10 +23,10 @@ func (p *pass) act(ctx context.Context, step *plan.Step) error {
 		return p.kube.Delete(ctx, step.Pod.Object, unchanged(step.Pod.Object))
 	case plan.DeleteClaim:
 		return p.kube.Delete(ctx, step.Claim, unchanged(step.Claim))
-	case plan.GrowClaim:
-		grown := step.Claim.DeepCopy()
-		grown.Spec.Resources.Requests[corev1.ResourceStorage] = p.Spec.Storage.Quantity()
-		return p.kube.Patch(ctx, grown, client.MergeFrom(step.Claim))
+	case plan.ResizeClaim:
+		resized := step.Claim.DeepCopy()
+		resized.Spec.Resources.Requests[corev1.ResourceStorage] = p.Spec.Storage.Quantity()
+		return p.kube.Patch(ctx, resized, client.MergeFrom(step.Claim))
 	case plan.OrphanSet:
 		return p.kube.Delete(ctx, step.Shard.Set, unchanged(step.Shard.Set),
 			client.PropagationPolicy(metav1.DeletePropagationOrphan))

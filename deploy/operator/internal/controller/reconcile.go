@@ -100,6 +100,9 @@ func (p *pass) take(ctx context.Context, step *plan.Step) outcome {
 	if step == nil {
 		return outcome{reasonDone, "", whileIdle}
 	}
+	if step.Action == plan.Note {
+		return outcome{reasonDone, step.Message, whileIdle}
+	}
 	if step.Action == plan.Wait {
 		return outcome{"Waiting", step.Message, whileAwaits}
 	}

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"lockstep/operator/api"
+	"lockstep/operator/internal/plan"
 )
 
 // The reasons with which Progressing is false.
@@ -82,7 +83,7 @@ func (p *pass) describeShards() {
 			restorePoint = max(restorePoint, leader.Node.RestorePoint)
 		}
 		if s.Number == 0 && s.Set != nil && len(s.Set.Spec.VolumeClaimTemplates) > 0 {
-			p.Status.StorageSize = s.Set.Spec.VolumeClaimTemplates[0].Spec.Resources.Requests.Storage().String()
+			p.Status.StorageSize = plan.SizeReached(p.World, s)
 		}
 		for _, pod := range s.Replicas {
 			if pod.Node != nil {

@@ -16,11 +16,12 @@ type Action string
 
 const (
 	Wait   Action = "Wait"
+	Note   Action = "Note"   // the cluster is ready, but a person should know something
 	Record Action = "Record" // only the record changes, and with it the objects that are rendered from it
 
 	EvictPod    Action = "EvictPod" // only if `lockstep status --may-stop` agrees
 	DeletePod   Action = "DeletePod"
-	GrowClaim   Action = "GrowClaim"
+	ResizeClaim Action = "GrowClaim" // to storage.size, which may also lower its request
 	DeleteClaim Action = "DeleteClaim"
 	OrphanSet   Action = "OrphanSet"
 	DeleteSet   Action = "DeleteSet"
@@ -67,13 +68,13 @@ var rules = []rule{
 
 	awaitLeaders,
 	createUser, changePassword, eachActive(removeVoter), eachActive(restartFaultyPod), eachActive(admitVoter), setProtection,
-	createBackupUser, removeShard, eachShard(joinShard),
+	createBackupUser, removeShard, eachShard(joinShard), eachActive(remountVolume),
 
 	awaitHealth,
 	eachActive(restartPod), raiseLevel, setOptions, changeCA, eachActive(addPod), addShard, rebalance,
 
 	// These come last, so that they delay nothing.
-	eachShard(awaitVolumes), awaitOverlap,
+	eachShard(awaitVolumes), awaitOverlap, eachShard(noteLargerVolume),
 }
 
 // Next returns nil if the cluster matches its spec.
@@ -113,6 +114,10 @@ func (r shardRule) first(w *state.World, shards []*state.Shard) *Step {
 
 func wait(format string, args ...any) *Step {
 	return &Step{Action: Wait, Message: "waiting: " + fmt.Sprintf(format, args...)}
+}
+
+func note(format string, args ...any) *Step {
+	return &Step{Action: Note, Message: "note: " + fmt.Sprintf(format, args...)}
 }
 
 func record(message string, then func(*state.Record)) *Step {

@@ -130,7 +130,7 @@ func TestACancelledDrainEndsWithARebalance(t *testing.T) {
 func TestVolumesGrowWithoutAQuorum(t *testing.T) {
 	w := settled(1, 3)
 	w.Spec.Storage.Size, w.leader().Confirmed = "20Gi", false
-	w.expect(t, GrowClaim, "data-c-0")
+	w.expect(t, ResizeClaim, "data-c-0")
 	for _, claim := range w.Claims[0] {
 		claim.Spec.Resources.Requests["storage"] = w.Spec.Storage.Quantity()
 	}
