@@ -6,6 +6,7 @@ from cluster import RespError
 from harness import expect, expect_equal
 from on_kubernetes import CHART, kubernetes_test
 from operator_driver import SOURCE, Authority, Resource, install, install_crd, put_secret
+from operator_mishaps import expect_option
 from operator_walk import await_restore_point
 from writer import checked_writes
 
@@ -99,6 +100,24 @@ def an_option_takes_effect_or_is_refused(kube):
         c.edit(options={name: value})
         c.await_step("refused: .*" + name)
         c.edit(options={name: None})
+
+
+@kubernetes_test(operator=True)
+def options_for_connections_change_together_with_a_restart(kube):
+    authority = Authority(kube, "ca")
+    authority.issue("tls", {"cache": 3})
+    c = start(kube, authority.context(), tls={"secretName": "tls"}, options={"tls-auth-clients": "no", "tls-protocols": "TLSv1.2"})
+    with checked_writes(c.connect):
+        c.edit(options={"tls-auth-clients": None, "tls-protocols": "TLSv1.3"}, podTemplate={"labels": {"a": "b"}})
+        c.settle()
+        expect_option(c, "tls-auth-clients", b"yes")
+        c.edit(options={"tls-auth-clients": "no", "peer-auth": "no"})
+        c.settle()
+        expect_option(c, "tls-auth-clients", b"no")
+        expect_option(c, "peer-auth", b"no")
+        c.edit(options={"peer-auth": None})
+        c.settle()
+        expect_option(c, "peer-auth", b"yes")
 
 
 @kubernetes_test(operator=True)

@@ -16,6 +16,9 @@ import (
 // AcceptAnnotation lists, with commas, the uuids of shards that a person has recovered.
 const AcceptAnnotation = "lockstep/accept-uuid"
 
+// RecoverAnnotation lists, with commas, the pods from whose volumes their shards are to be recovered.
+const RecoverAnnotation = "lockstep/recover-from"
+
 // AddToScheme registers the resource.
 func AddToScheme(scheme *runtime.Scheme) {
 	version := schema.GroupVersion{Group: "lockstep.internal", Version: "v1alpha1"}

@@ -21,6 +21,8 @@ func (p *pass) act(ctx context.Context, step *plan.Step) error {
 		return p.evict(ctx, step)
 	case plan.DeletePod:
 		return p.kube.Delete(ctx, step.Pod.Object, unchanged(step.Pod.Object))
+	case plan.StopPod:
+		return p.kube.Delete(ctx, step.Pod.Object, unchanged(step.Pod.Object), client.GracePeriodSeconds(5))
 	case plan.DeleteClaim:
 		return p.kube.Delete(ctx, step.Claim, unchanged(step.Claim))
 	case plan.ResizeClaim:

@@ -21,6 +21,7 @@ const (
 
 	EvictPod    Action = "EvictPod" // only if `lockstep status --may-stop` agrees
 	DeletePod   Action = "DeletePod"
+	StopPod     Action = "StopPod"   // without waiting for a majority that is lost
 	ResizeClaim Action = "GrowClaim" // to storage.size, which may also lower its request
 	DeleteClaim Action = "DeleteClaim"
 	OrphanSet   Action = "OrphanSet"
@@ -64,7 +65,7 @@ type rule func(*state.World) *Step
 var rules = []rule{
 	// These need no quorum, because they may be what restores it.
 	recordOptions, renewCertificate, eachShard(growVolumes), eachShard(replaceStoppedPod), restore,
-	eachShard(checkIdentity), foundCluster,
+	eachShard(readRecoveryRequest), eachShard(recoverShard), eachShard(awaitRecovery), eachShard(checkIdentity), foundCluster,
 
 	awaitLeaders,
 	createUser, changePassword, eachActive(removeVoter), eachActive(restartFaultyPod), eachActive(admitVoter), setProtection,
@@ -74,7 +75,7 @@ var rules = []rule{
 	eachActive(restartPod), raiseLevel, setOptions, changeCA, eachActive(addPod), addShard, rebalance,
 
 	// These come last, so that they delay nothing.
-	eachShard(awaitVolumes), awaitOverlap, eachShard(noteLargerVolume),
+	eachShard(awaitVolumes), awaitOverlap, noteRecoveryRequest, eachShard(noteLargerVolume),
 }
 
 // Next returns nil if the cluster matches its spec.
@@ -135,7 +136,7 @@ func enter(s *state.Shard, stage state.Stage) *Step {
 
 func awaitLeaders(w *state.World) *Step {
 	if outage := w.Outage(); outage != "" {
-		return wait("%s", outage)
+		return wait("%s", explainOutage(w, outage))
 	}
 	return nil
 }

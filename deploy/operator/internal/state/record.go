@@ -76,7 +76,18 @@ type ShardRecord struct {
 	UUID    string
 	Pods    int // the replicas of its StatefulSet
 	Leaving int // the ordinal of the pod that is being removed, or 0
+
+	// A recovery is identified by the Unix time at which it has begun.
+	RecoverFrom string `json:",omitempty"` // the pod that the annotation named when it was last read
+	Recovering  int64  `json:",omitempty"` // the recovery that runs, or 0
+	Recovered   int64  `json:",omitempty"` // the last one that has ended, or 0
 }
+
+// MayOwnKeys is true from when the shard has joined until it is confirmed to be empty.
+func (s ShardRecord) MayOwnKeys() bool { return s.Stage == Serving || s.Stage == Draining }
+
+// Recovery is the one that a volume must have gone through before its node starts, or 0.
+func (s ShardRecord) Recovery() int64 { return max(s.Recovering, s.Recovered) }
 
 // RestoreResult identifies the data that `lockstep restore` has written.
 type RestoreResult struct {

@@ -40,6 +40,7 @@ type Pod struct {
 	Name, Address string
 	Object        *corev1.Pod // nil if it is missing or terminating
 	Revision      string      // empty if the chart has made it
+	Recovery      int64       // of its shard when it was made
 	Ready         bool
 	HasAddress    bool // also while it terminates
 	Stopped       bool // Kubernetes reports that the node's container does not run
@@ -109,7 +110,7 @@ func (w *World) IsOutside(s *Shard) bool { return s.Number > 0 && w.Sharding != 
 // Active returns the shards that may own keys.
 func (w *World) Active() (shards []*Shard) {
 	for _, s := range w.Shards {
-		if (s.Stage == Serving || s.Stage == Draining) && !w.IsOutside(s) {
+		if s.MayOwnKeys() && !w.IsOutside(s) {
 			shards = append(shards, s)
 		}
 	}

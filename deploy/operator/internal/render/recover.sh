@@ -1,0 +1,31 @@
+#!/bin/sh
+# Takes the volume through the shard's last recovery, once. The pod RECOVER_FROM makes a new shard of one node from its
+# data. The others wait until that serves, and then join it without data. It may be interrupted anywhere.
+set -eu
+recover() {
+    id=$(cat /data/id)
+    set -- --to /data/recovered --id "$id" --nodes "$id=$SPARE"
+    if [ -n "$OTHER_SHARDS" ]; then
+        lockstep shard recover "$SHARD" --from /data/node "$@" --yes --addr "$OTHER_SHARDS"
+    else
+        lockstep recover /data/node "$@" --accept-data-loss
+    fi
+}
+if [ "$(cat /data/recovery 2>/dev/null || echo 0)" -lt "$RECOVERY" ]; then
+    old=/data/old-$RECOVERY
+    if [ ! -e "$old" ]; then
+        rm -rf /data/recovered
+        if [ "$POD_NAME" = "${RECOVER_FROM-}" ]; then
+            recover
+        else
+            echo "waiting until the recovered shard serves"
+            until getent hosts "${JOIN%:*}" >/dev/null; do sleep 1; done
+        fi
+        [ ! -e /data/node ] || mv /data/node "$old"
+    fi
+    [ ! -e /data/recovered ] || mv /data/recovered /data/node
+    echo "$RECOVERY" >/data/recovery.new
+    sync /data/recovery.new /data
+    mv /data/recovery.new /data/recovery
+    sync /data
+fi
