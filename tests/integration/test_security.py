@@ -5,6 +5,7 @@ import json
 import os
 import re
 import socket
+import ssl
 import subprocess
 import tempfile
 from pathlib import Path
@@ -15,7 +16,7 @@ from shards import ShardedCluster
 from test_backup import LOCKSTEP, addr, run
 from test_console import ask
 from test_health import HealthCluster, page
-from test_tls import Authority, TlsClient, TlsCluster, refused
+from test_tls import Authority, TlsClient, TlsCluster, cert, refused
 
 PASSWORD = "open-sesame"
 KEY, VALUE = "payroll:acme", "a-private-value"
@@ -229,6 +230,16 @@ def ledger_archives_are_for_owner_and_group():
         cluster.nodes[0].call("LEDGER.OPEN", KEY, "ann")
         run("ledger", "archive", KEY, place, "--once", "--addr", addr(cluster))
         expect_private(place, allowed=0o640)
+
+
+@test
+def a_certificate_takes_the_longest_host_names():
+    hosts = [".".join([letter * 63] * 4)[:253] for letter in "abcdefghijklmnop"]
+    with tempfile.TemporaryDirectory() as scratch:
+        place = Authority(os.path.join(scratch, "ca")).dir
+        cert("add", place, 2, *hosts)
+        der = ssl.PEM_cert_to_DER_cert(Path(place, "node-2.crt").read_text())
+        expect_equal([host for host in hosts if host.encode() not in der], [], "missing names")
 
 
 @test

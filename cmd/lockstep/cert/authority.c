@@ -13,6 +13,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define HOST_NAME_LEN_MAX 253u /* RFC 1035 */
+#define NAMES_BYTES ((1 + AUTHORITY_HOSTS_MAX) * (sizeof ",DNS:" + HOST_NAME_LEN_MAX))
 #define PATH_BYTES 4400u
 #define SERIAL_BITS 127
 #define DAY_S (24L * 60 * 60)
@@ -225,9 +227,9 @@ static X509 *new_cert(const char *name, EVP_PKEY *key, X509 *issuer, int days)
     return cert;
 }
 
-static bool is_name(const char *text)
+static bool is_name(const char *text, size_t len_max)
 {
-    return text[0] != '\0' && text[0] != '.' && strlen(text) <= AUTHORITY_NAME_MAX &&
+    return text[0] != '\0' && text[0] != '.' && strlen(text) <= len_max &&
            text[strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._")] == '\0';
 }
 
@@ -240,7 +242,7 @@ static bool names_format(const struct certificate_request *request, char *text, 
     for (unsigned i = 0; i < request->n_hosts; i++) {
         const char *host = request->hosts[i];
         const bool is_address = inet_pton(AF_INET, host, address) == 1 || inet_pton(AF_INET6, host, address) == 1;
-        if (!is_address && !is_name(host)) {
+        if (!is_address && !is_name(host, HOST_NAME_LEN_MAX)) {
             return fail(error, "\"%.100s\" is neither a host name nor an IP address", host);
         }
         len += snprintf(text + len, capacity - (size_t)len, ",%s:%s", is_address ? "IP" : "DNS", host);
@@ -305,7 +307,7 @@ bool authority_init(const char *dir, char error[AUTHORITY_ERROR_MAX])
 static bool issue(const char *dir, const struct certificate_request *request, X509 *issuer, EVP_PKEY *issuer_key,
                   char *error)
 {
-    char cert_path[PATH_BYTES], key_path[PATH_BYTES], names[2 * PATH_BYTES];
+    char cert_path[PATH_BYTES], key_path[PATH_BYTES], names[NAMES_BYTES];
 
     path_of(cert_path, dir, request->name, ".crt");
     path_of(key_path, dir, request->name, ".key");
@@ -341,7 +343,7 @@ bool authority_issue(const char *dir, const struct certificate_request *request,
     X509 *issuer;
     EVP_PKEY *issuer_key;
 
-    if (!is_name(request->name) || strcmp(request->name, ca_name) == 0) {
+    if (!is_name(request->name, AUTHORITY_NAME_MAX) || strcmp(request->name, ca_name) == 0) {
         return fail(error, "\"%.100s\" can't be the name of a certificate: use letters, digits, -, . and _",
                     request->name);
     }
