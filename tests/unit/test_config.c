@@ -392,6 +392,12 @@ START_TEST(bad_members_are_refused)
         ck_assert_msg(!config_parse_member(bad[i], &m, error), "accepted: %s", bad[i]);
         ck_assert_str_ne(error, "");
     }
+    char line[256];
+    (void)snprintf(line, sizeof line, "1 %0119d:1", 0);
+    ck_assert(config_parse_member(line, &m, error));
+    (void)snprintf(line, sizeof line, "1 %0120d:1", 0);
+    ck_assert(!config_parse_member(line, &m, error));
+    ck_assert_ptr_nonnull(strstr(error, "it may have 119 bytes"));
 }
 END_TEST
 

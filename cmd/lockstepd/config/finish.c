@@ -84,8 +84,8 @@ static bool finish_spare(struct config *config, const struct config_member **own
     if (!config_parse_member(line, m, error) || strcmp(m->host, "0.0.0.0") == 0 || strcmp(m->host, "::") == 0) {
         return refuse(error,
                       "bad spare \"%s\": write the address at which the others reach this node, as "
-                      "HOST:PORT[:PEERPORT] [REGION], for example 10.0.0.4:7379",
-                      config->spare);
+                      "HOST:PORT[:PEERPORT] [REGION], for example 10.0.0.4:7379. HOST may have %zu bytes",
+                      config->spare, sizeof m->host - 1);
     }
     if (*own == NULL) {
         *own = m;

@@ -81,7 +81,7 @@ static bool parse_region(const char *text, struct config_member *m, char *error)
 bool config_parse_member(const char *text, struct config_member *member, char *error)
 {
     struct config_member m = {0};
-    char address[192];
+    char address[320]; /* for any name of the DNS, so that the error can say that it is too long */
     char *host, *port, *peer_port;
     const char *rest = text;
     if (!config_parse_digits(&rest, &m.id) || m.id == 0 || m.id > INT64_MAX || (*rest != ' ' && *rest != '\t')) {
@@ -94,10 +94,14 @@ bool config_parse_member(const char *text, struct config_member *member, char *e
         return member_bad(text, error);
     }
     (void)snprintf(address, sizeof address, "%.*s", (int)len, rest);
-    if (!split_address(address, &host, &port, &peer_port) || strlen(host) >= sizeof m.host ||
-        strpbrk(host, CONFIG_NOT_IN_HOSTS) != NULL || !parse_port(port, &m.port) ||
-        (peer_port != NULL && !parse_port(peer_port, &m.peer_port))) {
+    if (!split_address(address, &host, &port, &peer_port) || strpbrk(host, CONFIG_NOT_IN_HOSTS) != NULL ||
+        !parse_port(port, &m.port) || (peer_port != NULL && !parse_port(peer_port, &m.peer_port))) {
         return member_bad(text, error);
+    }
+    if (strlen(host) >= sizeof m.host) {
+        (void)snprintf(error, CONFIG_ERROR_MAX, "host '%.255s' is too long: it may have %zu bytes. Use a shorter name",
+                       host, sizeof m.host - 1);
+        return false;
     }
     if (peer_port == NULL) {
         m.peer_port = m.port + CONFIG_PEER_PORT_DISTANCE;
