@@ -75,7 +75,7 @@ var rules = []rule{
 	eachActive(restartPod), raiseLevel, setOptions, changeCA, eachActive(addPod), addShard, rebalance,
 
 	// These come last, so that they delay nothing.
-	eachShard(awaitVolumes), awaitOverlap, noteRecoveryRequest, eachShard(noteLargerVolume),
+	eachShard(lowerRequest), eachShard(awaitVolumes), awaitOverlap, noteRecoveryRequest, eachShard(noteLargerVolume),
 }
 
 // Next returns nil if the cluster matches its spec.

@@ -92,13 +92,21 @@ func remountVolume(w *state.World, s *state.Shard) *Step {
 	return nil
 }
 
-// awaitVolumes also lowers a request that was too large. Kubernetes before 1.32 refuses that.
+// lowerRequest corrects a resize that has not succeeded. Kubernetes before 1.32 refuses that.
+func lowerRequest(w *state.World, s *state.Shard) *Step {
+	size := w.Spec.Storage.Quantity()
+	for _, claim := range boundClaims(w, s) {
+		if claim.Status.Capacity.Storage().Cmp(size) < 0 && requested(claim).Cmp(size) > 0 {
+			return &Step{Action: ResizeClaim, Claim: claim, Message: "lowering the request of the claim " + claim.Name}
+		}
+	}
+	return nil
+}
+
 func awaitVolumes(w *state.World, s *state.Shard) *Step {
 	size := w.Spec.Storage.Quantity()
 	for _, claim := range boundClaims(w, s) {
 		switch capacity := claim.Status.Capacity.Storage(); {
-		case capacity.Cmp(size) < 0 && requested(claim).Cmp(size) > 0:
-			return &Step{Action: ResizeClaim, Claim: claim, Message: "lowering the request of the claim " + claim.Name}
 		case capacity.Cmp(size) < 0:
 			return wait("the volume of the claim %s has not grown yet: %s", claim.Name, whyNotGrown(claim))
 		case capacity.Cmp(*requested(claim)) < 0:

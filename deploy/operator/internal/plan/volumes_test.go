@@ -45,6 +45,8 @@ func TestAMistypedSizeCanBeCorrected(t *testing.T) {
 	for _, claim := range w.Claims[0][1:] {
 		w.expect(t, ResizeClaim, "lowering the request of the claim "+claim.Name)
 		claim.Spec.Resources.Requests = size("100Gi")
+	}
+	for _, claim := range w.Claims[0][1:] {
 		w.expect(t, Wait, "has not grown yet")
 		claim.Status.Capacity = size("100Gi")
 	}
