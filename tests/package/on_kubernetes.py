@@ -23,7 +23,7 @@ NODES = "lockstep-nodes.default.svc"
 
 
 class Kubernetes:
-    def __init__(self, directory, logs, hosts, has_operator, family):
+    def __init__(self, directory, logs, hosts, has_operator, family=IPV4):
         self.dir, self.registry = directory, Registry(Path(directory, "images"), has_operator)
         network = Network(Path(directory), family)
         self.api = ControlPlane(Path(directory, "control-plane"), logs, family)
