@@ -7,6 +7,7 @@ import re
 from harness import expect, expect_equal
 from on_kubernetes import CHART, kubernetes_test
 from operator_driver import IMAGE, Resource, install, put_secret
+from pod_network import IPV6
 from writer import checked_writes
 
 
@@ -169,3 +170,23 @@ def a_lost_majority_waits_for_a_person(kube):
     kube.kubectl("annotate", "lockstepcluster", "cache", re.search(r"lockstep/\S+", c.status()["step"])[0])
     c.settle()
     expect_equal(c.call("GET", "greeting"), b"hello", "the recovered key")
+
+
+@kubernetes_test(operator=True, family=IPV6)
+def a_dead_host_is_replaced_in_an_ipv6_cluster(kube):
+    install(kube)
+    c = Resource(kube, "cache")
+    c.create()
+    c.settle()
+    dead = next(pod for pod in c.pods() if pod.host != c.operator().host)
+    with checked_writes(c.connect):
+        kube.kubelet.lose_host(dead.host)
+        kube.kubectl("delete", "pod", dead.name, "--wait=false", "--grace-period=1")  # as Kubernetes does, but sooner
+        c.await_step("stuck terminating")
+        host, taint = re.search(r"the host (\S+) is off, taint it with (\S+)", c.status()["step"]).groups()
+        kube.kubectl("taint", "node", host, taint)
+        c.settle()
+        kube.lose_volume(dead.name)
+        c.wait(lambda: not c.is_ready(), "the loss")
+        c.settle()
+    expect(kube.pod(dead.name).host != dead.host, "the pod is on the dead host")
