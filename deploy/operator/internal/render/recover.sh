@@ -19,6 +19,7 @@ if [ "$(cat /data/recovery 2>/dev/null || echo 0)" -lt "$RECOVERY" ]; then
             recover
         else
             echo "waiting until the recovered shard serves"
+            trap exit TERM # the first process of a container ignores it otherwise
             until getent hosts "${JOIN%:*}" >/dev/null; do sleep 1; done
         fi
         [ ! -e /data/node ] || mv /data/node "$old"
