@@ -106,7 +106,8 @@ def an_option_takes_effect_or_is_refused(kube):
 def options_for_connections_change_together_with_a_restart(kube):
     authority = Authority(kube, "ca")
     authority.issue("tls", {"cache": 3})
-    c = start(kube, authority.context(), tls={"secretName": "tls"}, options={"tls-auth-clients": "no", "tls-protocols": "TLSv1.2"})
+    c = start(kube, authority.context(), tls={"secretName": "tls"},
+              options={"tls-auth-clients": "no", "tls-protocols": "TLSv1.2"})
     with checked_writes(c.connect):
         c.edit(options={"tls-auth-clients": None, "tls-protocols": "TLSv1.3"}, podTemplate={"labels": {"a": "b"}})
         c.settle()

@@ -35,8 +35,8 @@ def a_mistyped_size_can_be_corrected(kube):
     del driver.update
     c.settle()
     expect_equal(sizes(c), {("100Gi", "100Gi")}, "sizes")
-    refusal = kube.kubectl("patch", "lockstepcluster", "cache", "--type=merge", "--patch", '{"spec":{"storage":{"size":"50Gi"}}}',
-                           check=False).stdout
+    refusal = kube.kubectl("patch", "lockstepcluster", "cache", "--type=merge",
+                           "--patch", '{"spec":{"storage":{"size":"50Gi"}}}', check=False).stdout
     expect("volumes can't shrink" in refusal, "%s", refusal)
 
 
@@ -63,7 +63,8 @@ def a_file_system_that_grows_only_at_a_mount_gets_one_restart(kube):
         c.edit(storage={"size": "20Gi"})
         c.await_step("has not grown yet")
         for claim in c.claims().values():
-            report(claim, conditions=[{"type": "FileSystemResizePending", "status": "True", "lastTransitionTime": timestamp()}])
+            report(claim, conditions=[{"type": "FileSystemResizePending", "status": "True",
+                                       "lastTransitionTime": timestamp()}])
         c.wait(mount_and_check, "the restarts")
         c.settle()
     expect_equal(c.pod_uids(), mounted, "pods")
