@@ -121,6 +121,19 @@ class Resource:
         self.mark_log()
         self.kube.api.call("PATCH", f"{RESOURCES}/{self.name}", {"spec": spec})
 
+    def replace_volume(self, name):
+        """Returns when the pod has rejoined. The operator's status may never show that it was away."""
+        def has_rejoined():
+            if not (pod := self.kube.pod(name)) or pod is old or not pod.ready:
+                return False
+            members = json.loads(self.call("LOCKSTEP", "STATUS", "LINEARIZABLE", pod=pod))["members"]
+            return old_id not in [m["id"] for m in members] and all(m["voter"] for m in members)
+
+        old = self.kube.pod(name)
+        old_id = json.loads(self.call("LOCKSTEP", "STATUS", pod=old))["id"]
+        self.kube.lose_volume(name)
+        self.wait(has_rejoined, name + " to rejoin")
+
     def kill_operator_at(self, *steps):
         """SIGKILL as soon as the operator has logged each of these steps since the last edit."""
         for step in steps:

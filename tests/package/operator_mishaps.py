@@ -186,7 +186,6 @@ def a_dead_host_is_replaced_in_an_ipv6_cluster(kube):
         host, taint = re.search(r"the host (\S+) is off, taint it with (\S+)", c.status()["step"]).groups()
         kube.kubectl("taint", "node", host, taint)
         c.settle()
-        kube.lose_volume(dead.name)
-        c.wait(lambda: not c.is_ready(), "the loss")
+        c.replace_volume(dead.name)
         c.settle()
     expect(kube.pod(dead.name).host != dead.host, "the pod is on the dead host")

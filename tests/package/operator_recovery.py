@@ -49,8 +49,7 @@ def the_only_shard_is_recovered_after_a_wrong_choice(kube):
     expect_recovered(c, 1)
     expect(list(kube.volume("data-cache-1").glob("old-*/group-1")), "the old data of cache-1 is gone")
 
-    kube.lose_volume("cache-2")  # this time it is an ordinary pod
-    c.wait(lambda: not c.is_ready(), "the loss")
+    c.replace_volume("cache-2")  # this time it is an ordinary pod
     c.settle()
 
 
