@@ -3,7 +3,7 @@
 # usage: ./dev deps [GROUP...]
 #
 # Groups: build, raft, sync, unit, test (these five are the default), kafka, minio, peers, browser, lint, site,
-# fuzz, model, jepsen, ci, bench, bare, package and package-test.
+# fuzz, model, jepsen, ci, bench, bare, machine, package and package-test.
 # scripts/packages.txt lists their packages, and docs/internals/DEPENDENCIES.md says why each is needed.
 # It uses sudo if it is not run by root. Without sudo, it prints the command to run instead.
 #

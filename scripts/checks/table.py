@@ -15,6 +15,8 @@ TUN = Need("/dev/net/tun", "[ -c /dev/net/tun ] && : </dev/net/tun")
 KUBERNETES = Need("Kubernetes and Helm, or micromamba to install them", '[ -n "$KUBERNETES" ] || command -v micromamba')
 TOFU = Need("OpenTofu, or micromamba to install it", '[ -n "$TOFU" ] || command -v micromamba')
 NEW_GO = Need("Go 1.26", "cd deploy/operator && go list -f {{context.ReleaseTags}} unsafe | grep -q go1.26")
+DEBIAN = Need("Debian on x86-64", '[ "$(uname -m)" = x86_64 ] && grep -qx ID=debian /etc/os-release')
+MICROMAMBA = Need("micromamba", "command -v micromamba")
 HISTORY = Need("the releases' commits (git fetch --unshallow)", "git rev-list --no-walk $(cat tests/releases/*/commit) --")
 
 # Inputs begin with all files and leave out what is known not to matter, so that a new folder counts.
@@ -87,6 +89,11 @@ def fault_rows() -> list[Check]:
 def kubernetes_run(name: str, file_prefix: str, *needs: Need) -> Check:
     return Check(f"kubernetes/{name}", f"./dev kubernetes -k /{file_prefix}", CLUSTERS,
                  after="build/release", needs=(NAMESPACES, KUBERNETES, HISTORY, *needs))
+
+
+def machine_run(name: str, *needs: Need) -> Check:
+    return Check(f"machine/{name}", f"./dev machine {name}", CLUSTERS, after="build/release",
+                 needs=(NAMESPACES, DEBIAN, *needs))
 
 
 def release_run(name: str, arguments: str, gate: bool = False) -> Check:
@@ -170,6 +177,10 @@ CHECKS = [
     *(kubernetes_run(path.stem.replace("_", "/", 1), path.stem + ".") for path in CHART_TESTS),
     kubernetes_run("operator", "operator_", NEW_GO),
     kubernetes_run("terraform", "terraform_", NEW_GO, TOFU),
+
+    *(machine_run(name) for name in ("install", "service", "memory", "power")),
+    machine_run("upgrade", HISTORY),
+    machine_run("compose", MICROMAMBA),
 
     bare_run("13-test", "test unprivileged container"),  # in one row, they share a root and a build
     bare_run("12", "--debian 12 --user demo test"),

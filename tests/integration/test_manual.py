@@ -26,7 +26,7 @@ LEFT_OUT = [  # the page, how the block begins, and why test_docs.py does not ru
     ("README.md", "./dev demo", "readme() runs the first line, and the second one runs these tests"),
     ("docs/guides/balance.md", "livenessProbe:", "no command; these are the probes of the chart"),
     ("docs/guides/feed.md", 'position = "$"', "needs redis-py; example_in_python() runs it"),
-    ("docs/guides/install.md", "docker compose", "needs a container engine; nothing runs it"),
+    ("docs/guides/install.md", "docker compose", "needs a container engine; ./dev machine runs it without --build"),
     ("docs/guides/install.md", "docker load", "needs a container engine; only its options are tried"),
     ("docs/guides/install.md", "cmake -B", "takes minutes; ./dev bare demo builds with the same option"),
     ("docs/guides/ledger.md", "p = r.pipeline()", "needs redis-py; example_in_python() runs it"),
