@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "store/script/engine.h"
+#include "store/script/x86_numbers.h"
 
 /* An upper bound on the nesting of a command's reply, even if it mirrors a JSON document. */
 #define COMMAND_DEPTH_MAX 136u
@@ -312,7 +313,7 @@ static void give_scalar(lua_State *lua, struct store_reply *reply)
         reply->ops->bulk(reply, text, len);
         break;
     case LUA_TNUMBER:
-        reply->ops->integer(reply, (int64_t)lua_tonumber(lua, -1));
+        reply->ops->integer(reply, x86_to_int64(lua_tonumber(lua, -1)));
         break;
     case LUA_TBOOLEAN:
         if (interpreter_engine(lua)->proto >= 3) {

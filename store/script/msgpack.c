@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "store/script/engine.h"
+#include "store/script/x86_numbers.h"
 #include "store/script/libraries.h"
 
 /* Tables that are nested deeper than this are packed as nil. */
@@ -396,10 +397,11 @@ static int unpack_values(lua_State *lua, lua_Number limit, lua_Number offset)
     size_t len;
     const char *text = luaL_checklstring(lua, 1, &len);
     if (offset < 0 || limit < 0) {
-        return luaL_error(lua, "Invalid request to unpack with offset of %d and limit of %d.", (int)offset, (int)len);
+        return luaL_error(lua, "Invalid request to unpack with offset of %d and limit of %d.", x86_to_int32(offset),
+                          (int)len);
     }
-    if (offset > (lua_Number)len) {
-        return luaL_error(lua, "Start offset %d greater than input length %d.", (int)offset, (int)len);
+    if (!(offset <= (lua_Number)len)) {
+        return luaL_error(lua, "Start offset %d greater than input length %d.", x86_to_int32(offset), (int)len);
     }
     struct unpacking from = {.at = (const uint8_t *)text + (size_t)offset, .left = len - (size_t)offset};
     int n = 0;

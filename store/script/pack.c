@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "store/script/engine.h"
+#include "store/script/x86_numbers.h"
 #include "store/script/libraries.h"
 
 #define INTEGER_BYTES_MAX 32
@@ -151,7 +152,7 @@ static void put_number(lua_State *lua, luaL_Buffer *to, lua_Number n, const stru
     } else if (o->letter == 'd') {
         memcpy(&bits, &n, sizeof n);
     } else {
-        bits = n < 0 ? (uint64_t)(int64_t)n : (uint64_t)n;
+        bits = x86_to_uint64(n);
     }
     put_integer(to, bits, o->bytes, f->big_endian);
 }

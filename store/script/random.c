@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "store/script/engine.h"
+#include "store/script/x86_numbers.h"
 #include "store/script/libraries.h"
 
 /* splitmix64 (Steele, Lea, Flood: Fast splittable pseudorandom number generators). From 0 to below 1. */
@@ -40,7 +41,7 @@ static int math_random(lua_State *lua)
 
 static int math_randomseed(lua_State *lua)
 {
-    interpreter_engine(lua)->random = (uint64_t)(int64_t)luaL_checknumber(lua, 1);
+    interpreter_engine(lua)->random = (uint64_t)x86_to_int64(luaL_checknumber(lua, 1));
     return 0;
 }
 
