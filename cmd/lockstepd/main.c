@@ -129,6 +129,12 @@ static int read_config(struct config *config, int argc, char **argv, bool check_
     if (!config_read_flags(config, argc, argv, first, error)) {
         return refuse(config, error, EXIT_USAGE);
     }
+    if (config->ignored_flags[0] != '\0') {
+        fprintf(stderr,
+                "lockstepd: warning: ignoring flags of Redis that have no effect here:%s. Lockstep always saves every "
+                "write to disk, and reads no files of Redis: lockstep import does\n",
+                config->ignored_flags);
+    }
     if (!config_finish(config, error) || !spare_knows_cluster(config, error)) {
         return refuse(config, error, EXIT_CONFIG);
     }

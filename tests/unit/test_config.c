@@ -313,6 +313,62 @@ START_TEST(bad_flags_are_refused)
 }
 END_TEST
 
+START_TEST(harmless_flags_of_redis_are_ignored)
+{
+    char *argv[] = {"lockstepd",
+                    "--appendonly",
+                    "yes",
+                    "--save",
+                    "60",
+                    "1",
+                    "--port",
+                    "7002",
+                    "--save",
+                    "",
+                    "--hz=20",
+                    "--save 900 1",
+                    "--cluster-name 'a b'",
+                    "--daemonize",
+                    "no",
+                    "--cluster-enabled",
+                    "no",
+                    "--replica-read-only",
+                    "no",
+                    "--repl-backlog-size",
+                    "1mb",
+                    "--appendfsync"};
+    ck_assert_msg(config_read_flags(&config, sizeof argv / sizeof argv[0], argv, 1, error), "%s", error);
+    ck_assert_uint_eq(config.port, 7002);
+    ck_assert_str_eq(config.cluster_name, "a b");
+    ck_assert_str_eq(config.ignored_flags, " --appendonly --save --save --hz --save --daemonize --cluster-enabled"
+                                           " --replica-read-only --repl-backlog-size --appendfsync");
+}
+END_TEST
+
+static char *const flags_that_matter[] = {"--replicaof a 6379",
+                                          "--slaveof=a",
+                                          "--cluster-enabled yes",
+                                          "--daemonize yes",
+                                          "--min-replicas-to-write 1",
+                                          "--aclfile /users.acl",
+                                          "--user default off",
+                                          "--rename-command FLUSHALL no",
+                                          "--user no",
+                                          "--loadmodule a.so",
+                                          "--tls-ciphers HIGH",
+                                          "--sentinel",
+                                          "--hide-user-data-from-log yes",
+                                          "--cluster-nmae a"};
+
+START_TEST(other_flags_of_redis_are_refused)
+{
+    char *argv[] = {"lockstepd", "--appendonly", "yes", flags_that_matter[_i]};
+    ck_assert(!config_read_flags(&config, 4, argv, 1, error));
+    ck_assert_ptr_eq(strstr(error, flags_that_matter[_i]), error);
+    ck_assert_ptr_nonnull(strstr(error, "unknown option"));
+}
+END_TEST
+
 START_TEST(sizes_have_units_as_in_redis)
 {
     static const struct {
@@ -587,6 +643,9 @@ int main(void)
     tcase_add_test(tcase, file_is_read);
     tcase_add_test(tcase, flags_win_over_the_file);
     tcase_add_test(tcase, bad_flags_are_refused);
+    tcase_add_test(tcase, harmless_flags_of_redis_are_ignored);
+    tcase_add_loop_test(tcase, other_flags_of_redis_are_refused, 0,
+                        sizeof flags_that_matter / sizeof flags_that_matter[0]);
     tcase_add_test(tcase, sizes_have_units_as_in_redis);
     tcase_add_test(tcase, members_are_parsed);
     tcase_add_test(tcase, members_of_a_file_have_regions);

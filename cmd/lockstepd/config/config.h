@@ -171,6 +171,7 @@ struct config {
     bool flagged[CONFIG_OPTIONS_MAX];      /* private: by option number: a flag gave the option */
     bool given[CONFIG_OPTIONS_MAX];        /* private: by option number: the file or a flag gave the option */
     const char *flaws[CONFIG_OPTIONS_MAX]; /* by option number: saved_text_secret_flaw of a password */
+    char ignored_flags[512];               /* flags of Redis that have no effect here, each after a space */
 };
 
 /* Who answers linearizable reads from memory. */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "cmd/files/saved_text.h"
 #include "cmd/lockstepd/config/internal.h"
@@ -196,32 +197,65 @@ bool config_read_file(struct config *config, const char *path, char *error)
     return config_read_tolerantly(config, path, NULL, error);
 }
 
+static bool is_flag(const char *word)
+{
+    return strncmp(word, "--", 2) == 0;
+}
+
+/* True if nobody misses this option of Redis: it is harmless, or the value turns off what Lockstep lacks anyway. */
+static bool can_ignore(const char *name, const char *value)
+{
+    const struct config_advice *advice = config_advice_unless_mistyped(name);
+
+    return advice != NULL && (advice->harmless || (!advice->matters && value != NULL && strcasecmp(value, "no") == 0));
+}
+
+/* Reads the flag that begins at words[0]. It is `--name value`, `--name=value`, or one word with the name and the value
+ * as in a file. Returns the number of words that it has. `why` is "" if it is right. */
+static int read_flag(struct input *in, struct source *flags, char **words, int n, char *why)
+{
+    struct config *config = in->errors.config;
+    struct config_line line;
+    const char *text = words[0] + 2, *end = text + strcspn(text, "= ");
+    const char *value = *end != '\0' ? end + 1 : n > 1 ? words[1] : NULL;
+    const struct config_option *option = config_read_name(text, (size_t)(end - text), line.name, why);
+    int used = *end != '\0' ? 1 : 2;
+
+    if (option == NULL && can_ignore(line.name, value)) {
+        const size_t len = strlen(config->ignored_flags);
+        (void)snprintf(config->ignored_flags + len, sizeof config->ignored_flags - len, " --%s", line.name);
+        for (used = 1; used < n && !is_flag(words[used]); used++) { /* as in --save 60 1 */
+        }
+        why[0] = '\0';
+        return used;
+    }
+    if (option == NULL || (*end == ' ' && !config_read_line(text, text + strlen(text), &line, why))) {
+        return used;
+    }
+    if (value == NULL) {
+        (void)snprintf(why, CONFIG_ERROR_MAX, "value is missing");
+    } else if (set(in, flags, option, *end == ' ' ? line.value : value, why)) {
+        config->flagged[config_option_number(option)] = true;
+        why[0] = '\0';
+    }
+    return used;
+}
+
 bool config_read_flags(struct config *config, int argc, char **argv, int first, char *error)
 {
     struct input in = {.errors = {.config = config, .first = error}, .may_include = true};
     struct source flags = {.depth = 0};
+    char why[CONFIG_ERROR_MAX];
 
-    for (int i = first; i < argc && in.errors.n == 0; i++) {
+    for (int i = first; i < argc && in.errors.n == 0;) {
         const char *flag = argv[i];
-        if (strncmp(flag, "--", 2) != 0) {
+        if (!is_flag(flag)) {
             config_errors_add(&in.errors, "unexpected argument '%.200s': flags start with --", flag);
             break;
         }
-        const char *equals = strchr(flag, '=');
-        const size_t len = equals != NULL ? (size_t)(equals - flag) - 2 : strlen(flag) - 2;
-        char name[CONFIG_NAME_BYTES], why[CONFIG_ERROR_MAX];
-        const struct config_option *option = config_read_name(flag + 2, len, name, why);
-        const char *value = NULL;
-        if (option != NULL) {
-            value = equals != NULL ? equals + 1 : i + 1 < argc ? argv[++i] : NULL;
-        }
-        if (option != NULL && value == NULL) {
-            (void)snprintf(why, sizeof why, "value is missing");
-        }
-        if (value == NULL || !set(&in, &flags, option, value, why)) {
+        i += read_flag(&in, &flags, argv + i, argc - i, why);
+        if (why[0] != '\0') {
             config_errors_add(&in.errors, "%.100s: %.900s", flag, why);
-        } else {
-            config->flagged[config_option_number(option)] = true;
         }
         (void)read_sources(&in);
     }

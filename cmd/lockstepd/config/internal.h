@@ -57,9 +57,12 @@ struct config_advice {
     const char *reason;
     const char *instead; /* what to do; NULL: nothing */
     bool matters;        /* without the line, the node is less protected than the Redis was, or lacks commands */
+    bool harmless;       /* no client or script can miss the option, whatever its value */
 };
 /* NULL: Redis has no option of this name. */
 const struct config_advice *config_advice_of_redis(const char *name);
+/* The same, but also NULL if the name is nearly that of an option of lockstepd. */
+const struct config_advice *config_advice_unless_mistyped(const char *name);
 /* True if the option peer-via is well-formed. */
 bool config_via_is_good(const struct config *config);
 /* Reads the digits at `*text` and moves behind them. False: there are none, or the number is above 2^64 - 1. */

@@ -158,11 +158,9 @@ static unsigned name_distance(const char *a, const char *b)
     return steps[a_len][b_len];
 }
 
-/* Names a similar option, if there is one, or explains an option of Redis. */
-static void unknown_option(const char *name, char *error)
+static const struct config_option *find_similar(const char *name)
 {
     const struct config_option *option, *similar = NULL;
-    const struct config_advice *advice = config_advice_of_redis(name);
     unsigned nearest = strlen(name) < 8 ? 2 : 3; /* a suggestion's edit distance must be below this */
 
     for (unsigned i = 0; (option = config_option_at(i)) != NULL; i++) {
@@ -172,7 +170,21 @@ static void unknown_option(const char *name, char *error)
             similar = option;
         }
     }
-    if (similar == NULL && advice != NULL) {
+    return similar;
+}
+
+const struct config_advice *config_advice_unless_mistyped(const char *name)
+{
+    return find_similar(name) == NULL ? config_advice_of_redis(name) : NULL;
+}
+
+/* Names a similar option, if there is one, or explains an option of Redis. */
+static void unknown_option(const char *name, char *error)
+{
+    const struct config_option *similar = find_similar(name);
+    const struct config_advice *advice = config_advice_unless_mistyped(name);
+
+    if (advice != NULL) {
         (void)snprintf(error, CONFIG_ERROR_MAX, "unknown option '%s', which is Redis's: %s. Remove the line%s%s", name,
                        advice->reason, advice->instead != NULL ? ", and " : "",
                        advice->instead != NULL ? advice->instead : "");
