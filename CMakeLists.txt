@@ -5,6 +5,7 @@ set(LOCKSTEP_SYNC AUTO CACHE STRING "Build the connector lockstep-sync: ON, OFF,
 option(LOCKSTEP_WERROR "Treat the compiler's warnings as errors" OFF)
 option(LOCKSTEP_RAFT_ASSERT "Use the libraft with assertions everywhere, not only in tests" OFF)
 option(LOCKSTEP_FUZZ "Build the fuzzers with libFuzzer (clang); without it they only replay inputs" OFF)
+option(LOCKSTEP_STATIC "Link the programs statically, as cmake/tarball-toolchain.cmake does" OFF)
 set(LOCKSTEP_SANITIZE "" CACHE STRING "Sanitizers, as in -fsanitize=")
 
 set(CMAKE_C_STANDARD 17)
@@ -19,6 +20,11 @@ foreach(type RELEASE RELWITHDEBINFO MINSIZEREL)
     string(REPLACE "-DNDEBUG" "" CMAKE_C_FLAGS_${type} "${CMAKE_C_FLAGS_${type}}")
 endforeach()
 
+# All code is tested where char is signed.
+if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+    add_compile_options(-fsigned-char)
+endif()
+
 include(cmake/pgo.cmake)
 include(cmake/testing.cmake)
 include(cmake/deps.cmake)
@@ -32,6 +38,10 @@ target_compile_definitions(lockstep_flags INTERFACE _GNU_SOURCE LOCKSTEP_VERSION
 target_compile_options(lockstep_flags INTERFACE -Wall -Wextra -Wpedantic -Wconversion -Wshadow -Wstrict-prototypes
     -Wvla $<$<BOOL:${LOCKSTEP_WERROR}>:-Werror> -fno-omit-frame-pointer)
 target_include_directories(lockstep_flags INTERFACE ${PROJECT_SOURCE_DIR})
+if(LOCKSTEP_STATIC)
+    # OpenSSL and GnuTLS have internal functions of these names, which only their shared libraries hide.
+    target_compile_definitions(lockstep_flags INTERFACE tls_free=lockstep_tls_free hash_remove=lockstep_hash_remove)
+endif()
 if(LOCKSTEP_SANITIZE)
     add_compile_options(-fsanitize=${LOCKSTEP_SANITIZE} -fno-sanitize-recover=all)
     add_link_options(-fsanitize=${LOCKSTEP_SANITIZE})

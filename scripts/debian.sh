@@ -41,18 +41,34 @@ debian_bootstrap() { # SUITE TARGET MMDEBSTRAP-OPTION...
         "$suite" "$target" "${sources[@]}" </dev/null || die "mmdebstrap could not make a root of Debian $suite"
 }
 
-# Saves the upstream archive of a source package as FILE. Leaves the machine's apt state alone. Debian may have repacked
-# the archive, with a suffix to the version and with xz; CMake recognises the compression by the content.
+# Runs apt-get with the state in DIRECTORY, which debian_apt_open makes. It needs no root, and leaves the machine's apt alone.
+debian_apt() { # DIRECTORY ARGUMENT...
+    local dir=$1
+    shift
+    apt-get -qq -o "Dir::State::lists=$dir/lists" -o "Dir::State::status=$dir/status" -o "Dir::Cache=$dir/cache" \
+        -o "Dir::Etc::sourceparts=$dir/none" -o "Dir::Etc::sourcelist=$dir/sources.list" -o "APT::Sandbox::User=$(id -un)" \
+        -o "APT::Architecture=$(cat "$dir/architecture")" -o "APT::Architectures=$(cat "$dir/architecture")" \
+        "$@" >"$dir/log" 2>&1 || { cat "$dir/log" >&2 && return 1; }
+}
+
+debian_apt_open() { # DIRECTORY ARCHITECTURE "TYPE URI SUITE"...
+    local dir=$1 source
+    mkdir -p "$dir"/{lists/partial,cache/archives/partial,none}
+    echo "$2" >"$dir/architecture"
+    shift 2
+    : >"$dir/status"
+    for source in "$@"; do
+        echo "${source%% *} [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] ${source#* } main"
+    done >"$dir/sources.list"
+    debian_apt "$dir" update --error-on=any
+}
+
+# Saves the upstream archive of a source package as FILE. Debian may have repacked the archive, with a suffix to the
+# version and with xz; CMake recognises the compression by the content.
 debian_source() ( # MIRROR SUITE PACKAGE VERSION FILE
     dir=$(mktemp -d)
     trap 'rm -rf "$dir"' EXIT
-    cd "$dir" && mkdir -p lists/partial cache/archives/partial none || exit 1
-    echo "deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $1 $2 main" >sources.list
-    apt=(apt-get -qq -o "Dir::State::lists=$dir/lists" -o "Dir::Cache=$dir/cache" -o "Dir::Etc::sourceparts=$dir/none"
-        -o "Dir::Etc::sourcelist=$dir/sources.list" -o "APT::Sandbox::User=$(id -un)")
-    if ! { "${apt[@]}" update && "${apt[@]}" source --download-only --tar-only "$3"; } >log 2>&1; then
-        cat log >&2
-        exit 1
-    fi
-    install -D -m 644 "$3_$4"*.orig.tar.[gx]z "$5.$$" && mv "$5.$$" "$5"
+    cd "$dir" && debian_apt_open "$dir" "$(dpkg --print-architecture)" "deb-src $1 $2" &&
+        debian_apt "$dir" source --download-only --tar-only "$3" &&
+        install -D -m 644 "$3_$4"*.orig.tar.[gx]z "$5.$$" && mv "$5.$$" "$5"
 )

@@ -3,14 +3,14 @@
 # usage: ./dev deps [GROUP...]
 #
 # Groups: build, raft, sync, unit, test (these five are the default), kafka, minio, peers, browser, lint, site,
-# fuzz, model, jepsen, ci, bench, bare, machine, package and package-test.
+# fuzz, model, jepsen, ci, bench, bare, machine, tarball, tarball-test, package and package-test.
 # scripts/packages.txt lists their packages, and docs/internals/DEPENDENCIES.md says why each is needed.
 # It uses sudo if it is not run by root. Without sudo, it prints the command to run instead.
 #
 # Some groups also put files into ~/.cache/lockstep (LOCKSTEP_DEPS names another directory): raft the
-# sources of libraft and yyjson from Debian's archive, test redis-py, lint ruff and site MkDocs (with pip),
-# lint also actionlint (with go), kafka a Kafka broker (with mvn), minio MinIO, and peers newer releases
-# of Redis and Valkey (both with micromamba).
+# sources of libraft and yyjson from Debian's archive, tarball those of Lua, test redis-py, lint ruff and
+# site MkDocs (with pip), lint also actionlint (with go), kafka a Kafka broker (with mvn), minio MinIO, and
+# peers newer releases of Redis and Valkey (both with micromamba).
 
 # shellcheck source=scripts/debian.sh
 . "$ROOT/scripts/debian.sh"
@@ -81,7 +81,7 @@ install_packages() { # PACKAGE...
 }
 
 # Puts pinned sources where CMake looks for them, so that a machine with a Debian mirror needs no other site.
-deps_pinned() { # LIBRARY
+deps_pinned() { # LIBRARY [DEBIAN-SOURCE-PACKAGE]
     local version archive mirror
     version=$(sed -n "s/^set(PIN_$1_VERSION \(.*\))$/\1/p" "$ROOT/cmake/pins.cmake")
     archive=$(realpath -m "$DEPS_ROOT/sources/$1-$version.tar.gz")
@@ -89,7 +89,15 @@ deps_pinned() { # LIBRARY
     mirror=$(debian_mirror Debian)
     [ -n "$mirror" ] || return 0
     say "fetching the sources of $1 $version with apt-get"
-    debian_source "$mirror" trixie "$1" "$version" "$archive" || warn "that failed; CMake will download the upstream release"
+    debian_source "$mirror" trixie "${2:-$1}" "$version" "$archive" ||
+        warn "that failed; CMake will download the upstream release"
+}
+
+# Only a build for x86-64 can use Debian's Lua: cmake/lua.cmake.
+deps_lua() {
+    deps_pinned lua lua5.1
+    deps_pinned lua-cjson
+    deps_pinned LuaBitOp lua-bitop
 }
 
 # Debian 12 has no package of ruff.
@@ -174,6 +182,8 @@ dev_deps() {
     install_packages "${packages[@]}"
     for group in "${groups[@]}"; do
         [ "$group" = raft ] && deps_pinned raft && deps_pinned yyjson
+        [ "$group" = raft ] && [ "$(uname -m)" != x86_64 ] && deps_lua
+        [ "$group" = tarball ] && deps_lua
         [ "$group" = test ] && deps_redis_py
         [ "$group" = lint ] && deps_ruff && deps_actionlint
         [ "$group" = site ] && deps_mkdocs

@@ -1,17 +1,23 @@
-# package: makes the Debian packages and a container image
+# package: makes the tarballs, the Debian packages and a container image
 #
-# usage: ./dev package [deb | image | test]...
+# usage: ./dev package [tarball | test-tarball | deb | image | test]...
 #
+# tarball build/package/lockstep-VERSION-linux-PROCESSOR.tar.gz for x86_64 and aarch64, with static
+#         programs that run on any Linux. It needs apt with Debian's archive, from which it takes the
+#         libraries, but no root. They are kept in build/tarball/ for a week; delete it to get newer ones.
+# test-tarball
+#         makes them, runs clusters from them in an empty root, and mixes both processors. It needs root.
 # deb     build/package/lockstep_VERSION_ARCHITECTURE.deb, and lockstep-sync_... with the connector,
 #         for the release of Debian that runs here
 # image   build/package/lockstep_VERSION_ARCHITECTURE.oci.tar, an OCI image of Debian 13 with both
 #         packages. It needs no container runtime, but root or user namespaces. On another system
 #         than Debian 13 it needs root or sudo, and builds the programs again (./dev bare dockerfile).
-# test    makes all, runs clusters from them, runs the image on the test bed of ./dev kubernetes,
+# test    makes the packages and the image, runs clusters from them,
+#         runs the image on the test bed of ./dev kubernetes,
 #         and checks the alerts and the dashboard in deploy/. It takes many minutes. ./dev test --preset
 #         pgo runs the process tests on their build, and ./dev check runs both.
 #
-# The programs are those of ./dev build pgo, which trains the server on loopback.
+# The packages and the image have the programs of ./dev build pgo, which trains the server on loopback.
 # Without an argument, makes the packages and the image. Equal programs give equal files: their times
 # are those of the last commit, or SOURCE_DATE_EPOCH. The image's base is kept in build/package/image/
 # for a week; delete base.tar to get newer packages of Debian.
@@ -20,6 +26,8 @@
 . "$ROOT/scripts/debian.sh"
 # shellcheck source=scripts/dev_kubernetes.sh
 . "$ROOT/scripts/dev_kubernetes.sh"
+# shellcheck source=scripts/tarball/tarball.sh
+. "$ROOT/scripts/tarball/tarball.sh"
 
 PACKAGES=$BUILD/package
 IMAGE=$PACKAGES/image # what the image is made of
@@ -65,20 +73,35 @@ package_test() { # NAME
     LOCKSTEPD=$BUILD/pgo/lockstepd exec "$KUBERNETES_PYTHON" "$ROOT/tests/package/run.py" "$1"
 }
 
+package_test_tarball() {
+    run_command deps test tarball-test
+    run_command build --programs release lockstepd lockstep
+    python3 "$ROOT/tests/package/run_tarball.py" "$PACKAGES"
+}
+
 dev_package() {
-    local part parts=" $* " name sync
+    local part name sync tarball='' debs='' image=''
+    [ $# -gt 0 ] || set -- image
     for part in "$@"; do
-        case $part in deb | image | test) ;; *) die "unknown argument '$part'; see ./dev package --help" ;; esac
+        case $part in
+        tarball | test-tarball) tarball=1 ;;
+        deb) debs=1 ;;
+        image | test) debs=1 image=1 ;;
+        *) die "unknown argument '$part'; see ./dev package --help" ;;
+        esac
     done
-    run_command deps sync package
-    run_command build --programs pgo lockstepd lockstep manual manual_sync
     SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$ROOT" log -1 --format=%ct 2>/dev/null || echo 0)}
     export SOURCE_DATE_EPOCH
+    [ -z "$tarball" ] || tarball_make "$PACKAGES"
+    case " $* " in *" test-tarball "*) package_test_tarball ;; esac
+    [ -n "$debs" ] || return 0
+    run_command deps sync package
+    run_command build --programs pgo lockstepd lockstep manual manual_sync
     name=$("$ROOT/scripts/deb.sh" "$BUILD/pgo" lockstep "$PACKAGES")
     say "made ${name#"$ROOT"/}"
     sync=$("$ROOT/scripts/deb.sh" "$BUILD/pgo" lockstep-sync "$PACKAGES")
     say "made ${sync#"$ROOT"/}"
     name=${name%.deb}
-    [ "$parts" = " deb " ] || package_image "$name" "$sync"
-    case $parts in *" test "*) package_test "$IMAGE/${name##*/}" ;; esac
+    [ -z "$image" ] || package_image "$name" "$sync"
+    case " $* " in *" test "*) package_test "$IMAGE/${name##*/}" ;; esac
 }

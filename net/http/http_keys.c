@@ -13,6 +13,18 @@ struct keys {
 
 static struct keys *current;
 
+/* GnuTLS gets the text, since it would take some file names for URLs of smart cards. */
+static int read_chain(const char *file, struct keys *keys)
+{
+    gnutls_datum_t text = {0};
+    int status = gnutls_load_file(file, &text);
+    if (status == GNUTLS_E_SUCCESS) {
+        status = gnutls_pcert_list_import_x509_raw(keys->chain, &keys->n, &text, GNUTLS_X509_FMT_PEM, 0);
+    }
+    gnutls_free(text.data);
+    return status;
+}
+
 static int read_key(const char *file, gnutls_privkey_t key)
 {
     gnutls_datum_t text = {0};
@@ -39,7 +51,7 @@ bool http_keys_load(const char *cert_file, const char *key_file, const char **er
         goto err_after_key;
     }
     keys->n = CHAIN_MAX;
-    status = gnutls_pcert_list_import_x509_file(keys->chain, &keys->n, cert_file, GNUTLS_X509_FMT_PEM, NULL, NULL, 0);
+    status = read_chain(cert_file, keys);
     if (status != GNUTLS_E_SUCCESS) {
         goto err_after_key;
     }

@@ -185,6 +185,7 @@ CHECKS = [
     bare_run("13-test", "test unprivileged container"),  # in one row, they share a root and a build
     bare_run("12", "--debian 12 --user demo test"),
     bare_run("dockerfile", "dockerfile"),
+    Check("tarball", "./dev package test-tarball", CLUSTERS, after="build/release", needs=(NAMESPACES,)),
     Check("build/pgo", f"{WITHOUT_CCACHE} ./dev build --programs pgo lockstepd lockstep manual manual_sync", CLUSTERS),
     Check("pgo", f"{WITHOUT_CCACHE} ./dev test --preset pgo", CLUSTERS, after="build/pgo"),
     Check("package", f"{WITHOUT_CCACHE} ./dev package test", CLUSTERS, after="build/pgo", needs=(NAMESPACES, KUBERNETES)),

@@ -27,6 +27,7 @@ EXCERPT = re.compile(r"^( *)(?:#|//) (?:All modes|Sentinel|Cluster mode|Load bal
                      r"(?:\1(?!return\b).+\n)+", re.M)
 # The sections of the installation guide that take the place of its steps 1 to 3.
 OTHER_WAY = ("Install from source", "With certificates and a password from the start")
+TARBALL = "1. Install the tarball"  # ./dev package test-tarball runs this section
 OLD_SERVER = """
 echo 127.0.0.1 OLD-HOST NEW-HOST >>/etc/hosts
 PATH=$PWD/build:$PATH
@@ -101,7 +102,7 @@ def install(machines, topology="one group"):
         shutil.copy(package(), machine.home)
     if topology != "one group":
         return set_up(topology, machines, package())
-    return run_page(read("docs/guides/install.md"), machines, lambda block: block.section not in OTHER_WAY)
+    return run_page(read("docs/guides/install.md"), machines, lambda block: block.section not in (*OTHER_WAY, TARBALL))
 
 
 def run_guide(name, count=3, killed=(), before="", after="", topology="one group"):

@@ -75,7 +75,7 @@ class Writer(threading.Thread):
 def install_and_upgrade(package, base):
     """Returns what was seen, for the test's verdict."""
     install, upgrade = read("install.md"), read("upgrade.md")
-    first = section_of(install, "1. Install the package")
+    first = section_of(install, "Or install the Debian package")
     secure = section_of(install, "With certificates and a password from the start")
     commands = count_commands(first + "\n" + secure)
     expect(commands < COMMANDS_MAX, "%d commands on one host", commands)
