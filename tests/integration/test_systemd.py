@@ -128,6 +128,9 @@ def systemd_retries_while_an_address_is_missing():
             for flags in ([], spare):
                 code, _, text = run(*argv, "--bind", bind, *flags)
                 expect(code == wanted and "bind " in text and bind.split()[-1] in text, "%s: %d, %s", bind, code, text)
+        for launcher, wanted in (("systemd", 69), ("", 78)):  # no name server is asked for so long a label
+            code, _, text = run("env", f"LOCKSTEP_LAUNCHER={launcher}", *argv, "--bind", "a" * 64 + ".invalid")
+            expect(code == wanted and "bind aaa" in text, "a name that does not resolve: %d, %s", code, text)
         with socket.create_server((HOST, ports[1])):
             code, _, text = run(*argv, *spare)
             expect(code == 69 and "address in use" in text, "a spare whose port is in use: %d, %s", code, text)

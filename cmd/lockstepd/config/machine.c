@@ -5,6 +5,7 @@
 #include <limits.h>
 #include <netdb.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -41,11 +42,13 @@ static void addresses_add(struct addresses *all, const char *address)
     }
 }
 
+static const char not_here[] = "no interface of this machine has an address of this name";
+
 /* Adds those addresses of the name that this machine has. Returns why there are none, or NULL. */
 static const char *add_name(struct addresses *all, const char *name)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    const char *wrong = "no interface of this machine has an address of this name";
+    const char *wrong = not_here;
     struct addrinfo *found;
     const int status = getaddrinfo(name, NULL, &hints, &found);
 
@@ -88,6 +91,14 @@ static bool is_name(const char *host)
     return host[strspn(host, allowed)] == '\0' && host[strspn(host, "0123456789.")] != '\0';
 }
 
+/* Under systemd, the name server may not be up yet. Elsewhere a name that does not resolve counts as a mistake. */
+static bool may_be_booting(void)
+{
+    const char *launcher = getenv("LOCKSTEP_LAUNCHER");
+
+    return launcher != NULL && strcmp(launcher, "systemd") == 0;
+}
+
 static bool is_loopback(const char *address)
 {
     return strncmp(address, "127.", 4) == 0 || strcmp(address, "::1") == 0;
@@ -122,7 +133,7 @@ enum config_bind config_resolve(struct config *config, char *error)
         const char *wrong = add_token(&all, word);
         if (wrong != NULL) {
             (void)snprintf(error, CONFIG_ERROR_MAX, "bind %s: %s", word, wrong);
-            return is_name(word) ? CONFIG_BIND_ABSENT : CONFIG_BIND_WRONG;
+            return wrong == not_here || (is_name(word) && may_be_booting()) ? CONFIG_BIND_ABSENT : CONFIG_BIND_WRONG;
         }
     }
     if (all.n == 0 || all.overflows) {

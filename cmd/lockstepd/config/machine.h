@@ -7,8 +7,8 @@
 
 enum config_bind {
     CONFIG_BIND_OK,
-    CONFIG_BIND_ABSENT, /* a name does not resolve, or this machine lacks an address: that may change */
-    CONFIG_BIND_WRONG   /* on every machine */
+    CONFIG_BIND_ABSENT, /* this machine lacks an address, which may come later */
+    CONFIG_BIND_WRONG
 };
 
 /* Fills in config->addresses and config->host from the option bind. On failure `error` says why. */

@@ -10,7 +10,8 @@
 static const struct exit_meaning exit_meanings[] = {
     {EXIT_OK, "Stopped by a signal or by SHUTDOWN."},
     {EXIT_USAGE, "Wrong flag."},
-    {EXIT_PORT, "A port is in use, or this machine does not have an address or name of bind, or not yet."},
+    {EXIT_PORT, "A port is in use, or this machine lacks an address of bind. Under systemd, also if a name in bind "
+                "does not resolve."},
     {EXIT_FAIL_STOP, "The node stopped to protect the data. The last lines of its log say why, and what to do."},
     {EXIT_SYSTEM, "The system gave no memory, no event loop, or too few open files."},
     {EXIT_CANNOT_CREATE, "Another process uses the data directory, or the log file or the pid file can't be created."},
