@@ -38,7 +38,8 @@ function(lockstep_build_lua target)
     lockstep_patch(${lua}/src/lstrlib.c "[(]LUA_INTFRM_T[)]${argument}" "x86_to_int64(\\1)")
     lockstep_patch(${lua}/src/lstrlib.c "[(]unsigned LUA_INTFRM_T[)]${argument}" "x86_to_uint64(\\1)")
     lockstep_patch(${lua}/src/luaconf.h "=[(]lua_Integer[)][(]d[)]" "=x86_to_int64(d)")
-    lockstep_patch(${lua}/src/luaconf.h "(luai_num(add|sub|mul|div|mod|pow)[(]a,b[)]\t)([(][^\n]*)" "\\1x86_result(\\3, a, b)")
+    lockstep_patch(${lua}/src/luaconf.h "(luai_num(add|sub|mul|div|mod|pow)[(]a,b[)]\t)([(][^\n]*)"
+        "\\1x86_result(\\3, a, b)")
     lockstep_patch(${cjson}/lua_cjson.c "max = k;" "max = x86_to_int32(k);")
 
     file(GLOB sources ${lua}/src/*.c ${cjson}/*.c ${bitop}/*.c)

@@ -41,7 +41,7 @@ debian_bootstrap() { # SUITE TARGET MMDEBSTRAP-OPTION...
         "$suite" "$target" "${sources[@]}" </dev/null || die "mmdebstrap could not make a root of Debian $suite"
 }
 
-# Runs apt-get with the state in DIRECTORY, which debian_apt_open makes. It needs no root, and leaves the machine's apt alone.
+# Runs apt-get with the state in DIRECTORY, which debian_apt_open makes. It needs no root.
 debian_apt() { # DIRECTORY ARGUMENT...
     local dir=$1
     shift

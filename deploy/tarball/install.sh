@@ -18,8 +18,9 @@ check() {
     [ "$(id -u)" = 0 ] || fail "run it as root. Without root, the programs in bin/ work where they are"
     sha256sum -c SHA256SUMS >/dev/null || fail "files are missing or damaged: unpack the tarball again"
     # Its units would be hidden by those in /usr/local, and its upgrades would have no effect.
-    case $(dpkg-query --show --showformat='${db:Status-Status}' lockstep 2>/dev/null) in '' | not-installed | config-files) ;; *)
-        fail "the Debian package lockstep is installed. Upgrade that, or first run: apt-get remove lockstep" ;;
+    case $(dpkg-query --show --showformat='${db:Status-Status}' lockstep 2>/dev/null) in
+    '' | not-installed | config-files) ;;
+    *) fail "the Debian package lockstep is installed. Upgrade that, or first run: apt-get remove lockstep" ;;
     esac
 }
 

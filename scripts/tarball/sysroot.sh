@@ -68,9 +68,10 @@ sysroot_make() { # DEBIAN-ARCHITECTURE
     [ -n "$(find "$sysroot/recipe" -mtime -7 2>/dev/null)" ] && [ "$(cat "$sysroot/recipe")" = "$recipe" ] && return
     main=$(debian_mirror Debian)
     security=$(debian_mirror Debian-Security)
-    [ -n "$main" ] && [ -n "$security" ] ||
+    if [ -z "$main" ] || [ -z "$security" ]; then
         die "the tarball's libraries come from Debian's archive and its security updates, and apt does not list both here." \
             "Run this command on Debian, or in a container of the image debian:12."
+    fi
     say "making the sysroot for $LOCKSTEP_PROCESSOR, from Debian $SYSROOT_SUITE (some minutes)"
     rm -rf "${sysroot%/*}" # with the objects that were compiled from the old one
     for type in deb deb-src; do sources+=("$type $main $SYSROOT_SUITE" "$type $security $SYSROOT_SUITE-security"); done
@@ -79,7 +80,8 @@ sysroot_make() { # DEBIAN-ARCHITECTURE
     sysroot_leave_out_p11_kit "$sysroot"
     sysroot_separate_ciphers "$sysroot"
     # Debian has no static libcbor.
-    sysroot_build "$sysroot" "$apt" libcbor/ -DWITH_EXAMPLES=OFF -DSANITIZE=OFF -DCMAKE_INTERPROCEDURAL_OPTIMIZATION_RELEASE=OFF
+    sysroot_build "$sysroot" "$apt" libcbor/ -DWITH_EXAMPLES=OFF -DSANITIZE=OFF \
+        -DCMAKE_INTERPROCEDURAL_OPTIMIZATION_RELEASE=OFF
     # Only its shared libxxhash uses AVX2 where the processor has it.
     [ "$1" != amd64 ] || sysroot_build "$sysroot" "$apt" xxhash/cmake_unofficial -DDISPATCH=ON -DXXHASH_BUILD_XXHSUM=OFF
     # Debian's libcurl needs Kerberos, which has no static library. This one has only HTTP, and trusts the certificate

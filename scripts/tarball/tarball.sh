@@ -40,7 +40,8 @@ tarball_fill() { # TREE PROCESSOR VERSION
     install -m 644 "$ROOT/LICENSE" "$ROOT/deploy/tarball/README" "$tree"
     install -D -m 644 "$ROOT/deploy/debian/logrotate" "$tree/etc/logrotate.d/lockstep"
     cat "$ROOT/docs/lockstep.conf" "$ROOT/deploy/tarball/first-options.conf" >"$tree/etc/lockstep.conf"
-    python3 "$ROOT/scripts/copy_manual.py" "$tree/share/doc/lockstep" README.md CHANGELOG.md docs deploy/{grafana,otel,prometheus}
+    python3 "$ROOT/scripts/copy_manual.py" "$tree/share/doc/lockstep" README.md CHANGELOG.md docs \
+        deploy/{grafana,otel,prometheus}
     python3 "$ROOT/scripts/tarball/bill_of_materials.py" "$from" "$DEPS_ROOT/sources" "$3" "$tree"
     (cd "$tree" && find . -type f -printf '%P\0' | LC_ALL=C sort -z | xargs -0 sha256sum) >"$tree.sums"
     mv "$tree.sums" "$tree/SHA256SUMS"

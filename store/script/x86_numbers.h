@@ -3,8 +3,8 @@
  * C does not define the conversion of a double that is out of an integer's range, nor the sign of a new NaN. Scripts
  * can see both, and Redis's users know the results of x86-64. cmake/lua.cmake also puts these functions into Lua
  * itself. */
-#ifndef STORE_SCRIPT_X86_NUMBERS_H
-#define STORE_SCRIPT_X86_NUMBERS_H
+#ifndef LOCKSTEP_STORE_SCRIPT_X86_NUMBERS_H
+#define LOCKSTEP_STORE_SCRIPT_X86_NUMBERS_H
 
 #include <stdint.h>
 

@@ -51,19 +51,23 @@ def eventually(machine, commands):
 def tarballs_say_what_they_contain():
     """The checksums cover all files, and each library is in the bill of materials and has its licence."""
     for processor in (NATIVE, FOREIGN):
-        subprocess.run(["sha256sum", "--quiet", "-c", f"{tarball(processor)}.sha256"], cwd=tarball(processor).parent, check=True)
+        subprocess.run(["sha256sum", "--quiet", "-c", f"{tarball(processor)}.sha256"], cwd=tarball(processor).parent,
+                       check=True)
         with unpacked(processor) as tree:
             sums = {line[66:]: line[:64] for line in (tree / "SHA256SUMS").read_text().splitlines()}
             files = {str(path.relative_to(tree)): hashlib.sha256(path.read_bytes()).hexdigest() for path in tree.rglob("*")
                      if path.is_file() and path.name != "SHA256SUMS"}
             expect_equal(sums, files, "the checksums")
-            units = {f"lib/systemd/system/{name}.service" for name in ("lockstepd", "lockstep-backup", "lockstep-ledger-archive@")}
+            units = {f"lib/systemd/system/{name}.service"
+                     for name in ("lockstepd", "lockstep-backup", "lockstep-ledger-archive@")}
             expect_equal((units | {"share/man/man1/lockstep.1", "LICENSE"}) - set(files), set(), "missing files")
             bill = json.loads((tree / "sbom.cdx.json").read_text())
-            expect_equal({each["name"]: each["hashes"][0]["content"] for each in bill["metadata"]["component"]["components"]},
+            programs = bill["metadata"]["component"]["components"]
+            expect_equal({each["name"]: each["hashes"][0]["content"] for each in programs},
                          {name: files[name] for name in ("bin/lockstep", "bin/lockstepd")}, "the programs in the bill")
             names = {each["name"] for each in bill["components"]}
-            expect_equal({"glibc", "openssl", "gnutls28", "curl", "libcbor", "hnswlib", "raft", "lua"} - names, set(), "not listed")
+            expect_equal({"glibc", "openssl", "gnutls28", "curl", "libcbor", "hnswlib", "raft", "lua"} - names, set(),
+                         "libraries that are not listed")
             expect_equal([name for name in names if "opyright" not in (tree / f"licenses/{name}.txt").read_text()], [],
                          "libraries without a licence")
     return f"{len(names)} libraries"
@@ -72,11 +76,11 @@ def tarballs_say_what_they_contain():
 # --- a root with nothing else -------------------------------------------------------------------------------------------
 
 START_IN_EMPTY_ROOT = """
-cd; mkdir root; cp %(tree)s/bin/* root
+cd; mkdir empty; cp %(tree)s/bin/* empty
 %(python)s -u %(here)s/name_server.py >names &
 until grep -q ready names; do sleep 0.05; done
-cp /mnt/backup/ca/{ca.crt,node-%(id)d.*} root
-in_root() { env -i LOCKSTEP_PASSWORD=secret LOCKSTEP_CACERT=/ca.crt $more $(command -v chroot) ~/root "$@"; }
+cp /mnt/backup/ca/{ca.crt,node-%(id)d.*} empty
+in_root() { env -i LOCKSTEP_PASSWORD=secret LOCKSTEP_CACERT=/ca.crt $more $(command -v chroot) ~/empty "$@"; }
 in_root /lockstepd --id %(id)d --dir /data --bind node%(id)d.test --requirepass secret --health-port 8379 \\
     --member '1 node1.test:7379' --member '2 node2.test:7379' --member '3 node3.test:7379' \\
     --tls-port 7379 --tls-auth-clients no --tls-ca-cert-file /ca.crt \\
@@ -87,7 +91,7 @@ TMPDIR=$HOME PYTHONPATH=%(tests)s %(python)s -u -c '
 import signal, ssl, storage
 storage.HOST, storage.KEY, storage.SECRET = "10.0.0.1", "key", "secret"
 context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-context.load_cert_chain("root/node-1.crt", "root/node-1.key")
+context.load_cert_chain("empty/node-1.crt", "empty/node-1.key")
 server = storage.FakeStorage()
 server.socket = context.wrap_socket(server.socket, server_side=True)
 with server:
@@ -99,11 +103,12 @@ more+=" AWS_ENDPOINT_URL=https://node1.test:$(cat storage)"
 """
 # The plug-ins of another distribution, and its place for certificates. Loading such a plug-in could crash the program.
 FOREIGN_SETTINGS = """
-mkdir -p root/etc/pki/ca-trust/extracted/pem root/usr/lib/ssl
-cp root/ca.crt root/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem
-echo 'hosts: resolve [!SUCCESS=return] files' >root/etc/nsswitch.conf
-echo '10.0.0.2 node2.test' >root/etc/hosts
-printf '%s\\n' 'openssl_conf = a' '[a]' 'alg_section = b' '[b]' 'default_properties = fips=yes' >root/usr/lib/ssl/openssl.cnf
+mkdir -p empty/etc/pki/ca-trust/extracted/pem empty/usr/lib/ssl
+cp empty/ca.crt empty/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem
+echo 'hosts: resolve [!SUCCESS=return] files' >empty/etc/nsswitch.conf
+echo '10.0.0.2 node2.test' >empty/etc/hosts
+printf '%s\\n' 'openssl_conf = a' '[a]' 'alg_section = b' '[b]' 'default_properties = fips=yes' \\
+    >empty/usr/lib/ssl/openssl.cnf
 """
 
 
@@ -119,7 +124,7 @@ def programs_run_in_an_empty_root():
             succeed(machine, START_IN_EMPTY_ROOT % dict(places, id=machine.number))
         eventually(first, lockstep + "status --addr node1.test")
         eventually(first, lockstep + "cli --addr node2.test SET k v")
-        eventually(first, "curl -sf --noproxy '*' --cacert root/ca.crt --resolve node3.test:8379:10.0.0.3 "
+        eventually(first, "curl -sf --noproxy '*' --cacert empty/ca.crt --resolve node3.test:8379:10.0.0.3 "
                           "https://node3.test:8379/ready")
         succeed(first, lockstep + "backup /backup --addr node3.test")
         succeed(first, lockstep + "verify /backup")
@@ -138,8 +143,8 @@ def programs_run_in_an_empty_root():
 
 
 def minimal_debian(suite, directory):
-    script = 'die() { echo "$*" >&2; exit 1; }; . "$0/scripts/debian.sh"; debian_bootstrap "$@" --variant=essential --include=passwd'
-    subprocess.run(["bash", "-c", script, ROOT, suite, directory], check=True)
+    script = 'die() { echo "$*" >&2; exit 1; }; . "$0/scripts/debian.sh"; debian_bootstrap "$@"'
+    subprocess.run(["bash", "-c", script, ROOT, suite, directory, "--variant=essential", "--include=passwd"], check=True)
 
 
 def follow_the_guide(suite):
@@ -168,12 +173,13 @@ def follow_the_guide(suite):
 
 def expect_refusals(machine):
     foreign = tarball(FOREIGN).name
-    for commands, words in ((f"tar -xzf {foreign} && {foreign.removesuffix('.tar.gz')}/install.sh", f"tarball for linux-{NATIVE}"),
+    succeed(machine, f"tar -xzf {foreign}")
+    for commands, words in ((foreign.replace(".tar.gz", "/install.sh"), f"tarball for linux-{NATIVE}"),
                             ("echo >>$name/bin/lockstepd; $name/install.sh", "unpack the tarball again")):
         printed, status = machine.run(commands + "\n")
         expect(status == 1 and words in printed, "%s: %s", commands, printed)
-    expect_equal(succeed(machine, "ls -1 /usr/local/bin; lockstepd --version"), f"lockstep\nlockstepd\nlockstepd {VERSION}\n",
-                 "the installed programs")
+    expect_equal(succeed(machine, "ls -1 /usr/local/bin; lockstepd --version"),
+                 f"lockstep\nlockstepd\nlockstepd {VERSION}\n", "the installed programs")
 
 
 @test
@@ -191,7 +197,8 @@ def guide_on_debian_13():
 # --- both processors ----------------------------------------------------------------------------------------------------
 
 # Commands that would make the connection wait, or change its state.
-NOT_PIPELINED = re.compile(rb"BL|BR|BZ|WAIT|MULTI|EXEC|DISCARD|WATCH|HELLO|CLIENT|QUIT|RESET|XREAD|[PS]?(UN)?SUBS|MONITOR|CONFIG", re.I)
+NOT_PIPELINED = re.compile(rb"BL|BR|BZ|WAIT|MULTI|EXEC|DISCARD|WATCH|HELLO|CLIENT|QUIT|RESET|XREAD|"
+                           rb"[PS]?(UN)?SUBS|MONITOR|CONFIG", re.I)
 
 
 def random_commands(seed):
@@ -209,13 +216,14 @@ def computing_commands(seed):
 
     for i in range(100):
         key = f"{seed}:{i % 12}"
-        yield from (["INCRBYFLOAT", "f" + key, real()], ["HINCRBYFLOAT", "floats", key, real()], ["ZINCRBY", "z", real(), key],
-                    ["ZUNIONSTORE", "u" + key, 2, "z", "z", "WEIGHTS", real(), real()],
+        yield from (["INCRBYFLOAT", "f" + key, real()], ["HINCRBYFLOAT", "floats", key, real()],
+                    ["ZINCRBY", "z", real(), key], ["ZUNIONSTORE", "u" + key, 2, "z", "z", "WEIGHTS", real(), real()],
                     ["GEOADD", "places", repr(chance.uniform(-180, 180)), repr(chance.uniform(-85, 85)), key],
                     ["GEOSEARCHSTORE", "near" + key, "places", "FROMMEMBER", key, "BYRADIUS", 9000, "km", "STOREDIST"],
                     ["JSON.SET", "j" + key, "$", '{"é":%s}' % real()], ["JSON.NUMMULTBY", "j" + key, "$..*", real()],
                     ["BF.RESERVE", f"b{seed}:{i}", repr(chance.uniform(1e-9, 0.5)), chance.randint(1, 300)],
-                    ["BF.ADD", "b" + key, chance.randbytes(9)], ["PFADD", "distinct", chance.randbytes(9)], ["PFCOUNT", "distinct"],
+                    ["BF.ADD", "b" + key, chance.randbytes(9)], ["PFADD", "distinct", chance.randbytes(9)],
+                    ["PFCOUNT", "distinct"],
                     ["EVAL", "return redis.call('SET', KEYS[1], ARGV[1] % 0.3)", 1, "l" + key, real()])
 
 
