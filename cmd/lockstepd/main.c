@@ -16,6 +16,7 @@
 #include "cmd/lockstepd/config/convert.h"
 #include "cmd/lockstepd/config/log.h"
 #include "cmd/lockstepd/config/machine.h"
+#include "cmd/lockstepd/config/redis_leftovers.h"
 #include "cmd/lockstepd/config/usage.h"
 #include "cmd/lockstepd/control/jobs/program.h"
 #include "cmd/lockstepd/control/services.h"
@@ -129,13 +130,8 @@ static int read_config(struct config *config, int argc, char **argv, bool check_
     if (!config_read_flags(config, argc, argv, first, error)) {
         return refuse(config, error, EXIT_USAGE);
     }
-    if (config->ignored_flags[0] != '\0') {
-        fprintf(stderr,
-                "lockstepd: warning: ignoring flags of Redis that have no effect here:%s. Lockstep always saves every "
-                "write to disk, and reads no files of Redis: lockstep import does\n",
-                config->ignored_flags);
-    }
-    if (!config_finish(config, error) || !spare_knows_cluster(config, error)) {
+    if (!config_finish(config, error) || !spare_knows_cluster(config, error) ||
+        !config_check_redis_leftovers(config, error)) {
         return refuse(config, error, EXIT_CONFIG);
     }
     char address[CONFIG_ERROR_MAX];

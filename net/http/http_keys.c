@@ -19,7 +19,9 @@ static int read_chain(const char *file, struct keys *keys)
     gnutls_datum_t text = {0};
     int status = gnutls_load_file(file, &text);
     if (status == GNUTLS_E_SUCCESS) {
-        status = gnutls_pcert_list_import_x509_raw(keys->chain, &keys->n, &text, GNUTLS_X509_FMT_PEM, 0);
+        status =
+            gnutls_pcert_list_import_x509_raw(keys->chain, &keys->n, &text, GNUTLS_X509_FMT_PEM,
+                                              GNUTLS_X509_CRT_LIST_SORT | GNUTLS_X509_CRT_LIST_IMPORT_FAIL_IF_EXCEED);
     }
     gnutls_free(text.data);
     return status;

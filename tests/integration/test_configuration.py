@@ -189,3 +189,23 @@ def config_of_the_container_takes_secrets_from_files():
             own, = folder.glob("lockstep-*.conf")  # those of the three earlier starts are gone
             run(start, "--check-config", env=env)
             expect(own.exists(), "another start has removed the running node's file")
+
+
+@test
+def compose_command_of_redis():
+    """Harmless flags get one warning. But a new node does not start empty beside data that Redis would have loaded."""
+    ports = free_ports(2)
+    argv = [lockstepd_path(), "--port", ports[0], "--peer-port", ports[1]]
+    flags = ["--appendonly", "yes", "--save", "60", "1"]
+    with scratch() as folder:
+        (folder / "data").mkdir()
+        (folder / "data" / "dump.rdb").touch()
+        code, _, text = run(*argv, *flags, "--dir", folder / "data")
+        expect(code == 78 and "dump.rdb" in text and "lockstep import" in text, "with flags and data: %d, %s", code, text)
+        with running(folder, *argv) as node:
+            expect("warning: %s/data/dump.rdb" % folder in node.log_text(), "without flags: %s", node.log_text())
+        node.wait()
+        (folder / "log").unlink()
+        with running(folder, *argv, *flags) as node:
+            lines = [line for line in node.log_text().splitlines() if "Redis" in line]
+            expect(len(lines) == 1 and " --appendonly --save. " in lines[0], "a node that has data: %s", lines)

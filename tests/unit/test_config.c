@@ -364,8 +364,23 @@ START_TEST(other_flags_of_redis_are_refused)
 {
     char *argv[] = {"lockstepd", "--appendonly", "yes", flags_that_matter[_i]};
     ck_assert(!config_read_flags(&config, 4, argv, 1, error));
-    ck_assert_ptr_eq(strstr(error, flags_that_matter[_i]), error);
+    ck_assert_int_eq(strncmp(error, flags_that_matter[_i], strcspn(flags_that_matter[_i], " ")), 0);
     ck_assert_ptr_nonnull(strstr(error, "unknown option"));
+}
+END_TEST
+
+static char *const hidden_passwords[][3] = {{"--appendonly yes --requirepass s3cret", "--hz", "10"},
+                                            {"--cluster-name a --requirepass s3cret", "--hz", "10"},
+                                            {"--appendonly", "yes -requirepass s3cret", "--hz=10"},
+                                            {"--appendonly", "yes", "-requirepass"},
+                                            {"--save", "-requirepass", "1234"},
+                                            {"--appendonly", "yes", "password.conf"}};
+
+START_TEST(no_flag_swallows_another)
+{
+    char *argv[] = {"lockstepd", hidden_passwords[_i][0], hidden_passwords[_i][1], hidden_passwords[_i][2]};
+    ck_assert(!config_read_flags(&config, 4, argv, 1, error));
+    ck_assert_ptr_null(strstr(error, "s3cret"));
 }
 END_TEST
 
@@ -643,6 +658,7 @@ int main(void)
     tcase_add_test(tcase, file_is_read);
     tcase_add_test(tcase, flags_win_over_the_file);
     tcase_add_test(tcase, bad_flags_are_refused);
+    tcase_add_loop_test(tcase, no_flag_swallows_another, 0, sizeof hidden_passwords / sizeof hidden_passwords[0]);
     tcase_add_test(tcase, harmless_flags_of_redis_are_ignored);
     tcase_add_loop_test(tcase, other_flags_of_redis_are_refused, 0,
                         sizeof flags_that_matter / sizeof flags_that_matter[0]);

@@ -202,43 +202,67 @@ static bool is_flag(const char *word)
     return strncmp(word, "--", 2) == 0;
 }
 
-/* True if nobody misses this option of Redis: it is harmless, or the value turns off what Lockstep lacks anyway. */
+static bool has_only_numbers(const char *text)
+{
+    return text[strspn(text, "0123456789. ")] == '\0';
+}
+
+/* True if nobody misses this option of Redis: it is harmless, or the value turns off what Lockstep lacks anyway. A
+ * value is one word, and then only numbers as in `save 60 1`. Anything else could be a mistyped flag that matters. */
 static bool can_ignore(const char *name, const char *value)
 {
     const struct config_advice *advice = config_advice_unless_mistyped(name);
 
-    return advice != NULL && (advice->harmless || (!advice->matters && value != NULL && strcasecmp(value, "no") == 0));
+    if (advice == NULL || value == NULL) {
+        return advice != NULL && advice->harmless;
+    }
+    return (value[0] != '-' || has_only_numbers(value + 1)) && has_only_numbers(value + strcspn(value, " ")) &&
+           (advice->harmless || (!advice->matters && strcasecmp(value, "no") == 0));
+}
+
+/* Returns the number of words that the flag has, with its value. 0: it can't be ignored. */
+static int ignore_flag(struct config *config, const char *name, char **words, int n)
+{
+    const char *end = words[0] + strcspn(words[0], "= ");
+    const size_t len = strlen(config->ignored_flags);
+    int used = *end == '\0' && n > 1 && !is_flag(words[1]) ? 2 : 1;
+
+    if (!can_ignore(name, *end != '\0' ? end + 1 : used == 2 ? words[1] : NULL)) {
+        return 0;
+    }
+    while (used < n && has_only_numbers(words[used])) {
+        used++;
+    }
+    (void)snprintf(config->ignored_flags + len, sizeof config->ignored_flags - len, " --%s", name);
+    return used;
 }
 
 /* Reads the flag that begins at words[0]. It is `--name value`, `--name=value`, or one word with the name and the value
- * as in a file. Returns the number of words that it has. `why` is "" if it is right. */
+ * as in a file. Returns the number of words that it has; 0: `why` says what is wrong. */
 static int read_flag(struct input *in, struct source *flags, char **words, int n, char *why)
 {
-    struct config *config = in->errors.config;
     struct config_line line;
     const char *text = words[0] + 2, *end = text + strcspn(text, "= ");
-    const char *value = *end != '\0' ? end + 1 : n > 1 ? words[1] : NULL;
-    const struct config_option *option = config_read_name(text, (size_t)(end - text), line.name, why);
-    int used = *end != '\0' ? 1 : 2;
+    const char *value = *end == ' ' ? line.value : *end == '=' ? end + 1 : n > 1 ? words[1] : NULL;
 
-    if (option == NULL && can_ignore(line.name, value)) {
-        const size_t len = strlen(config->ignored_flags);
-        (void)snprintf(config->ignored_flags + len, sizeof config->ignored_flags - len, " --%s", line.name);
-        for (used = 1; used < n && !is_flag(words[used]); used++) { /* as in --save 60 1 */
-        }
-        why[0] = '\0';
-        return used;
+    if (*end == ' ' && strstr(end, " --") != NULL) {
+        (void)snprintf(why, CONFIG_ERROR_MAX, "this argument has several flags: give each its own");
+        return 0;
     }
-    if (option == NULL || (*end == ' ' && !config_read_line(text, text + strlen(text), &line, why))) {
-        return used;
+    const struct config_option *option = config_read_name(text, (size_t)(end - text), line.name, why);
+    if (option == NULL) {
+        return ignore_flag(in->errors.config, line.name, words, n);
     }
     if (value == NULL) {
         (void)snprintf(why, CONFIG_ERROR_MAX, "value is missing");
-    } else if (set(in, flags, option, *end == ' ' ? line.value : value, why)) {
-        config->flagged[config_option_number(option)] = true;
-        why[0] = '\0';
+        return 0;
     }
-    return used;
+    if ((*end == ' ' && !config_read_line(text, text + strlen(text), &line, why)) ||
+        !set(in, flags, option, value, why)) {
+        return 0;
+    }
+    in->errors.config->flagged[config_option_number(option)] = true;
+    return *end == '\0' ? 2 : 1;
 }
 
 bool config_read_flags(struct config *config, int argc, char **argv, int first, char *error)
@@ -253,10 +277,12 @@ bool config_read_flags(struct config *config, int argc, char **argv, int first, 
             config_errors_add(&in.errors, "unexpected argument '%.200s': flags start with --", flag);
             break;
         }
-        i += read_flag(&in, &flags, argv + i, argc - i, why);
-        if (why[0] != '\0') {
-            config_errors_add(&in.errors, "%.100s: %.900s", flag, why);
+        const int used = read_flag(&in, &flags, argv + i, argc - i, why);
+        if (used == 0) { /* the rest of the word may be a password */
+            const size_t len = strcspn(flag, " ");
+            config_errors_add(&in.errors, "%.*s: %.900s", len < 100 ? (int)len : 100, flag, why);
         }
+        i += used;
         (void)read_sources(&in);
     }
     return in.errors.n == 0;
