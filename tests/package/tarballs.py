@@ -20,6 +20,7 @@ from harness import expect, expect_equal, expect_same_content, test
 from machines import SHIMS, Machines
 from pages import run_page
 from roots import ROOT_OF_POD, prepare
+from test_cli_terminal import type_line
 from test_script_numbers import RESULTS, results_of
 from topologies import succeed
 
@@ -137,6 +138,16 @@ def programs_run_in_an_empty_root():
         succeed(first, lockstep + "restore s3://bucket/backup --to /restored --id 1 --nodes 1=127.0.0.1:7400")
         succeed(first, "in_root /lockstepd --id 1 --dir /restored --port 7400 >log2 2>&1 &")
         eventually(first, "REDISCLI_AUTH=secret redis-cli -p 7400 GET k | grep -x v")
+
+
+@test
+def typed_text_is_kept_without_a_locale():
+    """The line editor would drop all but ASCII."""
+    with unpacked(NATIVE) as tree, Cluster(1) as cluster:
+        node = cluster.nodes[0]
+        value = type_line([shutil.which("chroot"), tree, "/bin/lockstep", "cli", "-p", str(node.port)], "SET k héllo世",
+                          lambda: node.call("GET", "k"))
+        expect_equal(value.decode(), "héllo世", "the value")
 
 
 # --- Debian -------------------------------------------------------------------------------------------------------------

@@ -5,6 +5,7 @@
 #include <getopt.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <locale.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -330,10 +331,35 @@ static bool line_ends(const char *line)
            (strncasecmp(line, "exit", len) == 0 || strncasecmp(line, "quit", len) == 0);
 }
 
+/* The line editor drops the characters that its locale lacks. False: no locale has more than ASCII. */
+static bool choose_locale(void)
+{
+    const char *name = setlocale(LC_CTYPE, "");
+
+    return (name != NULL && strcmp(name, "C") != 0) || setlocale(LC_CTYPE, "C.UTF-8") != NULL;
+}
+
+/* As readline, but with only the terminal's own editing. */
+static char *read_plain_line(const char *prompt)
+{
+    char *line = NULL;
+    size_t capacity = 0;
+
+    (void)fputs(prompt, stdout);
+    (void)fflush(stdout);
+    if (getline(&line, &capacity, stdin) < 0) {
+        free(line);
+        return NULL;
+    }
+    line[strcspn(line, "\n")] = '\0';
+    return line;
+}
+
 static int cli_interactive(struct cli *cli)
 {
     char path[PATH_BYTES_MAX];
-    const char *file = history_path(path);
+    const bool can_edit = choose_locale();
+    const char *file = can_edit ? history_path(path) : NULL;
     rl_readline_name = "lockstep";
     rl_outstream = terminal_unguarded();
     rl_attempted_completion_function = completion_attempt;
@@ -348,7 +374,7 @@ static int cli_interactive(struct cli *cli)
     for (;;) {
         char prompt[ADDRESS_HOST_MAX + 32];
         prompt_format(cli, prompt, sizeof(prompt));
-        char *line = readline(prompt);
+        char *line = can_edit ? readline(prompt) : read_plain_line(prompt);
         if (line == NULL) {
             putchar('\n');
             break;
