@@ -17,19 +17,25 @@ fail() {
 check() {
     [ "$(id -u)" = 0 ] || fail "run it as root. Without root, the programs in bin/ work where they are"
     sha256sum -c SHA256SUMS >/dev/null || fail "files are missing or damaged: unpack the tarball again"
-    # Its units would be hidden by those in /usr/local, and its upgrades would have no effect.
+    # Its upgrades would have no effect, and purging it later would delete the configuration.
     case $(dpkg-query --show --showformat='${db:Status-Status}' lockstep 2>/dev/null) in
-    '' | not-installed | config-files) ;;
-    *) fail "the Debian package lockstep is installed. Upgrade that, or first run: apt-get remove lockstep" ;;
+    '' | not-installed) ;;
+    *) fail "this host has the Debian package lockstep, or its configuration. Upgrade that, or replace it, which stops" \
+        "the node and keeps its data: save /etc/lockstep.conf with cp -p, run apt-get purge lockstep, put the file back," \
+        "run install.sh, and then systemctl enable --now lockstepd" ;;
     esac
 }
 
 add_user() {
-    id lockstep >/dev/null 2>&1 && return
-    if command -v useradd >/dev/null; then
-        useradd --system --user-group --no-create-home --home-dir /var/lib/lockstep --shell /sbin/nologin lockstep
+    if ! { getent group lockstep || grep '^lockstep:' /etc/group; } >/dev/null 2>&1; then
+        if command -v groupadd >/dev/null; then groupadd --system lockstep; else addgroup -S lockstep; fi
+    fi
+    if id lockstep >/dev/null 2>&1; then
+        id -nG lockstep | tr ' ' '\n' | grep -qx lockstep ||
+            fail "the user lockstep could not read its configuration. Run: usermod --append --groups lockstep lockstep"
+    elif command -v useradd >/dev/null; then
+        useradd --system --gid lockstep --no-create-home --home-dir /var/lib/lockstep --shell /sbin/nologin lockstep
     else # BusyBox
-        addgroup -S lockstep
         adduser -S -D -H -G lockstep -h /var/lib/lockstep -s /sbin/nologin lockstep
     fi
 }
@@ -69,7 +75,7 @@ copy_other_files() {
 
 configure() {
     if [ ! -e /etc/lockstep.conf ]; then # it may get a password, and CONFIG REWRITE writes to it
-        install -o root -g "$(id -g lockstep)" -m 660 etc/lockstep.conf /etc/lockstep.conf
+        install -o root -g lockstep -m 660 etc/lockstep.conf /etc/lockstep.conf
     fi
     if [ -d /etc/logrotate.d ] && [ ! -e /etc/logrotate.d/lockstep ]; then
         install -m 644 etc/logrotate.d/lockstep /etc/logrotate.d/lockstep
@@ -84,8 +90,8 @@ configure() {
 [ $# = 0 ] || fail "it takes no arguments, and installs into $PREFIX. For another place, copy the two programs in bin/"
 cd "$(dirname "$0")"
 check
-copy_programs
 add_user
+copy_programs
 copy_other_files
 configure
 echo "Installed $($PREFIX/bin/lockstep --version) in $PREFIX."
