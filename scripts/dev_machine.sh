@@ -1,6 +1,6 @@
 # machine: tests with a real kernel, systemd and Docker, in a virtual machine
 #
-# usage: ./dev machine [--list] [--package FILE] [--old-package FILE] [--image FILE] [CHECK]...
+# usage: ./dev machine [--list] [--package FILE] [--old-package FILE] [--tarball FILE] [--image FILE] [CHECK]...
 #
 # Each check boots this machine's release of Debian under QEMU, without KVM and without a network card,
 # and takes some minutes. The default is all checks. It needs root, and Debian on x86-64.
@@ -9,6 +9,7 @@
 # --list          names and describes the checks
 # --package       the Debian package to test; by default it is made from the release build, without PGO
 # --old-package   the package of 0.5.0, for the check upgrade; by default it is built from its commit
+# --tarball       the tarball for x86-64, beside its checksum; by default ./dev package tarball makes it
 # --image         the container image, for the check compose, such as that of ./dev package image;
 #                 by default it is made the same way from the package, on this release of Debian
 #
@@ -27,13 +28,14 @@ machine_image() { # PACKAGE IMAGE
 }
 
 dev_machine() {
-    local out=$BUILD/machine run=(python3 "$ROOT/tests/machine/run.py") known checks=() package='' image=''
+    local out=$BUILD/machine run=(python3 "$ROOT/tests/machine/run.py") known checks=() package='' image='' tarball=''
     known=$("${run[@]}" --list | cut -d ' ' -f 1)
     while [ $# -gt 0 ]; do
-        case $1 in --package | --old-package | --image) [ -f "${2:-}" ] || die "$1 needs a file that exists" ;; esac
+        case $1 in --package | --old-package | --tarball | --image) [ -f "${2:-}" ] || die "$1 needs a file that exists" ;; esac
         case $1 in
         --list) exec "${run[@]}" --list ;;
         --package) package=$2 && shift ;;
+        --tarball) tarball=$2 && shift ;;
         --image) image=$2 && shift ;;
         --old-package) run+=("$1" "$2") && shift ;;
         *)
@@ -52,10 +54,14 @@ dev_machine() {
         package=$(DPKG_DEB_COMPRESSOR_LEVEL=1 "$ROOT/scripts/deb.sh" "$BUILD" lockstep "$out")
     fi
     "$ROOT/tests/machine/make_root.sh" "$out" "$package"
+    if [[ -z $tarball && " ${checks[*]} " = *" tarball "* ]]; then
+        run_command package tarball
+        tarball=$PACKAGES/lockstep-$(dpkg-deb --field "$package" Version)-linux-x86_64.tar.gz
+    fi
     if [[ " ${checks[*]} " = *" compose "* ]]; then
         deps_conda compose docker-compose 5.5.1
         [ -n "$image" ] || machine_image "$package" "${image:=$out/image.tar}"
         run+=(--image "$image" --compose "$DEPS_ROOT/compose/bin/docker-compose")
     fi
-    exec "${run[@]}" --package "$package" "${checks[@]}"
+    exec "${run[@]}" --package "$package" --tarball "$tarball" "${checks[@]}"
 }

@@ -48,16 +48,34 @@ def set_up(guest: Guest, installation: str) -> Terminal:
     return shell
 
 
+def install_and_reboot(guest: Guest, installation: str) -> Terminal:
+    expect_pings(set_up(guest, commands(INSTALL, installation)))
+    shell = guest.reboot()
+    shell.succeed(ADDRESSES)
+    shell.wait_until("lockstep status --addr 10.0.0.1")
+    shell.succeed(HAS_GREETING)
+    shell.succeed("journalctl --boot -1 -u lockstepd | grep ' stopped$'")
+    return shell
+
+
 def install(options: argparse.Namespace) -> str:
     """the install guide gives a cluster, which comes back after a reboot with late addresses"""
     with running("install", {"lockstep_new.deb": options.package}) as guest:
-        expect_pings(set_up(guest, commands(INSTALL, "apt-get install -y ~/lockstep_")))
-        shell = guest.reboot()
-        shell.succeed(ADDRESSES)
-        shell.wait_until("lockstep status --addr 10.0.0.1")
-        shell.succeed(HAS_GREETING)
-        shell.succeed("journalctl --boot -1 -u lockstepd | grep ' stopped$'; apt-get remove -y lockstep")
+        shell = install_and_reboot(guest, "apt-get install -y ~/lockstep_")
+        shell.succeed("apt-get remove -y lockstep")
         expect_equal(unit(shell, "MainPID"), "0", "the node's process after the package is removed")
+    return ""
+
+
+def tarball(options: argparse.Namespace) -> str:
+    """the same with the tarball, and the static programs restart into those that install.sh installs again"""
+    with running("tarball", {path.name: path for path in (options.tarball, Path(f"{options.tarball}.sha256"))}) as guest:
+        shell = install_and_reboot(guest, "install.sh")
+        shell.succeed(commands(INSTALL, "install.sh"))
+        shell.succeed(commands(UPGRADE, "lockstep restart"))
+        program = shell.succeed(f"readlink /proc/{unit(shell, 'MainPID')}/exe")
+        expect_equal(program, "/usr/local/bin/lockstepd", "the running program")
+        expect_pings(shell)
     return ""
 
 

@@ -9,11 +9,11 @@ from pathlib import Path
 
 sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("integration", "releases")]
 
-from guides import compose, install, upgrade  # noqa: E402
+from guides import compose, install, tarball, upgrade  # noqa: E402
 from power import power  # noqa: E402
 from service import memory, service  # noqa: E402
 
-CHECKS = {check.__name__: check for check in (install, upgrade, service, memory, power, compose)}
+CHECKS = {check.__name__: check for check in (install, tarball, upgrade, service, memory, power, compose)}
 
 
 def passes(name: str, options: argparse.Namespace) -> bool:
@@ -31,7 +31,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="./dev machine")
     parser.add_argument("checks", nargs="*")
     parser.add_argument("--list", action="store_true")
-    for name in ("package", "old-package", "image", "compose"):
+    for name in ("package", "old-package", "tarball", "image", "compose"):
         parser.add_argument(f"--{name}", type=Path)
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))  # removes the copy of the disk
