@@ -27,9 +27,16 @@ class Disk:
         """Returns QEMU's end of a new connection."""
         ours, theirs = socket.socketpair()
         self.replaced = []
+        self.freezes, self.frozen = False, threading.Event()
         self.thread = threading.Thread(target=self._serve, args=(ours,), daemon=True)
         self.thread.start()
         return theirs
+
+    def freeze(self, timeout_s: float) -> None:
+        """Returns when the guest flushes new writes. The disk does not do that, and answers nothing from then on."""
+        self.freezes = True
+        if not self.frozen.wait(timeout_s):
+            raise AssertionError("the guest flushes no writes")
 
     def lose_cache(self, share: float, sector_bytes: int, rng: random.Random) -> int:
         """After QEMU has ended: undoes this share of the unflushed sectors. Returns their bytes."""
@@ -64,6 +71,10 @@ class Disk:
         if kind == WRITE:
             self.replaced.append((offset, content))
             os.pwrite(self.file.fileno(), reader.read(length), offset)
+        elif kind == FLUSH and self.freezes and self.replaced:
+            self.frozen.set()
+            reader.read()
+            return False
         elif kind == FLUSH:
             self.replaced = []
         link.sendall(struct.pack(">IIQ", REPLY_MAGIC, 0, cookie) + (content if kind == READ else b""))

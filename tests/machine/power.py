@@ -6,7 +6,7 @@ import random
 
 from disk import Disk
 from harness import expect, expect_equal
-from qemu import Terminal, running
+from qemu import PATIENCE_S, Terminal, running
 
 # Which share of the unflushed sectors each cut loses, and their size.
 CUTS = [(1, 4096), (0.5, 512), (0.5, 4096), (0.1, 512)]
@@ -54,6 +54,8 @@ def power(options: argparse.Namespace) -> str:
         start_nodes(guest.terminals[0])
         for cut, (share, sector_bytes) in enumerate(CUTS):
             acknowledged = write_some(guest.terminals[1], cut, rng.randrange(100, 300))
+            for disk in rng.sample(disks[:2], 2):  # so each cut comes in the middle of a write
+                disk.freeze(PATIENCE_S)
             guest.kill()
             for line in guest.terminals[1].reader:  # the last acknowledgements are the likeliest to be lost
                 if line.endswith("\n"):
@@ -70,6 +72,7 @@ def power(options: argparse.Namespace) -> str:
             expect_equal(lost, [f"{word.split(':')[0]} 0" for word in written], f"ports and lost writes after cut {cut + 1}")
             shell.wait_until("lockstep check --addr 127.0.0.1:7003")
         expect(shell.succeed("find /mnt/xfs -name '*snap*'"), "the nodes have taken no snapshot")
+    expect(dropped_bytes > 0, "the cuts have dropped nothing")
     counts = ", ".join(f"{totals[port]} on {name}" for port, name in CLUSTERS.items() if port != CONTROL)
     return (f"{len(CUTS)} cuts dropped {dropped_bytes} unflushed bytes, and none of the acknowledged writes: {counts}. "
             f"{CLUSTERS[CONTROL]} lost all of its {totals[CONTROL]}")
