@@ -13,7 +13,7 @@ import (
 	"lockstep/operator/api"
 )
 
-// waitUntilReady is `lockstep-operator wait NAME`: it returns when the cluster is ready with its current spec.
+// waitUntilReady is `lockstep-operator wait NAME`: it returns when the cluster is ready with its current spec, or paused.
 // The Terraform module runs it in a Job, since Helm can't wait for a custom resource.
 func waitUntilReady(namespace, name string) error {
 	api.AddToScheme(scheme.Scheme)
@@ -34,7 +34,7 @@ func waitUntilReady(namespace, name string) error {
 			step = err.Error()
 		case ready == nil || ready.ObservedGeneration != cluster.Generation:
 			step = "waiting for the operator"
-		case ready.Status == metav1.ConditionTrue:
+		case ready.Status == metav1.ConditionTrue || cluster.Spec.Paused && ready.Reason == "Paused":
 			return nil
 		}
 		if step != logged {

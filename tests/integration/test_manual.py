@@ -48,6 +48,7 @@ LEFT_OUT = [  # the page, how the block begins, and why test_docs.py does not ru
     (OPERATOR, RESOURCE % "lockstep", "no command; invalid_resources_are_refused_with_the_reason() validates it"),
     (OPERATOR, RESOURCE % "restored", "no command; invalid_resources_are_refused_with_the_reason() validates it"),
     (OPERATOR, "kubectl create secret", LIKE_IT % "volumes_outlive_a_dead_pod_and_the_resource"),
+    (OPERATOR, "kubectl annotate", LIKE_IT % "request_recovery"),
     (OPERATOR, "kubectl delete", LIKE_IT % "volumes_outlive_a_dead_pod_and_the_resource"),
     ("docs/guides/terraform.md", "provider", "no command; terraform_runs_the_guide() applies it"),
     ("docs/guides/terraform.md", "tofu init", LIKE_IT % "terraform_runs_the_guide"),

@@ -1,5 +1,9 @@
 """The operator recovers a shard that has lost its majority, when a person asks for it."""
 
+import re
+from pathlib import Path
+
+from cluster import ROOT
 from harness import expect, expect_equal
 from on_kubernetes import kubernetes_test
 from operator_driver import Authority, Resource, install, put_secret
@@ -15,8 +19,20 @@ def fill(c, shards):
 
 
 def annotate(c, change):
-    c.mark_log()
     c.kube.kubectl("annotate", "lockstepcluster", c.name, "--overwrite", "lockstep/recover-from" + change)
+
+
+def request_recovery(c, pod, offered):
+    """Follows the step until the recovery begins, since its token changes while pods start."""
+    def has_begun():
+        if f"from {pod}" in c.operator().log()[c.log_start:]:
+            return True
+        if offer := re.search(f"recover-from={offered}(@\\w+)$", c.status().get("step", "")):
+            annotate(c, f"={pod}{offer[1]}")
+        return False
+
+    c.mark_log()
+    c.wait(has_begun, "the recovery from " + pod)
 
 
 def expect_recovered(c, shards):
@@ -40,10 +56,10 @@ def the_only_shard_is_recovered_after_a_wrong_choice(kube):
     c.await_step("waiting: no leader of shard first")
     c.wait(lambda: not any(pod.ready for pod in c.pods()), "the outage")
 
-    annotate(c, "=cache-0")
+    request_recovery(c, "cache-0", offered="cache-2")
     c.await_step("the recovery of shard first: cache-0: Error")
-    annotate(c, "=cache-2")
-    c.kill_operator_at("stopping cache-1")
+    request_recovery(c, "cache-2", offered="POD")
+    c.kill_operator_at("giving up the old data")
     c.wait(lambda: c.status().get("voters") == "2/3", "two voters")
     kube.resume("cache-1")
     expect_recovered(c, 1)
@@ -51,6 +67,32 @@ def the_only_shard_is_recovered_after_a_wrong_choice(kube):
 
     c.replace_volume("cache-2")  # this time it is an ordinary pod
     c.settle()
+
+
+@kubernetes_test(operator=True)
+def old_members_that_return_during_a_recovery_split_nothing(kube):
+    install(kube)
+    c = Resource(kube, "cache")
+    c.create()
+    c.settle()
+    fill(c, 1)
+    kube.hold("cache-0")
+    kube.hold("cache-1")
+    c.await_step("recover-from=cache-2@")
+    verify = re.search("sh -c '(.*verify.*)'`", Path(ROOT, "docs/guides/operator.md").read_text())[1]
+    printed, _ = kube.pod("cache-2").run("sh", "-c", verify)
+    expect("term" in printed, "the guide's command prints no term: %s", printed)
+
+    old, operator = c.pods(), c.operator().name
+    request_recovery(c, "cache-2", offered="cache-2")
+    c.wait(old[0].is_deleted, "cache-0 to be stopped")
+    kube.hold(operator)
+    kube.resume("cache-0")
+    kube.resume("cache-1")
+    c.wait(lambda: old[1].is_deleted() or old[1].ready and old[2].ready, "the old majority, unless it is stopped")
+    kube.resume(operator)
+    expect_recovered(c, 1)  # or cancelled: either way all pods must have one uuid
+    return "cancelled" if old[2].exists else "recovered"
 
 
 @kubernetes_test(operator=True)
@@ -74,6 +116,6 @@ def each_of_two_shards_is_recovered(kube):
         kube.lose_volume(shard + "-2")
         c.await_step("waiting: no leader of shard")
         c.wait(lambda shard=shard: not kube.pod(shard + "-1").ready, "the outage")
-        annotate(c, f"={shard}-1")
+        request_recovery(c, shard + "-1", offered=shard + "-1")
         expect_recovered(c, 2)
         expect(others.items() <= c.pod_uids().items(), "a pod of the other shard was restarted")

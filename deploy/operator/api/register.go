@@ -16,7 +16,7 @@ import (
 // AcceptAnnotation lists, with commas, the uuids of shards that a person has recovered.
 const AcceptAnnotation = "lockstep/accept-uuid"
 
-// RecoverAnnotation lists, with commas, the pods from whose volumes their shards are to be recovered.
+// RecoverAnnotation lists, with commas, POD@TOKEN: a pod from whose volume its shard is to be recovered, and the outage.
 const RecoverAnnotation = "lockstep/recover-from"
 
 // AddToScheme registers the resource.

@@ -57,7 +57,6 @@ func (p *pass) admit(ctx context.Context) error {
 			return err
 		}
 		p.Record.UserPassword = rand.Text()
-		plan.IgnoreRecoveryRequest(p.World)
 	}
 	if wanted := p.WantedOptions(); p.secret == nil || !maps.Equal(wanted, p.Record.Options) {
 		if err := p.nodes.CheckOptions(ctx, wanted); err != nil {

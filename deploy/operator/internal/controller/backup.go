@@ -10,7 +10,8 @@ import (
 // warnOfNodeKey keeps a condition for as long as the backup pod has the key of the nodes.
 func (p *pass) warnOfNodeKey(ctx context.Context) {
 	const kind = "BackupHasNodeKey"
-	const warning = "the backup pod has the key of the nodes, and so can act as a node: set tls.clientSecretName"
+	const warning = "the backup pod has the key of the nodes, and so can act as a node: " +
+		"set tls.clientSecretName. If Kubernetes does not know that field, apply the new CRD"
 	if !p.BackupNeedsNodeKey() {
 		meta.RemoveStatusCondition(&p.Status.Conditions, kind)
 		return

@@ -91,7 +91,13 @@ func describe(replica *state.Pod, pod *corev1.Pod) {
 		return
 	}
 	replica.Object, replica.Revision = pod, pod.Annotations[render.RevisionAnnotation]
-	replica.Recovery, _ = strconv.ParseInt(pod.Annotations[render.RecoveryAnnotation], 10, 64) // 0 without one
+	survivor, isInRecovery := pod.Annotations[render.RecoveryAnnotation]
+	replica.Held = isInRecovery && survivor != pod.Name
+	for _, c := range pod.Status.Conditions {
+		if c.Type == corev1.PodReady {
+			replica.ReadyChanged = c.LastTransitionTime.Unix()
+		}
+	}
 	replica.Ready, replica.Problem = isReady(pod), podProblem(pod)
 	replica.Restores = has(pod.Spec.InitContainers, render.RestoreContainer) && !has(pod.Spec.Containers, render.NodeContainer)
 	replica.Stopped = !slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {

@@ -65,11 +65,12 @@ type rule func(*state.World) *Step
 var rules = []rule{
 	// These need no quorum, because they may be what restores it.
 	recordOptions, renewCertificate, eachShard(growVolumes), eachShard(replaceStoppedPod), restore,
-	eachShard(readRecoveryRequest), eachShard(recoverShard), eachShard(awaitRecovery), eachShard(checkIdentity), foundCluster,
+	eachShard(beginRecovery), eachShard(cancelRecovery), eachShard(recoverShard), eachShard(awaitRecovery),
+	eachShard(checkIdentity), foundCluster,
 
 	awaitLeaders,
-	createUser, changePassword, eachActive(removeVoter), eachActive(restartFaultyPod), eachActive(admitVoter), setProtection,
-	createBackupUser, removeShard, eachShard(joinShard), eachActive(remountVolume),
+	createUser, changePassword, eachActive(removeVoter), eachActive(restartFaultyPod), eachActive(admitVoter),
+	eachActive(remountVolume), setProtection, createBackupUser, removeShard, eachShard(joinShard),
 
 	awaitHealth,
 	eachActive(restartPod), raiseLevel, setOptions, changeCA, eachActive(addPod), addShard, rebalance,
@@ -136,7 +137,7 @@ func enter(s *state.Shard, stage state.Stage) *Step {
 
 func awaitLeaders(w *state.World) *Step {
 	if outage := w.Outage(); outage != "" {
-		return wait("%s", explainOutage(w, outage))
+		return wait("%s", offerRecovery(w, outage))
 	}
 	return nil
 }

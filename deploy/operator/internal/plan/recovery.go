@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -9,103 +10,136 @@ import (
 	"lockstep/operator/internal/state"
 )
 
-// recoverFrom returns the pod of this shard that the annotation names, or "".
-func recoverFrom(w *state.World, shard, pods int) string {
-	for name := range strings.SplitSeq(w.Annotations[api.RecoverAnnotation], ",") {
-		for ordinal := range pods {
-			if strings.TrimSpace(name) == w.PodName(shard, ordinal) {
-				return w.PodName(shard, ordinal)
-			}
-		}
-	}
-	return ""
-}
+// A recovery has three steps, each of which is recorded:
+//
+//  1. All pods of the shard are replaced by held ones, which run no node. This can be cancelled.
+//  2. When all are held, it becomes final: no node starts on the old data again. Only the survivor runs.
+//  3. When the survivor answers with a new uuid, the held pods are replaced by ones that join it.
 
-// IgnoreRecoveryRequest keeps an annotation that is older than a new record from starting a recovery.
-func IgnoreRecoveryRequest(w *state.World) {
-	for number, shard := range w.Record.Shards {
-		w.Record.Shards[number].RecoverFrom = recoverFrom(w, number, shard.Pods)
-	}
-}
+func isMissing(p *state.Pod) bool { return p.Object == nil }
 
-// readRecoveryRequest acts only at the moment at which the annotation changes. So one that is forgotten, or was set
-// while the shard served, can't start a recovery in a later outage.
-func readRecoveryRequest(w *state.World, s *state.Shard) *Step {
-	from := recoverFrom(w, s.Number, s.Pods)
-	serves := s.Leader() != nil || slices.ContainsFunc(s.Replicas, func(p *state.Pod) bool { return p.Ready })
-	switch {
-	case from == s.RecoverFrom:
-		return nil
-	case s.Recovering != 0 && mayBeRecovered(s):
-		return nil
-	case s.Recovering != 0:
-		return record("cancelling the recovery of shard "+s.Name(), func(r *state.Record) {
-			r.Shards[s.Number].RecoverFrom, r.Shards[s.Number].Recovering = "", 0
-		})
-	case from == "" || serves || !s.MayOwnKeys():
-		return record("shard "+s.Name()+" is not to be recovered", func(r *state.Record) { r.Shards[s.Number].RecoverFrom = from })
-	}
-	return record("recovering shard "+s.Name()+" from "+from, func(r *state.Record) {
-		r.Shards[s.Number].RecoverFrom, r.Shards[s.Number].Recovering = from, max(w.Now.Unix(), s.Recovered+1)
-	})
+func serves(s *state.Shard) bool {
+	return s.Leader() != nil || slices.ContainsFunc(s.Replicas, func(p *state.Pod) bool { return p.Ready })
 }
 
 func survivor(s *state.Shard) *state.Pod {
 	return s.Replicas[slices.IndexFunc(s.Replicas, func(p *state.Pod) bool { return p.Name == s.RecoverFrom })]
 }
 
-// mayBeRecovered is false if the survivor has not begun, or has failed.
-func mayBeRecovered(s *state.Shard) bool {
-	p := survivor(s)
-	return p.Object == nil || p.Recovery == s.Recovering && !p.Stopped
+// outageToken identifies the shard's outage, and is empty if no recovery may begin. It covers what a leader changes:
+// the logs, and the readiness of the pods. So it expires even if the operator has not seen that leader.
+func outageToken(w *state.World, s *state.Shard) string {
+	if !s.MayOwnKeys() || serves(s) || slices.ContainsFunc(s.Replicas, isMissing) ||
+		s.RecoverFrom != "" && (!s.SurvivorMayRun() || survivor(s).Node != nil) {
+		return ""
+	}
+	facts := []any{w.UID, s.UUID, s.Recovering}
+	for _, p := range s.Replicas {
+		facts = append(facts, p.Object.UID, p.ReadyChanged)
+		if p.Node != nil {
+			facts = append(facts, p.Node.Last)
+		}
+	}
+	return state.Hash(facts...)
 }
 
-// recoverShard replaces all pods by ones that run render/recover.sh. The survivor goes last, when no other old node runs.
-func recoverShard(w *state.World, s *state.Shard) *Step {
+// request returns the pod of this shard that the annotation names, and its token.
+func request(w *state.World, s *state.Shard) (pod, token string) {
+	for entry := range strings.SplitSeq(w.Annotations[api.RecoverAnnotation], ",") {
+		pod, token, _ = strings.Cut(strings.TrimSpace(entry), "@")
+		if slices.ContainsFunc(s.Replicas, func(p *state.Pod) bool { return p.Name == pod }) {
+			return pod, token
+		}
+	}
+	return "", ""
+}
+
+// beginRecovery also lets another pod take over from a survivor that fails.
+func beginRecovery(w *state.World, s *state.Shard) *Step {
+	from, token := request(w, s)
+	if token == "" || token != outageToken(w, s) || from == s.RecoverFrom {
+		return nil
+	}
+	return record("recovering shard "+s.Name()+" from "+from, func(r *state.Record) {
+		r.Shards[s.Number].RecoverFrom, r.Shards[s.Number].Recovering = from, max(w.Now.Unix(), s.Recovery+1)
+	})
+}
+
+func cancelRecovery(w *state.World, s *state.Shard) *Step {
+	from, _ := request(w, s)
+	hasServed := func(p *state.Pod) bool { return !p.Held && p.ReadyChanged > s.Recovering }
+	if s.RecoverFrom == "" || s.IsFinal || from == s.RecoverFrom && !serves(s) && !slices.ContainsFunc(s.Replicas, hasServed) {
+		return nil
+	}
+	return record("cancelling the recovery of shard "+s.Name(), func(r *state.Record) {
+		r.Shards[s.Number].RecoverFrom, r.Shards[s.Number].Recovering = "", 0
+	})
+}
+
+func recoverShard(_ *state.World, s *state.Shard) *Step {
 	if !s.SetIsLive {
 		return nil
 	}
 	for _, p := range s.Replicas {
-		isCancelled := p.Recovery > s.Recovery() && p.Node == nil && !p.Ready
-		isOld := p.Recovery < s.Recovering && p.Name != s.RecoverFrom
-		if p.Object != nil && (isCancelled || isOld) {
+		mustBeHeld := s.RecoverFrom != "" && !(s.SurvivorMayRun() && p.Name == s.RecoverFrom)
+		if p.Object != nil && p.Held != mustBeHeld {
 			return &Step{Action: StopPod, Pod: p, Message: "stopping " + p.Name}
 		}
 	}
-	if s.Recovering == 0 || slices.ContainsFunc(s.Replicas, func(p *state.Pod) bool { return p.Object == nil }) {
-		return nil
-	}
-	switch from := survivor(s); {
-	case from.Recovery != s.Recovering:
-		return &Step{Action: StopPod, Pod: from, Message: "stopping " + from.Name}
-	case from.Node != nil && from.Node.UUID != "" && from.Node.UUID != s.UUID:
-		return record("recovered shard "+s.Name(), func(r *state.Record) {
-			shard := &r.Shards[s.Number]
-			shard.UUID, shard.Leaving, shard.Recovering, shard.Recovered = from.Node.UUID, 0, 0, s.Recovering
+	switch {
+	case s.RecoverFrom == "":
+	case s.SurvivorMayRun():
+		if node := survivor(s).Node; node != nil && node.UUID != "" && node.UUID != s.UUID {
+			return record("recovered shard "+s.Name(), func(r *state.Record) {
+				shard := &r.Shards[s.Number]
+				shard.UUID, shard.Leaving, shard.RecoverFrom, shard.Recovering, shard.IsFinal = node.UUID, 0, "", 0, false
+			})
+		}
+	case !slices.ContainsFunc(s.Replicas, isMissing):
+		return record("giving up the old data of shard "+s.Name(), func(r *state.Record) {
+			r.Shards[s.Number].Recovery, r.Shards[s.Number].IsFinal = s.Recovering, true
 		})
 	}
 	return nil
 }
 
 // awaitRecovery is apart from recoverShard, so that shards that need each other can be recovered together.
-func awaitRecovery(_ *state.World, s *state.Shard) *Step {
-	if s.Recovering == 0 {
+func awaitRecovery(w *state.World, s *state.Shard) *Step {
+	if s.RecoverFrom == "" {
 		return nil
 	}
 	p := survivor(s)
-	if i := slices.IndexFunc(s.Replicas, func(p *state.Pod) bool { return p.Object == nil }); i >= 0 {
+	if i := slices.IndexFunc(s.Replicas, isMissing); i >= 0 {
 		p = s.Replicas[i]
 	}
-	return wait("the recovery of shard %s: %s: %s", s.Name(), p.Name, cmp.Or(p.Problem, "running"))
+	problem := fmt.Sprintf("the recovery of shard %s: %s: %s", s.Name(), p.Name, cmp.Or(p.Problem, "running"))
+	return wait("%s", offerRecovery(w, problem))
 }
 
-// explainOutage adds to an outage why the annotation has no effect on it.
-func explainOutage(w *state.World, outage string) string {
-	if names, found := w.Annotations[api.RecoverAnnotation]; found {
-		return outage + ". " + api.RecoverAnnotation + "=" + names +
-			" starts no recovery: it must name a pod of the shard, and be set anew during the outage"
+// onlySurvivor is a placeholder unless exactly one pod answers with the shard's data. The operator can't rank several:
+// that needs the term of a log's last entry, which the status of a node lacks.
+func onlySurvivor(s *state.Shard) string {
+	pods := slices.DeleteFunc(slices.Clone(s.Replicas), func(p *state.Pod) bool { return p.Node == nil || p.Node.UUID != s.UUID })
+	if len(pods) != 1 {
+		return "POD"
 	}
-	return outage
+	return pods[0].Name
+}
+
+// offerRecovery adds to a problem the command that recovers the shards which are down.
+func offerRecovery(w *state.World, problem string) string {
+	var requests []string
+	for _, s := range w.Shards {
+		if token := outageToken(w, s); token != "" {
+			requests = append(requests, onlySurvivor(s)+"@"+token)
+		}
+	}
+	if requests == nil {
+		return problem
+	}
+	return fmt.Sprintf("%.300s. Only if most volumes are lost for good, since this can lose writes: "+
+		"kubectl annotate --overwrite -n %s lockstepcluster %s %s=%s",
+		problem, w.Namespace, w.Name, api.RecoverAnnotation, strings.Join(requests, ","))
 }
 
 func noteRecoveryRequest(w *state.World) *Step {

@@ -1,6 +1,7 @@
 #!/bin/sh
 # Takes the volume through the shard's last recovery, once. The pod RECOVER_FROM makes a new shard of one node from its
-# data. The others wait until that serves, and then join it without data. It may be interrupted anywhere.
+# data. The others are held until the operator replaces them, and then join it without data.
+# It may be interrupted anywhere.
 set -eu
 recover() {
     id=$(cat /data/id)
@@ -11,17 +12,16 @@ recover() {
         lockstep recover /data/node "$@" --accept-data-loss
     fi
 }
+if [ "${RECOVER_FROM:-$POD_NAME}" != "$POD_NAME" ]; then
+    echo "this pod runs no node while its shard is being recovered"
+    trap exit TERM # the first process of a container ignores it otherwise
+    while :; do sleep 1; done
+fi
 if [ "$(cat /data/recovery 2>/dev/null || echo 0)" -lt "$RECOVERY" ]; then
     old=/data/old-$RECOVERY
     if [ ! -e "$old" ]; then
         rm -rf /data/recovered
-        if [ "$POD_NAME" = "${RECOVER_FROM-}" ]; then
-            recover
-        else
-            echo "waiting until the recovered shard serves"
-            trap exit TERM # the first process of a container ignores it otherwise
-            until getent hosts "${JOIN%:*}" >/dev/null; do sleep 1; done
-        fi
+        [ -z "${RECOVER_FROM-}" ] || recover
         [ ! -e /data/node ] || mv /data/node "$old"
     fi
     [ ! -e /data/recovered ] || mv /data/recovered /data/node

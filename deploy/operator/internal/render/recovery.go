@@ -13,20 +13,24 @@ import (
 //go:embed recover.sh
 var recoverScript string
 
-// RecoveryAnnotation has the recovery that a pod takes part in, or requires of its volume.
+// RecoveryAnnotation marks the pods that are made during a recovery. It names the only one that may run a node, if any.
 const RecoveryAnnotation = "lockstep/recovery"
 
 // prepareRecovery returns the script that runs before the node. It stays after the recovery, because a volume with
 // the old data may come back at any time.
 func prepareRecovery(c *state.Cluster, shard int, p *pod) string {
 	record := c.Record.Shards[shard]
-	if record.Recovery() == 0 {
+	if record.Recovery == 0 && record.RecoverFrom == "" {
 		return ""
 	}
-	metav1.SetMetaDataAnnotation(&p.ObjectMeta, RecoveryAnnotation, fmt.Sprint(record.Recovery()))
-	p.set("RECOVERY", fmt.Sprint(record.Recovery()))
-	if record.Recovering != 0 {
-		p.set("RECOVER_FROM", record.RecoverFrom)
+	p.set("RECOVERY", fmt.Sprint(record.Recovery))
+	if record.RecoverFrom != "" {
+		survivor := "none"
+		if record.SurvivorMayRun() {
+			survivor = record.RecoverFrom
+		}
+		metav1.SetMetaDataAnnotation(&p.ObjectMeta, RecoveryAnnotation, survivor)
+		p.set("RECOVER_FROM", survivor)
 		p.set("SHARD", state.ShardName(shard))
 		p.set("OTHER_SHARDS", strings.Join(otherShards(c, shard), ","))
 	}

@@ -78,16 +78,17 @@ type ShardRecord struct {
 	Leaving int // the ordinal of the pod that is being removed, or 0
 
 	// A recovery is identified by the Unix time at which it has begun.
-	RecoverFrom string `json:",omitempty"` // the pod that the annotation named when it was last read
+	RecoverFrom string `json:",omitempty"` // the survivor, while a recovery runs
 	Recovering  int64  `json:",omitempty"` // the recovery that runs, or 0
-	Recovered   int64  `json:",omitempty"` // the last one that has ended, or 0
+	IsFinal     bool   `json:",omitempty"` // it can't be cancelled, even if it begins again with another survivor
+	Recovery    int64  `json:",omitempty"` // the one that a volume must have gone through before its node starts, or 0
 }
 
 // MayOwnKeys is true from when the shard has joined until it is confirmed to be empty.
 func (s ShardRecord) MayOwnKeys() bool { return s.Stage == Serving || s.Stage == Draining }
 
-// Recovery is the one that a volume must have gone through before its node starts, or 0.
-func (s ShardRecord) Recovery() int64 { return max(s.Recovering, s.Recovered) }
+// SurvivorMayRun is true once the running recovery has stopped all nodes of the shard.
+func (s ShardRecord) SurvivorMayRun() bool { return s.RecoverFrom != "" && s.Recovery == s.Recovering }
 
 // RestoreResult identifies the data that `lockstep restore` has written.
 type RestoreResult struct {

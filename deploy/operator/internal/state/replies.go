@@ -5,6 +5,7 @@ type Node struct {
 	ID            uint64
 	Role          string
 	Term          uint64
+	Last          uint64 // the index of its log's last entry
 	Version       string
 	UUID          string `json:"cluster"`
 	Shard         string

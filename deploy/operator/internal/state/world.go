@@ -40,11 +40,12 @@ type Pod struct {
 	Name, Address string
 	Object        *corev1.Pod // nil if it is missing or terminating
 	Revision      string      // empty if the chart has made it
-	Recovery      int64       // of its shard when it was made
+	Held          bool        // it was made during a recovery, and never runs a node
 	Ready         bool
-	HasAddress    bool // also while it terminates
-	Stopped       bool // Kubernetes reports that the node's container does not run
-	Restores      bool // it was made in the stage Restoring
+	ReadyChanged  int64 // as Unix time
+	HasAddress    bool  // also while it terminates
+	Stopped       bool  // Kubernetes reports that the node's container does not run
+	Restores      bool  // it was made in the stage Restoring
 	Restored      RestoreResult
 	Node          *Node
 	Problem       string // why Node is nil
