@@ -4,7 +4,7 @@
 terraform {
   required_version = ">= 1.5"
   required_providers {
-    helm = { source = "hashicorp/helm", version = "~> 3.0" }
+    helm = { source = "hashicorp/helm", version = "~> 3.1" }
   }
 }
 
@@ -57,6 +57,9 @@ resource "helm_release" "operator" {
   chart            = "${path.module}/chart"
   timeout          = var.timeout_seconds
   values           = [yamlencode({ objects = [file("${local.config}/rbac.yaml"), local.deployment] })]
+
+  # A failed installation must not block the next apply. upgrade_install would take over the operator of another module.
+  atomic = true
 }
 
 resource "helm_release" "cluster" {
@@ -65,6 +68,8 @@ resource "helm_release" "cluster" {
   chart     = "${path.module}/chart"
   timeout   = var.timeout_seconds
   values    = [yamlencode({ objects = [jsonencode(local.cluster), jsonencode(local.wait_job)] })]
+
+  upgrade_install = true # after a first apply that has timed out, the release exists but is not in the state
 
   lifecycle {
     precondition {

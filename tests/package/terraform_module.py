@@ -78,3 +78,21 @@ def terraform_runs_the_guide(kube):
 
     cache.apply()
     expect_equal(cache.call("GET", "k"), b"v", "the data after destroy and apply")
+
+
+@kubernetes_test(operator=True)
+def terraform_applies_again_after_a_timeout(kube):
+    use_local_providers(kube)
+    cache = Example(kube, "cache")
+    cache.edit("  spec = {", "  timeout_seconds = 15\n  spec = {")
+    for right, wrong, release in (("lockstep-operator:0.6.0", "missing-operator:1", "operator"),
+                                  ("/lockstep:0.6.0", "/missing:1", "cluster")):
+        cache.edit(right, wrong)
+        printed = cache.tofu("apply", "-auto-approve", check=False)
+        expect(f"with module.lockstep.helm_release.{release}," in printed and "re-use" not in printed, "%s", printed)
+        cache.edit(wrong, right)
+    cache.edit("timeout_seconds = 15", "")
+    cache.apply()
+    expect_equal(cache.call("SET", "k", "v"), "OK", "a write")
+    cache.edit("  spec = {", "  timeout_seconds = 60\n  spec = {\n paused = true")
+    cache.apply()
