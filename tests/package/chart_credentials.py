@@ -5,7 +5,7 @@ import re
 
 from chart_restore import wait_for_restore_point
 from chart_values import ALL_PODS, pods_of
-from credentials import BACKUPS, expect_only_backs_up, has_node_key, put_client_secret
+from credentials import BACKUPS, expect_only_backs_up, put_client_secret
 from harness import expect, expect_equal, test
 from helm_release import SINGLE, Release
 from on_kubernetes import CHART, HELM, kubernetes_test
@@ -30,27 +30,28 @@ def secrets_of(pod):
 @test
 def chart_warns_of_each_credential_that_a_client_need_not_have():
     ca, login = {"lockstep-tls/ca.crt"}, {"own/LOCKSTEP_PASSWORD"}
-    node_key = {"lockstep-tls/tls.crt", "lockstep-tls/tls.key"}
+    node_key = {"lockstep-tls/*"}
     for settings, asks, wanted, advice in (
             ([], "yes", {"admin/password"} | node_key,
              ["backup.user", "connectors[0].user", "ledgerArchives[0].user", "tls.clientSecretName"]),
-            (USERS, "no", login, []),
-            (USERS, "optional", login, []),
-            ([*USERS, "connectors[0].config=key /tls/tls.key"], "no", login | node_key, ["tls.clientSecretName"]),
-            ([*USERS, "tls.clientSecretName=client"], "yes", login | {"client/tls.crt", "client/tls.key"}, [])):
+            (USERS, "no", login | node_key, ["tls.clientSecretName"]),  # the release may exist, and need any file of it
+            ([*USERS, "tls.clientSecretName=client"], "yes", ca | login | {"client/tls.crt", "client/tls.key"}, [])):
         text, documents = render(HELM, CHART, *ALL_PODS, "tls.enabled=true,password.secretName=admin", *settings,
                                  options={"tls-auth-clients": asks})
         pods = {name: pod["spec"] for name, pod in pods_of(documents).items()}
-        expect_equal(re.findall(r"WARNING: .* Set (\S+)\.", text), advice, "the advice")
+        expect_equal(re.findall(r"WARNING: .* Set (\S+)\.\s", text), advice, "the advice")
         expect_equal(secrets_of(pods["lockstep-restore-1"]), set(), "the secrets of the restore")
         for name in CLIENTS:
-            expect_equal(secrets_of(pods[name]) - {"own/*"}, ca | wanted, "the secrets of " + name)
-            expect_equal("LOCKSTEP_KEY" in json.dumps(pods[name]), wanted != login, "the variable for the key")
+            expect_equal(secrets_of(pods[name]) - {"own/*"}, wanted, "the secrets of " + name)
+            expect("LOCKSTEP_KEY" in json.dumps(pods[name]), "%s lacks the variable for the key", name)
 
 
 @kubernetes_test()
 def chart_backs_up_with_a_login_of_its_own(kube):
-    """A release of the chart 0.5.0 goes on backing up with unchanged values. Then it gets a client's certificate."""
+    """A release of the chart 0.5.0 keeps its credentials until values ask for others. A new one gets the least."""
+    def backup_pod_spec(name="lockstep"):
+        return kube.get("deployment", name + "-backup")["spec"]["template"]["spec"]
+
     def new_backup_pod(*settings):
         old = kube.pods("lockstep-backup")
         notes = release.upgrade(*settings).stdout
@@ -62,14 +63,25 @@ def chart_backs_up_with_a_login_of_its_own(kube):
     authority = Authority(kube, "ca")
     authority.issue("lockstep-tls", {"lockstep": 1, "lockstep-shard-1": 1})
     kube.apply(BACKUPS)
-    release = Release(kube, *SINGLE, "tls.enabled=true", "image.tag=0.4.0", "backup.claimName=backups",
-                      "backup.options.upload-every=1s", chart=kube.chart_of("0.5.0"))
+    values = (*SINGLE, "tls.enabled=true", "options.tls-auth-clients=optional", "backup.claimName=backups",
+              "backup.options.upload-every=1s")
+    release = Release(kube, *values, "image.tag=0.4.0", chart=kube.chart_of("0.5.0"))
     wait_for_restore_point(kube)
-    pod, notes = new_backup_pod()
-    expect("Set tls.clientSecretName" in notes and has_node_key(pod, authority), "no warning of the nodes' key: %s", notes)
+    before = backup_pod_spec()
+    notes = release.upgrade().stdout
+    release.settle()
+    expect_equal(backup_pod_spec(), before, "the backup pod")
+    expect("Set tls.clientSecretName" in notes and "backup.createUser" in notes, "a warning is missing: %s", notes)
 
-    login = kube.get("secret", "lockstep-backup-login")["data"]
-    pod, notes = new_backup_pod("image.tag=0.6.0", "tls.clientSecretName=" + put_client_secret(kube, authority))
+    pod, notes = new_backup_pod("image.tag=0.6.0", "backup.createUser=true",
+                                "tls.clientSecretName=" + put_client_secret(kube, authority))
     expect("WARNING" not in notes, "%s", notes)
-    expect_equal(kube.get("secret", "lockstep-backup-login")["data"], login, "the password")
     expect_only_backs_up(pod, authority, release.password)
+
+    login, before = kube.get("secret", "lockstep-backup-login")["data"], backup_pod_spec()
+    release.change("backup.createUser=false")
+    expect_equal((kube.get("secret", "lockstep-backup-login")["data"], backup_pod_spec()), (login, before), "the login")
+
+    Release(kube, *values, name="new", wait=False)
+    expect_equal(secrets_of(backup_pod_spec("new-lockstep")),
+                 {"lockstep-tls/ca.crt", "new-lockstep-backup-login/LOCKSTEP_PASSWORD"}, "the secrets of a new release")

@@ -57,8 +57,8 @@ password:
 tls:
   enabled: false
   secretName: lockstep-tls
-  # tls.crt and tls.key of a client, for backup, connectors and ledgerArchives. Without it, their pods get the key of the
-  # nodes if these ask clients for a certificate.
+  # tls.crt and tls.key of a client, for backup, connectors and ledgerArchives. Without it, their pods may get the secret of
+  # the nodes: docs/guides/kubernetes.md.
   clientSecretName: ""
 
 # By default, a node holds up to 70 % of the memory limit as data.
@@ -91,6 +91,7 @@ backup:
   # An ACL user that you have made; its password is the key LOCKSTEP_PASSWORD of that secret. By default the chart makes
   # one that can only back up. Tools that only render the chart can't, and give the pod the password of the user default.
   user: ""
+  createUser: false # true: also make that user for an existing backup pod that logs in as default
   encryptionSecretName: "" # its key backup.keys is a file from lockstep key new: docs/guides/encrypt-backups.md
   # For example {every: 6h, keep: 28, rehearse-every: 1d}. A new Deployment rehearses a restore daily, unless you set
   # rehearse-every: never. One from before 0.6.0, or from `helm template`, does so only if you set the option.

@@ -25,7 +25,7 @@ antiAffinity:
 antiAffinityTopologyKey:
 zoneSpread:
 networkPolicy:
-backup: [repository, claimName, secretName, user, encryptionSecretName, options, resources]
+backup: [createUser, repository, claimName, secretName, user, encryptionSecretName, options, resources]
 restore: [from, time, claimName, secretName, encryptionSecretName, resources]
 serviceAccount: [create, name, annotations]
 podMonitor: [enabled, interval, labels]

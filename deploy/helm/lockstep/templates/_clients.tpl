@@ -53,24 +53,38 @@ env:
   {{- end }}
 {{- end }}
 
-{{/* The secret with the certificate of backups, archivers and connectors. It is the nodes' only if nothing else would
-work, and empty if they need none. */}}
+{{/* The secret with the certificate of backups, archivers and connectors, or empty if they need none. It is the nodes' if
+nothing else would work, or if a Deployment of the release has that already: its configuration may name any file of it.
+Without access to the cluster, as in `helm template`, that can't be ruled out. */}}
 {{- define "lockstep.clientKeySecret" -}}
+{{- if .Values.tls.enabled }}
+{{- $deployments := lookup "apps/v1" "Deployment" .Release.Namespace "" }}
 {{- $isAsked := not (has (get (include "lockstep.options" . | fromYaml) "tls-auth-clients" | lower) (list "no" "optional")) }}
-{{- $isNeeded := or $isAsked (contains "/tls/tls." (toJson .Values.connectors)) }}{{/* a connector may show it to Kafka */}}
-{{- if .Values.tls.enabled }}{{ .Values.tls.clientSecretName | default (ternary .Values.tls.secretName "" $isNeeded) }}{{ end }}
+{{- $isNeeded := or $isAsked (empty $deployments) (contains "/tls/" (toJson .Values.connectors | replace "/tls/ca.crt" "")) }}
+{{- range get $deployments "items" | default list }}
+{{- if eq (dig "metadata" "labels" "app.kubernetes.io/instance" "" .) $.Release.Name }}
+{{- range .spec.template.spec.volumes }}{{ if and (eq .name "tls") .secret }}{{ $isNeeded = true }}{{ end }}{{ end }}
+{{- end }}
+{{- end }}
+{{- .Values.tls.clientSecretName | default (ternary .Values.tls.secretName "" $isNeeded) }}
+{{- end }}
 {{- end }}
 
 {{/* Their volume at /tls. */}}
 {{- define "lockstep.clientTLSVolume" -}}
+{{- $keySecret := include "lockstep.clientKeySecret" . -}}
 name: tls
+{{- if eq $keySecret .Values.tls.secretName }}
+secret: {secretName: {{ toJson $keySecret }}, defaultMode: 0440}
+{{- else }}
 projected:
   defaultMode: 0440
   sources:
     - secret: {name: {{ toJson .Values.tls.secretName }}, items: [{key: ca.crt, path: ca.crt}]}
-    {{- with include "lockstep.clientKeySecret" . }}
+    {{- with $keySecret }}
     - secret: {name: {{ toJson . }}, items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]}
     {{- end }}
+{{- end }}
 {{- end }}
 
 {{/* "true" if the chart gives the user default a password. */}}
@@ -78,9 +92,17 @@ projected:
 {{- if or (.Values.password).secretName (include "lockstep.passwordOption" .) }}true{{ end }}
 {{- end }}
 
-{{/* "true" if the chart makes a user for the backup pod. A tool that only renders it could not keep a random password. */}}
+{{/* "true" if the chart makes a user for the backup pod. A tool that only renders it could not keep a random password.
+A Deployment that logs in as default goes on doing so until backup.createUser, since default may be unable to create users. */}}
 {{- define "lockstep.makesBackupUser" -}}
-{{- if and (include "lockstep.hasPassword" .) (not .Values.backup.user) (lookup "apps/v1" "Deployment" .Release.Namespace "") }}true{{ end }}
+{{- $deployments := lookup "apps/v1" "Deployment" .Release.Namespace "" }}
+{{- $isWanted := not (empty $deployments) }}
+{{- range get $deployments "items" | default list }}
+{{- if eq .metadata.name (print (include "lockstep.name" $) "-backup") }}
+{{- $isWanted = or $.Values.backup.createUser (contains `"LOCKSTEP_USER"` (toJson .spec.template.spec.containers)) }}
+{{- end }}
+{{- end }}
+{{- if and $isWanted (include "lockstep.hasPassword" .) (not .Values.backup.user) }}true{{ end }}
 {{- end }}
 
 {{/* Fails if the entry .Settings, called .Title, has a user without a password. */}}

@@ -41,6 +41,7 @@ WARNING: there are no backups without backup.repository or backup.claimName.
 {{- end }}
 {{- range $name, $user := $clients }}{{ if and (not $user) (include "lockstep.hasPassword" $) }}
 WARNING: the pod of {{ $name }} has the password of the user default, and can change all data. Set {{ $name }}.user.
+{{- if eq $name "backup" }} With helm upgrade, backup.createUser=true makes one.{{ end }}
 {{- end }}{{ end }}
 {{- if and $clients .Values.tls.enabled (eq (include "lockstep.clientKeySecret" .) .Values.tls.secretName) }}
 WARNING: the pods of {{ keys $clients | sortAlpha | join ", " }} have the key of the nodes, and can act as nodes. Set tls.clientSecretName.
