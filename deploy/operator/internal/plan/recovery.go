@@ -26,11 +26,16 @@ func survivor(s *state.Shard) *state.Pod {
 	return s.Replicas[slices.IndexFunc(s.Replicas, func(p *state.Pod) bool { return p.Name == s.RecoverFrom })]
 }
 
+// isStuck is true if the survivor should run, but has failed or can't start.
+func isStuck(s *state.Shard) bool {
+	p := survivor(s)
+	return s.SurvivorMayRun() && !p.Held && p.Stopped && p.Node == nil
+}
+
 // outageToken identifies the shard's outage, and is empty if no recovery may begin. It covers what a leader changes:
 // the logs, and the readiness of the pods. So it expires even if the operator has not seen that leader.
 func outageToken(w *state.World, s *state.Shard) string {
-	if !s.MayOwnKeys() || serves(s) || slices.ContainsFunc(s.Replicas, isMissing) ||
-		s.RecoverFrom != "" && (!s.SurvivorMayRun() || survivor(s).Node != nil) {
+	if !s.MayOwnKeys() || serves(s) || slices.ContainsFunc(s.Replicas, isMissing) || s.RecoverFrom != "" && !isStuck(s) {
 		return ""
 	}
 	facts := []any{w.UID, s.UUID, s.Recovering}
@@ -68,7 +73,8 @@ func beginRecovery(w *state.World, s *state.Shard) *Step {
 func cancelRecovery(w *state.World, s *state.Shard) *Step {
 	from, _ := request(w, s)
 	hasServed := func(p *state.Pod) bool { return !p.Held && p.ReadyChanged > s.Recovering }
-	if s.RecoverFrom == "" || s.IsFinal || from == s.RecoverFrom && !serves(s) && !slices.ContainsFunc(s.Replicas, hasServed) {
+	isStillWanted := from == s.RecoverFrom && !serves(s) && !slices.ContainsFunc(s.Replicas, hasServed)
+	if s.RecoverFrom == "" || s.IsFinal || isStillWanted {
 		return nil
 	}
 	return record("cancelling the recovery of shard "+s.Name(), func(r *state.Record) {
@@ -119,7 +125,8 @@ func awaitRecovery(w *state.World, s *state.Shard) *Step {
 // onlySurvivor is a placeholder unless exactly one pod answers with the shard's data. The operator can't rank several:
 // that needs the term of a log's last entry, which the status of a node lacks.
 func onlySurvivor(s *state.Shard) string {
-	pods := slices.DeleteFunc(slices.Clone(s.Replicas), func(p *state.Pod) bool { return p.Node == nil || p.Node.UUID != s.UUID })
+	lacksData := func(p *state.Pod) bool { return p.Node == nil || p.Node.UUID != s.UUID }
+	pods := slices.DeleteFunc(slices.Clone(s.Replicas), lacksData)
 	if len(pods) != 1 {
 		return "POD"
 	}

@@ -104,8 +104,9 @@ func TestAFinalRecoveryCanOnlyChangeItsSurvivor(t *testing.T) {
 
 func TestASurvivorThatAnswersIsKept(t *testing.T) {
 	w := recovering(t)
+	w.pod(2).Stopped = true // the pod's status lags
 	w.requestRecovery("c-1")
-	w.pod(2).Stopped, w.pod(2).Node = true, &state.Node{UUID: "new"}
+	w.pod(2).Node = &state.Node{UUID: "new"}
 	w.expect(t, Record, "recovered")
 }
 

@@ -101,6 +101,12 @@ func TestEachPodRestartsOnceToGrowItsFileSystem(t *testing.T) {
 	w.expect(t, Wait, "the disk is attached")
 }
 
+func TestAnOptionThatCannotBeSetDelaysNoGrowth(t *testing.T) {
+	w := offline()
+	w.Record.PendingOptions = []string{"tls-protocols"}
+	w.expect(t, EvictPod, "to grow its file system")
+}
+
 func TestDoubtStopsTheRestartsForAFileSystem(t *testing.T) {
 	doubts{
 		"the kubelet may still do it": func(w world) { w.Now = w.Now.Add(-59 * time.Minute) },
