@@ -60,7 +60,8 @@ Without access to the cluster, as in `helm template`, that can't be ruled out. *
 {{- if .Values.tls.enabled }}
 {{- $deployments := lookup "apps/v1" "Deployment" .Release.Namespace "" }}
 {{- $isAsked := not (has (get (include "lockstep.options" . | fromYaml) "tls-auth-clients" | lower) (list "no" "optional")) }}
-{{- $isNeeded := or $isAsked (empty $deployments) (contains "/tls/" (toJson .Values.connectors | replace "/tls/ca.crt" "")) }}
+{{- $isNamed := toJson .Values.connectors | replace "/tls/ca.crt" "" | contains "/tls/" }}
+{{- $isNeeded := or $isAsked $isNamed (empty $deployments) }}
 {{- range get $deployments "items" | default list }}
 {{- if eq (dig "metadata" "labels" "app.kubernetes.io/instance" "" .) $.Release.Name }}
 {{- range .spec.template.spec.volumes }}{{ if and (eq .name "tls") .secret }}{{ $isNeeded = true }}{{ end }}{{ end }}
@@ -93,7 +94,7 @@ projected:
 {{- end }}
 
 {{/* "true" if the chart makes a user for the backup pod. A tool that only renders it could not keep a random password.
-A Deployment that logs in as default goes on doing so until backup.createUser, since default may be unable to create users. */}}
+A Deployment that logs in as default does so until backup.createUser, since default may be unable to create users. */}}
 {{- define "lockstep.makesBackupUser" -}}
 {{- $deployments := lookup "apps/v1" "Deployment" .Release.Namespace "" }}
 {{- $isWanted := not (empty $deployments) }}
