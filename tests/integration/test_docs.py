@@ -192,6 +192,16 @@ def guide_kubernetes():
 
 
 @test
+def guide_terraform():
+    """Run with Terraform: its table has the module's variables and defaults. `./dev kubernetes` applies its example."""
+    variables = re.findall(r'(?ms)^variable "(\w+)" \{(.*?)^\}', read("deploy/terraform/variables.tf"))
+    defaults = {name: "".join(re.findall(r'default += "?([^"\n]*)', body)) for name, body in variables}
+    shown = re.findall(r"(?m)^\| `(\w+)` \| ?`?([^|`]*?)`? \|", read("docs/guides/terraform.md"))
+    expect(defaults, "the module has no variables")
+    expect_equal(dict(shown), defaults, "the variables")
+
+
+@test
 def guide_operator():
     """Run with the operator: what needs no Kubernetes. `./dev kubernetes` runs the operator."""
     with Machines(1) as machines:
