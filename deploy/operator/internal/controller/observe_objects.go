@@ -93,6 +93,7 @@ func describe(replica *state.Pod, pod *corev1.Pod) {
 	replica.Object, replica.Revision = pod, pod.Annotations[render.RevisionAnnotation]
 	survivor, isInRecovery := pod.Annotations[render.RecoveryAnnotation]
 	replica.Held = isInRecovery && survivor != pod.Name
+	replica.Recovers = survivor == pod.Name
 	for _, c := range pod.Status.Conditions {
 		if c.Type == corev1.PodReady {
 			replica.ReadyChanged = c.LastTransitionTime.Unix()

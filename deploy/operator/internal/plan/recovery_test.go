@@ -67,6 +67,14 @@ func TestOtherPodsAreHeldUntilTheRecoveryIsRecorded(t *testing.T) {
 	w.expect(t, Wait, "no leader")
 }
 
+func TestTheSurvivorIsReplacedAfterTheRecovery(t *testing.T) {
+	w := settled(1, 3)
+	w.pod(2).Recovers = true
+	w.expect(t, EvictPod, "c-2")
+	w.pod(2).Recovers = false
+	w.expectDone(t)
+}
+
 func TestARecoveryIsCancelledWhileOldNodesRun(t *testing.T) {
 	for name, event := range map[string]func(world){
 		"the majority is back":      func(w world) { w.leader().Confirmed = true },

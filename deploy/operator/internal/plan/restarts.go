@@ -8,7 +8,8 @@ import (
 )
 
 func isOutdated(w *state.World, p *state.Pod) bool {
-	return p.Object != nil && p.Revision != w.Revision()
+	isSurvivor := slices.ContainsFunc(w.Shards, func(s *state.Shard) bool { return s.RecoverFrom == p.Name })
+	return p.Object != nil && (p.Revision != w.Revision() || p.Recovers && !isSurvivor)
 }
 
 func evict(s *state.Shard, p *state.Pod) *Step {

@@ -41,6 +41,7 @@ type Pod struct {
 	Object        *corev1.Pod // nil if it is missing or terminating
 	Revision      string      // empty if the chart has made it
 	Held          bool        // it was made during a recovery, and never runs a node
+	Recovers      bool        // it was made as the survivor of a recovery, and would recover old data again
 	Ready         bool
 	ReadyChanged  int64 // as Unix time
 	HasAddress    bool  // also while it terminates
