@@ -64,7 +64,9 @@ Without access to the cluster, as in `helm template`, that can't be ruled out. *
 {{- $isNeeded := or $isAsked $isNamed (empty $deployments) }}
 {{- range get $deployments "items" | default list }}
 {{- if eq (dig "metadata" "labels" "app.kubernetes.io/instance" "" .) $.Release.Name }}
-{{- range .spec.template.spec.volumes }}{{ if and (eq .name "tls") .secret }}{{ $isNeeded = true }}{{ end }}{{ end }}
+{{- range .spec.template.spec.volumes }}
+{{- if and (eq .name "tls") (eq (dig "secret" "secretName" "" .) $.Values.tls.secretName) }}{{ $isNeeded = true }}{{ end }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- .Values.tls.clientSecretName | default (ternary .Values.tls.secretName "" $isNeeded) }}
