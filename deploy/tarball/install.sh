@@ -22,7 +22,7 @@ check() {
     '' | not-installed) ;;
     *) fail "this host has the Debian package lockstep, or its configuration. Upgrade that, or replace it, which stops" \
         "the node and keeps its data: save /etc/lockstep.conf with cp -p, run apt-get purge lockstep, put the file back," \
-        "run install.sh, and then systemctl enable --now lockstepd" ;;
+        "run install.sh, and then systemctl enable --now lockstepd, and any backup service or ledger archiver that ran" ;;
     esac
 }
 

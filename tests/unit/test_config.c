@@ -374,6 +374,8 @@ static char *const hidden_passwords[][3] = {{"--appendonly yes --requirepass s3c
                                             {"--appendonly", "yes -requirepass s3cret", "--hz=10"},
                                             {"--appendonly", "yes", "-requirepass"},
                                             {"--save", "-requirepass", "1234"},
+                                            {"--appendonly", "yes--requirepass", "1234"},
+                                            {"--save", "password.conf", "--hz=10"},
                                             {"--appendonly", "yes", "password.conf"}};
 
 START_TEST(no_flag_swallows_another)

@@ -204,11 +204,12 @@ static bool is_flag(const char *word)
 
 static bool has_only_numbers(const char *text)
 {
-    return text[strspn(text, "0123456789. ")] == '\0';
+    return text[strspn(text, "0123456789. \"'")] == '\0';
 }
 
 /* True if nobody misses this option of Redis: it is harmless, or the value turns off what Lockstep lacks anyway. A
- * value is one word, and then only numbers as in `save 60 1`. Anything else could be a mistyped flag that matters. */
+ * value is one word, and then only numbers as in `save 60 1`. Anything else could be a mistyped flag, or a file, that
+ * matters. */
 static bool can_ignore(const char *name, const char *value)
 {
     const struct config_advice *advice = config_advice_unless_mistyped(name);
@@ -216,8 +217,10 @@ static bool can_ignore(const char *name, const char *value)
     if (advice == NULL || value == NULL) {
         return advice != NULL && advice->harmless;
     }
-    return (value[0] != '-' || has_only_numbers(value + 1)) && has_only_numbers(value + strcspn(value, " ")) &&
-           (advice->harmless || (!advice->matters && strcasecmp(value, "no") == 0));
+    const bool is_plain = (value[0] != '-' || has_only_numbers(value + 1)) && strstr(value, "--") == NULL &&
+                          (strstr(value, ".conf") == NULL || strcmp(name, "cluster-config-file") == 0) &&
+                          has_only_numbers(value + strcspn(value, " \t\r\n"));
+    return is_plain && (advice->harmless || (!advice->matters && strcasecmp(value, "no") == 0));
 }
 
 /* Returns the number of words that the flag has, with its value. 0: it can't be ignored. */
