@@ -31,7 +31,9 @@ dev_machine() {
     local out=$BUILD/machine run=(python3 "$ROOT/tests/machine/run.py") known checks=() package='' image='' tarball=''
     known=$("${run[@]}" --list | cut -d ' ' -f 1)
     while [ $# -gt 0 ]; do
-        case $1 in --package | --old-package | --tarball | --image) [ -f "${2:-}" ] || die "$1 needs a file that exists" ;; esac
+        case $1 in
+        --package | --old-package | --tarball | --image) [ -f "${2:-}" ] || die "$1 needs a file that exists" ;;
+        esac
         case $1 in
         --list) exec "${run[@]}" --list ;;
         --package) package=$2 && shift ;;
