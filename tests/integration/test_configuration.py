@@ -209,3 +209,25 @@ def compose_command_of_redis():
         with running(folder, *argv, *flags) as node:
             lines = [line for line in node.log_text().splitlines() if "Redis" in line]
             expect(len(lines) == 1 and " --appendonly --save. " in lines[0], "a node that has data: %s", lines)
+
+
+@test
+def container_takes_the_command_of_redis():
+    """The name of Redis's server means lockstepd. Its configuration file is refused with advice."""
+    start = os.path.join(ROOT, "deploy", "image", "lockstep-start")
+    with scratch() as folder:
+        env = {"PATH": os.path.dirname(lockstepd_path()) + ":" + os.environ["PATH"], "TMPDIR": str(folder),
+               "LOCKSTEPD_DIR": str(folder / "data")}
+        for name in ("redis-server", "valkey-server"):
+            code, text, errors = run(start, name, "--cluster-config-file", "nodes.conf", "--check-config", env=env)
+            expect(code == 0 and "is good" in text and "--cluster-config-file" in errors, "%s: %d, %s", name, code, errors)
+            code, _, errors = run(start, name, folder / "redis.conf", env=env)
+            expect(code == 64 and "--from-redis" in errors, "%s with a file: %d, %s", name, code, errors)
+
+
+@test
+def tarball_and_package_begin_with_the_same_options():
+    """Each adds them to the example configuration at the first installation."""
+    script = Path(ROOT, "deploy/debian/postinst").read_text()
+    added = [block.partition("\nEND\n")[0] + "\n" for block in script.split("<<END\n")[1:]]
+    expect_equal("".join(added), Path(ROOT, "deploy/tarball/first-options.conf").read_text(), "the options")
