@@ -193,6 +193,32 @@ def the_page_in_a_browser():
             expect_equal(complaints, [], "errors in the browser")
 
 
+@test
+def the_page_shows_a_rise_and_names_its_measures():
+    """The page draws a node's document with known numbers in it: 300 requests per second after minutes with 3."""
+    missing = browser.missing()
+    if missing:
+        raise Skip("%s is not installed: ./dev deps browser" % missing)
+    with HealthCluster(1) as cluster, browser.Browser() as window:
+        port = cluster.health_ports[cluster.leader().id]
+        wait_for(lambda: document(port)["nodes"][0].get("history"), what="the node's metrics")
+        data = document(port)
+        data["nodes"][0]["now"].update(resident=15 << 20, disk_total=40 << 30, disk_free=10 << 30)
+        data["nodes"][0]["history"].update(requests=[3] * 12 + [300] * 2, write_us=[1000] * 12 + [70000] * 2)
+        window.open("http://%s:%d/" % (HOST, port))
+        wait_for(lambda: "Nodes" in window.text(), what="the page")
+        window.run("window.fetch = async () => Response.json(arguments[0])", {**data, "cluster": "made-up"})
+        wait_for(lambda: "made-up" in window.text(), what="the page to show that document")
+        tops, cells, bar = window.run("""
+            const all = css => [...document.querySelectorAll(css)];
+            return [all(".curve .values :first-child").map(tick => tick.textContent),
+                    Object.fromEntries(all("td[data-head]").map(cell => [cell.dataset.head, cell.textContent])),
+                    document.querySelector("td[data-head^=Disk] rect").getAttribute("width")];""")
+        expect_equal((tops[0], tops[3]), ("400", "80 ms"), "the tops of the axes of requests and of writes")
+        expect_equal(cells.get("RSS"), "15.0 MiB", "the memory of the process, in the unit of `lockstep top`")
+        expect_equal((cells.get("Disk used"), bar), ("10.0 GiB free 75 %", "75"), "the disk and its bar")
+
+
 class SecureCluster(HealthCluster, TlsCluster):
     """All ports speak TLS."""
 

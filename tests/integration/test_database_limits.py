@@ -409,5 +409,5 @@ def the_console_shows_the_databases():
         raise Skip("%s is not installed: ./dev deps browser" % missing)
     with HealthCluster(1, flags=["--database-limits", "7=2mb"]) as cluster, browser.Browser() as window:
         window.open("http://%s:%d/" % (HOST, cluster.health_ports[1]))
-        wait_for(lambda: "0 B of 2.0 MB" in window.run("return document.body.textContent"), what="the database's row")
+        wait_for(lambda: "0 B of 2.0 MiB" in window.run("return document.body.textContent"), what="the database's row")
         expect_equal(window.complaints(), [], "errors in the browser")

@@ -443,7 +443,7 @@ static void check_disk(struct finder *f, const struct state_node *node, uint64_t
     title(w, is_full ? "The disk of node %s is full." : "The disk of node %s is nearly full.", node->name.text);
     explain(w,
             "%" PRIu64
-            " MB are free. A node without disk space can't lead. If most nodes have none, writes that add data get "
+            " MiB are free. A node without disk space can't lead. If most nodes have none, writes that add data get "
             "-NOSPACE.",
             free_bytes >> 20);
     step(w, "See what takes the space, and free some. No restart is needed.", node->host,
@@ -626,7 +626,7 @@ static void check_ledger_memory(struct finder *f, const struct state_group *grou
     } else {
         return;
     }
-    explain(w, "They take %u %% of maxmemory, and are never evicted%s. The largest is %s, with %" PRIu64 " MB%s.",
+    explain(w, "They take %u %% of maxmemory, and are never evicted%s. The largest is %s, with %" PRIu64 " MiB%s.",
             percent(r->bytes, group->memory_max), group->evicts ? ": other keys are evicted to make room for them" : "",
             r->largest.key, r->largest_bytes >> 20, r->largest_keeps ? "" : " and no KEEP");
     ledger_cure_steps(f, w, r);

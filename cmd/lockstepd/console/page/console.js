@@ -45,7 +45,7 @@ function short(value) {
 }
 function bytes(value) {
   if (unknown(value)) return "–";
-  const units = ["B", "KB", "MB", "GB", "TB"];
+  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
   let i = 0;
   for (; value >= 1000 && i < units.length - 1; i++) value /= 1024;
   return `${value >= 100 || i === 0 ? Math.round(value) : value.toFixed(1)} ${units[i]}`;
@@ -108,15 +108,14 @@ const time_tick = us => us >= 1e6 ? `${us / 1e6} s` : `${us / 1000} ms`;
 const time_axis = data => axis("times", [`−${data.minutes} min`, `−${data.minutes * 2 / 3}`, `−${data.minutes / 3}`, "now"]);
 
 function chart(series, label, kind, form) {
-  const known = series.filter(value => value !== null), middle = [...known].sort((a, b) => a - b)[known.length >> 1] ?? 0;
-  const peak = Math.max(0, ...known) || (form === micros ? 2000 : 0);
-  const top = axis_top(Math.min(peak, middle * 5 || Infinity)); // one peak must not flatten the rest
+  const known = series.filter(value => value !== null);
+  const top = axis_top(Math.max(0, ...known) || (form === micros ? 2000 : 0));
   const tick = value => form !== micros ? short(value).replace(".0", "") : time_tick(value);
   let line = "", area = "", from = null;
   const close = i => { if (from !== null) area += `L${i} 30L${from} 30Z`; from = null; };
   series.forEach((value, i) => {
     if (value === null) return close(i - 1);
-    const at = `${i} ${(30 - 30 * Math.min(1, value / top)).toFixed(1)}`;
+    const at = `${i} ${(30 - 30 * value / top).toFixed(1)}`;
     line += (from === null ? "M" : "L") + at;
     area += (from === null ? "M" : "L") + at;
     from ??= i;
@@ -126,7 +125,7 @@ function chart(series, label, kind, form) {
   const marks = data.events.filter(event => ["down", "leaderless", "shard-down"].includes(event.kind))
     .map(event => state.data.points - 1 - Math.round((data.time_s - event.time_s) / data.point_s)).filter(at => at >= 0);
   return el("div", { class: `chart ${kind}` },
-    axis("values", [(peak > top ? "≥" : "") + tick(top), tick(top / 2), "0"]),
+    axis("values", [tick(top), tick(top / 2), "0"]),
     el("svg", { viewBox: `0 0 ${state.data.points - 1} 30`, preserveAspectRatio: "none", role: "img", "aria-label":
       known.length ? `${label}, last ${data.minutes} minutes: from ${tick(Math.min(...known))} to ${tick(Math.max(...known))}` : `${label}: no data` },
       el("path", { class: "grid", d: `M0 0H${state.data.points - 1}M0 15H${state.data.points - 1}` }),
@@ -308,6 +307,11 @@ function files(now) {
   const damage = REPAIRS[now.repair] ?? (now.damaged_files ? `${now.damaged_files} damaged` : now.recent_repairs ? "repaired" : null);
   return damage ? el("span", null, el("span", { class: "warn" }, `▲ ${damage}`), " ", scrub) : scrub;
 }
+function disk({ disk_free, disk_total }) {
+  if (!disk_total) return "–";
+  const used = disk_total - disk_free;
+  return [el("small", null, `${bytes(disk_free)} free`), ` ${Math.floor(100 * used / disk_total)} %`, level(used, disk_total)];
+}
 function nodes(data) {
   const regions = data.nodes.some(node => node.region);
   const rows = data.nodes.map(node => {
@@ -315,13 +319,13 @@ function nodes(data) {
     if (!now) return [head, role(node), ...Array(10).fill("")];
     const [wait, unit] = micros(now.sync_us);
     return [head, role(node), short(now.requests), short(now.clients), `${Math.round(now.busy / 10)} %`,
-      [bytes(now.resident), level(now.resident, now.memory_limit)], [bytes(now.disk_free), level(now.disk_total - now.disk_free, now.disk_total)],
+      [bytes(now.resident), level(now.resident, now.memory_limit)], disk(now),
       `${wait} ${unit}`, unknown(now.age_ms) ? "–" : now.age_ms < 1000 ? el("span", { class: "calm" }, "none") : span(now.age_ms / 1000), files(now), span(now.uptime_s), version(now.version)];
   });
   const spares = data.spares.map(spare => [el("small", null, regions ? `${spare.region} ` : "", `${host_of(spare)}:${spare.port}`),
     el("span", { class: "badge" }, spare.part.name ? `spare of ${spare.part.name}` : "spare"), ...Array(10).fill("")]);
-  return table([["Node", "two"], ["Role", ""], ["Requests/s", "number", 1], ["Clients", "number", 1], ["CPU", "number", 1], ["Memory", "number", 1],
-    ["Disk free", "number", 1], ["Log write", "number", 1], ["Lag", "number behind", 1], ["Scrubbed", "number", 1], ["Uptime", "number", 1], ["Version", "number", 1]],
+  return table([["Node", "two"], ["Role", ""], ["Requests/s", "number", 1], ["Clients", "number", 1], ["CPU", "number", 1], ["RSS", "number", 1],
+    ["Disk used", "number", 1], ["Log write", "number", 1], ["Lag", "number behind", 1], ["Scrubbed", "number", 1], ["Uptime", "number", 1], ["Version", "number", 1]],
     [...rows, ...spares], "This node is no member of a cluster yet.");
 }
 
@@ -477,7 +481,7 @@ function view(data) {
   return [top(data), el("main", null,
     answer(data), data.nodes.length ? traffic(data) : null, data.nodes.length ? phases(data) : null,
     data.sharding ? shards(data) : null,
-    section("Nodes", "", nodes(data)), section(regions ? "Groups of keys" : "Data", "", groups(data)),
+    section("Nodes", "RSS is all resident memory of a process, not only its data", nodes(data)), section(regions ? "Groups of keys" : "Data", "", groups(data)),
     databases(data), users(data), sizing(data), data.merge ? merging(data.merge) : null,
     el("div", { class: "halves" },
       el("div", null, section("Events", "", events(data)), data.slow && section("Slow commands", `on node ${data.name}`, slow(data))),
