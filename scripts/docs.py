@@ -30,7 +30,7 @@ def output(*argv):
 def command_helps(lockstep):
     """The help of every subcommand of `lockstep`, each under a heading of its own."""
     listed = output(lockstep, "help").split("\nCommands:\n")[1].split("\n\n")[0]
-    names = [line.split()[0] for line in listed.split("\n")]
+    names = re.findall(r"^  (\w+)", listed, re.M)
     return "\n".join("## lockstep %s\n\n```\n%s```\n" % (name, output(lockstep, "help", name))
                      for name in names if name != "help")
 

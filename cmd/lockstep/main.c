@@ -2,42 +2,43 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cmd/common/spelling.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/completion/completion.h"
 #include "cmd/lockstep/terminal.h"
 
 static const struct subcommand subcommands[] = {
-    {"init", command_init, "found a new cluster"},
-    {"status", command_status, "show all nodes of a cluster"},
-    {"top", command_top, "show the load of all nodes"},
-    {"trace", command_trace, "show the slowest recent requests, by phase"},
-    {"cli", command_cli, "send commands to a node"},
-    {"member", command_member, "add and remove nodes"},
-    {"shard", command_shard, "add and remove shards, and move keys between them"},
-    {"region", command_region, "show regions, and move the homes of groups"},
-    {"group", command_group, "change, add and repair groups of a cluster"},
-    {"transfer", command_transfer, "hand leadership to another node"},
-    {"prefix", command_prefix, "show and change which group owns which keys"},
-    {"job", command_job, "list, follow and cancel changes of topology"},
-    {"restart", command_restart, "restart all nodes in turn, into the installed program"},
-    {"upgrade", command_upgrade, "switch on the new features of a version"},
-    {"check", command_check, "check that all nodes hold the same data"},
-    {"backup", command_backup, "copy all data to a file"},
-    {"autobackup", command_autobackup, "back up continuously, to restore any second later"},
-    {"archive", command_archive, "record all changes of one group of one shard"},
-    {"restore", command_restore, "make a new cluster from a backup or an archive"},
-    {"recover", command_recover, "make a new cluster from one node when a majority is lost"},
-    {"import", command_import, "bring data from Redis or Valkey"},
-    {"export", command_export, "write a file for redis-server"},
-    {"ledger", command_ledger, "inspect, archive, audit and move ledgers"},
-    {"feed", command_feed, "follow all changes of keys"},
-    {"verify", command_verify, "check the files of a stopped node, backups and archives"},
-    {"dump", command_dump, "print log entries, snapshots and backups as text"},
-    {"support", command_support, "write a support bundle, without keys or secrets"},
-    {"bench", command_bench, "measure throughput and latency"},
-    {"cert", command_cert, "make certificates for TLS"},
-    {"key", command_key, "make and rotate keys for encrypted backups"},
-    {"dev", command_dev, "run a cluster on this machine, to try things out"},
+    {"status", command_status, "show all nodes of a cluster", "Everyday"},
+    {"top", command_top, "show the load of all nodes", "Everyday"},
+    {"trace", command_trace, "show the slowest recent requests, by phase", "Everyday"},
+    {"cli", command_cli, "send commands to a node", "Everyday"},
+    {"check", command_check, "check that all nodes hold the same data", "Everyday"},
+    {"restart", command_restart, "restart all nodes in turn, into the installed program", "Everyday"},
+    {"upgrade", command_upgrade, "switch on the new features of a version", "Everyday"},
+    {"support", command_support, "write a support bundle, without keys or secrets", "Everyday"},
+    {"init", command_init, "bootstrap a new cluster", "Topology"},
+    {"member", command_member, "add and remove nodes", "Topology"},
+    {"transfer", command_transfer, "hand leadership to another node", "Topology"},
+    {"shard", command_shard, "add and remove shards, and move keys between them", "Topology"},
+    {"region", command_region, "show regions, and move the homes of groups", "Topology"},
+    {"group", command_group, "change, add and repair groups of a cluster", "Topology"},
+    {"prefix", command_prefix, "show and change which group owns which keys", "Topology"},
+    {"job", command_job, "list, follow and cancel changes of topology", "Topology"},
+    {"backup", command_backup, "copy all data to a file", "Backup"},
+    {"autobackup", command_autobackup, "back up continuously, to restore any second later", "Backup"},
+    {"archive", command_archive, "record all changes of one group of one shard", "Backup"},
+    {"restore", command_restore, "make a new cluster from a backup or an archive", "Backup"},
+    {"recover", command_recover, "make a new cluster from one node when a majority is lost", "Backup"},
+    {"key", command_key, "make and rotate keys for encrypted backups", "Backup"},
+    {"import", command_import, "bring data from Redis or Valkey", "Migration"},
+    {"export", command_export, "write a file for redis-server", "Migration"},
+    {"dev", command_dev, "run a cluster on this machine, to try things out", "Tools"},
+    {"bench", command_bench, "measure throughput and latency", "Tools"},
+    {"cert", command_cert, "make certificates for TLS", "Tools"},
+    {"ledger", command_ledger, "inspect, archive, audit and move ledgers", "Tools"},
+    {"feed", command_feed, "follow all changes of keys", "Tools"},
+    {"verify", command_verify, "check the files of a stopped node, backups and archives", "Tools"},
+    {"dump", command_dump, "print log entries, snapshots and backups as text", "Tools"},
 };
 #define N_SUBCOMMANDS (sizeof(subcommands) / sizeof(subcommands[0]))
 
@@ -48,6 +49,9 @@ static void usage(FILE *out)
           "Commands:\n",
           out);
     for (size_t i = 0; i < N_SUBCOMMANDS; i++) {
+        if (i == 0 || strcmp(subcommands[i].heading, subcommands[i - 1].heading) != 0) {
+            fprintf(out, " %s\n", subcommands[i].heading);
+        }
         fprintf(out, "  %-10s %s\n", subcommands[i].name, subcommands[i].summary);
     }
     fputs("  help       explain a command: lockstep help backup\n\n"
@@ -84,6 +88,16 @@ static const struct subcommand *subcommand_find(const char *name)
 static int unknown(const char *name)
 {
     fprintf(stderr, "lockstep: unknown command \"%s\" (lockstep --help lists all)\n", name);
+    struct spelling spelling = spelling_of(name, strlen(name));
+    for (size_t i = 0; i < N_SUBCOMMANDS; i++) {
+        spelling_compare(&spelling, subcommands[i].name);
+    }
+    spelling_compare(&spelling, "help");
+    spelling_compare(&spelling, "--help");
+    spelling_compare(&spelling, "--version");
+    if (spelling.nearest != NULL) {
+        fprintf(stderr, "Did you mean `%s`?\n", spelling.nearest);
+    }
     return EXIT_USAGE;
 }
 

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/common/spelling.h"
 #include "cmd/lockstep/client/connection.h"
 #include "cmd/lockstep/command.h"
 
@@ -333,6 +334,19 @@ static const struct option *option_meant(const char *command, const struct optio
     return meant;
 }
 
+/* Follows getopt's message about "NAME" or "NAME=VALUE". */
+static void option_suggest(const struct option *options, const char *word)
+{
+    struct spelling spelling = spelling_of(word, strcspn(word, "="));
+
+    for (const struct option *o = options; o->name != NULL; o++) {
+        spelling_compare(&spelling, o->name);
+    }
+    if (spelling.nearest != NULL) {
+        fprintf(stderr, "Did you mean `--%s`?\n", spelling.nearest);
+    }
+}
+
 /* getopt_long, which sees only the option that the next word stands for, if there is one. */
 static int option_next(int argc, char **argv, const char *letters, const struct option *options)
 {
@@ -341,8 +355,13 @@ static int option_next(int argc, char **argv, const char *letters, const struct 
     while (i < argc && (argv[i][0] != '-' || argv[i][1] == '\0')) { /* getopt skips operands, too */
         i++;
     }
-    const struct option *meant = i < argc && argv[i][1] == '-' ? option_meant(argv[0], options, argv[i] + 2) : NULL;
-    return getopt_long(argc, argv, letters, meant != NULL ? (struct option[2]){*meant} : options, NULL);
+    const char *word = i < argc && argv[i][1] == '-' ? argv[i] + 2 : NULL;
+    const struct option *meant = word != NULL ? option_meant(argv[0], options, word) : NULL;
+    const int code = getopt_long(argc, argv, letters, meant != NULL ? (struct option[2]){*meant} : options, NULL);
+    if (code == '?' && word != NULL && meant == NULL) {
+        option_suggest(options, word);
+    }
+    return code;
 }
 
 static struct inspector {

@@ -156,10 +156,10 @@ static void body_put(const char *help)
             putchar('\n');
         } else {
             const bool codes = strncmp(help, "Exit codes: ", 12) == 0;
-            if (gap || in_item || codes) {
+            if (gap || in_item || codes || blanks == 1) {
                 puts(".PP");
             }
-            text_put(help, len);
+            text_put(help + blanks, len - blanks);
             putchar('\n');
             gap = false;
             in_item = false;
@@ -189,16 +189,16 @@ static void name_put(const char *name, const char *help)
     putchar('\n');
 }
 
-/* The names under `Commands:` but help; returns how many. */
+/* The names under `Commands:` but help; returns how many. Lines with one leading blank are headings. */
 static unsigned commands_find(const char *help, char names[COMMANDS_MAX][WORD_MAX])
 {
     const char *line = strstr(help, "\nCommands:\n");
     unsigned n = 0;
 
-    for (line = line != NULL ? strchr(line + 1, '\n') + 1 : ""; strncmp(line, "  ", 2) == 0 && n < COMMANDS_MAX;
+    for (line = line != NULL ? strchr(line + 1, '\n') + 1 : ""; line[0] == ' ' && n < COMMANDS_MAX;
          line += strcspn(line, "\n") + 1) {
         const int len = (int)strcspn(line + 2, " ");
-        if (strncmp(line + 2, "help ", 5) != 0) {
+        if (line[1] == ' ' && strncmp(line + 2, "help ", 5) != 0) {
             snprintf(names[n++], WORD_MAX, "%.*s", len, line + 2);
         }
     }

@@ -12,7 +12,7 @@ import time
 
 from cluster import (HOST, PATIENCE, ROOT, Client, Cluster, Process, RespError, free_ports, free_ports_in_a_row,
                      lockstep_path, lockstepd_path, release_ports, wait_for)
-from harness import TRIES, attempts, expect, expect_equal, settled, test, undisturbed
+from harness import TRIES, attempts, expect, expect_equal, expect_error, settled, test, undisturbed
 
 LOCKSTEP = lockstep_path()
 NODES = 3
@@ -376,6 +376,74 @@ def bench_reports_errors_and_goes_on():
         expect_equal(run.returncode, 3, "exit code")
         expect_equal((figures["requests"], figures["errors"]), (0, 100), "requests and errors")
         expect("not an integer" in figures["first_error"], "first error: %s", figures["first_error"])
+
+
+@test
+def help_groups_the_commands():
+    listed = lockstep("--help").stdout.split("\nCommands:\n")[1].split("\n\n")[0]
+    groups = {heading: re.findall(r"^  (\w+)", lines, re.M)
+              for heading, lines in re.findall(r"^ (\w+)\n((?:  .*\n?)+)", listed, re.M)}
+    expect_equal(list(groups), ["Everyday", "Topology", "Backup", "Migration", "Tools"], "the headings")
+    for heading, command in zip(groups, ("status", "shard", "restore", "import", "bench"), strict=True):
+        expect(command in groups[heading], "%s is not under %s:\n%s", command, heading, listed)
+
+
+@test
+def mistyped_commands_and_options_get_a_suggestion():
+    for arguments, meant in ((["stauts"], "status"), (["help", "bakcup"], "backup"), (["status", "--adr", "x"], "--addr"),
+                             (["job", "list", "--tiemout-ms=5"], "--timeout-ms"), (["status", "--cacret", "x"], "--cacert"),
+                             (["--verison"], "--version"), (["nosuch"], None), (["x" * 300], None), ([""], None),
+                             (["status", "--nosuch"], None), (["status", "--" + "x" * 300], None),
+                             (["status", "--addr"], None), (["status", "--json=1"], None), (["status", "-x"], None)):
+        run = lockstep(*arguments)
+        expect_equal((run.returncode, run.stdout), (2, ""), "exit code and output of %s" % arguments)
+        expect_equal(re.findall(r"Did you mean `(.*)`\?", run.stderr), [meant] if meant else [], run.stderr)
+
+
+@test
+def another_port_of_a_node_is_not_taken_for_a_lost_connection():
+    health, = free_ports(1)
+    try:
+        with Cluster(1, flags=["--health-port", health]) as cluster:
+            cluster.leader()
+            for words in (["status"], ["cli", "PING"], ["top"]):
+                run = lockstep(words[0], "--addr", "%s:%d" % (HOST, health), *words[1:])
+                expect(run.returncode == 1 and "Is this the port for clients" in run.stderr, "%s: %r", words, run)
+    finally:
+        release_ports([health])
+
+
+@test
+def missing_commands_of_redis_say_what_to_use():
+    """The reply begins as Redis's does, which is what clients look for."""
+    with Cluster(1) as cluster, cluster.leader().client() as client:
+        for words, text in (
+                (["REPLICAOF", "NO", "ONE"], "ERR unknown command 'REPLICAOF', with args beginning with: 'NO' 'ONE' "
+                                             "(Use `lockstep member` and `lockstep transfer`.)"),
+                (["module", "load", "x"], "ERR unknown subcommand 'load'. Try MODULE HELP. (Modules can't be loaded.)"),
+                (["REPLICA"], "ERR unknown command 'REPLICA', with args beginning with: "),
+                (["module|load"], "ERR unknown command 'module|load', with args beginning with: "),
+                (["MODULE", "loa"], "ERR unknown subcommand 'loa'. Try MODULE HELP.")):
+            expect_equal(expect_error(client, "ERR", *words), text, "the reply")
+
+
+@test
+def lockstep_help_lists_internal_subcommands_last():
+    with Cluster(1) as cluster, cluster.leader().client() as client:
+        lines = client.call("LOCKSTEP", "HELP")[1:-2]
+    names = [line.split()[0] for line in lines[::2]]
+    internal = [name for name, summary in zip(names, lines[1::2], strict=True) if summary.startswith("    Internal: ")]
+    expect_equal(internal, ["INIT", "JOIN", "RECOVER", "DIGEST", "VECTOR", "LOG"], "the internal subcommands")
+    expect_equal(names[-len(internal):], internal, "the end of the list")
+
+
+@test
+def a_new_dev_cluster_has_no_requests_to_trace():
+    with Dev() as dev:
+        dev.start_ready()
+        for port in dev.ports:
+            with Client(port) as client:
+                expect_equal(json.loads(client.call("LOCKSTEP", "TRACE")), [], "the samples of a node")
 
 
 @test

@@ -27,6 +27,7 @@ struct connection {
     size_t capacity, received, reply_end;
     unsigned answer_ms; /* 0: no limits */
     size_t bytes_max;
+    bool has_answered;   /* the server has sent a byte */
     char complaint[150]; /* the last reply, if it was an error: a server that closes the connection has said why */
     char error[CONNECTION_ERROR_MAX];
 };
@@ -262,6 +263,17 @@ bool connection_send(struct connection *connection, int argc, const char *const 
     return ok;
 }
 
+/* A node's other ports close a connection that begins with RESP, and so does a port that expects TLS. */
+static const char *port_hint(const struct connection *connection)
+{
+    if (connection->has_answered) {
+        return "";
+    }
+    return connection->tls != NULL
+               ? ". Is this the port for clients, and not that of the console or for peers?"
+               : ". Is this the port for clients, and not that of the console or for peers? Does it need TLS?";
+}
+
 static bool connection_failed(struct connection *connection)
 {
     const bool by_tls = connection->tls != NULL && errno == EPROTO;
@@ -346,6 +358,7 @@ static bool connection_receive(struct connection *connection, uint64_t since_ms)
                                                   : recv(connection->redis->fd, to, room, 0);
         if (n > 0) {
             connection->received += (size_t)n;
+            connection->has_answered = true;
             return true;
         }
         if (n < 0 && (errno == EINTR || (connection->tls != NULL && errno == EAGAIN))) {
@@ -355,7 +368,7 @@ static bool connection_receive(struct connection *connection, uint64_t since_ms)
             return connection_failed(connection);
         }
         snprintf(connection->error, sizeof(connection->error), "connection lost: closed by the server%s%s",
-                 connection->complaint[0] != '\0' ? " after: " : "", connection->complaint);
+                 connection->complaint[0] != '\0' ? " after: " : port_hint(connection), connection->complaint);
         return false;
     }
 }

@@ -398,20 +398,15 @@ static void dev_stop(struct dev *dev)
     }
 }
 
-/* True if the node answers a read of a key whose home is its own region. It can only do so once the leader has applied
- * its log. */
-static bool node_serves(const struct dev *dev, const struct dev_node *node, const struct address *address)
+/* True if the node passes a read barrier of its own region's group. It can only do so once the leader has applied its
+ * log. A read of a key would prove the same, but show up in the user's traces and hot keys. */
+static bool node_serves(const struct dev *dev, const struct dev_node *node, const struct address *address,
+                        struct node_status *scratch)
 {
-    char key[32], error[CONNECTION_ERROR_MAX];
-    const char *const words[] = {"EXISTS", key};
-    struct reply_item item;
-    (void)snprintf(key, sizeof key, "%s:", dev->n_regions > 0 ? dev_region_name(node->region) : "");
-    struct connection *connection = connection_open(address, STATUS_TIMEOUT_MS, true, error);
-    bool serves = connection != NULL && connection_call(connection, 2, words, &item) &&
-                  (item.type == ':' ||
-                   (item.type == '-' && item.len > 6 && memcmp(item.text, "MOVED ", 6) == 0)); /* redirect yes */
-    connection_close(connection);
-    return serves;
+    char error[CONNECTION_ERROR_MAX];
+
+    return node_status_confirm(address, dev->n_regions > 0 ? dev_region_name(node->region) : "", STATUS_TIMEOUT_MS,
+                               scratch, error);
 }
 
 /* With regions, each of them has a group with a leader of its own. */
@@ -438,8 +433,8 @@ static uint64_t dev_leader(const struct dev *dev)
             continue;
         }
         const bool is_first = dev->nodes[i].shard == 0;
-        bool known = node_status_fetch(&address, STATUS_TIMEOUT_MS, status, error) && knows_all_leaders(status) &&
-                     node_serves(dev, &dev->nodes[i], &address);
+        bool known = node_serves(dev, &dev->nodes[i], &address, status) &&
+                     node_status_fetch(&address, STATUS_TIMEOUT_MS, status, error) && knows_all_leaders(status);
         if (!known || (is_first && leader != 0 && leader != status->leader)) {
             leader = 0;
             break;

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstepd/calls/missing.h"
+
 __attribute__((format(printf, 2, 0))) static void write_error(struct call *call, const char *format, va_list arguments)
 {
     char text[CALL_ERROR_MAX];
@@ -97,7 +99,7 @@ size_t call_format_unknown_command(char text[CALL_ERROR_MAX], const struct iovec
         shown += (size_t)n;
     }
     assert(len < CALL_ERROR_MAX);
-    return len;
+    return missing_explain(text, CALL_ERROR_MAX, NULL, argv[0]);
 }
 
 void reply_unknown_command(struct resp_buffer *out, const struct iovec *argv, unsigned argc)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cmd/lockstepd/calls/missing.h"
 #include "cmd/lockstepd/commands/lockstep/groups.h"
 #include "cmd/lockstepd/commands/usage.h"
 #include "cmd/lockstepd/session/session.h"
@@ -72,10 +73,12 @@ void command_container(struct call *call)
     } else if (sub == NULL && arg_is(call->argv[1], "help")) {
         help(call);
     } else if (sub == NULL) {
-        char word[128], parent[32];
+        char word[128], parent[32], text[CALL_ERROR_MAX];
         upper_case(parent, sizeof parent, container->name);
         (void)arg_text(call->argv[1], word, sizeof word);
-        call_error(call, "ERR unknown subcommand '%s'. Try %s HELP.", word, parent);
+        (void)snprintf(text, sizeof text, "ERR unknown subcommand '%s'. Try %s HELP.", word, parent);
+        (void)missing_explain(text, sizeof text, container->name, call->argv[1]);
+        call_error(call, "%s", text);
     } else if (!groups_choose(call, sub)) {
         return; /* the error has been written */
     } else if (!store_command_arity_ok(sub->row, call->argc)) {

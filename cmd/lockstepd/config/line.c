@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cmd/common/spelling.h"
 #include "cmd/files/saved_text.h"
 #include "cmd/lockstepd/config/internal.h"
 
@@ -132,45 +133,16 @@ static const char *read_value(const char *at, const char *end, char *value, cons
     return first ? "value is missing" : NULL;
 }
 
-/* The edit distance of two names: how many letters must be added, removed, replaced, or swapped with the next one. Both
- * are shorter than CONFIG_NAME_BYTES. */
-static unsigned name_distance(const char *a, const char *b)
+/* NULL: no option has a similar name. */
+static const char *find_similar(const char *name)
 {
-    unsigned char steps[CONFIG_NAME_BYTES]
-                       [CONFIG_NAME_BYTES]; /* [i][j]: from the first i letters of a to the first j of b */
-    const size_t a_len = strlen(a), b_len = strlen(b);
-
-    for (size_t i = 0; i <= a_len; i++) {
-        for (size_t j = 0; j <= b_len; j++) {
-            if (i == 0 || j == 0) {
-                steps[i][j] = (unsigned char)(i + j);
-                continue;
-            }
-            unsigned least = steps[i - 1][j - 1] + (a[i - 1] != b[j - 1] ? 1u : 0u);
-            least = steps[i - 1][j] + 1u < least ? steps[i - 1][j] + 1u : least;
-            least = steps[i][j - 1] + 1u < least ? steps[i][j - 1] + 1u : least;
-            if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1] && steps[i - 2][j - 2] + 1u < least) {
-                least = steps[i - 2][j - 2] + 1u;
-            }
-            steps[i][j] = (unsigned char)least;
-        }
-    }
-    return steps[a_len][b_len];
-}
-
-static const struct config_option *find_similar(const char *name)
-{
-    const struct config_option *option, *similar = NULL;
-    unsigned nearest = strlen(name) < 8 ? 2 : 3; /* a suggestion's edit distance must be below this */
+    struct spelling spelling = spelling_of(name, strlen(name));
+    const struct config_option *option;
 
     for (unsigned i = 0; (option = config_option_at(i)) != NULL; i++) {
-        const unsigned distance = name_distance(name, option->name);
-        if (distance < nearest) {
-            nearest = distance;
-            similar = option;
-        }
+        spelling_compare(&spelling, option->name);
     }
-    return similar;
+    return spelling.nearest;
 }
 
 const struct config_advice *config_advice_unless_mistyped(const char *name)
@@ -181,7 +153,7 @@ const struct config_advice *config_advice_unless_mistyped(const char *name)
 /* Names a similar option, if there is one, or explains an option of Redis. */
 static void unknown_option(const char *name, char *error)
 {
-    const struct config_option *similar = find_similar(name);
+    const char *similar = find_similar(name);
     const struct config_advice *advice = config_advice_unless_mistyped(name);
 
     if (advice != NULL) {
@@ -191,7 +163,7 @@ static void unknown_option(const char *name, char *error)
         return;
     }
     (void)snprintf(error, CONFIG_ERROR_MAX, "unknown option '%s'%s%s%s (lockstepd --help lists all)", name,
-                   similar != NULL ? ", did you mean '" : "", similar != NULL ? similar->name : "",
+                   similar != NULL ? ", did you mean '" : "", similar != NULL ? similar : "",
                    similar != NULL ? "'?" : "");
 }
 
