@@ -216,7 +216,7 @@ def the_page_shows_a_rise_and_names_its_measures():
                     document.querySelector("td[data-head^=Disk] rect").getAttribute("width")];""")
         expect_equal((tops[0], tops[3]), ("400", "80 ms"), "the tops of the axes of requests and of writes")
         expect_equal(cells.get("RSS"), "15.0 MiB", "the memory of the process, in the unit of `lockstep top`")
-        expect_equal((cells.get("Disk used"), bar), ("10.0 GiB free 75 %", "75"), "the disk and its bar")
+        expect_equal((cells.get("Disk used"), bar), ("75 % (10.0 GiB free)", "75"), "the disk and its bar")
 
 
 class SecureCluster(HealthCluster, TlsCluster):

@@ -310,7 +310,7 @@ function files(now) {
 function disk({ disk_free, disk_total }) {
   if (!disk_total) return "–";
   const used = disk_total - disk_free;
-  return [el("small", null, `${bytes(disk_free)} free`), ` ${Math.floor(100 * used / disk_total)} %`, level(used, disk_total)];
+  return [`${Math.floor(100 * used / disk_total)} % `, el("small", null, `(${bytes(disk_free)} free)`), level(used, disk_total)];
 }
 function nodes(data) {
   const regions = data.nodes.some(node => node.region);
