@@ -34,16 +34,16 @@ def read(log: str, status: int, seconds: int) -> Result:
 
 
 def print_summary(results: dict[str, Result], ending: str) -> None:
-    """What failed is said again here, where a long log is read first. The last line is "N passed, N failed"."""
-    if any(result.failed for result in results.values()):
-        print("\nwhat failed:")
-    for name, result in results.items():
-        if result.failed:
-            print(f"--- {name}", *result.reasons, sep="\n")
+    """What failed is said again at the end, where a long log is read first. The last line is "N passed, N failed"."""
     notes = sorted(f"{note} [{name}]" for name, result in results.items() for note in result.notes)
     retries = [int(note.split()[1]) for note in notes if note.startswith("retried: ")]
     print("", *notes, f"{len(notes) - len(retries)} skipped, {sum(retries)} retries\n", sep="\n")
     for name, result in results.items():
         print(f"  {name:28} {result}")
+    if any(result.failed for result in results.values()):
+        print("\nwhat failed:")
+    for name, result in results.items():
+        if result.failed:
+            print(f"--- {name}", *result.reasons, sep="\n")
     print(ending)
     print(f"{sum(one.passed for one in results.values())} passed, {sum(one.failed for one in results.values())} failed")
