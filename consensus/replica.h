@@ -125,6 +125,8 @@ struct replica_fsm {
     /* True if another entry may be applied in this loop iteration. If not, the replica continues in
      * replica_iteration_end. Optional. */
     bool (*may_apply)(void *ctx);
+    /* False if this command entry, the next one, has to wait. Asked again in each loop iteration. Optional. */
+    bool (*is_ready)(void *ctx, const void *data, size_t len);
     /* True while the dataset is being read, so that load_displace and load_install must wait. Called again after each
      * event. Optional. */
     bool (*is_read)(void *ctx);

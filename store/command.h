@@ -52,7 +52,8 @@ enum command_flags {
     COMMAND_GUARD = 1u << 24,        /* a prefix of another command: IDMP, CHECK (store/guards/guard.h) */
     COMMAND_LENDS = 1u << 25,        /* a `bulk` in its reply is the whole reply, and lives as long as the value */
     COMMAND_INSPECTS = 1u << 26,     /* a read that shows a revision or layout, so overdue fields must be ended first */
-    COMMAND_SETS_STRINGS = 1u << 27  /* arguments become whole strings, so they may be compressed */
+    COMMAND_SETS_STRINGS = 1u << 27, /* arguments become whole strings, so they may be compressed */
+    COMMAND_IGNORES_VALUES = 1u << 28 /* see store_command_ignores_values */
 };
 
 /* What the server must know of a command beyond its flags. Test these bits rather than a name. */
@@ -285,6 +286,10 @@ uint32_t store_command_categories(const struct store_command *command);
  * the command is checked already. False: it touches keys that it does not name. */
 bool store_command_keys(const struct store_command *command, const struct iovec *argv, unsigned argc,
                         void (*each)(void *ctx, struct iovec key, unsigned use), void *ctx);
+
+/* True if the call at most deletes or replaces its keys, or reads their type, length, revision or deadline. Then it
+ * need not wait for cold values (store/tier.h). */
+bool store_command_ignores_values(const struct store_command *command, const struct iovec *argv, unsigned argc);
 
 /* Unwrap IDMP and CHECK: returns the wrapped command, and advances `argv` and `argc` to it. Any other command is
  * returned as it is. NULL if nothing is wrapped, or if the call will be refused. */

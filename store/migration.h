@@ -13,6 +13,7 @@ struct store_migration;
 struct store_migration_progress {
     bool is_broken;         /* the dataset was replaced or flushed, or memory is exhausted: abort the move */
     bool has_walked;        /* every key was encoded at least once, and only the backlog is left */
+    bool waits;             /* further steps do nothing until cold values have been read (store/tier.h) */
     uint64_t backlog_bytes; /* an estimate of the changes that are still to be encoded; 0 only if there are none */
     uint64_t keys, bytes;   /* encoded so far */
 };

@@ -58,6 +58,8 @@ enum store_snapshot_state store_snapshot_step(struct store_snapshot *snapshot, s
 void store_snapshot_end(struct store_snapshot *snapshot);
 
 void store_snapshot_view(const struct store_snapshot *snapshot, struct store_view *cut);
+/* True if the last step has ended early, since it waits for cold values (store/tier.h). */
+bool store_snapshot_waits(const struct store_snapshot *snapshot);
 /* Keys emitted so far. */
 uint64_t store_snapshot_keys(const struct store_snapshot *snapshot);
 /* Bytes of old values that writes have replaced, and that the snapshot has yet to emit. */

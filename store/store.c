@@ -12,6 +12,8 @@
 #include "store/merge/hooks.h"
 #include "store/search/hooks.h"
 #include "store/slots/table.h"
+#include "store/tier/hooks.h"
+#include "store/tier/lookup.h"
 
 struct store *store_new(const struct store_config *config)
 {
@@ -30,6 +32,9 @@ void store_free(struct store *store)
     }
     assert(store->cut == NULL);
     assert(store->migration == NULL);
+    if (store->tier != NULL) {
+        tier_detach(store);
+    }
     search_replace(store, NULL);
     keyspace_fini(store);
     merge_replace(store, NULL);
@@ -60,7 +65,7 @@ void store_footprint(const struct store *store, struct store_footprint *footprin
     const struct memory *flushed = store->cut != NULL && store->cut->detached ? store->cut->memory : NULL;
     uint64_t held = memory_bytes(store->memory) + (flushed != NULL ? memory_bytes(flushed) : 0);
     uint64_t used = memory_used(store->memory) + (flushed != NULL ? memory_used(flushed) : 0);
-    const uint64_t logical = store_charged_memory(store);
+    const uint64_t logical = keyspace_resident_bytes(store, store_charged_memory(store));
 
     search_add_footprint(store, &held, &used);
     *footprint =
@@ -76,7 +81,11 @@ void store_read(struct store *store, const struct store_command *command, const 
     assert((command->flags & COMMAND_WRITE) == 0);
     struct store_call call = {
         .store = store, .command = command, .argv = argv, .argc = argc, .level = STORE_LEVEL_MAX, .reply = reply};
-    command->exec(&call);
+    if (store->tier != NULL) {
+        tier_read(&call);
+    } else {
+        command->exec(&call);
+    }
 }
 
 void store_read_aborted(struct store *store)
@@ -190,6 +199,11 @@ uint64_t store_memory(const struct store *store)
     return store->logical_bytes + store->others.logical_bytes;
 }
 
+uint64_t keyspace_resident_bytes(const struct store *store, uint64_t logical_bytes)
+{
+    return without(logical_bytes, store_cold_memory(store));
+}
+
 uint64_t store_next_deadline_ms(const struct store *store)
 {
     uint64_t next_ms = store->prefixes.thaw_ms;
@@ -224,7 +238,7 @@ void store_database(const struct store *store, unsigned database, struct store_d
 
 uint64_t store_key_revision(const struct store *store, struct iovec name)
 {
-    const struct key *found = keyspace_find(store, name);
+    const struct key *found = keyspace_find_header(store, store->selected, name);
     return found != NULL ? key_revision(found) : 0;
 }
 
@@ -235,7 +249,7 @@ uint64_t store_key_hash(const struct store *store, struct iovec name)
 
 uint64_t store_key_deadline_ms(const struct store *store, struct iovec name)
 {
-    const struct key *found = keyspace_find(store, name);
+    const struct key *found = keyspace_find_header(store, store->selected, name);
     return found != NULL ? mutation_due_ms(found) : UINT64_MAX;
 }
 
@@ -306,6 +320,9 @@ void store_stats_reset(struct store *store)
 {
     store->stats = (struct store_stats){0};
     memset(store->evicted, 0, sizeof store->evicted);
+    if (store->tier != NULL) {
+        tier_stats_reset(store);
+    }
     if (store->uses != NULL) {
         uses_note_stats_reset(store);
     }

@@ -38,6 +38,7 @@
 #include "cmd/lockstepd/node/spare/lost_vote.h"
 #include "cmd/lockstepd/node/spare/spare.h"
 #include "cmd/lockstepd/node/stop_watchdog.h"
+#include "cmd/lockstepd/node/tier/scratch.h"
 #include "cmd/lockstepd/sentinel/sentinel.h"
 #include "cmd/lockstepd/session/shards/redirect_port.h"
 #include "cmd/lockstepd/session/session.h"
@@ -429,6 +430,12 @@ static int prepare(struct program *program)
     const char *regions[REPLICA_SERVERS_MAX];
     char error[CONFIG_ERROR_MAX];
     enum start_error status = node_dir_open(program->config.dir, program->log, &program->dir);
+    const int tier_error = status == START_OK && program->config.tier_dir != NULL
+                               ? scratch_open(&program->config, &program->config.scratch)
+                               : 0;
+    if (tier_error != 0) {
+        return cannot_create("tier-dir", program->config.tier_dir, tier_error);
+    }
     if (status == START_OK) {
         status = restored_drop_stale_members(&program->config, program->dir);
     }
@@ -469,6 +476,7 @@ static int start(struct program *program)
         return cannot_create("logfile", config->logfile, errno);
     }
     config->log = program->log;
+    config->start_again = program_exec_after_fault;
     config->audit = config->audit_log != NULL ? audit_file_new(config->audit_log) : NULL;
     if (config->audit_log != NULL && config->audit == NULL) {
         return cannot_create("audit-log", config->audit_log, errno);
@@ -485,6 +493,7 @@ static int start(struct program *program)
         }
     }
     health_startup_close(&program->startup);
+    scratch_close(config->scratch);
     node_dir_close(program->dir);
     if (!audit_file_free(config->audit)) {
         log_write(program->log, LOG_LEVEL_ERROR, 0, "the last lines of the audit log can't be written, and are lost");

@@ -221,9 +221,25 @@ bool replica_apply_begins(const struct replica *r)
     return replica_apply_is_due(r) && (fsm->may_apply == NULL || fsm->may_apply(fsm->ctx));
 }
 
+/* An entry that is not in memory yet counts as ready, so that it is read. */
+static bool next_is_ready(struct replica *r)
+{
+    const struct replica_fsm *fsm = r->config.fsm;
+
+    if (fsm->is_ready == NULL) {
+        return true;
+    }
+    if (r->apply.n_entries > 0) {
+        return r->apply.entries->type != WAL_COMMAND ||
+               fsm->is_ready(fsm->ctx, r->apply.entries->data, r->apply.entries->len);
+    }
+    const struct log_tail_entry *e = log_tail_at(&r->log.tail, r->apply.index + 1);
+    return e == NULL || e->type != WAL_COMMAND || fsm->is_ready(fsm->ctx, e->data, e->len);
+}
+
 void replica_apply_advance(struct replica *r)
 {
-    while (!r->dead && replica_apply_begins(r)) {
+    while (!r->dead && replica_apply_begins(r) && next_is_ready(r)) {
         if (r->apply.n_entries > 0) {
             apply_from_disk(r);
         } else if (!apply_from_tail(r)) {

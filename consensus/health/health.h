@@ -62,6 +62,10 @@ struct link_report {
 struct health_status replica_health(struct replica *replica, uint64_t id);
 struct link_report replica_link_health(const struct replica *replica, uint64_t a, uint64_t b);
 
+/* Report on another disk that the state machine needs: for how long it has made no progress, and the mean time of its
+ * reads. This node's metrics have the worse of these and of the log's. */
+void replica_health_note_disk(struct replica *r, uint32_t stall_ms, uint32_t io_us);
+
 /* A word such as "hung-disk", for users. */
 const char *health_name(enum health health);
 /* The health with this name. HEALTH_UNKNOWN for NULL, and for names of later versions. */

@@ -86,15 +86,21 @@ static void measure_disk(struct replica *r, uint64_t now_us)
     m->stall_ms = m->stalled_us != 0 ? clamp((now_us - m->stalled_us) / 1000) : 0;
 }
 
+void replica_health_note_disk(struct replica *r, uint32_t stall_ms, uint32_t io_us)
+{
+    r->monitor.other_stall_ms = stall_ms;
+    r->monitor.other_io_us = io_us;
+}
+
 static struct health_metrics own_metrics(struct replica *r)
 {
     const struct replica_monitor *m = &r->monitor;
     const uint64_t fresh_us = replica_fresh_us(r), now_us = replica_now_us(r);
 
     return (struct health_metrics){.durable = replica_stored(r),
-                                   .stall_ms = m->stall_ms,
+                                   .stall_ms = m->stall_ms > m->other_stall_ms ? m->stall_ms : m->other_stall_ms,
                                    .age_ms = fresh_us != 0 ? clamp((now_us - fresh_us) / 1000) : UINT32_MAX,
-                                   .write_us = m->write.us,
+                                   .write_us = m->write.us > m->other_io_us ? m->write.us : m->other_io_us,
                                    .loop_us = m->loop.us,
                                    .cpu_wait_us = m->cpu_wait.us,
                                    .is_repairing = replica_is_repairing(r),

@@ -56,6 +56,7 @@ struct replica_monitor {
     uint64_t written_us;       /* when a write last ended */
     uint64_t stalled_us;       /* since when entries have waited for the disk without progress; 0: none waits */
     uint32_t stall_ms;         /* as of the last measurement */
+    uint32_t other_stall_ms, other_io_us; /* see replica_health_note_disk */
     struct health_steady members[HEALTH_MEMBERS_MAX], links[HEALTH_MEMBERS_MAX][HEALTH_MEMBERS_MAX];
 };
 

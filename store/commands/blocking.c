@@ -79,7 +79,7 @@ uint64_t store_elements_of(const struct store *store, unsigned database, struct 
 
 bool store_stream_has_after(const struct store *store, unsigned database, struct iovec name, struct iovec id)
 {
-    const struct key *key = keyspace_find_in(store, database, name);
+    const struct key *key = keyspace_find_header(store, database, name);
     struct stream_id after;
     struct value stream;
 
@@ -93,7 +93,7 @@ bool store_stream_has_after(const struct store *store, unsigned database, struct
 bool store_group_has_new_entries(const struct store *store, unsigned database, struct iovec name,
                                  struct iovec group_name)
 {
-    const struct key *key = keyspace_find_in(store, database, name);
+    const struct key *key = keyspace_find_header(store, database, name);
     struct value stream;
     struct stream_group group;
 
@@ -110,7 +110,7 @@ bool store_group_has_new_entries(const struct store *store, unsigned database, s
 uint64_t store_group_claim_ms(const struct store *store, unsigned database, struct iovec name, struct iovec group_name,
                               uint64_t idle_min_ms)
 {
-    const struct key *key = keyspace_find_in(store, database, name);
+    const struct key *key = keyspace_find_header(store, database, name);
     struct value stream;
     struct stream_group group;
     struct stream_pending pending;

@@ -207,10 +207,10 @@ uint64_t growth_union(struct store_growth *g, const struct iovec *argv, unsigned
  * counted as elements of one byte. */
 static uint64_t elements_of(const struct store_growth *g, struct iovec name)
 {
-    const struct key *key = keyspace_find_in(g->store, g->database, name);
+    const struct key *key = keyspace_find_header(g->store, g->database, name);
     const uint64_t most = notes_size_of(g, name).most;
     struct value value;
-    if (key == NULL || key_type(key) == KEYSPACE_STRING || keyspace_is_changing(g->store, key)) {
+    if (key == NULL || key_type(key) == KEYSPACE_STRING || keyspace_is_changing(g->store, key) || key_is_cold(key)) {
         return most;
     }
     value_open(&value, key, key_type(key));
@@ -353,7 +353,7 @@ uint64_t growth_claim(struct store_growth *g, const struct iovec *argv, unsigned
  * as the equivalent number of new pending entries, whose size includes a sequence number. */
 static uint64_t redelivery_growth(const struct store_growth *g, struct iovec name, struct iovec group, uint64_t n)
 {
-    const struct key *key = g->swapping <= g->settled ? keyspace_find_in(g->store, g->database, name) : NULL;
+    const struct key *key = g->swapping <= g->settled ? keyspace_find_header(g->store, g->database, name) : NULL;
     const bool is_known = key != NULL && key_type(key) == KEYSPACE_STREAM && groups_of(g, name) != STREAM_REPLACED;
     const uint64_t unknown = larger(is_known ? 0 : notes_size_of(g, name).most, STORE_GROWTH_PLAIN_BYTES);
     const uint64_t pending =
@@ -381,7 +381,7 @@ uint64_t growth_producers(struct store_growth *g, const struct iovec *argv, unsi
 static uint64_t entries_for(const struct store_growth *g, struct iovec name, struct iovec group)
 {
     const uint64_t most = notes_size_of(g, name).most, pending = noted_of(g, OF_PENDING, name);
-    const struct key *key = g->swapping <= g->settled ? keyspace_find_in(g->store, g->database, name) : NULL;
+    const struct key *key = g->swapping <= g->settled ? keyspace_find_header(g->store, g->database, name) : NULL;
     const uint64_t groups = groups_of(g, name);
     if (key == NULL || key_type(key) != KEYSPACE_STREAM || groups == STREAM_REPLACED) {
         return most / STREAM_ENTRY_BYTES_MIN;

@@ -29,9 +29,9 @@ static struct size size_in(const struct store_growth *g, unsigned database, stru
     if (matters(g, value) && value->hash == hash) {
         return value->size;
     }
-    const struct key *key = keyspace_find_in(g->store, database, name);
+    const struct key *key = keyspace_find_header(g->store, database, name);
     const uint64_t bytes = key != NULL ? keyspace_value_bytes(g->store, key) : 0;
-    const uint64_t stored = key != NULL && key_is_compressed(key) ? key_value(key).iov_len : bytes;
+    const uint64_t stored = key != NULL && key_is_compressed(key) ? key_stored_bytes(key) : bytes;
     const uint64_t forgotten = forgotten_at(g, value);
     const uint64_t changed = larger(forgotten, STORE_GROWTH_PLAIN_BYTES);
     const bool has_scores = key != NULL && key_type(key) == KEYSPACE_ZSET;

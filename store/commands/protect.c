@@ -3,6 +3,7 @@
 #include "store/command_databases.h"
 #include "store/keyspace/state.h"
 #include "store/merge/hooks.h"
+#include "store/tier/hooks.h"
 #include "store/value/ledger/ledger.h"
 
 struct search {
@@ -17,7 +18,7 @@ static void check_key_cb(void *ctx, struct iovec name, unsigned use)
     struct search *search = ctx;
     (void)use;
     for (unsigned i = 0; i < search->n && search->found == NULL; i++) {
-        const struct key *key = keyspace_find_in(search->store, search->databases[i], name);
+        const struct key *key = keyspace_find_header(search->store, search->databases[i], name);
         search->found = key != NULL && value_is_protected(key) ? key : NULL;
     }
     (void)keyspace_should_continue(search->store, KEYSPACE_WORK_KEY);
@@ -64,4 +65,8 @@ void call_execute(struct store_call *call)
         call->command->exec(call);
     }
     call->store->running = outer;
+    /* The commands of a prepared batch run inside its last step, which holds no key. */
+    if (call->store->tier != NULL && (outer == NULL || outer->command->id == COMMAND_ID_BATCH)) {
+        tier_command_ended(call->store);
+    }
 }

@@ -145,6 +145,12 @@ static unsigned use_of_set(const struct iovec *argv, unsigned argc)
     return reads ? KEY_RW | KEY_ACCESS | KEY_UPDATE : KEY_OW | KEY_UPDATE;
 }
 
+bool store_command_ignores_values(const struct store_command *command, const struct iovec *argv, unsigned argc)
+{
+    return (command->flags & COMMAND_IGNORES_VALUES) != 0 &&
+           (command->id != COMMAND_ID_SET || (use_of_set(argv, argc) & KEY_ACCESS) == 0);
+}
+
 unsigned store_command_stored_key(const struct iovec *argv, unsigned argc, unsigned first)
 {
     unsigned key = 0;

@@ -9,6 +9,7 @@
 #include "store/migration/send.h"
 #include "store/search/hooks.h"
 #include "store/slots/table.h"
+#include "store/tier/hooks.h"
 
 /* Discard all databases. The caller initializes them again. */
 static void discard_dataset(struct store *store)
@@ -21,6 +22,10 @@ static void discard_dataset(struct store *store)
     if (store->uses != NULL) {
         uses_note_flush(store);
     }
+    if (store->tier != NULL) {
+        tier_keys_discarded(store, taken);
+    }
+    store->spillable_bytes = 0;
     store->n_collections = 0;
     store->n_chunked = 0;
     store->compressed = (struct compressed_sums){0};
@@ -47,6 +52,10 @@ void keyspace_replace(struct store *store, struct store *loaded)
     store->memory = loaded->memory;
     store->nodes = loaded->nodes;
     databases_take(store, loaded);
+    store->spillable_bytes = loaded->spillable_bytes;
+    if (loaded->tier != NULL) {
+        tier_keys_taken(store, loaded);
+    }
     free(store->ledger_marks);
     store->ledger_marks = loaded->ledger_marks;
     loaded->ledger_marks = NULL;

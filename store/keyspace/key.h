@@ -5,7 +5,9 @@
  *                width of the value length (5-6), large collection (7): the value is a pointer to its `struct large`
  *                (store/value/value.h). Of a string, bit 7 tells that it is in chunks (digest/chunks.h)
  *   name length  1 byte, or in the long form 4 bytes and a subtype: what to add to the type KEY_ESCAPE. Types that
- * don't fit the three bits always have the long form, so the others don't pay for them value length 1, 2 or 4 bytes
+ *                don't fit the three bits always have the long form, so the others don't pay for them. So does a
+ *                stub (store/tier/stub.h), for which bit 7 of the subtype is set
+ *   value length 1, 2 or 4 bytes
  *   deadline     8 bytes, KEYSPACE_NO_DEADLINE if only fields of the hash have one, and
  *   place        4 bytes, index in the expiry queue: both only if the key or a field has a deadline. A value
  *                above 64 KiB always has room for them, so that EXPIRE and PERSIST need not move it
@@ -26,6 +28,7 @@ enum { KEY_ESCAPE = KEYSPACE_LEDGER, KEY_LOCK = 7, KEY_COMPRESSED = 64 };
 enum { KEY_TYPE_MASK = 7, KEY_HAS_DEADLINE = 8, KEY_LONG_NAME = 16, KEY_VALUE_WIDTH_SHIFT = 5, KEY_LARGE = 128 };
 enum { KEY_SUBTYPE_AT = 4, KEY_LONG_NAME_BYTES = 5 };
 enum { KEY_CHUNKED = KEY_LARGE };
+enum { KEY_COLD = 256, KEY_SUBTYPE_COLD = 128, KEY_SUBTYPE_MASK = 127 };
 enum { KEY_WIDEST = 2 }; /* the width of a value length of 4 bytes */
 
 struct large;
@@ -84,13 +87,26 @@ static inline void key_view(const struct key *key, struct key_view *view)
 static inline unsigned key_type_exact(const struct key *key)
 {
     const unsigned type = key->info & KEY_TYPE_MASK;
-    return type == KEY_ESCAPE && (key->info & KEY_LONG_NAME) ? type + key->rest[KEY_SUBTYPE_AT] : type;
+    return type == KEY_ESCAPE && (key->info & KEY_LONG_NAME) ? type + (key->rest[KEY_SUBTYPE_AT] & KEY_SUBTYPE_MASK)
+                                                             : type;
 }
 
 /* A compressed string's value has the format of store/value/compressed.h. Read it through plain.h. */
 static inline bool key_is_compressed(const struct key *key)
 {
-    return (key->info & KEY_LONG_NAME) && key->rest[KEY_SUBTYPE_AT] == KEY_COMPRESSED - KEY_ESCAPE;
+    return (key->info & KEY_LONG_NAME) && (key->rest[KEY_SUBTYPE_AT] & KEY_SUBTYPE_MASK) == KEY_COMPRESSED - KEY_ESCAPE;
+}
+
+/* True for a stub: the value is in the scratch file, and the block has its place there instead. */
+static inline bool key_is_cold(const struct key *key)
+{
+    return __builtin_expect((key->info & KEY_LONG_NAME) != 0, 0) && (key->rest[KEY_SUBTYPE_AT] & KEY_SUBTYPE_COLD) != 0;
+}
+
+/* The `type` for key_header_write of a block with this key's value. */
+static inline unsigned key_block_type(const struct key *key)
+{
+    return key_type_exact(key) | (key->info & KEY_LARGE);
 }
 
 static inline bool key_type_is_string(unsigned exact)
@@ -98,7 +114,8 @@ static inline bool key_type_is_string(unsigned exact)
     return exact == KEYSPACE_STRING || exact == KEY_LOCK || exact == KEY_COMPRESSED;
 }
 
-/* Here and below, `type` is an enum keyspace_type, with KEY_LARGE if the value is a pointer, or KEY_CHUNKED. */
+/* Here and below, `type` is an enum keyspace_type, with KEY_LARGE if the value is a pointer, or KEY_CHUNKED, and with
+ * KEY_COLD for a stub. */
 static inline bool key_has_long_form(unsigned type, size_t name_len)
 {
     return name_len > UINT8_MAX || (type & ~(unsigned)(KEY_TYPE_MASK | KEY_LARGE)) != 0;
@@ -197,9 +214,10 @@ static inline void key_header_write(struct key *key, unsigned type, size_t name_
     uint8_t *at = key->rest;
     uint32_t len = (uint32_t)name_len;
     if (key_has_long_form(type, name_len)) {
-        const unsigned exact = type & ~(unsigned)KEY_LARGE, subtype = exact > KEY_TYPE_MASK ? exact - KEY_ESCAPE : 0;
+        const unsigned exact = type & ~(unsigned)(KEY_LARGE | KEY_COLD);
+        const unsigned subtype = exact > KEY_TYPE_MASK ? exact - KEY_ESCAPE : 0;
         memcpy(at, &len, 4);
-        at[KEY_SUBTYPE_AT] = (uint8_t)subtype;
+        at[KEY_SUBTYPE_AT] = (uint8_t)(subtype | ((type & KEY_COLD) != 0 ? KEY_SUBTYPE_COLD : 0u));
         at += KEY_LONG_NAME_BYTES;
         type = (type - subtype) | KEY_LONG_NAME;
     } else {

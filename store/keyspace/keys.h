@@ -17,11 +17,14 @@ static inline bool keyspace_is_dead(const struct store *store, const struct key 
     return key_has_deadline(key) && key_deadline_get(key) <= store->time_ms;
 }
 
-/* As keyspace_find, but a dead key is found, too. */
+/* As keyspace_find, but a dead key is found, too, and a cold one is a stub. */
 static inline struct key *keyspace_find_any(const struct store *store, struct iovec name)
 {
     return table_find(&store->table, keyspace_hash(store, name), name.iov_base, name.iov_len);
 }
+
+/* What keyspace_find would give for a key of keyspace_find_any, or NULL: never a stub if a command needs the value. */
+struct key *keyspace_with_value(const struct store *store, struct key *key);
 
 /* The time span, including `time_ms`, in which a lookup gives the same result. `key` may be expired, or NULL. */
 struct lifespan keyspace_lifespan(const struct key *key, uint64_t time_ms);

@@ -15,7 +15,6 @@
 #include "store/keyspace/relocate.h"
 #include "store/keyspace/state.h"
 #include "store/search/hooks.h"
-#include "store/slots/table.h"
 #include "store/snapshot/shared_string.h"
 #include "store/value/compressed.h"
 #include "store/value/value.h"
@@ -37,149 +36,6 @@ void keyspace_fini(struct store *store)
     store->chosen = NULL;
     free(store->ledger_marks);
     store->ledger_marks = NULL;
-}
-
-/* --- Keys --------------------------------------------------------------------------------------------------------- */
-
-enum keyspace_type key_type(const struct key *key)
-{
-    const unsigned type = key_type_exact(key);
-    return key_type_is_string(type) ? KEYSPACE_STRING : (enum keyspace_type)type;
-}
-
-bool keyspace_is_speculative(const struct store *store, const struct key *key)
-{
-    return store->is_speculative && key_revision_get(key) > store->base_revision;
-}
-
-struct iovec key_name(const struct key *key)
-{
-    struct key_view view;
-    key_view(key, &view);
-    return (struct iovec){.iov_base = view.name, .iov_len = view.name_len};
-}
-
-struct iovec key_value(const struct key *key)
-{
-    struct key_view view;
-    key_view(key, &view);
-    return (struct iovec){.iov_base = view.value, .iov_len = view.value_len};
-}
-
-uint64_t key_value_bytes(const struct key *key)
-{
-    const struct large *large = key_large(key);
-    if (key_is_compressed(key)) {
-        return compressed_plain_len(key_value(key));
-    }
-    return large != NULL ? large->tree.bytes + 1 : key_value(key).iov_len;
-}
-
-uint64_t keyspace_value_bytes(const struct store *store, const struct key *key)
-{
-    const uint64_t bytes = key_value_bytes(key);
-    return key == store->changing && bytes < store->changing_bytes ? store->changing_bytes : bytes;
-}
-
-bool keyspace_is_changing(const struct store *store, const struct key *key)
-{
-    return key == store->changing;
-}
-
-uint64_t key_deadline_ms(const struct key *key)
-{
-    return key_deadline_get(key);
-}
-
-uint64_t key_revision(const struct key *key)
-{
-    return key_revision_get(key);
-}
-
-struct key *keyspace_find(const struct store *store, struct iovec name)
-{
-    uint64_t hash = table_hash(&store->table, name.iov_base, name.iov_len);
-    struct key *found = table_find(&store->table, hash, name.iov_base, name.iov_len);
-    return found != NULL && !keyspace_is_dead(store, found) ? found : NULL;
-}
-
-const struct key *keyspace_find_any_in(const struct store *store, unsigned database, struct iovec name)
-{
-    const struct table *table = database_table(store, database);
-    return table->n_keys > 0 ? table_find(table, keyspace_hash(store, name), name.iov_base, name.iov_len) : NULL;
-}
-
-const struct key *keyspace_find_in(const struct store *store, unsigned database, struct iovec name)
-{
-    const struct key *found = keyspace_find_any_in(store, database, name);
-    return found != NULL && !keyspace_is_dead(store, found) ? found : NULL;
-}
-
-bool keyspace_is_whole(const struct store *store)
-{
-    return store->prefixes.n == 0 && store->slots == NULL && !store->is_part;
-}
-
-bool keyspace_has_compressed(const struct store *store)
-{
-    return store->compressed.n_keys > 0;
-}
-
-unsigned keyspace_selected(const struct store *store)
-{
-    return store->selected;
-}
-
-unsigned keyspace_databases(const struct store *store)
-{
-    uint64_t databases;
-    return store_setting_number(store, "databases", &databases) && databases >= 1 && databases < STORE_DATABASES
-               ? (unsigned)databases
-               : STORE_DATABASES;
-}
-
-uint64_t keyspace_protected(const struct store *store, unsigned database)
-{
-    uint64_t n = database < STORE_DATABASES ? store->protected[database] + store->protected_beneath[database]
-                                            : store->n_protected;
-    for (unsigned i = 0; i < STORE_DATABASES && database >= STORE_DATABASES && store->is_speculative; i++) {
-        n += store->protected_beneath[i];
-    }
-    for (unsigned i = 0; n > 0 && store->slots != NULL && i < STORE_DATABASES; i++) {
-        n -= database >= STORE_DATABASES || database == i ? slots_hidden(store, i).protected : 0;
-    }
-    return n;
-}
-
-static inline struct key *peek(const struct store *store, uint64_t hash, struct iovec name)
-{
-    struct key *found = table_find(&store->table, hash, name.iov_base, name.iov_len);
-    if (found == NULL || !key_has_deadline(found)) {
-        return found;
-    }
-    const bool is_gone =
-        keyspace_is_dead(store, found) || (key_type_exact(found) == KEYSPACE_HASH && keyspace_is_emptied(store, found));
-    return is_gone ? NULL : found;
-}
-
-struct key *keyspace_peek(const struct store *store, struct iovec name)
-{
-    return peek(store, keyspace_hash(store, name), name);
-}
-
-struct key *keyspace_find_read(struct store *store, struct iovec name)
-{
-    const uint64_t hash = keyspace_hash(store, name);
-    struct key *found = peek(store, hash, name);
-    if (store->uses != NULL) {
-        uses_note_read(store, hash, found);
-    }
-    if (found != NULL) {
-        store->stats.hits++;
-    } else {
-        store->stats.misses++;
-    }
-    return found;
 }
 
 /* --- Blocks ------------------------------------------------------------------------------------------------------- */
@@ -240,11 +96,6 @@ static struct key *block_new(struct store *store, unsigned type, struct iovec na
     return key;
 }
 
-static unsigned block_type(const struct key *key)
-{
-    return key_type_exact(key) | (key->info & KEY_LARGE);
-}
-
 /* Copy the first `len` bytes of `key`'s value to another block. A large collection's tree gains an owner. */
 static void block_share(struct store *store, struct key *to, const struct key *key, size_t len)
 {
@@ -258,14 +109,14 @@ static void block_share(struct store *store, struct key *to, const struct key *k
 static struct key *block_relocate(struct store *store, struct key *key, struct iovec name, size_t value_len,
                                   bool has_deadline)
 {
-    const size_t header = key_header_bytes(block_type(key), name.iov_len, value_len, has_deadline);
+    const size_t header = key_header_bytes(key_block_type(key), name.iov_len, value_len, has_deadline);
     (void)block_claim(store, key);
     struct shared_string *shared = view_shared(store->cut, key);
     if (shared != NULL) {
         shared->is_moving = true;
     }
     struct key *moved = relocate(store, key, header + name.iov_len, header + name.iov_len + value_len);
-    key_header_write(moved, block_type(key), name.iov_len, value_len, has_deadline);
+    key_header_write(moved, key_block_type(key), name.iov_len, value_len, has_deadline);
     pause_copy(store, (uint8_t *)moved + header, name.iov_base, name.iov_len);
     shared = view_shared(store->cut, key); /* the snapshot may have ended in a pause */
     if (shared != NULL) {
@@ -279,7 +130,7 @@ static struct key *block_relocate(struct store *store, struct key *key, struct i
 static struct key *block_copy(struct store *store, const struct key *key, struct iovec name)
 {
     struct iovec value = key_value(key);
-    struct key *copy = block_new(store, block_type(key), name, value.iov_len, key_has_deadline(key));
+    struct key *copy = block_new(store, key_block_type(key), name, value.iov_len, key_has_deadline(key));
     block_share(store, copy, key, value.iov_len);
     return copy;
 }
@@ -314,7 +165,7 @@ static struct key *block_replace(struct store *store, struct key *key, struct ke
 static struct key *block_resize(struct store *store, struct key *key, size_t value_len, bool has_deadline, size_t keep)
 {
     struct iovec name = key_name(key);
-    const unsigned type = block_type(key);
+    const unsigned type = key_block_type(key);
     if (block_fits(key, type, value_len, has_deadline) &&
         (keep > 0 ? block_claim(store, key) : !block_is_kept(store, key))) {
         key_header_write(key, type, name.iov_len, value_len, has_deadline);
@@ -433,7 +284,7 @@ __attribute__((always_inline)) static inline bool overwrite(struct store *store,
 {
     const bool has_deadline = deadline_ms != KEYSPACE_NO_DEADLINE;
     struct mutation m;
-    if (old == NULL || key_large(old) != NULL || key_is_compressed(old) ||
+    if (old == NULL || key_large(old) != NULL || key_is_compressed(old) || key_is_cold(old) ||
         !block_fits(old, KEYSPACE_STRING, value.iov_len, has_deadline) || block_is_kept(store, old)) {
         return false;
     }
@@ -623,7 +474,7 @@ void keyspace_put_copy(struct store *store, const struct key *key, struct iovec 
     const bool has_deadline = deadline_ms != KEYSPACE_NO_DEADLINE ||
                               (key_has_deadline(key) && value_next_deadline(key) != KEYSPACE_NO_DEADLINE);
     struct key *old = find_to_write(store, hash, to);
-    struct key *copy = block_new(store, block_type(key), to, len, has_deadline);
+    struct key *copy = block_new(store, key_block_type(key), to, len, has_deadline);
     struct mutation m;
     block_share(store, copy, key, len);
     mutation_begin(&m, store, old);
@@ -672,8 +523,9 @@ void keyspace_swap(struct store *store, unsigned a, unsigned b)
 void keyspace_import(struct store *store, const struct key *key, bool is_blank)
 {
     const struct iovec name = key_name(key);
-    struct key *copy = is_blank ? block_new(store, block_type(key), name, key_value(key).iov_len, key_has_deadline(key))
-                                : block_copy(store, key, name);
+    struct key *copy = is_blank
+                           ? block_new(store, key_block_type(key), name, key_value(key).iov_len, key_has_deadline(key))
+                           : block_copy(store, key, name);
     struct mutation m;
     mutation_begin(&m, store, NULL);
     m.revision = key_revision_get(key);

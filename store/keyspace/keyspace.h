@@ -46,6 +46,9 @@ struct key *keyspace_find_read(struct store *store, struct iovec name);
 const struct key *keyspace_find_in(const struct store *store, unsigned database, struct iovec name);
 /* As keyspace_find_in, but also finds a key that has expired and is not reclaimed yet. */
 const struct key *keyspace_find_any_in(const struct store *store, unsigned database, struct iovec name);
+/* As keyspace_find_in, for a caller that needs no value: never waits for a cold one (store/tier/lookup.h). key_value
+ * must not be called, unless the type is one that is never cold, such as a stream or a ledger. */
+const struct key *keyspace_find_header(const struct store *store, unsigned database, struct iovec name);
 /* For eviction: a key was used. keyspace_find_read and mutations do it by themselves. */
 void keyspace_note_use(struct store *store, const struct key *key);
 /* How often the key was used, on a scale from 0 to 255 as Redis's. False: the policy does not count that. */
@@ -73,6 +76,7 @@ const char *keyspace_type_name(enum keyspace_type type); /* as clients know it: 
 struct iovec key_name(const struct key *key);
 struct iovec key_value(const struct key *key);   /* as stored (see plain.h); borrowed until the next mutation */
 uint64_t key_value_bytes(const struct key *key); /* of any type, as store_memory counts it uncompressed */
+size_t key_stored_bytes(const struct key *key);  /* the length of key_value, also if the value is cold */
 /* As key_value_bytes, but safe while the store is paused in the middle of an entry. For a key that is being changed,
  * the result is at least its size before the change. */
 uint64_t keyspace_value_bytes(const struct store *store, const struct key *key);

@@ -98,7 +98,7 @@ bool store_ledger_search(struct store *store, struct store_ledger_search *search
 
 bool store_has_ledger(const struct store *store, unsigned database, struct iovec name)
 {
-    const struct key *key = keyspace_find_in(store, database, name);
+    const struct key *key = keyspace_find_header(store, database, name);
 
     return key != NULL && key_type_exact(key) == KEYSPACE_LEDGER;
 }

@@ -10,12 +10,16 @@
 #include "store/prefixes/conversion/marker.h"
 #include "store/search/hooks.h"
 #include "store/slots/table.h"
+#include "store/tier/hooks.h"
+#include "store/tier/replace.h"
+#include "store/tier/stub.h"
 #include "store/value/value.h"
 
 uint64_t mutation_logical_bytes(const struct key *key)
 {
     struct key_view view;
     key_view(key, &view);
+    view.value_len = key_is_cold(key) ? key_stored_bytes(key) : view.value_len;
     return view.name_len + (key_large(key) != NULL ? key_value_bytes(key) : view.value_len) + KEYSPACE_KEY_BYTES +
            (key_has_deadline(key) ? KEYSPACE_DEADLINE_BYTES : 0);
 }
@@ -34,13 +38,19 @@ void mutation_count(struct store *store, const struct key *key, uint64_t by)
         store->n_chunked += key_is_chunked(key) ? by : 0;
     } else if (type == KEY_COMPRESSED) {
         store->compressed.n_keys += by;
-        store->compressed.saved_bytes += by * (key_value_bytes(key) - key_value(key).iov_len);
+        store->compressed.saved_bytes += by * (key_value_bytes(key) - key_stored_bytes(key));
     } else if (type != KEY_LOCK) {
         store->n_collections += by;
     }
     if (type == KEYSPACE_LEDGER && value_is_protected(key)) {
         store->n_protected += by;
         store->protected[store->selected] += by;
+    }
+    if (stub_is_concerned(key) && !database_is_internal(store->selected)) {
+        store->spillable_bytes += by * stub_saving(key);
+        if (key_is_cold(key)) {
+            tier_count_stub(store->tier, key, by);
+        }
     }
 }
 
@@ -207,6 +217,9 @@ void mutation_end(struct mutation *m, struct key *key, uint64_t deadline_ms, enu
         search_key_changed(store, key_name(key), key, event);
     }
     keyspace_note_use(store, key);
+    if (store->tier != NULL) {
+        tier_key_written(store, key);
+    }
     if (store->migration != NULL) {
         migration_changed(store->migration, key, event, false);
     }

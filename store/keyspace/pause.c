@@ -2,6 +2,7 @@
 
 #include "store/address_space.h"
 #include "store/reply_discard.h"
+#include "store/tier/lookup.h"
 
 /* Bytes processed between two checks for a pause. */
 #define CHUNK_BYTES ((size_t)256 * 1024)
@@ -74,7 +75,9 @@ bool pause_ask(struct store *store)
     }
     const unsigned selected = store->selected;
     database_select(store, 0); /* every caller of the store expects database 0 */
+    const struct store_call *call = tier_set_call(store, &tier_no_call);
     store->given_up = !(store->applying ? ask_in_entry(store) : store->pause.ask(store->pause.ctx));
+    (void)tier_set_call(store, call);
     database_select(store, selected);
     store->work = store->given_up ? PAUSE_EVERY : 0;
     return !store->given_up;

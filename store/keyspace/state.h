@@ -45,6 +45,7 @@ struct search_catalog;
 struct slots;
 struct store_call;
 struct store_migration;
+struct tier;
 
 #define STORE_HLL_COUNTS 256u
 
@@ -63,6 +64,8 @@ struct store {
     struct nodes nodes; /* of large collections */
     uint64_t discards;  /* times that all nodes were freed with the allocator; not replicated */
     struct compaction compaction;
+    struct tier *tier;        /* store/tier/state.h; NULL: all values stay in memory */
+    uint64_t spillable_bytes; /* see store_spillable_memory */
     struct settings settings;
     const struct settings *settings_beneath; /* the base store's settings; NULL unless this is an overlay */
     const struct overlay_base *beneath;      /* the base store's keys; NULL unless this is an overlay */
@@ -157,6 +160,9 @@ static inline bool database_is_protected(const struct store *store, unsigned num
 {
     return (store->rules.protected_databases >> number & 1) != 0;
 }
+
+/* A logical size of the store, less what is cold. */
+uint64_t keyspace_resident_bytes(const struct store *store, uint64_t logical_bytes);
 
 /* What settings, prefixes, slots, scripts and tokens add to the digest of the dataset. */
 uint64_t tables_digests(const struct store *store);

@@ -195,6 +195,7 @@ static const char *reserve(struct store *store, const struct batch_record *r)
 static const char *apply_to_key(struct store *store, const struct batch_record *r)
 {
     struct key *key = keyspace_find_any(store, r->name);
+    key = r->kind == BATCH_KEY || r->kind == BATCH_REMOVE ? key : keyspace_with_value(store, key);
     switch (r->kind) {
     case BATCH_KEY:
         return put_whole(store, r, key);

@@ -19,6 +19,7 @@
 #include "store/plant.h"
 #include "store/search/catalog.h"
 #include "store/slots/table.h"
+#include "store/tier/lookup.h"
 
 /* The work of one step, in bytes copied; and what other work counts as in bytes. */
 #define STEP_WORK (256 * 1024)
@@ -56,6 +57,7 @@ struct store_migration {
     uint64_t n_unwalked; /* tracked keys with unwalked_bytes */
     struct backlog backlog;
     bool backlog_has_turn;
+    struct read_ahead cold; /* keys that the walk has passed, and that are sent when their values have been read */
     /* The open batch, and the running step */
     uint8_t *batch;
     size_t len, capacity;
@@ -249,13 +251,28 @@ static void end_pass(struct store_migration *m, struct tracked *tracked, uint64_
     m->n_unwalked -= !repeats;
 }
 
+static const struct key *find(const struct store_migration *m, unsigned database, struct iovec name)
+{
+    const struct table *table = database_table(m->store, database);
+
+    return table->n_keys > 0 ? table_find(table, keyspace_hash(m->store, name), name.iov_base, name.iov_len) : NULL;
+}
+
+/* As tier_open. Having to wait for the value ends the step. */
+static const struct key *open_key(struct store_migration *m, const struct key *key)
+{
+    const uint64_t work = m->store->work;
+    const struct key *opened = tier_open(m->store, key);
+
+    m->work -= (int64_t)(m->store->work - work);
+    m->store->work = work;
+    return opened;
+}
+
 static void backlog_step(struct store_migration *m)
 {
     struct tracked *tracked = backlog_pop(&m->backlog);
-    const struct iovec name = tracked->name;
-    const struct table *table = database_table(m->store, tracked->database);
-    const struct key *key =
-        table->n_keys > 0 ? table_find(table, keyspace_hash(m->store, name), name.iov_base, name.iov_len) : NULL;
+    const struct key *found = find(m, tracked->database, tracked->name), *key = open_key(m, found);
     const uint64_t before = m->bytes;
     const bool is_equal = add_of_key(m, tracked, key);
 
@@ -270,6 +287,7 @@ static void backlog_step(struct store_migration *m)
     } else if ((tracked->delta == NULL && tracked->pages.len == 0) || key_value_bytes(key) < REMEMBERED_BYTES_MIN) {
         backlog_forget(&m->backlog, tracked);
     }
+    tier_close(m->store, found, key);
 }
 
 /* An idempotency record moves with the slot of its first key. If it lacks that key's full name, it is always sent. */
@@ -313,6 +331,20 @@ void migration_changed(struct store_migration *m, const struct key *key, enum st
 
 /* --- The walk ----------------------------------------------------------------------------------------------------- */
 
+static void add_walked(struct store_migration *m, unsigned database, const struct key *key)
+{
+    if (!delta_is_for(key) && !is_long_string(m, database, key)) {
+        add_whole(m, database, key);
+        return;
+    }
+    struct tracked *tracked = track(m, database, key_name(key), keyspace_hash(m->store, key_name(key)));
+    if (tracked != NULL) {
+        m->n_unwalked += tracked->unwalked_bytes == 0;
+        tracked->pass_bytes = tracked->unwalked_bytes = key_value_bytes(key);
+        enqueue(m, tracked, key);
+    }
+}
+
 static bool walk_cb(void *ctx, struct key *key)
 {
     struct store_migration *m = ctx;
@@ -322,17 +354,29 @@ static bool walk_cb(void *ctx, struct key *key)
     if (!moves(m, database, key)) {
         return goes_on(m);
     }
-    if (!delta_is_for(key) && !is_long_string(m, database, key)) {
-        add_whole(m, database, key);
-        return goes_on(m);
-    }
-    struct tracked *tracked = track(m, database, key_name(key), keyspace_hash(m->store, key_name(key)));
-    if (tracked != NULL) {
-        tracked->pass_bytes = tracked->unwalked_bytes = key_value_bytes(key);
-        m->n_unwalked++;
-        enqueue(m, tracked, key);
+    if (key_is_cold(key)) {
+        read_ahead_push(&m->cold, m->store, key, database);
+    } else {
+        add_walked(m, database, key);
     }
     return goes_on(m) && m->n_unwalked < UNWALKED_MAX;
+}
+
+/* Sends the first cold key, unless it has changed, and so has gone to the backlog. False: it is still being read. */
+static bool cold_step(struct store_migration *m)
+{
+    unsigned database;
+
+    if (!read_ahead_start(&m->cold, m->store)) {
+        return false;
+    }
+    const struct key *copy = read_ahead_peek(&m->cold, &database), *key = find(m, database, key_name(copy));
+    if (key != NULL && key_revision_get(key) == key_revision_get(copy)) {
+        add_walked(m, database, copy);
+    }
+    read_ahead_pop(&m->cold, m->store);
+    m->work -= KEY_WORK;
+    return true;
 }
 
 /* Idempotency records are not counted by slot, and are taken to be spread evenly. */
@@ -350,7 +394,7 @@ static uint64_t keys_to_send(const struct store_migration *m, unsigned database)
     return n;
 }
 
-static void walk_step(struct store_migration *m)
+static void table_step(struct store_migration *m)
 {
     const unsigned database = (unsigned)(m->position / TABLE_CURSOR_END);
     const struct table *table = database_table(m->store, database);
@@ -364,6 +408,16 @@ static void walk_step(struct store_migration *m)
     const uint64_t next = table->n_keys > 0 ? table_walk(table, cursor, walk_cb, m) : TABLE_CURSOR_END;
     m->position = database * TABLE_CURSOR_END + next;
     m->work -= KEY_WORK;
+}
+
+/* False: the walk has ended, or waits for cold values. */
+static bool walk_step(struct store_migration *m)
+{
+    if (m->position < POSITION_END && !read_ahead_is_full(&m->cold, m->store) && !read_ahead_has_begun(&m->cold)) {
+        table_step(m);
+        return true;
+    }
+    return cold_step(m);
 }
 
 /* --- Scripts ------------------------------------------------------------------------------------------------------ */
@@ -454,12 +508,13 @@ void store_migration_step(struct store_migration *m, size_t bytes_max)
     if (m->choice.wants == NULL) {
         indexes_step(m);
     }
-    while (goes_on(m) && (m->position < POSITION_END || m->backlog.bytes > 0)) {
+    for (bool has_work = true; has_work && goes_on(m);) {
         const bool waits = m->n_unwalked >= UNWALKED_MAX || (m->backlog_has_turn && m->backlog.bytes > 0);
-        if (m->position < POSITION_END && !waits) {
-            walk_step(m);
-        } else {
-            backlog_step(m);
+        if (waits || !walk_step(m)) {
+            has_work = m->backlog.bytes > 0;
+            if (has_work) {
+                backlog_step(m);
+            }
         }
     }
     if (m->len > BATCH_HEADER_BYTES) {
@@ -479,11 +534,14 @@ void store_migration_clear(struct store_migration *m)
 
 void store_migration_progress(const struct store_migration *m, struct store_migration_progress *progress)
 {
-    *progress = (struct store_migration_progress){.is_broken = is_broken(m),
-                                                  .has_walked = m->position == POSITION_END && m->n_unwalked == 0,
-                                                  .backlog_bytes = m->backlog.bytes,
-                                                  .keys = m->keys,
-                                                  .bytes = m->bytes};
+    *progress = (struct store_migration_progress){
+        .is_broken = is_broken(m),
+        .has_walked = m->position == POSITION_END && m->n_unwalked == 0 && m->cold.first == NULL,
+        .waits = read_ahead_has_begun(&m->cold) && read_ahead_peek(&m->cold, &(unsigned){0}) == NULL &&
+                 m->backlog.bytes == 0,
+        .backlog_bytes = m->backlog.bytes,
+        .keys = m->keys,
+        .bytes = m->bytes};
 }
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
@@ -534,6 +592,7 @@ void store_migration_end(struct store_migration *m)
 {
     m->store->migration = m->store->migration != m ? m->store->migration : NULL;
     backlog_fini(&m->backlog);
+    read_ahead_clear(&m->cold, m->store);
     free(m->batch);
     free(m);
 }

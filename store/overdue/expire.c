@@ -59,7 +59,7 @@ static bool is_open(const struct store *store, struct iovec name)
 struct store_backlog store_key_backlog(const struct store *store, unsigned database, struct iovec name,
                                        uint64_t time_ms)
 {
-    const struct key *key = keyspace_find_in(store, database, name);
+    const struct key *key = keyspace_find_header(store, database, name);
     const bool is_hash = key != NULL && key_type(key) == KEYSPACE_HASH;
     if (key == NULL || (!is_hash && key_type(key) != KEYSPACE_LEDGER) || !is_open(store, name)) {
         return (struct store_backlog){0};
@@ -112,7 +112,8 @@ static void expire_name_cb(void *ctx, unsigned database, struct iovec name)
             continue;
         }
         database_select(store, i);
-        for (struct key *key; (key = keyspace_find(store, name)) != NULL && overdue_in_key(key, store->time_ms);) {
+        for (struct key *key; (key = keyspace_find_any(store, name)) != NULL && !keyspace_is_dead(store, key) &&
+                              overdue_in_key(key, store->time_ms);) {
             (void)value_expire(store, key, UINT32_MAX);
         }
     }

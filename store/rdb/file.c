@@ -6,6 +6,7 @@
 #include "store/keyspace/state.h"
 #include "store/rdb/save.h"
 #include "store/search.h"
+#include "store/tier/lookup.h"
 
 enum { OP_FUNCTION = 245, OP_RESIZE = 251, OP_DEADLINE_MS = 252, OP_DATABASE = 254, OP_END = 255 };
 
@@ -41,9 +42,8 @@ static void report_indexes(const struct saving *saving)
     }
 }
 
-static void write_key(void *ctx, const struct key *key)
+static void write_key(struct saving *saving, const struct key *key)
 {
-    struct saving *saving = ctx;
     struct rdb_writer *w = &saving->writer;
     const uint64_t deadline_ms = key_deadline_ms(key);
     if (!rdb_has_type(key_type(key))) {
@@ -67,6 +67,14 @@ static void write_key(void *ctx, const struct key *key)
     saving->figures->keys++;
 }
 
+static void write_key_cb(void *ctx, const struct key *key)
+{
+    struct saving *saving = ctx;
+    const struct key *opened = tier_open(saving->store, key);
+    write_key(saving, opened);
+    tier_close(saving->store, key, opened);
+}
+
 static void write_database(struct saving *saving)
 {
     const uint64_t keys = keyspace_size(saving->store);
@@ -80,7 +88,7 @@ static void write_database(struct saving *saving)
     rdb_write_length(&saving->writer, keys);
     rdb_write_length(&saving->writer, 0);
     do {
-        cursor = keyspace_scan(saving->store, cursor, write_key, saving);
+        cursor = keyspace_scan(saving->store, cursor, write_key_cb, saving);
     } while (cursor != 0);
 }
 

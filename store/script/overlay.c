@@ -17,6 +17,7 @@
 #include "store/plant.h"
 #include "store/script/ranges.h"
 #include "store/slots/table.h"
+#include "store/tier/lookup.h"
 #include "store/value/tree/node.h"
 #include "store/value/value.h"
 
@@ -255,10 +256,23 @@ static void note_deadlines(struct overlay *o, const struct key *key)
 /* Reserves address space for the copy of a long string, which needs all of it even before any page is copied. */
 static bool can_map(struct overlay *o, const struct key *key)
 {
-    const bool can = o->reserve_mapping == NULL || key_value(key).iov_len < SCRIPT_RESERVE_BYTES_MIN ||
-                     o->reserve_mapping(o->view.speculation, key_value(key).iov_len);
+    const bool can = o->reserve_mapping == NULL || key_stored_bytes(key) < SCRIPT_RESERVE_BYTES_MIN ||
+                     o->reserve_mapping(o->view.speculation, key_stored_bytes(key));
     o->is_refused = o->is_refused || !can;
     return can;
+}
+
+/* Gives the key with its value, for tier_close. Waiting for a cold one is work of the speculation, which may pause. */
+static const struct key *open_beneath(struct overlay *o, unsigned database, uint64_t hash, const struct key *key)
+{
+    if (o->beneath->tier == NULL) {
+        return key;
+    }
+    const uint64_t work = o->beneath->work;
+    const struct key *opened = tier_open_used(o->beneath, database, hash, key);
+    store_add_work(o->store, o->beneath->work - work);
+    o->beneath->work = work;
+    return opened;
 }
 
 /* Copies in the key if it is live beneath. From now on, only the overlay decides whether a key of this name exists. */
@@ -277,11 +291,13 @@ static struct overlay_name *take_over(struct overlay *o, struct iovec name)
         note_deadlines(o, key);
     }
     if (key != NULL && is_alive(o, key) && can_map(o, key)) {
-        if (key_type_exact(key) == KEYSPACE_STRING && key_value(key).iov_len >= PAGED_BYTES) {
+        const struct key *opened = open_beneath(o, database, touched->hash - database, key);
+        if (opened == key && key_type_exact(key) == KEYSPACE_STRING && key_value(key).iov_len >= PAGED_BYTES) {
             touched->pages = pages_new(key_value(key));
             o->has_pages = true;
         }
-        copy_in(o, key, touched->pages != NULL);
+        copy_in(o, opened, touched->pages != NULL);
+        tier_close(o->beneath, key, opened);
         if (o->store->merge != NULL) {
             copy_cells(o, name);
         }
@@ -364,7 +380,7 @@ static bool may_write_long(const struct touching *t, struct iovec name)
     const struct overlay *o = t->overlay;
     const bool is_quick = o->reads || ((t->command->flags & COMMAND_FAST) != 0 &&
                                        (t->command->reply_size != REPLY_SIZE_TAKEN || t->words->argc == 2));
-    const struct key *key = is_quick ? NULL : keyspace_find_in(o->beneath, o->origins[o->store->selected], name);
+    const struct key *key = is_quick ? NULL : keyspace_find_header(o->beneath, o->origins[o->store->selected], name);
     return key != NULL && key_value_bytes(key) > QUICK_VALUE_BYTES;
 }
 
@@ -379,7 +395,7 @@ static void touch_key_cb(void *ctx, struct iovec name, unsigned use)
     touch(t, name);
     expire_due(o, name, o->reads && !shows_layout(t));
     if ((use & KEY_ACCESS) != 0 && o->beneath->uses != NULL) { /* for LRU and LFU: the log won't have this read */
-        const struct key *key = keyspace_find_in(o->beneath, o->origins[o->store->selected], name);
+        const struct key *key = keyspace_find_header(o->beneath, o->origins[o->store->selected], name);
         if (key != NULL) {
             uses_note_in(o->beneath, o->origins[o->store->selected], key);
         }
@@ -649,7 +665,7 @@ bool overlay_is_unchanged(struct overlay *o, const struct store_watch *watch, un
     expire_due(o, watch->key, false); /* otherwise the client's retry would fail, too */
     database_select(o->store, 0);
     const bool is_new = o->n_names > n_names;
-    const struct key *key = keyspace_find_in(o->beneath, watch->database, watch->key);
+    const struct key *key = keyspace_find_header(o->beneath, watch->database, watch->key);
     if (name->changed || (is_new && o->flushed[watch->database]) ||
         (key != NULL && (key_deadline_ms(key) <= store_time_ms(o->store) ||
                          value_next_deadline(key) <= store_time_ms(o->store)))) { /* a part of the key is overdue */

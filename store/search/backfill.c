@@ -6,6 +6,7 @@
 #include "store/keyspace/pause.h"
 #include "store/search/hidden.h"
 #include "store/search/hooks.h"
+#include "store/tier/lookup.h"
 
 #define BACKGROUND_WORK (8 * PAUSE_EVERY)
 #define OVERSHOOT_PART 32u
@@ -100,6 +101,7 @@ void search_follow_expiry(struct store *store)
 }
 
 struct walk {
+    const struct store *store;
     struct search_index *index;
     uint64_t time_ms, work, work_max;
 };
@@ -111,14 +113,17 @@ static bool index_key_cb(void *ctx, struct key *key)
 
     walk->work += KEYSPACE_WORK_KEY;
     if (key_type(key) == definition->type && search_definition_covers(definition, key_name(key))) {
-        walk->work += search_index_update(walk->index, key_name(key), key, walk->time_ms);
+        const struct key *opened = tier_open(walk->store, key);
+        walk->work += search_index_update(walk->index, key_name(key), opened, walk->time_ms);
+        walk->work += opened != key ? PAUSE_EVERY / 4 : 0;
+        tier_close(walk->store, key, opened);
     }
     return walk->work < walk->work_max;
 }
 
 void search_backfill_step(struct store *store, struct search_index *index, uint64_t work)
 {
-    struct walk walk = {.index = index, .time_ms = store->time_ms, .work_max = work};
+    struct walk walk = {.store = store, .index = index, .time_ms = store->time_ms, .work_max = work};
 
     while (walk.work < work && search_backfill_is_due(store, index)) {
         if (index->state == SEARCH_READY) {

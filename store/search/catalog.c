@@ -249,6 +249,17 @@ static void update(struct store *store, struct search_index *index, struct iovec
     }
 }
 
+bool search_covers(const struct store *store, const struct key *key)
+{
+    for (unsigned i = 0; i < count_indexes(store); i++) {
+        const struct search_definition *definition = &store->search->indexes[i]->definition;
+        if (key_type(key) == definition->type && search_definition_covers(definition, key_name(key))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void search_key_will_change(struct store *store, const struct key *key)
 {
     for (unsigned i = 0; store->selected == 0 && i < count_indexes(store); i++) {

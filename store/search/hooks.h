@@ -8,6 +8,8 @@
 struct memory;
 struct script_text;
 
+/* True if an index has this key of database 0 as a document, or is going to. */
+bool search_covers(const struct store *store, const struct key *key);
 /* Call before a key of the selected database is changed or removed. */
 void search_key_will_change(struct store *store, const struct key *key);
 /* Call after a key of the selected database has changed; `key` is NULL if it was removed. May pause in an entry. */

@@ -10,6 +10,7 @@
 #include "store/search/hidden.h"
 #include "store/search/query/select.h"
 #include "store/slots.h"
+#include "store/tier/lookup.h"
 
 #define RUNNING_MAX 16u
 #define RESULTS_MAX 64u
@@ -92,8 +93,10 @@ static void drop(struct search_catalog *catalog, struct pending *p)
 static void will_change_cb(struct search_watch *watch, uint32_t id, const struct key *key)
 {
     const struct pending *p = (const void *)((const char *)watch - offsetof(struct pending, watch));
+    const struct key *opened = tier_open(p->query.store, key);
 
-    agg_loader_save(p->query.aggregation->loader, id, key);
+    agg_loader_save(p->query.aggregation->loader, id, opened);
+    tier_close(p->query.store, key, opened);
 }
 
 /* True: no work is left, except for changed documents. Paused work may be counting in the store. */

@@ -47,7 +47,7 @@ static bool check_key_cb(void *ctx, struct key *key)
     uint32_t id = 0;
 
     check->work += 4 * KEYSPACE_WORK_KEY;
-    if (search_definition_covers(&index->definition, key_name(key))) {
+    if (search_definition_covers(&index->definition, key_name(key)) && !key_is_cold(key)) {
         const bool is_there = search_index_find(index, key_name(key), &id);
         const bool belongs = search_draft_make(&index->draft, key, check->time_ms, NULL);
         check->is_sound = check->is_sound && is_there == belongs && (!belongs || agrees_with_draft(index, id));
@@ -75,7 +75,7 @@ static bool check_records(const struct store *store, struct search_index *index)
             continue;
         }
         const struct iovec name = search_record_name(c->records[id]);
-        if (!search_definition_covers(&index->definition, name) || keyspace_find_in(store, 0, name) == NULL ||
+        if (!search_definition_covers(&index->definition, name) || keyspace_find_header(store, 0, name) == NULL ||
             !search_index_find(index, name, &found) || found != id) {
             return false;
         }

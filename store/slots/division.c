@@ -11,6 +11,8 @@
 #include "store/search/hooks.h"
 #include "store/slots/table.h"
 #include "store/succession.h"
+#include "store/tier/hooks.h"
+#include "store/tier/lookup.h"
 #include "store/value/value.h"
 
 bool store_division_has(const struct store *store, const struct slot_set *slots)
@@ -71,10 +73,15 @@ static void take_key(void *ctx, struct key *key)
 
     /* A scan may visit a key twice. */
     if (is_wanted && keyspace_find_any(t->to, name) == NULL) {
-        keyspace_import(t->to, key, false);
-        handover_count_key(t->to, key, 1);
+        const struct key *opened = tier_open(t->from, key);
+        keyspace_import(t->to, opened, false);
+        handover_count_key(t->to, opened, 1);
+        tier_close(t->from, key, opened);
         if (key_large(key) != NULL) {
             own_tree(t, keyspace_find_any(t->to, name));
+        }
+        if (t->to->tier != NULL) {
+            tier_command_ended(t->to);
         }
     }
 }

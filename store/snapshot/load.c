@@ -25,6 +25,7 @@
 #include "store/snapshot/tokens.h"
 #include "store/keyspace/state.h"
 #include "store/search/hooks.h"
+#include "store/tier/hooks.h"
 #include "store/value/compressed.h"
 
 /* Keys between being read and being linked. */
@@ -331,6 +332,9 @@ static bool key_link(struct store_loader *loader, const struct ahead *ahead)
     ledger_marks_note(store, key);
     if (store->slots != NULL && ahead->database != DATABASE_IDMP) {
         slots_count(store, key, digest_checksum(NULL, key, ahead->digest), 1);
+    }
+    if (store->tier != NULL) {
+        tier_key_loaded(store, key, loader->header.logical_bytes);
     }
     return true;
 }
@@ -830,6 +834,9 @@ enum store_status store_loader_finish(struct store_loader *loader)
     }
     struct store *store = loader->store;
     database_select(store, 0);
+    if (store->tier != NULL) {
+        tier_load_ended(store);
+    }
     if (!merge_load(store)) {
         refuse(loader, "the state of the merge group is not valid");
         return loader->status;

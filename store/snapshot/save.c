@@ -52,6 +52,7 @@ struct store_snapshot {
     uint64_t run_begin, run_sum;
     /* The state of the running store_snapshot_step. */
     int64_t budget;
+    bool waits; /* for the scratch file */
     void (*emit)(void *ctx, const void *data, size_t len);
     void *emit_ctx;
     size_t gathered;
@@ -435,6 +436,41 @@ static void run_emit(struct store_snapshot *snapshot)
     }
 }
 
+static void small_emit(struct store_snapshot *snapshot, const struct key *key, unsigned database)
+{
+    uint8_t *at = buffer_reserve(snapshot);
+    buffer_commit(snapshot, (size_t)(snapshot_key_encode(at, key) - at));
+    snapshot_record_set_database(at, database);
+    view_count(&snapshot->cut, database, digest_key(key));
+}
+
+/* Emits the next cold value, or waits for it. */
+static void cold_emit(struct store_snapshot *snapshot)
+{
+    struct snapshot_view *cut = &snapshot->cut;
+    struct key_view view;
+    unsigned database;
+    if (!read_ahead_start(&cut->cold, snapshot->store)) {
+        snapshot->waits = true;
+        return;
+    }
+    const struct key *key = read_ahead_peek(&cut->cold, &database);
+    key_view(key, &view);
+    if (view.bytes > MEMORY_SMALL_MAX) {
+        view_remember_copy(cut, key, database);
+    } else {
+        small_emit(snapshot, key, database);
+    }
+    read_ahead_pop(&cut->cold, snapshot->store);
+}
+
+/* The walk goes on until it has queued enough cold values for long reads. */
+static bool cold_is_next(const struct snapshot_view *cut)
+{
+    return cut->cold.first != NULL && (read_ahead_is_full(&cut->cold, cut->store) || read_ahead_has_begun(&cut->cold) ||
+                                       cut->front == VIEW_POSITION_END);
+}
+
 static bool walk_key(void *ctx, struct key *key)
 {
     struct store_snapshot *snapshot = ctx;
@@ -444,16 +480,18 @@ static bool walk_key(void *ctx, struct key *key)
         snapshot->budget -= SKIP_COST;
         return snapshot->budget > 0;
     }
+    if (key_is_cold(key)) {
+        read_ahead_push(&snapshot->cut.cold, snapshot->store, key, database);
+        snapshot->budget -= SKIP_COST;
+        return snapshot->budget > 0;
+    }
     struct key_view view;
     key_view(key, &view);
     if (view.bytes > MEMORY_SMALL_MAX || key_large(key) != NULL) {
         view_remember(&snapshot->cut, key, view.bytes, database);
         return false;
     }
-    uint8_t *at = buffer_reserve(snapshot);
-    buffer_commit(snapshot, (size_t)(snapshot_key_encode(at, key) - at));
-    snapshot_record_set_database(at, database);
-    view_count(&snapshot->cut, database, digest_key(key));
+    small_emit(snapshot, key, database);
     return snapshot->budget > 0;
 }
 
@@ -511,6 +549,8 @@ static void emit_next(struct store_snapshot *snapshot)
         large_chunk_emit(snapshot);
     } else if (large != NULL) {
         large_begin(snapshot, large);
+    } else if (cold_is_next(cut)) {
+        cold_emit(snapshot);
     } else if (cut->front < VIEW_POSITION_END) {
         walk(snapshot);
     } else if (snapshot->removals.buckets != NULL) {
@@ -530,7 +570,8 @@ enum store_snapshot_state store_snapshot_step(struct store_snapshot *snapshot, s
     snapshot->emit = emit;
     snapshot->emit_ctx = ctx;
     snapshot->budget = bytes_max < INT64_MAX / 2 ? (int64_t)bytes_max : INT64_MAX / 2;
-    while (snapshot->state == STORE_SNAPSHOT_MORE && snapshot->budget > 0) {
+    snapshot->waits = false;
+    while (snapshot->state == STORE_SNAPSHOT_MORE && snapshot->budget > 0 && !snapshot->waits) {
         emit_next(snapshot);
     }
     buffer_flush(snapshot);
@@ -549,6 +590,11 @@ void store_snapshot_view(const struct store_snapshot *snapshot, struct store_vie
                                .digest = header->digest};
 }
 
+bool store_snapshot_waits(const struct store_snapshot *snapshot)
+{
+    return snapshot->waits;
+}
+
 uint64_t store_snapshot_keys(const struct store_snapshot *snapshot)
 {
     uint64_t n = 0;
@@ -560,14 +606,15 @@ uint64_t store_snapshot_keys(const struct store_snapshot *snapshot)
 
 size_t store_snapshot_pending(const struct store_snapshot *snapshot)
 {
-    return snapshot->cut.side_bytes - snapshot->cut.excluded_bytes;
+    const struct snapshot_view *cut = &snapshot->cut;
+    return cut->side_bytes - cut->excluded_bytes + read_ahead_excess(&cut->cold, snapshot->store);
 }
 
 size_t store_snapshot_bytes(const struct store_snapshot *snapshot)
 {
     const struct snapshot_view *cut = &snapshot->cut;
-    size_t bytes =
-        sizeof *snapshot + snapshot->tables_end + cut->side_bytes + (cut->spare != NULL ? VIEW_CHUNK_BYTES : 0);
+    size_t bytes = sizeof *snapshot + snapshot->tables_end + cut->side_bytes + cut->cold.memory_bytes +
+                   (cut->spare != NULL ? VIEW_CHUNK_BYTES : 0);
     bytes += snapshot->removals.buckets != NULL ? REMOVALS_BUCKETS * sizeof(struct removals_bucket) : 0;
     for (unsigned i = 0; i < DATABASES_ALL; i++) {
         bytes += cut->detached ? table_bytes(&cut->detached_tables[i]) : 0;

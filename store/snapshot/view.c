@@ -8,6 +8,7 @@
 #include "store/plant.h"
 #include "store/snapshot/format.h"
 #include "store/snapshot/shared_string.h"
+#include "store/tier/hooks.h"
 #include "store/value/value.h"
 
 static_assert(sizeof(struct view_chunk) == VIEW_CHUNK_BYTES, "a chunk is what it is counted as");
@@ -27,7 +28,7 @@ void view_init(struct snapshot_view *cut, struct store *store, size_t side_bytes
                                   .memory = store->memory,
                                   .revision = store->revision,
                                   .side_bytes_max = side_bytes_max,
-                                  .logical_bytes = store_memory(store),
+                                  .logical_bytes = keyspace_resident_bytes(store, store_memory(store)),
                                   .mapped_bytes = memory_mapped(store->memory)};
     for (unsigned i = 0; i < store->n_databases; i++) {
         const struct table *table = database_table(store, i);
@@ -70,6 +71,7 @@ void view_fini(struct snapshot_view *cut)
 {
     large_list_free(cut, cut->saved);
     large_list_free(cut, cut->walked);
+    read_ahead_clear(&cut->cold, cut->store);
     while (cut->chunks != NULL) {
         struct view_chunk *next = cut->chunks->next;
         free(cut->chunks);
@@ -90,12 +92,15 @@ void view_fini(struct snapshot_view *cut)
         }
         memory_absorb(cut->store->memory, cut->memory);
     }
+    if (cut->store->tier != NULL) {
+        tier_snapshot_ended(cut->store);
+    }
 }
 
 uint64_t view_limit_deleted(struct snapshot_view *cut, uint64_t bytes_max)
 {
     struct store *store = cut->store;
-    const uint64_t logical = store_memory(store);
+    const uint64_t logical = keyspace_resident_bytes(store, store_memory(store));
 
     if (logical + bytes_max >= cut->logical_bytes) {
         return 0;
@@ -160,7 +165,7 @@ static bool is_ahead(const struct snapshot_view *cut, const struct key *key)
 /* The limit is checked before something is added, so one chunk or block, of any size, may exceed it. */
 static bool side_is_full(struct snapshot_view *cut)
 {
-    cut->failed = cut->side_bytes > cut->side_bytes_max;
+    cut->failed = cut->side_bytes + cut->cold.memory_bytes > cut->side_bytes_max;
     return cut->failed;
 }
 
@@ -194,7 +199,8 @@ static uint8_t *side_reserve(struct snapshot_view *cut, size_t bytes)
     return chunk->data;
 }
 
-static struct view_large *tree_new(const struct key *key, unsigned database)
+/* The result has a copy of the key's block. */
+static struct view_large *copy_new(const struct key *key, unsigned database)
 {
     struct key_view view;
     key_view(key, &view);
@@ -204,8 +210,15 @@ static struct view_large *tree_new(const struct key *key, unsigned database)
     }
     struct key *copy = (struct key *)(large + 1);
     memcpy(copy, key, view.bytes);
-    *large = (struct view_large){
-        .key = copy, .bytes = view.bytes, .database = database, .owned = true, .tree = key_large(key)};
+    *large = (struct view_large){.key = copy, .bytes = view.bytes, .database = database};
+    return large;
+}
+
+static struct view_large *tree_new(const struct key *key, unsigned database)
+{
+    struct view_large *large = copy_new(key, database);
+    large->owned = true;
+    large->tree = key_large(key);
     assert(large->tree != NULL);
     large->tree->owners++;
     return large;
@@ -225,6 +238,12 @@ static void saved_add(struct snapshot_view *cut, struct view_large *large)
 void view_save(struct snapshot_view *cut, const struct key *key, uint64_t digest)
 {
     if (is_large(key) || !is_ahead(cut, key)) {
+        return;
+    }
+    if (key_is_cold(key)) {
+        if (!side_is_full(cut)) {
+            read_ahead_push(&cut->cold, cut->store, key, cut->databases[cut->store->table.id]);
+        }
         return;
     }
     if (key_large(key) != NULL) {
@@ -382,6 +401,13 @@ void view_count(struct snapshot_view *cut, unsigned database, uint64_t digest)
 void view_remember(struct snapshot_view *cut, struct key *key, size_t bytes, unsigned database)
 {
     struct view_large *large = key_large(key) != NULL ? tree_new(key, database) : block_keep(key, bytes, database);
+    large->next = cut->walked;
+    cut->walked = large;
+}
+
+void view_remember_copy(struct snapshot_view *cut, const struct key *key, unsigned database)
+{
+    struct view_large *large = copy_new(key, database);
     large->next = cut->walked;
     cut->walked = large;
 }

@@ -12,6 +12,7 @@
  * - A huge string changes in place, and only the overwritten pages are copied (shared_string.h).
  * - Large collections are trees. The view becomes a further owner of the tree, which later writes then copy where they
  *   change it (store/value/tree/node.h).
+ * - Cold values stay in the scratch file. Writes and the walk both queue their stubs (store/tier/read_ahead.h).
  * - FLUSHALL hands the whole table and its memory to the view.
  *
  * A key that changes and keeps its revision is excluded from the view by its name, once its old value is saved.
@@ -22,6 +23,7 @@
 
 #include "store/keyspace/databases/database.h"
 #include "store/keyspace/memory.h"
+#include "store/tier/read_ahead.h"
 
 #define VIEW_CHUNK_BYTES ((size_t)64 * 1024)
 
@@ -58,11 +60,12 @@ struct snapshot_view {
     struct view_chunk *spare;
     struct view_large *saved, *saved_last; /* queued by writes; the view owns them */
     struct view_large *walked;             /* queued by the walk or view_share; owned after a write replaces them */
-    struct view_excluded **excluded;       /* a hash table by revision; NULL: no key is excluded */
-    size_t side_bytes;                     /* of chunks, of blocks in `saved`, and of `excluded` */
-    size_t excluded_bytes;                 /* the part of side_bytes that is never emitted */
+    struct read_ahead cold;
+    struct view_excluded **excluded; /* a hash table by revision; NULL: no key is excluded */
+    size_t side_bytes;               /* of chunks, of blocks in `saved`, and of `excluded` */
+    size_t excluded_bytes;           /* the part of side_bytes that is never emitted */
     size_t side_bytes_max;
-    uint64_t logical_bytes, mapped_bytes; /* store_memory and memory_mapped at the view */
+    uint64_t logical_bytes, mapped_bytes; /* at the view: the resident part of store_memory, and memory_mapped */
     /* By database: keys emitted or in chunks so far, and the sum of their digests. */
     uint64_t n_keys[DATABASES_ALL], digests[DATABASES_ALL];
 };
@@ -99,6 +102,8 @@ bool view_take_dataset(struct snapshot_view *cut);
 const struct table *view_table(const struct snapshot_view *cut, uint32_t id);
 /* Queue a large key or collection that the walk has reached, to be emitted later. */
 void view_remember(struct snapshot_view *cut, struct key *key, size_t bytes, unsigned database);
+/* As view_remember, for the copy of a cold key, which is copied again. */
+void view_remember_copy(struct snapshot_view *cut, const struct key *key, unsigned database);
 /* Count a key of the database that has been emitted, or copied to be emitted. */
 void view_count(struct snapshot_view *cut, unsigned database, uint64_t digest);
 /* The next large block to be emitted, NULL if there is none; it stays in its list until view_drop. */

@@ -111,7 +111,7 @@ uint64_t value_next_deadline(const struct key *key)
 {
     const struct large *large = key_large(key);
     struct value value;
-    if (large != NULL || key_type(key) == KEYSPACE_STRING) {
+    if (large != NULL || key_type(key) == KEYSPACE_STRING || key_is_cold(key)) {
         return large != NULL ? large->deadline_ms : KEYSPACE_NO_DEADLINE;
     }
     value_open(&value, key, key_type(key));

@@ -16,6 +16,7 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/session.h"
 #include "store/export.h"
+#include "store/tier.h"
 
 #define CATCH_UP_MS_MAX 5000u
 #define STALL_MS_MAX 60000u /* limits a stalled client: copy-on-write memory grows meanwhile */
@@ -127,6 +128,11 @@ static bool try_start(struct sync *sync)
 {
     const struct sessions *owner = sync->wait.session->owner;
     struct replica *replica = group_replica(owner->first_group);
+    if (store_cold_memory(group_store(owner->first_group)) > 0 || owner->config->tier_spills_all) {
+        struct call call = wait_call(&sync->wait); /* a child could not keep the scratch file from being reused */
+        call_error(&call, "ERR This node keeps values in tier-dir, and can't send an RDB file. Use lockstep export");
+        return true;
+    }
     const bool is_ready = replica_fresh_us(replica) >= sync->since_us && !replica_reads_refused(replica) &&
                           !executor_uses_store(owner->executor);
     const int error = is_ready ? start_child(sync) : 0;

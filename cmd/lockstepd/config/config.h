@@ -53,6 +53,8 @@ struct config_group {
 /* The same for `per-user-limits`, which has the longest values of all options of the whole cluster. */
 #define CONFIG_USER_LIMITS_BYTES 2048u
 
+struct log;
+
 struct config {
     uint64_t id;          /* of this node, from 1 */
     char *dir;            /* data directory */
@@ -113,9 +115,17 @@ struct config {
     char password[PASSWORD_HASH_BYTES]; /* of clients, as CONFIG_PASSWORD says; "": they need none */
     uint32_t keyspace_events;           /* by bit: the letters of CONFIG_EVENT_LETTERS */
     struct store_database_rules database_rules;
-    /* The next three are set by node/limits/memory.c, and 0 before node_start. */
+    char *tier_dir; /* NULL: no tiering */
+    uint64_t tier_bytes;
+    bool tier_spills_all;
+    struct scratch *scratch;              /* the file in tier_dir, set by main; NULL: none */
+    const struct store_tier_config *tier; /* set by node_start if there is such a file */
+    /* Set by main; may be NULL. Executes the program anew, as after a crash. Returns if that would be too often. */
+    void (*start_again)(struct log *log);
+    /* The next four are set by node/limits/memory.c, and 0 before node_start. */
     uint64_t maxmemory_safe;    /* the data per group that fits on all members if all groups are full */
     uint64_t maxmemory_default; /* the total for all groups; per group below feature level 8 */
+    uint64_t maxmemory_cold;    /* what tiering is expected to add to that total when the data has grown */
     uint64_t maxmemory_of_group[CONFIG_GROUPS_MAX]; /* the limits in force */
     uint64_t maxmemory_clients;                     /* limit for all client connections; 0: maxmemory_clients_safe */
     uint64_t maxmemory_clients_safe;                /* set by node_start, 0 before */
@@ -183,7 +193,7 @@ enum config_shard_balance { SHARD_BALANCE_MANUAL, SHARD_BALANCE_AUTO };
 /* The limit in force; 0: none. */
 static inline uint64_t config_maxmemory(const struct config *config)
 {
-    return config->maxmemory != 0 ? config->maxmemory : config->maxmemory_default;
+    return config->maxmemory != 0 ? config->maxmemory : config->maxmemory_default + config->maxmemory_cold;
 }
 
 static inline uint64_t config_maxmemory_clients(const struct config *config)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/files/scratch_file.h"
 #include "cmd/lockstepd/config/internal.h"
 #include "net/tls/keys.h"
 
@@ -277,6 +278,22 @@ static void note(struct config_errors *errors, bool ok, const char *why)
     }
 }
 
+static bool finish_tier(const struct config *c, char *error)
+{
+    const char *why = c->tier_dir == NULL
+                          ? (c->tier_bytes != 0 || c->tier_spills_all
+                                 ? "tier-size and tier-spill-all need tier-dir, a directory on a local SSD"
+                                 : NULL)
+                      : c->tier_bytes < SCRATCH_FILE_BYTES_MIN
+                          ? "tier-dir needs tier-size, the disk space that its scratch file may take: at least 64mb"
+                          : NULL;
+
+    if (why != NULL) {
+        (void)snprintf(error, CONFIG_ERROR_MAX, "%s", why);
+    }
+    return why == NULL;
+}
+
 bool config_finish(struct config *config, char *error)
 {
     struct config_errors errors = {.config = config, .first = error};
@@ -295,6 +312,7 @@ bool config_finish(struct config *config, char *error)
     note(&errors, finish_redirect(config, why), why);
     note(&errors, finish_audit(config, why), why);
     note(&errors, finish_unixsocket(config, why), why);
+    note(&errors, finish_tier(config, why), why);
     note(&errors, finish_batches(config, why), why);
     return errors.n == 0;
 }

@@ -254,11 +254,9 @@ bool config_check_machine(struct config *config, char *error)
     const struct {
         const char *option, *path;
         mode_t type;
-    } paths[] = {{"dir", config->dir, S_IFDIR},
-                 {"logfile", config->logfile, S_IFREG},
-                 {"audit-log", config->audit_log, S_IFREG},
-                 {"pidfile", config->pidfile, S_IFREG},
-                 {"unixsocket", config->unixsocket, S_IFSOCK}};
+    } paths[] = {{"dir", config->dir, S_IFDIR},         {"tier-dir", config->tier_dir, S_IFDIR},
+                 {"logfile", config->logfile, S_IFREG}, {"audit-log", config->audit_log, S_IFREG},
+                 {"pidfile", config->pidfile, S_IFREG}, {"unixsocket", config->unixsocket, S_IFSOCK}};
     struct config_errors errors = {.config = config, .first = error};
     const char *wrong;
 

@@ -203,6 +203,13 @@ static const struct config_option options[] = {
     {"feed-size", CONFIG_SIZE64, FIELD(feed_bytes), 0, 16 * GIB, "256mb", CONFIG_NODE,
      "Disk space for the change feed, for each group. It limits how far a consumer can lag. 0: this node keeps "
      "none, whatever feed says."},
+    {"tier-dir", CONFIG_TEXT, FIELD(tier_dir), 0, 4000, "", CONFIG_FIXED,
+     "Directory on a local SSD for a scratch file, to which this node moves the values that don't fit into its memory. "
+     "Needs tier-size. Nothing in it has to outlive the process."},
+    {"tier-size", CONFIG_SIZE64, FIELD(tier_bytes), 0, 8 * TIB, "0", CONFIG_FIXED,
+     "Disk space for the scratch file in tier-dir, at least 64mb. Values can take half of it."},
+    {"tier-spill-all", CONFIG_BOOL, FIELD(tier_spills_all), 0, 0, "no", CONFIG_FIXED,
+     "yes: values of any size go to the scratch file at once, also if memory is free. That is slow. For tests."},
     {"compress-strings", CONFIG_BOOL, FIELD(compress_strings), 0, 0, "no", CONFIG_CLUSTER,
      "yes: the leader compresses the values of SET and its relatives with LZ4, if they have 256 bytes to 1 MiB. They "
      "take less memory, disk and network, and each read expands them. Existing keys stay as they are. Takes effect "

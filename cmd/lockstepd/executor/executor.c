@@ -69,6 +69,9 @@ void executor_iteration_end(struct executor *ex)
         transactions_poll(ex);
     }
     indexes_poll(ex);
+    if (ex->cold.is_on) {
+        cold_poll(ex);
+    }
     scheduler_poll(ex);
     route_poll(ex);
     recovery_iteration_end(ex);
@@ -102,6 +105,9 @@ void executor_flush(struct executor *ex)
     reads_answer(ex);
     forward_iteration_end(ex);
     proxies_flush(ex);
+    if (ex->cold.is_on && !ex->stopping) {
+        cold_flush(ex);
+    }
 }
 
 void executor_check_buffers(struct executor *ex)
@@ -250,6 +256,7 @@ struct executor *executor_new(const struct executor_config *config)
     ex->timer_us = UINT64_MAX;
     queues_init(&ex->queues);
     indexes_init(ex);
+    cold_init(ex);
     timing_init(&ex->timing);
     exec_update_reads_wait(ex);
     exec_session_init(ex, &ex->own);

@@ -26,6 +26,7 @@ enum executor_rules {
 };
 
 struct account;
+struct store_tier_config;
 
 /* Options that a group passes on to its executor as a whole, at the start and with executor_configure. */
 struct executor_settings {
@@ -38,10 +39,11 @@ struct executor_settings {
 struct executor_config {
     struct env *env;
     struct store *store;
-    struct account *account;  /* borrowed; NULL: memory is never short */
-    uint64_t id;              /* of this node */
-    uint32_t batch_bytes_max; /* a log entry takes no further command above this size */
-    uint32_t entry_bytes_max; /* limit on a log entry, which only a single big command can reach */
+    struct account *account;              /* borrowed; NULL: memory is never short */
+    const struct store_tier_config *tier; /* for the store, which has no keys yet; NULL: no tiering */
+    uint64_t id;                          /* of this node */
+    uint32_t batch_bytes_max;             /* a log entry takes no further command above this size */
+    uint32_t entry_bytes_max;             /* limit on a log entry, which only a single big command can reach */
     /* Limit on commands that wait to be proposed. Above half of it the executor is congested, and above all of it
      * writes are parked. The executor is also congested if forwarded commands exceed an eighth of it. */
     uint64_t queue_bytes_max;
@@ -115,6 +117,10 @@ void executor_free(struct executor *executor);
 bool executor_apply(struct executor *executor, uint64_t index, const void *data, size_t len, struct proposal *proposal);
 /* False while a pipelined speculation pauses; for replica_fsm.may_apply. */
 bool executor_may_apply(const struct executor *executor);
+/* False if the next entry has to wait for the scratch disk: for its cold values, or until memory is spilled. */
+bool executor_entry_is_ready(struct executor *executor, const void *data, size_t len);
+/* True if asking that again is pointless until the scratch disk has finished a request. */
+bool executor_awaits_disk(const struct executor *executor);
 /* True while an entry is half applied or a read is paused. The dataset must not be moved or replaced meanwhile. */
 bool executor_uses_store(const struct executor *executor);
 /* The index of the entry that is being applied, or is half applied. 0: there is none. */

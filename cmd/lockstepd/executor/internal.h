@@ -10,7 +10,7 @@
  *   reads/       reads at the leader, and from this node's own copy
  *   remote/      requests that another node executes, and those of other nodes
  *   transactions/  two-phase commit across shards
- *   work/        applying entries and reading, with pauses */
+ *   work/        applying entries and reading, with pauses; waiting for cold values */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_INTERNAL_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_INTERNAL_H
 
@@ -39,6 +39,7 @@
 #include "cmd/lockstepd/executor/writes/pipelining.h"
 #include "cmd/lockstepd/executor/writes/reclaim.h"
 #include "cmd/lockstepd/executor/writes/scripts.h"
+#include "cmd/lockstepd/executor/work/cold.h"
 #include "cmd/lockstepd/executor/work/work.h"
 #include "cmd/lockstepd/executor/writes/write.h"
 #include "cmd/lockstepd/observe/meter.h"
@@ -61,6 +62,7 @@ struct executor {
     struct eviction eviction;
     struct scripts scripts;
     struct work work;
+    struct cold cold;
     struct reads reads;
     struct local_reads local_reads;
     struct ownership ownership;

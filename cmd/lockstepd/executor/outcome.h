@@ -19,6 +19,7 @@ enum exec_outcome {
     EXEC_TUNNEL_CLOSED,  /* a write from an abandoned tunnel (exec_request.tag). No client sees its error */
     EXEC_ONE_SHARD,      /* it concerns all keys, and arrived before this node knew of other shards */
     EXEC_SEVERAL_SHARDS, /* a script needs keys of other shards: submit it with EXEC_REACH_CLUSTER */
+    EXEC_TOO_COLD,       /* its cold values don't fit into memory together */
     /* Not executed, for a transient reason: */
     EXEC_BEHIND,           /* earlier requests of the session are parked, or take another route */
     EXEC_QUEUED,           /* the write waits for its session's turn at the leader (fairness/scheduler.h) */
@@ -30,6 +31,7 @@ enum exec_outcome {
     EXEC_INDEX_LAGS,       /* this node is building the query's index */
     EXEC_QUERY_RUNS,       /* its long query is being computed between entries, ahead of the command */
     EXEC_BACKLOG,          /* the leader is releasing overdue holds of a ledger (writes/reclaim.h) */
+    EXEC_COLD,             /* its cold values are being read (work/cold.h) */
     EXEC_LEVEL_UNKNOWN,    /* the feature level may be high enough, in entries that this node has not applied */
     EXEC_FROZEN,           /* the prefixes of this node's copy are changing */
     EXEC_SLOT_MOVES,       /* the slot is being moved, or the states of slots are changing */

@@ -479,7 +479,7 @@ void queue_report(struct exec_request *request, enum exec_outcome outcome)
         request->lost_term = (uint8_t)s->route.term;
         request->losses++;
     }
-    const bool is_deferred = outcome == EXEC_QUEUED || outcome == EXEC_AFTER_READS;
+    const bool is_deferred = outcome == EXEC_QUEUED || outcome == EXEC_AFTER_READS || outcome == EXEC_COLD;
     if (is_deferred) {
         queue_keep_requests(s);
     }

@@ -128,6 +128,10 @@ struct exec_session {
     /* reads/read.c */
     struct list reads;      /* reads that wait to be answered, oldest first */
     struct list reads_link; /* in reads.sessions */
+    /* work/cold.c */
+    bool has_cold_read;   /* one of the waiting reads may wait for a cold value */
+    uint64_t cold_us;     /* since when the oldest one does; 0: it does not */
+    uint64_t cold_events; /* store_tier_events when that was last found */
     /* remote/forward.c */
     uint64_t alive_us; /* when the leader last answered, or was last sent a GO */
     /* remote/stops.c */
@@ -215,6 +219,7 @@ struct exec_request {
     uint32_t checksum;        /* with is_answered, at the leader: store_speculation_checksum */
     uint32_t calls_counted;   /* calls of its scripts that are counted already; a rerun skips them */
     bool has_had_turn;        /* it has left its batch at the end of a coordinator's round, which sets its place */
+    bool is_prefetched;       /* the reads of its cold values have been started (work/cold.h) */
     bool has_met_backlog;     /* its last speculation met overdue expiry work (writes/reclaim.h) */
     uint64_t stale_max_us;    /* the session's value at submission */
     struct exec_user user;    /* the session's user at submission */

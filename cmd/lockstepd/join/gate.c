@@ -26,11 +26,15 @@ static void measure_data(struct node *node, struct join_requirements *terms)
     const uint64_t each = c->maxmemory != 0 && c->maxmemory < c->maxmemory_safe ? c->maxmemory : c->maxmemory_safe;
     struct replica_info info;
 
-    terms->limit_bytes = each * node_groups(node);
     for (unsigned i = 0; i < node_groups(node); i++) {
         replica_info(group_replica(node_group(node, i)), &info);
         terms->data_bytes += store_charged_memory(group_store(node_group(node, i)));
         terms->disk_bytes += info.snapshot.file_bytes + info.log_bytes_since;
+    }
+    /* With tiering the limit depends on the data, and only what is there already counts. */
+    terms->limit_bytes = each * node_groups(node);
+    if (c->maxmemory_cold > 0 && terms->data_bytes > terms->limit_bytes) {
+        terms->limit_bytes = terms->data_bytes;
     }
 }
 

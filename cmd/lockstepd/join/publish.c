@@ -91,6 +91,7 @@ static void remove_obsolete(struct group *first)
         if ((text[0] == '\0' && arg_begins_with(setting.name, arg_of(REMOVED_CERTS_PENDING))) ||
             is_of_former_member(&info, name, "protection-of-node-") ||
             is_of_former_member(&info, name, "data-bound-of-node-") ||
+            is_of_former_member(&info, name, "tier-bound-of-node-") ||
             (is_of_former_member(&info, name, "key-of-node-") && !removed_certs_find(first, text, node))) {
             records_remove(first, name, text);
         }

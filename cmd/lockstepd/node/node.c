@@ -303,6 +303,7 @@ static struct group_settings settings_of(const struct config *c)
         .executor.compresses = c->compress_strings,
         .executor.cross_script_ms_max = c->cross_script_ms_max,
         .account = c->account,
+        .tier = c->tier,
         .memory_bytes = c->memory_bytes,
         .batch_bytes_max = c->batch_bytes_max,
         .entry_bytes_max = c->entry_bytes_max,
@@ -572,6 +573,11 @@ enum start_error node_start(uv_loop_t *loop, struct config *config, const struct
     node_memory_init(&node->memory, node, node_dir_groups(dir));
     node_memory_log_limit(&node->memory);
     node->shards = shards_new(node);
+    if (config->scratch != NULL && !scratch_attach(config->scratch, loop)) {
+        node_log(node, 0,
+                 "the threads for tier-dir can't be started: raise the limits on memory, threads and open files");
+        return START_IO;
+    }
     error = node->shards != NULL ? open_groups(node, dir) : START_IO;
     if (error == START_OK) {
         node_memory_enforce(&node->memory);
@@ -595,7 +601,12 @@ enum start_error node_start(uv_loop_t *loop, struct config *config, const struct
 
 static void groups_closed_cb(void *ctx)
 {
-    ((struct node *)ctx)->groups_are_closed = true;
+    struct node *node = ctx;
+
+    node->groups_are_closed = true;
+    if (node->config->scratch != NULL) {
+        scratch_detach(node->config->scratch);
+    }
 }
 
 static void server_closed_cb(void *ctx)
@@ -605,6 +616,8 @@ static void server_closed_cb(void *ctx)
     node->server = NULL;
     if (node->groups != NULL) {
         groups_close(node->groups, groups_closed_cb, node);
+    } else {
+        groups_closed_cb(node);
     }
 }
 
@@ -729,6 +742,11 @@ struct shard_links *node_shard_links(struct node *node)
 const struct memory_budget *node_budget(const struct node *node)
 {
     return &node->memory.budget;
+}
+
+const struct tiering *node_tiering(const struct node *node)
+{
+    return &node->memory.tiering;
 }
 
 struct server *node_server(struct node *node)

@@ -119,6 +119,8 @@ void node_broadcast(struct node *node, const void *frame, size_t len);
 bool node_send_waiter(struct node *node, const struct group *group, uint64_t peer, struct iovec frame);
 
 const struct memory_budget *node_budget(const struct node *node);
+/* All zeros without `tier-dir` (tier/tiering.h). */
+const struct tiering *node_tiering(const struct node *node);
 struct server *node_server(struct node *node);
 struct config *node_config(struct node *node); /* CONFIG SET changes it in place; node_config_changed applies it */
 void node_config_changed(struct node *node);

@@ -140,7 +140,7 @@ static bool look_up(const struct store *store, unsigned database, const struct i
                     struct known *known)
 {
     struct value ledger;
-    known->key = keyspace_find_in(store, database, names[0]);
+    known->key = keyspace_find_header(store, database, names[0]);
     if (known->key == NULL || key_type(known->key) != KEYSPACE_LEDGER) {
         return false;
     }

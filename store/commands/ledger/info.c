@@ -94,7 +94,7 @@ void cmd_ledger_info(struct store_call *call)
 bool store_ledger_stats(const struct store *store, unsigned database, struct iovec name,
                         struct store_ledger_stats *stats)
 {
-    const struct key *key = keyspace_find_in(store, database, name);
+    const struct key *key = keyspace_find_header(store, database, name);
     struct ledger_consumer slowest;
     struct ledger_head head;
     struct value ledger;

@@ -2,6 +2,7 @@
 
 #include "store/keyspace/pause.h"
 #include "store/keyspace/digest/chunks.h"
+#include "store/tier/stub.h"
 #include "store/value/value.h"
 
 #define XXH_INLINE_ALL
@@ -43,9 +44,19 @@ uint64_t digest_key_summed(const struct key *key, uint64_t sum)
     return digest_parts(key, &view, name) + sum_in_digest(name, sum);
 }
 
+static uint64_t digest_stub(const struct key *key)
+{
+    const struct stub stub = stub_of(key);
+    return key_type(key) != KEYSPACE_STRING || key_is_chunked(key) ? digest_key_summed(key, stub.sum)
+                                                                   : digest_key_hashed(key, stub.hash);
+}
+
 uint64_t digest_key(const struct key *key)
 {
     struct key_view view;
+    if (key_is_cold(key)) {
+        return digest_stub(key);
+    }
     if (key_type(key) != KEYSPACE_STRING) {
         return digest_key_summed(key, value_sum(key));
     }
@@ -76,6 +87,10 @@ __attribute__((noinline)) static uint64_t digest_with_pauses(struct store *store
 uint64_t digest_key_changing(struct store *store, const struct key *key)
 {
     struct key_view view;
+    if (key_is_cold(key)) {
+        store->work += KEYSPACE_WORK_KEY;
+        return digest_stub(key);
+    }
     key_view(key, &view);
     const size_t bytes = view.name_len + view.value_len;
     if (key_is_chunked(key)) {
@@ -105,12 +120,16 @@ uint64_t digest_checksum(struct store *store, const struct key *key, uint64_t di
     struct key_view view;
     key_view(key, &view);
     const bool is_summed = key_type(key) != KEYSPACE_STRING || key_is_chunked(key);
-    const bool is_short = !is_summed && view.value_len <= DIGEST_CHUNKS_ABOVE;
-    const uint64_t hash = XXH3_64bits(view.name, view.name_len + (is_short ? view.value_len : 0));
+    const bool is_cold = key_is_cold(key);
+    const bool is_short = !is_summed && (is_cold ? stub_of(key).len : view.value_len) <= DIGEST_CHUNKS_ABOVE;
+    const uint64_t hash = is_cold && is_short ? stub_of(key).hash
+                                              : XXH3_64bits(view.name, view.name_len + (is_short ? view.value_len : 0));
     const uint64_t words[3] = {hash, (uint64_t)view.name_len << 8 | key_type_exact(key), key_deadline_get(key)};
     uint64_t of_sum = 0;
     if (is_summed) {
         of_sum = digest - digest_parts(key, &view, hash);
+    } else if (!is_short && is_cold) {
+        of_sum = sum_in_digest(hash, stub_of(key).sum);
     } else if (!is_short) {
         const size_t len = view.value_len;
         of_sum = sum_in_digest(hash, store != NULL ? chunks_sum_changing(store, view.value, len, 0, len)

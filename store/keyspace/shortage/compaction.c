@@ -143,7 +143,7 @@ bool compaction_step(struct store *store)
 
 static int64_t slack_bytes(const struct store *store)
 {
-    return (int64_t)total(store, memory_mapped) - (int64_t)store_charged_memory(store);
+    return (int64_t)total(store, memory_mapped) - (int64_t)keyspace_resident_bytes(store, store_charged_memory(store));
 }
 
 static void pay_for_holes(struct store *store, size_t bytes)

@@ -7,7 +7,7 @@ static bool has_revision(const struct store *store, struct iovec name, uint64_t 
 {
     bool has = false;
     for (unsigned i = 0; i < store->n_databases && !has; i++) {
-        const struct key *key = keyspace_find_in(store, i, name);
+        const struct key *key = keyspace_find_header(store, i, name);
         has = key != NULL && key_revision(key) == revision;
     }
     return has;
@@ -26,7 +26,7 @@ static uint64_t revision_of_none(const struct store *store, struct iovec name)
 
 uint64_t store_watch_revision(const struct store *store, struct iovec name)
 {
-    const struct key *live = keyspace_find(store, name);
+    const struct key *live = keyspace_find_header(store, store->selected, name);
     if (live != NULL) {
         return key_revision(live);
     }
@@ -37,7 +37,7 @@ bool watch_is_unchanged(const struct store *store, const struct store_watch *wat
 {
     const struct iovec name = watch->key;
     const uint64_t revision = watch->revision;
-    const struct key *live = keyspace_find_in(store, watch->database, name);
+    const struct key *live = keyspace_find_header(store, watch->database, name);
     if (live != NULL || level < WATCH_LEVEL_REMOVALS) {
         return (live != NULL ? key_revision(live) : 0) == revision;
     }

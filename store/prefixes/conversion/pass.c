@@ -13,6 +13,7 @@
 #include "store/prefixes/conversion/records.h"
 #include "store/prefixes/conversion/staged.h"
 #include "store/slots.h"
+#include "store/tier/lookup.h"
 
 #define BATCH_BYTES ((size_t)64 * 1024)
 #define BACKLOG_BYTES_MAX ((size_t)256 * 1024 * 1024)
@@ -211,12 +212,15 @@ static void visit_cb(void *ctx, struct key *key)
 
     p->visits++;
     const bool takes_dead = p->config.kind == STORE_PASS_SWEEP && store->merge == NULL; /* expired keys are parked */
-    if (!pass_has_key(&p->config, name) || (!takes_dead && keyspace_find_in(store, p->database, name) == NULL)) {
+    if (!pass_has_key(&p->config, name) || (!takes_dead && keyspace_find_header(store, p->database, name) == NULL)) {
         return;
     }
     p->keys++;
     if (p->config.kind != STORE_PASS_SWEEP) {
-        take_key(p, p->database, key);
+        const struct key *opened = tier_open(store, key);
+        p->visits += opened != key ? VISITS_MAX / 8 : 0;
+        take_key(p, p->database, opened);
+        tier_close(store, key, opened);
     } else if (marker_is_away(store, name)) {
         staged_write_delete(&p->queue, p->database, name);
     }

@@ -5,6 +5,8 @@
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
+#include <inttypes.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,8 +15,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cmd/lockstepd/config/log.h"
 #include "cmd/lockstepd/util/detached.h"
+#include "cmd/lockstepd/util/systemd.h"
 
+#define FAULTS_VARIABLE "LOCKSTEP_RECENT_FAULTS"
+#define FAULTS_MAX 5u
+#define FAULTS_FORGET_S 600u
 #define POLL_MS 10
 
 /* The first release that understands each feature level. Older programs can only be asked for their version. */
@@ -171,4 +178,27 @@ void program_use_installed(void)
 void program_exec(void)
 {
     (void)execvp(uses_installed ? arguments[0] : "/proc/self/exe", arguments);
+}
+
+/* The count is passed on in the environment, with the time of its first fault. */
+void program_exec_after_fault(struct log *log)
+{
+    const char *earlier = getenv(FAULTS_VARIABLE);
+    const uint64_t now_s = uv_hrtime() / 1000000000;
+    char text[48], *rest = NULL;
+    sigset_t none;
+
+    uint64_t since_s = earlier != NULL ? strtoull(earlier, &rest, 10) : 0;
+    uint64_t faults = earlier != NULL && now_s - since_s < FAULTS_FORGET_S ? strtoull(rest, NULL, 10) : 0;
+    since_s = faults++ > 0 ? since_s : now_s;
+    (void)snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64, since_s, faults);
+    if (faults > FAULTS_MAX || setenv(FAULTS_VARIABLE, text, 1) != 0) {
+        log_write(log, LOG_LEVEL_ERROR, 0, "that has happened several times in ten minutes, so this node stops");
+        return;
+    }
+    log_write(log, LOG_LEVEL_WARNING, 0, "starting again");
+    systemd_restarting();
+    (void)sigemptyset(&none);
+    (void)pthread_sigmask(SIG_SETMASK, &none, NULL);
+    program_exec();
 }

@@ -25,5 +25,9 @@ void program_use_installed(void);
 /* Replaces the process, which keeps its arguments and its pid, so a supervisor notices nothing. Returns only on
  * failure, with errno set. */
 void program_exec(void);
+/* For a fault that a new start repairs: as program_exec, without stopping the node first, so as after a crash. Also
+ * returns if there were several such faults lately: then a supervisor, or an operator, should decide. Any thread. */
+struct log;
+void program_exec_after_fault(struct log *log);
 
 #endif

@@ -388,7 +388,7 @@ static bool send_some(struct move_sender *sender, struct store_migration_progres
     if (batch.iov_len >= batch_bytes || (is_all && batch.iov_len > 0)) {
         send_batch(sender, batch);
     }
-    if (has_room && !is_all) {
+    if (has_room && !is_all && !progress->waits) {
         executor_schedule(executor);
     }
     return is_all && sender->step != MOVE_FAILED;

@@ -7,6 +7,7 @@
 #include "consensus/plant.h"
 #include "consensus/replica/write_times.h"
 #include "store/slots.h"
+#include "store/tier.h"
 
 /* The minimum interval at which a follower asks the leader whether entries are committed. */
 #define ASK_US 1000u
@@ -17,6 +18,9 @@ void executor_received(struct executor *ex, uint64_t index, const void *data, si
 {
     pending_keys_add(&ex->local_reads.pending, ex->config.store, index, data, len);
     ex->local_reads.received = index;
+    if (ex->cold.is_on) {
+        (void)store_tier_prefetch_entry(ex->config.store, data, len, STORE_TIER_LATER);
+    }
 }
 
 void executor_await_changes(struct executor *ex, bool on)
@@ -211,6 +215,9 @@ bool local_read_submit(struct executor *ex, struct exec_request *request, const 
     }
     request->deadline_us = exec_now_us(ex) + (uint64_t)ex->config.election_timeout_ms * 500;
     read_wait(ex, request, EXEC_LOCAL, read.index);
+    if (ex->cold.is_on) {
+        cold_prefetch(ex, request, in);
+    }
     if (result == WAIT) {
         replica_pull(ex->replica, request->number);
     }

@@ -15,6 +15,7 @@ void read_wait(struct executor *ex, struct exec_request *request, enum exec_stat
     assert(list_empty(&s->reads) || exec_first(&s->reads)->state == state);
     if (list_empty(&s->reads)) {
         list_push(&ex->reads.sessions, &s->reads_link);
+        s->cold_us = s->cold_events = 0;
     }
     queue_hand_out(request, state);
     request->number = number;
@@ -70,6 +71,9 @@ void read_submit(struct executor *ex, struct exec_request *request, const struct
     if (exec_keep_record(request, in)) {
         read_wait(ex, request, EXEC_READ, ex->reads.rounds + 1);
         scheduler_estimate_read(&ex->scheduler, request);
+        if (ex->cold.is_on) {
+            cold_prefetch(ex, request, in);
+        }
         ex->reads.needs_round = true;
     } else {
         queue_refuse(request, ERROR_NO_MEMORY);
@@ -119,12 +123,25 @@ static bool is_full(const struct exec_session *s)
            !(s->awaits_reads && s->parked > 0);
 }
 
-enum read_action { ACTION_WAIT, ACTION_ANSWER, ACTION_PARK, ACTION_ASK_LEADER };
+enum read_action { ACTION_WAIT, ACTION_ANSWER, ACTION_PARK, ACTION_ASK_LEADER, ACTION_REFUSE };
+
+/* For a read that waits for the scratch disk. The reads of a pipeline share one timeout. */
+static enum read_action cold_action(const struct executor *ex, const struct exec_session *s)
+{
+    const uint64_t waited_us = exec_now_us(ex) - s->cold_us, leader = replica_leader(ex->replica);
+
+    if (ex->stopping ||
+        (leader != 0 && leader != ex->config.id && waited_us >= (uint64_t)ex->config.election_timeout_ms * 500)) {
+        return ACTION_ASK_LEADER;
+    }
+    return waited_us >= route_timeout_us(ex) ? ACTION_REFUSE : ACTION_WAIT;
+}
 
 /* Decide what to do with the session's oldest waiting read. */
-static enum read_action next_action(const struct executor *ex, const struct exec_session *s)
+static enum read_action next_action(struct executor *ex, const struct exec_session *s)
 {
-    const struct exec_request *read = exec_first(&s->reads), *before = queue_unfinished_before(read);
+    struct exec_request *read = exec_first(&s->reads);
+    const struct exec_request *before = queue_unfinished_before(read);
     const bool is_local = read->state == EXEC_LOCAL, is_paused = work_is_paused(&ex->work);
     const bool is_refused = is_local && replica_reads_refused(ex->replica);
     const bool is_ready =
@@ -137,7 +154,7 @@ static enum read_action next_action(const struct executor *ex, const struct exec
         return ACTION_WAIT;
     }
     if (is_ready && !is_paused) {
-        return ACTION_ANSWER;
+        return ex->cold.is_on && cold_read_waits(ex, read) ? cold_action(ex, s) : ACTION_ANSWER;
     }
     /* A paused replica will be readable again soon, so the read gives up only if another node can answer it. */
     const uint64_t leader = replica_leader(ex->replica);
@@ -154,9 +171,12 @@ static bool advance(struct executor *ex, struct exec_session *s)
     while ((step = next_action(ex, s)) != ACTION_WAIT) {
         struct exec_request *read = take_oldest(s);
         const bool is_last = list_empty(&s->reads);
+        s->cold_events = 0;
         if (step == ACTION_ANSWER) {
             ex->stats.reads_confirmed += read->state == EXEC_READ;
             read_answer(ex, read);
+        } else if (step == ACTION_REFUSE) {
+            queue_refuse(read, ERROR_COLD);
         } else {
             read->asks_leader = step == ACTION_ASK_LEADER;
             queue_report(read, step == ACTION_PARK ? EXEC_BEHIND : EXEC_NOT_LEADER);
@@ -204,7 +224,7 @@ void reads_answer(struct executor *ex)
     answer_sessions(ex, false);
 }
 
-bool reads_are_due(const struct executor *ex)
+bool reads_are_due(struct executor *ex)
 {
     const struct list *sessions = &ex->reads.sessions;
     bool is_due = false;

@@ -3,7 +3,8 @@
  * - the replica has confirmed it (EXEC_READ: at the leader, all reads of a loop iteration in one round), or this node
  *   has applied the entry that it needs (EXEC_LOCAL: local_read.h);
  * - the earlier requests of its session are done;
- * - its client has buffer space for the reply, and no other work is paused.
+ * - its client has buffer space for the reply, and no other work is paused;
+ * - its cold values have been read (work/cold.h).
  *
  * It may then see newer data than at the time of its confirmation, which is still linearizable. But it must not see
  * later writes of its session. So a write turns the waiting reads before it into *piggybacked reads* of its batch
@@ -33,7 +34,7 @@ void reads_piggyback(struct exec_request *write);
 /* Answer the waiting reads that are ready. */
 void reads_answer(struct executor *ex);
 /* True if reads_answer has work to do. */
-bool reads_are_due(const struct executor *ex);
+bool reads_are_due(struct executor *ex);
 /* Start one round of leadership confirmation for all reads of this loop iteration. */
 void reads_confirm(struct executor *ex);
 /* Report `outcome` for the reads in `state`. Confirmed reads of this node's clients stay, unless the node stops. */

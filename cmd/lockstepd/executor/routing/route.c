@@ -305,7 +305,8 @@ static void route_one(struct executor *ex, struct exec_request *request, const s
     } else if (!is_write) {
         read_submit(ex, request, in);
     } else {
-        park_reason = write_submit(ex, request, in);
+        park_reason = ex->cold.is_on ? cold_check_write(ex, request, in) : EXEC_UNDECIDED;
+        park_reason = park_reason == EXEC_UNDECIDED ? write_submit(ex, request, in) : park_reason;
     }
     if (park_reason != EXEC_UNDECIDED) {
         park_or_refuse(ex, request, in, park_reason);
@@ -320,6 +321,9 @@ void route_request(struct executor *ex, struct exec_request *request, const stru
     if (ex->draining) {
         queue_refuse(request, ex->retired ? ERROR_RETIRED : ERROR_STOPPING);
     } else if (request->session->parked > 0) {
+        if (ex->cold.is_on && route_leader(ex) == ex->config.id) {
+            cold_prefetch(ex, request, in);
+        }
         park_or_refuse(ex, request, in, EXEC_BEHIND);
     } else {
         route_one(ex, request, in);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "store/snapshot.h"
+#include "store/tier.h"
 
 static_assert((int)REPLICA_VIEW_MORE == (int)STORE_SNAPSHOT_MORE, "states are the store's");
 static_assert((int)REPLICA_VIEW_DONE == (int)STORE_SNAPSHOT_DONE, "states are the store's");
@@ -93,7 +94,8 @@ static enum replica_view_state view_step(void *cut, size_t bytes_max,
     }
     const enum store_snapshot_state state = store_snapshot_step(taken->snapshot, bytes_max, emit, emit_ctx);
     if (state != STORE_SNAPSHOT_DONE) {
-        return (enum replica_view_state)state;
+        return state == STORE_SNAPSHOT_MORE && store_snapshot_waits(taken->snapshot) ? REPLICA_VIEW_WAITS
+                                                                                     : (enum replica_view_state)state;
     }
     if (fsm->is_durable != NULL && !fsm->is_durable(fsm->ctx, taken->revision)) {
         return REPLICA_VIEW_WAITS;
@@ -125,7 +127,7 @@ static void *load_begin(void *ctx, uint64_t stream_bytes)
     struct fsm_snapshot *fsm = ctx;
     struct fsm_load *load = calloc(1, sizeof *load);
 
-    if (load == NULL || (fsm->memory_bytes != 0 && stream_bytes > fsm->memory_bytes)) {
+    if (load == NULL || (fsm->memory_bytes != 0 && fsm->tier == NULL && stream_bytes > fsm->memory_bytes)) {
         free(load);
         return NULL;
     }
@@ -134,6 +136,11 @@ static void *load_begin(void *ctx, uint64_t stream_bytes)
     if (load->store == NULL) {
         free(load);
         return NULL;
+    }
+    if (fsm->tier != NULL) {
+        struct store_tier_config tier = *fsm->tier;
+        tier.is_blocking = true;
+        store_tier_attach(load->store, &tier);
     }
     load->loader = store_loader_new(load->store, stream_bytes);
     if (load->loader == NULL) {

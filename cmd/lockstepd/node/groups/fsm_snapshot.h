@@ -14,7 +14,8 @@ struct fsm_snapshot {
     /* Memory that this process may use; 0: not known. A larger snapshot is not loaded, since the system could kill the
      * process without a message. */
     uint64_t memory_bytes;
-    bool is_short; /* that memory is nearly used up; may change at any time */
+    const struct store_tier_config *tier; /* borrowed; NULL: no tiering */
+    bool is_short;                        /* that memory is nearly used up; may change at any time */
     /* Called after a snapshot up to entry `index` has replaced the store's dataset. Optional. */
     void (*installed)(void *ctx, uint64_t index);
     /* Called when a snapshot of the current dataset begins. Optional. */

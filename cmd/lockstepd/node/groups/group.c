@@ -152,6 +152,11 @@ static bool fsm_apply(void *ctx, uint64_t index, uint64_t term, const void *data
     return done;
 }
 
+static bool fsm_is_ready(void *ctx, const void *data, size_t len)
+{
+    return executor_entry_is_ready(((struct group *)ctx)->executor, data, len);
+}
+
 static bool fsm_is_read(void *ctx)
 {
     return executor_uses_store(((struct group *)ctx)->executor);
@@ -197,6 +202,7 @@ static void fsm_init(struct group *group)
 {
     group->fsm_snapshot.store = group->store;
     group->fsm_snapshot.memory_bytes = group->config.settings.memory_bytes;
+    group->fsm_snapshot.tier = group->config.settings.tier;
     group->fsm_snapshot.installed = fsm_installed;
     group->fsm_snapshot.taking = fsm_taking;
     group->fsm_snapshot.is_durable = fsm_is_durable;
@@ -205,6 +211,7 @@ static void fsm_init(struct group *group)
     group->fsm = (struct replica_fsm){.ctx = group,
                                       .apply = fsm_apply,
                                       .may_apply = fsm_may_apply,
+                                      .is_ready = group->config.settings.tier != NULL ? fsm_is_ready : NULL,
                                       .is_read = fsm_is_read,
                                       .time_ms = fsm_time_ms,
                                       .digest = fsm_digest,
@@ -432,6 +439,7 @@ static enum start_error open_executor(struct group *group)
                                        .batch_bytes_max = s->batch_bytes_max,
                                        .entry_bytes_max = s->entry_bytes_max,
                                        .account = s->account,
+                                       .tier = s->tier,
                                        .queue_bytes_max = s->inflight_bytes_max,
                                        .settings = s->executor,
                                        .forward_timeout_ms = forward_timeout_ms(s->election_timeout_ms),
@@ -726,7 +734,8 @@ void group_work(struct group *group)
     if (group->is_untidy) {
         tidy_store(group);
     }
-    if (replica_apply_is_due(group->replica) || (group->is_untidy && !executor_uses_store(group->executor))) {
+    if ((replica_apply_is_due(group->replica) && !executor_awaits_disk(group->executor)) ||
+        (group->is_untidy && !executor_uses_store(group->executor))) {
         executor_schedule(group->executor);
     }
     end_work(&piece);

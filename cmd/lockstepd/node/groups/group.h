@@ -29,8 +29,9 @@ struct group_settings {
     bool rebuild;     /* a quarantined replica rebuilds its dataset automatically */
     bool hand_over_when_slow;
     struct executor_settings executor;
-    struct account *account; /* executor_config.account */
-    uint64_t memory_bytes;   /* that this process may use; 0: not known */
+    struct account *account;              /* executor_config.account */
+    const struct store_tier_config *tier; /* borrowed; NULL: no tiering */
+    uint64_t memory_bytes;                /* that this process may use; 0: not known */
     uint32_t batch_bytes_max, entry_bytes_max;
     uint64_t inflight_bytes_max, replies_bytes_max;
     uint64_t log_tail_bytes, wal_segment_bytes, space_reserve_bytes;

@@ -6,6 +6,7 @@
 #include <uv.h>
 
 #include "cmd/lockstepd/node/limits/capacity.h"
+#include "cmd/lockstepd/node/tier/tiering.h"
 #include "cmd/lockstepd/util/disk_work.h"
 #include "consensus/members/feature_level.h"
 #include "net/tls/keys.h"
@@ -79,7 +80,7 @@ struct profile profile_describe(const struct config *c, const struct memory_budg
     struct profile profile = {.magic = PROFILE_MAGIC,
                               .id = c->id,
                               .process = profile_process(),
-                              .data_bytes = capacity_data(budget, c),
+                              .data_bytes = capacity_data(budget, c) + tiering_capacity(c->tier_bytes),
                               .disk_bytes =
                                   free_bytes > c->space_reserve_bytes ? free_bytes - c->space_reserve_bytes : 0,
                               .feature_level = feature_level_max,

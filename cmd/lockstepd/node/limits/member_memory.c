@@ -10,21 +10,30 @@
 #define NAME_MAX_BYTES 48u
 /* The retry interval for storing the bound, which needs a leader and a committed entry. */
 #define RETRY_MS 5000u
+#define RETRY_TIER_MS 300u
 /* Available memory varies from start to start. A change below 1/TOLERANCE is not worth a log entry. */
 #define TOLERANCE 16u
+/* Until the data shows otherwise, a member expects that so many spillable bytes come with each other one. That guess
+ * weighs as much as data that fills 1/GUESS_PART of its memory. */
+#define GUESS_RATIO 64.0
+#define GUESS_PART 4096.0
+
+static const char memory_prefix[] = "data-bound-of-node-", tier_prefix[] = "tier-bound-of-node-";
 
 void member_memory_init(struct member_memory *m, uint64_t id, uint64_t bytes)
 {
-    *m = (struct member_memory){.id = id, .bytes = bytes};
+    m->own.id = id;
+    m->own.bytes = bytes;
+    m->next_ms = 0;
 }
 
-/* The memory bound that member `id` has stored in the settings; 0: not known. */
-static uint64_t stored(struct group *group, uint64_t id)
+/* The bound that member `id` has stored in the settings; 0: not known. */
+static uint64_t stored(struct group *group, const char *prefix, uint64_t id)
 {
     char name[NAME_MAX_BYTES], value[24];
     struct store_setting setting;
 
-    (void)snprintf(name, sizeof name, "data-bound-of-node-%" PRIu64, id);
+    (void)snprintf(name, sizeof name, "%s%" PRIu64, prefix, id);
     if (!store_setting_find(group_store(group), name, &setting) || setting.type != STORE_SETTING_NUMBER) {
         return 0;
     }
@@ -32,46 +41,82 @@ static uint64_t stored(struct group *group, uint64_t id)
     return strtoull(value, NULL, 10);
 }
 
-uint64_t member_memory_least(const struct member_memory *m, struct group *first, struct group *voting, uint64_t *id)
+static uint64_t credit_of(const struct member_bound *b, unsigned n_groups, double spillable_bytes)
+{
+    const uint64_t spilled = spillable_bytes < (double)b->tier_bytes ? (uint64_t)spillable_bytes : b->tier_bytes;
+    const uint64_t warm = b->bytes * n_groups / MEMBER_WARM_PART;
+
+    return spilled > warm ? spilled - warm : 0;
+}
+
+static void consider(struct member_least *least, const struct member_bound *b, const struct member_data *data)
+{
+    const double memory = (double)(b->bytes * data->n_groups), fixed = (double)data->fixed_bytes;
+    const double spillable = (double)data->spillable_bytes, room = memory - memory / MEMBER_WARM_PART - fixed;
+    const double ratio = (spillable + GUESS_RATIO * memory / GUESS_PART) / (fixed + memory / GUESS_PART);
+    const uint64_t own = b->bytes * data->n_groups, known = least->bound.bytes * data->n_groups;
+    const uint64_t credit = credit_of(b, data->n_groups, spillable);
+    uint64_t expected = own + credit_of(b, data->n_groups, spillable + (room > 0 ? room * ratio : 0));
+
+    expected = known != 0 && known + least->expected_bytes < expected ? known + least->expected_bytes : expected;
+    if (known == 0 || own + credit < known + least->credit_bytes) {
+        least->bound = *b;
+        least->credit_bytes = credit;
+    }
+    least->expected_bytes = expected - least->bound.bytes * data->n_groups;
+}
+
+void member_memory_least(const struct member_memory *m, struct group *first, struct group *voting,
+                         const struct member_data *data, struct member_least *least)
 {
     struct replica_info info;
-    uint64_t least = 0;
+    bool is_known = false;
 
-    *id = m->id;
     replica_info(group_replica(voting), &info);
     for (unsigned i = 0; i < info.n_servers; i++) {
-        const struct replica_server *server = &info.servers[i];
-        const uint64_t bytes = !server->voter ? 0 : server->id == m->id ? m->bytes : stored(first, server->id);
-        if (bytes != 0 && (least == 0 || bytes < least)) {
-            least = bytes;
-            *id = server->id;
+        const uint64_t id = info.servers[i].id;
+        const struct member_bound bound = id == m->own.id ? m->own
+                                                          : (struct member_bound){id, stored(first, memory_prefix, id),
+                                                                                  stored(first, tier_prefix, id)};
+        if (info.servers[i].voter && bound.bytes != 0) {
+            consider(least, &bound, data);
+            is_known = true;
         }
     }
-    return least != 0 ? least : m->bytes;
+    if (!is_known) {
+        consider(least, &m->own, data);
+    }
 }
 
-static bool is_known(const struct member_memory *m, struct group *group)
+/* False: the cluster knows the bound already. */
+static bool store_bound(const struct member_memory *m, struct group *group, const char *prefix, uint64_t bytes)
 {
-    const uint64_t known = stored(group, m->id);
-
-    return m->bytes <= known + known / TOLERANCE && m->bytes >= known - known / TOLERANCE;
-}
-
-void member_memory_tick(struct member_memory *m, struct group *group, uint64_t now_ms)
-{
+    const uint64_t known = stored(group, prefix, m->own.id);
     char name[NAME_MAX_BYTES], value[24];
 
-    if (now_ms < m->next_ms || replica_is_loading(group_replica(group)) || !cluster_options_are_shared(group) ||
-        is_known(m, group) || !group_is_current(group)) {
-        return;
+    if (bytes <= known + known / TOLERANCE && bytes >= known - known / TOLERANCE) {
+        return false;
     }
-    const int name_len = snprintf(name, sizeof name, "data-bound-of-node-%" PRIu64, m->id);
-    const int value_len = snprintf(value, sizeof value, "%" PRIu64, m->bytes);
+    const int name_len = snprintf(name, sizeof name, "%s%" PRIu64, prefix, m->own.id);
+    const int value_len = snprintf(value, sizeof value, "%" PRIu64, bytes);
     const struct iovec argv[] = {{(void *)(uintptr_t)STORE_SETTINGS_COMMAND, sizeof STORE_SETTINGS_COMMAND - 1},
                                  {(void *)(uintptr_t) "always", 6},
                                  {name, (size_t)name_len},
                                  {(void *)(uintptr_t) "number", 6},
                                  {value, (size_t)value_len}};
-    m->next_ms = now_ms + RETRY_MS;
     (void)executor_command(group_executor(group), argv, sizeof argv / sizeof argv[0], EXECUTOR_FOLLOW);
+    return true;
+}
+
+/* The bound of the disk goes first: with that of memory alone, a leader would evict what is cold. It changes while a
+ * disk fills up, so it is stored again sooner. */
+void member_memory_tick(struct member_memory *m, struct group *group, uint64_t now_ms)
+{
+    if (now_ms < m->next_ms || replica_is_loading(group_replica(group)) || !cluster_options_are_shared(group) ||
+        !group_is_current(group)) {
+        return;
+    }
+    const bool stores_tier = store_bound(m, group, tier_prefix, m->stored_tier_bytes);
+    const bool stores_memory = store_bound(m, group, memory_prefix, m->own.bytes);
+    m->next_ms = now_ms + (stores_tier ? RETRY_TIER_MS : stores_memory ? RETRY_MS : 0);
 }

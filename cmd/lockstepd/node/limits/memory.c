@@ -85,15 +85,17 @@ void node_memory_init(struct node_memory *m, struct node *node, unsigned n_group
 {
     struct config *c = node_config(node);
 
-    *m = (struct node_memory){.node = node, .is_shared = true, .least_id = c->id};
+    *m = (struct node_memory){.node = node, .is_shared = true, .least.bound.id = c->id};
     capacity_measure(&m->budget, c, n_groups);
     m->account = (struct account){.measure = measure_cb, .trim = trim_cb, .ctx = m};
     tick_account(m);
     c->account = &m->account;
     find_own_bound(m);
+    tiering_init(&m->tiering, c, m->members.own.bytes * n_groups, n_groups);
+    m->members.own.tier_bytes = m->members.stored_tier_bytes = m->tiering.capacity_bytes;
     c->memory_bytes = m->budget.bytes;
     c->maxmemory_clients_safe = memory_budget_clients(m->budget.bytes, c->client_output_bytes);
-    c->maxmemory_safe = m->members.bytes;
+    c->maxmemory_safe = m->members.own.bytes;
     set_default(m);
 }
 
@@ -110,9 +112,14 @@ static uint64_t logical_bytes(struct node_memory *m, unsigned i)
     struct group *group = node_group(m->node, i);
 
     if (is_measurable(group)) {
-        m->groups[i].logical_bytes = store_charged_memory(group_store(group));
+        m->groups[i].logical_bytes = less(store_charged_memory(group_store(group)), m->groups[i].credit_bytes);
     }
     return m->groups[i].logical_bytes;
+}
+
+static uint64_t smaller(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
 }
 
 static uint64_t larger(uint64_t a, uint64_t b)
@@ -185,11 +192,17 @@ static uint64_t merge_limit(const struct node_memory *m, const struct usage *u, 
     return memory_budget_alike(node_config(m->node)->maxmemory_default, node_groups(m->node), u->n_merging, taken);
 }
 
+/* The limit of a group without what tiering adds. */
+static uint64_t memory_limit_of(const struct config *c)
+{
+    return c->maxmemory != 0 ? c->maxmemory : c->maxmemory_default;
+}
+
 /* Set the merge groups' limits. Merges may use half of the grace, so they continue when clients fill a group. */
 static void limit_merges(const struct node_memory *m, const struct usage *u, bool shares, uint64_t grace)
 {
     const struct config *c = node_config(m->node);
-    const uint64_t part = merge_part(u, c->maxmemory_default), most = shares ? part : config_maxmemory(c);
+    const uint64_t part = merge_part(u, c->maxmemory_default), most = shares ? part : memory_limit_of(c);
     const uint64_t safe = larger(part, most) + grace;
     const bool reserves =
         merge_memory_reserves((enum store_policy)c->maxmemory_policy, c->database_rules.protected_databases);
@@ -213,7 +226,7 @@ static uint64_t less_holes(const struct node_memory *m, unsigned group, uint64_t
     const struct config *c = node_config(m->node);
     uint64_t logical = 0, waste = 0;
 
-    if (!m->budget.counts_mappings || c->maxmemory > c->maxmemory_safe) {
+    if (!m->budget.counts_mappings || (c->maxmemory > c->maxmemory_safe && m->least.bound.tier_bytes == 0)) {
         return limit;
     }
     for (unsigned i = 0; i < node_groups(m->node); i++) {
@@ -226,23 +239,37 @@ static uint64_t less_holes(const struct node_memory *m, unsigned group, uint64_t
     return fits < limit ? fits : limit;
 }
 
-static void limit_groups(struct node_memory *m)
+/* If the least voter has tiering, `maxmemory` can only lower the limit: how much is safe depends on the data. */
+static void limit_group(struct node_memory *m, unsigned i, uint64_t share, uint64_t each, uint64_t grace)
 {
     struct config *c = node_config(m->node);
+    struct group *group = node_group(m->node, i);
+    struct group_memory *g = &m->groups[i];
+    const bool is_default = m->is_shared && c->maxmemory == 0;
+    const bool tiers = m->least.bound.tier_bytes != 0 && !still_merges(group);
+    const uint64_t most = tiers && c->maxmemory != 0 ? c->maxmemory : UINT64_MAX;
+    const uint64_t to_come = (m->least.expected_bytes - m->least.credit_bytes) / node_groups(m->node);
+
+    g->limit_bytes = less_holes(m, i, is_default || (tiers && m->is_shared) ? share : each);
+    const uint64_t limit = smaller(g->limit_bytes + g->credit_bytes, most);
+    c->maxmemory_of_group[i] = tiers ? smaller(limit + to_come, most) : limit;
+    executor_set_maxmemory(group_executor(group), limit, grace, (enum store_policy)c->maxmemory_policy);
+    /* Eviction can free memory for an index. Without eviction, an index above maxmemory would stop all writes. */
+    const bool evicts = c->maxmemory_policy != STORE_NOEVICTION;
+    store_search_set_limit(group_store(group), evicts ? larger(limit, share + g->credit_bytes) + grace : limit);
+}
+
+static void limit_groups(struct node_memory *m)
+{
+    const struct config *c = node_config(m->node);
     const bool shares = m->is_shared && c->maxmemory == 0;
-    const uint64_t each = shares ? c->maxmemory_safe : config_maxmemory(c);
-    const uint64_t grace = m->is_shared ? memory_budget_grace(each, c->maxmemory_safe) : each / 4;
+    const uint64_t each = shares ? c->maxmemory_safe : memory_limit_of(c);
+    const uint64_t in_memory = m->least.bound.tier_bytes != 0 ? smaller(each, c->maxmemory_safe) : each;
+    const uint64_t grace = m->is_shared ? memory_budget_grace(in_memory, c->maxmemory_safe) : each / 4;
     const struct usage usage = usage_of(m);
 
     for (unsigned i = 0; i < node_groups(m->node); i++) {
-        const uint64_t share = share_of(m, &usage, i);
-        c->maxmemory_of_group[i] = less_holes(m, i, shares ? share : each);
-        executor_set_maxmemory(group_executor(node_group(m->node, i)), c->maxmemory_of_group[i], grace,
-                               (enum store_policy)c->maxmemory_policy);
-        /* Eviction can free memory for an index. Without eviction, an index above maxmemory would stop all writes. */
-        const bool evicts = c->maxmemory_policy != STORE_NOEVICTION;
-        store_search_set_limit(group_store(node_group(m->node, i)),
-                               evicts ? larger(c->maxmemory_of_group[i], share) + grace : c->maxmemory_of_group[i]);
+        limit_group(m, i, share_of(m, &usage, i), each, grace);
     }
     if (usage.n_merging > 0) {
         limit_merges(m, &usage, shares, grace);
@@ -312,13 +339,14 @@ static void measure(struct node_memory *m, unsigned i)
         return;
     }
     store_footprint(group_store(group), &footprint);
-    g->logical_bytes = store_charged_memory(group_store(group));
+    const uint64_t resident = less(store_charged_memory(group_store(group)), store_cold_memory(group_store(group)));
     g->held_bytes = footprint.bytes + (m->budget.counts_mappings ? store_mapped_holes(group_store(group)) : 0);
-    const uint64_t used = g->logical_bytes + footprint.overhead_bytes + footprint.spare_bytes;
+    const uint64_t used = resident + footprint.overhead_bytes + footprint.spare_bytes;
     g->hole_bytes = g->held_bytes > used ? g->held_bytes - used : 0;
     if (!footprint.has_garbage || footprint.overhead_bytes < g->overhead_bytes) {
         g->overhead_bytes = footprint.overhead_bytes;
     }
+    g->used_bytes = resident + g->overhead_bytes + footprint.spare_bytes;
 }
 
 /* Remember each group's limit while the group is reachable. After a start, wait until all groups have loaded. */
@@ -331,19 +359,25 @@ static void note_claims(struct node_memory *m)
     }
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         struct group_memory *g = &m->groups[i];
-        g->claim_bytes =
-            g->is_known || g->claim_bytes == 0 ? node_config(m->node)->maxmemory_of_group[i] : g->claim_bytes;
+        g->claim_bytes = g->is_known || g->claim_bytes == 0 ? g->limit_bytes : g->claim_bytes;
     }
 }
 
 void node_memory_tick(struct node_memory *m, uint64_t now_ms)
 {
-    member_memory_tick(&m->members, node_first_group(m->node), now_ms);
+    uint64_t used_bytes = 0;
+
     m->held_bytes = 0;
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         measure(m, i);
         m->held_bytes += m->groups[i].held_bytes;
+        used_bytes += m->groups[i].used_bytes;
     }
+    tiering_tick(&m->tiering, m->node, m->members.own.bytes * m->budget.n_groups, used_bytes);
+    m->members.own.tier_bytes = m->tiering.own_capacity_bytes;
+    m->members.stored_tier_bytes = m->tiering.capacity_bytes;
+    member_memory_tick(&m->members, node_first_group(m->node), now_ms);
+    node_memory_follow(m);
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         group_set_memory_short(node_group(m->node, i), memory_budget_is_short(&m->budget, m->held_bytes));
         replica_set_backlog_memory(group_replica(node_group(m->node, i)),
@@ -358,18 +392,31 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
 
 void node_memory_follow(struct node_memory *m)
 {
-    struct group *first = node_first_group(m->node);
-    uint64_t least = member_memory_least(&m->members, first, first, &m->least_id);
+    struct member_data data = {.n_groups = m->budget.n_groups};
+    struct config *c = node_config(m->node);
 
-    for (unsigned i = 1; i < node_groups(m->node); i++) {
-        uint64_t id;
-        const uint64_t bytes = member_memory_least(&m->members, first, node_group(m->node, i), &id);
-        if (bytes < least) {
-            least = bytes;
-            m->least_id = id;
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        struct group_memory *g = &m->groups[i];
+        if (is_measurable(node_group(m->node, i))) { /* not as of the last tick: a snapshot may just have been loaded */
+            const struct store *store = group_store(node_group(m->node, i));
+            g->spillable_bytes = store_spillable_memory(store);
+            g->fixed_bytes = less(store_charged_memory(store), g->spillable_bytes);
         }
+        data.spillable_bytes += g->spillable_bytes;
+        data.fixed_bytes += g->fixed_bytes + g->overhead_bytes;
     }
-    node_config(m->node)->maxmemory_safe = least;
+    m->least = (struct member_least){0};
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        member_memory_least(&m->members, node_first_group(m->node), node_group(m->node, i), &data, &m->least);
+    }
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        struct group_memory *g = &m->groups[i];
+        const double part = data.spillable_bytes > 0 ? (double)g->spillable_bytes / (double)data.spillable_bytes : 0;
+        g->credit_bytes = (uint64_t)(part * (double)m->least.credit_bytes);
+        g->logical_bytes = less(g->fixed_bytes + g->spillable_bytes, g->credit_bytes);
+    }
+    c->maxmemory_safe = m->least.bound.bytes;
+    c->maxmemory_cold = m->least.expected_bytes;
 }
 
 bool node_memory_inherit(struct node_memory *m)
@@ -378,8 +425,8 @@ bool node_memory_inherit(struct node_memory *m)
     const struct store *store = group_store(node_first_group(m->node));
     struct store_setting setting;
 
-    if (m->is_shared || config->maxmemory != 0 || store_memory(store) <= config->maxmemory_safe ||
-        store_setting_find(store, "maxmemory", &setting)) {
+    if (m->is_shared || config->maxmemory != 0 || m->least.bound.tier_bytes != 0 ||
+        store_memory(store) <= config->maxmemory_safe || store_setting_find(store, "maxmemory", &setting)) {
         return false;
     }
     config->maxmemory = 2 * config->maxmemory_safe; /* one copy of the data instead of two */
@@ -413,7 +460,7 @@ static void log_own_limit(const struct node_memory *m, bool exceeds, unsigned lo
 static void log_member_limit(const struct node_memory *m, bool exceeds, unsigned long long limit_mb,
                              unsigned long long safe_mb)
 {
-    const unsigned long long id = m->least_id;
+    const unsigned long long id = m->least.bound.id;
 
     if (exceeds) {
         node_log(
@@ -429,6 +476,22 @@ static void log_member_limit(const struct node_memory *m, bool exceeds, unsigned
     }
 }
 
+/* With tiering the limit changes with the data, so only this node's own bounds are logged, once. */
+static void log_tiered_limit(struct node_memory *m)
+{
+    const uint64_t bytes = m->members.own.bytes * m->budget.n_groups;
+
+    if (m->told_limit != bytes && m->tiering.capacity_bytes != 0) {
+        m->told_limit = bytes;
+        node_log(
+            m->node, 2,
+            "this node holds %llu MB of data in memory, and %llu MB of cold values in tier-dir: this process may use "
+            "%llu MB of memory (%s). Writes that add more than a voter can hold get -OOM",
+            (unsigned long long)bytes >> 20, (unsigned long long)m->tiering.capacity_bytes >> 20,
+            (unsigned long long)m->budget.bytes >> 20, m->budget.from);
+    }
+}
+
 void node_memory_log_limit(struct node_memory *m)
 {
     const struct config *config = node_config(m->node);
@@ -436,11 +499,15 @@ void node_memory_log_limit(struct node_memory *m)
     const uint64_t limit = config->maxmemory != 0 ? config->maxmemory : m->is_shared ? safe * m->budget.n_groups : safe;
     const bool exceeds = config->maxmemory > safe;
 
-    if (limit == m->told_limit && (!exceeds || m->least_id == m->told_least)) {
+    if (m->least.bound.tier_bytes != 0 || config->tier != NULL) {
+        log_tiered_limit(m);
+        return;
+    }
+    if (limit == m->told_limit && (!exceeds || m->least.bound.id == m->told_least)) {
         return;
     }
     m->told_limit = limit;
-    m->told_least = m->least_id;
-    const bool is_due_to_other = m->least_id != config->id && (exceeds || config->maxmemory == 0);
+    m->told_least = m->least.bound.id;
+    const bool is_due_to_other = m->least.bound.id != config->id && (exceeds || config->maxmemory == 0);
     (is_due_to_other ? log_member_limit : log_own_limit)(m, exceeds, limit >> 20, safe >> 20);
 }

@@ -6,6 +6,7 @@
 
 #include "cmd/lockstepd/node/limits/member_memory.h"
 #include "cmd/lockstepd/node/limits/memory_budget.h"
+#include "cmd/lockstepd/node/tier/tiering.h"
 #include "cmd/lockstepd/util/account.h"
 
 struct node;
@@ -17,6 +18,7 @@ struct node_memory {
     /* public, read only */
     struct memory_budget budget;
     struct member_memory members;
+    struct tiering tiering;
     /* private */
     struct node *node;
     /* True from feature level 8 on: no member keeps a second copy of the data, and all groups share one budget. */
@@ -26,16 +28,23 @@ struct node_memory {
     struct group_memory {
         bool is_known;        /* this node receives the group's writes */
         uint64_t claim_bytes; /* the group's limit when is_known was last true; 0: it never was */
-        /* The next four were measured when the group last had a dataset. */
-        uint64_t logical_bytes;  /* store_memory */
-        uint64_t held_bytes;     /* store_footprint */
-        uint64_t overhead_bytes; /* store_footprint, without garbage */
-        uint64_t hole_bytes;     /* the part of held_bytes that no block uses */
+        /* The group's part of least.credit_bytes. All other amounts here leave it out, so they are amounts of memory.
+         */
+        uint64_t credit_bytes;
+        uint64_t limit_bytes;
+        /* The next seven were measured when the group last had a dataset. */
+        uint64_t logical_bytes;   /* store_memory */
+        uint64_t spillable_bytes; /* store_spillable_memory */
+        uint64_t fixed_bytes;     /* the rest of store_charged_memory */
+        uint64_t used_bytes;      /* the real memory of the dataset, without holes and garbage */
+        uint64_t held_bytes;      /* store_footprint */
+        uint64_t overhead_bytes;  /* store_footprint, without garbage */
+        uint64_t hole_bytes;      /* the part of held_bytes that no block uses */
     } groups[CONFIG_GROUPS_MAX];
     uint64_t held_bytes;             /* store_footprint of all groups */
     uint64_t idle_bytes;             /* memory besides the data, when the node last had no large work */
     uint64_t refresh_ms;             /* when the budget is read again */
-    uint64_t least_id;               /* the member that can hold the least data */
+    struct member_least least;       /* the voter that can hold the least data */
     uint64_t told_limit, told_least; /* the values that were logged last */
 };
 

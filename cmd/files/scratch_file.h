@@ -1,0 +1,44 @@
+/* The scratch file of tiering, as a device for stores (store/tier.h). It is never synced, and nothing in it outlives
+ * the process. Its name is `lockstep-tier-` and 16 hexadecimal digits, and it is locked while it is open. So processes
+ * can share a directory. Any thread. */
+#ifndef LOCKSTEP_FILES_SCRATCH_FILE_H
+#define LOCKSTEP_FILES_SCRATCH_FILE_H
+
+#include <limits.h>
+#include <pthread.h>
+
+#include "store/tier.h"
+
+/* A file has at least this size, so that garbage collection has room to work. */
+#define SCRATCH_FILE_BYTES_MIN (16 * (uint64_t)STORE_TIER_SEGMENT_BYTES)
+
+struct scratch_file {
+    /* public; must be the first member. The owner sets `fail`, and `submit` unless all stores are blocking */
+    struct store_tier_device device;
+    /* public, read only */
+    char path[PATH_MAX];
+    bool is_direct;    /* it bypasses the page cache */
+    bool is_in_memory; /* its file system is tmpfs or ramfs */
+    /* private */
+    int fd;
+    pthread_mutex_t mutex;
+    pthread_rwlock_t length_lock; /* keeps writes out while the file is cut off, perhaps before their segment */
+    uint8_t *is_used;             /* by segment */
+    uint32_t n_used, first_free;
+    uint32_t end; /* the file has no data from this segment on */
+};
+
+/* Makes a file in `dir` that may grow to `bytes`, and removes those that dead processes have left there. Creates `dir`
+ * if its parent exists. `wants_direct`: use O_DIRECT where that works. Returns 0 or an errno. */
+int scratch_file_open(struct scratch_file *file, const char *dir, uint64_t bytes, bool wants_direct);
+/* Removes the file. No request may be running. */
+void scratch_file_close(struct scratch_file *file);
+
+/* The size of the segments in use. Does no I/O. */
+uint64_t scratch_file_used_bytes(struct scratch_file *file);
+/* The size that the file can reach with the free space of its file system. Blocks. */
+uint64_t scratch_file_usable_bytes(struct scratch_file *file);
+/* Gives some free segments at the end of the file back to the file system. Blocks. */
+void scratch_file_shrink(struct scratch_file *file);
+
+#endif

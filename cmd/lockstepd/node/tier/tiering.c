@@ -1,0 +1,129 @@
+#include "cmd/lockstepd/node/tier/tiering.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "cmd/lockstepd/node/limits/member_memory.h"
+#include "cmd/lockstepd/node/node.h"
+#include "consensus/health/health.h"
+
+/* Percentages of the memory for data: see struct store_tier_limits. Between the first two, spilling has time to catch
+ * up. A leader admits writes up to 100, so only a node that it does not wait for can reach the last. */
+#define KEEP_PERCENT 75u
+#define WAIT_PERCENT 95u
+#define STOP_PERCENT 115u
+/* Each limit is at least 1/STEP_PART of that memory above the one before. */
+#define STEP_PART 32u
+#define BUFFER_PART 32u
+#define BUFFER_BYTES_MIN ((uint64_t)2 << 20)
+#define BUFFER_BYTES_MAX ((uint64_t)32 << 20)
+#define STALL_MS 1000u
+
+static uint64_t less(uint64_t bytes, uint64_t taken)
+{
+    return bytes > taken ? bytes - taken : 0;
+}
+
+static uint64_t smaller(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t larger(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+/* The limits of all groups together, if data that can't be spilled takes `fixed_bytes`. */
+static struct store_tier_limits limits_of(uint64_t data_bytes, uint64_t fixed_bytes, unsigned n_groups)
+{
+    const uint64_t step = data_bytes / STEP_PART;
+    struct store_tier_limits limits = {
+        .keep_bytes = larger(less(data_bytes / 100 * KEEP_PERCENT, fixed_bytes), step),
+        .buffer_bytes = smaller(larger(data_bytes / BUFFER_PART / n_groups, BUFFER_BYTES_MIN), BUFFER_BYTES_MAX)};
+
+    limits.wait_bytes = larger(less(data_bytes / 100 * WAIT_PERCENT, fixed_bytes), limits.keep_bytes + step);
+    limits.stop_bytes = larger(less(data_bytes / 100 * STOP_PERCENT, fixed_bytes), limits.wait_bytes + step);
+    return limits;
+}
+
+/* The part of `limit` for a group that has `own` of `all`: its share of what is free, or of the excess. */
+static uint64_t part_of(uint64_t limit, uint64_t own, uint64_t all, unsigned n_groups)
+{
+    return limit >= all ? own + (limit - all) / n_groups : (uint64_t)((double)limit * (double)own / (double)all);
+}
+
+static struct store_tier_limits divide(struct store_tier_limits limits, uint64_t own, uint64_t all, unsigned n_groups)
+{
+    limits.keep_bytes = part_of(limits.keep_bytes, own, all, n_groups);
+    limits.wait_bytes = part_of(limits.wait_bytes, own, all, n_groups);
+    limits.stop_bytes = part_of(limits.stop_bytes, own, all, n_groups);
+    return limits;
+}
+
+/* The capacity never falls below what is cold already, or the leader would evict that. */
+static void find_capacity(struct tiering *t, const struct config *c, uint64_t data_bytes, uint64_t cold_bytes)
+{
+    const uint64_t present = smaller(cold_bytes + data_bytes / MEMBER_WARM_PART, tiering_capacity(c->tier_bytes));
+    const uint64_t file_bytes = t->disk.error == ENOSPC ? t->disk.used_bytes : t->disk.usable_bytes;
+
+    t->capacity_bytes = larger(tiering_capacity(file_bytes), present);
+    t->own_capacity_bytes = t->disk.error != 0 || t->disk.stall_ms >= STALL_MS ? present : t->capacity_bytes;
+}
+
+void tiering_init(struct tiering *t, struct config *c, uint64_t data_bytes, unsigned n_groups)
+{
+    if (c->scratch == NULL) {
+        return;
+    }
+    scratch_tick(c->scratch, &t->disk);
+    find_capacity(t, c, data_bytes, 0);
+    t->for_stores = (struct store_tier_config){.device = scratch_device(c->scratch),
+                                               .limits = divide(limits_of(data_bytes, 0, n_groups), 0, 0, n_groups),
+                                               .spills_all = c->tier_spills_all};
+    t->for_stores.limits.cold_bytes = t->capacity_bytes / n_groups;
+    c->tier = &t->for_stores;
+}
+
+static void log_failure(struct tiering *t, struct node *node)
+{
+    if (t->disk.error != 0 && !t->has_logged_failure) {
+        node_log(
+            node, 1,
+            "values can't be written to tier-dir %.400s: %s. They stay in memory, and this node takes no more data "
+            "when that is full. Check that disk and its free space",
+            node_config(node)->tier_dir, strerror(t->disk.error));
+    }
+    t->has_logged_failure = t->disk.error != 0;
+}
+
+void tiering_tick(struct tiering *t, struct node *node, uint64_t data_bytes, uint64_t used_bytes)
+{
+    const struct config *c = node_config(node);
+    const unsigned n = node_groups(node);
+    uint64_t warm = 0, cold = 0;
+
+    if (c->scratch == NULL) {
+        return;
+    }
+    for (unsigned i = 0; i < n; i++) {
+        const struct store *store = group_store(node_group(node, i));
+        cold += store_cold_memory(store);
+        warm += store_spillable_memory(store) - store_cold_memory(store);
+    }
+    scratch_tick(c->scratch, &t->disk);
+    find_capacity(t, c, data_bytes, cold);
+    log_failure(t, node);
+    struct store_tier_limits all = limits_of(data_bytes, less(used_bytes, warm), n);
+    all.is_space_short = t->disk.used_bytes > t->disk.usable_bytes / 4 * 3;
+    /* A full disk is no fault of health: all nodes may have one, and the leader refuses what they can't hold. */
+    const uint32_t stall_ms = (uint32_t)larger(t->disk.stall_ms, t->disk.error != ENOSPC ? t->disk.failing_ms : 0);
+    for (unsigned i = 0; i < n; i++) {
+        struct group *group = node_group(node, i);
+        const uint64_t own_cold = store_cold_memory(group_store(group));
+        struct store_tier_limits limits = divide(all, store_spillable_memory(group_store(group)) - own_cold, warm, n);
+        limits.cold_bytes = part_of(t->capacity_bytes + t->capacity_bytes / 8, own_cold, cold, n);
+        store_tier_tick(group_store(group), &limits);
+        replica_health_note_disk(group_replica(group), stall_ms, t->disk.read_us);
+    }
+}

@@ -1,0 +1,33 @@
+/* Tiering on one node: divides its memory and its scratch disk among the stores of its groups, says how much data the
+ * disk adds to what the node can hold, and reports the disk's health. Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_NODE_TIER_TIERING_H
+#define LOCKSTEP_LOCKSTEPD_NODE_TIER_TIERING_H
+
+#include "cmd/lockstepd/node/tier/scratch.h"
+
+struct node;
+
+/* Embedded by the node's memory limits. Without a scratch disk it stays all zeros. */
+struct tiering {
+    /* public, read only */
+    struct store_tier_config for_stores; /* config.tier points to it */
+    struct scratch_status disk;
+    /* The cold data that the disk can hold, which other nodes are told; and what this node counts on while it leads.
+     * That is less while the disk fails or hangs: the others need not stop their writes for it. */
+    uint64_t capacity_bytes, own_capacity_bytes;
+    /* private */
+    bool has_logged_failure;
+};
+
+/* `data_bytes`: the memory for the data of all `n_groups` groups. */
+void tiering_init(struct tiering *tiering, struct config *config, uint64_t data_bytes, unsigned n_groups);
+/* Call it every 100 ms or so. `used_bytes`: the real memory of all datasets, without holes and garbage. */
+void tiering_tick(struct tiering *tiering, struct node *node, uint64_t data_bytes, uint64_t used_bytes);
+
+/* The cold data that a scratch file of this size can hold. The other half is for garbage. */
+static inline uint64_t tiering_capacity(uint64_t file_bytes)
+{
+    return file_bytes / 2;
+}
+
+#endif

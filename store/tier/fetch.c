@@ -1,0 +1,286 @@
+#include "store/tier/fetch.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "store/keyspace/digest/chunks.h"
+#include "store/keyspace/pause.h"
+#include "store/keyspace/shortage/exhausted.h"
+#include "store/tier/state.h"
+
+#define PREFETCHED_TICKS 3u
+/* Enough for the largest value, which a reply may borrow after its command has ended (COMMAND_LENDS). */
+#define UNUSED_BYTES_MAX (2 * (uint64_t)STUB_VALUE_BYTES_MAX)
+/* A read includes gaps between its values of up to GAP_BYTES, and takes no further value beyond READ_BYTES. */
+#define GAP_BYTES 8192u
+#define READ_BYTES (256u * 1024)
+
+/* One request to the device. */
+struct fetch_read {
+    struct store_tier_io io; /* must be the first member */
+    struct tier *tier;
+    struct tier_fetch *first;
+};
+
+void tier_fetches_init(struct tier_fetches *f, uint64_t n_buckets)
+{
+    *f = (struct tier_fetches){.buckets = tier_calloc(n_buckets, sizeof(struct tier_fetch *)),
+                               .buckets_mask = n_buckets - 1};
+    list_init(&f->prefetched);
+    list_init(&f->unused);
+}
+
+void tier_fetches_fini(struct tier_fetches *f)
+{
+    for (uint64_t i = 0; i <= f->buckets_mask; i++) {
+        for (struct tier_fetch *fetch = f->buckets[i], *next; fetch != NULL; fetch = next) {
+            next = fetch->next_in_bucket;
+            free(fetch);
+        }
+    }
+    free(f->buckets);
+    buffer_fini(&f->starting);
+}
+
+/* --- References --------------------------------------------------------------------------------------------------- */
+
+/* The link that points to the fetch of this value, or that ends its bucket. */
+static struct tier_fetch **link_to(const struct tier_fetches *f, const struct stub *stub)
+{
+    struct tier_fetch **link = &f->buckets[stub->hash & f->buckets_mask];
+
+    while (*link != NULL && (*link)->stub.offset != stub->offset) {
+        link = &(*link)->next_in_bucket;
+    }
+    return link;
+}
+
+struct tier_fetch *tier_fetch_find(const struct tier *tier, const struct key *stub)
+{
+    const struct stub value = stub_of(stub);
+
+    return *link_to(&tier->fetches, &value);
+}
+
+static struct tier_fetch *fetch_new(struct tier *tier, const struct key *key)
+{
+    const struct stub stub = stub_of(key);
+    const struct iovec name = key_name(key);
+    const unsigned type = key_block_type(key);
+    const size_t header = key_header_bytes(type, name.iov_len, stub.len, key_has_deadline(key));
+    const size_t bytes = offsetof(struct tier_fetch, copy) + header + name.iov_len + stub.len;
+    struct tier_fetch *fetch = malloc(sizeof *fetch + header + name.iov_len + stub.len);
+
+    if (fetch == NULL) {
+        memory_exhausted(bytes);
+    }
+    *fetch = (struct tier_fetch){.stub = stub, .bytes = (uint32_t)bytes, .references = 1};
+    struct key *copy = tier_fetch_copy(fetch);
+    key_header_write(copy, type, name.iov_len, stub.len, key_has_deadline(key));
+    key_revision_set(copy, key_revision_get(key));
+    if (key_has_deadline(key)) {
+        key_deadline_set(copy, key_deadline_get(key));
+    }
+    memcpy(fetch->copy + header, name.iov_base, name.iov_len);
+    *link_to(&tier->fetches, &stub) = fetch;
+    tier_segments_pin(&tier->segments, stub.offset);
+    return fetch;
+}
+
+static void fetch_get(struct tier_fetches *f, struct tier_fetch *fetch)
+{
+    if (fetch->references++ == 0) {
+        list_remove(&fetch->link);
+        f->unused_bytes -= fetch->is_prefetched ? 0 : fetch->bytes;
+    }
+}
+
+static void free_oldest(struct tier *tier, struct link *list)
+{
+    struct tier_fetch *fetch = (struct tier_fetch *)list->prev;
+
+    assert(fetch->references == 0);
+    fetch_get(&tier->fetches, fetch);
+    tier_fetch_set_prefetched(tier, fetch, false);
+    *link_to(&tier->fetches, &fetch->stub) = fetch->next_in_bucket;
+    tier_segments_unpin(&tier->segments, fetch->stub.offset);
+    free(fetch);
+}
+
+void tier_fetch_put(struct tier *tier, struct tier_fetch *fetch)
+{
+    struct tier_fetches *f = &tier->fetches;
+
+    assert(fetch->references > 0);
+    if (--fetch->references > 0) {
+        return;
+    }
+    fetch->tick = tier->tick;
+    list_add(fetch->is_prefetched ? &f->prefetched : &f->unused, &fetch->link);
+    f->unused_bytes += fetch->is_prefetched ? 0 : fetch->bytes;
+    while (f->unused_bytes > UNUSED_BYTES_MAX) {
+        free_oldest(tier, &f->unused);
+    }
+}
+
+void tier_fetch_set_prefetched(struct tier *tier, struct tier_fetch *fetch, bool is_prefetched)
+{
+    assert(fetch->references > 0);
+    if (fetch->is_prefetched && tier->fetches.prefetched_bytes >= tier->config.limits.buffer_bytes) {
+        tier->events += !is_prefetched;
+    }
+    tier->fetches.prefetched_bytes -= fetch->is_prefetched ? fetch->bytes : 0;
+    tier->fetches.prefetched_bytes += is_prefetched ? fetch->bytes : 0;
+    fetch->is_prefetched = is_prefetched;
+}
+
+void tier_fetch_hold(struct tier *tier, struct tier_fetch *fetch)
+{
+    if (fetch->is_held) {
+        tier_fetch_put(tier, fetch);
+        return;
+    }
+    fetch->is_held = true;
+    fetch->next_held = tier->fetches.held;
+    tier->fetches.held = fetch;
+}
+
+void tier_fetches_release(struct tier *tier, const struct tier_fetch *last)
+{
+    for (struct tier_fetch *fetch; (fetch = tier->fetches.held) != last;) {
+        tier->fetches.held = fetch->next_held;
+        fetch->is_held = false;
+        tier_fetch_put(tier, fetch);
+    }
+}
+
+void tier_fetches_tick(struct tier *tier)
+{
+    struct tier_fetches *f = &tier->fetches;
+
+    while (!list_empty(&f->unused)) {
+        free_oldest(tier, &f->unused);
+    }
+    while (!list_empty(&f->prefetched) &&
+           tier->tick - ((struct tier_fetch *)f->prefetched.prev)->tick >= PREFETCHED_TICKS) {
+        free_oldest(tier, &f->prefetched);
+    }
+}
+
+/* --- Reading ------------------------------------------------------------------------------------------------------ */
+
+static struct store_tier_io io_of(enum store_tier_io_kind kind, uint64_t from, uint64_t to)
+{
+    const uint64_t offset = from / STORE_TIER_BLOCK * STORE_TIER_BLOCK;
+    const size_t len = (size_t)(to - offset + STORE_TIER_BLOCK - 1) / STORE_TIER_BLOCK * STORE_TIER_BLOCK;
+
+    return (struct store_tier_io){.kind = kind, .offset = offset, .len = len, .buf = tier_io_buffer(len)};
+}
+
+/* Takes the value from a finished read. False: the read has failed, or has brought other bytes than were written. */
+static bool fill(struct tier_fetch *fetch, const struct store_tier_io *io)
+{
+    struct key_view view;
+
+    if (io->error != 0) {
+        return false;
+    }
+    key_view(tier_fetch_copy(fetch), &view);
+    memcpy(view.value, (const uint8_t *)io->buf + (fetch->stub.offset - io->offset), view.value_len);
+    fetch->is_loaded = chunks_hash(view.name, view.name_len + view.value_len) == fetch->stub.hash;
+    return fetch->is_loaded;
+}
+
+static void load_now(struct tier *tier, struct tier_fetch *fetch)
+{
+    struct store_tier_device *device = tier->config.device;
+    struct store_tier_io io = io_of(STORE_TIER_READ, fetch->stub.offset, fetch->stub.offset + fetch->stub.len);
+
+    for (device->run(device, &io); !fill(fetch, &io); device->run(device, &io)) {
+        device->fail(device, STORE_TIER_UNREADABLE, io.error);
+    }
+    free(io.buf);
+}
+
+/* After a bad read, the value gets a second one of its own: the damage may be in a gap, or the error may pass. */
+static void read_done_cb(struct store_tier_io *io)
+{
+    struct fetch_read *read = (struct fetch_read *)io;
+    struct tier *tier = read->tier;
+
+    for (struct tier_fetch *fetch = read->first, *next; fetch != NULL && tier->store != NULL; fetch = next) {
+        next = fetch->next_in_read;
+        if (!fetch->is_loaded && !fill(fetch, io)) {
+            load_now(tier, fetch);
+        }
+        tier_fetch_put(tier, fetch);
+    }
+    free(io->buf);
+    free(read);
+    tier_io_end(tier);
+}
+
+struct tier_fetch *tier_fetch_begin(struct tier *tier, const struct key *stub)
+{
+    struct tier_fetch *fetch = tier_fetch_find(tier, stub);
+
+    if (fetch == NULL) {
+        fetch = fetch_new(tier, stub); /* this reference is the read's */
+        buffer_add(&tier->fetches.starting, (struct iovec){(void *)&fetch, sizeof(struct tier_fetch *)});
+    }
+    fetch_get(&tier->fetches, fetch);
+    return fetch;
+}
+
+static int by_offset(const void *a, const void *b)
+{
+    const uint64_t x = (*(struct tier_fetch *const *)a)->stub.offset, y = (*(struct tier_fetch *const *)b)->stub.offset;
+
+    return (x > y) - (x < y);
+}
+
+void tier_fetches_start(struct tier *tier, enum store_tier_io_kind kind)
+{
+    struct buffer *starting = &tier->fetches.starting;
+    struct tier_fetch **all = (void *)starting->data;
+    const size_t n = starting->len / sizeof(struct tier_fetch *);
+    const uint64_t segment_bytes = tier->config.device->segment_bytes;
+
+    if (n > 1) {
+        qsort((void *)all, n, sizeof(struct tier_fetch *), by_offset);
+    }
+    for (size_t i = 0; i < n;) {
+        struct fetch_read *read = tier_calloc(1, sizeof *read);
+        const uint64_t from = all[i]->stub.offset;
+        uint64_t to = from;
+        for (; i < n && all[i]->stub.offset <= to + GAP_BYTES && to - from < READ_BYTES &&
+               all[i]->stub.offset / segment_bytes == from / segment_bytes;
+             i++) {
+            to = all[i]->stub.offset + all[i]->stub.len;
+            all[i]->next_in_read = read->first;
+            read->first = all[i];
+        }
+        read->tier = tier;
+        read->io = io_of(kind, from, to);
+        read->io.done = read_done_cb;
+        tier_io_begin(tier, &read->io, tier->config.is_blocking);
+    }
+    buffer_clear(starting);
+}
+
+struct tier_fetch *tier_fetch_load(struct tier *tier, const struct key *stub)
+{
+    struct tier_fetch *fetch = tier_fetch_find(tier, stub);
+
+    if (fetch != NULL) {
+        fetch_get(&tier->fetches, fetch);
+    } else {
+        fetch = fetch_new(tier, stub);
+    }
+    if (!fetch->is_loaded) {
+        load_now(tier, fetch);
+        tier->stats.blocking_reads++;
+        store_add_work(tier->store, PAUSE_EVERY);
+    }
+    return fetch;
+}

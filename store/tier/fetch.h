@@ -1,0 +1,73 @@
+/* Inside store/tier/: reads cold values into *copies* of their keys. A copy is an ordinary key that is in no table, and
+ * must not be changed. Copies are found by the value's offset, and pin its segment, so a copy is never outdated.
+ *
+ * A fetch without references is in one of two lists. A prefetched one waits for its command for a few ticks. Any other
+ * is kept only until the next tick, or until newer ones displace it. */
+#ifndef LOCKSTEP_STORE_TIER_FETCH_H
+#define LOCKSTEP_STORE_TIER_FETCH_H
+
+#include "store/keyspace/link.h"
+#include "store/merge/buffer.h"
+#include "store/tier.h"
+#include "store/tier/stub.h"
+
+struct tier;
+
+struct tier_fetch {
+    /* private; `link` must be the first member */
+    struct link link;
+    struct tier_fetch *next_in_bucket, *next_in_read, *next_held;
+    uint32_t bytes, references, tick;
+    bool is_held;
+    /* public, read only */
+    bool is_loaded, is_prefetched;
+    struct stub stub;
+    /* public: the value is to come back into memory, in this database */
+    bool is_promoted;
+    uint8_t database;
+    uint8_t copy[];
+};
+
+struct tier_fetches {
+    /* public, read only */
+    uint64_t prefetched_bytes;
+    struct tier_fetch *held; /* the newest that tier_fetch_hold has taken */
+    struct link unused;      /* newest first */
+    /* private */
+    struct link prefetched;
+    uint64_t unused_bytes;
+    struct tier_fetch **buckets;
+    uint64_t buckets_mask;
+    struct buffer starting; /* pointers to the fetches for tier_fetches_start */
+};
+
+void tier_fetches_init(struct tier_fetches *fetches, uint64_t n_buckets);
+/* No read may be in flight. */
+void tier_fetches_fini(struct tier_fetches *fetches);
+/* Frees the fetches that nobody is going to use. */
+void tier_fetches_tick(struct tier *tier);
+
+static inline struct key *tier_fetch_copy(struct tier_fetch *fetch)
+{
+    return (struct key *)fetch->copy;
+}
+
+/* The fetch of a stub; NULL: there is none. */
+struct tier_fetch *tier_fetch_find(const struct tier *tier, const struct key *stub);
+/* Gives a reference for tier_fetch_put. The value is read after the next tier_fetches_start, unless it is there
+ * already. */
+struct tier_fetch *tier_fetch_begin(struct tier *tier, const struct key *stub);
+/* Reads the values of the new fetches. Neighbours in the file share a request. */
+void tier_fetches_start(struct tier *tier, enum store_tier_io_kind kind);
+/* As tier_fetch_begin, but waits for the value. That counts as work of the store. */
+struct tier_fetch *tier_fetch_load(struct tier *tier, const struct key *stub);
+void tier_fetch_put(struct tier *tier, struct tier_fetch *fetch);
+
+/* Sets whether a command is yet to use the fetch, of which the caller has a reference. */
+void tier_fetch_set_prefetched(struct tier *tier, struct tier_fetch *fetch, bool is_prefetched);
+/* Takes a reference, and keeps it until tier_fetches_release. */
+void tier_fetch_hold(struct tier *tier, struct tier_fetch *fetch);
+/* Drops the references that were held after `last`, an earlier value of fetches.held. */
+void tier_fetches_release(struct tier *tier, const struct tier_fetch *last);
+
+#endif

@@ -1,0 +1,137 @@
+#include "store/tier/lookup.h"
+
+#include "store/commands/call.h"
+#include "store/keyspace/keys.h"
+#include "store/keyspace/pause.h"
+#include "store/tier/replace.h"
+
+const struct store_call tier_no_call = {0};
+
+static struct tier_fetch *fetch_of(const struct key *copy)
+{
+    return (struct tier_fetch *)((uintptr_t)copy - offsetof(struct tier_fetch, copy));
+}
+
+const struct key *tier_open_stub(const struct store *store, const struct key *stub)
+{
+    return tier_fetch_copy(tier_fetch_load(store->tier, stub));
+}
+
+void tier_close_copy(const struct store *store, const struct key *copy)
+{
+    tier_fetch_put(store->tier, fetch_of(copy));
+}
+
+/* A promotion costs a write later. So while memory is full, only a second read in a short time earns one. */
+static bool is_hot(struct tier *tier, const struct key *stub)
+{
+    const struct stub value = stub_of(stub);
+    const uint64_t keep_bytes = tier->config.limits.keep_bytes;
+    uint16_t *ghost = &tier->ghosts[value.hash & tier->ghosts_mask];
+    const uint16_t tag = (uint16_t)(value.hash >> 48) | 1u;
+    const bool was_read = *ghost == tag;
+
+    *ghost = was_read ? 0 : tag;
+    return tier_warm_bytes(tier) + value.len + TIER_BATCH_BYTES < keep_bytes - keep_bytes / 16 ||
+           (was_read && tier_sweep_can_spill(tier) && tier_warm_bytes(tier) < tier->config.limits.wait_bytes);
+}
+
+/* Loads the value for a client's command. */
+static struct tier_fetch *use(struct tier *tier, unsigned database, const struct key *stub)
+{
+    struct tier_fetch *fetch = tier_fetch_load(tier, stub);
+
+    tier->stats.cold_uses++;
+    tier_fetch_set_prefetched(tier, fetch, false);
+    if (!fetch->is_promoted && !tier->config.is_blocking && is_hot(tier, stub)) {
+        fetch->is_promoted = tier->has_promotions = true;
+        fetch->database = (uint8_t)database;
+    }
+    return fetch;
+}
+
+const struct key *tier_open_used(const struct store *store, unsigned database, uint64_t hash, const struct key *key)
+{
+    store->tier->stats.uses++;
+    tier_mark(store->tier, hash);
+    return key_is_cold(key) ? tier_fetch_copy(use(store->tier, database, key)) : key;
+}
+
+/* A query may update its index, where a key that seems absent would do harm. */
+static bool aborts(struct tier *tier, const struct store_call *call, const struct key *stub)
+{
+    struct store *store = tier->store;
+    const struct tier_fetch *fetch = tier_fetch_find(tier, stub);
+
+    if (call != tier->call || (call->command->categories & CATEGORY_SEARCH) != 0 || tier->aborts == NULL ||
+        (fetch != NULL && fetch->is_loaded) || !tier->aborts(tier->aborts_ctx)) {
+        return false;
+    }
+    store->stats.hits -= store->stats.hits > 0; /* the read is counted when it is repeated */
+    store->given_up = true;
+    store->work = PAUSE_EVERY;
+    return true;
+}
+
+struct key *tier_resolve(const struct store *store, unsigned database, struct key *stub, bool may_promote)
+{
+    struct tier *tier = store->tier;
+    const struct store_call *call = tier->call != NULL ? tier->call : store->running;
+    const bool is_command = call != NULL && call != &tier_no_call;
+
+    if (is_command && may_promote && store_command_ignores_values(call->command, call->argv, call->argc)) {
+        return stub;
+    }
+    if (is_command && aborts(tier, call, stub)) {
+        tier->stats.uses -= may_promote;
+        return NULL;
+    }
+    tier->stats.uses += is_command && !may_promote;
+    struct tier_fetch *fetch = is_command ? use(tier, database, stub) : tier_fetch_load(tier, stub);
+    if (!is_command || !may_promote || (call->command->flags & COMMAND_WRITE) == 0) {
+        tier_fetch_hold(tier, fetch);
+        return tier_fetch_copy(fetch);
+    }
+    struct key *key = tier_replace_by_value(tier->store, keyspace_hash(store, key_name(stub)), stub,
+                                            key_value(tier_fetch_copy(fetch)));
+    fetch->is_promoted = false;
+    tier_fetch_put(tier, fetch);
+    return key;
+}
+
+void tier_read(struct store_call *call)
+{
+    struct tier *tier = call->store->tier;
+    const struct store_call *outer = tier->call;
+    const struct tier_fetch *held = tier->fetches.held;
+
+    tier->call = call;
+    call->command->exec(call);
+    tier->call = outer;
+    if (tier->fetches.held != held) {
+        tier_fetches_release(tier, held);
+    }
+}
+
+void tier_promote(struct tier *tier)
+{
+    struct store *store = tier->store;
+    const struct link *unused = &tier->fetches.unused;
+
+    for (struct link *link = unused->next; tier->has_promotions && link != unused; link = link->next) {
+        struct tier_fetch *fetch = (struct tier_fetch *)link;
+        if (!fetch->is_promoted) {
+            continue;
+        }
+        const struct iovec name = key_name(tier_fetch_copy(fetch));
+        const uint64_t hash = keyspace_hash(store, name);
+        fetch->is_promoted = false;
+        database_select(store, fetch->database);
+        struct key *key = table_find(&store->table, hash, name.iov_base, name.iov_len);
+        if (key != NULL && key_is_cold(key) && stub_of(key).offset == fetch->stub.offset) {
+            (void)tier_replace_by_value(store, hash, key, key_value(tier_fetch_copy(fetch)));
+        }
+    }
+    tier->has_promotions = false;
+    database_select(store, 0);
+}

@@ -1,0 +1,17 @@
+/* Inside store/: exchanges the block of a key of the selected database for its stub, and back. That is no mutation: the
+ * dataset stays the same. Nobody may hold a pointer to the old block. `hash` is that of the name. */
+#ifndef LOCKSTEP_STORE_TIER_REPLACE_H
+#define LOCKSTEP_STORE_TIER_REPLACE_H
+
+#include "store/keyspace/keyspace.h"
+
+struct tier;
+
+/* The value has been written at `offset`. */
+void tier_replace_by_stub(struct store *store, uint64_t hash, struct key *key, uint64_t offset);
+/* Returns the new block. */
+struct key *tier_replace_by_value(struct store *store, uint64_t hash, struct key *stub, struct iovec value);
+/* Counts a stub that the keyspace gains (`by` 1) or loses (-1). After a loss, its value can't be read any more. */
+void tier_count_stub(struct tier *tier, const struct key *stub, uint64_t by);
+
+#endif

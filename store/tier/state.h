@@ -1,0 +1,62 @@
+/* Inside store/: declares `struct tier`, the tiering state of one store. None of it is replicated. */
+#ifndef LOCKSTEP_STORE_TIER_STATE_H
+#define LOCKSTEP_STORE_TIER_STATE_H
+
+#include "store/keyspace/state.h"
+#include "store/tier.h"
+#include "store/tier/batch.h"
+#include "store/tier/fetch.h"
+#include "store/tier/segments.h"
+#include "store/tier/sweep.h"
+
+struct tier {
+    /* Tags of recently used keys, by their hash: the reference bits of CLOCK. A collision only loses a mark. */
+    uint8_t *marks;
+    uint64_t marks_mask;
+    /* The read that is running, or tier_no_call during a pause. NULL: store->running counts. */
+    const struct store_call *call;
+    struct store_tier_stats stats;
+    struct store *store; /* NULL: it is freed, and the tier only waits for its requests */
+    struct store_tier_config config;
+    uint64_t cold_memory; /* store_cold_memory */
+    uint64_t events;      /* store_tier_events */
+    uint32_t tick;
+    unsigned n_requests; /* at the device */
+    /* Tags of cold keys that were read recently. A second read brings the value back into memory. */
+    uint16_t *ghosts;
+    uint64_t ghosts_mask;
+    bool has_promotions; /* some fetches have is_promoted */
+    bool (*aborts)(void *ctx);
+    void *aborts_ctx;
+    struct tier_segments segments;
+    struct tier_fetches fetches;
+    struct tier_batches batches;
+    struct tier_sweep sweep;
+};
+
+static inline uint8_t tier_mark_of(uint64_t hash)
+{
+    return (uint8_t)(hash >> 56) | 1u;
+}
+
+/* Protects the key with this hash from the sweep's next visit. */
+static inline void tier_mark(struct tier *tier, uint64_t hash)
+{
+    tier->marks[hash & tier->marks_mask] = tier_mark_of(hash);
+}
+
+/* The part of store_spillable_memory that is in memory. */
+static inline uint64_t tier_warm_bytes(const struct tier *tier)
+{
+    return tier->store->spillable_bytes - tier->cold_memory;
+}
+
+/* As calloc and aligned_alloc, but they end the process if memory is exhausted. */
+void *tier_calloc(size_t n, size_t size);
+void *tier_io_buffer(size_t len);
+/* Runs a request and its `done` now if `blocks`, and otherwise submits it. `done` must end with tier_io_end. */
+void tier_io_begin(struct tier *tier, struct store_tier_io *io, bool blocks);
+/* May free the tier. */
+void tier_io_end(struct tier *tier);
+
+#endif

@@ -1,0 +1,238 @@
+#include "store/tier/sweep.h"
+
+#include "store/keyspace/keys.h"
+#include "store/keyspace/pause.h"
+#include "store/search/hooks.h"
+#include "store/tier/state.h"
+
+#define STEP_KEYS 2048u
+/* The first turn clears the marks. After two turns without a value they are ignored, and after three the sweep rests.
+ */
+#define TURNS_TO_FORCE 3u
+#define TURNS_TO_REST 4u
+/* Segments are collected below LIVE_PERCENT, once their garbage is 1/GARBAGE_PART of all. Short of space: _SHORT. */
+#define LIVE_PERCENT 50u
+#define LIVE_PERCENT_SHORT 72u
+#define GARBAGE_PART 4u
+#define GARBAGE_PART_SHORT 32u
+
+/* One run of the walk. */
+struct visit {
+    struct tier *tier;
+    uint64_t keep_bytes;
+    bool collects;
+    unsigned budget; /* keys */
+};
+
+void tier_sweep_note_value(struct tier *tier, uint64_t hash)
+{
+    if (tier->config.spills_all) {
+        tier->sweep.spill_turn = tier->sweep.turns + 2;
+        tier->sweep.progress_turn = tier->sweep.turns;
+    } else {
+        tier_mark(tier, hash);
+    }
+}
+
+/* --- What is due -------------------------------------------------------------------------------------------------- */
+
+static uint64_t position_of(const struct tier_sweep *s)
+{
+    return s->database * TABLE_CURSOR_END + s->cursor;
+}
+
+static unsigned live_percent(const struct tier *tier)
+{
+    return tier->config.limits.is_space_short ? LIVE_PERCENT_SHORT : LIVE_PERCENT;
+}
+
+void tier_sweep_plan(struct tier *tier)
+{
+    struct tier_sweep *s = &tier->sweep;
+    const uint64_t segment_bytes = tier->config.device->segment_bytes;
+    const uint64_t part = tier->config.limits.is_space_short ? GARBAGE_PART_SHORT : GARBAGE_PART;
+
+    s->progress_turn = s->turns - s->progress_turn >= TURNS_TO_REST ? s->turns : s->progress_turn;
+    if (!s->collects && tier_segments_garbage(&tier->segments, live_percent(tier)) >
+                            2 * segment_bytes + tier->segments.n_owned * segment_bytes / part) {
+        s->collects = true;
+        s->collect_turn = s->turns + 1;
+        s->collect_position = position_of(s);
+    }
+}
+
+/* The cells of a merge group refer to the bytes of its values. While it is loaded, only their table shows it. */
+static bool merges(const struct store *store)
+{
+    return store->merge != NULL || database_table(store, DATABASE_CELLS)->n_segments > 1 ||
+           database_table(store, DATABASE_CELLS)->n_keys > 0;
+}
+
+bool tier_sweep_can_spill(const struct tier *tier)
+{
+    return tier->batches.error == 0 && tier->cold_memory < tier->config.limits.cold_bytes;
+}
+
+/* Once a batch has begun it is filled, even if less would do: the device gets few, large writes. */
+static bool wants_spill(const struct visit *v)
+{
+    const struct tier *tier = v->tier;
+    const struct tier_batches *b = &tier->batches;
+    const uint64_t more = b->saving == 0                         ? 0
+                          : v->keep_bytes / 4 < TIER_BATCH_BYTES ? v->keep_bytes / 4
+                                                                 : TIER_BATCH_BYTES;
+    const bool is_due = tier->config.spills_all ? tier->sweep.turns < tier->sweep.spill_turn
+                                                : tier_warm_bytes(tier) + more > v->keep_bytes + b->saving;
+
+    return is_due && tier->cold_memory + b->saving < tier->config.limits.cold_bytes &&
+           tier->sweep.turns - tier->sweep.progress_turn < TURNS_TO_REST;
+}
+
+static bool wants_walk(const struct visit *v)
+{
+    const struct tier *tier = v->tier;
+    const bool collects = v->collects && tier->sweep.collects;
+
+    return !tier->batches.is_full && tier_batch_can_write(tier) &&
+           (collects ? !read_ahead_is_full(&tier->sweep.moves, tier->store) : wants_spill(v));
+}
+
+/* --- The walk ----------------------------------------------------------------------------------------------------- */
+
+static bool is_spillable(const struct tier *tier, const struct key *key)
+{
+    return (tier->config.spills_all ? stub_is_possible(key) : stub_saving(key) > 0) &&
+           key_value(key).iov_len <= tier_batch_value_bytes_max(tier);
+}
+
+/* Queries read documents without declaring them. So indexed ones stay, while they take less than half of the room. */
+static bool is_spared(struct tier *tier, const struct key *key, unsigned database)
+{
+    struct tier_sweep *s = &tier->sweep;
+    const uint64_t hash = keyspace_hash(tier->store, key_name(key));
+    uint8_t *mark = &tier->marks[hash & tier->marks_mask];
+    const bool is_used = *mark == tier_mark_of(hash), is_indexed = database == 0 && search_covers(tier->store, key);
+
+    *mark = is_used ? 0 : *mark;
+    s->indexed_bytes += is_indexed ? stub_saving(key) : 0;
+    return !tier->config.spills_all && s->turns - s->progress_turn < TURNS_TO_FORCE &&
+           (is_used || (is_indexed && s->last_indexed_bytes < tier->config.limits.keep_bytes / 2));
+}
+
+static bool visit_cb(void *ctx, struct key *key)
+{
+    struct visit *v = ctx;
+    struct tier *tier = v->tier;
+    struct tier_sweep *s = &tier->sweep;
+
+    v->budget -= v->budget > 0;
+    if (key_is_cold(key)) {
+        if (!v->collects || !s->collects ||
+            !tier_segments_is_sparse(&tier->segments, stub_of(key).offset, live_percent(tier))) {
+            return v->budget > 0;
+        }
+        read_ahead_push(&s->moves, tier->store, key, s->database);
+    } else if (is_spillable(tier, key) && wants_spill(v) && !is_spared(tier, key, s->database) &&
+               tier_batch_add(tier, key, s->database, false)) {
+        s->progress_turn = s->turns;
+    }
+    return v->budget > 0 && wants_walk(v);
+}
+
+static void walk(struct visit *v)
+{
+    struct tier_sweep *s = &v->tier->sweep;
+    const struct store *store = v->tier->store;
+    const struct table *table = database_table(store, s->database);
+
+    s->cursor = table->n_keys > 0 ? table_walk(table, s->cursor, visit_cb, v) : TABLE_CURSOR_END;
+    v->budget -= v->budget > 0;
+    if (s->cursor == TABLE_CURSOR_END) {
+        s->cursor = 0;
+        s->database++;
+    }
+    const bool has_ended = s->database >= store->n_databases || s->database >= STORE_DATABASES;
+    if (has_ended) {
+        s->database = 0;
+        s->turns++;
+        s->last_indexed_bytes = s->indexed_bytes;
+        s->indexed_bytes = 0;
+    }
+    s->collects = s->collects &&
+                  (s->turns < s->collect_turn || (s->turns == s->collect_turn && position_of(s) < s->collect_position));
+    /* A batch ends with its turn, so that no key is added twice. */
+    v->tier->batches.is_full = v->tier->batches.is_full || (has_ended && v->tier->batches.len > 0);
+}
+
+static void add_moves(struct tier *tier)
+{
+    struct read_ahead *moves = &tier->sweep.moves;
+    unsigned database;
+
+    for (const struct key *copy; (copy = read_ahead_peek(moves, &database)) != NULL;) {
+        if (!tier_batch_add(tier, copy, database, true)) {
+            return;
+        }
+        read_ahead_pop(moves, tier->store);
+    }
+}
+
+/* Fills the open batch, and writes it when nothing more can be added soon. True: call it again. */
+static bool advance(struct visit *v, bool blocks)
+{
+    struct tier *tier = v->tier;
+    struct read_ahead *moves = &tier->sweep.moves;
+
+    if (!tier_batch_can_write(tier) || merges(tier->store)) {
+        read_ahead_clear(moves, tier->store);
+        return false;
+    }
+    if (v->collects) {
+        add_moves(tier);
+    }
+    for (v->budget = STEP_KEYS; v->budget > 0 && wants_walk(v);) {
+        walk(v);
+    }
+    if (wants_walk(v)) {
+        return true;
+    }
+    const bool has_moves = v->collects && !tier->batches.is_full && read_ahead_start(moves, tier->store);
+    const bool writes = tier->batches.len > 0 && (tier->batches.is_full || !has_moves);
+    if (writes) {
+        tier_batch_write(tier, blocks);
+    }
+    return writes ? blocks : has_moves;
+}
+
+bool tier_sweep_step(struct tier *tier)
+{
+    struct visit v = {.tier = tier, .keep_bytes = tier->config.limits.keep_bytes, .collects = true};
+
+    tier_batch_poll(tier);
+    return tier->batches.writing == NULL && advance(&v, false);
+}
+
+void tier_sweep_until(struct tier *tier, uint64_t bytes)
+{
+    struct visit v = {.tier = tier, .keep_bytes = bytes, .collects = tier->config.is_blocking};
+
+    tier_batch_poll(tier);
+    while (advance(&v, true)) {
+        (void)pause_after(tier->store, PAUSE_EVERY);
+    }
+}
+
+void tier_sweep_spill(struct tier *tier, const struct key *key)
+{
+    const struct store *store = tier->store;
+    const bool stays = store->selected == 0 && search_covers(store, key) && !tier->config.spills_all &&
+                       tier_warm_bytes(tier) < tier->config.limits.keep_bytes / 2;
+
+    if (stays || database_is_internal(store->selected) || !is_spillable(tier, key) || merges(store)) {
+        return;
+    }
+    if (!tier_batch_add(tier, key, store->selected, false) && tier->batches.is_full) {
+        tier_batch_write(tier, true);
+        (void)tier_batch_add(tier, key, store->selected, false);
+    }
+}

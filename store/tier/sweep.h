@@ -1,0 +1,39 @@
+/* Inside store/tier/: the one walk that spills values and collects garbage. Its position goes round all keys in the
+ * order of their hashes, as the hand of CLOCK does. It spills a value that was not used since its last visit, and moves
+ * the values of sparse segments. So each turn writes one run, in the order in which snapshots and moves read. */
+#ifndef LOCKSTEP_STORE_TIER_SWEEP_H
+#define LOCKSTEP_STORE_TIER_SWEEP_H
+
+#include "store/tier/read_ahead.h"
+
+struct tier;
+
+/* Starts as zeros. */
+struct tier_sweep {
+    /* private */
+    unsigned database;
+    uint64_t cursor;
+    uint64_t turns;         /* how often the walk has ended */
+    uint64_t progress_turn; /* in which it last found a value, or was given a new chance by a tick */
+    uint64_t spill_turn;    /* with spills_all: values may be in memory until this turn begins */
+    /* Garbage is collected until the walk is here again. */
+    bool collects;
+    uint64_t collect_turn, collect_position;
+    uint64_t indexed_bytes, last_indexed_bytes; /* indexed documents in memory: in this turn, and in the last */
+    struct read_ahead moves;
+};
+
+/* A key with this hash has got a value in memory. */
+void tier_sweep_note_value(struct tier *tier, uint64_t hash);
+/* Decides whether to collect garbage. Visits every segment. */
+void tier_sweep_plan(struct tier *tier);
+/* False if the device is full, or a write has just failed. */
+bool tier_sweep_can_spill(const struct tier *tier);
+/* Does a bounded amount of work, without waiting for the device. True: there is more to do at once. */
+bool tier_sweep_step(struct tier *tier);
+/* Waits for the device until no more than `bytes` of spillable values are in memory, as far as that is possible. */
+void tier_sweep_until(struct tier *tier, uint64_t bytes);
+/* For a store that is being loaded: spills a new key, or keeps it for its index. The caller writes the last batch. */
+void tier_sweep_spill(struct tier *tier, const struct key *key);
+
+#endif
