@@ -104,7 +104,9 @@ enum store_plant {
     STORE_PLANT_EARLY_TOKENS,               /* pipelined speculation hands out fencing tokens */
     STORE_PLANT_EARLY_IDMP,                 /* pipelined speculation reads idempotency records */
     STORE_PLANT_EARLY_EXPIRY,               /* pipelined speculation expires overdue holds */
-    STORE_PLANT_MERGE_ADOPT_EARLY           /* shares are inherited before their origin is sealed */
+    STORE_PLANT_MERGE_ADOPT_EARLY,          /* shares are inherited before their origin is sealed */
+    STORE_PLANT_TIER_UNVERIFIED,            /* a cold value is not compared with its stub's hash */
+    STORE_PLANT_TIER_REUSED_EARLY           /* a flush frees segments of the scratch file that a snapshot needs */
 };
 
 #ifdef LOCKSTEP_PLANT

@@ -6,6 +6,7 @@
 #include "store/keyspace/digest/chunks.h"
 #include "store/keyspace/pause.h"
 #include "store/keyspace/shortage/exhausted.h"
+#include "store/plant.h"
 #include "store/tier/state.h"
 
 #define PREFETCHED_TICKS 3u
@@ -187,7 +188,8 @@ static bool fill(struct tier_fetch *fetch, const struct store_tier_io *io)
     }
     key_view(tier_fetch_copy(fetch), &view);
     memcpy(view.value, (const uint8_t *)io->buf + (fetch->stub.offset - io->offset), view.value_len);
-    fetch->is_loaded = chunks_hash(view.name, view.name_len + view.value_len) == fetch->stub.hash;
+    fetch->is_loaded = chunks_hash(view.name, view.name_len + view.value_len) == fetch->stub.hash ||
+                       STORE_PLANT(STORE_PLANT_TIER_UNVERIFIED);
     return fetch->is_loaded;
 }
 

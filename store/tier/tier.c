@@ -7,6 +7,7 @@
 #include "store/commands/call.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/shortage/exhausted.h"
+#include "store/plant.h"
 #include "store/tier/hooks.h"
 #include "store/tier/lookup.h"
 
@@ -211,7 +212,7 @@ void tier_keys_discarded(struct store *store, bool are_in_snapshot)
     struct tier *tier = store->tier;
 
     read_ahead_clear(&tier->sweep.moves, store);
-    tier_segments_flush(&tier->segments, are_in_snapshot);
+    tier_segments_flush(&tier->segments, are_in_snapshot && !STORE_PLANT(STORE_PLANT_TIER_REUSED_EARLY));
     tier->cold_memory = tier->stats.cold_keys = tier->stats.cold_bytes = 0;
 }
 
