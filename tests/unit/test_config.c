@@ -123,6 +123,7 @@ START_TEST(all_errors_of_a_file_are_reported)
                      "test.conf:3: option 'port' is given twice\n"
                      "test.conf:4: unknown option 'slaveof', which is Redis's: nodes replicate with Raft, and elect "
                      "their leader. Remove the line, and name the nodes with member\n");
+    assert_text_refused("cluster-enabled yes", "with member. A further shard also needs shard-of");
 }
 END_TEST
 

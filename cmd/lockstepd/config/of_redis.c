@@ -10,6 +10,7 @@
 #define REPLICATION "nodes replicate with Raft, and elect their leader"
 #define SHARDS "Lockstep has shards of its own"
 #define NAME_NODES "name the nodes with member"
+#define ADD_SHARDS NAME_NODES ". A further shard also needs shard-of: see the guide to shards"
 #define FOREGROUND "lockstepd runs in the foreground, and leaves this to systemd or the container"
 #define FIXED_FORMATS "the formats and bounds of logs and statistics are fixed"
 
@@ -28,8 +29,8 @@ static const struct {
      {.reason = REPLICATION, .instead = NAME_NODES}},
     {{"repl*", "slave*", "master*", "primary*", "tls-replication", "dual-channel-*", "propagation-error-behavior"},
      {.reason = REPLICATION, .instead = NAME_NODES, .harmless = true}},
-    {{"cluster-enabled"}, {.reason = SHARDS, .instead = NAME_NODES}},
-    {{"cluster-*", "tls-cluster", "slot-migration-*"}, {.reason = SHARDS, .instead = NAME_NODES, .harmless = true}},
+    {{"cluster-enabled"}, {.reason = SHARDS, .instead = ADD_SHARDS}},
+    {{"cluster-*", "tls-cluster", "slot-migration-*"}, {.reason = SHARDS, .instead = ADD_SHARDS, .harmless = true}},
     {{"availability-zone"}, {.reason = "nodes have regions", .instead = "name the region in each member line"}},
     {{"daemonize", "syslog-enabled"}, {.reason = FOREGROUND}},
     {{"supervised", "syslog-*", "*proc-title*", "always-show-logo", "oom-score-adj*", "crash-*"},
