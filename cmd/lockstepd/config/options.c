@@ -167,12 +167,10 @@ static const struct config_option options[] = {
      "least "
      "often used (lfu), any, or the one that expires first (ttl). The reads of all nodes count."},
     {STORE_EVICT_DATABASES, CONFIG_DATABASES, FIELD(database_rules), 0, 0, "all", CONFIG_CLUSTER,
-     "The databases to which maxmemory-policy applies, such as 0,3. No key of another database is evicted. Needs "
-     "feature level 11."},
+     "The databases to which maxmemory-policy applies, such as 0,3. No key of another database is evicted."},
     {"database-limits", CONFIG_DATABASE_LIMITS, FIELD(database_rules), 0, 0, "", CONFIG_CLUSTER,
      "Size of keys and values that a database may have in each shard, such as 1=4gb,2=512mb. Above it, the leader "
-     "evicts keys of that database; if it can't, writes that add to it get -OOM. Writes in flight can pass the limit. "
-     "Needs feature level 11."},
+     "evicts keys of that database; if it can't, writes that add to it get -OOM. Writes in flight can pass the limit."},
     {"maxmemory-clients", CONFIG_SIZE64, FIELD(maxmemory_clients), 0, 1024 * TIB, "0", CONFIG_NODE,
      "Memory for requests and unread replies of all clients together. Above it, the client that uses most is "
      "disconnected. 0: an eighth of the memory that this node may use, or client-output-limit if that is more; down to "
@@ -212,8 +210,7 @@ static const struct config_option options[] = {
      "yes: values of any size go to the scratch file at once, also if memory is free. That is slow. For tests."},
     {"compress-strings", CONFIG_BOOL, FIELD(compress_strings), 0, 0, "no", CONFIG_CLUSTER,
      "yes: the leader compresses the values of SET and its relatives with LZ4, if they have 256 bytes to 1 MiB. They "
-     "take less memory, disk and network, and each read expands them. Existing keys stay as they are. Takes effect "
-     "from feature level 10."},
+     "take less memory, disk and network, and each read expands them. Existing keys stay as they are."},
     {"repeat-writes", CONFIG_BOOL, FIELD(repeat_writes), 0, 0, "no", CONFIG_CLUSTER,
      "yes: requests wait for a leader for 30 election timeouts instead of 10, for programs that can't handle errors. "
      "With either value, a node retries the writes that were lost with a leader, and each is executed exactly once."},
@@ -242,7 +239,7 @@ static const struct config_option options[] = {
     {"per-user-limits", CONFIG_USER_LIMITS, FIELD(user_limits), 0, 0, "", CONFIG_CLUSTER,
      "Connections and requests per second that a user may have at each node, such as "
      "\"batch:connections=100,requests=5000 web:requests=20000\". A further connection gets an error when it logs in. "
-     "Further requests wait. Needs feature level 11."},
+     "Further requests wait."},
     {"io-threads", CONFIG_NUMBER32, FIELD(io_threads), 0, 128, "0", CONFIG_FIXED,
      "Threads for clients. One executes commands; under load, the others read, decrypt, parse, encrypt and write. 0: "
      "one less than the cores that the process may use, at most 8, and 1 below four cores."},
