@@ -1,7 +1,9 @@
 """What the chart makes of its values, without a cluster."""
 
+import os
 import re
 import subprocess
+import tempfile
 from pathlib import Path
 
 import yaml
@@ -37,7 +39,10 @@ def chart_refuses_values_that_cannot_work():
                             ("options.port=6379", "7379"), ("options.id=4", "each pod"),
                             (r"podLabels.app\.kubernetes\.io/name=x", "selects"), ("restore.claimName=a", "restore.from"),
                             ("restore.from=s3://a/", "replicas=0"), ("restore.from=a,replicas=0", "claimName"),
-                            ("serviceAccount.annotations.a=b", "create")):
+                            ("serviceAccount.annotations.a=b", "create"), ("options.tier_dir=/data/t", "tiering.size"),
+                            ("options.tier-size=1gb", "tiering.size"), ("tiering.size=100GB", "such as 100Gi"),
+                            ("tiering.size=100", "such as 100Gi"),
+                            ("tiering.size=2Gi,resources.limits.ephemeral-storage=1Gi", "raise that limit")):
         done = subprocess.run([HELM, "template", CHART, "--set", setting], capture_output=True, text=True, check=False)
         expect(done.returncode != 0 and advice in done.stderr, "%s: %s", setting, done.stderr)
 
@@ -89,3 +94,46 @@ def chart_monitors_nodes_and_connectors():
                for port in pod["spec"]["containers"][0]["ports"] if port["name"] in jobs}
     expect_equal(scraped, {"lockstep": "lockstep", "lockstep-shard-1": "lockstep", "lockstep-sync-c": "lockstep-sync"},
                  "the jobs of the scraped pods")
+
+
+def variables_of(pod):
+    return {variable["name"]: variable.get("value") for variable in pod["spec"]["containers"][0]["env"]}
+
+
+@test
+def chart_gives_each_node_a_scratch_volume():
+    claim = {"accessModes": ["ReadWriteOnce"], "storageClassName": "ssd", "resources": {"requests": {"storage": "10G"}}}
+    empty_dir = {"emptyDir": {"sizeLimit": "10G"}}
+    for setting, volume, request in (("shards=2", empty_dir, "10G"), ("resources=null", empty_dir, "10G"),
+                                     ("resources.requests.ephemeral-storage=12G", empty_dir, "12G"),
+                                     ("tiering.className=ssd", {"ephemeral": {"volumeClaimTemplate": {"spec": claim}}}, None)):
+        pods = pods_of(render(HELM, CHART, "tiering.size=10G", "shards=2", setting)[1])
+        for name in "lockstep", "lockstep-shard-1", "lockstep-guard":
+            expect_equal(variables_of(pods[name])["LOCKSTEPD_TIER_SIZE"], "9000000000", f"tier-size in {name}")
+        pod = pods["lockstep-shard-1"]
+        (node,) = pod["spec"]["containers"]
+        (mount,) = [each for each in node["volumeMounts"] if variables_of(pod)["LOCKSTEPD_TIER_DIR"].startswith(each["mountPath"])]
+        expect(volume | {"name": mount["name"]} in pod["spec"]["volumes"], "%s: %s", setting, pod["spec"]["volumes"])
+        expect_equal(node["resources"]["requests"].get("ephemeral-storage"), request, f"the request with {setting}")
+
+
+@test
+def chart_renders_nothing_of_tiering_unless_it_has_a_size():
+    without = render(HELM, CHART, *ALL_PODS, "tiering=null")[1]  # as with --reuse-values from an older chart
+    text, with_class = render(HELM, CHART, *ALL_PODS, "tiering.className=ssd")
+    expect_equal(with_class, without, "the objects")
+    expect("tier" not in str(without).lower(), "the objects mention tiering")
+    expect("no tiering without tiering.size" in text, "there is no warning")
+
+
+@test
+def chart_starts_no_node_whose_image_lacks_tiering():
+    command = pods_of(render(HELM, CHART, "tiering.size=10Gi")[1])["lockstep"]["spec"]["containers"][0]["command"]
+    check = command[-1].partition("# The id with which")[0]  # the rest writes to /data
+    with tempfile.TemporaryDirectory() as directory:
+        for flags, status in ("--dir", 78), ("--dir --tier-dir", 0):
+            Path(directory, "lockstepd").write_text(f"#!/bin/sh\necho {flags}\n")
+            Path(directory, "lockstepd").chmod(0o755)
+            done = subprocess.run([*command[:-1], check], env={"PATH": directory + os.pathsep + os.defpath},
+                                  capture_output=True, text=True, check=False)
+            expect_equal((done.returncode, "0.6.0" in done.stderr), (status, status != 0), f"the start with {flags}")

@@ -61,7 +61,7 @@ tls:
   # the nodes: docs/guides/kubernetes.md.
   clientSecretName: ""
 
-# By default, a node holds up to 70 % of the memory limit as data.
+# By default and without tiering, a node holds up to 70 % of the memory limit as data.
 resources:
   requests: {cpu: 500m, memory: 2Gi}
   limits: {memory: 2Gi}
@@ -69,6 +69,11 @@ resources:
 storage:
   size: 10Gi # if you raise it later, helm prints the commands to run first
   className: "" # the cluster's default
+
+# A scratch volume for each node, to which it moves cold values: docs/guides/tiering.md. It needs an image of 0.6.0 or later.
+tiering:
+  size: "" # such as 100Gi, which holds up to 45Gi of values; empty: all values stay in memory
+  className: "" # of an ephemeral volume; default: an emptyDir on the host's own disk
 
 # A deleted pod waits at most so long until the other nodes are a majority without it. Then it stops anyway.
 stopWaitSeconds: 3600

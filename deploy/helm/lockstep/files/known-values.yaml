@@ -20,6 +20,7 @@ password: [secretName, key]
 tls: [enabled, secretName, clientSecretName]
 resources: [requests, limits, claims]
 storage: [size, className]
+tiering: [size, className]
 stopWaitSeconds:
 antiAffinity:
 antiAffinityTopologyKey:

@@ -25,6 +25,9 @@ WARNING: antiAffinity is neither required nor preferred, and counts as preferred
 {{- with .Values.backup }}{{ if and (or .secretName .encryptionSecretName .options) (not (or .repository .claimName)) }}
 WARNING: there are no backups without backup.repository or backup.claimName.
 {{- end }}{{ end }}
+{{- with .Values.tiering }}{{ if and .className (not .size) }}
+WARNING: there is no tiering without tiering.size.
+{{- end }}{{ end }}
 {{- include "lockstep.credentialWarnings" . }}
 {{- end }}
 

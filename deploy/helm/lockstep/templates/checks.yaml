@@ -18,6 +18,9 @@
 {{- range list "id" "member" "join" "shard-of" }}
 {{- if hasKey $options . }}{{ fail (printf "remove options.%s: the chart sets it for each pod" .) }}{{ end }}
 {{- end }}
+{{- range list "tier-dir" "tier-size" }}
+{{- if hasKey $options . }}{{ fail (printf "remove options.%s, and set tiering.size: the chart then gives each node a scratch volume" .) }}{{ end }}
+{{- end }}
 {{- range $option, $port := dict (.Values.tls.enabled | empty | ternary "port" "tls-port") "7379" "peer-port" "17379" "health-port" "8379" }}
 {{- if ne (get $options $option | default $port) $port }}
 {{- fail (printf "remove options.%s: the chart's services and probes use port %s" $option $port) }}

@@ -6,6 +6,7 @@
 {{- $options := omit (include "lockstep.options" . | fromYaml) "include" "bind" "spare" "logfile" "audit-log" "pidfile"
       "unixsocket" "unixsocketperm" "tls-crl-file" "requirepass-file" }}
 {{- $_ := set $options "dir" "/tmp/node" }}
+{{- with include "lockstep.tierSize" . }}{{ $_ := merge $options (dict "tier-dir" "/tmp/tier" "tier-size" .) }}{{ end }}
 {{- if .Values.tls.enabled }}
 {{- $_ := merge $options (dict "tls-port" "7379" "tls-cert-file" "/tls/tls.crt" "tls-key-file" "/tls/tls.key" "tls-ca-cert-file" "/tls/ca.crt") }}
 {{- end }}

@@ -5,6 +5,7 @@
 {{- end }}
 {{- $name := include "lockstep.shardName" . }}
 {{- $founders := include "lockstep.founders" . | fromYaml }}
+{{- $tierSize := include "lockstep.tierSize" . }}
 {{- $idsAbove := ternary (get (.Values.shardIdsAbove | default dict) (printf "shard-%d" .Shard)) .Values.idsAbove (gt .Shard 0) | int }}
 {{- /* A restored shard has no founders: all its empty pods join. */}}
 {{- $isRestored := or (.Values.restore).from ((lookup "v1" "ConfigMap" .Release.Namespace $name).data).restored }}
@@ -107,6 +108,11 @@ spec:
               *) echo "The key {{ .Values.password.key }} of the secret {{ .Values.password.secretName }} is empty: store a password in it." >&2; exit 78 ;;
               esac
               {{- end }}
+              {{- if $tierSize }}
+              if ! lockstepd --help | grep -q -e --tier-dir; then
+                  echo "Tiering needs an image of 0.6.0 or later: upgrade the image, or clear tiering.size." >&2; exit 78
+              fi
+              {{- end }}
               # The id with which a volume begins. One that the cluster gives later is in /data/node/spare-id, and overrides it.
               if [ ! -e /data/id ]; then
                   echo $((IDS_ABOVE + ${POD_NAME##*-}{{ if gt (int $founders.stride) 1 }} * {{ $founders.stride }}{{ end }} + {{ $founders.first }})) >/data/id.new
@@ -150,6 +156,7 @@ spec:
             {{- /* Server-side apply refuses a variable that is listed twice. */}}
             {{- $options := dict "dir" "/data/node" "bind" "* -::*" "health-port" "8379" "health-tls" "no" }}
             {{- range $option, $value := include "lockstep.options" . | fromYaml }}{{ $_ := set $options $option $value }}{{ end }}
+            {{- with $tierSize }}{{ $options = merge $options (dict "tier-dir" "/tier/node" "tier-size" .) }}{{ end }}
             {{- range $option, $value := $options }}
             - {name: {{ include "lockstep.variable" $option }}, value: {{ quote $value }}}
             {{- end }}
@@ -206,10 +213,13 @@ spec:
             httpGet: {path: /ready, port: health}
             periodSeconds: 1
             failureThreshold: 2
-          resources: {{- toYaml .Values.resources | nindent 12 }}
+          resources: {{- include "lockstep.nodeResources" . | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: tmp, mountPath: /tmp}
+            {{- if $tierSize }}
+            - {name: tier, mountPath: /tier}
+            {{- end }}
             {{- if (.Values.password).secretName }}
             - {name: password, mountPath: /password, readOnly: true}
             {{- end }}
@@ -219,6 +229,10 @@ spec:
       volumes:
         - name: tmp # for the configuration, which may hold the password
           emptyDir: {medium: Memory, sizeLimit: 1Mi}
+        {{- if $tierSize }}
+        - name: tier
+          {{- include "lockstep.tierVolume" . | nindent 10 }}
+        {{- end }}
         {{- with .Values.password }}{{ if .secretName }}
         - name: password
           secret: {secretName: {{ .secretName }}, defaultMode: 0440, items: [{key: {{ .key }}, path: password}]}
