@@ -14,6 +14,8 @@ WRONG_SPECS = [
     ({"shards": 0}, "greater than or equal to 1"),
     ({"storage": {"size": "ten"}}, "such as 10Gi"),
     ({"options": {"requirepass": "x"}}, "the operator sets the options"),
+    ({"options": {"tier-dir": "/data/tier"}}, "give tiering.size"),
+    ({"tiering": {"size": "100Mi"}}, "such as 100Gi"),
     ({"options": {"maxmemory": "1gb\n2gb"}}, "should match"),
     ({"together": ["a", "ab"]}, "no prefix may begin with another"),
     ({"backup": {}}, "either repository or claimName"),

@@ -68,12 +68,15 @@ type Spec struct {
 	Together []string `json:"together,omitempty"`
 	// +kubebuilder:default={}
 	Storage Storage `json:"storage,omitempty"`
-	// Resources of each node. Data may take 70 % of the memory limit.
+	// Move cold values to a scratch volume. It needs an image of 0.6.0 or later. A change restarts the pods.
+	Tiering *Tiering `json:"tiering,omitempty"`
+	// Resources of each node. Without tiering, data may take 70 % of the memory limit.
 	// +kubebuilder:default={requests:{cpu:"500m",memory:"2Gi"},limits:{memory:"2Gi"}}
 	Resources corev1.ResourceRequirements `json:"resources,omitempty"`
 	// Options of lockstepd.
 	// +kubebuilder:validation:MaxProperties=128
 	// +kubebuilder:validation:XValidation:rule="['id','dir','include','bind','port','peer-port','health-port','health-tls','member','join','spare','spare-after','shard-of','wait-for-init','requirepass','tls-port','tls-cert-file','tls-key-file','tls-ca-cert-file'].all(name, !(name in self))",message="the operator sets the options for addresses, membership, the password and certificates"
+	// +kubebuilder:validation:XValidation:rule="!('tier-dir' in self) && !('tier-size' in self)",message="the operator sets tier-dir and tier-size: give tiering.size instead"
 	// +kubebuilder:validation:XValidation:rule="('cluster-name' in self ? self['cluster-name'] : '') == ('cluster-name' in oldSelf ? oldSelf['cluster-name'] : '')",message="cluster-name can't be changed"
 	// +kubebuilder:default={}
 	Options  map[string]OptionValue `json:"options,omitempty"`
@@ -119,6 +122,24 @@ type Storage struct {
 
 // Quantity returns Size, which the API server has validated.
 func (s Storage) Quantity() resource.Quantity { return resource.MustParse(s.Size) }
+
+// Tiering is the scratch volume of each node, which is deleted with its pod.
+type Tiering struct {
+	// Cold values may take 45 % of it.
+	// +kubebuilder:validation:MaxLength=20
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[1-9][0-9]{0,5}([.][0-9]{1,3})?[GT]i?$')",message="size must be a quantity in G, Gi, T or Ti, such as 100Gi"
+	Size string `json:"size"`
+	// The storage class of an ephemeral volume. Without it, the volume is an emptyDir on the host's own disk.
+	// +kubebuilder:validation:MaxLength=253
+	ClassName string `json:"className,omitempty"`
+}
+
+// Quantity returns Size, which the API server has validated.
+func (t Tiering) Quantity() resource.Quantity { return resource.MustParse(t.Size) }
+
+// FileBytes is the option tier-size. A tenth of the volume stays free: a file system needs room of its own, and the
+// kubelet evicts a pod whose emptyDir exceeds its limit.
+func (t Tiering) FileBytes() int64 { return new(t.Quantity()).Value() / 10 * 9 }
 
 // Password is that of the user default.
 type Password struct {

@@ -128,6 +128,9 @@ spec:
                     the password and certificates
                   rule: '[''id'',''dir'',''include'',''bind'',''port'',''peer-port'',''health-port'',''health-tls'',''member'',''join'',''spare'',''spare-after'',''shard-of'',''wait-for-init'',''requirepass'',''tls-port'',''tls-cert-file'',''tls-key-file'',''tls-ca-cert-file''].all(name,
                     !(name in self))'
+                - message: 'the operator sets tier-dir and tier-size: give tiering.size
+                    instead'
+                  rule: '!(''tier-dir'' in self) && !(''tier-size'' in self)'
                 - message: cluster-name can't be changed
                   rule: '(''cluster-name'' in self ? self[''cluster-name''] : '''')
                     == (''cluster-name'' in oldSelf ? oldSelf[''cluster-name''] :
@@ -259,8 +262,8 @@ spec:
                   requests:
                     cpu: 500m
                     memory: 2Gi
-                description: Resources of each node. Data may take 70 % of the memory
-                  limit.
+                description: Resources of each node. Without tiering, data may take
+                  70 % of the memory limit.
                 properties:
                   claims:
                     description: |-
@@ -374,6 +377,26 @@ spec:
                 - message: className can't be changed
                   rule: has(self.className) == has(oldSelf.className) && (!has(self.className)
                     || self.className == oldSelf.className)
+              tiering:
+                description: Move cold values to a scratch volume. It needs an image
+                  of 0.6.0 or later. A change restarts the pods.
+                properties:
+                  className:
+                    description: The storage class of an ephemeral volume. Without
+                      it, the volume is an emptyDir on the host's own disk.
+                    maxLength: 253
+                    type: string
+                  size:
+                    description: Cold values may take 45 % of it.
+                    maxLength: 20
+                    type: string
+                    x-kubernetes-validations:
+                    - message: size must be a quantity in G, Gi, T or Ti, such as
+                        100Gi
+                      rule: self.matches('^[1-9][0-9]{0,5}([.][0-9]{1,3})?[GT]i?$')
+                required:
+                - size
+                type: object
               tls:
                 description: TLS encrypts the connections of clients and nodes.
                 properties:

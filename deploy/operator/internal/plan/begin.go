@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -27,7 +28,7 @@ type Release struct {
 
 // The operator sets these itself. The resource refuses the same names.
 var ownOptions = strings.Fields(`id dir include bind port peer-port health-port health-tls member join spare spare-after
-	shard-of wait-for-init requirepass tls-port tls-cert-file tls-key-file tls-ca-cert-file`)
+	shard-of wait-for-init requirepass tls-port tls-cert-file tls-key-file tls-ca-cert-file tier-dir tier-size`)
 
 // A member's address holds its host twice, in a field of fixed size: struct config_member.
 const hostLengthMax = 119
@@ -70,6 +71,11 @@ func CheckSpec(w *state.World) error {
 	}
 	if w.Spec.Password == nil && strings.EqualFold(w.WantedOptions()["protected-mode"], "yes") {
 		return errors.New("without password, the option protected-mode refuses all clients and the operator: remove it")
+	}
+	limit, isLimited := w.Spec.Resources.Limits[corev1.ResourceEphemeralStorage]
+	if t := w.Spec.Tiering; t != nil && t.ClassName == "" && isLimited && limit.Cmp(t.Quantity()) < 0 {
+		return errors.New("the scratch volume counts as ephemeral-storage: " +
+			"raise that limit in resources to tiering.size, or set tiering.className")
 	}
 	return nil
 }
@@ -172,6 +178,7 @@ func checkSet(w *state.World, number int, set *appsv1.StatefulSet) error {
 		env[v.Name] = v
 	}
 	memory, wanted := pod.Containers[0].Resources.Limits.Memory(), w.Spec.Resources.Limits.Memory()
+	tierBytes, _ := strconv.ParseInt(env["LOCKSTEPD_TIER_SIZE"].Value, 10, 64) // 0 without tiering
 	switch {
 	case set.Spec.Selector.MatchLabels[render.NameLabel] != "lockstep"+state.Suffix(number),
 		len(set.Spec.VolumeClaimTemplates) != 1, env["SPARE"].Value == "", env["LOCKSTEPD_DIR"].Value != "/data/node":
@@ -184,6 +191,8 @@ func checkSet(w *state.World, number int, set *appsv1.StatefulSet) error {
 		return errors.New("has larger volumes than storage.size")
 	case !wanted.IsZero() && (memory.IsZero() || wanted.Cmp(*memory) < 0):
 		return errors.New("has more memory than resources gives")
+	case tierBytes > 0 && (w.Spec.Tiering == nil || w.Spec.Tiering.FileBytes() < tierBytes):
+		return errors.New("has larger scratch volumes than tiering.size gives")
 	case !hasSamePassword(w, env["LOCKSTEPD_REQUIREPASS"]):
 		return errors.New("differs in password: name the same Secret and key")
 	case !hasSameTLS(w, pod.Volumes):

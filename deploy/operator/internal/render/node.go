@@ -50,7 +50,7 @@ func shardPod(c *state.Cluster, shard int, container string) *pod {
 
 func nodePod(c *state.Cluster, shard int) corev1.PodTemplateSpec {
 	p := shardPod(c, shard, NodeContainer)
-	p.run("sh", "-c", prepareRecovery(c, shard, p)+startScript)
+	p.run("sh", "-c", prepareTiering(c.Spec.Tiering, p)+prepareRecovery(c, shard, p)+startScript)
 	p.logInAsOperator(c)
 	setNodeVariables(c, shard, p)
 	p.Spec.TerminationGracePeriodSeconds = new(int64(300))

@@ -79,7 +79,11 @@ func (c *Cluster) Hosts() (hosts []string) {
 // Revision changes when the pods must restart. It covers their settings and not the rendered template,
 // so that a new version of the operator restarts no node.
 func (c *Cluster) Revision() string {
-	return Hash(c.Spec.Image, c.Spec.Resources, c.Spec.PodTemplate, c.Record.OptionRestarts, c.Record.UserPassword)
+	settings := []any{c.Spec.Image, c.Spec.Resources, c.Spec.PodTemplate, c.Record.OptionRestarts, c.Record.UserPassword}
+	if c.Spec.Tiering != nil {
+		settings = append(settings, c.Spec.Tiering)
+	}
+	return Hash(settings...)
 }
 
 // WantedOptions returns the options of the spec on top of those with which the cluster began.
