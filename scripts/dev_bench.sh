@@ -15,7 +15,7 @@ dev_bench() {
     cd "$ROOT"
     if [ "${1:-}" = --options ]; then exec python3 tests/bench/run.py --help; fi
     run_command deps build raft bench
-    run_command build release lockstepd lockstep lockstep-sync floor slow_disk slow_link
+    run_command build release lockstepd lockstep lockstep-sync floor gets slow_disk slow_link
     if [[ " $* " == *" --report "* && " $*" != *" --lockstepd"* && -z ${LOCKSTEPD:-} ]]; then
         run_command build --programs pgo lockstepd lockstep lockstep-sync
         export LOCKSTEPD=$BUILD/pgo/lockstepd

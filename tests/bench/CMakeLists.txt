@@ -18,6 +18,9 @@ target_link_libraries(search_bench PRIVATE lockstep_flags lockstep_store)
 
 add_executable(floor floor.c)
 target_link_libraries(floor PRIVATE lockstep_flags PkgConfig::OPENSSL)
+add_executable(gets gets.c ${PROJECT_SOURCE_DIR}/cmd/lockstep/bench/histogram.c
+    ${PROJECT_SOURCE_DIR}/cmd/lockstep/bench/workload.c)
+target_link_libraries(gets PRIVATE lockstep_flags m)
 add_executable(slow_disk slow_disk.c)
 target_link_libraries(slow_disk PRIVATE lockstep_flags)
 add_executable(slow_link slow_link.c)

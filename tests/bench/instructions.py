@@ -2,7 +2,7 @@
 
 Callgrind counts all threads of one node, without the kernel and timers, so other load hardly changes the figures.
 The node is a cluster of its own, and then the first of two shards, which a cluster client uses. The exit code is 1 if a
-load takes over 2 % more than before."""
+load takes over 2 % more than before. Only this build gets --flag, so that the cost of an option can be measured."""
 
 import os
 import re
@@ -57,7 +57,7 @@ def send(client: Any, load: str, rounds: int) -> None:
                 raise reply
 
 
-def measure(server: str, shards: int, folder: Path) -> list[float]:
+def measure(server: str, flags: list[str], shards: int, folder: Path) -> list[float]:
     """The profiles stay in the folder, for callgrind_annotate: number 2 is that of the first load, 4 of the next."""
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir()
@@ -68,7 +68,8 @@ def measure(server: str, shards: int, folder: Path) -> list[float]:
     launcher.chmod(0o755)
     os.environ["LOCKSTEPD"] = str(launcher)
     counts = []
-    with ShardedCluster([1] * shards, flags=["--election-timeout-ms", 10000], directory=str(folder / "data")) as cluster:
+    options = ["--election-timeout-ms", 10000, *flags]
+    with ShardedCluster([1] * shards, flags=options, directory=str(folder / "data")) as cluster:
         node = cluster.first.nodes[0]
         with node.redirect_client() if shards > 1 else node.client() as client:
             for load in LOADS:
@@ -86,7 +87,8 @@ def run(args: Any, say: Callable[[str], None]) -> int:
     servers = {"before": os.path.abspath(args.baseline or last_release()), "now": os.path.abspath(lockstepd_path())}
     worse = 0
     for shards, title in (1, "one shard"), (2, "a cluster client of two shards"):
-        counts = [measure(server, shards, Path(args.dir, f"instructions-{name}-{shards}"))
+        counts = [measure(server, args.flag if name == "now" else [], shards,
+                          Path(args.dir, f"instructions-{name}-{shards}"))
                   for name, server in servers.items()]
         say(f"{title:<44}{'before':>9}{'now':>9}{'ratio':>7}")
         for load, before, now in zip(LOADS, *counts):

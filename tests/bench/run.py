@@ -42,6 +42,7 @@ import sweep  # noqa: E402
 import sync_cache  # noqa: E402
 import sync_ledger  # noqa: E402
 import systems  # noqa: E402
+import tiering  # noqa: E402
 import values  # noqa: E402
 from cluster import RespError, lockstepd_path  # noqa: E402
 from meters import load, say  # noqa: E402
@@ -49,7 +50,7 @@ from meters import load, say  # noqa: E402
 SCENARIOS = {module.__name__.replace("_", "-"): module for module in (
     compare, stall, gigabyte, regions, values, ledger, jobs, messages, failover, clients, cost, expiry, memory_limit,
     resharding, long_cut, merge_apps, merge_outage, sync_cache, sync_ledger, ledger_archive, sweep, instructions,
-    compressed, encryption, repository_requests, disk_writes, neighbours, half_broken)}
+    compressed, encryption, repository_requests, disk_writes, neighbours, half_broken, tiering)}
 
 
 def arguments():
@@ -71,6 +72,7 @@ def arguments():
                         "instructions: per command, beside the last release or --baseline; "
                         "disk-writes: bytes written per byte of values, beside the same; "
                         "memory-limit: a full node through a snapshot, an install, a restart and a mass delete; "
+                        "tiering: cold values on disk, beside Memcached with extstore and Valkey; "
                         "ledger: transfers beside SET and PostgreSQL; "
                         "ledger-archive: 5 million transfers through small nodes while leader and archiver are killed; "
                         "jobs: queues of Celery, RQ and BullMQ while the leader is killed again and again; "
@@ -100,7 +102,8 @@ def arguments():
     parser.add_argument("--quick", action="store_true", help="one round of short runs: a first look in about a minute")
     parser.add_argument("--only", default="", help="loads whose names contain this, such as GET, SET or pipelined")
     parser.add_argument("--systems", default="", help="for the loads, comma list of: lockstep baseline valkey redis "
-                        "valkey-volatile valkey-replicated etcd floor lockstep-tls valkey-tls floor-tls (default all)")
+                        "valkey-volatile valkey-replicated etcd floor lockstep-tls valkey-tls floor-tls; "
+                        "in tiering, of: lockstep memcached valkey (default all)")
     parser.add_argument("--flag", action="append", default=[],
                         help="flag for lockstepd, as --flag=--loglevel --flag=debug; repeatable")
     parser.add_argument("--dir", default=os.path.join(ROOT, "build", "bench"), help="data directories (default build/bench)")
@@ -117,8 +120,8 @@ def arguments():
     parser.add_argument("--expiry-nodes", type=int, default=1, help="nodes of Lockstep there (default 1)")
     parser.add_argument("--expiry-parts", default="", help="its --parts where it is a part of compare (default all)")
     parser.add_argument("--expiry-systems", default="", help="its --systems there, of: lockstep valkey redis (default all)")
-    parser.add_argument("--memory-mb", type=int, default=2048, help="the node's limit in memory-limit (default 2048)")
-    parser.add_argument("--cgroup", metavar="DIR", help="there, a cgroup with that limit for the node (default: ulimit -d)")
+    parser.add_argument("--memory-mb", type=int, help="a node's limit in memory-limit (default 2048) and tiering (256)")
+    parser.add_argument("--cgroup", metavar="DIR", help="in memory-limit, a cgroup with that limit (default: ulimit -d)")
     parser.add_argument("--move-mb", type=int, help="data in the part move, which needs 7 times as much memory "
                         "(default 2000)")
     parser.add_argument("--trace", action="append", default=[], metavar="FILE:KEY_BYTES",
@@ -133,10 +136,11 @@ def arguments():
                         "of expiry: ttl instant shuffled; of resharding: libraries bullmq; "
                         "of merge-apps: express django flask-limiter; of merge-outage: one-shard two-shards; "
                         "of half-broken: stopped follower-disk leader-disk slow-disk slow-links cpu broken-link; "
+                        "of tiering: reads growth cold-keys; "
                         "of messages: blocked publish; of clients: sentinel cluster balancer redis queues (default all)")
     parser.add_argument("--elements", type=int, help="in a dataset of compare, values, cost and long-cut; "
                         "transfers in sync-ledger "
-                        "(default 1000000)")
+                        "(default 1000000); keys in tiering (default 250000)")
     parser.add_argument("--commands", type=int, default=1000000, help="for each figure of values (default 1000000)")
     parser.add_argument("--jobs", type=int, default=100000, help="for each library in jobs and resharding (default 100000)")
     parser.add_argument("--workers", type=int, default=6, help="for each library there")
@@ -158,6 +162,9 @@ def arguments():
         defaults.update(elements=500000 if args.quick else 5000000, faults=2 if args.quick else 5)
     if args.scenario == "sweep":
         defaults["elements"] = 1000
+    defaults["memory_mb"] = 2048
+    if args.scenario == "tiering":
+        defaults.update(elements=100000 if args.quick else 250000, time=1.0 if args.quick else 1.5, memory_mb=256)
     for name, default in defaults.items():
         if getattr(args, name) is None:
             setattr(args, name, default)

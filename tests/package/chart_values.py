@@ -103,16 +103,17 @@ def variables_of(pod):
 @test
 def chart_gives_each_node_a_scratch_volume():
     claim = {"accessModes": ["ReadWriteOnce"], "storageClassName": "ssd", "resources": {"requests": {"storage": "10G"}}}
-    empty_dir = {"emptyDir": {"sizeLimit": "10G"}}
+    empty_dir, ephemeral = {"emptyDir": {"sizeLimit": "10G"}}, {"ephemeral": {"volumeClaimTemplate": {"spec": claim}}}
     for setting, volume, request in (("shards=2", empty_dir, "10G"), ("resources=null", empty_dir, "10G"),
                                      ("resources.requests.ephemeral-storage=12G", empty_dir, "12G"),
-                                     ("tiering.className=ssd", {"ephemeral": {"volumeClaimTemplate": {"spec": claim}}}, None)):
+                                     ("tiering.className=ssd", ephemeral, None)):
         pods = pods_of(render(HELM, CHART, "tiering.size=10G", "shards=2", setting)[1])
         for name in "lockstep", "lockstep-shard-1", "lockstep-guard":
             expect_equal(variables_of(pods[name])["LOCKSTEPD_TIER_SIZE"], "9000000000", f"tier-size in {name}")
         pod = pods["lockstep-shard-1"]
         (node,) = pod["spec"]["containers"]
-        (mount,) = [each for each in node["volumeMounts"] if variables_of(pod)["LOCKSTEPD_TIER_DIR"].startswith(each["mountPath"])]
+        directory = variables_of(pod)["LOCKSTEPD_TIER_DIR"]
+        (mount,) = [each for each in node["volumeMounts"] if directory.startswith(each["mountPath"])]
         expect(volume | {"name": mount["name"]} in pod["spec"]["volumes"], "%s: %s", setting, pod["spec"]["volumes"])
         expect_equal(node["resources"]["requests"].get("ephemeral-storage"), request, f"the request with {setting}")
 
