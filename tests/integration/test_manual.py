@@ -42,6 +42,7 @@ LEFT_OUT = [  # the page, how the block begins, and why test_docs.py does not ru
     (KUBERNETES, "kubectl taint", "needs Kubernetes; manual_replaces_a_dead_host() runs it"),
     (KUBERNETES, HELM + "image.tag=", LIKE_IT % "replace_all"),
     (KUBERNETES, HELM + "shards=3", LIKE_IT % "chart_admits_shards_and_deletes_only_retired_ones"),
+    (KUBERNETES, HELM + "tiering.size=", "needs Kubernetes; chart_gives_each_node_a_scratch_volume() renders it"),
     (KUBERNETES, "helm install", LIKE_IT % "chart_restores_to_a_point_in_time"),
     (OPERATOR, "docker build", "needs a container engine; nothing runs it"),
     (OPERATOR, "kubectl apply", LIKE_IT % "install"),

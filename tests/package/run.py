@@ -153,7 +153,8 @@ def chart_is_valid():
     """helm accepts the chart, and Kubernetes' schemas what it makes, with and without all that is optional."""
     subprocess.run([HELM, "lint", "--strict", "--quiet", CHART], check=True)
     validate = os.path.join(os.path.dirname(sys.executable), "kubernetes-validate")
-    for settings in ([], OPTIONAL, ["shards=3"], OPTIONAL + ["shards=2"], ["replicas=0", "restore.from=s3://a/b/"]):
+    for settings in ([], OPTIONAL, ["shards=3", "tiering.size=10Gi"], ["replicas=0", "restore.from=s3://a/b/"],
+                     OPTIONAL + ["shards=2", "tiering.size=10Gi", "tiering.className=ssd"]):
         for version in ("1.25", "1.37"):
             text, _ = render(HELM, CHART, *settings,
                              values=[connectors.CONNECTORS, backups.BACKUP, ledger_archives.ARCHIVES])
