@@ -159,7 +159,7 @@ void tier_fetches_tick(struct tier *tier)
 {
     struct tier_fetches *f = &tier->fetches;
 
-    while (!list_empty(&f->unused)) {
+    while (!list_empty(&f->unused) && !tier->has_promotions) {
         free_oldest(tier, &f->unused);
     }
     while (!list_empty(&f->prefetched) &&

@@ -182,12 +182,13 @@ void tier_command_ended(struct store *store)
     const uint64_t warm_bytes = tier_warm_bytes(tier);
 
     tier_fetches_release(tier, NULL);
-    if (tier->config.is_blocking && (warm_bytes > limits->keep_bytes || tier->config.spills_all)) {
+    const bool spills_now = tier->config.spills_all && store_keys(store) <= SPILL_ALL_KEYS_MAX;
+    if (tier->config.is_blocking &&
+        (spills_now || warm_bytes > limits->keep_bytes + (tier->config.spills_all ? TIER_BATCH_BYTES : 0))) {
         store_tier_tick(store, limits);
         tier_sweep_until(tier, limits->keep_bytes);
         fail_if_overfull(tier);
-    } else if (tier->config.spills_all ? store_keys(store) <= SPILL_ALL_KEYS_MAX
-                                       : warm_bytes > limits->wait_bytes && warm_bytes > limits->stop_bytes) {
+    } else if (spills_now || warm_bytes > limits->wait_bytes + 2 * limits->buffer_bytes) {
         tier_sweep_until(tier, limits->wait_bytes);
     }
 }

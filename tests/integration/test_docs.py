@@ -450,6 +450,12 @@ def guide_tune():
 
 
 @test
+def guide_tiering():
+    """Hold more data than fits into memory."""
+    return run_guide("tiering")
+
+
+@test
 def guide_cache():
     """Run a cache."""
     return run_guide("cache")

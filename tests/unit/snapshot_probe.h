@@ -11,6 +11,7 @@
 #include "store/levels.h"
 #include "store/snapshot.h"
 #include "store/value/value.h"
+#include "tests/unit/tier_device.h"
 
 #define PROBE_SEED 42u
 #define STEP_BYTES_SLACK 8192u
@@ -43,6 +44,7 @@ static inline struct store *probe_store(uint64_t seed)
 {
     struct store *store = store_new(&(struct store_config){.hash_seed = seed});
     ck_assert_ptr_nonnull(store);
+    tier_attach_if_asked(store);
     return store;
 }
 
@@ -173,7 +175,7 @@ static inline struct store *load_ok(const struct bytes *stream, uint64_t seed)
 }
 
 struct same_walk {
-    const struct store *other;
+    const struct store *own, *other;
     uint64_t n;
 };
 
@@ -197,6 +199,7 @@ static inline void same_elements(const struct key *key, const struct key *other)
 static inline void same_key(void *ctx, const struct key *key)
 {
     struct same_walk *walk = ctx;
+    key = keyspace_find(walk->own, key_name(key)); /* with its value, also if that is cold */
     struct iovec name = key_name(key), value = key_value(key);
     const struct key *other = keyspace_find(walk->other, name);
     ck_assert_msg(other != NULL, "%.*s is missing", (int)name.iov_len, (const char *)name.iov_base);
@@ -215,7 +218,7 @@ static inline void same_key(void *ctx, const struct key *key)
 /* Key by key, so that it does not rest on the digest. */
 static inline void ck_assert_same(const struct store *a, const struct store *b)
 {
-    struct same_walk walk = {.other = b};
+    struct same_walk walk = {.own = a, .other = b};
     uint64_t scan_cursor = 0;
     do {
         scan_cursor = keyspace_scan(a, scan_cursor, same_key, &walk);

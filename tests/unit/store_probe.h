@@ -13,6 +13,7 @@
 #include "store/levels.h"
 #include "store/store.h"
 #include "tests/unit/suite.h"
+#include "tests/unit/tier_device.h"
 
 #define PROBE_START_MS 1700000000000ull
 #define PROBE_ARGS_MAX 64u
@@ -181,6 +182,7 @@ static void probe_init(struct probe *probe)
     *probe = (struct probe){.base = {.ops = &probe_ops}, .time_ms = PROBE_START_MS, .level = STORE_LEVEL_MAX};
     probe->store = store_new(&(struct store_config){.hash_seed = 42});
     ck_assert_ptr_nonnull(probe->store);
+    tier_attach_if_asked(probe->store);
 }
 
 static void probe_fini(struct probe *probe)

@@ -31,6 +31,7 @@ struct fsm_view {
 #define KEPT_DOUBLINGS 5u
 #define KEPT_PART (1u << KEPT_DOUBLINGS)
 #define KEPT_BYTES ((uint64_t)16 * 1024 * 1024)
+#define TIER_SIDE_PART 12u
 
 static uint64_t overhead_bytes(const struct store *store)
 {
@@ -38,6 +39,14 @@ static uint64_t overhead_bytes(const struct store *store)
 
     store_footprint(store, &footprint);
     return footprint.overhead_bytes;
+}
+
+/* With tiering, one entry can replace more values than the node's memory holds. */
+static size_t side_bytes_max(const struct fsm_snapshot *fsm)
+{
+    const uint64_t part = fsm->memory_bytes / TIER_SIDE_PART;
+
+    return fsm->tier != NULL && part != 0 && part < STORE_SNAPSHOT_SIDE_BYTES ? (size_t)part : STORE_SNAPSHOT_SIDE_BYTES;
 }
 
 static void *view_begin(void *ctx, struct replica_view *cut)
@@ -50,7 +59,7 @@ static void *view_begin(void *ctx, struct replica_view *cut)
         return NULL;
     }
     taken->fsm = fsm;
-    taken->snapshot = store_snapshot_begin(fsm->store, STORE_SNAPSHOT_SIDE_BYTES);
+    taken->snapshot = store_snapshot_begin(fsm->store, side_bytes_max(fsm));
     if (taken->snapshot == NULL) {
         free(taken);
         return NULL;

@@ -91,7 +91,7 @@ void node_memory_init(struct node_memory *m, struct node *node, unsigned n_group
     tick_account(m);
     c->account = &m->account;
     find_own_bound(m);
-    tiering_init(&m->tiering, c, m->members.own.bytes * n_groups, n_groups);
+    tiering_init(&m->tiering, c, &m->budget, m->members.own.bytes * n_groups);
     m->members.own.tier_bytes = m->members.stored_tier_bytes = m->tiering.capacity_bytes;
     c->memory_bytes = m->budget.bytes;
     c->maxmemory_clients_safe = memory_budget_clients(m->budget.bytes, c->client_output_bytes);

@@ -35,15 +35,18 @@ static uint64_t larger(uint64_t a, uint64_t b)
 }
 
 /* The limits of all groups together, if data that can't be spilled takes `fixed_bytes`. */
-static struct store_tier_limits limits_of(uint64_t data_bytes, uint64_t fixed_bytes, unsigned n_groups)
+static struct store_tier_limits limits_of(const struct memory_budget *budget, uint64_t admitted_bytes,
+                                          uint64_t fixed_bytes)
 {
+    /* On a small node, leaders admit more than leaves enough for buffers, since earlier versions did. */
+    const uint64_t data_bytes = smaller(admitted_bytes, memory_budget_data(budget)), n_groups = budget->n_groups;
     const uint64_t step = data_bytes / STEP_PART;
     struct store_tier_limits limits = {
         .keep_bytes = larger(less(data_bytes / 100 * KEEP_PERCENT, fixed_bytes), step),
         .buffer_bytes = smaller(larger(data_bytes / BUFFER_PART / n_groups, BUFFER_BYTES_MIN), BUFFER_BYTES_MAX)};
 
     limits.wait_bytes = larger(less(data_bytes / 100 * WAIT_PERCENT, fixed_bytes), limits.keep_bytes + step);
-    limits.stop_bytes = larger(less(data_bytes / 100 * STOP_PERCENT, fixed_bytes), limits.wait_bytes + step);
+    limits.stop_bytes = larger(less(admitted_bytes / 100 * STOP_PERCENT, fixed_bytes), limits.wait_bytes + step);
     return limits;
 }
 
@@ -71,15 +74,17 @@ static void find_capacity(struct tiering *t, const struct config *c, uint64_t da
     t->own_capacity_bytes = t->disk.error != 0 || t->disk.stall_ms >= STALL_MS ? present : t->capacity_bytes;
 }
 
-void tiering_init(struct tiering *t, struct config *c, uint64_t data_bytes, unsigned n_groups)
+void tiering_init(struct tiering *t, struct config *c, const struct memory_budget *budget, uint64_t data_bytes)
 {
+    const unsigned n_groups = budget->n_groups;
+
     if (c->scratch == NULL) {
         return;
     }
     scratch_tick(c->scratch, &t->disk);
     find_capacity(t, c, data_bytes, 0);
     t->for_stores = (struct store_tier_config){.device = scratch_device(c->scratch),
-                                               .limits = divide(limits_of(data_bytes, 0, n_groups), 0, 0, n_groups),
+                                               .limits = divide(limits_of(budget, data_bytes, 0), 0, 0, n_groups),
                                                .spills_all = c->tier_spills_all};
     t->for_stores.limits.cold_bytes = t->capacity_bytes / n_groups;
     c->tier = &t->for_stores;
@@ -114,7 +119,7 @@ void tiering_tick(struct tiering *t, struct node *node, uint64_t data_bytes, uin
     scratch_tick(c->scratch, &t->disk);
     find_capacity(t, c, data_bytes, cold);
     log_failure(t, node);
-    struct store_tier_limits all = limits_of(data_bytes, less(used_bytes, warm), n);
+    struct store_tier_limits all = limits_of(node_budget(node), data_bytes, less(used_bytes, warm));
     all.is_space_short = t->disk.used_bytes > t->disk.usable_bytes / 4 * 3;
     /* A full disk is no fault of health: all nodes may have one, and the leader refuses what they can't hold. */
     const uint32_t stall_ms = (uint32_t)larger(t->disk.stall_ms, t->disk.error != ENOSPC ? t->disk.failing_ms : 0);

@@ -3,6 +3,7 @@
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_TIER_TIERING_H
 #define LOCKSTEP_LOCKSTEPD_NODE_TIER_TIERING_H
 
+#include "cmd/lockstepd/node/limits/memory_budget.h"
 #include "cmd/lockstepd/node/tier/scratch.h"
 
 struct node;
@@ -19,8 +20,9 @@ struct tiering {
     bool has_logged_failure;
 };
 
-/* `data_bytes`: the memory for the data of all `n_groups` groups. */
-void tiering_init(struct tiering *tiering, struct config *config, uint64_t data_bytes, unsigned n_groups);
+/* `data_bytes`: the memory for the data of all groups. */
+void tiering_init(struct tiering *tiering, struct config *config, const struct memory_budget *budget,
+                  uint64_t data_bytes);
 /* Call it every 100 ms or so. `used_bytes`: the real memory of all datasets, without holes and garbage. */
 void tiering_tick(struct tiering *tiering, struct node *node, uint64_t data_bytes, uint64_t used_bytes);
 
