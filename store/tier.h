@@ -64,13 +64,14 @@ struct store_tier_limits {
     uint64_t cold_bytes;   /* no more than this is spilled */
     uint64_t buffer_bytes; /* for prefetched values, and for the read-ahead of each walk */
     bool is_space_short;   /* garbage is collected sooner */
+    uint64_t disk_bytes;   /* with segments of this size, only garbage collection takes further ones; 0: no limit */
 };
 
 struct store_tier_config {
     struct store_tier_device *device; /* borrowed until the store is freed, and its last request is done */
     struct store_tier_limits limits;
     /* For tools, and for loading a snapshot: the store waits for all reads and writes, and needs no further calls. A
-     * snapshot that is larger than keep_bytes is spilled whole. */
+     * snapshot that is larger than keep_bytes is spilled whole, up to cold_bytes, and beyond that above stop_bytes. */
     bool is_blocking;
     bool spills_all; /* for tests: values of any size are spilled as soon as possible */
 };

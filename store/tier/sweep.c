@@ -68,9 +68,18 @@ static bool merges(const struct store *store)
            database_table(store, DATABASE_CELLS)->n_keys > 0;
 }
 
+static bool has_space(const struct tier *tier)
+{
+    const struct store_tier_limits *limits = &tier->config.limits;
+
+    return tier->cold_memory + tier->batches.saving < limits->cold_bytes &&
+           (limits->disk_bytes == 0 ||
+            (uint64_t)tier->segments.n_owned * tier->config.device->segment_bytes <= limits->disk_bytes);
+}
+
 bool tier_sweep_can_spill(const struct tier *tier)
 {
-    return tier->batches.error == 0 && tier->cold_memory < tier->config.limits.cold_bytes;
+    return tier->batches.error == 0 && has_space(tier);
 }
 
 /* Once a batch has begun it is filled, even if less would do: the device gets few, large writes. */
@@ -84,8 +93,7 @@ static bool wants_spill(const struct visit *v)
     const bool is_due = tier->config.spills_all ? tier->sweep.turns < tier->sweep.spill_turn
                                                 : tier_warm_bytes(tier) + more > v->keep_bytes + b->saving;
 
-    return is_due && tier->cold_memory + b->saving < tier->config.limits.cold_bytes &&
-           tier->sweep.turns - tier->sweep.progress_turn < TURNS_TO_REST;
+    return is_due && has_space(tier) && tier->sweep.turns - tier->sweep.progress_turn < TURNS_TO_REST;
 }
 
 static bool wants_walk(const struct visit *v)
@@ -227,8 +235,9 @@ void tier_sweep_spill(struct tier *tier, const struct key *key)
     const struct store *store = tier->store;
     const bool stays = store->selected == 0 && search_covers(store, key) && !tier->config.spills_all &&
                        tier_warm_bytes(tier) < tier->config.limits.keep_bytes / 2;
+    const bool fits = has_space(tier) || tier_warm_bytes(tier) > tier->config.limits.stop_bytes;
 
-    if (stays || database_is_internal(store->selected) || !is_spillable(tier, key) || merges(store)) {
+    if (stays || !fits || database_is_internal(store->selected) || !is_spillable(tier, key) || merges(store)) {
         return;
     }
     if (!tier_batch_add(tier, key, store->selected, false) && tier->batches.is_full) {

@@ -221,6 +221,7 @@ def a_command_whose_cold_values_do_not_fit_is_refused():
             client.call("SET", "v:%d" % n, value(0, 1000000))
         names = ["v:%d" % n for n in range(300)]
         expect("cold values" in expect_error(client, "OOM", "BITOP", "OR", "all", *names), "the error")
+        expect("cold values" in expect_error(client, "OOM", "MGET", *names), "the error")
         expect_equal(client.call("BITOP", "OR", "all", *names[:3]), 1000000, "a smaller command")
         expect_equal(client.pipeline([("MULTI",), *(("APPEND", name, "x") for name in names), ("EXEC",)])[-1],
                      [1000001] * 300, "a transaction with all values")

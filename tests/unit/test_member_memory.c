@@ -186,7 +186,7 @@ bool store_setting_find(const struct store *store, const char *name, struct stor
 /* What fits if these nodes vote in the first and the second group; 0: there is none. */
 static uint64_t safe_mb(uint64_t first_voter, uint64_t second_voter)
 {
-    struct node_memory memory = {.members = {.id = 3, .bytes = 300 * MB}};
+    struct node_memory memory = {.members.own = {.id = 3, .bytes = 300 * MB}};
     groups[0].voter = first_voter;
     groups[1].voter = second_voter;
     n_groups = second_voter != 0 ? 2 : 1;

@@ -325,6 +325,27 @@ START_TEST(garbage_is_collected)
 }
 END_TEST
 
+/* Values come faster than garbage is collected. If they took the last free segment, none could ever be freed. */
+START_TEST(spilling_leaves_space_for_garbage_collection)
+{
+    uint64_t random = 1;
+
+    device.device.n_segments = 64;
+    limits.disk_bytes = 54 * SEGMENT_BYTES;
+    limits.is_space_short = true;
+    fill_and_spill(4000, 2000);
+    for (unsigned round = 0; round < 5; round++) {
+        for (unsigned i = 0; i < 6000; i++) {
+            fill(below(&random, 4000), 1, 2000);
+        }
+        for (unsigned i = 0; i < 5; i++) {
+            settle();
+        }
+        ck_assert_uint_eq(warm_bytes(), 0);
+    }
+}
+END_TEST
+
 /* --- Walks -------------------------------------------------------------------------------------------------------- */
 
 START_TEST(a_snapshot_reads_runs_and_not_values)
@@ -450,7 +471,7 @@ START_TEST(random_interleavings_change_no_result)
     struct bytes stream = {0}, expected = {0};
     char name[16];
 
-    limits = (struct store_tier_limits){50 * KIB, 200 * KIB, 400 * KIB, UINT64_MAX, 64 * KIB, _i % 2 == 0};
+    limits = (struct store_tier_limits){50 * KIB, 200 * KIB, 400 * KIB, UINT64_MAX, 64 * KIB, _i % 2 == 0, 0};
     for (unsigned i = 0; i < 30000; i++) {
         const unsigned action = below(&random, 100);
         tiered.time_ms = plain.time_ms += action == 0 ? 10 : 0;
@@ -500,6 +521,7 @@ int main(void)
     tcase_add_loop_test(tests, failed_writes_lose_nothing_and_are_tried_again, 0, 2);
     tcase_add_test(tests, memory_is_bounded_without_the_owner);
     tcase_add_test(tests, garbage_is_collected);
+    tcase_add_test(tests, spilling_leaves_space_for_garbage_collection);
     tcase_add_test(tests, a_snapshot_reads_runs_and_not_values);
     tcase_add_loop_test(tests, a_snapshot_keeps_cold_values_that_are_dropped, 0, 2);
     tcase_add_test(tests, a_large_snapshot_is_spilled_while_it_is_loaded);

@@ -123,18 +123,22 @@ static bool is_full(const struct exec_session *s)
            !(s->awaits_reads && s->parked > 0);
 }
 
-enum read_action { ACTION_WAIT, ACTION_ANSWER, ACTION_PARK, ACTION_ASK_LEADER, ACTION_REFUSE };
+enum read_action { ACTION_WAIT, ACTION_ANSWER, ACTION_PARK, ACTION_ASK_LEADER, ACTION_TIME_OUT, ACTION_REFUSE };
 
-/* For a read that waits for the scratch disk. The reads of a pipeline share one timeout. */
-static enum read_action cold_action(const struct executor *ex, const struct exec_session *s)
+/* For a read that can be answered once its cold values are there. The reads of a pipeline share one timeout. */
+static enum read_action cold_action(struct executor *ex, struct exec_request *read)
 {
-    const uint64_t waited_us = exec_now_us(ex) - s->cold_us, leader = replica_leader(ex->replica);
+    const enum exec_outcome outcome = cold_check_read(ex, read);
 
+    if (outcome != EXEC_COLD) {
+        return outcome == EXEC_UNDECIDED ? ACTION_ANSWER : ACTION_REFUSE;
+    }
+    const uint64_t waited_us = exec_now_us(ex) - read->session->cold_us, leader = replica_leader(ex->replica);
     if (ex->stopping ||
         (leader != 0 && leader != ex->config.id && waited_us >= (uint64_t)ex->config.election_timeout_ms * 500)) {
         return ACTION_ASK_LEADER;
     }
-    return waited_us >= route_timeout_us(ex) ? ACTION_REFUSE : ACTION_WAIT;
+    return waited_us >= route_timeout_us(ex) ? ACTION_TIME_OUT : ACTION_WAIT;
 }
 
 /* Decide what to do with the session's oldest waiting read. */
@@ -154,7 +158,7 @@ static enum read_action next_action(struct executor *ex, const struct exec_sessi
         return ACTION_WAIT;
     }
     if (is_ready && !is_paused) {
-        return ex->cold.is_on && cold_read_waits(ex, read) ? cold_action(ex, s) : ACTION_ANSWER;
+        return ex->cold.is_on ? cold_action(ex, read) : ACTION_ANSWER;
     }
     /* A paused replica will be readable again soon, so the read gives up only if another node can answer it. */
     const uint64_t leader = replica_leader(ex->replica);
@@ -175,8 +179,8 @@ static bool advance(struct executor *ex, struct exec_session *s)
         if (step == ACTION_ANSWER) {
             ex->stats.reads_confirmed += read->state == EXEC_READ;
             read_answer(ex, read);
-        } else if (step == ACTION_REFUSE) {
-            queue_refuse(read, ERROR_COLD);
+        } else if (step == ACTION_TIME_OUT || step == ACTION_REFUSE) {
+            queue_refuse(read, step == ACTION_TIME_OUT ? ERROR_COLD : ERROR_TOO_COLD);
         } else {
             read->asks_leader = step == ACTION_ASK_LEADER;
             queue_report(read, step == ACTION_PARK ? EXEC_BEHIND : EXEC_NOT_LEADER);

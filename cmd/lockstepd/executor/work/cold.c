@@ -58,25 +58,31 @@ static void look_ahead(struct executor *ex, const struct exec_request *first)
     store_request_reader_fini(&reader);
 }
 
-bool cold_read_waits(struct executor *ex, struct exec_request *read)
+/* A command holds all its values at once, and can't be stopped while it looks them up. */
+static bool fits(struct executor *ex, uint64_t cold_bytes)
+{
+    return cold_bytes <= ex->config.tier->limits.buffer_bytes || account_reserve(ex->config.account, 0, cold_bytes);
+}
+
+enum exec_outcome cold_check_read(struct executor *ex, struct exec_request *read)
 {
     struct exec_session *s = read->session;
     const uint64_t events = store_tier_events(ex->config.store);
-    uint64_t cold_bytes;
+    uint64_t cold_bytes = 0;
 
     if (s->cold_events == events) {
-        return true;
+        return EXEC_COLD;
     }
     if (s->detached || !store_request_read(&ex->reader, read->record->bytes) ||
         store_tier_prefetch(ex->config.store, &ex->reader.request, STORE_TIER_NEXT, &cold_bytes) == STORE_TIER_READY) {
         s->cold_events = s->cold_us = 0;
-        return false;
+        return fits(ex, cold_bytes) ? EXEC_UNDECIDED : EXEC_TOO_COLD;
     }
     look_ahead(ex, read);
     s->has_cold_read = true;
     s->cold_events = events;
     s->cold_us = s->cold_us != 0 ? s->cold_us : exec_now_us(ex);
-    return true;
+    return EXEC_COLD;
 }
 
 enum exec_outcome cold_check_write(struct executor *ex, struct exec_request *write, const struct store_request *in)
@@ -93,8 +99,7 @@ enum exec_outcome cold_check_write(struct executor *ex, struct exec_request *wri
         ex->cold.parked_events = store_tier_events(ex->config.store);
         return EXEC_COLD;
     }
-    /* A command holds all its values at once, and once it is logged, it can't be refused. */
-    if (!account_reserve(ex->config.account, 0, cold_bytes)) {
+    if (!fits(ex, cold_bytes)) {
         return EXEC_TOO_COLD;
     }
     return s->has_cold_read ? EXEC_AFTER_READS : EXEC_UNDECIDED;

@@ -21,8 +21,9 @@ void cold_init(struct executor *ex);
 
 /* Starts the reads of a request that has to wait for something else. */
 void cold_prefetch(struct executor *ex, struct exec_request *request, const struct store_request *in);
-/* True if a read that could otherwise be answered has to wait, since exec_session.cold_us. */
-bool cold_read_waits(struct executor *ex, struct exec_request *read);
+/* For a read that could otherwise be answered: EXEC_COLD if it has to wait, since exec_session.cold_us; EXEC_TOO_COLD;
+ * or EXEC_UNDECIDED. */
+enum exec_outcome cold_check_read(struct executor *ex, struct exec_request *read);
 /* At the leader: why a write can't join the open batch yet, or EXEC_UNDECIDED. */
 enum exec_outcome cold_check_write(struct executor *ex, struct exec_request *write, const struct store_request *in);
 

@@ -13,6 +13,7 @@
 /* The feature level from which all groups share one memory budget (version 0.3.0). */
 #define LEVEL_SHARED 8u
 #define REFRESH_MS 1000u
+#define CREDIT_TOLERANCE_PART 64u
 /* While clients hold less than 1/IDLE_CLIENTS_PART of the memory, the node counts as having no large work. */
 #define IDLE_CLIENTS_PART 64u
 
@@ -318,11 +319,29 @@ void node_memory_resize(struct node_memory *m, uint64_t now_ms)
     }
 }
 
+/* What tiering adds to the limits follows the spillable data. Between two ticks that may change by more than all
+ * memory. */
+static bool credit_is_stale(struct node_memory *m)
+{
+    const uint64_t tolerance = m->least.bound.bytes / CREDIT_TOLERANCE_PART;
+    bool is_stale = false;
+
+    for (unsigned i = 0; m->least.bound.tier_bytes != 0 && i < node_groups(m->node) && !is_stale; i++) {
+        const uint64_t bytes = store_spillable_memory(group_store(node_group(m->node, i))),
+                       known = m->groups[i].spillable_bytes;
+        is_stale = (bytes > known + tolerance || known > bytes + tolerance) && is_measurable(node_group(m->node, i));
+    }
+    return is_stale;
+}
+
 void node_memory_iteration_end(struct node_memory *m)
 {
     if (m->is_shared != replica_feature_level_may_be(group_replica(node_first_group(m->node)), LEVEL_SHARED)) {
         m->is_shared = !m->is_shared;
         renew_bounds(m);
+    } else if (credit_is_stale(m)) {
+        node_memory_follow(m);
+        node_memory_enforce(m);
     } else if (m->budget.n_groups > 1) {
         limit_groups(m);
     }

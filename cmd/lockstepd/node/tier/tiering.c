@@ -18,6 +18,10 @@
 #define BUFFER_BYTES_MIN ((uint64_t)2 << 20)
 #define BUFFER_BYTES_MAX ((uint64_t)32 << 20)
 #define STALL_MS 1000u
+/* Percentages of the scratch file: garbage is collected sooner above the first, and nothing else written above the
+ * second. */
+#define SHORT_SPACE_PERCENT 70u
+#define SPILL_SPACE_PERCENT 85u
 
 static uint64_t less(uint64_t bytes, uint64_t taken)
 {
@@ -74,6 +78,12 @@ static void find_capacity(struct tiering *t, const struct config *c, uint64_t da
     t->own_capacity_bytes = t->disk.error != 0 || t->disk.stall_ms >= STALL_MS ? present : t->capacity_bytes;
 }
 
+/* Others may go by a capacity that is a little out of date. */
+static uint64_t cold_bytes_max(const struct tiering *t)
+{
+    return t->capacity_bytes + t->capacity_bytes / 8;
+}
+
 void tiering_init(struct tiering *t, struct config *c, const struct memory_budget *budget, uint64_t data_bytes)
 {
     const unsigned n_groups = budget->n_groups;
@@ -86,7 +96,9 @@ void tiering_init(struct tiering *t, struct config *c, const struct memory_budge
     t->for_stores = (struct store_tier_config){.device = scratch_device(c->scratch),
                                                .limits = divide(limits_of(budget, data_bytes, 0), 0, 0, n_groups),
                                                .spills_all = c->tier_spills_all};
-    t->for_stores.limits.cold_bytes = t->capacity_bytes / n_groups;
+    /* These also hold for each load of a snapshot, whose group may have nearly all of the node's data. */
+    t->for_stores.limits.cold_bytes = cold_bytes_max(t);
+    t->for_stores.limits.stop_bytes = limits_of(budget, data_bytes, 0).stop_bytes;
     c->tier = &t->for_stores;
 }
 
@@ -120,14 +132,18 @@ void tiering_tick(struct tiering *t, struct node *node, uint64_t data_bytes, uin
     find_capacity(t, c, data_bytes, cold);
     log_failure(t, node);
     struct store_tier_limits all = limits_of(node_budget(node), data_bytes, less(used_bytes, warm));
-    all.is_space_short = t->disk.used_bytes > t->disk.usable_bytes / 4 * 3;
+    all.is_space_short = t->disk.used_bytes > t->disk.usable_bytes / 100 * SHORT_SPACE_PERCENT;
     /* A full disk is no fault of health: all nodes may have one, and the leader refuses what they can't hold. */
     const uint32_t stall_ms = (uint32_t)larger(t->disk.stall_ms, t->disk.error != ENOSPC ? t->disk.failing_ms : 0);
     for (unsigned i = 0; i < n; i++) {
         struct group *group = node_group(node, i);
+        struct store_tier_stats stats;
         const uint64_t own_cold = store_cold_memory(group_store(group));
         struct store_tier_limits limits = divide(all, store_spillable_memory(group_store(group)) - own_cold, warm, n);
-        limits.cold_bytes = part_of(t->capacity_bytes + t->capacity_bytes / 8, own_cold, cold, n);
+        limits.cold_bytes = part_of(cold_bytes_max(t), own_cold, cold, n);
+        store_tier_stats(group_store(group), &stats);
+        limits.disk_bytes =
+            1 + part_of(t->disk.usable_bytes / 100 * SPILL_SPACE_PERCENT, stats.disk_bytes, t->disk.used_bytes, n);
         store_tier_tick(group_store(group), &limits);
         replica_health_note_disk(group_replica(group), stall_ms, t->disk.read_us);
     }
