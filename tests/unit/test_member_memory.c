@@ -23,7 +23,7 @@
 
 struct group {
     uint64_t voter;
-    uint64_t bytes, overhead, limit;
+    uint64_t bytes, spillable, overhead, limit;
     bool is_silent, lacks_content, merges;
 };
 
@@ -32,6 +32,7 @@ static unsigned n_groups;
 static struct config config;
 static uint32_t feature_level;
 static bool has_settings;
+static uint64_t tier_bytes[4]; /* by the ID of the node */
 static struct merge_memory merge_memory;
 
 unsigned node_groups(const struct node *node)
@@ -77,6 +78,22 @@ uint64_t store_charged_memory(const struct store *store)
 uint64_t store_memory(const struct store *store)
 {
     return ((const struct group *)store)->bytes;
+}
+uint64_t store_spillable_memory(const struct store *store)
+{
+    return ((const struct group *)store)->spillable;
+}
+uint64_t store_cold_memory(const struct store *store)
+{
+    return store_spillable_memory(store);
+}
+void tiering_init(struct tiering *tiering, struct config *c, const struct memory_budget *budget, uint64_t data_bytes)
+{
+    (void)tiering, (void)c, (void)budget, (void)data_bytes;
+}
+void tiering_tick(struct tiering *tiering, struct node *node, uint64_t data_bytes, uint64_t used_bytes)
+{
+    (void)tiering, (void)node, (void)data_bytes, (void)used_bytes;
 }
 void store_footprint(const struct store *store, struct store_footprint *footprint)
 {
@@ -177,8 +194,9 @@ bool store_setting_find(const struct store *store, const char *name, struct stor
     if (strcmp(name, "maxmemory") == 0) {
         return has_settings;
     }
-    ck_assert_int_eq(sscanf(name, "data-bound-of-node-%u", &id), 1);
-    const int len = snprintf(value, sizeof value, "%" PRIu64, 100 * id * MB);
+    const bool is_tier = sscanf(name, "tier-bound-of-node-%u", &id) == 1;
+    ck_assert(is_tier || sscanf(name, "data-bound-of-node-%u", &id) == 1);
+    const int len = snprintf(value, sizeof value, "%" PRIu64, is_tier ? tier_bytes[id] : 100 * id * MB);
     *setting = (struct store_setting){.type = STORE_SETTING_NUMBER, .value = {value, (size_t)len}};
     return true;
 }
@@ -189,7 +207,7 @@ static uint64_t safe_mb(uint64_t first_voter, uint64_t second_voter)
     struct node_memory memory = {.members.own = {.id = 3, .bytes = 300 * MB}};
     groups[0].voter = first_voter;
     groups[1].voter = second_voter;
-    n_groups = second_voter != 0 ? 2 : 1;
+    memory.budget.n_groups = n_groups = second_voter != 0 ? 2 : 1;
     node_memory_follow(&memory);
     return config.maxmemory_safe / MB;
 }
@@ -255,6 +273,33 @@ static unsigned mb(unsigned group)
 {
     return (unsigned)((groups[group].bytes + MB / 2) / MB);
 }
+
+/* The first group writes as much as it may, of which `spillable_mb` can be spilled. Returns what it holds then. */
+static double filled_mb(uint64_t spillable_mb)
+{
+    groups[0].bytes = groups[0].spillable = spillable_mb * MB;
+    for (unsigned round = 0; round < 300; round++) {
+        node_memory_tick(&shared, 0);
+        groups[0].bytes = groups[0].limit;
+    }
+    return (double)groups[0].bytes / MB;
+}
+
+START_TEST(a_scratch_disk_adds_room_only_for_values_that_every_voter_can_spill)
+{
+    const double warm_mb = 300.0 / MEMBER_WARM_PART;
+
+    share_at(11);
+    const double plain_mb = filled_mb(200);
+    tier_bytes[1] = 1000 * MB;
+    ck_assert_double_eq_tol(filled_mb(0), plain_mb, 1);
+    ck_assert_double_eq_tol(filled_mb(800), plain_mb + 800 - warm_mb, 1);
+    ck_assert_double_eq_tol(filled_mb(1100), plain_mb + 1000 - warm_mb, 1);
+    groups[1].voter = 2; /* 600 MB of memory, and no scratch disk */
+    ck_assert_double_le(filled_mb(500), 600);
+    tier_bytes[1] = 0;
+}
+END_TEST
 
 START_TEST(one_group_may_take_most_and_gives_way_to_others)
 {
@@ -436,6 +481,7 @@ int main(void)
     suite_add_tcase(suite, tests);
     tcase_add_test(tests, the_smallest_voter_of_all_groups_counts);
     tcase_add_test(tests, data_from_before_the_default_limit_raises_it);
+    tcase_add_test(tests, a_scratch_disk_adds_room_only_for_values_that_every_voter_can_spill);
     tcase_add_test(tests, one_group_may_take_most_and_gives_way_to_others);
     tcase_add_test(tests, both_sides_of_a_partition_together_stay_within_the_budget);
     tcase_add_test(tests, merged_data_counts_once_per_region_before_it_arrives);
