@@ -102,19 +102,24 @@ def send(args: Any, system: Any, port: int, load: Load, seed: int) -> Any:
                     load.rate, load.distribution, HOT_KEYS if load.is_hot else args.elements, VALUE_BYTES, seed])
 
 
+def costs(process: Any) -> Figures:
+    return {"CPU time per GET, µs": cpu_us(process), "bytes read from disk per GET": counter(process, "io", "read_bytes"),
+            "bytes written per GET": counter(process, "io", "write_bytes")}
+
+
 def run_loads(args: Any, system: Any, loads: list[Load], seed: int) -> Figures:
     """Sends the loads at the same time. The latencies are those of the first."""
     port, process = system.server()
     with (system.uncached() if isinstance(system, Memcached) else contextlib.nullcontext(),
           concurrent.futures.ThreadPoolExecutor() as pool):
-        cpu, read = cpu_us(process), counter(process, "io", "read_bytes")
+        before = costs(process)
         results = list(pool.map(lambda load: send(args, system, port, load, seed), loads))
-        cpu, read = cpu_us(process) - cpu, counter(process, "io", "read_bytes") - read
+        after = costs(process)
     requests = sum(result["requests"] for result in results)
     figures = {"median, µs": results[0]["p50_ns"] / 1000, "p99, µs": results[0]["p99_ns"] / 1000}
     if loads[0] is not HOT:
-        figures |= {"GETs per second": requests / args.time, "CPU time per GET, µs": cpu / requests,
-                    "bytes read from disk per GET": read / requests}
+        figures["GETs per second"] = requests / args.time
+        figures |= {title: (after[title] - before[title]) / requests for title in before}
     return figures
 
 
