@@ -119,6 +119,18 @@ def chart_gives_each_node_a_scratch_volume():
 
 
 @test
+def chart_gives_backups_and_restores_twice_the_scratch_volume():
+    pods = pods_of(render(HELM, CHART, *ALL_PODS, "tiering.size=10G,tiering.className=ssd")[1])
+    sizes = {}
+    for name, pod in pods.items():
+        paths = {mount["name"]: mount["mountPath"] for mount in pod["spec"]["containers"][0].get("volumeMounts") or []}
+        for volume in pod["spec"].get("volumes") or []:
+            if "ephemeral" in volume and paths[volume["name"]] == variables_of(pod).get("TMPDIR"):
+                sizes[name] = volume["ephemeral"]["volumeClaimTemplate"]["spec"]["resources"]["requests"]["storage"]
+    expect_equal(sizes, {"lockstep-backup": "20000000000", "lockstep-restore-1": "20000000000"}, "the volumes for $TMPDIR")
+
+
+@test
 def chart_renders_nothing_of_tiering_unless_it_has_a_size():
     without = render(HELM, CHART, *ALL_PODS, "tiering=null")[1]  # as with --reuse-values from an older chart
     text, with_class = render(HELM, CHART, *ALL_PODS, "tiering.className=ssd")

@@ -73,7 +73,7 @@ storage:
 # A scratch volume for each node, to which it moves cold values: docs/guides/tiering.md. It needs an image of 0.6.0 or later.
 tiering:
   size: "" # such as 100Gi, which holds up to 45Gi of values; empty: all values stay in memory
-  className: "" # of an ephemeral volume; default: an emptyDir on the host's own disk
+  className: "" # of ephemeral volumes, also for backup and restore; default: an emptyDir on the host's own disk
 
 # A deleted pod waits at most so long until the other nodes are a majority without it. Then it stops anyway.
 stopWaitSeconds: 3600

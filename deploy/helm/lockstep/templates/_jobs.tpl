@@ -35,7 +35,7 @@ declare -A {{ $name }}=({{ range $key, $one := $value }} [{{ $key }}]={{ include
 {{- define "lockstep.job" -}}
 {{- with .Job }}
 {{- $volumes := .Volumes | default dict }}
-{{- $_ := set $volumes "/tmp" (dict "emptyDir" dict) }}
+{{- $_ := set $volumes "/tmp" (get $volumes "/tmp" | default (dict "emptyDir" dict)) }}
 {{- if and $.Values.tls.enabled (not .Offline) }}
 {{- $_ := set $volumes "/tls" (dict "secret" (dict "secretName" $.Values.tls.secretName "defaultMode" 288)) }}
 {{- end }}

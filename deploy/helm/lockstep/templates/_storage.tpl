@@ -15,6 +15,7 @@
   .Command    a list of words
   .Variables  a map for its environment, optional
   .Readiness  a probe, optional
+  .Scratch    the source of the volume for $TMPDIR as JSON, optional
   .Login      as for lockstep.clientContainer, optional; the pod restarts when its checksum changes */}}
 {{- define "lockstep.storageDeployment" -}}
 {{- with .Settings }}
@@ -79,7 +80,11 @@ spec:
             - {name: tls, mountPath: /tls, readOnly: true}
             {{- end }}
       volumes:
+        {{- with $.Scratch }}
+        - {{ set (fromJson .) "name" "scratch" | toJson }}
+        {{- else }}
         - {name: scratch, emptyDir: {}}
+        {{- end }}
         {{- with .encryptionSecretName }}
         - name: encryption
           secret: {secretName: {{ toJson . }}, defaultMode: 0440}

@@ -9,18 +9,26 @@ and the kubelet evicts a pod whose emptyDir exceeds its limit. */}}
 {{- end }}
 {{- end }}
 
-{{/* The source of a scratch volume, as YAML. It is deleted with its pod. */}}
+{{/* The source of a volume with .className and .size that is deleted with its pod, as JSON. */}}
+{{- define "lockstep.ephemeralVolume" -}}
+{{- $spec := dict "accessModes" (list "ReadWriteOnce") "storageClassName" (toString .className)
+      "resources" (dict "requests" (dict "storage" .size)) }}
+{{- toJson (dict "ephemeral" (dict "volumeClaimTemplate" (dict "spec" $spec))) }}
+{{- end }}
+
+{{/* The source of a node's scratch volume, as YAML. */}}
 {{- define "lockstep.tierVolume" -}}
-{{- with .Values.tiering }}{{ if .className -}}
-ephemeral:
-  volumeClaimTemplate:
-    spec:
-      accessModes: [ReadWriteOnce]
-      storageClassName: {{ quote .className }}
-      resources:
-        requests: {storage: {{ .size }}}
-{{- else -}}
-emptyDir: {sizeLimit: {{ .size }}}
+{{- with .Values.tiering }}
+{{- if .className }}{{ include "lockstep.ephemeralVolume" . | fromJson | toYaml }}{{ else }}emptyDir: {sizeLimit: {{ .size }}}{{ end }}
+{{- end }}
+{{- end }}
+
+{{/* The source of $TMPDIR for backups and restores, as JSON; empty if an emptyDir without a limit will do. They keep a
+scratch file there as a node does, and copies of a backup, so they get twice a node's volume. */}}
+{{- define "lockstep.toolVolume" -}}
+{{- with .Values.tiering }}{{ if and .size .className }}
+{{- $size := mul 2 (include "lockstep.bytes" .size) | toString }}
+{{- include "lockstep.ephemeralVolume" (dict "className" .className "size" $size) }}
 {{- end }}{{ end }}
 {{- end }}
 

@@ -17,7 +17,8 @@ cluster, as in `helm template`, a new one can't be told from an old one. A varia
 {{- end }}
 {{- end }}
 {{- $variables := ternary (dict "LOCKSTEP_REHEARSE_EVERY" "1d") (dict) $rehearses }}
-{{- $context := dict "Role" "backup" "Variables" $variables "Settings" . "Command" $command "Readiness" $probe }}
+{{- $context := dict "Role" "backup" "Variables" $variables "Settings" . "Command" $command "Readiness" $probe
+      "Scratch" (include "lockstep.toolVolume" $) }}
 
 {{- include "lockstep.checkUser" (dict "Title" "backup" "Settings" .) }}
 {{- if .user }}

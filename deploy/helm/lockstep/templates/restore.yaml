@@ -40,6 +40,7 @@ spec: {{- include "lockstep.claimSpec" $ | nindent 2 }}
 {{- end }}
 
 {{- $env := list (dict "name" "TMPDIR" "value" "/tmp") }}
+{{- with include "lockstep.toolVolume" $ }}{{ $_ := set $volumes "/tmp" (fromJson .) }}{{ end }}
 {{- $container := dict "resources" (.resources | default $.Values.resources | default dict) }}
 {{- with .secretName }}{{ $_ := set $container "envFrom" (list (dict "secretRef" (dict "name" .))) }}{{ end }}
 {{- with .claimName }}{{ $_ := set $volumes "/backup" (dict "persistentVolumeClaim" (dict "claimName" .)) }}{{ end }}

@@ -73,3 +73,25 @@ func TestAReleaseKeepsItsScratchVolumesWhenItIsAdopted(t *testing.T) {
 		}
 	}
 }
+
+func TestTheBackupPodGetsTwiceTheVolumeOfANode(t *testing.T) {
+	w := settled(1, 3)
+	w.Spec.Backup, w.Record.HasBackupUser = &api.Backup{Location: api.Location{Repository: "s3://a/"}}, true
+	scratch := func() corev1.Volume {
+		objects, _ := render.Objects(&w.Cluster)
+		for _, object := range objects {
+			if backup, ok := object.(*appsv1.Deployment); ok {
+				return backup.Spec.Template.Spec.Volumes[0]
+			}
+		}
+		panic("there is no backup pod")
+	}
+	w.Spec.Tiering = &api.Tiering{Size: "10Gi"}
+	if volume := scratch(); volume.EmptyDir.SizeLimit != nil {
+		t.Error(volume)
+	}
+	w.Spec.Tiering.ClassName = "ssd"
+	if volume := scratch(); volume.Ephemeral.VolumeClaimTemplate.Spec.Resources.Requests.Storage().String() != "20Gi" {
+		t.Error(volume)
+	}
+}

@@ -22,8 +22,8 @@ var restoreScript string
 const RestoreContainer = "restore"
 
 // useRepository gives the pod access to a repository, and returns its name for `lockstep`.
-func (p *pod) useRepository(at api.Location) string {
-	p.mount("scratch", corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}})
+func (p *pod) useRepository(c *state.Cluster, at api.Location) string {
+	p.mount("scratch", toolVolume(c.Spec.Tiering))
 	p.set("TMPDIR", "/scratch")
 	if at.SecretName != "" {
 		p.main().EnvFrom = []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: ref(at.SecretName)}}}
@@ -74,7 +74,7 @@ func backup(c *state.Cluster) *appsv1.Deployment {
 	p.logInForBackups(c)
 	// A new record has a new password, which reaches the variable only by a restart.
 	metav1.SetMetaDataAnnotation(&p.ObjectMeta, RevisionAnnotation, state.Hash(c.Record.BackupPassword()))
-	repository := p.useRepository(c.Spec.Backup.Location)
+	repository := p.useRepository(c, c.Spec.Backup.Location)
 	p.set("LOCKSTEP_ADDR", c.Address(0, 0)+","+c.Address(0, 1)+","+c.Address(0, 2))
 	if c.Record.Rehearses {
 		p.set("LOCKSTEP_REHEARSE_EVERY", "1d") // an option overrides it, and older images ignore it
@@ -107,7 +107,7 @@ func restorePod(c *state.Cluster, shard int) corev1.PodTemplateSpec {
 		}
 	}
 	p := shardPod(c, shard, RestoreContainer)
-	p.run("sh", "-c", restoreScript, "restore", p.useRepository(c.Record.Restore.Location),
+	p.run("sh", "-c", restoreScript, "restore", p.useRepository(c, c.Record.Restore.Location),
 		"--shard", state.ShardName(shard), "--nodes", strings.Join(nodes, ","))
 	p.set("RESTORE_TIME", c.Record.Restore.Time)
 	p.set("RESTORE_UUID", c.Record.Restored.UUID)

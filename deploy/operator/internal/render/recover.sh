@@ -3,7 +3,9 @@
 # data. The others are held until the operator replaces them, and then join it without data.
 # It may be interrupted anywhere.
 set -eu
-recover() {
+recover() (
+    # Only here: the node's own temporary files hold the password, and stay in memory.
+    [ -z "${LOCKSTEPD_TIER_DIR-}" ] || export TMPDIR=/tier
     id=$(cat /data/id)
     set -- --to /data/recovered --id "$id" --nodes "$id=$SPARE"
     if [ -n "$OTHER_SHARDS" ]; then
@@ -11,7 +13,7 @@ recover() {
     else
         lockstep recover /data/node "$@" --accept-data-loss
     fi
-}
+)
 if [ "${RECOVER_FROM:-$POD_NAME}" != "$POD_NAME" ]; then
     echo "this pod runs no node while its shard is being recovered"
     trap exit TERM # the first process of a container ignores it otherwise

@@ -2,8 +2,10 @@ package render
 
 import (
 	"fmt"
+	"maps"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 
 	"lockstep/operator/api"
 )
@@ -19,28 +21,39 @@ func prepareTiering(t *api.Tiering, p *pod) string {
 	if t == nil {
 		return ""
 	}
-	p.mountScratch("tier", t)
+	if t.ClassName != "" {
+		p.mount("tier", ephemeralVolume(t.ClassName, t.Quantity()))
+	} else {
+		p.mount("tier", corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{SizeLimit: new(t.Quantity())}})
+		p.requestDisk(t.Quantity()) // the scheduler ignores that limit
+	}
 	p.set("LOCKSTEPD_TIER_DIR", "/tier/node")
 	p.set("LOCKSTEPD_TIER_SIZE", fmt.Sprint(t.FileBytes()))
 	return checkImageScript
 }
 
-func (p *pod) mountScratch(name string, t *api.Tiering) {
-	if t.ClassName != "" {
-		claim := corev1.PersistentVolumeClaimSpec{
-			AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, StorageClassName: new(t.ClassName),
-			Resources: corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: t.Quantity()}}}
-		p.mount(name, corev1.VolumeSource{Ephemeral: &corev1.EphemeralVolumeSource{
-			VolumeClaimTemplate: &corev1.PersistentVolumeClaimTemplate{Spec: claim}}})
-		return
+// toolVolume is $TMPDIR of backups and restores. They keep a scratch file there as a node does, and copies of a backup,
+// so they get twice a node's volume.
+func toolVolume(t *api.Tiering) corev1.VolumeSource {
+	if t == nil || t.ClassName == "" {
+		return corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}
 	}
-	p.mount(name, corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{SizeLimit: new(t.Quantity())}})
-	// The scheduler ignores that limit, so the pod requests the space.
-	resources := &p.main().Resources
-	if resources.Requests == nil {
-		resources.Requests = corev1.ResourceList{}
-	}
-	if _, isGiven := resources.Requests[corev1.ResourceEphemeralStorage]; !isGiven {
-		resources.Requests[corev1.ResourceEphemeralStorage] = t.Quantity()
-	}
+	size := t.Quantity()
+	size.Add(t.Quantity())
+	return ephemeralVolume(t.ClassName, size)
+}
+
+func ephemeralVolume(className string, size resource.Quantity) corev1.VolumeSource {
+	claim := corev1.PersistentVolumeClaimSpec{
+		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, StorageClassName: &className,
+		Resources: corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: size}}}
+	return corev1.VolumeSource{Ephemeral: &corev1.EphemeralVolumeSource{
+		VolumeClaimTemplate: &corev1.PersistentVolumeClaimTemplate{Spec: claim}}}
+}
+
+// requestDisk keeps a request that the spec has.
+func (p *pod) requestDisk(size resource.Quantity) {
+	requests := corev1.ResourceList{corev1.ResourceEphemeralStorage: size}
+	maps.Copy(requests, p.main().Resources.Requests)
+	p.main().Resources.Requests = requests
 }
