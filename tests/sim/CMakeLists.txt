@@ -15,7 +15,7 @@ target_link_options(sim_process INTERFACE
     -Wl,--wrap=executor_set_time_slice_us # groups/knob_taps.h
     LINKER:--wrap=executor_set_maxmemory,--wrap=replica_set_backlog_memory # the same
     LINKER:--wrap=merging_limits_of,--wrap=merging_set_memory # the same
-    LINKER:--wrap=early_snapshot_attach # the same
+    LINKER:--wrap=early_snapshot_attach,--wrap=store_tier_attach,--wrap=store_tier_tick # the same
     LINKER:--wrap=getrandom,--wrap=time,--wrap=log_write) # groups/system.h
 set(program_sources main.c sim_hunt.c sim_plants.c)
 list(FILTER sources EXCLUDE REGEX "/(main|sim_fsm|sim_hunt|sim_mismatch|sim_plants|sim_taps)[.]c$")
@@ -58,6 +58,8 @@ add_test(NAME sim_merge COMMAND sim --seeds 20 --seed 1 --merge --twice)
 # In seed 22, full queues hold both copies after a move.
 add_test(NAME sim_merge_moves COMMAND sim --scenario merge-move-random --seeds 8 --seed 20)
 add_test(NAME sim_merge_shards COMMAND sim --seeds 4 --seed 1 --merge --shards 2 --twice)
+# In seed 4, a restarted leader waits for its scratch disk, and is replaced before it has proposed an entry.
+add_test(NAME sim_tiering COMMAND sim --seeds 2 --seed 4 --tiering --time 5 --twice)
 add_test(NAME sim_wild_clocks COMMAND sim --seeds 60 --seed 1 --wild-clocks)
 add_test(NAME sim_scenarios COMMAND sim --scenario all --seeds 2)
 add_test(NAME sim_deterministic COMMAND sim --seeds 4 --seed 100 --twice)
@@ -69,5 +71,5 @@ foreach(plant unsettled unchecked)
 endforeach()
 set_tests_properties(sim_seeds sim_regions sim_shards sim_shards_regions sim_shards_losses sim_shards_cost sim_wild_clocks
     sim_transactions sim_merge sim_merge_moves sim_merge_shards sim_merge_stores sim_scenarios sim_deterministic
-    sim_scenario_deterministic sim_planted PROPERTIES LABELS sim)
+    sim_scenario_deterministic sim_planted sim_tiering PROPERTIES LABELS sim)
 set_tests_properties(sim_scenarios sim_planted PROPERTIES TIMEOUT ${LOCKSTEP_HEAVY_TEST_TIMEOUT_S})

@@ -40,6 +40,7 @@ static const char usage[] =
     "  --transactions   short runs with dense faults, whose clients use keys of all shards (3, or --shards)\n"
     "  --merge          in all runs with random faults, three regions write the keys of merge prefixes. With\n"
     "                   --shards 2 or 3, the balancer moves these keys\n"
+    "  --tiering        all runs have nodes with a scratch disk, not only some of those with random faults\n"
     "  --mixed          each seed draws its topology (one group, regions, shards, both, merge prefixes) and its time\n"
     "  --list           list applications, scenarios and planted bugs\n"
     "  --jobs N         use N processes (2)\n"
@@ -135,6 +136,9 @@ static void parse_option(struct arguments *arguments, int option)
     case 'm':
         seeds->merge = true;
         break;
+    case 'i':
+        seeds->tiering = true;
+        break;
     case 'x':
         seeds->mixed = true;
         break;
@@ -182,27 +186,17 @@ static void complete(struct sim_seeds *seeds)
 static void parse(struct arguments *arguments, int argc, char **argv)
 {
     static const struct option options[] = {
-        {"seeds", required_argument, NULL, 'n'},
-        {"seed", required_argument, NULL, 's'},
-        {"nodes", required_argument, NULL, 'N'},
-        {"time", required_argument, NULL, 't'},
-        {"scenario", required_argument, NULL, 'c'},
-        {"app", required_argument, NULL, 'a'},
-        {"plant", required_argument, NULL, 'p'},
-        {"random", required_argument, NULL, 'r'},
-        {"jobs", required_argument, NULL, 'j'},
-        {"list", no_argument, NULL, 'l'},
-        {"twice", no_argument, NULL, '2'},
-        {"verbose", no_argument, NULL, 'v'},
-        {"wild-clocks", no_argument, NULL, 'w'},
-        {"regions", no_argument, NULL, 'g'},
-        {"shards", required_argument, NULL, 'S'},
-        {"losses", no_argument, NULL, 'L'},
-        {"merge", no_argument, NULL, 'm'},
-        {"mixed", no_argument, NULL, 'x'},
-        {"transactions", no_argument, NULL, 'T'},
-        {"help", no_argument, NULL, 'h'},
-        {0},
+        {"seeds", required_argument, NULL, 'n'},    {"seed", required_argument, NULL, 's'},
+        {"nodes", required_argument, NULL, 'N'},    {"time", required_argument, NULL, 't'},
+        {"scenario", required_argument, NULL, 'c'}, {"app", required_argument, NULL, 'a'},
+        {"plant", required_argument, NULL, 'p'},    {"random", required_argument, NULL, 'r'},
+        {"jobs", required_argument, NULL, 'j'},     {"list", no_argument, NULL, 'l'},
+        {"twice", no_argument, NULL, '2'},          {"verbose", no_argument, NULL, 'v'},
+        {"wild-clocks", no_argument, NULL, 'w'},    {"regions", no_argument, NULL, 'g'},
+        {"shards", required_argument, NULL, 'S'},   {"losses", no_argument, NULL, 'L'},
+        {"merge", no_argument, NULL, 'm'},          {"mixed", no_argument, NULL, 'x'},
+        {"transactions", no_argument, NULL, 'T'},   {"tiering", no_argument, NULL, 'i'},
+        {"help", no_argument, NULL, 'h'},           {0},
     };
     const char *scenario;
 

@@ -173,6 +173,12 @@ void sim_check_first_stamp(struct sim_check *check, uint64_t time_ms, uint64_t e
     }
 }
 
+void sim_check_fresh_echo(struct sim_check *check, uint64_t time_ms)
+{
+    advance_bound(check);
+    check->bound_us = time_ms * 1000 > check->bound_us ? time_ms * 1000 : check->bound_us;
+}
+
 void sim_check_stamp(struct sim_check *check, unsigned node, uint64_t time_ms, bool fresh)
 {
     const uint64_t true_ms = SIM_EPOCH_MS + check->world->now_us / 1000;

@@ -68,6 +68,8 @@ void sim_check_stamp(struct sim_check *check, unsigned node, uint64_t time_ms, b
  * time may step by that skew: "Clocks that are slightly off may shorten a lifetime by their skew"
  * (docs/CONSISTENCY.md). sim_check_stamp still demands that the time stays within the error of the clocks. */
 void sim_check_first_stamp(struct sim_check *check, uint64_t time_ms, uint64_t echo_us);
+/* A `fresh` leader's time also spreads by echoes, even if that leader is too slow to propose anything. */
+void sim_check_fresh_echo(struct sim_check *check, uint64_t time_ms);
 /* A node answers a request, and takes everything up to `index` into account. When the request came, everything up to
  * `floor` had been acknowledged. */
 void sim_check_reply(struct sim_check *check, unsigned node, uint64_t index, uint64_t floor, bool read,

@@ -19,6 +19,7 @@ struct sim_options {
     bool plain;       /* default settings instead of drawn ones: for scenarios */
     bool regions;     /* each run has regions, not only some */
     bool merge;       /* three regions write the keys of merge prefixes (merge/merged.h) */
+    bool tiering;     /* each run has nodes with tiering, not only some */
     /* A cluster with several groups (groups/groups.h) has a sim_cluster for each. Set for all but a single one: */
     struct sim_world *world; /* shared; NULL: the cluster has its own */
     unsigned group;          /* number of the group, from 0 */

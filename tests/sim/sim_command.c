@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "store/command.h"
+#include "store/tier/state.h"
 
 unsigned sim_command_words(struct iovec argv[SIM_ARGS_MAX], const char *line)
 {
@@ -236,5 +237,19 @@ void sim_command_outcome(struct sim_command *command)
         for (unsigned i = 1; i <= SIM_ACCOUNTS; i++) {
             op->integer += reply->values[i].type == SIM_VALUE_BULK ? strtoll(sim_reply_bytes(reply, i), NULL, 10) : 0;
         }
+    }
+}
+
+void sim_command_read(struct store *store, const struct iovec *argv, unsigned argc, struct sim_reply *reply)
+{
+    struct tier *tier = store->tier;
+    bool (*const aborts)(void *ctx) = tier != NULL ? tier->aborts : NULL;
+
+    if (tier != NULL) {
+        tier->aborts = NULL;
+    }
+    store_read(store, store_command_find(argv[0].iov_base, argv[0].iov_len), argv, argc, &reply->base);
+    if (tier != NULL) {
+        tier->aborts = aborts;
     }
 }

@@ -8,6 +8,8 @@
 
 /* The words of a line, with one blank between them. They are borrowed from the line. Returns how many there are. */
 unsigned sim_command_words(struct iovec argv[SIM_ARGS_MAX], const char *line);
+/* As store_read, for checks, also of a node's store: it waits for cold values, and does not give up. */
+void sim_command_read(struct store *store, const struct iovec *argv, unsigned argc, struct sim_reply *reply);
 
 struct sim_command {
     struct sim_request request; /* first; `data` and `done` are the caller's */

@@ -60,6 +60,7 @@ void sim_faults_start(struct sim_faults *faults)
     for (unsigned i = 0; i < faults->cluster->n_nodes && faults->weights[SIM_FAULT_DAMAGE] > 0; i++) {
         sim_disk_remember(&faults->cluster->nodes[i].disk);
     }
+    sim_scratch_faults_start(&faults->scratch, faults->cluster, faults->gap_us);
     sim_world_after(faults->cluster->world, &faults->next, sim_random_below(&faults->random, 2 * faults->gap_us + 1));
 }
 
@@ -362,6 +363,7 @@ static void next_fire_cb(struct sim_task *task)
 void sim_faults_stop(struct sim_faults *faults)
 {
     sim_world_cancel(faults->cluster->world, &faults->next);
+    sim_scratch_faults_stop(&faults->scratch);
     for (unsigned i = 0; i < SIM_FAULTS_AT_ONCE; i++) {
         if (faults->active[i].active) {
             fault_end(&faults->active[i]);

@@ -3,7 +3,7 @@
 #ifndef LOCKSTEP_TESTS_SIM_SIM_FAULT_H
 #define LOCKSTEP_TESTS_SIM_SIM_FAULT_H
 
-#include "tests/sim/sim_cluster.h"
+#include "tests/sim/sim_scratch_faults.h"
 
 #define SIM_FAULTS_AT_ONCE 4u
 
@@ -47,6 +47,7 @@ struct sim_faults {
     unsigned broken_clock; /* number of the node whose wall clock is broken, 0: none */
     unsigned victim;       /* number of the only node whose files are damaged, 0: none yet */
     bool damages_all;
+    struct sim_scratch_faults scratch;
     uint64_t inflicted;
     uint64_t slow, full;         /* how many had an effect */
     uint64_t wall_jumps, stalls; /* how many of them were jumps of a wall clock, and stalls of a node */

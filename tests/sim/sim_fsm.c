@@ -132,6 +132,13 @@ static bool fsm_may_apply(void *ctx)
             replica_leader(node->replica) == node->id);
 }
 
+static bool fsm_is_ready(void *ctx, const void *data, size_t len)
+{
+    const struct replica_fsm *real = ((struct sim_node *)ctx)->as_written.fsm;
+
+    return real->is_ready(real->ctx, data, len);
+}
+
 static bool fsm_is_read(void *ctx)
 {
     const struct replica_fsm *real = ((struct sim_node *)ctx)->as_written.fsm;
@@ -205,6 +212,7 @@ static void watch(struct sim_node *node, const struct replica_config *config)
     node->fsm = (struct replica_fsm){.ctx = node,
                                      .apply = fsm_apply,
                                      .may_apply = fsm_may_apply,
+                                     .is_ready = config->fsm->is_ready != NULL ? fsm_is_ready : NULL,
                                      .is_read = fsm_is_read,
                                      .time_ms = fsm_time_ms,
                                      .digest = fsm_digest,
@@ -243,7 +251,10 @@ enum replica_status tap_replica_open(struct env *env, const struct replica_confi
 void tap_replica_close(struct replica *replica)
 {
     struct sim_node *node = envs_node(replica->env);
+    struct store_tier_stats tier;
 
+    store_tier_stats(node->store, &tier);
+    scratch_totals.moved_bytes += tier.moved_bytes;
     node->tally = sim_node_tally(node);
     real_replica_close(replica);
     node->replica = NULL;

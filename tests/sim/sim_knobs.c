@@ -94,6 +94,33 @@ struct sim_knobs sim_knobs_draw(uint64_t seed)
     return knobs;
 }
 
+/* A store that keeps to its limits must be able to spill every value, so it gets large segments and enough of them. */
+struct sim_tiering sim_knobs_draw_tiering(uint64_t seed, bool is_certain)
+{
+    struct sim_random random;
+
+    sim_random_init(&random, seed);
+    random = sim_random_fork(&random, 581);
+    if (!sim_random_chance(&random, 300000) && !is_certain) {
+        return (struct sim_tiering){0};
+    }
+    struct sim_tiering t = {.starts_ppm = sim_random_chance(&random, 250000) ? 1000000 : 600000};
+    t.spills_all = sim_random_chance(&random, 750000);
+    t.most.buffer_bytes = vary(&random, 2u << 20, 1, 20000);
+    if (t.spills_all) {
+        t.segment_bytes = STORE_TIER_BLOCK << sim_random_below(&random, 6);
+        t.n_segments = vary(&random, 1024, 8, 64);
+        t.most.keep_bytes = sim_random_chance(&random, 500000) ? 1 : 1u << 20; /* with room, each read promotes */
+    } else {
+        t.segment_bytes = STORE_TIER_SEGMENT_BYTES;
+        t.n_segments = 64;
+        t.most.keep_bytes = sim_random_range(&random, 1, 8000);
+        t.most.wait_bytes = t.most.keep_bytes + sim_random_range(&random, 1, 30000);
+        t.most.stop_bytes = t.most.wait_bytes + sim_random_range(&random, 1, 100000);
+    }
+    return t;
+}
+
 void sim_knobs_print(const struct sim_knobs *knobs)
 {
     const struct store_budgets *b = &knobs->store;

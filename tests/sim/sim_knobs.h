@@ -9,6 +9,14 @@
 
 #include "cmd/lockstepd/util/work_limits.h"
 #include "store/budgets.h"
+#include "store/tier.h"
+
+struct sim_tiering {
+    uint32_t starts_ppm; /* so many starts of a process have a scratch file (groups/scratch.h) */
+    bool spills_all;     /* the option */
+    uint32_t segment_bytes, n_segments;
+    struct store_tier_limits most; /* lowers the limits of memory that a node gives each store; 0: not this one */
+};
 
 struct sim_knobs {
     struct store_budgets store;
@@ -16,6 +24,7 @@ struct sim_knobs {
     unsigned batch_bytes; /* of a log entry; 0: as sim_settings.c draws it */
     unsigned level;       /* the nodes' highest feature level; 0: likewise */
     bool compresses;      /* compress-strings */
+    struct sim_tiering tiering;
     /* private */
     uint64_t raised_after; /* the index of sim_knobs_raise_ticks */
     unsigned raised_tick_keys;
@@ -27,6 +36,8 @@ extern struct sim_knobs sim_knobs;
 struct sim_knobs sim_knobs_default(void);
 /* Depends on the seed alone, and changes no other draw. */
 struct sim_knobs sim_knobs_draw(uint64_t seed);
+/* Likewise. Some seeds have tiering, or with `is_certain` all. */
+struct sim_tiering sim_knobs_draw_tiering(uint64_t seed, bool is_certain);
 /* For a run with one log: ticks after `index`, which no store has applied yet, may expire at least `tick_keys` keys.
  * Earlier entries keep their meaning when a node replays them. */
 void sim_knobs_raise_ticks(uint64_t index, unsigned tick_keys);

@@ -185,6 +185,10 @@ const struct sim_plant sim_plants[] = {
     {"jobs-overlap", PLANT_JOBS_OVERLAP, "two repairs of one group run together", "job-queue"},
     {"turn-is-free", PLANT_TURN_IS_FREE, "a connection is not charged for its turns, and starves a costlier one",
      "neighbours-greedy"},
+    {"tier-unverified", STORE(STORE_PLANT_TIER_UNVERIFIED), "a cold value is not compared with its hash",
+     "tier-damage"},
+    {"tier-reused-early", STORE(STORE_PLANT_TIER_REUSED_EARLY), "a flush frees segments that a snapshot still needs",
+     "tier-flush"},
 #include "tests/sim/merge/plants.def"
 #include "tests/sim/sites/move_plants.def"
 #include "tests/sim/shards/plants.def"

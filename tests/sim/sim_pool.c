@@ -111,6 +111,7 @@ static bool worker_run(struct worker *worker, const struct pool *pool, uint64_t 
                                         .regions = seeds->regions,
                                         .losses = seeds->losses,
                                         .transactions = seeds->transactions,
+                                        .tiering = seeds->tiering,
                                         .merge = seeds->merge};
     struct sim_run_result result;
 
@@ -281,6 +282,9 @@ void sim_pool_print_replay(const struct sim_seeds *seeds, uint64_t seed)
     }
     if (seeds->merge) {
         printf(" --merge");
+    }
+    if (seeds->tiering) {
+        printf(" --tiering");
     }
     if (seeds->n_nodes != 0) {
         printf(" --nodes %u", seeds->n_nodes);

@@ -24,6 +24,7 @@ struct sim_seeds {
     bool losses;
     bool transactions;
     bool merge;
+    bool tiering;
     bool mixed; /* each seed draws its topology */
 };
 

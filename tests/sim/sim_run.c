@@ -58,6 +58,11 @@ const char *const sim_tally_names[SIM_TALLIES] = {
     [SIM_TALLY_ORIGINS] = "new origins",
     [SIM_TALLY_LIMITED] = "memory limits",
     [SIM_TALLY_SOLD] = "units of bounded counters spent",
+    [SIM_TALLY_COLD_READS] = "reads of cold values",
+    [SIM_TALLY_READ_AHEADS] = "reads ahead",
+    [SIM_TALLY_COLLECTIONS] = "cold bytes moved to collect garbage",
+    [SIM_TALLY_SCRATCH_FAULTS] = "requests to a scratch disk failed or damaged",
+    [SIM_TALLY_SCRATCH_FAILURES] = "restarts caused by a scratch disk",
 };
 
 static void tally(const struct sim_cluster *cluster, struct sim_run_result *result)
@@ -235,6 +240,10 @@ void sim_run(const struct sim_options *options, const struct sim_scenario *scena
              struct sim_run_result *result)
 {
     sim_knobs = scenario == NULL ? sim_knobs_draw(options->seed) : sim_knobs_default();
+    if (options->tiering || (scenario == NULL && !options->merge && !options->wild_clocks)) {
+        sim_knobs.tiering = sim_knobs_draw_tiering(options->seed, options->tiering);
+    }
+    scratch_totals = (struct scratch_totals){0};
     sim_mismatch_reset();
     if (sites_scenario_run(options, scenario, explain, result)) {
         return;
@@ -248,4 +257,9 @@ void sim_run(const struct sim_options *options, const struct sim_scenario *scena
     } else {
         run_one_group(options, scenario, explain, result);
     }
+    result->tally[SIM_TALLY_COLD_READS] = scratch_totals.reads;
+    result->tally[SIM_TALLY_READ_AHEADS] = scratch_totals.read_aheads;
+    result->tally[SIM_TALLY_COLLECTIONS] = scratch_totals.moved_bytes;
+    result->tally[SIM_TALLY_SCRATCH_FAULTS] = scratch_totals.faults;
+    result->tally[SIM_TALLY_SCRATCH_FAILURES] = scratch_totals.failures;
 }

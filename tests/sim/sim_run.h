@@ -44,7 +44,12 @@ enum sim_tally {
     SIM_TALLY_CONFLICTS,
     SIM_TALLY_ORIGINS, /* merge groups that went on under a new origin */
     SIM_TALLY_LIMITED,
-    SIM_TALLY_SOLD, /* units of bounded counters */
+    SIM_TALLY_SOLD,       /* units of bounded counters */
+    SIM_TALLY_COLD_READS, /* the next five: struct scratch_totals */
+    SIM_TALLY_READ_AHEADS,
+    SIM_TALLY_COLLECTIONS,
+    SIM_TALLY_SCRATCH_FAULTS,
+    SIM_TALLY_SCRATCH_FAILURES,
     SIM_TALLIES
 };
 extern const char *const sim_tally_names[SIM_TALLIES];

@@ -22,8 +22,9 @@ extern const struct sim_scenario sim_scenarios_crashes[], sim_scenarios_links[],
 #include "tests/sim/transactions/tables.def"
 #undef TABLE
 
-extern const struct sim_scenario sim_scenarios_hung_disks[];
-extern const struct sim_scenario_options sim_scenario_options_timeouts[], sim_scenario_options_expiry[];
+extern const struct sim_scenario sim_scenarios_hung_disks[], sim_scenarios_tiering[];
+extern const struct sim_scenario_options sim_scenario_options_timeouts[], sim_scenario_options_expiry[],
+    sim_scenario_options_tiering[];
 
 static const struct sim_scenario *const tables[] = {
     sim_scenarios_crashes,       sim_scenarios_links,          sim_scenarios_leases,         sim_scenarios_clocks,
@@ -41,7 +42,7 @@ static const struct sim_scenario *const tables[] = {
 #define TABLE(name) name,
 #include "tests/sim/transactions/tables.def"
 #undef TABLE
-    sim_scenarios_hung_disks,
+    sim_scenarios_hung_disks,    sim_scenarios_tiering,
 };
 
 const struct sim_scenario *sim_scenario_at(unsigned i)
@@ -58,8 +59,8 @@ const struct sim_scenario *sim_scenario_at(unsigned i)
 
 void sim_scenario_set_options(const struct sim_scenario *scenario, struct sim_cluster *cluster)
 {
-    static const struct sim_scenario_options *const all[] = {sim_scenario_options_timeouts,
-                                                             sim_scenario_options_expiry};
+    static const struct sim_scenario_options *const all[] = {sim_scenario_options_timeouts, sim_scenario_options_expiry,
+                                                             sim_scenario_options_tiering};
 
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         for (const struct sim_scenario_options *o = all[i]; o->name != NULL; o++) {
@@ -98,7 +99,7 @@ bool sim_scenario_has_shards(const struct sim_scenario *scenario)
            is_in(sim_scenarios_shard_keys, scenario) || is_in(sim_scenarios_shard_cost, scenario) ||
            is_in(sim_scenarios_shard_regions, scenario) || is_in(sim_scenarios_shard_restores, scenario) ||
            is_in(sim_scenarios_shard_tunnels, scenario) || is_in(sim_scenarios_shard_admin, scenario) ||
-           is_in(sim_scenarios_shard_recovery, scenario) || has_transactions;
+           is_in(sim_scenarios_shard_recovery, scenario) || is_in(sim_scenarios_tiering, scenario) || has_transactions;
 }
 
 bool sim_scenario_merges(const struct sim_scenario *scenario)

@@ -89,11 +89,14 @@ enum replica_status tap_propose(struct replica *replica, void *data, size_t len,
 void tap_time_receive(struct replica *replica, const struct message_time *time)
 {
     struct sim_node *node = envs_node(replica->env);
-    const uint64_t now_us = replica_now_us(replica);
+    const uint64_t now_us = replica_now_us(replica), leader = replica_leader(replica);
+    const struct sim_node *all = node - node->position;
 
     node->echo_us = time->instant <= now_us ? now_us - time->instant : node->echo_us;
     if (node->check->wild_clock != 0 && replica_leader(replica) == node->check->wild_clock) {
         sim_check_stamp(node->check, node->check->wild_clock - 1, time->ms, false); /* it spreads like a stamp */
+    } else if (leader != 0 && leader <= node->net->config.n_nodes && !all[leader - 1].saw_time) {
+        sim_check_fresh_echo(node->check, time->ms);
     }
     real_time_receive(replica, time);
 }

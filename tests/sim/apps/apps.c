@@ -133,7 +133,7 @@ void apps_read(struct store *store, const char *line, struct sim_reply *reply)
     const unsigned argc = sim_command_words(argv, line);
 
     sim_reply_reset(reply);
-    store_read(store, store_command_find(argv[0].iov_base, argv[0].iov_len), argv, argc, &reply->base);
+    sim_command_read(store, argv, argc, reply);
 }
 
 void *apps_alloc(size_t bytes)

@@ -23,6 +23,8 @@ TAP(void, replica_set_backlog_memory, struct replica *replica, uint64_t bytes);
 TAP(struct merging_limits, merging_limits_of, const struct config *config);
 TAP(void, merging_set_memory, struct merging *merging, const struct merge_memory *memory);
 TAP(void, early_snapshot_attach, struct early_snapshot *early, struct shards *shards);
+TAP(void, store_tier_attach, struct store *store, const struct store_tier_config *config);
+TAP(void, store_tier_tick, struct store *store, const struct store_tier_limits *limits);
 
 /* A run chooses when snapshots are taken. A crash can always come before this one, so replays must be right without it.
  */
@@ -148,4 +150,35 @@ void tap_merging_set_memory(struct merging *merging, const struct merge_memory *
         }
     }
     real_merging_set_memory(merging, memory);
+}
+
+static void lower(uint64_t *bytes, uint64_t most)
+{
+    *bytes = most != 0 && most < *bytes ? most : *bytes;
+}
+
+static struct store_tier_limits lowered(struct store_tier_limits limits)
+{
+    const struct store_tier_limits *most = &sim_knobs.tiering.most;
+
+    lower(&limits.keep_bytes, most->keep_bytes);
+    lower(&limits.wait_bytes, most->wait_bytes);
+    lower(&limits.stop_bytes, most->stop_bytes);
+    lower(&limits.buffer_bytes, most->buffer_bytes);
+    return limits;
+}
+
+void tap_store_tier_attach(struct store *store, const struct store_tier_config *config)
+{
+    struct store_tier_config own = *config;
+
+    own.limits = lowered(config->limits);
+    real_store_tier_attach(store, &own);
+}
+
+void tap_store_tier_tick(struct store *store, const struct store_tier_limits *limits)
+{
+    const struct store_tier_limits own = lowered(*limits);
+
+    real_store_tier_tick(store, &own);
 }

@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/control/regions/renewal.h"
 #include "cmd/lockstepd/node/shards/shards.h"
+#include "cmd/lockstepd/node/tier/scratch.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 #include "cmd/lockstepd/wiring.h"
 #include "tests/sim/groups/conn.h"
@@ -238,6 +239,7 @@ static void configure(struct process *p)
     c->pipeline_order = p->pipeline_order;
     c->shard_move_rate = p->shard_move_rate;
     configure_members(p, &own->replica);
+    scratch_disk_configure(p);
 }
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
@@ -269,6 +271,7 @@ static void close_all(struct process *p, enum sim_node_state state)
     p->real = NULL;
     p->shards = NULL;
     wiring_free(p->sessions);
+    scratch_close(p->config.scratch);
     node_dir_close(p->dir);
     (void)audit_file_free(p->config.audit);
     log_free(p->config.log);
@@ -371,6 +374,7 @@ void process_init(struct process *p, struct sim_node *const *nodes, unsigned n)
     system_add(p);
     folders_init(&p->folders, p);
     p->random = sim_random_fork(&nodes[0]->random, 77);
+    scratch_disk_init(p);
     p->turn = (struct sim_task){.data = p, .cb = turn_fire_cb};
     for (unsigned i = 0; i < n; i++) {
         struct process_group *group = &p->groups[i];
@@ -409,6 +413,7 @@ void process_fini(struct process *p)
 {
     assert(!p->is_up);
     conn_free_all(p);
+    scratch_disk_fini(p);
     folders_fini(&p->folders);
     system_remove(p);
 }

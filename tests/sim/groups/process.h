@@ -12,6 +12,7 @@
 #include "cmd/lockstepd/session/sessions.h"
 #include "tests/sim/groups/folders.h"
 #include "tests/sim/groups/loop.h"
+#include "tests/sim/groups/scratch.h"
 #include "tests/sim/sim_node.h"
 
 #define PROCESS_GROUPS_MAX 4u
@@ -57,6 +58,7 @@ struct process {
         const char *name; /* NULL: any */
     } spares[PROCESS_GROUPS_MAX];
     struct folders folders;
+    struct scratch_disk scratch;
     /* public, of a cluster with shards */
     struct network *network;  /* shards/network.h; NULL: there are none */
     unsigned pipeline_order;  /* the option's first value */

@@ -15,7 +15,7 @@ void merge_read(struct store *store, const char *line, struct sim_reply *reply)
     const unsigned argc = sim_command_words(argv, line);
 
     sim_reply_reset(reply);
-    store_read(store, store_command_find(argv[0].iov_base, argv[0].iov_len), argv, argc, &reply->base);
+    sim_command_read(store, argv, argc, reply);
 }
 
 int64_t merge_number(const struct sim_reply *reply, unsigned i)

@@ -158,8 +158,7 @@ static const struct sim_reply *ask(struct sim_cluster *cluster, struct sim_reply
     const unsigned argc = sim_command_words(argv, line);
 
     sim_reply_reset(reply);
-    store_read(cluster->nodes[step_leader(cluster)].store, store_command_find(argv[0].iov_base, argv[0].iov_len), argv,
-               argc, &reply->base);
+    sim_command_read(cluster->nodes[step_leader(cluster)].store, argv, argc, reply);
     return reply;
 }
 

@@ -23,7 +23,7 @@ static void read_line(struct store *store, const char *line, struct sim_reply *r
     const unsigned argc = sim_command_words(argv, line);
 
     sim_reply_init(reply);
-    store_read(store, store_command_find(argv[0].iov_base, argv[0].iov_len), argv, argc, &reply->base);
+    sim_command_read(store, argv, argc, reply);
 }
 
 /* The number in this key of a copy; 0: the key does not exist. The value of a lock is its token. */
