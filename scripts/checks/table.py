@@ -125,6 +125,7 @@ CHECKS = [
     *seeds("transactions", "--transactions", range(21, 121), in_gate=10, per_row=100),
     *seeds("mixed", "--mixed", range(1001, 1041), in_gate=10, per_row=40),
     *seeds("merge", "--merge", range(21, 221), in_gate=20, per_row=200),
+    *seeds("tiering", "--mixed --tiering", range(2001, 2041), in_gate=4, per_row=40),
     *seeds("damage", "--scenario damage-random", range(21, 421), in_gate=20, per_row=400),
     *seeds("damage-five", "--scenario damage-random-five", range(21, 221), in_gate=5, per_row=200),
     *seeds("half-broken", "--scenario half-broken", range(21, 421), in_gate=30, per_row=400),
@@ -143,6 +144,8 @@ CHECKS = [
     fault_run("one-group", "--workload register --nemesis kill,partition --time 30 --seed 1", gate=True),
     fault_run("two-shards", "--shards 2 --workload append --time 20 --rate 300 --seed 1", gate=True),
     fault_run("damage", "--workload ledger --nemesis damage --nodes 3 --time 40 --rate 300 --seed 1", gate=True),
+    fault_run("tiering", "--shards 2 --workload append --time 20 --rate 300 --seed 1 "
+                         "--node-flags '--tier-dir /var/tmp --tier-size 64mb --tier-spill-all yes'"),
     release_run("last", f"upgrade --from {RELEASES[-1]} --topology plain", gate=True),
     behaviour_run("quick", "--suite server --suite cli --quick --part 1/6", gate=True),
     Check("releases/abbreviations", "python3 tests/integration/run.py -k releases_abbreviations_are_kept", UPGRADES,

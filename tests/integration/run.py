@@ -34,7 +34,8 @@ HEAVY_CPU_S = 6  # a test with this much CPU time computes more than it waits
 
 # The tests of these files are about the disk. The others keep their data in memory, where a sync never waits for the
 # writes of another test.
-ON_DISK = {"test_disk", "test_disk_faults", "test_docs", "test_failover", "test_memory_account", "test_snapshots"}
+ON_DISK = {"test_disk", "test_disk_faults", "test_docs", "test_failover", "test_memory_account", "test_snapshots",
+           "test_tiering_faults"}
 MEMORY, MEMORY_BYTES_MIN = "/dev/shm", 6 << 30
 
 Result = collections.namedtuple("Result", "name verdict note retries")
