@@ -70,6 +70,7 @@ struct store_loader {
     struct collection_reader collection;
     uint64_t announced; /* keys of databases other than 0, for which tables were presized */
     bool reserved;      /* the table of database 0 was presized, too */
+    bool has_cells;     /* they were announced: this is a merge group, whose values stay in memory */
     /* A script of which only some chunks have come. */
     uint8_t *script;
     size_t script_len;
@@ -214,6 +215,7 @@ static bool database_read(struct store_loader *loader, const uint8_t *from)
     }
     reserve(loader, n_keys);
     loader->announced += n_keys;
+    loader->has_cells = loader->has_cells || number == DATABASE_CELLS;
     return true;
 }
 
@@ -333,7 +335,7 @@ static bool key_link(struct store_loader *loader, const struct ahead *ahead)
     if (store->slots != NULL && ahead->database != DATABASE_IDMP) {
         slots_count(store, key, digest_checksum(NULL, key, ahead->digest), 1);
     }
-    if (store->tier != NULL) {
+    if (store->tier != NULL && !loader->has_cells) {
         tier_key_loaded(store, key, loader->header.logical_bytes);
     }
     return true;

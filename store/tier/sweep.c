@@ -61,11 +61,10 @@ void tier_sweep_plan(struct tier *tier)
     }
 }
 
-/* The cells of a merge group refer to the bytes of its values. While it is loaded, only their table shows it. */
+/* The cells of a merge group refer to the bytes of its values. A snapshot's loader has to see to that. */
 static bool merges(const struct store *store)
 {
-    return store->merge != NULL || database_table(store, DATABASE_CELLS)->n_segments > 1 ||
-           database_table(store, DATABASE_CELLS)->n_keys > 0;
+    return store->merge != NULL || database_table(store, DATABASE_CELLS)->n_keys > 0;
 }
 
 static bool has_space(const struct tier *tier)

@@ -60,6 +60,8 @@ add_test(NAME sim_merge_moves COMMAND sim --scenario merge-move-random --seeds 8
 add_test(NAME sim_merge_shards COMMAND sim --seeds 4 --seed 1 --merge --shards 2 --twice)
 # In seed 4, a restarted leader waits for its scratch disk, and is replaced before it has proposed an entry.
 add_test(NAME sim_tiering COMMAND sim --seeds 2 --seed 4 --tiering --time 5 --twice)
+# In seed 2010, a node loads the snapshot of a merge group with few cells.
+add_test(NAME sim_tiering_merge COMMAND sim --seeds 1 --seed 2010 --merge --tiering --time 5)
 add_test(NAME sim_wild_clocks COMMAND sim --seeds 60 --seed 1 --wild-clocks)
 add_test(NAME sim_scenarios COMMAND sim --scenario all --seeds 2)
 add_test(NAME sim_deterministic COMMAND sim --seeds 4 --seed 100 --twice)
@@ -71,5 +73,5 @@ foreach(plant unsettled unchecked)
 endforeach()
 set_tests_properties(sim_seeds sim_regions sim_shards sim_shards_regions sim_shards_losses sim_shards_cost sim_wild_clocks
     sim_transactions sim_merge sim_merge_moves sim_merge_shards sim_merge_stores sim_scenarios sim_deterministic
-    sim_scenario_deterministic sim_planted sim_tiering PROPERTIES LABELS sim)
+    sim_scenario_deterministic sim_planted sim_tiering sim_tiering_merge PROPERTIES LABELS sim)
 set_tests_properties(sim_scenarios sim_planted PROPERTIES TIMEOUT ${LOCKSTEP_HEAVY_TEST_TIMEOUT_S})
