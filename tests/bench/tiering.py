@@ -174,12 +174,16 @@ def reads(args: Any, say: Callable[[str], None]) -> Any:
 
 
 def snapshot_figures(node: Node) -> Figures:
-    began, cpu = time.monotonic(), cpu_us(node.process)
+    def totals() -> Figures:
+        return {"snapshot, s per GB": time.monotonic(), "its CPU time, s per GB": cpu_us(node.process) / 1e6,
+                "bytes that it reads per byte": counter(node.process, "io", "read_bytes") / 1e9,
+                "its read calls per MB": counter(node.process, "io", "syscr") / 1000}
+
+    before = totals()
     with node.client(timeout=TIMEOUT_S) as client:
         client.call("LOCKSTEP", "SNAPSHOT", "TAKE")
-    seconds, gigabytes = time.monotonic() - began, int(node.info()["snapshot_bytes"]) / 1e9
-    return {"snapshot, s per GB": seconds / gigabytes,
-            "its CPU time, s per GB": (cpu_us(node.process) - cpu) / 1e6 / gigabytes}
+    after, gigabytes = totals(), int(node.info()["snapshot_bytes"]) / 1e9
+    return {title: (after[title] - before[title]) / gigabytes for title in before}
 
 
 def grow(system: Any, few: int, value_bytes: int, measure: Callable[[Node], Figures]) -> Any:
