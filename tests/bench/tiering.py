@@ -3,7 +3,7 @@ has everything in memory. Each node may use --memory-mb. The values have 4,000 r
 
 The part "reads" gives all three the same keys, and sends them the same GETs in interleaved rounds. In the part "growth", a
 single node gets a fifth of those keys, and then ten times as many. In "cold-keys", a node spills every value, which
-leaves the memory that the keys take. With the defaults, the run needs 15 GB of disk."""
+leaves the memory that the keys take. With the defaults, the run needs 10 GB of disk."""
 
 import concurrent.futures
 import contextlib
