@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cmd/files/shard_uuid.h"
+#include "cmd/files/spill.h"
 #include "consensus/members/configuration.h"
 #include "consensus/replica.h"
 #include "store/merge.h"
@@ -33,7 +34,17 @@ struct store *dataset_store_new(const uint8_t cluster[16])
 {
     struct store_config config;
     memcpy(&config.hash_seed, cluster, sizeof config.hash_seed);
-    return store_new(&config);
+    struct store *store = store_new(&config);
+    if (store != NULL) {
+        spill_attach(store);
+    }
+    return store;
+}
+
+static bool has_space(struct dataset *dataset)
+{
+    const char *error = spill_check(dataset->store);
+    return error == NULL || fail(dataset, SNAPSHOT_NO_MEMORY, "%s", error);
 }
 
 /* --- Reading ----------------------------------------------------------------------------------------------------- */
@@ -102,6 +113,10 @@ static void ready_cb(void *ctx)
             const enum store_status status = store_loader_feed(r->loader, data, n);
             if (status != STORE_OK) {
                 load_failed(r, status);
+                return;
+            }
+            if (!has_space(r->dataset)) {
+                r->done = true;
                 return;
             }
         }
@@ -190,6 +205,9 @@ static bool entry_check(struct dataset *dataset, const struct wal_entry *entry)
     if (entry->index != dataset->meta.index + 1) {
         return fail(dataset, SNAPSHOT_DAMAGED, "entries %" PRIu64 " to %" PRIu64 " are missing",
                     dataset->meta.index + 1, entry->index - 1);
+    }
+    if (!has_space(dataset)) {
+        return false;
     }
     const enum store_status status = entry->type == WAL_COMMAND ? store_entry_check(entry->data, entry->len) : STORE_OK;
     if (status == STORE_VERSION) {

@@ -1,6 +1,6 @@
 /* A group's dataset outside a running node. Loads a snapshot file or a backup into a store, and writes a store to a
- * snapshot file. Owns the store, and the fields of the file's header. Blocks the caller, and needs as much memory as a
- * node with this data. */
+ * snapshot file. Owns the store, and the fields of the file's header. Blocks the caller. Values that don't fit into
+ * memory go to a scratch file (spill.h). */
 #ifndef LOCKSTEP_FILES_DATASET_H
 #define LOCKSTEP_FILES_DATASET_H
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "cmd/files/spill.h"
 #include "cmd/lockstepd/join/gate.h"
 #include "cmd/lockstepd/audit/file.h"
 #include "cmd/lockstepd/config/config.h"
@@ -452,6 +453,7 @@ static int prepare(struct program *program)
         return exit_code(status);
     }
     own_id_take(&program->config, program->dir);
+    spill_configure(program->config.tier_dir, EXIT_IO);
     status = renewal_run(program->dir, program->config.id, program->log);
     if (status != START_OK) {
         return exit_code(status);

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cmd/lockstepd/node/limits/cgroup.h"
+#include "cmd/files/cgroup.h"
 #include "cmd/lockstepd/node/limits/cores.h"
 #include "cmd/lockstepd/node/limits/machine_memory.h"
 #include "tests/unit/suite.h"

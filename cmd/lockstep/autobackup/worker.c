@@ -130,8 +130,7 @@ bool worker_reap_checked(struct worker *w, const struct storage *r, unsigned ret
     w->pid = 0;
     if (WIFSIGNALED(status)) {
         (void)snprintf(w->last_words, sizeof w->last_words,
-                       "its process was ended by signal %d. This command needs as much memory as a node",
-                       WTERMSIG(status));
+                       "its process was ended by signal %d. See whether it had enough memory", WTERMSIG(status));
     } else if (status != 0 && w->captures) {
         take_last_message(w);
     }

@@ -7,6 +7,7 @@
 
 #include "cmd/lockstep/format.h"
 #include "cmd/files/shard_uuid.h"
+#include "cmd/files/spill.h"
 #include "store/division.h"
 #include "store/merge.h"
 #include "store/prefixes.h"
@@ -189,6 +190,7 @@ bool new_shards_take(struct new_shards *shards, struct dataset *dataset, struct 
         shards->has_source = true;
         shards->together = *store_together(source->store);
     }
+    (void)spill_check(store); /* the source has taken memory since the last call */
     const bool fits = store_division_take(store, source->store, &wanted, is_first);
     if (is_first) {
         store_free(source->store);

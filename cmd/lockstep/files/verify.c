@@ -14,6 +14,7 @@
 #include "cmd/files/archive_file.h"
 #include "cmd/files/artifact.h"
 #include "cmd/files/restored_dir.h"
+#include "cmd/files/spill.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/files/dataset.h"
@@ -820,6 +821,7 @@ int command_verify(int argc, char **argv)
     if (code != OPTIONS_OK) {
         return code;
     }
+    spill_configure(NULL, EXIT_NOT_LOOKED);
     v.rows = json_array();
     for (int i = optind; i < argc; i++) {
         if (repository_is_named(argv[i])) {

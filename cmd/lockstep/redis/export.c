@@ -27,7 +27,7 @@ static const char usage_text[] =
     "\n"
     "The file holds all databases, TTLs and functions, as they were at one moment\n"
     "after the command began. What the format lacks is left out, and listed. FILE\n"
-    "must not exist. This needs as much memory as a node.\n"
+    "must not exist. Values that don't fit into memory are kept in $TMPDIR or /var/tmp.\n"
     "ACL users are not exported: the format has no place for them.\n"
     "\n"
     "Of a sharded cluster, or the directory of its backup, FILE gets the keys of all\n"

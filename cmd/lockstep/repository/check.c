@@ -25,7 +25,9 @@ static bool expect(struct check *c, bool ok)
     if (!ok) {
         const char *obstacle = c->repository.failure == STORAGE_KEY     ? " can't be checked without the right keys"
                                : c->repository.failure == STORAGE_NEWER ? " can't be checked by this version"
-                                                                        : NULL;
+                               : c->repository.failure == STORAGE_NO_MEMORY
+                                   ? " can't be checked without more memory or scratch space"
+                                   : NULL;
         c->obstacle = obstacle != NULL ? obstacle : c->obstacle;
         report(c, obstacle != NULL ? FINDING_UNREADABLE : FINDING_BAD, c->repository.error);
     }

@@ -96,9 +96,10 @@ static bool fail_damaged(const struct log_files *f, const char *file, const char
 static bool fail_dataset(const struct log_files *f, const char *file, const struct dataset *dataset,
                          enum storage_failure otherwise)
 {
-    const enum storage_failure failure = dataset->status == SNAPSHOT_VERSION   ? STORAGE_NEWER
-                                         : dataset->status == SNAPSHOT_DAMAGED ? STORAGE_DAMAGED
-                                                                               : otherwise;
+    const enum storage_failure failure = dataset->status == SNAPSHOT_VERSION     ? STORAGE_NEWER
+                                         : dataset->status == SNAPSHOT_DAMAGED   ? STORAGE_DAMAGED
+                                         : dataset->status == SNAPSHOT_NO_MEMORY ? STORAGE_NO_MEMORY
+                                                                                 : otherwise;
 
     return storage_fail_file(f->repository, failure, file, dataset->error);
 }

@@ -26,9 +26,10 @@ enum storage_failure {
     STORAGE_DAMAGED,
     STORAGE_NEWER, /* a newer version wrote the file, which may be intact */
     STORAGE_FULL,
-    STORAGE_DENIED, /* this user has no access. Object storage reports it only for storage_check_key */
-    STORAGE_KEY,    /* the key file is missing or unreadable, lacks the file's key, or does not allow a plain file */
-    STORAGE_EXPIRED /* the credentials have expired, and only a new process can get others: a service should end */
+    STORAGE_NO_MEMORY, /* the data of the file, which may be intact, does not fit */
+    STORAGE_DENIED,    /* this user has no access. Object storage reports it only for storage_check_key */
+    STORAGE_KEY,       /* the key file is missing or unreadable, lacks the file's key, or does not allow a plain file */
+    STORAGE_EXPIRED    /* the credentials have expired, and only a new process can get others: a service should end */
 };
 
 struct storage {

@@ -3,7 +3,7 @@
 #include <sched.h>
 #include <unistd.h>
 
-#include "cmd/lockstepd/node/limits/cgroup.h"
+#include "cmd/files/cgroup.h"
 
 /* An estimate of how many threads keep the executing one busy: a socket's read and write cost several commands. */
 #define IO_THREADS_DEFAULT_MAX 8u

@@ -5,7 +5,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "cmd/lockstepd/node/limits/cgroup.h"
+#include "cmd/files/cgroup.h"
 
 static uint64_t smaller(uint64_t a, uint64_t b)
 {

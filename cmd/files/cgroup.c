@@ -1,4 +1,4 @@
-#include "cmd/lockstepd/node/limits/cgroup.h"
+#include "cmd/files/cgroup.h"
 
 #include <errno.h>
 #include <stdbool.h>

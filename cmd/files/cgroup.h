@@ -1,6 +1,6 @@
 /* Limits that the process's cgroup and those above it set (versions 1 and 2). Any thread. */
-#ifndef LOCKSTEP_LOCKSTEPD_NODE_LIMITS_CGROUP_H
-#define LOCKSTEP_LOCKSTEPD_NODE_LIMITS_CGROUP_H
+#ifndef LOCKSTEP_FILES_CGROUP_H
+#define LOCKSTEP_FILES_CGROUP_H
 
 #include <stdint.h>
 
