@@ -166,11 +166,14 @@ static void info_put(void)
         [INFO_LOADING_SNAPSHOT] = "While loading a snapshot: ",
         [INFO_SHARDED] = "With several shards: ",
         [INFO_MERGING] = "",
+        [INFO_TIERING] = "",
     };
     for (const struct metric *row = metrics; row->name != NULL; row++) {
         if (row->meaning == NULL) {
             printf("%s## %s\n\n%s| field | meaning |\n|---|---|\n", row > metrics ? "\n" : "", row->name,
-                   row->when == INFO_MERGING ? "Only with [merge prefixes](merge.md).\n\n" : "");
+                   row->when == INFO_MERGING   ? "Only with [merge prefixes](merge.md).\n\n"
+                   : row->when == INFO_TIERING ? "Only with [tiering](../guides/tiering.md).\n\n"
+                                               : "");
         } else if (!row->is_other) {
             printf("| `%s`", row->name);
             if (row->has_human) {

@@ -284,6 +284,14 @@ groups:
           summary: "a node or link is half broken: {{ $labels.code }}"
           description: "lockstep status names it."
 
+      - alert: LockstepScratchDisk
+        expr: max by (job) (lockstep_warnings_by_code{code="scratch-disk"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "the scratch disk of a node is full, failing, hung or slow"
+          description: "That is the disk of tier-dir. No data is lost. lockstep status names the node."
+
       - alert: LockstepSlowDisk
         expr: lockstep_log_write_seconds > 0.1
         for: 5m

@@ -58,7 +58,8 @@ static void read_replies(uint8_t *at, size_t size)
         struct resp_buffer again = {0};
         forward_reply_write(&again, &reply);
         check(len <= size && again.len == len && memcmp(again.data, at, len) == 0);
-        check(reply.kind != FORWARD_PHASES || reply.resp.iov_len == sizeof(struct forward_phases));
+        check(reply.kind != FORWARD_PHASES || reply.resp.iov_len == sizeof(struct forward_phases) ||
+              reply.resp.iov_len == FORWARD_PHASES_SHORT_BYTES);
         resp_buffer_fini(&again);
         at += len;
         size -= len;

@@ -271,6 +271,25 @@ START_TEST(a_half_broken_node_is_named)
 }
 END_TEST
 
+START_TEST(a_bad_scratch_disk_is_not_taken_for_the_data_disk)
+{
+    uint64_t *of_node = readings[1];
+
+    of_node[NODE_METRIC_TROUBLES] = TROUBLE_SCRATCH_FULL;
+    ck_assert_str_eq(expect("scratch-disk", WARNING_NORMAL)->title, "The scratch disk of node 2 is full.");
+    of_node[NODE_METRIC_TROUBLES] = TROUBLE_SCRATCH_FAILING;
+    facts.nodes[1].health.health = HEALTH_HUNG_DISK;
+    ck_assert_str_eq(expect("scratch-disk", WARNING_CRITICAL)->title, "The scratch disk of node 2 fails writes.");
+    of_node[NODE_METRIC_TROUBLES] = 0;
+    of_node[NODE_METRIC_TIER_READ_US] = 50000;
+    of_node[NODE_METRIC_SYNC_US] = 1000;
+    facts.nodes[1].health.health = HEALTH_SLOW_DISK;
+    ck_assert_str_eq(expect("scratch-disk", WARNING_NORMAL)->title, "The scratch disk of node 2 is slow.");
+    of_node[NODE_METRIC_SYNC_US] = 60000;
+    ck_assert_uint_eq(expect("slow-disk", WARNING_NORMAL)->node, 2);
+}
+END_TEST
+
 START_TEST(a_broken_link_is_no_node_to_start)
 {
     end_node(2, 20);
@@ -813,6 +832,7 @@ int main(void)
     tcase_add_test(tcase, what_a_node_tells_of_itself);
     tcase_add_test(tcase, a_node_that_lags);
     tcase_add_test(tcase, a_half_broken_node_is_named);
+    tcase_add_test(tcase, a_bad_scratch_disk_is_not_taken_for_the_data_disk);
     tcase_add_test(tcase, a_broken_link_is_no_node_to_start);
     tcase_add_test(tcase, unknown_figures_are_no_trouble);
     tcase_add_test(tcase, requests_that_fail);

@@ -11,6 +11,7 @@
 #include "cmd/lockstepd/metrics/shards.h"
 #include "cmd/lockstepd/metrics/table.h"
 #include "cmd/lockstepd/node/backups/notices.h"
+#include "cmd/lockstepd/node/tier/tiering.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/util/disk_work.h"
 #include "cmd/lockstepd/util/wall_clock.h"
@@ -80,8 +81,12 @@ static uint64_t troubles_of_group(struct overview_snapshots *snapshots, const st
 
 static uint64_t troubles_of(struct overview *o, const struct sample *s)
 {
+    static const unsigned of_scratch[TIERING_STATES] = {[TIERING_FULL] = TROUBLE_SCRATCH_FULL,
+                                                        [TIERING_FAILING] = TROUBLE_SCRATCH_FAILING,
+                                                        [TIERING_STALLED] = TROUBLE_SCRATCH_STALLED};
     uint64_t troubles = s->owner->audit.fails ? TROUBLE_AUDIT : 0u;
 
+    troubles |= of_scratch[node_tiering(s->owner->node)->state];
     troubles |= shards_refuse_keys(s->owner->shards) ? TROUBLE_REFUSES_KEYS : 0u;
     troubles |= gate_refuses_own_credential(s->owner->services->gate) ? TROUBLE_CREDENTIAL : 0u;
     for (unsigned i = 0; i < s->n_groups; i++) {
@@ -92,6 +97,22 @@ static uint64_t troubles_of(struct overview *o, const struct sample *s)
         troubles |= (peer->is_heard ? peer->lag_ms : s->uptime_ms) >= STATE_MERGE_LAG_MS ? TROUBLE_MERGE_LAG : 0u;
     }
     return troubles;
+}
+
+/* CONFIG RESETSTAT lowers the counters. */
+static void take_lookups(struct overview *o, const struct sample *s, uint64_t f[NODE_METRICS_N])
+{
+    uint64_t all = 0, cold = 0;
+
+    for (unsigned i = 0; i < s->n_groups; i++) {
+        all += s->groups[i].tier.uses;
+        cold += s->groups[i].tier.cold_uses;
+    }
+    const bool was_reset = all < o->lookups || cold < o->cold_lookups;
+    f[NODE_METRIC_LOOKUPS] = all - (was_reset ? 0 : o->lookups);
+    f[NODE_METRIC_COLD_LOOKUPS] = cold - (was_reset ? 0 : o->cold_lookups);
+    o->lookups = all;
+    o->cold_lookups = cold;
 }
 
 /* All metrics come from the table of metrics, except those that depend on the overview's own state. */
@@ -113,6 +134,7 @@ static void measure(struct sessions *owner, uint64_t f[NODE_METRICS_N])
     f[NODE_METRIC_DISK_TOTAL] = o->disk_total;
     f[NODE_METRIC_BUSY] = take_busy(o, uv_now(owner->loop));
     f[NODE_METRIC_FAILED] = take_failures(o, owner);
+    take_lookups(o, &s, f);
     f[NODE_METRIC_BACKUP] = o->backup_s;
     f[NODE_METRIC_TROUBLES] = troubles_of(o, &s);
     f[NODE_METRIC_PROTECTION] = protection_measure(owner->config, owner->permissions);

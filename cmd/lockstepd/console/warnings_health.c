@@ -94,17 +94,58 @@ static bool has_broken_link(const struct cluster_state *facts, const struct stat
     return has;
 }
 
+/* The health of a node does not say which of its disks is bad. True: this warning explains that health. */
+static bool check_scratch_disk(struct finder *f, const struct state_node *node, bool is_slow)
+{
+    const uint64_t troubles = node->has_metrics ? node->readings[NODE_METRIC_TROUBLES] : NODE_METRIC_UNKNOWN;
+
+    if (troubles == NODE_METRIC_UNKNOWN) {
+        return false;
+    }
+    const uint64_t read_us = node->readings[NODE_METRIC_TIER_READ_US];
+    const bool is_broken = (troubles & (TROUBLE_SCRATCH_FAILING | TROUBLE_SCRATCH_STALLED)) != 0;
+    const bool is_cause = is_slow && read_us != NODE_METRIC_UNKNOWN && read_us > node->readings[NODE_METRIC_SYNC_US];
+    const bool hangs = is_broken && node->health.health == HEALTH_HUNG_DISK;
+    if (!is_broken && !is_cause && (troubles & TROUBLE_SCRATCH_FULL) == 0) {
+        return false;
+    }
+    struct warning *w = add(f, hangs ? WARNING_CRITICAL : WARNING_NORMAL, "scratch-disk", node->id);
+    step(w, "Find its directory.", NULL, "lockstep cli %s CONFIG GET tier-dir", flags_for(f->facts, node).text);
+    if (is_broken) {
+        title(w, "The scratch disk of node %s %s.", node->name.text,
+              (troubles & TROUBLE_SCRATCH_FAILING) != 0 ? "fails writes" : "hangs");
+        explain(w, "No data is lost: the log and the snapshots have all of it. After 5 seconds the node does not count "
+                   "for a majority, until that disk works again.");
+        step(w, "See what the kernel reports. If the disk is lost, restart the node with another tier-dir.", node->host,
+             "dmesg | tail -n 20");
+    } else if (is_cause) {
+        title(w, "The scratch disk of node %s is slow.", node->name.text);
+        explain(w, "A read of a cold value takes %" PRIu64 " ms. Tiering needs a local SSD.", read_us / 1000);
+        step(w, "See what else uses that disk.", node->host, "iostat -x 1 3");
+    } else {
+        title(w, "The scratch disk of node %s is full.", node->name.text);
+        explain(w, "It has no room for tier-size, so values stay in memory. When that is full, writes that add data "
+                   "get -OOM, or keys are evicted.");
+        step(w, "Free some space there. No restart is needed.", node->host, "df -h");
+    }
+    return hangs || is_cause;
+}
+
 void finder_check_health(struct finder *f, const struct state_node *node)
 {
     const struct health_status *own = &node->health;
+    const bool has_slow_disk = own->health == HEALTH_SLOW_DISK ||
+                               (own->health == HEALTH_LAGGING && own->metrics.write_us / 1000 > HEALTH_LAG_MS);
 
-    if (own->health == HEALTH_HUNG_DISK) {
+    if (check_scratch_disk(f, node, has_slow_disk)) {
+        /* the data disk is not to blame */
+    } else if (own->health == HEALTH_HUNG_DISK) {
         warn_of_hung_disk(f, node);
     } else if (own->health == HEALTH_UNREACHABLE && node->has_metrics && node->unreported_s < 2) {
         warn_of_one_way_links(f, node);
     } else if (health_is_slow(own->health)) {
         warn_of_slowness(f, node, own->health);
-    } else if (own->health == HEALTH_LAGGING && own->metrics.write_us / 1000 > HEALTH_LAG_MS) {
+    } else if (has_slow_disk) {
         warn_of_slowness(f, node, HEALTH_SLOW_DISK);
     } else if (own->health == HEALTH_LAGGING && own->metrics.age_ms >= BEHIND_MS && own->metrics.age_ms != UINT32_MAX &&
                finder_has_leaders(f->facts) && !has_broken_link(f->facts, node)) {

@@ -9,7 +9,8 @@ const struct warning_kind warning_kinds[WARNING_KINDS] = {
     {"waiting-for-init", false},  {"shard-unconfirmed", false}, {"refused", false},      {"restore-point", false},
     {"job-waits", false},         {"repair-waits", false},      {"entries-lost", false}, {"rehearsal", false},
     {"database-limit", false},    {"busy-user", false},         {"hung-disk", false},    {"slow-disk", false},
-    {"slow-cpu", false},          {"slow-links", false},        {"slow-link", false},    {"broken-link", false}};
+    {"slow-cpu", false},          {"slow-links", false},        {"slow-link", false},    {"broken-link", false},
+    {"scratch-disk", false}};
 
 const struct warning_kind *warning_kind_find(const char *code)
 {

@@ -1,6 +1,17 @@
 /* Warnings of data that nears maxmemory or `database-limits`, and can't be evicted. */
 #include "cmd/lockstepd/console/finder.h"
 
+static bool has_tiering(const struct cluster_state *facts)
+{
+    bool has = false;
+
+    for (const struct state_node *node = facts->nodes; node < facts->nodes + facts->n_nodes; node++) {
+        const uint64_t bytes = node->has_metrics ? node->readings[NODE_METRIC_TIER_CAPACITY] : 0;
+        has = has || (bytes != 0 && bytes != NODE_METRIC_UNKNOWN);
+    }
+    return has;
+}
+
 static void check_maxmemory(struct finder *f, const struct state_group *group)
 {
     const unsigned used = percent(group->evicts ? group->protected_bytes : group->memory, group->memory_max);
@@ -18,6 +29,10 @@ static void check_maxmemory(struct finder *f, const struct state_group *group)
             group->evicts ? " outside evict-databases" : "", used);
     step(w, "Delete keys, or raise the limit if the nodes have the memory.", NULL,
          "lockstep cli %s CONFIG SET maxmemory BYTES", f->addresses);
+    if (has_tiering(f->facts)) {
+        step(w, "Cold values count, too. If tier_cold_bytes is near tier_capacity_bytes, raise tier-size.", NULL,
+             "lockstep cli %s INFO tiering", f->addresses);
+    }
     if (!group->evicts) {
         step(w, "Or let the cluster evict the least recently used keys.", NULL,
              "lockstep cli %s CONFIG SET maxmemory-policy allkeys-lru", f->addresses);

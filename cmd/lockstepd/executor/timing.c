@@ -42,6 +42,8 @@ static enum phase phase_of_parked(enum exec_outcome reason)
         return PHASE_QUORUM;
     case EXEC_NOT_SENT:
         return PHASE_FORWARDING;
+    case EXEC_COLD:
+        return PHASE_SCRATCH;
     default:
         return PHASE_QUEUE;
     }
@@ -136,6 +138,23 @@ void timing_committed(struct executor *ex, uint64_t index)
     }
 }
 
+/* The next entry waits for the scratch disk, and so do all committed ones after it. */
+static void entry_waits(struct executor *ex)
+{
+    struct timing *t = &ex->timing;
+    const uint64_t committed = replica_committed(ex->replica);
+
+    for (struct trace *trace; (trace = first_up_to(&t->unstored, committed)) != NULL;) {
+        trace_enlist(trace, &t->uncommitted, trace->number);
+    }
+    for (struct list *l = t->uncommitted.next; l != &t->uncommitted; l = l->next) {
+        struct trace *trace = LIST_OWNER(l, struct trace, link);
+        if (trace->number <= committed) {
+            trace_switch(trace, PHASE_SCRATCH);
+        }
+    }
+}
+
 /* --- Speculations across shards ----------------------------------------------------------------------------------- */
 
 static void count_long_script(struct executor *ex)
@@ -180,5 +199,7 @@ void timing_iteration_end(struct executor *ex)
     }
     if (work_is_paused(&ex->work)) {
         timing_committed(ex, replica_committed(ex->replica));
+    } else if (ex->cold.entry_events != 0) {
+        entry_waits(ex);
     }
 }

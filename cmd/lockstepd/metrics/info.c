@@ -173,6 +173,8 @@ static bool condition_holds(enum info_condition when, const struct sample *s)
         return shards_are_on(s->owner->shards);
     case INFO_MERGING:
         return s->merge.own != NULL;
+    case INFO_TIERING:
+        return s->owner->config->tier != NULL;
     }
     return true;
 }

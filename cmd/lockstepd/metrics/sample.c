@@ -21,6 +21,7 @@ static void take_group(struct sample *s, struct group_sample *g, struct group *g
     replica_damage_info(replica, &g->damage);
     executor_stats(group_executor(group), &g->executor);
     store_stats(group_store(group), &g->store);
+    store_tier_stats(group_store(group), &g->tier);
     g->is_copy = store_is_merge_group(group_name(group)) && group != s->merge.own;
     if (g->is_copy) {
         g->store.expired = g->store.evicted = 0;

@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/util/uuid.h"
 #include "consensus/repair/damage.h"
 #include "store/forecast.h"
+#include "store/tier.h"
 
 struct sessions;
 
@@ -21,6 +22,7 @@ struct group_sample {
     struct replica_damage_info damage;
     struct executor_stats executor;
     struct store_stats store;
+    struct store_tier_stats tier;
     struct store_forecast forecast;
     uint64_t logical; /* bytes, as maxmemory counts them */
     struct ledgers_report ledgers;

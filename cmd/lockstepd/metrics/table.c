@@ -24,6 +24,7 @@
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/primary.h"
 #include "cmd/lockstepd/node/shards/confirmation.h"
+#include "cmd/lockstepd/node/tier/tiering.h"
 #include "cmd/lockstepd/control/move/move.h"
 #include "cmd/lockstepd/observe/node_metrics.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
@@ -288,6 +289,11 @@ static const char *node_role(const struct sample *s, const struct group_sample *
     return bootstrap_needs_init(node_bootstrap(s->owner->node)) && strcmp(role, "refused") != 0 ? "waiting" : role;
 }
 
+static const struct scratch_status *scratch(const struct sample *s)
+{
+    return &node_tiering(s->owner->node)->disk;
+}
+
 /* The nodes of `lockstep dev` have no configuration to which the option could be added. */
 static bool lacks_wait_for_init(const struct config *config)
 {
@@ -305,6 +311,7 @@ static bool lacks_wait_for_init(const struct config *config)
 #define WHILE_LOADING_SNAPSHOT .when = INFO_LOADING_SNAPSHOT
 #define WITH_SHARDS .when = INFO_SHARDED
 #define WITH_MERGE .when = INFO_MERGING
+#define WITH_TIERING .when = INFO_TIERING
 #define HUMAN .has_human = true
 #define GAUGE(place, name) .views[VIEW_PROMETHEUS] = {place, name}
 #define COUNTER(place, name) GAUGE(place, name), .is_counter = true
@@ -334,6 +341,12 @@ const struct metric metrics[] = {
 #undef OTHER
     {0}};
 
+static bool is_shown(const struct metric *row, const struct sample *s)
+{
+    return (row->when != INFO_MERGING || s->merge.own != NULL) &&
+           (row->when != INFO_TIERING || s->owner->config->tier != NULL);
+}
+
 unsigned metrics_of_view(enum metric_view view, const struct sample *s, const struct metric *rows[VIEW_ROWS_MAX])
 {
     const struct metric *by_place[VIEW_ROWS_MAX] = {0};
@@ -346,7 +359,7 @@ unsigned metrics_of_view(enum metric_view view, const struct sample *s, const st
         by_place[place] = row;
     }
     for (unsigned place = 1; place < VIEW_ROWS_MAX; place++) {
-        if (by_place[place] != NULL && (s == NULL || by_place[place]->when != INFO_MERGING || s->merge.own != NULL)) {
+        if (by_place[place] != NULL && (s == NULL || is_shown(by_place[place], s))) {
             rows[n++] = by_place[place];
         }
     }

@@ -6,7 +6,7 @@
 #include "cmd/lockstepd/metrics/sample.h"
 #include "net/resp.h"
 
-/* When INFO shows a row. INFO_MERGING holds for the other outputs too. */
+/* When INFO shows a row. INFO_MERGING and INFO_TIERING hold for the other outputs too. */
 enum info_condition {
     INFO_ALWAYS,
     INFO_LEADER,
@@ -14,7 +14,8 @@ enum info_condition {
     INFO_LOADING,
     INFO_LOADING_SNAPSHOT,
     INFO_SHARDED,
-    INFO_MERGING
+    INFO_MERGING,
+    INFO_TIERING
 };
 
 /* The outputs other than INFO. Each has its own names and order. */

@@ -63,7 +63,15 @@
     X(NODE_METRIC_REPAIR_GROUP, "repair_group")   /* that group: node_metrics_group_code */                            \
     X(NODE_METRIC_MISSING_FIRST, "missing_first") /* the range of entries that this group waits for */                 \
     X(NODE_METRIC_MISSING_LAST, "missing_last")                                                                        \
-    X(NODE_METRIC_DELAYING_USER, "delaying_user") /* users_find_delaying (metrics/users.h) */
+    X(NODE_METRIC_DELAYING_USER, "delaying_user") /* users_find_delaying (metrics/users.h) */                          \
+    X(NODE_METRIC_SCRATCH_US, "scratch_us")       /* as NODE_METRIC_QUEUE_US */                                        \
+    X(NODE_METRIC_TIER_CAPACITY, "tier_capacity") /* bytes; 0: it has no tiering */                                    \
+    X(NODE_METRIC_TIER_USED, "tier_used")                                                                              \
+    X(NODE_METRIC_COLD_KEYS, "cold_keys")                                                                              \
+    X(NODE_METRIC_COLD_BYTES, "cold_bytes")                                                                            \
+    X(NODE_METRIC_LOOKUPS, "lookups") /* of values, with tiering, in the last second */                                \
+    X(NODE_METRIC_COLD_LOOKUPS, "cold_lookups")                                                                        \
+    X(NODE_METRIC_TIER_READ_US, "tier_read_us")
 
 enum node_metric {
 #define NODE_METRIC(constant, name) constant,
@@ -84,7 +92,10 @@ enum trouble {
     TROUBLE_MERGE_MEMORY = 1u << 7,  /* it lacks the memory to merge other regions' writes */
     TROUBLE_REFUSES_KEYS = 1u << 16, /* it lacks the group of some prefix */
     TROUBLE_CREDENTIAL = 1u << 17,   /* with an empty directory it would not be admitted as a spare */
-    TROUBLE_MISMATCH = 1u << 8       /* a script's effects gave other replies than in speculation */
+    TROUBLE_SCRATCH_FULL = 1u << 18, /* this and the next two: enum tiering_state */
+    TROUBLE_SCRATCH_FAILING = 1u << 19,
+    TROUBLE_SCRATCH_STALLED = 1u << 20,
+    TROUBLE_MISMATCH = 1u << 8 /* a script's effects gave other replies than in speculation */
 };
 
 #define NODE_METRIC_UNKNOWN UINT64_MAX

@@ -21,7 +21,8 @@
     X(NODE_METRIC_DISK_US, SUM)                                                                                        \
     X(NODE_METRIC_QUORUM_US, SUM)                                                                                      \
     X(NODE_METRIC_LOCKS_US, SUM)                                                                                       \
-    X(NODE_METRIC_EXECUTION_US, SUM)
+    X(NODE_METRIC_EXECUTION_US, SUM)                                                                                   \
+    X(NODE_METRIC_SCRATCH_US, SUM)
 #define TIME_SERIES_METRIC(figure, how) +1
 #define TIME_SERIES_METRICS_N (0 TIME_SERIES_METRICS(TIME_SERIES_METRIC))
 

@@ -5,9 +5,10 @@
 #include <string.h>
 #include <uv.h>
 
-static_assert(sizeof(struct trace_report) == 24, "wire format");
+static_assert(sizeof(struct trace_report) == 32, "wire format");
+static_assert(TRACE_REPORT_SHORT_BYTES == 24, "wire format");
 
-const char *const phase_names[PHASES] = {"queue", "forwarding", "disk", "quorum", "locks", "execution"};
+const char *const phase_names[PHASES] = {"queue", "forwarding", "disk", "quorum", "locks", "execution", "scratch"};
 
 static struct trace *first_of(const struct list *list)
 {
@@ -122,7 +123,7 @@ static void stop_waiting(struct trace *t)
 
 struct trace_report trace_report_of(const struct trace *t)
 {
-    struct trace_report report;
+    struct trace_report report = {0};
 
     for (unsigned i = 0; i < PHASES; i++) {
         const uint64_t us = t->ns[i] / 1000;

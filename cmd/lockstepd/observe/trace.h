@@ -16,13 +16,24 @@
 #include "net/list.h"
 
 /* The order is that in reports. */
-enum phase { PHASE_QUEUE, PHASE_FORWARDING, PHASE_DISK, PHASE_QUORUM, PHASE_LOCKS, PHASE_EXECUTION, PHASES };
+enum phase {
+    PHASE_QUEUE,
+    PHASE_FORWARDING,
+    PHASE_DISK,
+    PHASE_QUORUM,
+    PHASE_LOCKS,
+    PHASE_EXECUTION,
+    PHASE_SCRATCH,
+    PHASES
+};
 extern const char *const phase_names[PHASES];
 
 /* The durations of a request's phases, as they are sent between nodes. */
 struct trace_report {
-    uint32_t us[PHASES];
+    uint32_t us[PHASES + 1]; /* the last one is padding */
 };
+/* Version 0.5.0 knows only the phases before PHASE_SCRATCH. Time that is not reported counts as forwarding. */
+#define TRACE_REPORT_SHORT_BYTES (PHASE_SCRATCH * sizeof(uint32_t))
 
 /* Embedded by its owner, who keeps it until `done` is called. */
 struct trace {

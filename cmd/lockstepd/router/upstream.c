@@ -74,8 +74,8 @@ static bool take_message(struct upstream *u, const struct forward_reply *message
     } else if (message->kind == FORWARD_BLOCKED && q->ops->blocked != NULL) {
         q->ops->blocked(q);
     } else if (message->kind == FORWARD_PHASES) {
-        struct forward_phases phases;
-        memcpy(&phases, message->resp.iov_base, sizeof phases);
+        struct forward_phases phases = {0};
+        memcpy(&phases, message->resp.iov_base, message->resp.iov_len);
         traces_take_report(&u->traces, phases.number, &phases.report);
     }
     return message->kind >= FORWARD_INVALIDATION || (!list_empty(&u->lane.sent) && take_reply(u, message));
@@ -241,7 +241,7 @@ const char *upstream_send(struct upstream *u, struct routed *r)
     routed_set_state(r, ROUTED_SENT);
     u->group = r->input.to.group;
     if (routed_trace(r) != NULL) {
-        r->input.head.options |= u->protocol != 0 ? FORWARD_TIMED : 0;
+        r->input.head.options |= u->protocol != 0 ? FORWARD_TIMED | FORWARD_SCRATCH : 0;
         trace_await(routed_trace(r), &u->traces, ++u->n_timed);
     }
     send_head(u, r->input.head);

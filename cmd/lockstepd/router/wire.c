@@ -7,7 +7,7 @@
 #include "store/store.h"
 
 static_assert(sizeof(struct forward_head) == 88, "wire format");
-static_assert(sizeof(struct forward_phases) == 32, "wire format");
+static_assert(sizeof(struct forward_phases) == 40, "wire format");
 
 struct wire_reply_head {
     uint32_t len_low;
@@ -111,7 +111,8 @@ enum forward_parsed forward_reply_read(struct iovec input, struct forward_reply 
     memcpy(&head, input.iov_base, sizeof head);
     const uint64_t bytes = (uint64_t)head.len_high << 32 | head.len_low;
     if (head.kind == 0 || head.kind > FORWARD_PHASES || head.outcome >= OUTCOMES || bytes == 0 ||
-        (head.kind == FORWARD_PHASES && bytes != sizeof(struct forward_phases))) {
+        (head.kind == FORWARD_PHASES && bytes != sizeof(struct forward_phases) &&
+         bytes != FORWARD_PHASES_SHORT_BYTES)) {
         return FORWARD_MALFORMED;
     }
     *reply = (struct forward_reply){

@@ -39,7 +39,8 @@ enum forward_options {
     FORWARD_WANTS = 3u,          /* these bits are enum wire_wants */
     FORWARD_REPORTS = 1u << 2,   /* the client's node counts the calls and the tracked keys */
     FORWARD_IMPATIENT = 1u << 3, /* a record: exec_request.is_impatient */
-    FORWARD_TIMED = 1u << 4      /* it is sampled, and asks for FORWARD_PHASES. Lockstep 0.4.0 ignores that */
+    FORWARD_TIMED = 1u << 4,     /* it is sampled, and asks for FORWARD_PHASES. Lockstep 0.4.0 ignores that */
+    FORWARD_SCRATCH = 1u << 5 /* with FORWARD_TIMED: the report may have PHASE_SCRATCH. Lockstep 0.5.0 ignores that */
 };
 
 /* The header of a message. The body follows; each argument in it is preceded by its length, in 4 bytes. */
@@ -88,6 +89,7 @@ struct forward_phases {
     uint64_t number; /* of the request among those of its tunnel with FORWARD_TIMED, from 1 on */
     struct trace_report report;
 };
+#define FORWARD_PHASES_SHORT_BYTES (sizeof(uint64_t) + TRACE_REPORT_SHORT_BYTES) /* without FORWARD_SCRATCH */
 
 struct forward_reply {
     enum forward_reply_kind kind;

@@ -31,11 +31,12 @@ static const char usage_text[] =
     "  quorum      waiting for other replicas, or for an election\n"
     "  locks       waiting for a transaction across shards, or for a move of keys\n"
     "  execution   the command or script runs\n"
+    "  scratch     with tiering: waiting for the scratch disk; shown if a request did\n"
     "\n"
     "Exit codes:\n"
     "  0  all nodes have answered\n" EXIT_TEXT "  3  some nodes could not be asked; they are named\n";
 
-static const char *const phases[] = {"queue", "forwarding", "disk", "quorum", "locks", "execution"};
+static const char *const phases[] = {"queue", "forwarding", "disk", "quorum", "locks", "execution", "scratch"};
 #define N_PHASES (sizeof phases / sizeof phases[0])
 
 struct trace_options {
@@ -132,13 +133,13 @@ static void time_print(const char *heading, uint64_t us)
     }
 }
 
-static void request_print(const json_t *request, int node_width)
+static void request_print(const json_t *request, int node_width, size_t n_phases)
 {
     const char *key = json_string_value(json_object_get(request, "key"));
 
     printf("%-*s %3" PRIu64 " s", node_width, shard_text(request, "node"), shard_number(request, "age_ms") / 1000);
     time_print("total ms", shard_number(request, "total_us"));
-    for (size_t i = 0; i < N_PHASES; i++) {
+    for (size_t i = 0; i < n_phases; i++) {
         time_print(phases[i], shard_number(json_object_get(request, "phases_us"), phases[i]));
     }
     printf("  %s%s%s%s\n", shard_text(request, "command"), key != NULL ? " " : "", key != NULL ? key : "",
@@ -148,18 +149,22 @@ static void request_print(const json_t *request, int node_width)
 static void requests_print(const json_t *requests)
 {
     int node_width = (int)strlen("node");
+    size_t n_phases = N_PHASES - 1;
 
     for (size_t i = 0; i < json_array_size(requests); i++) {
         const int len = (int)strlen(shard_text(json_array_get(requests, i), "node"));
         node_width = len > node_width ? len : node_width;
+        if (shard_number(json_object_get(json_array_get(requests, i), "phases_us"), "scratch") > 0) {
+            n_phases = N_PHASES;
+        }
     }
     printf("%-*s   ago total ms", node_width, "node");
-    for (size_t i = 0; i < N_PHASES; i++) {
+    for (size_t i = 0; i < n_phases; i++) {
         printf(" %*s", width_of(phases[i]), phases[i]);
     }
     puts("  request");
     for (size_t i = 0; i < json_array_size(requests); i++) {
-        request_print(json_array_get(requests, i), node_width);
+        request_print(json_array_get(requests, i), node_width, n_phases);
     }
 }
 

@@ -8,12 +8,12 @@
 #include "cmd/lockstepd/util/json.h"
 #include "cmd/lockstepd/util/wall_clock.h"
 
-/* Rounded so that they still add up. */
+/* Rounded so that they still add up. Only tiering has PHASE_SCRATCH, so it is left out if it took no time. */
 static void write_phases(struct resp_buffer *out, const struct trace *trace)
 {
     uint64_t ns = 0;
 
-    for (unsigned i = 0; i < PHASES; i++) {
+    for (unsigned i = 0; i < (trace->ns[PHASE_SCRATCH] > 0 ? PHASES : PHASE_SCRATCH); i++) {
         buffer_printf(out, "%s\"%s\":%" PRIu64, i > 0 ? "," : "", phase_names[i],
                       (ns + trace->ns[i]) / 1000 - ns / 1000);
         ns += trace->ns[i];

@@ -160,11 +160,13 @@ function place(name, nodes) {
 /* From the bottom of the stack to its top. */
 const PHASES = { queue: "Waiting for earlier requests", forwarding: "On the way to the leader or to another shard, and back",
   disk: "The leader writes its log", quorum: "Waiting for other replicas, or for an election",
-  locks: "Waiting for a transaction across shards, or for a move of keys", execution: "The command or script runs" };
+  locks: "Waiting for a transaction across shards, or for a move of keys", execution: "The command or script runs",
+  scratch: "Waiting for the scratch disk of tiering" };
 
 /* One stacked bar for each point. The legend is of the chosen point, or else of the newest one with requests. */
 function phases(data) {
-  const names = Object.keys(PHASES), timed = merged(data.nodes, "timed", add), last = data.points - 1;
+  const tiers = data.nodes.some(node => node.now?.tier_capacity);
+  const names = Object.keys(PHASES).filter(name => tiers || name !== "scratch"), timed = merged(data.nodes, "timed", add), last = data.points - 1;
   const means = names.map(name => merged(data.nodes, `${name}_us`, add).map((us, i) => timed[i] ? us / timed[i] : 0));
   const below = (phase, i) => means.slice(0, phase).reduce((sum, series) => sum + series[i], 0);
   const totals = timed.map((_, i) => below(names.length, i)), top = axis_top(Math.max(...totals) || 2000);
@@ -341,6 +343,16 @@ function groups(data) {
     el("span", { class: weak(group) ? "warn" : "" }, weak(group) ? "▲ " : "", SURVIVES[group.survives])]), "");
 }
 
+function tiering(data) {
+  const all = data.nodes.filter(node => node.now?.tier_capacity);
+  if (!all.length) return null;
+  return section("Tiering", "cold values are in each node's scratch file", table([["Node", ""], ["Cold keys", "number", 1],
+    ["Cold values", "number", 1], ["File", "number", 1], ["From disk", "number", 1], ["Disk read", "number", 1]],
+    all.map(({ id, part, now }) => [el("b", null, node_name(id, part)), short(now.cold_keys),
+      [`${bytes(now.cold_bytes)} of ${bytes(now.tier_capacity)}`, level(now.cold_bytes, now.tier_capacity, false)], bytes(now.tier_used),
+      now.lookups ? `${(100 * now.cold_lookups / now.lookups).toFixed(1)} %` : "–", micros(now.tier_read_us).join(" ")]), ""));
+}
+
 function databases(data) {
   const all = data.groups.flatMap(group => (group.databases ?? []).map(database => ({ ...database, group }))).sort((a, b) => a.number - b.number);
   if (!all.some(database => database.number || database.limit || database.evicted_keys)) return null;
@@ -482,7 +494,7 @@ function view(data) {
     answer(data), data.nodes.length ? traffic(data) : null, data.nodes.length ? phases(data) : null,
     data.sharding ? shards(data) : null,
     section("Nodes", "RSS is all resident memory of a process, not only its data", nodes(data)), section(regions ? "Groups of keys" : "Data", "", groups(data)),
-    databases(data), users(data), sizing(data), data.merge ? merging(data.merge) : null,
+    tiering(data), databases(data), users(data), sizing(data), data.merge ? merging(data.merge) : null,
     el("div", { class: "halves" },
       el("div", null, section("Events", "", events(data)), data.slow && section("Slow commands", `on node ${data.name}`, slow(data))),
       el("div", null, section("Backups", "", backups(data)), data.hot && section("Hot keys", `on node ${data.name}, last minute`, hot(data)))))];

@@ -272,8 +272,8 @@ static bool receive_reply(struct executor *ex, uint64_t from, const struct wire_
         exec_prefetch_request(later);
     }
     if (reply->phases != NULL) {
-        struct trace_report phases;
-        memcpy(&phases, reply->phases, sizeof phases);
+        struct trace_report phases = {0};
+        memcpy(&phases, reply->phases, wire_phases_bytes(reply));
         traces_take_report(&ex->timing.forwarded, reply->number, &phases);
     }
     if (request == NULL) {

@@ -269,7 +269,9 @@ static void reply_end(struct executor *ex, struct proxy *p, struct proxy_request
                                             .has_written = q->request.written != 0,
                                             .clears = q->request.clears,
                                             .recorded = q->request.reads_reply,
-                                            .phases = phases});
+                                            .phases = phases,
+                                            .has_scratch = phases != NULL && phases->us[PHASE_SCRATCH] != 0 &&
+                                                           replica_feature_level(ex->replica) >= WIRE_SCRATCH_LEVEL});
     }
     if (q->request.reads_reply) {
         reply_record_fini(&p->record);

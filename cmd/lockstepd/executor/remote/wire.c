@@ -19,7 +19,8 @@
 /* Flags of a reply. */
 #define RECORDED 2u
 #define HAS_WRITTEN 8u
-#define HAS_PHASES 8192u /* a struct trace_report follows the item */
+#define HAS_PHASES 8192u /* a struct trace_report follows the item, in its short form unless HAS_SCRATCH */
+#define HAS_SCRATCH 16384u
 #define CLEARS_SHIFT 4u
 #define CLEARS_MASK 0x47u /* the bits of enum exec_clears */
 
@@ -30,6 +31,11 @@ static const struct {
 } outcomes[] = {{EXEC_NOT_LEADER, 1},   {EXEC_OTHER_PREFIXES, 4}, {EXEC_NOT_KNOWN, 128}, {EXEC_REFUSED, 256},
                 {EXEC_STALE_USER, 512}, {EXEC_FOREIGN_KEY, 2048}, {EXEC_HELD_BACK, 4096}};
 #define OUTCOMES (sizeof outcomes / sizeof outcomes[0])
+
+size_t wire_phases_bytes(const struct wire_reply *reply)
+{
+    return reply->has_scratch ? sizeof(struct trace_report) : TRACE_REPORT_SHORT_BYTES;
+}
 
 static uint32_t flag_of(enum exec_outcome outcome)
 {
@@ -172,13 +178,14 @@ void wire_reply_end(struct resp_buffer *items, size_t at, const struct wire_repl
         .revision = reply->revision,
         .len = (uint32_t)wire_reply_len(items, at),
         .flags = flag_of(reply->outcome) | (reply->recorded ? RECORDED : 0) | (reply->has_written ? HAS_WRITTEN : 0) |
-                 (reply->phases != NULL ? HAS_PHASES : 0) | (uint32_t)reply->clears << CLEARS_SHIFT};
+                 (reply->phases != NULL ? HAS_PHASES : 0) | (reply->has_scratch ? HAS_SCRATCH : 0) |
+                 (uint32_t)reply->clears << CLEARS_SHIFT};
     static const char zeros[8];
 
     memcpy(items->data + at, &item, sizeof item);
     resp_buffer_append(items, zeros, padded(item.len) - item.len);
     if (reply->phases != NULL) {
-        resp_buffer_append(items, reply->phases, sizeof(struct trace_report));
+        resp_buffer_append(items, reply->phases, wire_phases_bytes(reply));
     }
 }
 
@@ -349,13 +356,14 @@ bool wire_next_reply(struct wire_reader *reader, struct wire_reply *reply)
                                  .bytes = bytes,
                                  .len = item.len};
     if ((item.flags & HAS_PHASES) != 0) {
-        if (reader->left < sizeof(struct trace_report)) {
+        reply->has_scratch = (item.flags & HAS_SCRATCH) != 0;
+        if (reader->left < wire_phases_bytes(reply)) {
             reader->malformed = true;
             return false;
         }
         reply->phases = reader->at;
-        reader->at += sizeof(struct trace_report);
-        reader->left -= sizeof(struct trace_report);
+        reader->at += wire_phases_bytes(reply);
+        reader->left -= wire_phases_bytes(reply);
     }
     reader->malformed = reply->recorded && !reply_check(bytes, item.len);
     return !reader->malformed;

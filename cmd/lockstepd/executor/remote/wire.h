@@ -86,7 +86,10 @@ struct wire_reply {
     const uint8_t *bytes;
     uint32_t len;
     const void *phases; /* the bytes of a struct trace_report; NULL: none */
+    bool has_scratch;   /* they are its long form. Since WIRE_SCRATCH_LEVEL */
 };
+#define WIRE_SCRATCH_LEVEL 11u
+size_t wire_phases_bytes(const struct wire_reply *reply);
 
 struct wire_call {
     uint64_t number; /* of the request */

@@ -79,6 +79,7 @@ enum exec_outcome cold_check_read(struct executor *ex, struct exec_request *read
         return fits(ex, cold_bytes) ? EXEC_UNDECIDED : EXEC_TOO_COLD;
     }
     look_ahead(ex, read);
+    trace_enter(read->trace, PHASE_SCRATCH);
     s->has_cold_read = true;
     s->cold_events = events;
     s->cold_us = s->cold_us != 0 ? s->cold_us : exec_now_us(ex);

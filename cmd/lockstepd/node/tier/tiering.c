@@ -23,6 +23,8 @@
 #define SHORT_SPACE_PERCENT 70u
 #define SPILL_SPACE_PERCENT 85u
 
+const char *const tiering_state_names[TIERING_STATES] = {"ok", "full", "failing", "stalled"};
+
 static uint64_t less(uint64_t bytes, uint64_t taken)
 {
     return bytes > taken ? bytes - taken : 0;
@@ -84,6 +86,18 @@ static uint64_t cold_bytes_max(const struct tiering *t)
     return t->capacity_bytes + t->capacity_bytes / 8;
 }
 
+/* Reaching `tier-size` is no fault of the disk: that is the limit for data, as maxmemory is. */
+static enum tiering_state state_of(const struct scratch_status *disk, const struct config *c, uint64_t cold_bytes)
+{
+    const bool lacks_space = disk->usable_bytes + STORE_TIER_SEGMENT_BYTES <= c->tier_bytes &&
+                             cold_bytes >= tiering_capacity(disk->usable_bytes) / 10 * 9;
+
+    return disk->stall_ms >= STALL_MS                  ? TIERING_STALLED
+           : disk->error != 0 && disk->error != ENOSPC ? TIERING_FAILING
+           : disk->error == ENOSPC || lacks_space      ? TIERING_FULL
+                                                       : TIERING_OK;
+}
+
 void tiering_init(struct tiering *t, struct config *c, const struct memory_budget *budget, uint64_t data_bytes)
 {
     const unsigned n_groups = budget->n_groups;
@@ -130,6 +144,7 @@ void tiering_tick(struct tiering *t, struct node *node, uint64_t data_bytes, uin
     }
     scratch_tick(c->scratch, &t->disk);
     find_capacity(t, c, data_bytes, cold);
+    t->state = state_of(&t->disk, c, cold);
     log_failure(t, node);
     struct store_tier_limits all = limits_of(node_budget(node), data_bytes, less(used_bytes, warm));
     all.is_space_short = t->disk.used_bytes > t->disk.usable_bytes / 100 * SHORT_SPACE_PERCENT;

@@ -8,11 +8,15 @@
 
 struct node;
 
+enum tiering_state { TIERING_OK, TIERING_FULL, TIERING_FAILING, TIERING_STALLED, TIERING_STATES };
+extern const char *const tiering_state_names[TIERING_STATES];
+
 /* Embedded by the node's memory limits. Without a scratch disk it stays all zeros. */
 struct tiering {
     /* public, read only */
     struct store_tier_config for_stores; /* config.tier points to it */
     struct scratch_status disk;
+    enum tiering_state state; /* of the disk */
     /* The cold data that the disk can hold, which other nodes are told; and what this node counts on while it leads.
      * That is less while the disk fails or hangs: the others need not stop their writes for it. */
     uint64_t capacity_bytes, own_capacity_bytes;

@@ -168,7 +168,9 @@ void remote_report(struct remote *r, struct iovec report)
 
 static void send_phases_cb(struct phase_reports *reports, struct forward_phases phases)
 {
-    send_report(LIST_OWNER(reports, struct remote, phases), FORWARD_PHASES, (struct iovec){&phases, sizeof phases});
+    const size_t len = reports->has_scratch ? sizeof phases : FORWARD_PHASES_SHORT_BYTES;
+
+    send_report(LIST_OWNER(reports, struct remote, phases), FORWARD_PHASES, (struct iovec){&phases, len});
 }
 
 void remote_blocked(struct remote *r)
@@ -484,6 +486,7 @@ static void take_message(struct remote *r, const struct forward_head *head, stru
     } else {
         struct latency_sampler *sampler = &r->all->sessions->observer.sampler;
         if (r->protocol != 0 && (head->options & FORWARD_TIMED) != 0) {
+            r->phases.has_scratch = (head->options & FORWARD_SCRATCH) != 0;
             phase_reports_begin(&r->phases, sampler);
         }
         serve(r, head, body, words);

@@ -8,6 +8,8 @@
 
 /* Embedded by its owner. */
 struct phase_reports {
+    /* public */
+    bool has_scratch; /* the client's node has sent FORWARD_SCRATCH */
     /* private */
     void (*send)(struct phase_reports *reports, struct forward_phases phases);
     struct list open;
