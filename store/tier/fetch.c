@@ -168,6 +168,16 @@ void tier_fetches_tick(struct tier *tier)
     }
 }
 
+void tier_fetches_clear(struct tier *tier)
+{
+    struct tier_fetches *f = &tier->fetches;
+
+    tier_fetches_release(tier, NULL);
+    while (!list_empty(&f->unused) || !list_empty(&f->prefetched)) {
+        free_oldest(tier, list_empty(&f->unused) ? &f->prefetched : &f->unused);
+    }
+}
+
 /* --- Reading ------------------------------------------------------------------------------------------------------ */
 
 static struct store_tier_io io_of(enum store_tier_io_kind kind, uint64_t from, uint64_t to)

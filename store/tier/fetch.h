@@ -46,6 +46,8 @@ void tier_fetches_init(struct tier_fetches *fetches, uint64_t n_buckets);
 void tier_fetches_fini(struct tier_fetches *fetches);
 /* Frees the fetches that nobody is going to use. */
 void tier_fetches_tick(struct tier *tier);
+/* Frees all fetches. No read may be in flight, and no walk may use one. */
+void tier_fetches_clear(struct tier *tier);
 
 static inline struct key *tier_fetch_copy(struct tier_fetch *fetch)
 {

@@ -226,6 +226,8 @@ void tier_keys_taken(struct store *store, struct store *loaded)
 {
     struct tier *tier = store->tier, *from = loaded->tier;
 
+    read_ahead_clear(&from->sweep.moves, loaded);
+    tier_fetches_clear(from);
     tier_segments_take(&tier->segments, &from->segments);
     tier->cold_memory = from->cold_memory;
     tier->stats.cold_keys = from->stats.cold_keys;

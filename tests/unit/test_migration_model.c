@@ -230,6 +230,7 @@ static void compare_cb(void *ctx, const struct key *key)
     const struct probe *owner = owner_of(key_slot(name.iov_base, name.iov_len));
     const struct key *other = keyspace_find_in(owner->store, *(const unsigned *)ctx, name);
 
+    key = keyspace_find(model.store, name); /* with its value, also if that is cold */
     ck_assert_msg(other != NULL, "%.*s is missing", (int)name.iov_len, (const char *)name.iov_base);
     ck_assert_uint_eq(key_type_exact(other), key_type_exact(key));
     ck_assert_uint_eq(key_deadline_ms(other), key_deadline_ms(key));

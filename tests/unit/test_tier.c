@@ -394,6 +394,7 @@ START_TEST(a_large_snapshot_is_spilled_while_it_is_loaded)
     struct store *loaded = new_store(true);
     store_displace(tiered.store, loaded);
     ck_assert_int_eq(load_into(loaded, &stream, 65536, stream.len, NULL), STORE_OK);
+    ck_assert_same(loaded, loaded); /* reads every value */
     store_replace(tiered.store, loaded);
     ck_assert_uint_eq(stats().cold_keys, 3000);
     tier_device_finish_all(&device);
