@@ -18,6 +18,7 @@
 #include "cmd/lockstepd/node/limits/memory_budget.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/merge/merging.h"
+#include "cmd/lockstepd/node/tier/tiering.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/wiring.h"
 #include "consensus/health/health.h"
@@ -310,6 +311,14 @@ const struct memory_budget *node_budget(const struct node *node)
 
     (void)node;
     return &none;
+}
+
+const struct tiering *node_tiering(const struct node *node)
+{
+    static const struct tiering off;
+
+    (void)node;
+    return &off;
 }
 
 void node_broadcast(struct node *node, const void *frame, size_t len)

@@ -46,7 +46,8 @@ static size_t side_bytes_max(const struct fsm_snapshot *fsm)
 {
     const uint64_t part = fsm->memory_bytes / TIER_SIDE_PART;
 
-    return fsm->tier != NULL && part != 0 && part < STORE_SNAPSHOT_SIDE_BYTES ? (size_t)part : STORE_SNAPSHOT_SIDE_BYTES;
+    return fsm->tier != NULL && part != 0 && part < STORE_SNAPSHOT_SIDE_BYTES ? (size_t)part
+                                                                              : STORE_SNAPSHOT_SIDE_BYTES;
 }
 
 static void *view_begin(void *ctx, struct replica_view *cut)

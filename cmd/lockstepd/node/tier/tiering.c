@@ -23,8 +23,6 @@
 #define SHORT_SPACE_PERCENT 70u
 #define SPILL_SPACE_PERCENT 85u
 
-const char *const tiering_state_names[TIERING_STATES] = {"ok", "full", "failing", "stalled"};
-
 static uint64_t less(uint64_t bytes, uint64_t taken)
 {
     return bytes > taken ? bytes - taken : 0;

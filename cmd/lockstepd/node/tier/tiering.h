@@ -9,7 +9,13 @@
 struct node;
 
 enum tiering_state { TIERING_OK, TIERING_FULL, TIERING_FAILING, TIERING_STALLED, TIERING_STATES };
-extern const char *const tiering_state_names[TIERING_STATES];
+
+static inline const char *tiering_state_name(enum tiering_state state)
+{
+    static const char *const names[TIERING_STATES] = {"ok", "full", "failing", "stalled"};
+
+    return names[state];
+}
 
 /* Embedded by the node's memory limits. Without a scratch disk it stays all zeros. */
 struct tiering {
