@@ -91,7 +91,8 @@ bool store_tier_step(struct store *store);
 enum store_tier_turn {
     STORE_TIER_LATER, /* others go first, so only half of the buffer may be used */
     STORE_TIER_NEXT,  /* the next request of its client */
-    STORE_TIER_NOW    /* the next entry, which starts its reads even if the buffer is full */
+    STORE_TIER_NOW,   /* the next entry, which starts its reads even if the buffer is full */
+    STORE_TIER_DONE   /* it has ended: nothing is read, and values that it has not used leave the buffer */
 };
 enum store_tier_state { STORE_TIER_READY, STORE_TIER_READING, STORE_TIER_BUFFER_FULL };
 
@@ -102,6 +103,8 @@ enum store_tier_state store_tier_prefetch(struct store *store, const struct stor
 /* As store_tier_prefetch, for the writes of an entry, which need not be checked. */
 enum store_tier_state store_tier_prefetch_entry(struct store *store, const void *data, size_t len,
                                                 enum store_tier_turn turn);
+/* False: STORE_TIER_DONE would change nothing. */
+bool store_tier_has_prefetched(const struct store *store);
 /* True while no entry should be applied, since too much waits to be spilled. */
 bool store_tier_is_congested(const struct store *store);
 /* Grows whenever the answers of the three functions above may have changed for the better. Never 0. */

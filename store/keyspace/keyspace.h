@@ -46,6 +46,14 @@ struct key *keyspace_find_read(struct store *store, struct iovec name);
 const struct key *keyspace_find_in(const struct store *store, unsigned database, struct iovec name);
 /* As keyspace_find_in, but also finds a key that has expired and is not reclaimed yet. */
 const struct key *keyspace_find_any_in(const struct store *store, unsigned database, struct iovec name);
+/* For a command that reads any number of keys, whose values might not fit into memory together. */
+struct keyspace_loan {
+    bool is_open; /* the key is valid only until keyspace_return, and not until the command ends */
+    const void *mark;
+};
+/* As keyspace_find. Return a loan before it is used again, and several loans in reverse order. */
+const struct key *keyspace_borrow(const struct store *store, struct iovec name, struct keyspace_loan *loan);
+void keyspace_return(const struct store *store, struct keyspace_loan *loan);
 /* As keyspace_find_in, for a caller that needs no value: never waits for a cold one (store/tier/lookup.h). key_value
  * must not be called, unless the type is one that is never cold, such as a stream or a ledger. */
 const struct key *keyspace_find_header(const struct store *store, unsigned database, struct iovec name);

@@ -116,6 +116,26 @@ const struct key *keyspace_find_in(const struct store *store, unsigned database,
     return key_is_cold(found) ? tier_resolve(store, database, found, false) : found;
 }
 
+const struct key *keyspace_borrow(const struct store *store, struct iovec name, struct keyspace_loan *loan)
+{
+    assert(!loan->is_open);
+    if (store->tier == NULL) {
+        return keyspace_find(store, name);
+    }
+    loan->mark = store->tier->fetches.held;
+    const struct key *key = keyspace_find_in(store, store->selected, name);
+    loan->is_open = store->tier->fetches.held != loan->mark;
+    return key;
+}
+
+void keyspace_return(const struct store *store, struct keyspace_loan *loan)
+{
+    if (loan->is_open) {
+        tier_fetches_release(store->tier, loan->mark);
+        loan->is_open = false;
+    }
+}
+
 bool keyspace_is_whole(const struct store *store)
 {
     return store->prefixes.n == 0 && store->slots == NULL && !store->is_part;

@@ -135,6 +135,17 @@ void tier_fetch_set_prefetched(struct tier *tier, struct tier_fetch *fetch, bool
     fetch->is_prefetched = is_prefetched;
 }
 
+void tier_fetch_abandon(struct tier *tier, const struct key *stub)
+{
+    struct tier_fetch *fetch = tier->fetches.prefetched_bytes > 0 ? tier_fetch_find(tier, stub) : NULL;
+
+    if (fetch != NULL && fetch->is_prefetched) {
+        fetch_get(&tier->fetches, fetch);
+        tier_fetch_set_prefetched(tier, fetch, false);
+        tier_fetch_put(tier, fetch);
+    }
+}
+
 void tier_fetch_hold(struct tier *tier, struct tier_fetch *fetch)
 {
     if (fetch->is_held) {

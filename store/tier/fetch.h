@@ -67,6 +67,8 @@ void tier_fetch_put(struct tier *tier, struct tier_fetch *fetch);
 
 /* Sets whether a command is yet to use the fetch, of which the caller has a reference. */
 void tier_fetch_set_prefetched(struct tier *tier, struct tier_fetch *fetch, bool is_prefetched);
+/* No command is going to use the stub's value, in case that was prefetched. */
+void tier_fetch_abandon(struct tier *tier, const struct key *stub);
 /* Takes a reference, and keeps it until tier_fetches_release. */
 void tier_fetch_hold(struct tier *tier, struct tier_fetch *fetch);
 /* Drops the references that were held after `last`, an earlier value of fetches.held. */

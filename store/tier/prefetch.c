@@ -8,13 +8,15 @@
 
 struct tier_prefetch {
     struct tier *tier;
-    bool may_start;
+    bool may_start, releases;
     unsigned database;
     enum store_tier_state state;
     bool is_repeated;       /* an earlier call has started a read that is still in flight */
     uint64_t bytes;         /* of the values so far */
     uint64_t command_bytes; /* of those of the current command */
     uint64_t command_bytes_max;
+    uint64_t largest_bytes; /* of one value so far */
+    uint64_t other_keys;    /* of the current command that are not cold */
 };
 
 static struct tier_prefetch prefetch_of(struct tier *tier, enum store_tier_turn turn)
@@ -22,6 +24,7 @@ static struct tier_prefetch prefetch_of(struct tier *tier, enum store_tier_turn 
     const uint64_t space = tier->config.limits.buffer_bytes / (turn == STORE_TIER_LATER ? 2 : 1);
 
     return (struct tier_prefetch){.tier = tier,
+                                  .releases = turn == STORE_TIER_DONE,
                                   .may_start = turn == STORE_TIER_NOW || tier->fetches.prefetched_bytes < space};
 }
 
@@ -34,14 +37,22 @@ static void prefetch_key_cb(void *ctx, struct iovec name, unsigned use)
         return;
     }
     const struct key *key = keyspace_find_header(tier->store, p->database, name);
+    if (p->releases) {
+        if (key != NULL && key_is_cold(key)) {
+            tier_fetch_abandon(tier, key);
+        }
+        return;
+    }
     if (key == NULL || !key_is_cold(key)) {
         tier_mark(tier, keyspace_hash(tier->store, name));
+        p->other_keys++;
         return;
     }
     const uint64_t bytes = sizeof(struct tier_fetch) + stub_of(key).len;
     const bool exists = tier_fetch_find(tier, key) != NULL, fits = p->bytes < tier->config.limits.buffer_bytes;
     p->bytes += bytes;
     p->command_bytes += bytes;
+    p->largest_bytes = bytes > p->largest_bytes ? bytes : p->largest_bytes;
     if (fits && !exists && !p->may_start) {
         p->state = STORE_TIER_BUFFER_FULL;
     } else if (fits) {
@@ -58,15 +69,24 @@ static void prefetch_command(struct tier_prefetch *p, const struct store_request
     const struct iovec *argv = one->argv;
     unsigned argc = one->argc;
     const struct store_command *inner = store_command_guarded(one->command, &argv, &argc);
+    const uint64_t earlier_bytes = p->bytes, earlier_largest = p->largest_bytes;
 
     p->database = one->database;
-    p->command_bytes = 0;
+    p->command_bytes = p->other_keys = 0;
     if (inner != NULL && !store_command_ignores_values(inner, argv, argc)) {
         (void)store_command_keys(one->command, one->argv, one->argc, prefetch_key_cb, p);
     } else if ((one->command->flags & COMMAND_GUARD) != 0) {
         guard_keys(one->argv, one->argc, prefetch_key_cb, p);
     }
+    /* Earlier commands of a transaction may have renamed or copied their values to the other keys. */
+    p->command_bytes +=
+        p->other_keys * earlier_largest < earlier_bytes ? p->other_keys * earlier_largest : earlier_bytes;
     p->command_bytes_max = p->command_bytes > p->command_bytes_max ? p->command_bytes : p->command_bytes_max;
+}
+
+bool store_tier_has_prefetched(const struct store *store)
+{
+    return store->tier->fetches.prefetched_bytes > 0;
 }
 
 enum store_tier_state store_tier_prefetch(struct store *store, const struct store_request *request,
@@ -112,7 +132,8 @@ enum store_tier_state store_tier_prefetch_entry(struct store *store, const void 
 {
     struct tier_prefetch p = prefetch_of(store->tier, turn);
 
-    if (p.tier->stats.cold_keys == 0 || store_entry_check(data, len) != STORE_OK || store_entry_is_part(data)) {
+    if (p.tier->stats.cold_keys == 0 || (p.releases && !store_tier_has_prefetched(store)) ||
+        store_entry_check(data, len) != STORE_OK || store_entry_is_part(data)) {
         return STORE_TIER_READY;
     }
     const struct iovec effects = prefetch_writes(&p, (struct iovec){(void *)(uintptr_t)data, len});

@@ -6,6 +6,9 @@ void tier_count_stub(struct tier *tier, const struct key *key, uint64_t by)
 {
     const struct stub stub = stub_of(key);
 
+    if (by != 1) {
+        tier_fetch_abandon(tier, key);
+    }
     tier->stats.cold_keys += by;
     tier->stats.cold_bytes += by * stub.len;
     tier->cold_memory += by * stub_saving(key);

@@ -222,6 +222,47 @@ def a_command_whose_cold_values_do_not_fit_is_refused():
         names = ["v:%d" % n for n in range(300)]
         expect("cold values" in expect_error(client, "OOM", "BITOP", "OR", "all", *names), "the error")
         expect("cold values" in expect_error(client, "OOM", "MGET", *names), "the error")
+        renames = [("RENAME", name, "w" + name) for name in names]
+        refused = client.pipeline([("MULTI",), *renames, ("BITOP", "OR", "all", *(name for _, _, name in renames)), ("EXEC",)])
+        expect("cold values" in str(refused[-1]), "the reply to EXEC is %.100r", refused[-1])
         expect_equal(client.call("BITOP", "OR", "all", *names[:3]), 1000000, "a smaller command")
         expect_equal(client.pipeline([("MULTI",), *(("APPEND", name, "x") for name in names), ("EXEC",)])[-1],
                      [1000001] * 300, "a transaction with all values")
+
+
+@test
+def writes_that_keep_values_in_memory_are_refused_in_time():
+    """A value can't be spilled once its key has a long name."""
+    with tiered(1, limits=LIMITS) as cluster, cluster.nodes[0].client() as client:
+        fill(cluster.nodes[0], range(50000))
+        accepted = fill_until_refused(cluster.nodes[0], lambda n: ("RENAME", "v:%d" % n, "%01100d" % n), 49000)
+        expect(accepted > 1000, "only %d writes were accepted", accepted)
+        expect_equal(client.call("GET", "v:49999"), value(49999), "a cold value")
+        expect_equal(client.call("DEL", "v:49999"), 1, "deleted keys")
+
+
+@test
+def a_tier_size_that_is_too_small_for_the_data_is_named():
+    with tiered(1, limits=LIMITS) as cluster:
+        node = cluster.nodes[0]
+        fill(node, range(40000))
+        with node.client() as client:
+            client.call("LOCKSTEP", "SNAPSHOT", "TAKE")
+        node.stop()
+        ended = subprocess.run(node.argv(["--tier-size", "64mb"]), capture_output=True, text=True, timeout=120, check=False)
+        expect(ended.returncode == 74 and "raise tier-size" in ended.stderr, "exit code %d: %s", ended.returncode, ended.stderr)
+        node.start(["--tier-size", "200mb"])
+        wait_for(node.serves_reads, what="the data")
+        with node.client() as client:
+            expect_equal(client.call("GET", "v:0"), value(0), "a cold value")
+
+
+@test
+def sort_takes_more_cold_weights_than_fit_into_memory():
+    with tiered(1, limits=LIMITS) as cluster, cluster.nodes[0].client() as client:
+        for n in range(240):
+            client.call("SET", "v:%d" % n, value(n, 1000000))
+        client.call("RPUSH", "list", *range(240))
+        order = [b"%d" % n for n in sorted(range(240), key=lambda n: value(n, 16))]
+        expect_equal(client.call("SORT", "list", "BY", "v:*", "ALPHA", "STORE", "sorted"), 240, "stored elements")
+        expect_equal(client.call("LRANGE", "sorted", 0, -1), order, "the order")

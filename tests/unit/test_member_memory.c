@@ -105,6 +105,10 @@ void executor_set_maxmemory(struct executor *executor, uint64_t bytes, uint64_t 
     (void)grace_bytes, (void)policy;
     ((struct group *)executor)->limit = bytes;
 }
+void executor_set_tiered_bound(struct executor *executor, uint64_t bytes)
+{
+    (void)executor, (void)bytes;
+}
 const char *group_name(const struct group *group)
 {
     return group->merges ? "eu+" : "eu";

@@ -382,6 +382,39 @@ START_TEST(a_snapshot_keeps_cold_values_that_are_dropped)
 }
 END_TEST
 
+START_TEST(values_that_a_request_has_not_used_leave_the_buffer)
+{
+    fill_and_spill(3, 5000);
+    limits.buffer_bytes = 1000;
+    settle();
+    ck_assert_int_eq(prefetch("GET", "k0", STORE_TIER_NEXT), STORE_TIER_READING);
+    tier_device_finish_all(&device);
+    ck_assert_int_eq(prefetch("GET", "k1", STORE_TIER_NEXT), STORE_TIER_BUFFER_FULL);
+    (void)prefetch("GET", "k0", STORE_TIER_DONE);
+    ck_assert_int_eq(prefetch("GET", "k1", STORE_TIER_NEXT), STORE_TIER_READING);
+    BOTH("DEL k1");
+    ck_assert_int_eq(prefetch("GET", "k2", STORE_TIER_NEXT), STORE_TIER_READING);
+}
+END_TEST
+
+START_TEST(sort_leaves_its_weights_cold)
+{
+    for (unsigned i = 0; i < 200; i++) {
+        BOTH("SET w%u %0300u", i, i * 7919 % 150);
+        BOTH("HSET h%u f %u pad #3000", i, i * 31 % 90);
+        BOTH("RPUSH list %u", i * 3 % 210);
+    }
+    settle();
+    BOTH("SET w3 warm");
+    const uint64_t promotions = stats().promotions;
+    BOTH("SORT list BY w* ALPHA LIMIT 0 30");
+    BOTH("SORT list BY h*->f ALPHA DESC GET # GET h*->f LIMIT 0 30");
+    BOTH("SORT list BY h*->f GET h*->f GET w* STORE w5");
+    BOTH("SORT list BY w* ALPHA STORE sorted");
+    ck_assert_uint_le(stats().promotions, promotions + 2); /* the list, and the key that was replaced */
+}
+END_TEST
+
 START_TEST(a_large_snapshot_is_spilled_while_it_is_loaded)
 {
     fill_and_spill(500, 5000);
@@ -525,6 +558,8 @@ int main(void)
     tcase_add_test(tests, spilling_leaves_space_for_garbage_collection);
     tcase_add_test(tests, a_snapshot_reads_runs_and_not_values);
     tcase_add_loop_test(tests, a_snapshot_keeps_cold_values_that_are_dropped, 0, 2);
+    tcase_add_test(tests, values_that_a_request_has_not_used_leave_the_buffer);
+    tcase_add_test(tests, sort_leaves_its_weights_cold);
     tcase_add_test(tests, a_large_snapshot_is_spilled_while_it_is_loaded);
     tcase_add_test(tests, a_load_that_fits_nowhere_fails);
     tcase_add_test(tests, indexed_documents_stay_and_cold_ones_are_indexed);

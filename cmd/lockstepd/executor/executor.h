@@ -226,6 +226,9 @@ void executor_stop(struct executor *executor);
 
 /* `bytes` 0: no limit. admission/admission.h says which writes may exceed the limit by `grace_bytes`. */
 void executor_set_maxmemory(struct executor *executor, uint64_t bytes, uint64_t grace_bytes, enum store_policy policy);
+/* For a group that relies on tiering: above `bytes`, at least its limit, every write that changes a value needs memory.
+ * 0: no such bound. */
+void executor_set_tiered_bound(struct executor *executor, uint64_t bytes);
 /* In a merge group with a limit: writes that may add data wait while the data is above `bytes`. 0: they don't. */
 void executor_pause_above(struct executor *executor, uint64_t bytes);
 void executor_configure(struct executor *executor, const struct executor_settings *settings);

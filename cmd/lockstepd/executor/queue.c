@@ -310,6 +310,9 @@ bool queue_deliver(struct exec_session *s)
             give_kept(head);
         }
         drop_kept(head);
+        if (s->executor->cold.is_on) {
+            cold_request_ended(s->executor, head);
+        }
         exec_drop_record(head);
         leave(s, head);
         s->executor->stats.commands += s != &s->executor->own;

@@ -19,6 +19,8 @@
 
 /* Marks a compressed weight. It is expanded for each comparison, since all of them might not fit into memory. */
 #define WEIGHT_COMPRESSED UINT32_MAX
+/* Marks a weight that was only lent (keyspace_borrow). It is looked up for each comparison, for the same reason. */
+#define WEIGHT_LENT (UINT32_MAX - 1)
 
 /* Element and weight are borrowed from the dataset. There may be millions of items, so their lengths, which are below
  * 512 MiB, take 4 bytes. */
@@ -37,7 +39,7 @@ static_assert(STORE_VALUE_BYTES_MAX <= UINT32_MAX, "lengths fit");
 struct sort {
     struct store_call *call;
     struct sort_options options;
-    struct sort_finder finder;
+    struct sort_finder finder, second; /* the second is for the other side of a comparison */
     struct sort_item *items;
     struct iovec *gets; /* the GET patterns; empty for one that can't find a value */
     uint64_t n;
@@ -56,16 +58,20 @@ static void *take_memory(const struct sort *sort, size_t bytes)
     return memory;
 }
 
-static struct plain item_weight(const struct sort *sort, const struct sort_item *item)
-{
-    return item->weight_len == WEIGHT_COMPRESSED
-               ? plain_open(sort->call->store, item->compressed)
-               : (struct plain){.bytes = {(char *)(uintptr_t)item->weight, item->weight_len}};
-}
-
 static struct iovec item_element(const struct sort_item *item)
 {
     return (struct iovec){.iov_base = (char *)(uintptr_t)item->element, .iov_len = item->element_len};
+}
+
+static struct plain item_weight(const struct sort *sort, struct sort_finder *finder, const struct sort_item *item)
+{
+    struct iovec bytes = {(char *)(uintptr_t)item->weight, item->weight_len};
+
+    if (item->weight_len == WEIGHT_LENT && !sort_finder_value(finder, sort->options.by, item_element(item), &bytes)) {
+        bytes.iov_len = 0; /* the command has been given up */
+    }
+    return item->weight_len == WEIGHT_COMPRESSED ? plain_open(sort->call->store, item->compressed)
+                                                 : (struct plain){.bytes = bytes};
 }
 
 /* --- Elements ----------------------------------------------------------------------------------------------------- */
@@ -157,7 +163,10 @@ static bool load_weights(struct sort *sort)
         struct iovec value = item_element(item);
         const bool found = !by || sort_finder_value(&sort->finder, sort->options.by, value, &value);
         bytes += found ? value.iov_len : 0;
-        if (sort->options.alpha && sort->finder.expanded != NULL) {
+        if (sort->options.alpha && found && sort->finder.loan.is_open) {
+            item->weight = "";
+            item->weight_len = WEIGHT_LENT;
+        } else if (sort->options.alpha && sort->finder.expanded != NULL) {
             item->compressed = sort->finder.expanded;
             item->weight_len = WEIGHT_COMPRESSED;
         } else if (sort->options.alpha) {
@@ -178,14 +187,18 @@ static bool load_weights(struct sort *sort)
             return false;
         }
     }
+    sort_finder_return(&sort->finder);
     return true;
 }
 
-static int compare_weights(const struct sort *sort, const struct sort_item *left, const struct sort_item *right)
+static int compare_weights(struct sort *sort, const struct sort_item *left, const struct sort_item *right)
 {
-    const struct plain a = item_weight(sort, left), b = item_weight(sort, right);
+    const struct plain a = item_weight(sort, &sort->finder, left);
+    const struct plain b = item_weight(sort, &sort->second, right);
     const int order = zset_compare_names(a.bytes, b.bytes);
-    if (a.copy != NULL || b.copy != NULL) {
+    if (a.copy != NULL || b.copy != NULL || left->weight_len == WEIGHT_LENT || right->weight_len == WEIGHT_LENT) {
+        sort_finder_return(&sort->second);
+        sort_finder_return(&sort->finder);
         plain_close(&a);
         plain_close(&b);
         (void)keyspace_should_continue(sort->call->store, 0);
@@ -195,7 +208,7 @@ static int compare_weights(const struct sort *sort, const struct sort_item *left
 
 static int compare_items(void *ctx, const void *a, const void *b)
 {
-    const struct sort *sort = ctx;
+    struct sort *sort = ctx;
     const struct sort_item *left = a, *right = b;
     int order = 0;
     if (!sort->options.alpha) {
@@ -320,6 +333,7 @@ static void store_results(struct sort *sort)
     uint64_t bytes = 0;
     if (sort->options.gets > 0) {
         each_result(sort, add_bytes_cb, &bytes);
+        sort_finder_return(&sort->finder);
     }
     if (bytes > SORT_STORED_BYTES_MAX) {
         reply_error(call, "ERR SORT stores at most %u bytes that GET finds: use LIMIT", SORT_STORED_BYTES_MAX);
@@ -327,6 +341,7 @@ static void store_results(struct sort *sort)
     }
     value_change_begin_new(&list, call->store, sort->options.to, KEYSPACE_LIST);
     each_result(sort, append_cb, &list);
+    sort_finder_return(&sort->finder);
     const uint64_t n = list.value.count;
     value_change_end(&list, n > 0 ? STORE_EVENT_SORTSTORE : STORE_EVENT_DEL);
     reply_integer(call, (int64_t)n);
@@ -372,9 +387,11 @@ void cmd_sort(struct store_call *call)
         return;
     }
     sort_finder_init(&sort.finder, call->store);
+    sort_finder_init(&sort.second, call->store);
     if (load_items(&sort, &value) && (sort.options.in_order || sort_items(&sort))) {
         give_results(&sort);
     }
+    sort_finder_fini(&sort.second);
     sort_finder_fini(&sort.finder);
     free(sort.items);
     free(sort.gets);

@@ -135,8 +135,14 @@ void sort_finder_init(struct sort_finder *finder, struct store *store)
     *finder = (struct sort_finder){.store = store};
 }
 
+void sort_finder_return(struct sort_finder *finder)
+{
+    keyspace_return(finder->store, &finder->loan);
+}
+
 void sort_finder_fini(struct sort_finder *finder)
 {
+    sort_finder_return(finder);
     free(finder->name);
     plain_close(&finder->plain);
 }
@@ -198,6 +204,7 @@ static bool field_value(struct store *store, const struct key *key, struct iovec
 bool sort_finder_value(struct sort_finder *finder, struct iovec pattern, struct iovec element, struct iovec *value)
 {
     finder->expanded = NULL;
+    sort_finder_return(finder);
     if (pattern.iov_len == 1 && *(const char *)pattern.iov_base == '#') {
         *value = element;
         return true;
@@ -206,7 +213,7 @@ bool sort_finder_value(struct sort_finder *finder, struct iovec pattern, struct 
         return false;
     }
     const struct iovec field = take_field(&pattern);
-    const struct key *key = keyspace_find(finder->store, fill_in(finder, pattern, element));
+    const struct key *key = keyspace_borrow(finder->store, fill_in(finder, pattern, element), &finder->loan);
     const enum keyspace_type type = field.iov_len > 0 ? KEYSPACE_HASH : KEYSPACE_STRING;
     if (key == NULL || key_type(key) != type) {
         return false;

@@ -38,6 +38,7 @@ bool sort_reaches(struct store *store, const struct iovec *argv, unsigned argc,
 struct sort_finder {
     /* public */
     const struct key *expanded; /* the compressed string that the last value is from, or NULL; valid until the next */
+    struct keyspace_loan loan;  /* if open, the last value is valid only until the next, or sort_finder_return */
     /* private */
     struct plain plain;
     struct store *store;
@@ -46,6 +47,7 @@ struct sort_finder {
 };
 void sort_finder_init(struct sort_finder *finder, struct store *store);
 void sort_finder_fini(struct sort_finder *finder);
+void sort_finder_return(struct sort_finder *finder);
 /* True if the pattern refers to other keys. */
 bool sort_pattern_names_keys(struct iovec pattern);
 /* The key name that the pattern gives for this element, valid until the next call. */

@@ -162,6 +162,32 @@ static bool needs_memory(const struct store_request *in)
     return needs;
 }
 
+static void note_key_cb(void *has_key, struct iovec key, unsigned use)
+{
+    (void)key, (void)use;
+    *(bool *)has_key = true;
+}
+
+/* A write that adds nothing can still make a value unfit to spill, by shrinking it or giving it a long name.
+ */
+static bool may_pin_values(const struct executor *ex, const struct store_request *in)
+{
+    const uint64_t bound = ex->writes.admission.tiered_bytes;
+    bool changes_value = false;
+
+    for (unsigned i = 0; bound != 0 && expected_size(ex) > bound && i < store_request_count(in); i++) {
+        struct store_request one = store_request_at(in, i);
+        const struct store_command *command =
+            one.command != NULL ? store_command_guarded(one.command, &one.argv, &one.argc) : NULL;
+        if (command != NULL && (command->flags & (COMMAND_WRITE | COMMAND_SCRIPT)) != 0 &&
+            (command->flags & (COMMAND_INTERNAL | COMMAND_LEDGER)) == 0 &&
+            !store_command_ignores_values(command, one.argv, one.argc)) {
+            (void)store_command_keys(command, one.argv, one.argc, note_key_cb, &changes_value);
+        }
+    }
+    return changes_value;
+}
+
 bool admission_competes(const struct executor *ex, const struct store_request *in, uint64_t bytes)
 {
     return ex->eviction.policy == STORE_NOEVICTION && admission_excess(ex, bytes) > 0 && needs_memory(in);
@@ -358,7 +384,7 @@ static uint64_t worst_bound(struct executor *ex, const struct store_request *in)
 enum error_code admission_check(struct executor *ex, const struct store_request *in, struct admitted *admitted)
 {
     struct admission *a = &ex->writes.admission;
-    const bool needs = needs_memory(in);
+    const bool needs = needs_memory(in) || may_pin_values(ex, in);
 
     if (needs && !replica_accepts_growth(ex->replica)) {
         return ERROR_CODE(ERROR_NOSPACE);
@@ -580,6 +606,11 @@ void executor_set_maxmemory(struct executor *ex, uint64_t bytes, uint64_t grace_
     ex->writes.admission.grace_bytes = grace_bytes;
     admission_update(ex);
     eviction_set_policy(ex, policy);
+}
+
+void executor_set_tiered_bound(struct executor *ex, uint64_t bytes)
+{
+    ex->writes.admission.tiered_bytes = bytes;
 }
 
 void executor_pause_above(struct executor *ex, uint64_t bytes)

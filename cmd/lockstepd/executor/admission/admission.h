@@ -35,6 +35,7 @@ struct admission {
     unsigned scripted_batches; /* unapplied batches with scripts that may make large values */
     uint64_t limit_bytes;      /* limit on store_memory; 0: none */
     uint64_t grace_bytes;      /* by how much the dataset may exceed the limit */
+    uint64_t tiered_bytes;     /* see executor_set_tiered_bound */
     uint64_t pause_bytes;      /* writes that may add data wait above this size (executor_pause_above) */
     uint64_t reserve_from;     /* smallest dataset at which the reserve was used, under this limit; 0: none */
     uint64_t evicting_bytes;   /* size of the keys whose eviction is not applied yet */

@@ -106,6 +106,20 @@ enum exec_outcome cold_check_write(struct executor *ex, struct exec_request *wri
     return s->has_cold_read ? EXEC_AFTER_READS : EXEC_UNDECIDED;
 }
 
+void cold_request_ended(struct executor *ex, const struct exec_request *request)
+{
+    struct store_request_reader reader = {0};
+    uint64_t cold_bytes;
+
+    if (request->record == NULL || !store_tier_has_prefetched(ex->config.store)) {
+        return;
+    }
+    if (store_request_read(&reader, request->record->bytes)) {
+        (void)store_tier_prefetch(ex->config.store, &reader.request, STORE_TIER_DONE, &cold_bytes);
+    }
+    store_request_reader_fini(&reader);
+}
+
 void cold_poll(struct executor *ex)
 {
     if (ex->cold.parked_events != 0 && ex->cold.parked_events != store_tier_events(ex->config.store)) {
@@ -130,6 +144,11 @@ bool executor_entry_is_ready(struct executor *ex, const void *data, size_t len)
                           store_tier_prefetch_entry(store, data, len, STORE_TIER_NOW) == STORE_TIER_READY;
     ex->cold.entry_events = is_ready ? 0 : store_tier_events(store);
     return is_ready;
+}
+
+void cold_entry_applied(struct executor *ex, const void *data, size_t len)
+{
+    (void)store_tier_prefetch_entry(ex->config.store, data, len, STORE_TIER_DONE);
 }
 
 bool executor_awaits_disk(const struct executor *ex)

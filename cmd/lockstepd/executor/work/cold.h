@@ -27,6 +27,10 @@ enum exec_outcome cold_check_read(struct executor *ex, struct exec_request *read
 /* At the leader: why a write can't join the open batch yet, or EXEC_UNDECIDED. */
 enum exec_outcome cold_check_write(struct executor *ex, struct exec_request *write, const struct store_request *in);
 
+/* Call them when a request has ended, and when an entry has been applied: either may have left values unused. */
+void cold_request_ended(struct executor *ex, const struct exec_request *request);
+void cold_entry_applied(struct executor *ex, const void *data, size_t len);
+
 /* Call it in each loop iteration before requests are routed, and cold_flush after entries were applied. */
 void cold_poll(struct executor *ex);
 void cold_flush(struct executor *ex);

@@ -300,6 +300,9 @@ void apply_entry(struct executor *ex, const struct work_entry *logged)
     if (store_mismatches(ex->config.store) > mismatches) {
         log_mismatch(ex, entry.index);
     }
+    if (ex->cold.is_on) {
+        cold_entry_applied(ex, entry.data, entry.len);
+    }
     recovery_applied(ex, entry.data, entry.len);
     free(whole.iov_base);
     exec_dataset_changed(ex);

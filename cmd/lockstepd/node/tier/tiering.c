@@ -49,7 +49,9 @@ static struct store_tier_limits limits_of(const struct memory_budget *budget, ui
         .keep_bytes = larger(less(data_bytes / 100 * KEEP_PERCENT, fixed_bytes), step),
         .buffer_bytes = smaller(larger(data_bytes / BUFFER_PART / n_groups, BUFFER_BYTES_MIN), BUFFER_BYTES_MAX)};
 
-    limits.wait_bytes = larger(less(data_bytes / 100 * WAIT_PERCENT, fixed_bytes), limits.keep_bytes + step);
+    /* An entry may add two buffers to wait_bytes. */
+    limits.wait_bytes =
+        larger(less(data_bytes / 100 * WAIT_PERCENT, fixed_bytes + 2 * limits.buffer_bytes), limits.keep_bytes + step);
     limits.stop_bytes = larger(less(admitted_bytes / 100 * STOP_PERCENT, fixed_bytes), limits.wait_bytes + step);
     return limits;
 }
@@ -110,7 +112,7 @@ void tiering_init(struct tiering *t, struct config *c, const struct memory_budge
                                                .spills_all = c->tier_spills_all};
     /* These also hold for each load of a snapshot, whose group may have nearly all of the node's data. */
     t->for_stores.limits.cold_bytes = cold_bytes_max(t);
-    t->for_stores.limits.stop_bytes = limits_of(budget, data_bytes, 0).stop_bytes;
+    t->for_stores.limits.stop_bytes = limits_of(budget, data_bytes, 0).keep_bytes;
     c->tier = &t->for_stores;
 }
 
