@@ -40,6 +40,7 @@ CTEST = ("scripts/dev_test.sh", "scripts/steps.sh", "scripts/count_ctest.py")
 
 FAULT_RUN_S = 60
 WITHOUT_CCACHE = "CCACHE_DISABLE=1"  # the packages are built as users build them
+SPILL_ALL = 'LOCKSTEP_TEST_FLAGS="--tier-dir $PWD/build/tier --tier-size 1gb --tier-spill-all yes"'
 # With a sanitizer, the gate builds only the server and the command line. These tests need no other program.
 SANITIZED_PART = ("LOCKSTEPD=$PWD/build/asan/lockstepd python3 tests/integration/run.py --quick --jobs 4 -k kill_leader "
                   "-k restart_goes_on -k removed_node -k scripts_run -k tls_nodes -k plain_clients -k plain_writes")
@@ -175,6 +176,7 @@ CHECKS = [
     Check("fuzz", "./dev fuzz 15", FUZZERS, after="build/fuzz"),
     Check("soak", "./dev soak --seed 1", SOAK),
     Check("compressed", "python3 tests/conformance/run.py --compress --seed 2", CLUSTERS, after="build/release"),
+    Check("tiering/conformance", f"{SPILL_ALL} python3 tests/conformance/run.py", CLUSTERS, after="build/release"),
     Check("clients", "python3 tests/conformance/run.py --clients", CLUSTERS, after="build/release"),
 
     *(kubernetes_run(path.stem.replace("_", "/", 1), path.stem + ".") for path in CHART_TESTS),

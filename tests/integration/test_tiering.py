@@ -249,9 +249,15 @@ def a_tier_size_that_is_too_small_for_the_data_is_named():
         with node.client() as client:
             client.call("LOCKSTEP", "SNAPSHOT", "TAKE")
         node.stop()
-        ended = subprocess.run(node.argv(["--tier-size", "64mb"]), capture_output=True, text=True, timeout=120, check=False)
+        argv = [str(word) for word in node.argv()]
+
+        def with_size(size):
+            return [size if before == "--tier-size" else word for before, word in zip([None, *argv], argv)]
+
+        ended = subprocess.run(with_size("64mb"), capture_output=True, text=True, timeout=120, check=False)
         expect(ended.returncode == 74 and "raise tier-size" in ended.stderr, "exit code %d: %s", ended.returncode, ended.stderr)
-        node.start(["--tier-size", "200mb"])
+        node.argv = lambda flags=(): with_size("200mb")
+        node.start()
         wait_for(node.serves_reads, what="the data")
         with node.client() as client:
             expect_equal(client.call("GET", "v:0"), value(0), "a cold value")

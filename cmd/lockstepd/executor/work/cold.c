@@ -106,16 +106,24 @@ enum exec_outcome cold_check_write(struct executor *ex, struct exec_request *wri
     return s->has_cold_read ? EXEC_AFTER_READS : EXEC_UNDECIDED;
 }
 
+void cold_request_ran(struct executor *ex, const struct store_request *in)
+{
+    uint64_t cold_bytes;
+
+    if (store_tier_has_prefetched(ex->config.store)) {
+        (void)store_tier_prefetch(ex->config.store, in, STORE_TIER_DONE, &cold_bytes);
+    }
+}
+
 void cold_request_ended(struct executor *ex, const struct exec_request *request)
 {
     struct store_request_reader reader = {0};
-    uint64_t cold_bytes;
 
     if (request->record == NULL || !store_tier_has_prefetched(ex->config.store)) {
         return;
     }
     if (store_request_read(&reader, request->record->bytes)) {
-        (void)store_tier_prefetch(ex->config.store, &reader.request, STORE_TIER_DONE, &cold_bytes);
+        cold_request_ran(ex, &reader.request);
     }
     store_request_reader_fini(&reader);
 }

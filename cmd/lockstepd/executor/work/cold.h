@@ -27,7 +27,9 @@ enum exec_outcome cold_check_read(struct executor *ex, struct exec_request *read
 /* At the leader: why a write can't join the open batch yet, or EXEC_UNDECIDED. */
 enum exec_outcome cold_check_write(struct executor *ex, struct exec_request *write, const struct store_request *in);
 
-/* Call them when a request has ended, and when an entry has been applied: either may have left values unused. */
+/* Call them when a request has run speculatively or has ended, and when an entry has been applied: each may have left
+ * prefetched values unused. */
+void cold_request_ran(struct executor *ex, const struct store_request *in);
 void cold_request_ended(struct executor *ex, const struct exec_request *request);
 void cold_entry_applied(struct executor *ex, const void *data, size_t len);
 

@@ -351,6 +351,9 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
         request->checksum = store_speculation_checksum(s->engine);
         scripts_left -= s->has_script || request->is_measured || request->reach == EXEC_REACH_CLUSTER ? 1 : 0;
         s->n_run++;
+        if (ex->cold.is_on && (s->has_script || request->is_answered)) {
+            cold_request_ran(ex, &reader.request);
+        }
         end_request(ex);
         if (coordinates && (request->reach == EXEC_REACH_CLUSTER || s->has_crossed)) {
             ex->transactions->coordinator.requests++;
