@@ -253,11 +253,17 @@ static void note_deadlines(struct overlay *o, const struct key *key)
     }
 }
 
-/* Reserves address space for the copy of a long string, which needs all of it even before any page is copied. */
+/* Reserves address space for the copy of a long string, which needs all of it even before any page is copied, and
+ * memory for cold values, of which one command may use more than fit. */
 static bool can_map(struct overlay *o, const struct key *key)
 {
-    const bool can = o->reserve_mapping == NULL || key_stored_bytes(key) < SCRIPT_RESERVE_BYTES_MIN ||
-                     o->reserve_mapping(o->view.speculation, key_stored_bytes(key));
+    o->cold_bytes += key_is_cold(key) ? key_stored_bytes(key) : 0;
+    const uint64_t bytes = key_is_cold(key) ? 2 * o->cold_bytes : key_stored_bytes(key);
+    if (o->reserve_mapping == NULL || bytes < SCRIPT_RESERVE_BYTES_MIN) {
+        return true;
+    }
+    const bool can = o->reserve_mapping(o->view.speculation, bytes);
+    o->cold_bytes = can ? 0 : o->cold_bytes;
     o->is_refused = o->is_refused || !can;
     return can;
 }

@@ -52,9 +52,10 @@ struct overlay {
     /* Asked, with `view.trial`, before much of a long string is copied in. NULL: the command can't be refused. */
     bool (*reserve)(void *speculation, uint64_t bytes);
     bool is_refused; /* `reserve` has refused, so the last overlay_run has not executed its command */
-    /* Asked before a long string is mapped; NULL after overlay_begin. False: the key is left out, so the speculation
-     * must not go on. */
+    /* Asked before a long string is mapped, and for cold values; NULL after overlay_begin. False: the key is left out,
+     * so the speculation must not go on. */
     bool (*reserve_mapping)(void *speculation, uint64_t bytes);
+    uint64_t cold_bytes; /* of the cold values that were copied since it last agreed */
     /* store_script_host.is_pending. NULL, as after overlay_begin: no entry is missing beneath. */
     bool (*is_pending)(void *ctx, uint64_t hash);
     void *pending_ctx;

@@ -644,7 +644,8 @@ static void begin_overlay(struct store_scripts *s)
     overlay_begin(&s->overlay, s->speculation.time_ms, s->speculation.level);
     s->overlay.view.speculation = s;
     s->overlay_reserved = s->discarded = 0;
-    s->overlay.reserve_mapping = memory_limit(s->store->memory) != 0 ? reserve_mapping_cb : NULL;
+    s->overlay.reserve_mapping =
+        memory_limit(s->store->memory) != 0 || s->store->tier != NULL ? reserve_mapping_cb : NULL;
     s->overlay.expire_due = effects_expire_due_cb;
     s->overlay.expire_due_ctx = s;
     s->overlay.is_pending = s->speculation.is_early ? s->host.is_pending : NULL;

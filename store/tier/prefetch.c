@@ -6,9 +6,14 @@
 #include "store/prepared/state.h"
 #include "store/tier/state.h"
 
+/* A command with no more words has so few keys that their values always fit. */
+#define SWAP_WORDS_MIN 4u
+
 struct tier_prefetch {
     struct tier *tier;
     bool may_start, releases;
+    bool may_swap;          /* the current command is a write with many keys */
+    uint64_t swapped_bytes; /* what it would have to load then */
     unsigned database;
     enum store_tier_state state;
     bool is_repeated;       /* an earlier call has started a read that is still in flight */
@@ -28,6 +33,18 @@ static struct tier_prefetch prefetch_of(struct tier *tier, enum store_tier_turn 
                                   .may_start = turn == STORE_TIER_NOW || tier->fetches.prefetched_bytes < space};
 }
 
+/* A SWAPDB may come before the write, so it may meet the key of another database. */
+static uint64_t swapped_bytes(const struct store *store, unsigned database, struct iovec name)
+{
+    uint64_t most = 0;
+
+    for (unsigned i = 0; i < store->n_databases && i < STORE_DATABASES; i++) {
+        const struct key *key = i != database ? keyspace_find_header(store, i, name) : NULL;
+        most = key != NULL && key_is_cold(key) && stub_of(key).len > most ? stub_of(key).len : most;
+    }
+    return most;
+}
+
 static void prefetch_key_cb(void *ctx, struct iovec name, unsigned use)
 {
     struct tier_prefetch *p = ctx;
@@ -43,6 +60,7 @@ static void prefetch_key_cb(void *ctx, struct iovec name, unsigned use)
         }
         return;
     }
+    p->swapped_bytes += p->may_swap ? swapped_bytes(tier->store, p->database, name) : 0;
     if (key == NULL || !key_is_cold(key)) {
         tier_mark(tier, keyspace_hash(tier->store, name));
         p->other_keys++;
@@ -72,7 +90,8 @@ static void prefetch_command(struct tier_prefetch *p, const struct store_request
     const uint64_t earlier_bytes = p->bytes, earlier_largest = p->largest_bytes;
 
     p->database = one->database;
-    p->command_bytes = p->other_keys = 0;
+    p->command_bytes = p->other_keys = p->swapped_bytes = 0;
+    p->may_swap = argc > SWAP_WORDS_MIN && inner != NULL && (inner->flags & COMMAND_WRITE) != 0;
     if (inner != NULL && !store_command_ignores_values(inner, argv, argc)) {
         (void)store_command_keys(one->command, one->argv, one->argc, prefetch_key_cb, p);
     } else if ((one->command->flags & COMMAND_GUARD) != 0) {
@@ -81,6 +100,7 @@ static void prefetch_command(struct tier_prefetch *p, const struct store_request
     /* Earlier commands of a transaction may have renamed or copied their values to the other keys. */
     p->command_bytes +=
         p->other_keys * earlier_largest < earlier_bytes ? p->other_keys * earlier_largest : earlier_bytes;
+    p->command_bytes = p->swapped_bytes > p->command_bytes ? p->swapped_bytes : p->command_bytes;
     p->command_bytes_max = p->command_bytes > p->command_bytes_max ? p->command_bytes : p->command_bytes_max;
 }
 

@@ -225,6 +225,8 @@ def a_command_whose_cold_values_do_not_fit_is_refused():
         renames = [("RENAME", name, "w" + name) for name in names]
         refused = client.pipeline([("MULTI",), *renames, ("BITOP", "OR", "all", *(name for _, _, name in renames)), ("EXEC",)])
         expect("cold values" in str(refused[-1]), "the reply to EXEC is %.100r", refused[-1])
+        swapped = [("MULTI",), ("SWAPDB", 0, 1), ("SELECT", 1), ("BITOP", "OR", "all", *names), ("EXEC",), ("SELECT", 0)]
+        expect("cold values" in str(client.pipeline(swapped)[-2]), "a write after SWAPDB is not refused")
         expect_equal(client.call("BITOP", "OR", "all", *names[:3]), 1000000, "a smaller command")
         expect_equal(client.pipeline([("MULTI",), *(("APPEND", name, "x") for name in names), ("EXEC",)])[-1],
                      [1000001] * 300, "a transaction with all values")
@@ -271,4 +273,6 @@ def sort_takes_more_cold_weights_than_fit_into_memory():
         client.call("RPUSH", "list", *range(240))
         order = [b"%d" % n for n in sorted(range(240), key=lambda n: value(n, 16))]
         expect_equal(client.call("SORT", "list", "BY", "v:*", "ALPHA", "STORE", "sorted"), 240, "stored elements")
+        [in_script] = client.pipeline([("EVAL", "return redis.call('SORT', 'list', 'BY', 'v:*', 'ALPHA', 'STORE', 'sorted')", 0)])
+        expect(isinstance(in_script, RespError) and "memory" in str(in_script), "a script, which copies all keys, gets %r", in_script)
         expect_equal(client.call("LRANGE", "sorted", 0, -1), order, "the order")
