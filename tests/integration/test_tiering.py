@@ -234,13 +234,15 @@ def a_command_whose_cold_values_do_not_fit_is_refused():
 
 @test
 def writes_that_keep_values_in_memory_are_refused_in_time():
-    """A value can't be spilled once its key has a long name."""
+    """A value that has shrunk to a few bytes can't be spilled."""
     with tiered(1, limits=LIMITS) as cluster, cluster.nodes[0].client() as client:
-        fill(cluster.nodes[0], range(50000))
-        accepted = fill_until_refused(cluster.nodes[0], lambda n: ("RENAME", "v:%d" % n, "%01100d" % n), 49000)
-        expect(accepted > 1000, "only %d writes were accepted", accepted)
-        expect_equal(client.call("GET", "v:49999"), value(49999), "a cold value")
-        expect_equal(client.call("DEL", "v:49999"), 1, "deleted keys")
+        for at in range(0, 400000, 1000):
+            replies = client.pipeline([("RPUSH", "l:%d" % n, "x" * 230, "y" * 60) for n in range(at, at + 1000)])
+            expect_equal(set(map(str, replies)), {"2"}, "the lengths of the lists")
+        accepted = fill_until_refused(cluster.nodes[0], lambda n: ("RPOP", "l:%d" % n), 399000)
+        expect(accepted > 50000, "only %d writes were accepted", accepted)
+        expect_equal(client.call("EVAL_RO", "return redis.call('LLEN', KEYS[1])", 1, "l:399999"), 2, "a cold list's length")
+        expect_equal(client.call("DEL", "l:399999"), 1, "deleted keys")
 
 
 @test

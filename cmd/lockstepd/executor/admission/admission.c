@@ -180,7 +180,7 @@ static bool may_pin_values(const struct executor *ex, const struct store_request
         const struct store_command *command =
             one.command != NULL ? store_command_guarded(one.command, &one.argv, &one.argc) : NULL;
         if (command != NULL && (command->flags & (COMMAND_WRITE | COMMAND_SCRIPT)) != 0 &&
-            (command->flags & (COMMAND_INTERNAL | COMMAND_LEDGER)) == 0 &&
+            (command->flags & (COMMAND_READ | COMMAND_INTERNAL | COMMAND_LEDGER)) == 0 &&
             !store_command_ignores_values(command, one.argv, one.argc)) {
             (void)store_command_keys(command, one.argv, one.argc, note_key_cb, &changes_value);
         }

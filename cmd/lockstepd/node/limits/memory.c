@@ -255,8 +255,8 @@ static void limit_group(struct node_memory *m, unsigned i, uint64_t share, uint6
     const uint64_t limit = smaller(g->limit_bytes + g->credit_bytes, most);
     c->maxmemory_of_group[i] = tiers ? smaller(limit + to_come, most) : limit;
     executor_set_maxmemory(group_executor(group), limit, grace, (enum store_policy)c->maxmemory_policy);
-    executor_set_tiered_bound(group_executor(group),
-                              g->credit_bytes != 0 ? g->limit_bytes + g->credit_bytes + grace / 2 : 0);
+    /* Above this, the data that can't be spilled fills the memory by itself. */
+    executor_set_tiered_bound(group_executor(group), g->credit_bytes != 0 ? g->limit_bytes + g->spillable_bytes : 0);
     /* Eviction can free memory for an index. Without eviction, an index above maxmemory would stop all writes. */
     const bool evicts = c->maxmemory_policy != STORE_NOEVICTION;
     store_search_set_limit(group_store(group), evicts ? larger(limit, share + g->credit_bytes) + grace : limit);
