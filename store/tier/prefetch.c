@@ -12,8 +12,9 @@
 struct tier_prefetch {
     struct tier *tier;
     bool may_start, releases;
-    bool may_swap;          /* the current command is a write with many keys */
-    uint64_t swapped_bytes; /* what it would have to load then */
+    bool is_transaction;
+    bool may_swap;                             /* the current command is a write with many keys, or in a transaction */
+    uint64_t swapped_bytes, all_swapped_bytes; /* what it, and all commands so far, would load after a SWAPDB */
     unsigned database;
     enum store_tier_state state;
     bool is_repeated;       /* an earlier call has started a read that is still in flight */
@@ -60,7 +61,10 @@ static void prefetch_key_cb(void *ctx, struct iovec name, unsigned use)
         }
         return;
     }
-    p->swapped_bytes += p->may_swap ? swapped_bytes(tier->store, p->database, name) : 0;
+    const uint64_t swapped = p->may_swap ? swapped_bytes(tier->store, p->database, name) : 0;
+    p->swapped_bytes += swapped;
+    p->all_swapped_bytes += swapped;
+    p->largest_bytes = swapped > p->largest_bytes ? swapped : p->largest_bytes;
     if (key == NULL || !key_is_cold(key)) {
         tier_mark(tier, keyspace_hash(tier->store, name));
         p->other_keys++;
@@ -87,11 +91,11 @@ static void prefetch_command(struct tier_prefetch *p, const struct store_request
     const struct iovec *argv = one->argv;
     unsigned argc = one->argc;
     const struct store_command *inner = store_command_guarded(one->command, &argv, &argc);
-    const uint64_t earlier_bytes = p->bytes, earlier_largest = p->largest_bytes;
+    const uint64_t earlier_bytes = p->bytes + p->all_swapped_bytes, earlier_largest = p->largest_bytes;
 
     p->database = one->database;
     p->command_bytes = p->other_keys = p->swapped_bytes = 0;
-    p->may_swap = argc > SWAP_WORDS_MIN && inner != NULL && (inner->flags & COMMAND_WRITE) != 0;
+    p->may_swap = (p->is_transaction || argc > SWAP_WORDS_MIN) && inner != NULL && (inner->flags & COMMAND_WRITE) != 0;
     if (inner != NULL && !store_command_ignores_values(inner, argv, argc)) {
         (void)store_command_keys(one->command, one->argv, one->argc, prefetch_key_cb, p);
     } else if ((one->command->flags & COMMAND_GUARD) != 0) {
@@ -114,6 +118,7 @@ enum store_tier_state store_tier_prefetch(struct store *store, const struct stor
 {
     struct tier_prefetch p = prefetch_of(store->tier, turn);
 
+    p.is_transaction = store_request_count(request) > 1;
     for (unsigned i = 0; i < store_request_count(request) && p.tier->stats.cold_keys > 0 && !p.is_repeated; i++) {
         const struct store_request one = store_request_at(request, i);
         if (one.command != NULL) {

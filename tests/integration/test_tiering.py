@@ -223,10 +223,11 @@ def a_command_whose_cold_values_do_not_fit_is_refused():
         expect("cold values" in expect_error(client, "OOM", "BITOP", "OR", "all", *names), "the error")
         expect("cold values" in expect_error(client, "OOM", "MGET", *names), "the error")
         renames = [("RENAME", name, "w" + name) for name in names]
-        refused = client.pipeline([("MULTI",), *renames, ("BITOP", "OR", "all", *(name for _, _, name in renames)), ("EXEC",)])
-        expect("cold values" in str(refused[-1]), "the reply to EXEC is %.100r", refused[-1])
-        swapped = [("MULTI",), ("SWAPDB", 0, 1), ("SELECT", 1), ("BITOP", "OR", "all", *names), ("EXEC",), ("SELECT", 0)]
-        expect("cold values" in str(client.pipeline(swapped)[-2]), "a write after SWAPDB is not refused")
+        renamed = [*renames, ("BITOP", "OR", "all", *(name for _, _, name in renames))]
+        swap = [("SWAPDB", 0, 1), ("SELECT", 1)]
+        for commands in (renamed, [*swap, ("BITOP", "OR", "all", *names)], swap + renamed):
+            reply = client.pipeline([("MULTI",), *commands, ("EXEC",), ("SELECT", 0)])[-2]
+            expect("cold values" in str(reply), "the reply to EXEC is %.100r", reply)
         expect_equal(client.call("BITOP", "OR", "all", *names[:3]), 1000000, "a smaller command")
         expect_equal(client.pipeline([("MULTI",), *(("APPEND", name, "x") for name in names), ("EXEC",)])[-1],
                      [1000001] * 300, "a transaction with all values")

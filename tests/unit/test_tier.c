@@ -410,7 +410,9 @@ START_TEST(sort_leaves_its_weights_cold)
     BOTH("SORT list BY w* ALPHA LIMIT 0 30");
     BOTH("SORT list BY h*->f ALPHA DESC GET # GET h*->f LIMIT 0 30");
     BOTH("SORT list BY h*->f GET h*->f GET w* STORE w5");
+    const uint64_t reads = stats().cold_uses;
     BOTH("SORT list BY w* ALPHA STORE sorted");
+    ck_assert_uint_le(stats().cold_uses, reads + 200);
     ck_assert_uint_le(stats().promotions, promotions + 2); /* the list, and the key that was replaced */
 }
 END_TEST

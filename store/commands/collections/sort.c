@@ -19,7 +19,9 @@
 
 /* Marks a compressed weight. It is expanded for each comparison, since all of them might not fit into memory. */
 #define WEIGHT_COMPRESSED UINT32_MAX
-/* Marks a weight that was only lent (keyspace_borrow). It is looked up for each comparison, for the same reason. */
+/* Weights that are only lent (keyspace_borrow) are copied, up to so many bytes in all. WEIGHT_LENT marks the others,
+ * which are looked up for each comparison. */
+#define COPIES_BYTES ((size_t)4 * 1024 * 1024)
 #define WEIGHT_LENT (UINT32_MAX - 1)
 
 /* Element and weight are borrowed from the dataset. There may be millions of items, so their lengths, which are below
@@ -42,6 +44,8 @@ struct sort {
     struct sort_finder finder, second; /* the second is for the other side of a comparison */
     struct sort_item *items;
     struct iovec *gets; /* the GET patterns; empty for one that can't find a value */
+    char *copies;       /* COPIES_BYTES, or NULL */
+    size_t copied_bytes;
     uint64_t n;
     uint64_t from, to; /* the range of items that LIMIT selects */
 };
@@ -153,6 +157,19 @@ static bool parse_score(struct iovec text, double *score)
     return number_parse_double((struct iovec){.iov_base = (char *)at, .iov_len = len}, score);
 }
 
+static void keep_lent_weight(struct sort *sort, struct sort_item *item, struct iovec weight)
+{
+    sort->copies = sort->copies != NULL ? sort->copies : malloc(COPIES_BYTES);
+    if (sort->copies == NULL || weight.iov_len > COPIES_BYTES - sort->copied_bytes) {
+        item->weight = "";
+        item->weight_len = WEIGHT_LENT;
+        return;
+    }
+    item->weight = memcpy(sort->copies + sort->copied_bytes, weight.iov_base, weight.iov_len);
+    item->weight_len = (uint32_t)weight.iov_len;
+    sort->copied_bytes += weight.iov_len;
+}
+
 /* Loads the weight that each item is sorted by. False: the error has been replied. */
 static bool load_weights(struct sort *sort)
 {
@@ -164,8 +181,7 @@ static bool load_weights(struct sort *sort)
         const bool found = !by || sort_finder_value(&sort->finder, sort->options.by, value, &value);
         bytes += found ? value.iov_len : 0;
         if (sort->options.alpha && found && sort->finder.loan.is_open) {
-            item->weight = "";
-            item->weight_len = WEIGHT_LENT;
+            keep_lent_weight(sort, item, value);
         } else if (sort->options.alpha && sort->finder.expanded != NULL) {
             item->compressed = sort->finder.expanded;
             item->weight_len = WEIGHT_COMPRESSED;
@@ -393,6 +409,7 @@ void cmd_sort(struct store_call *call)
     }
     sort_finder_fini(&sort.second);
     sort_finder_fini(&sort.finder);
+    free(sort.copies);
     free(sort.items);
     free(sort.gets);
 }
