@@ -260,7 +260,7 @@ def a_tier_size_that_is_too_small_for_the_data_is_named():
             return [size if before == "--tier-size" else word for before, word in zip([None, *argv], argv)]
 
         ended = subprocess.run(with_size("64mb"), capture_output=True, text=True, timeout=120, check=False)
-        expect(ended.returncode == 74 and "raise tier-size" in ended.stderr, "exit code %d: %s", ended.returncode, ended.stderr)
+        expect(ended.returncode == 74 and "raise tier-size" in ended.stderr, "the start ends with %r", ended)
         node.argv = lambda flags=(): with_size("200mb")
         node.start()
         wait_for(node.serves_reads, what="the data")
@@ -276,6 +276,7 @@ def sort_takes_more_cold_weights_than_fit_into_memory():
         client.call("RPUSH", "list", *range(240))
         order = [b"%d" % n for n in sorted(range(240), key=lambda n: value(n, 16))]
         expect_equal(client.call("SORT", "list", "BY", "v:*", "ALPHA", "STORE", "sorted"), 240, "stored elements")
-        [in_script] = client.pipeline([("EVAL", "return redis.call('SORT', 'list', 'BY', 'v:*', 'ALPHA', 'STORE', 'sorted')", 0)])
-        expect(isinstance(in_script, RespError) and "memory" in str(in_script), "a script, which copies all keys, gets %r", in_script)
+        script = "return redis.call('SORT', 'list', 'BY', 'v:*', 'ALPHA', 'STORE', 'sorted')"
+        [reply] = client.pipeline([("EVAL", script, 0)])
+        expect(isinstance(reply, RespError) and "memory" in str(reply), "a script, which copies all keys, gets %r", reply)
         expect_equal(client.call("LRANGE", "sorted", 0, -1), order, "the order")
