@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <linux/magic.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -140,6 +141,7 @@ static int probe(struct scratch_file *file, bool wants_direct)
 
     file->is_in_memory = fstatfs(file->fd, &system) == 0 &&
                          ((uint32_t)system.f_type == TMPFS_MAGIC || (uint32_t)system.f_type == RAMFS_MAGIC);
+    (void)signal(SIGXFSZ, SIG_IGN); /* at ulimit -f, a write fails as on a full disk */
     file->is_direct = wants_direct && fcntl(file->fd, F_SETFL, O_DIRECT) == 0;
     run_cb(&file->device, &io);
     if (io.error == EINVAL && file->is_direct && fcntl(file->fd, F_SETFL, 0) == 0) {

@@ -215,6 +215,13 @@ def writes_are_refused_before_the_scratch_disk_is_full():
 
 
 @test
+def a_limit_on_file_sizes_fails_a_write_of_the_event_loop_and_not_the_node():
+    with tiered(1, [*SPILL_ALL, "--snapshot-log-size", "0"], limits=["--fsize=%d" % (40 * MIB)]) as cluster:
+        fill(cluster.nodes[0], range(50), 1000000)
+        expect_values(cluster.nodes[0], range(50), 1000000)
+
+
+@test
 def a_command_whose_cold_values_do_not_fit_is_refused():
     with tiered(1, limits=LIMITS) as cluster, cluster.nodes[0].client() as client:
         for n in range(300):
