@@ -5,6 +5,7 @@
 #include "cmd/common/spelling.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/completion/completion.h"
+#include "cmd/lockstep/options.h"
 #include "cmd/lockstep/terminal.h"
 
 static const struct subcommand subcommands[] = {
@@ -140,5 +141,9 @@ int main(int argc, char **argv)
     char name[64]; /* getopt puts it in front of its messages */
     snprintf(name, sizeof(name), "lockstep %s", subcommand->name);
     argv[1] = name;
-    return subcommand->run(argc - 1, argv + 1);
+    const int code = subcommand->run(argc - 1, argv + 1);
+    if (code == EXIT_USAGE) {
+        options_suggest_action();
+    }
+    return code;
 }

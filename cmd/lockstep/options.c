@@ -13,6 +13,7 @@
 #include "cmd/common/spelling.h"
 #include "cmd/lockstep/client/connection.h"
 #include "cmd/lockstep/command.h"
+#include "cmd/lockstep/help_text.h"
 
 static uint64_t suffix_factor(const char *suffix)
 {
@@ -364,6 +365,17 @@ static int option_next(int argc, char **argv, const char *letters, const struct 
     return code;
 }
 
+static struct {
+    const char *usage, *first_operand; /* NULL: none was read */
+} last_read;
+
+void options_suggest_action(void)
+{
+    if (last_read.first_operand != NULL) {
+        help_text_suggest_action(last_read.usage, last_read.first_operand);
+    }
+}
+
 static struct inspector {
     void (*inspect)(void *ctx, const struct command_line *line);
     void *ctx;
@@ -417,5 +429,7 @@ int options_read(const struct command_line *line, int argc, char **argv)
         }
     }
     seeds_complete(line->rules);
+    last_read.usage = line->usage;
+    last_read.first_operand = optind < argc ? argv[optind] : NULL;
     return operands_check(line, argc, argv);
 }

@@ -67,6 +67,8 @@ bool options_has(const char *name);
 /* Reads all options. The operands then begin at argv[optind]. Returns OPTIONS_OK, or the exit code if help or a message
  * was printed. */
 int options_read(const struct command_line *line, int argc, char **argv);
+/* Follows the message about a wrong command line: names the action that the first operand probably means, if any. */
+void options_suggest_action(void);
 /* The next call of options_read reads nothing: it passes its `line` to `inspect`, and returns EXIT_OK. */
 void options_inspect(void (*inspect)(void *ctx, const struct command_line *line), void *ctx);
 

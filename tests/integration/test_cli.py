@@ -401,6 +401,19 @@ def mistyped_commands_and_options_get_a_suggestion():
 
 
 @test
+def mistyped_actions_get_a_suggestion():
+    for line, meant in (("member ad", "add"), ("member --json remvoe 3", "remove"), ("member revoke-token", "revoke-tokens"),
+                        ("shard rebalnace", "rebalance"), ("region stauts", "status"), ("group repiar", "repair"),
+                        ("group ad a b", "add"), ("prefix lsit", "list"), ("job cancle 1", "cancel"), ("key nwe f", "new"),
+                        ("cert inti d", "init"), ("ledger acounts k", "accounts"), ("member nosuch", None),
+                        ("member " + "x" * 300, None), ("member", None), ("member add", None), ("member remove x", None),
+                        ("status ad", None)):
+        run = lockstep(*line.split())
+        expect_equal((run.returncode, run.stdout), (2, ""), "exit code and output of " + line)
+        expect_equal(re.findall(r"Did you mean `(.*)`\?", run.stderr), [meant] if meant else [], run.stderr)
+
+
+@test
 def another_port_of_a_node_is_not_taken_for_a_lost_connection():
     health, = free_ports(1)
     try:

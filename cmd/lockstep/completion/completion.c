@@ -6,11 +6,11 @@
 #include <strings.h>
 
 #include "cmd/lockstep/completion/live_names.h"
+#include "cmd/lockstep/help_text.h"
 #include "store/command.h"
 
 #define OPERANDS_MAX 16
 #define CONNECT_WORDS_MAX 32
-#define SYNOPSIS_BYTES 160u
 #define TIMEOUT_MS 1000u
 
 struct request {
@@ -89,49 +89,15 @@ static void offer_live(struct request *r, const char *kind)
 
 /* --- The help text ------------------------------------------------------------------------------------------------ */
 
-/* Copies word `index` of the synopsis that `text` begins with, without brackets. Two blanks end a synopsis, and its
- * last word repeats if it ends with "...". */
-static void synopsis_word(const char *text, int index, char word[SYNOPSIS_BYTES])
-{
-    size_t len = 0;
-
-    for (; *text != '\0' && *text != '\n' && strncmp(text, "  ", 2) != 0 && len + 1 < SYNOPSIS_BYTES; text++) {
-        if (strncmp(text, " [OPTION]...", 12) == 0) {
-            text += 11;
-        } else if (strncmp(text, " | ", 3) == 0) {
-            word[len++] = '|';
-            text += 2;
-        } else if (strncmp(text, "...", 3) == 0 || (*text == ' ' && index-- == 0)) {
-            index = 0;
-            break;
-        } else if (*text == ' ') {
-            len = 0;
-        } else if (strchr("[],", *text) == NULL) {
-            word[len++] = *text;
-        }
-    }
-    word[index == 0 ? len : 0] = '\0';
-}
-
-/* The next item of the block that `at` is in; NULL: there is none. */
-static const char *item_next(const char *at)
-{
-    while (at != NULL && (at = strchr(at, '\n')) != NULL && *++at == ' ') {
-        if (at[1] == ' ' && at[2] != ' ') {
-            return at + 2;
-        }
-    }
-    return NULL;
-}
-
 /* Offers the first words of a block's items, or the second words of those that begin with `first`. */
 static void offer_items(const struct request *r, const char *heading, const char *first)
 {
-    char name[SYNOPSIS_BYTES], word[SYNOPSIS_BYTES], last[SYNOPSIS_BYTES] = "";
+    char name[HELP_TEXT_WORD_BYTES], word[HELP_TEXT_WORD_BYTES], last[HELP_TEXT_WORD_BYTES] = "";
 
-    for (const char *item = item_next(strstr(r->line->usage, heading)); item != NULL; item = item_next(item)) {
-        synopsis_word(item, 0, name);
-        synopsis_word(item, first != NULL, word);
+    for (const char *item = help_text_next_item(strstr(r->line->usage, heading)); item != NULL;
+         item = help_text_next_item(item)) {
+        help_text_word(item, 0, name);
+        help_text_word(item, first != NULL, word);
         if ((first == NULL || is(first, name)) && islower((unsigned char)word[0]) && !is(word, last)) {
             offer(r, word, strlen(word));
             memcpy(last, word, strlen(word) + 1);
@@ -165,18 +131,19 @@ static void offer_values(struct request *r, const char *placeholder, const char 
 
 static void offer_operands(struct request *r)
 {
-    const char *actions = strstr(r->line->usage, "Actions:\n");
-    char word[SYNOPSIS_BYTES] = "", name[SYNOPSIS_BYTES];
+    const char *actions = strstr(r->line->usage, HELP_TEXT_ACTIONS);
+    char word[HELP_TEXT_WORD_BYTES] = "", name[HELP_TEXT_WORD_BYTES];
 
     if (actions == NULL) {
-        synopsis_word(r->line->usage, 3 + r->n_operands, word); /* after "Usage: lockstep COMMAND" */
+        help_text_word(r->line->usage, 3 + r->n_operands, word); /* after "Usage: lockstep COMMAND" */
     } else if (r->n_operands == 0) {
-        offer_items(r, "Actions:\n", NULL);
+        offer_items(r, HELP_TEXT_ACTIONS, NULL);
     } else {
         r->is_offline = r->is_offline || (is(r->operands[0], "add") && r->n_operands == 1); /* a new name */
-        for (const char *item = item_next(actions); item != NULL && word[0] == '\0'; item = item_next(item)) {
-            synopsis_word(item, 0, name);
-            synopsis_word(is(name, r->operands[0]) ? item : "", r->n_operands, word);
+        for (const char *item = help_text_next_item(actions); item != NULL && word[0] == '\0';
+             item = help_text_next_item(item)) {
+            help_text_word(item, 0, name);
+            help_text_word(is(name, r->operands[0]) ? item : "", r->n_operands, word);
         }
     }
     offer_values(r, word, r->words[0]);
@@ -184,12 +151,12 @@ static void offer_operands(struct request *r)
 
 static void offer_option_values(struct request *r, const struct option_rule *rule)
 {
-    char text[SYNOPSIS_BYTES] = "FILE"; /* the options for TLS have no rules */
+    char text[HELP_TEXT_WORD_BYTES] = "FILE"; /* the options for TLS have no rules */
 
     if (rule != NULL) {
         (void)snprintf(text, sizeof text, "\n  --%s ", rule->name);
         const char *item = strstr(r->line->usage, text);
-        synopsis_word(item != NULL ? item + 3 : "", 1, text);
+        help_text_word(item != NULL ? item + 3 : "", 1, text);
     }
     r->is_offline = r->is_offline || is(text, "COMMAND"); /* of a shell */
     r->partial = strrchr(r->partial, ',') != NULL ? strrchr(r->partial, ',') + 1 : r->partial;
@@ -200,7 +167,7 @@ static void offer_option_values(struct request *r, const struct option_rule *rul
 
 static void offer_option(const struct request *r, const char *name)
 {
-    char word[SYNOPSIS_BYTES];
+    char word[HELP_TEXT_WORD_BYTES];
 
     (void)snprintf(word, sizeof word, "--%s", name);
     offer(r, word, strlen(word));
