@@ -24,8 +24,8 @@ initialNodes: 3
 # Argo CD, would run that Job with each upgrade: with them, set this to false once the cluster exists.
 init: true
 
-# Pods with an empty volume begin with the ids above this one. Only a recovery from one volume, or a replacement below feature
-# level 9, needs it: give the largest id that the cluster has ever had. Such pods join the cluster.
+# Pods with an empty volume begin with the ids above this one. A recovery from one volume needs it: give the largest id that
+# the cluster has ever had. Such pods join the cluster.
 idsAbove: 0
 # The same for the further shards, for example {shard-1: 3}.
 shardIdsAbove: {}
