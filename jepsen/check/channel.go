@@ -10,7 +10,7 @@ const (
 	// Tracking is the Via of listeners that get invalidations. These have no order, and may come without a change.
 	Tracking = "tracking"
 	// AnyShard is the Via of a message that a shard may have forwarded, because it is being removed. "Messages and
-	// invalidations are ordered per shard that logs them" (docs/CONSISTENCY.md), and the client can't tell which shard
+	// invalidations are ordered per shard that logs them" (docs/reference/shards.md), and the client can't tell which shard
 	// logged this one. So subscribers need not agree on its order with concurrent messages, but on all else.
 	AnyShard = "any-shard"
 	// StillConnected is the Result of a listener that was never told that it may have missed something.

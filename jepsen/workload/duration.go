@@ -19,7 +19,7 @@ var duration = &Workload{Name: "duration", Shards: true, OKMin: 30,
 
 const (
 	durationLocks = 50
-	shardSkew     = 100 * time.Millisecond // the most that a move may cost a lock (docs/CONSISTENCY.md)
+	shardSkew     = 100 * time.Millisecond // the most that a move may cost a lock (docs/reference/shards.md)
 )
 
 type durationRun struct{ skew time.Duration }

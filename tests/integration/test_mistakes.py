@@ -1,6 +1,6 @@
 """Operators' mistakes, drawn from a seed, on real processes. A cluster grows, has nodes replaced, or is recovered. Then any
 of its present and former nodes come back empty with their first options, from an old copy of their disk, or pointed at
-another cluster. The checks are those of docs/CONSISTENCY.md, section One history.
+another cluster. The checks are those of docs/reference/histories.md.
 
 --rounds N runs N seeds of each test, from LOCKSTEP_SEED (default 1) on."""
 

@@ -106,7 +106,8 @@ static void check_counters(struct merge_workload *w, struct store *store)
     }
 }
 
-/* "An expired key comes back if another region had extended it, unless it was evicted meanwhile" (docs/CONSISTENCY.md).
+/* "An expired key comes back if another region had extended it, unless it was evicted meanwhile"
+ * (docs/reference/merge.md).
  * During a cut, expired keys are evicted under any policy. */
 static void wrote_cb(void *ctx, const struct iovec *argv, unsigned argc)
 {

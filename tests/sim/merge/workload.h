@@ -24,7 +24,7 @@
 #define MERGE_TTL_MS_MAX 600u
 
 #define MERGE_BALLAST_BYTES 3000u
-/* With a memory limit, "a write that adds data may wait up to 2 s for a lagging region" (docs/CONSISTENCY.md). */
+/* With maxmemory, "a write that adds data may wait up to 2 s for a lagging region" (docs/reference/merge.md). */
 #define MERGE_PAUSE_US 2000000u
 
 enum merge_ballast {

@@ -60,7 +60,7 @@ void owners_watch(struct sharded *s, unsigned i);
  * prefixes. */
 void owners_check(struct sharded *s);
 /* Is this group of a shard that was removed? "A removed shard owns no slot, but its disks may keep old keys until you
- * delete them" (docs/CONSISTENCY.md), so it need not clean up after its moves. */
+ * delete them" (docs/reference/shards.md), so it need not clean up after its moves. */
 bool owners_is_retired(const struct sharded *s, unsigned i);
 
 #endif

@@ -98,7 +98,7 @@ static uint64_t further_shards(const struct workload_client *client, bool unknow
 }
 
 /* A node tries for 2 s at least to settle the writes of a lost tunnel. Its clock may be fast. A removal leaves nobody
- * to ask. CONSISTENCY.md: "If that shard stays unreachable, or it or the client's own is removed, the write gets
+ * to ask. The manual: "If that shard stays unreachable, or it or the client's own is removed, the write gets
  * `-UNKNOWN`". */
 static void check_patience(struct workload_client *client, const struct workload_call *call)
 {
