@@ -3,14 +3,14 @@
 # usage: ./dev deps [GROUP...]
 #
 # Groups: build, raft, sync, unit, test (these five are the default), kafka, minio, peers, browser, lint, site,
-# fuzz, model, jepsen, ci, bench, bare, machine, tarball, tarball-test, package and package-test.
+# fuzz, model, jepsen, adya, ci, bench, bare, machine, tarball, tarball-test, package and package-test.
 # scripts/packages.txt lists their packages, and docs/internals/DEPENDENCIES.md says why each is needed.
 # It uses sudo if it is not run by root. Without sudo, it prints the command to run instead.
 #
 # Some groups also put files into ~/.cache/lockstep (LOCKSTEP_DEPS names another directory): raft the
 # sources of libraft and yyjson from Debian's archive, tarball those of Lua, test redis-py, lint ruff and
-# site MkDocs (with pip), lint also actionlint (with go), kafka a Kafka broker (with mvn), minio MinIO, and
-# peers newer releases of Redis and Valkey (both with micromamba).
+# site MkDocs (with pip), lint also actionlint (with go), kafka a Kafka broker (with mvn), adya that checker
+# (with cargo), minio MinIO, and peers newer releases of Redis and Valkey (both with micromamba).
 
 # shellcheck source=scripts/debian.sh
 . "$ROOT/scripts/debian.sh"
@@ -25,6 +25,7 @@ package_installed() { # PACKAGE
     pkg-config) command -v pkg-config >/dev/null && return ;;
     golang-go) command -v go >/dev/null && return ;; # from wherever
     default-jre-headless) command -v java >/dev/null && return ;;
+    cargo) command -v cargo >/dev/null && return ;;
     maven) command -v mvn >/dev/null && return ;;
     postgresql) compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null && return ;;
     python3-venv) python3 -c 'import ensurepip, venv' 2>/dev/null && return ;;
@@ -118,6 +119,15 @@ deps_actionlint() {
         die "installing actionlint into $folder failed"
 }
 
+# Debian has no package of adya.
+deps_adya() {
+    local folder=$DEPS_ROOT/adya version=0.1.0
+    [ "$("$folder/bin/adya" --version 2>/dev/null)" = "adya $version" ] && return
+    say "installing with cargo: adya $version"
+    cargo install --quiet adya --version "$version" --locked --no-default-features --root "$folder" ||
+        die "installing adya into $folder failed; it needs Rust 1.80 or newer, as in Debian 13 or from rustup"
+}
+
 # Debian 12's package is four major versions old, and only Debian's own Python finds it.
 deps_redis_py() {
     local requirements=$ROOT/tests/conformance/clients/redis-py/requirements.txt folder=$DEPS_ROOT/redis-py
@@ -187,6 +197,7 @@ dev_deps() {
         [ "$group" = test ] && deps_redis_py
         [ "$group" = lint ] && deps_ruff && deps_actionlint
         [ "$group" = site ] && deps_mkdocs
+        [ "$group" = adya ] && deps_adya
         [ "$group" = kafka ] && deps_kafka
         [ "$group" = minio ] && deps_conda minio minio-server 2025.01.20.14.49.07
         [ "$group" = peers ] && deps_peers
