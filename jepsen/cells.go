@@ -17,6 +17,7 @@ var (
 	oneGroup      = topology{}
 	threeNodes    = topology{nodes: 3}
 	inRegions     = topology{regions: "eu:3,us:2,asia:2"}
+	twoShards     = topology{shards: 2}
 	inShards      = topology{shards: 3}
 	shardsRegions = topology{shards: 3, regions: "eu:2,us:1"}
 	merging       = topology{regions: mergeRegions}
@@ -27,7 +28,7 @@ const (
 	lateReplies = 10 * time.Second // a node takes seconds to give up a forwarded write, and its reply is to be judged
 )
 
-// cells are the published matrix: every workload, fault and topology at least once. They name no groups of faults,
+// cells are the published matrix: every workload, fault and topology at least once, and tiering. They name no groups of faults,
 // since a run demands an effect only of one fault of a group.
 var cells = []struct {
 	topology
@@ -63,6 +64,8 @@ var cells = []struct {
 	{inShards, "append", faultSet{nemesis: "move-leaders"}},
 	{inShards, "bank", faultSet{nemesis: "move-leaders"}},
 	{threeNodes, "ledger", faultSet{nemesis: "damage"}},
+	{oneGroup, "register", faultSet{nemesis: "snapshot,kill", flags: spillAll}},
+	{twoShards, "append", faultSet{nemesis: "move-leaders", flags: spillAll}},
 }
 
 func cellRuns(base runConfig) []*runConfig {

@@ -51,6 +51,7 @@ func realMain(ctx context.Context, args []string) int {
 	flags.StringVar(&c.binary2, "binary2", "", "another lockstepd for the nemesis rolling")
 	flags.StringVar(&c.cli, "cli", "build/lockstep", "lockstep")
 	flags.StringVar(&c.faults, "fault-library", "build/lockstep_faults.so", "library to preload into the nodes")
+	flags.StringVar(&c.adya, "adya", "", "the checker adya, to judge append, register and watch, too; publish needs it")
 	nodeFlags := ""
 	flags.StringVar(&nodeFlags, "node-flags", "", "more flags for the nodes, such as '--leases no'")
 	flags.StringVar(&c.plant, "plant", "", "planted bug (with lockstepd_planted as --binary)")
@@ -59,7 +60,7 @@ func realMain(ctx context.Context, args []string) int {
 	flags.DurationVar(&c.opTimeout, "op-timeout", opTimeoutDefault, "after which a client gives up: unknown")
 	flags.BoolVar(&c.keep, "keep", false, "keep the nodes' data")
 	quick := flags.Bool("quick", false, "matrix: every workload three times for 20 s")
-	resume := flags.Bool("resume", false, "matrix: leave out runs that --results has already; rejected ones are repeated")
+	resume := flags.Bool("resume", false, "matrix, publish: leave out runs that --results has already; rejected ones are repeated")
 	most := flags.Int("count", 0, "matrix: at most so many runs this time")
 	only := flags.String("only", "", "matrix: of these workloads alone; planted: of these bugs; comma-separated")
 	cellList := flags.String("cells", "", "publish: run only these cells, such as 3,7-9")
@@ -95,7 +96,7 @@ func realMain(ctx context.Context, args []string) int {
 		if !given(flags, "rate") {
 			c.rate = cellRate
 		}
-		return publish(ctx, *c, *cellList, *page)
+		return publish(ctx, *c, *cellList, *page, *resume)
 	case "planted":
 		return planted(ctx, *c, *only)
 	case "failover":

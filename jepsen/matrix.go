@@ -188,7 +188,7 @@ func matrixTable(runs []*runConfig, verdicts map[string]*report.Run, attempts ma
 		fmt.Printf("%-10s %5d %9d %7d %10d %10d %10d\n", name, t.runs, t.repeated, t.faults, t.ok, t.fail, t.unknown)
 	}
 	if missing > 0 {
-		fmt.Printf("%d runs are still to do: matrix --resume, or publish --cells, carries on\n", missing)
+		fmt.Printf("%d runs are still to do: --resume carries on\n", missing)
 	}
 	fmt.Printf("%d passed, %d failed\n", green, len(runs)-missing-green)
 	return green == len(runs)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 
@@ -17,24 +18,32 @@ const (
 	plotName     = "latency.svg"
 )
 
-// publish runs the listed cells, and writes the newest stored run of every cell into the page.
-func publish(ctx context.Context, base runConfig, list, page string) int {
+// publish runs the listed cells, and writes the page if --results then holds a run of every cell with this build.
+func publish(ctx context.Context, base runConfig, list, page string, resume bool) int {
 	runs := cellRuns(base)
 	chosen, err := ofCells(runs, list)
 	if err == nil {
-		_, _, err = aroundResults(page)
+		err = checkPublishing(base, page)
+	}
+	var build report.Build
+	if err == nil {
+		build, err = report.Identify(base.binary)
+	}
+	var earlier []*report.Run
+	if err == nil && resume {
+		earlier, err = report.ReadAll(base.results)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "error:", err)
 		return 2
 	}
-	isGreen := matrix(ctx, chosen, nil, 0)
+	isGreen := matrix(ctx, chosen, finished(ofBuild(earlier, build)), 0)
 	stored, err := report.ReadAll(base.results)
 	if err == nil {
 		err = ctx.Err()
 	}
 	if err == nil {
-		err = writeResults(page, runs, stored)
+		err = writeResults(page, runs, stored, build)
 	}
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "error: %s was not written: %v\n", page, err)
@@ -47,6 +56,38 @@ func publish(ctx context.Context, base runConfig, list, page string) int {
 	return 0
 }
 
+func checkPublishing(base runConfig, page string) error {
+	if base.binary2 != "" {
+		return fmt.Errorf("the published results are those of one build: leave out --binary2")
+	}
+	if _, err := exec.LookPath(base.adya); err != nil {
+		return fmt.Errorf("publish needs the checker adya: name it with --adya, as ./dev jepsen publish does (%w)", err)
+	}
+	_, _, err := aroundResults(page)
+	return err
+}
+
+// ofBuild are the runs in which every node ran this build.
+func ofBuild(stored []*report.Run, build report.Build) []*report.Run {
+	var some []*report.Run
+	for _, r := range stored {
+		if len(r.Setup.Builds) == 1 && r.Setup.Builds[0].SHA256 == build.SHA256 {
+			some = append(some, r)
+		}
+	}
+	return some
+}
+
+func finished(stored []*report.Run) []*report.Run {
+	var some []*report.Run
+	for _, r := range stored {
+		if !r.Interrupted {
+			some = append(some, r)
+		}
+	}
+	return some
+}
+
 func aroundResults(page string) (before, after string, err error) {
 	data, err := os.ReadFile(page)
 	before, rest, _ := strings.Cut(string(data), resultsBegin)
@@ -57,35 +98,44 @@ func aroundResults(page string) (before, after string, err error) {
 	return before, after, err
 }
 
-func writeResults(page string, runs []*runConfig, stored []*report.Run) error {
+// writeResults refuses to fill the table with runs of another build, or to leave a cell empty.
+func writeResults(page string, runs []*runConfig, stored []*report.Run, build report.Build) error {
+	stored = ofBuild(stored, build)
+	var missing []string
+	for i, c := range runs {
+		if len(attemptsAt(c, stored)) == 0 {
+			missing = append(missing, fmt.Sprint(i+1))
+		}
+	}
+	if len(missing) > 0 {
+		return fmt.Errorf("the cells %s have no run with these options and %s, and builds are not mixed: publish --resume runs them",
+			strings.Join(missing, ","), build)
+	}
 	before, after, err := aroundResults(page)
 	if err != nil {
 		return err
 	}
-	text := resultsTable(runs, stored)
-	if tries := attemptsAt(runs[0], stored); len(tries) > 0 {
-		plot, err := os.ReadFile(filepath.Join(tries[len(tries)-1].Dir, plotName))
-		if err == nil {
-			err = os.WriteFile(filepath.Join(filepath.Dir(page), plotName), plot, 0o644)
-		}
-		if err != nil {
-			return err
-		}
-		text += "\nThe operations and faults of cell 1:\n\n![Latency of each operation over time](" + plotName + ")\n"
+	tries := attemptsAt(runs[0], stored)
+	plot, err := os.ReadFile(filepath.Join(tries[len(tries)-1].Dir, plotName))
+	if err == nil {
+		err = os.WriteFile(filepath.Join(filepath.Dir(page), plotName), plot, 0o644)
 	}
+	if err != nil {
+		return err
+	}
+	text := resultsTable(runs, stored) + "\nThe operations and faults of cell 1:\n\n![Latency of each operation over time](" + plotName + ")\n"
 	return os.WriteFile(page, []byte(before+resultsBegin+"\n"+text+"\n"+resultsEnd+after), 0o644)
 }
 
-// attemptsAt gives a cell's runs with the build that ran it last, oldest first. So a rerun hides no failure.
+// attemptsAt gives all runs of a cell, oldest first. So a rerun hides no failure.
 func attemptsAt(c *runConfig, stored []*report.Run) []*report.Run {
-	byBuild, last := map[string][]*report.Run{}, ""
+	var tries []*report.Run
 	for _, r := range stored {
-		if r.Command == c.command() && len(r.Setup.Builds) > 0 {
-			last = r.Setup.Builds[0].SHA256
-			byBuild[last] = append(byBuild[last], r)
+		if r.Command == c.command() {
+			tries = append(tries, r)
 		}
 	}
-	return byBuild[last]
+	return tries
 }
 
 // verdictOf the attempts at a cell. It has passed if the last one is green, and none found a violation.
@@ -104,19 +154,17 @@ func verdictOf(tries []*report.Run) (text string, passed bool) {
 	return strings.Join(verdicts, ", then "), passed
 }
 
+// resultsTable takes the runs of one build, at least one for each cell.
 func resultsTable(runs []*runConfig, stored []*report.Run) string {
 	table := "| cell | topology | workload | faults | property | ok | refused | unknown | verdict |\n" +
 		"|--:|---|---|---|---|--:|--:|--:|---|\n"
 	var sum history.Counts
-	var origins []string
-	cellsOf, passed := map[string][]string{}, 0
+	var dates, machines []string
+	passed := 0
 	for i, c := range runs {
-		faults := strings.TrimSpace(strings.ReplaceAll(c.nemesis, ",", ", ") + " " + strings.Join(c.flags, " "))
+		flags := strings.Replace(strings.Join(c.flags, " "), strings.Join(spillAll, " "), "with tiering", 1)
+		faults := strings.TrimSpace(strings.ReplaceAll(c.nemesis, ",", ", ") + " " + flags)
 		tries := attemptsAt(c, stored)
-		if len(tries) == 0 {
-			table += fmt.Sprintf("| %d | | %s | %s | | | | | not run |\n", i+1, c.workload, faults)
-			continue
-		}
 		r := tries[len(tries)-1]
 		verdict, hasPassed := verdictOf(tries)
 		if hasPassed {
@@ -129,20 +177,19 @@ func resultsTable(runs []*runConfig, stored []*report.Run) string {
 		table += fmt.Sprintf("| %d | %s | %s | %s | %s | %d | %d | %d | %s |\n", i+1, r.Setup.Topology, c.workload, faults,
 			strings.Join(claims, "; "), r.Counts.OK, r.Counts.Fail, r.Counts.Info, verdict)
 		sum.OK, sum.Fail, sum.Info = sum.OK+r.Counts.OK, sum.Fail+r.Counts.Fail, sum.Info+r.Counts.Info
-		origin := fmt.Sprintf("%s, %s,\n  on %s", r.Setup.Builds[0], r.Setup.Date, r.Setup.Machine)
-		if cellsOf[origin] == nil {
-			origins = append(origins, origin)
-		}
-		cellsOf[origin] = append(cellsOf[origin], fmt.Sprint(i+1))
+		dates, machines = appendNew(dates, r.Setup.Date), appendNew(machines, r.Setup.Machine)
 	}
-	text := fmt.Sprintf("**%d of %d cells passed**, with %d operations. Each has at least %.0f s of load and faults.\n\n",
-		passed, len(runs), sum.Total(), runs[0].length.Seconds())
-	for _, origin := range origins {
-		which := "Cells " + strings.Join(cellsOf[origin], ", ")
-		if len(cellsOf[origin]) == len(runs) {
-			which = "All cells"
+	return fmt.Sprintf("**%d of %d cells passed**, with %d operations, of which %d succeeded.\n\n"+
+		"- Build: %s.\n- Run on %s, on %s.\n- Command: `./dev jepsen publish --time %.0f --rate %d`.\n\n%s",
+		passed, len(runs), sum.Total(), sum.OK, stored[0].Setup.Builds[0], strings.Join(dates, " and "),
+		strings.Join(machines, " and "), runs[0].length.Seconds(), runs[0].rate, table)
+}
+
+func appendNew(list []string, item string) []string {
+	for _, known := range list {
+		if known == item {
+			return list
 		}
-		text += fmt.Sprintf("- %s:\n  %s.\n", which, origin)
 	}
-	return text + "\n" + table
+	return append(list, item)
 }

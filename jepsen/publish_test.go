@@ -57,23 +57,48 @@ func TestCellsAreChosenByNumber(t *testing.T) {
 	}
 }
 
-func TestResultsHideNeitherFailuresNorMissingCells(t *testing.T) {
-	runs := cellRuns(runConfig{})[:3]
-	attempt := func(cell int, build string, verdict report.Verdict) *report.Run {
-		return &report.Run{Command: runs[cell-1].command(), Verdict: verdict,
-			Setup: report.Setup{Builds: []report.Build{{SHA256: build}}}}
+// published writes the results of the first three cells for the build "new" into a page, and returns the page.
+func published(t *testing.T, stored ...*report.Run) (string, error) {
+	page, dir := filepath.Join(t.TempDir(), "README.md"), t.TempDir()
+	for path, text := range map[string]string{filepath.Join(dir, plotName): "<svg/>",
+		page: "above\n" + resultsBegin + "outdated\n" + resultsEnd + "below\n"} {
+		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
 	}
-	page := filepath.Join(t.TempDir(), "README.md")
-	err := os.WriteFile(page, []byte("above\n"+resultsBegin+"outdated\n"+resultsEnd+"below\n"), 0o644)
-	if err == nil {
-		err = writeResults(page, runs, []*report.Run{attempt(2, "old", report.Violation), attempt(2, "old", report.Green),
-			attempt(3, "old", report.Violation), attempt(3, "new", report.Green)})
+	for _, r := range stored {
+		r.Dir = dir
 	}
+	err := writeResults(page, cellRuns(runConfig{})[:3], stored, report.Build{SHA256: "new"})
 	data, _ := os.ReadFile(page)
-	for _, wanted := range []string{"above\n", "below\n", "1 of 3 cells", "| not run |", "| VIOLATION, then green |",
-		"| green |", "SHA-256 old", "SHA-256 new"} {
-		if err != nil || !strings.Contains(string(data), wanted) || strings.Contains(string(data), "outdated") {
-			t.Fatalf("%q: %v\n%s", wanted, err, data)
+	return string(data), err
+}
+
+func attempt(cell int, verdict report.Verdict, builds ...string) *report.Run {
+	r := &report.Run{Command: cellRuns(runConfig{})[cell-1].command(), Verdict: verdict}
+	for _, build := range builds {
+		r.Setup.Builds = append(r.Setup.Builds, report.Build{SHA256: build})
+	}
+	return r
+}
+
+func TestResultsHideNoFailureOfTheirBuild(t *testing.T) {
+	page, err := published(t, attempt(1, report.Violation, "old"), attempt(1, report.Green, "new"),
+		attempt(2, report.Violation, "new"), attempt(2, report.Green, "new"),
+		attempt(3, report.Rejected, "new"), attempt(3, report.Green, "old"))
+	for _, wanted := range []string{"above\n", "below\n", "1 of 3 cells", "| green |", "| VIOLATION, then green |", "| rejected |",
+		"SHA-256 new"} {
+		if err != nil || !strings.Contains(page, wanted) || strings.Contains(page, "outdated") || strings.Contains(page, "SHA-256 old") {
+			t.Fatalf("%q: %v\n%s", wanted, err, page)
+		}
+	}
+}
+
+func TestResultsOfSeveralBuildsAreRefused(t *testing.T) {
+	for _, builds := range [][]string{{"old"}, {"new", "old"}} {
+		page, err := published(t, attempt(1, report.Green, "new"), attempt(2, report.Green, builds...))
+		if err == nil || !strings.Contains(err.Error(), "cells 2,3 ") || !strings.Contains(page, "outdated") {
+			t.Errorf("%v: %v\n%s", builds, err, page)
 		}
 	}
 }

@@ -29,6 +29,7 @@ type runConfig struct {
 	seed                    int64
 	binary, binary2, faults string
 	cli, plant, results     string
+	adya                    string // the program; "": it judges nothing
 	electionTimeout         time.Duration
 	opTimeout               time.Duration
 	keep                    bool
@@ -121,7 +122,7 @@ func run(ctx context.Context, c *runConfig) (*report.Run, error) {
 	drive(ctx, c, w, cluster, selected, r)
 	r.Violations = append(r.Violations, cluster.Defects()...)
 	r.Interrupted = ctx.Err() != nil
-	judge(w, r)
+	judge(c, w, r)
 	if err := r.Write(); err != nil {
 		return nil, err
 	}
@@ -262,6 +263,7 @@ func drive(ctx context.Context, c *runConfig, w *workload.Workload, cluster *con
 	settle(ctx, cluster, instance, workers, r)
 	moves.conclude(r, workers)
 	concludeMerging(ctx, cluster, r)
+	concludeTiering(ctx, cluster, r)
 }
 
 // patience is for what must come to pass in the end, on any machine.
@@ -327,12 +329,15 @@ func load(ctx, loading context.Context, instance workload.Instance, worker *work
 }
 
 // judge applies the workload's checkers and the rules on runs that say too little.
-func judge(w *workload.Workload, r *report.Run) {
+func judge(c *runConfig, w *workload.Workload, r *report.Run) {
 	r.History.Sort()
 	r.Counts = r.History.Count()
 	instance := w.Instance(r.Seed, r.Sharding != nil)
 	begin := time.Now()
 	r.Checks = instance.Check(r.History)
+	if model := adyaModels[w.Name]; model != "" && c.adya != "" {
+		r.Checks = append(r.Checks, checkWithAdya(c.adya, model, r.History, r.Dir))
+	}
 	r.CheckSeconds = time.Since(begin).Seconds()
 	if n := atomic.LoadInt64(&r.Unexpected); n > 0 {
 		r.Violations = append(r.Violations, fmt.Sprintf("%d replies with an unexpected error; see the history", n))

@@ -1,7 +1,7 @@
 # jepsen: runs fault tests on real processes (needs root)
 #
 # usage: ./dev jepsen [--workload W] [--nemesis N[,N]] [--time S] [--rate R] [--seed S] [OPTION]...
-#        ./dev jepsen list | publish [--cells LIST] | matrix [--quick] [--resume]
+#        ./dev jepsen list | publish [--cells LIST] [--resume] | matrix [--quick] [--resume]
 #        ./dev jepsen planted | failover [--faults N] | test | help
 #
 # Runs five nodes in network namespaces of their own, puts load on them, injects faults, and has
@@ -9,7 +9,7 @@
 # With --shards N it runs N shards of three nodes, and keeps moving slots between them.
 #
 # `list` names the workloads and faults. `publish` runs each of them once, and writes the results
-# into jepsen/README.md. `matrix` runs many more combinations. `planted` shows that known
+# of one build into jepsen/README.md. `matrix` runs many more combinations. `planted` shows that known
 # bugs are found. `failover` measures the time without writes after the leader is lost. `test`
 # runs the checkers' own tests, which need no root. jepsen/README.md says more.
 
@@ -19,6 +19,10 @@ dev_jepsen() {
     if [ "${1:-}" = test ]; then
         jepsen_test
         return
+    fi
+    if [ "${1:-}" = publish ]; then
+        run_command deps adya
+        set -- publish --adya "$DEPS_ROOT/adya/bin/adya" "${@:2}"
     fi
     local targets=(lockstepd lockstep lockstep_faults)
     case " $* " in

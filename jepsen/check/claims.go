@@ -6,6 +6,7 @@ var claims = map[string]string{
 	"lock":        "each lock is linearizable (Porcupine)",
 	"once":        "retries execute once, and each key is linearizable (Porcupine)",
 	"append":      "transactions are strictly serializable (Elle's method)",
+	"adya":        "adya finds no anomaly",
 	"ledger":      "transfers are strictly serializable, and execute once",
 	"counter":     "no increment is lost or repeated, and no read is stale",
 	"set":         "no acknowledged write is lost, and no refused one is executed",

@@ -42,7 +42,7 @@ func (h *History) WriteEDN(path string, nemesis []NemesisEvent) error {
 			f, ednString(n.Detail), n.At)})
 	}
 	sort.SliceStable(events, func(i, j int) bool { return events[i].at < events[j].at })
-	return writeFile(path, func(w io.Writer) error {
+	return WriteFile(path, func(w io.Writer) error {
 		for i := range events {
 			if _, err := fmt.Fprintf(w, "{:index %d, %s}\n", i, events[i].text); err != nil {
 				return err

@@ -146,7 +146,7 @@ func (h *History) Has(is func(*Op) bool) bool {
 
 // WriteJSON writes one operation per line.
 func (h *History) WriteJSON(path string) error {
-	return writeFile(path, func(w io.Writer) error {
+	return WriteFile(path, func(w io.Writer) error {
 		encoder := json.NewEncoder(w)
 		for i := range h.Ops {
 			if err := encoder.Encode(&h.Ops[i]); err != nil {
@@ -177,7 +177,8 @@ func ReadJSON(path string) (*History, error) {
 	}
 }
 
-func writeFile(path string, write func(io.Writer) error) error {
+// WriteFile creates a file, and has `write` fill it through a buffer.
+func WriteFile(path string, write func(io.Writer) error) error {
 	file, err := os.Create(path)
 	if err != nil {
 		return err
