@@ -225,6 +225,8 @@ struct store_command {
                     void (*each)(void *ctx, struct iovec key), void *ctx);
     /* For a command that writes only with the STORE option: the name of its read-only variant. */
     const char *read_only;
+    /* The command whose permission a user needs for this one. NULL: its own. */
+    const char *permission;
     enum store_reply_size reply_size; /* of a command that writes */
     enum store_cross cross;
     const char *group; /* "string", "generic" */

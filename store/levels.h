@@ -38,5 +38,7 @@
 #define STORE_LEVEL_COMPRESSION 10u
 /* From this level on, LEDGER.REPLAY has the change TRY, and dates an appended transfer by its timed id. */
 #define STORE_LEVEL_REPLAY 11u
+/* The level that brought Memcached's items: their commands (store/item.h), and strings with flags. */
+#define STORE_LEVEL_ITEMS 11u
 
 #endif

@@ -31,7 +31,7 @@ static uint64_t expansion_of(struct store_growth *g, struct iovec name)
         return 0;
     }
     const struct key *key = growth_key(g, name, &is_unknown);
-    const uint64_t known = key != NULL && key_is_compressed(key) ? key_value_bytes(key) - key_value(key).iov_len : 0;
+    const uint64_t known = key != NULL && key_is_compressed(key) ? key_value_bytes(key) - key_string(key).iov_len : 0;
     const uint64_t bytes = is_unknown ? COMPRESSED_PLAIN_MAX : known;
     g->relying = g->entry; /* an earlier SET counts with its plain size, and may take less */
     g->is_rough = g->is_rough || bytes > 0;

@@ -6,6 +6,7 @@
 #include "store/growth.h"
 
 uint64_t growth_append(struct store_growth *growth, const struct iovec *argv, unsigned argc);
+uint64_t growth_item_append(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_arrive(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_autoclaim(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_bitfield(struct store_growth *growth, const struct iovec *argv, unsigned argc);

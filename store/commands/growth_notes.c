@@ -31,12 +31,12 @@ static struct size size_in(const struct store_growth *g, unsigned database, stru
     }
     const struct key *key = keyspace_find_header(g->store, database, name);
     const uint64_t bytes = key != NULL ? keyspace_value_bytes(g->store, key) : 0;
-    const uint64_t stored = key != NULL && key_is_compressed(key) ? key_stored_bytes(key) : bytes;
+    const uint64_t stored = key != NULL && key_is_encoded(key) ? key_stored_bytes(key) : bytes;
     const uint64_t forgotten = forgotten_at(g, value);
     const uint64_t changed = larger(forgotten, STORE_GROWTH_PLAIN_BYTES);
     const bool has_scores = key != NULL && key_type(key) == KEYSPACE_ZSET;
     return (struct size){.counted = forgotten > 0 ? 0 : stored,
-                         .most = larger(bytes, changed),
+                         .most = larger(larger(bytes, stored), changed),
                          .scored = larger(has_scores ? bytes : SCORED_TIMES * bytes, SCORED_TIMES * changed)};
 }
 

@@ -40,14 +40,21 @@ void cross_value_write(struct store *store, const struct key *key, struct store_
         return;
     }
     const bool is_string = key_type(key) == KEYSPACE_STRING;
-    uint8_t head[HEAD_BYTES] = {(uint8_t)(key_is_compressed(key) ? KEYSPACE_STRING : key_type_exact(key))};
+    const uint32_t flags = key_flags(key);
+    const size_t flags_bytes = flags != 0 ? KEY_FLAGS_BYTES : 0;
+    const unsigned type = flags != 0 ? KEY_FLAGGED : key_is_compressed(key) ? KEYSPACE_STRING : key_type_exact(key);
+    uint8_t head[HEAD_BYTES] = {(uint8_t)type};
     entry_store64(head + 1, key_deadline_ms(key));
-    to->ops->bulk_begin(to, sizeof head + (is_string ? key_value_bytes(key) : write_elements(store, key, NULL)));
+    to->ops->bulk_begin(to, sizeof head +
+                                (is_string ? key_value_bytes(key) + flags_bytes : write_elements(store, key, NULL)));
     to->ops->bulk_chunk(to, head, sizeof head);
     if (is_string) {
         const struct plain plain = plain_open(store, key);
         to->ops->bulk_chunk(to, plain.bytes.iov_base, plain.bytes.iov_len);
         plain_close(&plain);
+        if (flags != 0) {
+            to->ops->bulk_chunk(to, &flags, flags_bytes);
+        }
     } else {
         (void)write_elements(store, key, to);
     }
@@ -83,7 +90,8 @@ bool cross_value_put(struct store *store, struct iovec name, struct iovec bytes,
         keyspace_set_string(store, name, body, deadline_ms, event);
         return true;
     }
-    if (head[0] == KEY_LOCK && body.iov_len <= DIGEST_CHUNKS_ABOVE) {
+    if ((head[0] == KEY_LOCK && body.iov_len <= DIGEST_CHUNKS_ABOVE) ||
+        (head[0] == KEY_FLAGGED && plain_is_valid_encoding(KEY_FLAGGED, body))) {
         put_new(store, name, &(struct put_value){.type = type, .deadline_ms = deadline_ms, .pieces = &body, .n = 1},
                 event);
         return true;

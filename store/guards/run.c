@@ -35,7 +35,7 @@ bool guard_accepts(const struct guard *guard, const struct store_command *comman
                    unsigned argc, unsigned level, struct store_reply *reply)
 {
     if (command == NULL || store_command_level(command, argc) > level ||
-        (command->flags & (COMMAND_INTERNAL | COMMAND_GUARD)) != 0 || command->exec == NULL) {
+        (command->flags & (COMMAND_INTERNAL | COMMAND_GUARD | COMMAND_NO_MULTI)) != 0 || command->exec == NULL) {
         reply_error_text(reply, "ERR IDMP and CHECK need a command on keys behind them");
         return false;
     }

@@ -24,7 +24,12 @@
 #define KEY_REVISION_MAX ((UINT64_C(1) << 48) - 1)
 #define KEY_DEADLINE_BYTES 12u
 
-enum { KEY_ESCAPE = KEYSPACE_LEDGER, KEY_LOCK = 7, KEY_COMPRESSED = 64 };
+/* The value of a flagged string ends with its flags, little-endian, which are never 0. */
+#define KEY_FLAGS_BYTES 4u
+
+enum { KEY_ESCAPE = KEYSPACE_LEDGER, KEY_LOCK = 7 };
+/* Encoded strings: those whose stored value is not what clients see. */
+enum { KEY_COMPRESSED = 64, KEY_FLAGGED, KEY_COMPRESSED_FLAGGED };
 enum { KEY_TYPE_MASK = 7, KEY_HAS_DEADLINE = 8, KEY_LONG_NAME = 16, KEY_VALUE_WIDTH_SHIFT = 5, KEY_LARGE = 128 };
 enum { KEY_SUBTYPE_AT = 4, KEY_LONG_NAME_BYTES = 5 };
 enum { KEY_CHUNKED = KEY_LARGE };
@@ -83,7 +88,7 @@ static inline void key_view(const struct key *key, struct key_view *view)
     view->bytes = (size_t)(view->value - (uint8_t *)key) + view->value_len;
 }
 
-/* The key's type, with locks and compressed strings distinguished from other strings. */
+/* The key's type, with locks and encoded strings distinguished from other strings. */
 static inline unsigned key_type_exact(const struct key *key)
 {
     const unsigned type = key->info & KEY_TYPE_MASK;
@@ -91,10 +96,26 @@ static inline unsigned key_type_exact(const struct key *key)
                                                              : type;
 }
 
-/* A compressed string's value has the format of store/value/compressed.h. Read it through plain.h. */
+static inline bool key_type_is_encoded(unsigned exact)
+{
+    return exact >= KEY_COMPRESSED && exact <= KEY_COMPRESSED_FLAGGED;
+}
+
+/* Read an encoded string through plain.h. */
+static inline bool key_is_encoded(const struct key *key)
+{
+    return (key->info & KEY_LONG_NAME) && key_type_is_encoded(key_type_exact(key));
+}
+
+/* A compressed string has the format of store/value/compressed.h. */
 static inline bool key_is_compressed(const struct key *key)
 {
-    return (key->info & KEY_LONG_NAME) && (key->rest[KEY_SUBTYPE_AT] & KEY_SUBTYPE_MASK) == KEY_COMPRESSED - KEY_ESCAPE;
+    return key_is_encoded(key) && key_type_exact(key) != KEY_FLAGGED;
+}
+
+static inline bool key_is_flagged(const struct key *key)
+{
+    return key_is_encoded(key) && key_type_exact(key) != KEY_COMPRESSED;
 }
 
 /* True for a stub: the value is in the scratch file, and the block has its place there instead. */
@@ -111,7 +132,7 @@ static inline unsigned key_block_type(const struct key *key)
 
 static inline bool key_type_is_string(unsigned exact)
 {
-    return exact == KEYSPACE_STRING || exact == KEY_LOCK || exact == KEY_COMPRESSED;
+    return exact == KEYSPACE_STRING || exact == KEY_LOCK || key_type_is_encoded(exact);
 }
 
 /* Here and below, `type` is an enum keyspace_type, with KEY_LARGE if the value is a pointer, or KEY_CHUNKED, and with

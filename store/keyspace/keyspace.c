@@ -179,11 +179,15 @@ static struct key *block_resize(struct store *store, struct key *key, size_t val
     return block_replace(store, key, moved);
 }
 
-/* As block_resize, for a compressed string, which becomes the beginning of a plain one. */
+/* As block_resize, for an encoded string, which becomes the beginning of a plain one. */
 static struct key *block_expand(struct store *store, struct key *key, size_t value_len)
 {
     struct key *moved = block_new(store, KEYSPACE_STRING, key_name(key), value_len, key_has_deadline(key));
-    compressed_expand(key_value(moved).iov_base, key_value(key));
+    if (key_is_compressed(key)) {
+        compressed_expand(key_value(moved).iov_base, key_string(key));
+    } else {
+        block_share(store, moved, key, key_string(key).iov_len);
+    }
     return block_replace(store, key, moved);
 }
 
@@ -284,7 +288,7 @@ __attribute__((always_inline)) static inline bool overwrite(struct store *store,
 {
     const bool has_deadline = deadline_ms != KEYSPACE_NO_DEADLINE;
     struct mutation m;
-    if (old == NULL || key_large(old) != NULL || key_is_compressed(old) || key_is_cold(old) ||
+    if (old == NULL || key_large(old) != NULL || key_is_encoded(old) || key_is_cold(old) ||
         !block_fits(old, KEYSPACE_STRING, value.iov_len, has_deadline) || block_is_kept(store, old)) {
         return false;
     }
@@ -302,23 +306,36 @@ bool put_in_place(struct store *store, struct key *key, struct iovec value, uint
 }
 
 /* False: the value stays plain. In a store that merges, cells refer to the plain bytes. */
-__attribute__((noinline)) static bool set_compressed(struct store *store, struct iovec name, struct iovec value,
-                                                     uint64_t deadline_ms, enum store_event event)
+__attribute__((noinline)) static bool set_encoded(struct store *store, struct iovec name, struct flagged_string string,
+                                                  uint64_t deadline_ms, enum store_event event)
 {
-    const struct iovec bytes = expansion_source(store->expansion, value);
-    if (bytes.iov_len == 0 || store->merge != NULL || database_is_internal(store->selected)) {
+    const bool may_compress =
+        store->expansion != NULL && store->merge == NULL && !database_is_internal(store->selected);
+    const struct iovec compressed = may_compress ? expansion_source(store->expansion, string.value) : (struct iovec){0};
+    const bool is_compressed = compressed.iov_len > 0, is_flagged = string.flags != 0;
+    if (!is_compressed && !is_flagged) {
         return false;
     }
+    const unsigned type = !is_flagged ? KEY_COMPRESSED : is_compressed ? KEY_COMPRESSED_FLAGGED : KEY_FLAGGED;
+    const struct iovec pieces[] = {is_compressed ? compressed : string.value, {&string.flags, KEY_FLAGS_BYTES}};
     const struct put_value put = {
-        .type = (enum keyspace_type)KEY_COMPRESSED, .deadline_ms = deadline_ms, .pieces = &bytes, .n = 1};
+        .type = (enum keyspace_type)type, .deadline_ms = deadline_ms, .pieces = pieces, .n = is_flagged ? 2 : 1};
     put_new(store, name, &put, event);
     return true;
+}
+
+void keyspace_set_flagged(struct store *store, struct iovec name, struct flagged_string string, uint64_t deadline_ms,
+                          enum store_event event)
+{
+    if (string.flags == 0 || !set_encoded(store, name, string, deadline_ms, event)) {
+        keyspace_set_string(store, name, string.value, deadline_ms, event);
+    }
 }
 
 void keyspace_set_string(struct store *store, struct iovec name, struct iovec value, uint64_t deadline_ms,
                          enum store_event event)
 {
-    if (store->expansion != NULL && set_compressed(store, name, value, deadline_ms, event)) {
+    if (store->expansion != NULL && set_encoded(store, name, (struct flagged_string){value, 0}, deadline_ms, event)) {
         return;
     }
     const bool has_deadline = deadline_ms != KEYSPACE_NO_DEADLINE;
@@ -347,8 +364,8 @@ void edit_begin(struct edit *edit, struct store *store, struct iovec name, struc
     edit->end = key_value_bytes(key);
     len = len > edit->end ? len : edit->end;
     begin_part(&edit->mutation, store, key);
-    edit->key = key_is_compressed(key) ? block_expand(store, key, len)
-                                       : block_resize(store, key, len, key_has_deadline(key), edit->end);
+    edit->key = key_is_encoded(key) ? block_expand(store, key, len)
+                                    : block_resize(store, key, len, key_has_deadline(key), edit->end);
     if (key_type_exact(edit->key) == KEY_LOCK) {
         edit->key->info &= (uint8_t)~KEY_TYPE_MASK; /* an edited lock is an ordinary string */
     }
@@ -439,15 +456,26 @@ void keyspace_set_range(struct store *store, struct key *key, size_t offset, str
     edit_end(&edit, event);
 }
 
-void keyspace_set_deadline(struct store *store, struct key *key, uint64_t deadline_ms)
+static void change_deadline(struct store *store, struct key *key, uint64_t deadline_ms, bool keeps_revision)
 {
     const bool persists = deadline_ms == KEYSPACE_NO_DEADLINE;
     const bool has_deadline = !persists || value_next_deadline(key) != KEYSPACE_NO_DEADLINE;
     const size_t len = key_value(key).iov_len;
     struct mutation m;
     begin_part(&m, store, key);
+    m.keeps_revision = keeps_revision;
     key = block_resize(store, key, len, has_deadline, len);
     mutation_end(&m, key, deadline_ms, !persists ? STORE_EVENT_EXPIRE : STORE_EVENT_PERSIST);
+}
+
+void keyspace_set_deadline(struct store *store, struct key *key, uint64_t deadline_ms)
+{
+    change_deadline(store, key, deadline_ms, false);
+}
+
+void keyspace_touch(struct store *store, struct key *key, uint64_t deadline_ms)
+{
+    change_deadline(store, key, deadline_ms, true);
 }
 
 void keyspace_rename(struct store *store, struct key *key, struct iovec to)

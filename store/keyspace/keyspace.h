@@ -17,8 +17,8 @@
 /* At most for an element of a collection, beside its bytes. */
 #define KEYSPACE_ELEMENT_BYTES_MAX 5u
 
-/* The numbers are in snapshots and digests. Snapshots use the bits 8 and 16 for flags, 7 is KEY_LOCK, and 64
- * KEY_COMPRESSED. */
+/* The numbers are in snapshots and digests. Snapshots use the bits 8 and 16 for flags, 7 is KEY_LOCK, and 64 to
+ * 66 are encoded strings (key.h). */
 enum keyspace_type {
     KEYSPACE_STRING = 0,
     KEYSPACE_LIST,
@@ -83,6 +83,8 @@ enum keyspace_type key_type(const struct key *key);
 const char *keyspace_type_name(enum keyspace_type type); /* as clients know it: "string" */
 struct iovec key_name(const struct key *key);
 struct iovec key_value(const struct key *key);   /* as stored (see plain.h); borrowed until the next mutation */
+struct iovec key_string(const struct key *key);  /* key_value without the flags of a string; it may be compressed */
+uint32_t key_flags(const struct key *key);       /* a Memcached client's flags of a string; 0 for all other keys */
 uint64_t key_value_bytes(const struct key *key); /* of any type, as store_memory counts it uncompressed */
 size_t key_stored_bytes(const struct key *key);  /* the length of key_value, also if the value is cold */
 /* As key_value_bytes, but safe while the store is paused in the middle of an entry. For a key that is being changed,
@@ -97,10 +99,18 @@ bool keyspace_is_speculative(const struct store *store, const struct key *key);
 /* Mutations. Each call is one mutation: see mutation.h. `event` is what observers receive. Aborts when memory is
  * exhausted: a replica that skips an operation has diverged. */
 
+struct flagged_string {
+    struct iovec value;
+    uint32_t flags;
+};
+
 /* Create or replace with a string; deadline KEYSPACE_NO_DEADLINE: none. `value` may be a substring of the key's own old
  * value. If it is an argument that the running entry holds compressed, the key gets that form. */
 void keyspace_set_string(struct store *store, struct iovec name, struct iovec value, uint64_t deadline_ms,
                          enum store_event event);
+/* As keyspace_set_string, with flags. They stay with the value: until a mutation changes it, in copies too. */
+void keyspace_set_flagged(struct store *store, struct iovec name, struct flagged_string string, uint64_t deadline_ms,
+                          enum store_event event);
 /* Create a string of `offset` zeros and `piece`; the key must not exist. */
 void keyspace_create_range(struct store *store, struct iovec name, size_t offset, struct iovec piece,
                            enum store_event event);
@@ -109,6 +119,8 @@ void keyspace_create_range(struct store *store, struct iovec name, size_t offset
 void keyspace_set_range(struct store *store, struct key *key, size_t offset, struct iovec piece,
                         enum store_event event);
 void keyspace_set_deadline(struct store *store, struct key *key, uint64_t deadline_ms); /* NO_DEADLINE: persist */
+/* As keyspace_set_deadline, but the key keeps its revision, so WATCH and IFREV don't notice. */
+void keyspace_touch(struct store *store, struct key *key, uint64_t deadline_ms);
 void keyspace_delete(struct store *store, struct key *key, enum store_event event);
 /* Delete a key to free memory, and count the eviction in store_stats. */
 void keyspace_evict(struct store *store, struct key *key);

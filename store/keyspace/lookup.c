@@ -33,6 +33,22 @@ struct iovec key_value(const struct key *key)
     return (struct iovec){.iov_base = view.value, .iov_len = view.value_len};
 }
 
+struct iovec key_string(const struct key *key)
+{
+    struct iovec value = key_value(key);
+    value.iov_len -= key_is_flagged(key) ? KEY_FLAGS_BYTES : 0;
+    return value;
+}
+
+uint32_t key_flags(const struct key *key)
+{
+    if (!key_is_flagged(key)) {
+        return 0;
+    }
+    const struct iovec string = key_string(key);
+    return key_load32((const uint8_t *)string.iov_base + string.iov_len);
+}
+
 size_t key_stored_bytes(const struct key *key)
 {
     return key_is_cold(key) ? stub_of(key).len : key_value(key).iov_len;
@@ -47,7 +63,7 @@ uint64_t key_value_bytes(const struct key *key)
     if (key_is_compressed(key)) {
         return compressed_plain_len(key_value(key));
     }
-    return large != NULL ? large->tree.bytes + 1 : key_value(key).iov_len;
+    return large != NULL ? large->tree.bytes + 1 : key_string(key).iov_len;
 }
 
 uint64_t keyspace_value_bytes(const struct store *store, const struct key *key)

@@ -36,10 +36,10 @@ void mutation_count(struct store *store, const struct key *key, uint64_t by)
     const unsigned type = key_type_exact(key);
     if (type == KEYSPACE_STRING) {
         store->n_chunked += key_is_chunked(key) ? by : 0;
-    } else if (type == KEY_COMPRESSED) {
+    } else if (key_is_compressed(key)) {
         store->compressed.n_keys += by;
         store->compressed.saved_bytes += by * (key_value_bytes(key) - key_stored_bytes(key));
-    } else if (type != KEY_LOCK) {
+    } else if (!key_type_is_string(type)) {
         store->n_collections += by;
     }
     if (type == KEYSPACE_LEDGER && value_is_protected(key)) {

@@ -8,7 +8,7 @@
 struct plain plain_open(struct store *store, const struct key *key)
 {
     if (key == NULL || !key_is_compressed(key)) {
-        return (struct plain){.bytes = key != NULL ? key_value(key) : (struct iovec){0}};
+        return (struct plain){.bytes = key != NULL ? key_string(key) : (struct iovec){0}};
     }
     const size_t len = compressed_plain_len(key_value(key));
     void *copy = malloc(len);
@@ -16,7 +16,7 @@ struct plain plain_open(struct store *store, const struct key *key)
     if (copy == NULL) {
         memory_exhausted(len);
     }
-    compressed_expand(copy, key_value(key));
+    compressed_expand(copy, key_string(key));
     if (store != NULL) {
         store_add_work(store, len);
     }
@@ -33,4 +33,18 @@ bool plain_equals(const struct key *key, struct iovec bytes)
 
     plain_close(&plain);
     return is_equal;
+}
+
+bool plain_is_valid_encoding(unsigned type, struct iovec value)
+{
+    if (type != KEY_COMPRESSED) {
+        if (value.iov_len < KEY_FLAGS_BYTES) {
+            return false;
+        }
+        value.iov_len -= KEY_FLAGS_BYTES;
+        if (key_load32((const uint8_t *)value.iov_base + value.iov_len) == 0) {
+            return false;
+        }
+    }
+    return type == KEY_FLAGGED || compressed_is_valid(value);
 }

@@ -1,5 +1,5 @@
-/* Inside store/: a string as clients see it, whether or not its key holds it compressed (store/value/compressed.h).
- * key_value_bytes gives its length without expanding it. */
+/* Inside store/: a string as clients see it, whether or not its key holds it encoded: compressed
+ * (store/value/compressed.h), or with flags. key_value_bytes gives its length without expanding it. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_PLAIN_H
 #define LOCKSTEP_STORE_KEYSPACE_PLAIN_H
 
@@ -21,5 +21,7 @@ static inline void plain_close(const struct plain *plain)
 }
 
 bool plain_equals(const struct key *key, struct iovec bytes);
+/* True if `value` may be the stored value of an encoded string of this exact type (key.h). */
+bool plain_is_valid_encoding(unsigned type, struct iovec value);
 
 #endif

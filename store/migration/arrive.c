@@ -8,6 +8,7 @@
 #include "store/keyspace/digest/chunks.h"
 #include "store/keyspace/edit.h"
 #include "store/keyspace/keys.h"
+#include "store/keyspace/plain.h"
 #include "store/keyspace/put.h"
 #include "store/merge/merged.h"
 #include "store/merge/slots/handover.h"
@@ -16,7 +17,6 @@
 #include "store/search_shared.h"
 #include "store/slots/table.h"
 #include "store/snapshot/collection.h"
-#include "store/value/compressed.h"
 #include "store/value/delta.h"
 #include "store/value/types.h"
 #include "store/value/value.h"
@@ -49,6 +49,13 @@ static bool has_next_deadline(const struct batch_record *r)
     return value_next_deadline(key) != KEYSPACE_NO_DEADLINE;
 }
 
+/* True for the type of an encoded string that the store's feature level has. */
+static bool is_encoded(const struct store *store, unsigned type)
+{
+    return key_type_is_encoded(type) &&
+           store->level >= (type == KEY_COMPRESSED ? STORE_LEVEL_COMPRESSION : STORE_LEVEL_ITEMS);
+}
+
 static const char *put_whole(struct store *store, const struct batch_record *r, struct key *key)
 {
     struct put_value value = {
@@ -56,9 +63,9 @@ static const char *put_whole(struct store *store, const struct batch_record *r, 
 
     if (r->type == KEYSPACE_STRING) {
         value.large = chunks_type(store, r->body.iov_len) != KEYSPACE_STRING; /* that bit also marks chunked strings */
-    } else if (r->type == KEY_COMPRESSED && store->level >= STORE_LEVEL_COMPRESSION) {
-        if (store->merge != NULL || !compressed_is_valid(r->body)) {
-            return "a compressed string is not valid";
+    } else if (is_encoded(store, r->type)) {
+        if (store->merge != NULL || !plain_is_valid_encoding(r->type, r->body)) {
+            return r->type == KEY_COMPRESSED ? "a compressed string is not valid" : "a string with flags is not valid";
         }
     } else if (r->type == KEY_LOCK) {
         if (r->body.iov_len > DIGEST_CHUNKS_ABOVE) {
@@ -127,8 +134,7 @@ static const char *put_deadline(struct store *store, const struct batch_record *
     if (key == NULL) {
         return "a deadline is of no key";
     }
-    if (r->type == KEY_COMPRESSED && store->level >= STORE_LEVEL_COMPRESSION &&
-        key_type_exact(key) == KEYSPACE_STRING && !key_has_deadline(key)) {
+    if (is_encoded(store, r->type) && key_type_exact(key) == KEYSPACE_STRING && !key_has_deadline(key)) {
         struct batch_record whole = *r;
         whole.body = key_value(key);
         return put_whole(store, &whole, key);

@@ -13,7 +13,7 @@ struct tracked {
     /* public */
     struct delta_sender *delta; /* of a large collection, or NULL; freed with this */
     struct pages pages;         /* of a long string; freed with this */
-    bool is_compressed;         /* the pages are of a compressed string, so an edit changes all of them */
+    uint8_t string_type;        /* of the pages. If it is that of an encoded string, an edit changes all of them */
     uint64_t pass_bytes;        /* of a large value that the scan has reached: the bytes to send in this pass */
     uint64_t unwalked_bytes;    /* the unsent part of `pass_bytes`; 0: the scan is done with the key */
     /* public, read only */

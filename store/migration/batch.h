@@ -23,7 +23,7 @@ enum batch_kind {
     BATCH_ZEROS,    /* the key becomes a string of zero bytes. The body is its length, in 8 bytes */
     BATCH_RANGE,    /* overwrites or extends a string. The body is an 8-byte offset, then the bytes */
     BATCH_DELTA,    /* a chunk of a large collection (store/value/delta.h) */
-    BATCH_DEADLINE, /* sets the key's deadline; no body. Type KEY_COMPRESSED: its ranges were compressed */
+    BATCH_DEADLINE, /* sets the key's deadline; no body. An encoded string's type: its ranges were encoded */
     BATCH_SCRIPT,   /* no name. The body is a text of SCRIPT LOAD */
     BATCH_RESERVE,  /* no name. The body is the number of keys that the database is about to get, in 8 bytes */
     BATCH_INDEX     /* the name is the versions of all indexes, 8 bytes each. The body is one's definition, if any */

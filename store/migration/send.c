@@ -138,7 +138,7 @@ static bool goes_on(const struct store_migration *m)
 
 static bool is_long_string(const struct store_migration *m, unsigned database, const struct key *key)
 {
-    return key != NULL && (key_type_exact(key) == KEYSPACE_STRING || key_is_compressed(key)) &&
+    return key != NULL && (key_type_exact(key) == KEYSPACE_STRING || key_is_encoded(key)) &&
            key_value(key).iov_len > m->piece_bytes && database != DATABASE_IDMP;
 }
 
@@ -200,7 +200,7 @@ static bool add_of_string(struct store_migration *m, struct tracked *tracked, co
     struct page_range range;
 
     if (pages->len == 0) {
-        tracked->is_compressed = key_is_compressed(key);
+        tracked->string_type = (uint8_t)(key_is_encoded(key) ? key_type_exact(key) : KEYSPACE_STRING);
         add_number(m, record_of(BATCH_ZEROS, tracked->database, tracked->name), value.iov_len);
         m->is_broken = m->is_broken || !pages_init(pages, value.iov_len);
     }
@@ -228,7 +228,7 @@ static bool add_of_key(struct store_migration *m, struct tracked *tracked, const
         is_equal = add_of_collection(m, tracked, key);
     } else if (tracked->pages.len > 0 || is_long_string(m, tracked->database, key)) {
         is_equal = add_of_string(m, tracked, key);
-        record.type = tracked->is_compressed ? KEY_COMPRESSED : KEYSPACE_STRING;
+        record.type = tracked->string_type;
     } else if (key != NULL) {
         add_whole(m, tracked->database, key);
         return true;
@@ -321,7 +321,7 @@ void migration_changed(struct store_migration *m, const struct key *key, enum st
     if (tracked == NULL || (m->is_sealed && !backlog_has(tracked))) {
         return;
     }
-    if (!is_removed && store->written_len > 0 && !tracked->is_compressed) {
+    if (!is_removed && store->written_len > 0 && tracked->string_type == KEYSPACE_STRING) {
         pages_mark(&tracked->pages, store->written_at, store->written_len);
     } else if (is_removed || (event != STORE_EVENT_EXPIRE && event != STORE_EVENT_PERSIST)) {
         pages_fini(&tracked->pages);
@@ -371,7 +371,8 @@ static bool cold_step(struct store_migration *m)
         return false;
     }
     const struct key *copy = read_ahead_peek(&m->cold, &database), *key = find(m, database, key_name(copy));
-    if (key != NULL && key_revision_get(key) == key_revision_get(copy)) {
+    if (key != NULL && key_revision_get(key) == key_revision_get(copy) &&
+        key_deadline_get(key) == key_deadline_get(copy)) {
         add_walked(m, database, copy);
     }
     read_ahead_pop(&m->cold, m->store);

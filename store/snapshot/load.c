@@ -15,6 +15,7 @@
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/ledger_marks.h"
 #include "store/keyspace/mutation.h"
+#include "store/keyspace/plain.h"
 #include "store/merge/hooks.h"
 #include "store/plant.h"
 #include "store/snapshot.h"
@@ -26,7 +27,6 @@
 #include "store/keyspace/state.h"
 #include "store/search/hooks.h"
 #include "store/tier/hooks.h"
-#include "store/value/compressed.h"
 
 /* Keys between being read and being linked. */
 #define AHEAD 16u
@@ -389,8 +389,9 @@ static bool ahead_drain(struct store_loader *loader)
 
 static bool small_check(struct store_loader *loader, const struct key *key)
 {
-    if (key_is_compressed(key)) {
-        return compressed_is_valid(key_value(key)) || refuse(loader, "a compressed string is not valid");
+    if (key_is_encoded(key)) {
+        return plain_is_valid_encoding(key_type_exact(key), key_value(key)) ||
+               refuse(loader, "a %s string is not valid", key_is_flagged(key) ? "flagged" : "compressed");
     }
     return key_type(key) == KEYSPACE_STRING || collection_small_ok(key_value(key), key_type(key)) ||
            refuse(loader, "a small %s is not valid", keyspace_type_name(key_type(key)));

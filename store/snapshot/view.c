@@ -13,10 +13,12 @@
 
 static_assert(sizeof(struct view_chunk) == VIEW_CHUNK_BYTES, "a chunk is what it is counted as");
 
-#define EXCLUDED_BUCKETS 8191u
+/* The table of excluded keys begins with so many buckets, and grows with them. */
+#define EXCLUDED_BUCKETS_MIN 8191u
 
 struct view_excluded {
     struct view_excluded *next;
+    uint64_t revision;
     uint32_t table_id;
     size_t name_len;
     char name[];
@@ -78,7 +80,7 @@ void view_fini(struct snapshot_view *cut)
         cut->chunks = next;
     }
     free(cut->spare);
-    for (unsigned i = 0; cut->excluded != NULL && i < EXCLUDED_BUCKETS; i++) {
+    for (size_t i = 0; i < cut->n_excluded_buckets; i++) {
         while (cut->excluded[i] != NULL) {
             struct view_excluded *next = cut->excluded[i]->next;
             free(cut->excluded[i]);
@@ -142,7 +144,7 @@ bool view_has(const struct snapshot_view *cut, uint32_t table_id, const struct k
         return revision <= cut->revision;
     }
     const struct iovec name = key_name(key);
-    for (const struct view_excluded *e = cut->excluded[revision % EXCLUDED_BUCKETS]; e != NULL; e = e->next) {
+    for (const struct view_excluded *e = cut->excluded[revision % cut->n_excluded_buckets]; e != NULL; e = e->next) {
         if (e->table_id == table_id && e->name_len == name.iov_len &&
             memcmp(e->name, name.iov_base, e->name_len) == 0) {
             return false;
@@ -278,20 +280,44 @@ static void *side_calloc(struct snapshot_view *cut, size_t bytes)
     return block;
 }
 
+static void excluded_link(struct snapshot_view *cut, struct view_excluded *e)
+{
+    struct view_excluded **bucket = &cut->excluded[e->revision % cut->n_excluded_buckets];
+    e->next = *bucket;
+    *bucket = e;
+}
+
+static void excluded_grow(struct snapshot_view *cut)
+{
+    struct view_excluded **old = cut->excluded;
+    const size_t n_old = cut->n_excluded_buckets;
+    cut->n_excluded_buckets = n_old > 0 ? 4 * n_old + 1 : EXCLUDED_BUCKETS_MIN;
+    cut->excluded = side_calloc(cut, cut->n_excluded_buckets * sizeof(struct view_excluded *));
+    for (size_t i = 0; i < n_old; i++) {
+        for (struct view_excluded *e = old[i], *next; e != NULL; e = next) {
+            next = e->next;
+            excluded_link(cut, e);
+        }
+    }
+    free(old);
+    cut->side_bytes -= n_old * sizeof(struct view_excluded *);
+    cut->excluded_bytes -= n_old * sizeof(struct view_excluded *);
+}
+
 void view_exclude(struct snapshot_view *cut, const struct key *key)
 {
     if (!is_ahead(cut, key) || side_is_full(cut)) {
         return;
     }
-    if (cut->excluded == NULL) {
-        cut->excluded = side_calloc(cut, EXCLUDED_BUCKETS * sizeof(struct view_excluded *));
+    if (cut->n_excluded++ == 2 * cut->n_excluded_buckets) {
+        excluded_grow(cut);
     }
     const struct iovec name = key_name(key);
-    struct view_excluded **bucket = &cut->excluded[key_revision_get(key) % EXCLUDED_BUCKETS];
     struct view_excluded *e = side_calloc(cut, sizeof *e + name.iov_len);
-    *e = (struct view_excluded){.next = *bucket, .table_id = cut->store->table.id, .name_len = name.iov_len};
+    *e = (struct view_excluded){
+        .revision = key_revision_get(key), .table_id = cut->store->table.id, .name_len = name.iov_len};
     memcpy(e->name, name.iov_base, name.iov_len);
-    *bucket = e;
+    excluded_link(cut, e);
 }
 
 static struct view_large *walked_find(const struct snapshot_view *cut, const struct key *key)

@@ -62,8 +62,9 @@ struct snapshot_view {
     struct view_large *walked;             /* queued by the walk or view_share; owned after a write replaces them */
     struct read_ahead cold;
     struct view_excluded **excluded; /* a hash table by revision; NULL: no key is excluded */
-    size_t side_bytes;               /* of chunks, of blocks in `saved`, and of `excluded` */
-    size_t excluded_bytes;           /* the part of side_bytes that is never emitted */
+    size_t n_excluded, n_excluded_buckets;
+    size_t side_bytes;     /* of chunks, of blocks in `saved`, and of `excluded` */
+    size_t excluded_bytes; /* the part of side_bytes that is never emitted */
     size_t side_bytes_max;
     uint64_t logical_bytes, mapped_bytes; /* at the view: the resident part of store_memory, and memory_mapped */
     /* By database: keys emitted or in chunks so far, and the sum of their digests. */

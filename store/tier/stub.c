@@ -28,8 +28,8 @@ struct stub stub_of(const struct key *key)
     if (has_sum(key, stub.len)) {
         memcpy(&stub.sum, view.value + sizeof words, sizeof stub.sum);
     }
-    stub.plain_len =
-        key_is_compressed(key) ? key_load32(view.value + view.value_len - sizeof stub.plain_len) : stub.len;
+    stub.plain_len = key_is_compressed(key) ? key_load32(view.value + view.value_len - sizeof stub.plain_len)
+                                            : stub.len - (key_is_flagged(key) ? KEY_FLAGS_BYTES : 0);
     return stub;
 }
 
@@ -75,7 +75,7 @@ bool stub_is_possible(const struct key *key)
         return false;
     }
     return type == KEYSPACE_HASH ? (view.value[0] & VALUE_SMALL_TIMED) == 0
-                                 : type <= KEYSPACE_ZSET || type == KEYSPACE_JSON || type == KEY_COMPRESSED;
+                                 : type <= KEYSPACE_ZSET || type == KEYSPACE_JSON || key_type_is_encoded(type);
 }
 
 uint64_t stub_saving_slow(const struct key *key)

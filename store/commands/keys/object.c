@@ -21,7 +21,7 @@ static const struct key *find_or_null(struct store_call *call)
 
 static bool value_integer(const struct key *key, int64_t *value)
 {
-    return key_type(key) == KEYSPACE_STRING && arg_integer(key_value(key), value);
+    return key_type(key) == KEYSPACE_STRING && arg_integer(key_string(key), value);
 }
 
 void object_encoding(struct store_call *call)

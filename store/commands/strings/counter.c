@@ -8,7 +8,7 @@
 /* Reads the value as a 64-bit integer. False: it is not one. */
 static bool value_integer(const struct key *key, int64_t *value)
 {
-    struct iovec text = key_value(key);
+    struct iovec text = key_string(key);
     return text.iov_len < NUMBER_INTEGER_BYTES_MAX && arg_integer(text, value);
 }
 

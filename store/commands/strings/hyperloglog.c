@@ -40,7 +40,7 @@ static bool read_key(struct store_call *call, struct iovec name, struct iovec *s
 {
     bool failed;
     const struct key *key = string_find_read(call, name, &failed);
-    *string = key != NULL ? key_value(key) : (struct iovec){0};
+    *string = key != NULL ? key_string(key) : (struct iovec){0};
     return key != NULL ? check(call, *string) : !failed;
 }
 
@@ -103,7 +103,7 @@ static void count_one(struct store_call *call)
         }
         return;
     }
-    const struct iovec string = key_value(key);
+    const struct iovec string = key_string(key);
     const size_t hashed = string.iov_len <= HLL_BYTES_MAX ? string.iov_len : 0;
     const uint64_t hash = XXH3_64bits_withSeed(string.iov_base, hashed, call->store->nodes.secret_seed);
     struct known_count *known = &call->store->hll_counts[hash % STORE_HLL_COUNTS];

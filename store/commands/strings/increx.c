@@ -172,7 +172,7 @@ static void reply_overflow(struct store_call *call)
 static void increment_integer(struct store_call *call, const struct increx *options, struct key *key)
 {
     int64_t old = 0, value, applied = options->integer;
-    const struct iovec before = key != NULL ? key_value(key) : (struct iovec){0};
+    const struct iovec before = key != NULL ? key_string(key) : (struct iovec){0};
     if (key != NULL && (before.iov_len >= NUMBER_INTEGER_BYTES_MAX || !arg_integer(before, &old))) {
         reply_not_integer(call);
         return;

@@ -39,10 +39,12 @@ void string_reply(struct store_call *call, const struct key *key)
 {
     if (key == NULL) {
         reply_null(call);
-    } else if (!key_is_compressed(key)) {
+    } else if (!key_is_encoded(key)) {
         struct key_view view;
         key_view(key, &view);
         reply_bulk(call, (struct iovec){view.value, view.value_len});
+    } else if (!key_is_compressed(key)) {
+        reply_bulk(call, key_string(key));
     } else if (call->reply != NULL) {
         reply_expanded(call, key);
     }

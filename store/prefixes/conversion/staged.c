@@ -71,6 +71,9 @@ const char *staged_unmergeable_reason(const struct key *key, unsigned rules, siz
     if (keyspace_is_lock(key)) {
         return "lock";
     }
+    if (key_is_flagged(key)) {
+        return "Memcached flags";
+    }
     if (is_string && hll_check(key_value(key)) == HLL_OK) {
         return "HyperLogLog";
     }
