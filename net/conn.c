@@ -37,6 +37,10 @@ static void conn_closed_cb(uv_handle_t *handle)
     struct server *server = conn->server;
     assert(conn->state == CONN_CLOSING);
     if (handle == (uv_handle_t *)&conn->farewell && conn->session != NULL) {
+        if (conn->codec_state != NULL) {
+            conn->codec->close(conn->codec_state);
+            conn->codec_state = NULL;
+        }
         server->config.closed(conn->session, conn, conn->why);
         conn->session = NULL; /* the connection outlives it until the transport has left */
     }
@@ -54,7 +58,12 @@ static void conn_closed_cb(uv_handle_t *handle)
 void conn_begin(struct conn *conn)
 {
     conn->session = conn->server->config.accepted(conn->server->config.ctx, conn);
-    if (conn->session == NULL) {
+    if (conn->session != NULL && conn->codec != NULL) {
+        conn->codec_state = conn->codec->open(conn->session);
+        conn->unencoded = conn->output.bytes; /* the owner may have refused the client already */
+        conn->output.bytes = (struct resp_buffer){0};
+    }
+    if (conn->session == NULL || (conn->codec != NULL && conn->codec_state == NULL)) {
         conn_close(conn, "refused");
     }
 }
@@ -79,6 +88,7 @@ static struct conn *conn_new(struct server *server, struct server_port *port)
     }
     conn->tcp.data = conn;
     conn->server = server;
+    conn->codec = port->codec;
     list_init(&conn->ready);
     list_init(&conn->dirty);
     list_init(&conn->handshaking);

@@ -19,9 +19,10 @@
 #define CONN_LARGE_BYTES ((size_t)256 * 1024)
 
 struct server_port {
-    struct listener listener; /* first */
-    struct tls_keys *keys;    /* borrowed; NULL: clients don't speak TLS here */
-    bool takes_plain;         /* clients without TLS are served */
+    struct listener listener;         /* first */
+    struct tls_keys *keys;            /* borrowed; NULL: clients don't speak TLS here */
+    bool takes_plain;                 /* clients without TLS are served */
+    const struct server_codec *codec; /* NULL: clients speak RESP */
     struct server_port *next;
 };
 
@@ -77,6 +78,7 @@ struct conn {
     struct server *server;
     struct conn_carrier *carrier; /* NULL: it has a socket. Else the transport and `output` are not used */
     void *session;                /* NULL until the handshake is complete, if the port requires TLS */
+    void *codec_state;            /* NULL: the client speaks RESP, or has no session yet */
     struct resp_reader *reader;
     struct list ready, dirty;
     struct outgoing output; /* replies of this iteration */
@@ -92,13 +94,15 @@ struct conn {
     const char *why;
     size_t counted; /* in server.stats.memory, where shared bytes count once for all */
     uint64_t id, created_ms;
-    uint64_t linger_ms, heard_ms; /* when lingering began; when the client last sent data since */
-    uint64_t iteration;           /* the loop iteration to which `iteration_requests` applies */
-    uint32_t iteration_requests;  /* requests that may still be delivered in that iteration */
-    bool waits_memory;            /* waits for a grant of input memory (conn_intake.c) */
-    size_t granted;               /* bytes of input that it may buffer */
-    uint64_t stride_ms;           /* when the client last made progress in the intake */
-    size_t stride_end;            /* buffered bytes at which `stride_ms` is renewed */
+    uint64_t linger_ms, heard_ms;     /* when lingering began; when the client last sent data since */
+    uint64_t iteration;               /* the loop iteration to which `iteration_requests` applies */
+    uint32_t iteration_requests;      /* requests that may still be delivered in that iteration */
+    bool waits_memory;                /* waits for a grant of input memory (conn_intake.c) */
+    size_t granted;                   /* bytes of input that it may buffer */
+    uint64_t stride_ms;               /* when the client last made progress in the intake */
+    size_t stride_end;                /* buffered bytes at which `stride_ms` is renewed */
+    const struct server_codec *codec; /* of its port */
+    struct resp_buffer unencoded;     /* with a codec: the owner's replies, on their way into `output` */
     enum conn_admission admission;
     struct list all, handshaking, intake, reserved;
     union { /* owns the socket, which the transport reads and writes; both begin as a uv_stream_t */

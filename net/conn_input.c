@@ -155,6 +155,20 @@ static void conn_request(struct conn *conn, const struct iovec *argv, unsigned a
     }
 }
 
+/* False: no request is complete. */
+static bool conn_decode(struct conn *conn)
+{
+    const struct iovec input = resp_reader_peek(conn->reader);
+    size_t used = 0;
+    const enum codec_step step =
+        input.iov_len > 0 ? conn->codec->decode(conn->codec_state, input, &used) : CODEC_NEEDS_INPUT;
+    resp_reader_skip(conn->reader, used);
+    conn->waits_session = step == CODEC_WAIT;
+    conn->iteration_requests -= step != CODEC_NEEDS_INPUT;
+    conn->server->stats.requests += step != CODEC_NEEDS_INPUT;
+    return step != CODEC_NEEDS_INPUT;
+}
+
 /* Give requests to the owner. True: all that were read have been given. False: the rest must wait. */
 static bool requests_hand_out(struct conn *conn)
 {
@@ -165,6 +179,12 @@ static bool requests_hand_out(struct conn *conn)
         if (conn_backlog(conn) > pause) {
             conn->waits_output = true;
             return false;
+        }
+        if (conn->codec_state != NULL) {
+            if (!conn_decode(conn)) {
+                return true;
+            }
+            continue;
         }
         if (n == 1) { /* not earlier: if each request waits, the others would be parsed again and again */
             parse_ahead(conn);

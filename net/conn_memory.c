@@ -10,7 +10,9 @@ static size_t own_memory(const struct conn *conn)
 {
     const struct server_config *config = &conn->server->config;
     const size_t session = config->memory != NULL && conn->session != NULL ? config->memory(conn->session) : 0;
-    return sizeof(*conn) + transport_memory(&conn->transport) + resp_reader_memory(conn->reader) +
+    const size_t codec =
+        conn->codec_state != NULL ? conn->codec->memory(conn->codec_state) + conn->unencoded.capacity : 0;
+    return sizeof(*conn) + codec + transport_memory(&conn->transport) + resp_reader_memory(conn->reader) +
            outgoing_memory(&conn->output) + session;
 }
 
@@ -46,7 +48,7 @@ void conn_count(struct conn *conn)
 
 void conn_count_early(struct conn *conn)
 {
-    if (list_empty(&conn->dirty) || conn->output.bytes.capacity > MUCH_BYTES) {
+    if (list_empty(&conn->dirty) || conn->output.bytes.capacity + conn->unencoded.capacity > MUCH_BYTES) {
         conn_count(conn);
     }
 }

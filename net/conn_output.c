@@ -7,6 +7,7 @@
 
 #include <assert.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "net/shared.h"
 
@@ -22,13 +23,25 @@ static bool is_mute(const struct conn *conn)
     return conn->state == CONN_LINGERING || conn->state == CONN_CLOSING;
 }
 
-static void output_take_spare(struct conn *conn)
+/* Where the owner writes its replies. */
+static struct resp_buffer *replies_of(struct conn *conn)
 {
-    struct server *server = conn->server;
-    if (conn->output.bytes.data != NULL || server->n_spare == 0) {
-        return;
+    return conn->codec_state != NULL ? &conn->unencoded : &conn->output.bytes;
+}
+
+static void take_spare(struct server *server, struct resp_buffer *bytes)
+{
+    if (bytes->data == NULL && !bytes->failed && server->n_spare > 0) {
+        *bytes = server->spare[--server->n_spare];
     }
-    conn->output.bytes = server->spare[--server->n_spare];
+}
+
+static void give_spare(struct server *server, struct resp_buffer *bytes)
+{
+    if (bytes->data != NULL && bytes->capacity <= SPARE_BYTES_MAX && server->n_spare < SERVER_SPARE_OUTPUTS) {
+        server->spare[server->n_spare++] = (struct resp_buffer){.data = bytes->data, .capacity = bytes->capacity};
+        *bytes = (struct resp_buffer){0};
+    }
 }
 
 /* Shared bytes count once in the server's memory, however many connections have them. */
@@ -44,12 +57,8 @@ static void shared_uncount(struct server *server, const struct outgoing *outgoin
 
 static void outgoing_give_back(struct server *server, struct outgoing *outgoing)
 {
-    struct resp_buffer *bytes = &outgoing->bytes;
-    if (bytes->data != NULL && bytes->capacity <= SPARE_BYTES_MAX && server->n_spare < SERVER_SPARE_OUTPUTS) {
-        server->spare[server->n_spare++] = (struct resp_buffer){.data = bytes->data, .capacity = bytes->capacity};
-        *bytes = (struct resp_buffer){0};
-    }
-    if (bytes->data != NULL || outgoing->splices.data != NULL) {
+    give_spare(server, &outgoing->bytes);
+    if (outgoing->bytes.data != NULL || outgoing->splices.data != NULL) {
         shared_uncount(server, outgoing);
         outgoing_fini(outgoing);
     }
@@ -63,6 +72,7 @@ void conn_output_uncount(struct conn *conn)
 
 void conn_output_fini(struct conn *conn)
 {
+    resp_buffer_fini(&conn->unencoded);
     outgoing_fini(&conn->output);
     outgoing_fini(&conn->transport.lent);
 }
@@ -72,14 +82,15 @@ size_t conn_output_bytes(const struct conn *conn)
     if (conn->carrier != NULL) {
         return conn->carrier->output.len + conn->carrier->unsent_bytes;
     }
-    return outgoing_len(&conn->output) + (conn->write_busy ? transport_unsent(&conn->transport) : 0);
+    return conn->unencoded.len + outgoing_len(&conn->output) +
+           (conn->write_busy ? transport_unsent(&conn->transport) : 0);
 }
 
 /* True if the connection was closed. */
 static bool output_limit_check(struct conn *conn)
 {
     struct server *server = conn->server;
-    const struct resp_buffer *bytes = &conn->output.bytes;
+    const struct resp_buffer *bytes = conn->unencoded.failed ? &conn->unencoded : &conn->output.bytes;
     if (bytes->failed && !bytes->full) {
         conn_close(conn, "out of memory");
         return true;
@@ -131,8 +142,34 @@ static bool awaits_write(const struct conn *conn)
            outgoing_len(&conn->transport.lent) > SPARE_BYTES_MAX;
 }
 
+/* Moves the complete replies of the owner through the codec into the output. */
+static void encode(struct conn *conn)
+{
+    struct resp_buffer *resp = &conn->unencoded;
+    size_t used = 0;
+    if (is_mute(conn) || conn->held || resp->failed) {
+        return;
+    }
+    take_spare(conn->server, &conn->output.bytes);
+    const bool stays =
+        conn->codec->encode(conn->codec_state, (struct iovec){resp->data, resp->len}, &used, &conn->output.bytes);
+    resp->len -= used;
+    if (resp->len > 0) {
+        memmove(resp->data, resp->data + used, resp->len);
+    } else {
+        give_spare(conn->server, resp);
+        resp_buffer_fini(resp);
+    }
+    if (!stays) {
+        conn_close_after_write(conn);
+    }
+}
+
 void conn_flush(struct conn *conn)
 {
+    if (conn->unencoded.len > 0) {
+        encode(conn);
+    }
     if (is_mute(conn) || output_limit_check(conn) || conn->held) {
         return;
     }
@@ -181,7 +218,7 @@ void conn_cork(struct conn *conn)
         return;
     }
     conn->held = true;
-    conn->output.bytes.max = conn->server->config.output_bytes_max;
+    replies_of(conn)->max = conn->server->config.output_bytes_max;
     if (conn->state != CONN_CLOSING) {
         (void)mark_dirty(conn);
     }
@@ -194,7 +231,7 @@ void conn_uncork(struct conn *conn)
         return;
     }
     conn->held = false;
-    conn->output.bytes.max = 0;
+    replies_of(conn)->max = 0;
     if (conn->state != CONN_CLOSING) {
         (void)mark_dirty(conn);
     }
@@ -210,7 +247,7 @@ static void flush_early(struct conn *conn)
     if (conn->state != CONN_CLOSING) {
         (void)reclaim(conn);
     }
-    output_take_spare(conn);
+    take_spare(conn->server, &conn->output.bytes);
 }
 
 struct resp_buffer *conn_output(struct conn *conn)
@@ -219,14 +256,15 @@ struct resp_buffer *conn_output(struct conn *conn)
         conn->carrier->wake(conn->carrier);
         return &conn->carrier->output;
     }
+    struct resp_buffer *replies = replies_of(conn);
     if (is_mute(conn)) {
-        resp_buffer_clear(&conn->output.bytes); /* nobody will read it */
+        resp_buffer_clear(replies); /* nobody will read it */
     } else if (mark_dirty(conn)) {
-        output_take_spare(conn);
+        take_spare(conn->server, replies);
     } else if (conn->output.bytes.len >= FLUSH_EARLY_BYTES) {
         flush_early(conn);
     }
-    return &conn->output.bytes;
+    return replies;
 }
 
 void conn_write(struct conn *conn, const void *data, size_t len)
@@ -241,8 +279,9 @@ void conn_write_bulk(struct conn *conn, struct iovec string)
         {head, (size_t)snprintf(head, sizeof head, "$%zu\r\n", string.iov_len)}, string, {"\r\n", 2}};
     const size_t len = pieces[0].iov_len + string.iov_len + 2;
     size_t sent = 0;
-    if (conn->carrier == NULL && conn->state == CONN_OPEN && !conn->held && outgoing_len(&conn->output) == 0 &&
-        !conn->output.bytes.failed && len <= conn->server->config.output_bytes_max && reclaim(conn)) {
+    if (conn->carrier == NULL && conn->codec == NULL && conn->state == CONN_OPEN && !conn->held &&
+        outgoing_len(&conn->output) == 0 && !conn->output.bytes.failed &&
+        len <= conn->server->config.output_bytes_max && reclaim(conn)) {
         sent = transport_try_send(&conn->transport, pieces, 3, len);
         conn->server->stats.bytes_out += sent;
     }
@@ -262,7 +301,7 @@ void conn_write_shared(struct conn *conn, struct shared *shared)
     if (is_mute(conn)) {
         return;
     }
-    if (shared->bytes.len < SHARED_BYTES_MIN || conn->carrier != NULL) {
+    if (shared->bytes.len < SHARED_BYTES_MIN || conn->carrier != NULL || conn->codec != NULL) {
         resp_buffer_append(output, shared->bytes.data, shared->bytes.len);
         return;
     }

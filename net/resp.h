@@ -88,6 +88,10 @@ enum resp_status resp_reader_end_borrow(struct resp_reader *reader);
 /* The next complete request. argc is 0 for an empty line, which is to be skipped. The arguments are borrowed until the
  * next call of a function of this reader. After an error every further call gives the same error. */
 enum resp_status resp_reader_next(struct resp_reader *reader, const struct iovec **argv, unsigned *argc);
+/* For another protocol than RESP, instead of resp_reader_next: the bytes that have been read, which are borrowed like
+ * its arguments, and how many of them the caller has dealt with. */
+struct iovec resp_reader_peek(const struct resp_reader *reader);
+void resp_reader_skip(struct resp_reader *reader, size_t len);
 /* After RESP_ERROR: "ERR Protocol error: ...", in Redis's words. */
 const char *resp_reader_error(const struct resp_reader *reader);
 /* After RESP_ERROR: true if the client sent a TLS handshake. */

@@ -720,6 +720,17 @@ enum resp_status resp_reader_next(struct resp_reader *r, const struct iovec **ar
     return RESP_OK;
 }
 
+struct iovec resp_reader_peek(const struct resp_reader *r)
+{
+    return r->end > r->start ? (struct iovec){r->data + r->start, r->end - r->start} : (struct iovec){0};
+}
+
+void resp_reader_skip(struct resp_reader *r, size_t len)
+{
+    assert(len <= r->end - r->start);
+    r->start = r->cursor = r->start + len;
+}
+
 const char *resp_reader_error(const struct resp_reader *r)
 {
     return r->error;

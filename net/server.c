@@ -191,6 +191,11 @@ int server_listen_mixed(struct server *server, const char *host, unsigned port, 
     return status;
 }
 
+void server_set_codec(struct server *server, const struct server_codec *codec)
+{
+    server->ports->codec = codec;
+}
+
 int server_listen_unix(struct server *server, const char *path, unsigned mode, const char **error)
 {
     assert(server->unix_name[0] == '\0');

@@ -82,6 +82,27 @@ struct server_config {
     void (*tls_failed)(void *ctx, const char *peer_name, const char *why);
 };
 
+/* What a codec has done with the input. */
+enum codec_step {
+    CODEC_NEEDS_INPUT, /* nothing: no request is complete */
+    CODEC_GO_ON,
+    CODEC_WAIT /* it takes no further input until conn_resume */
+};
+
+/* Lets the clients of a port speak another protocol. The codec gives their requests to the owner by itself. The owner
+ * writes RESP to the connection as ever, and the codec rewrites it before it is sent. */
+struct server_codec {
+    /* Called after server_config.accepted. Returns the `state` of the other calls; NULL refuses the connection. */
+    void *(*open)(void *session);
+    /* Handles the request with which `input` begins, or a part of it. `*used` bytes are not offered again. */
+    enum codec_step (*decode)(void *state, struct iovec input, size_t *used);
+    /* Appends the translation of the complete replies in `resp` to `out`; they have `*used` bytes. False: close the
+     * connection when `out` has been sent. */
+    bool (*encode)(void *state, struct iovec resp, size_t *used, struct resp_buffer *out);
+    size_t (*memory)(const void *state);
+    void (*close)(void *state); /* called before server_config.closed */
+};
+
 /* NULL: out of memory, threads or descriptors. */
 struct server *server_new(const struct server_config *config);
 /* Listen on numeric addresses ("127.0.0.1 ::1", "0.0.0.0") and a port (0: any free one; see server_port). May be
@@ -94,6 +115,8 @@ int server_listen_tls(struct server *server, const char *host, unsigned port, st
  * accepted before that byte, and has no TLS if the server writes first. */
 int server_listen_mixed(struct server *server, const char *host, unsigned port, struct tls_keys *keys,
                         const char **error);
+/* The clients of the port that was opened last speak the protocol of `codec`, which is borrowed. */
+void server_set_codec(struct server *server, const struct server_codec *codec);
 /* Listen on one Unix socket (socket_listen_unix). Both ends of its connections are named "PATH:0", as in Redis. */
 int server_listen_unix(struct server *server, const char *path, unsigned mode, const char **error);
 unsigned server_port(const struct server *server);
