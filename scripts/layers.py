@@ -7,7 +7,7 @@ SERVER = "cmd/lockstepd/"
 # From the top. A folder may use those of the rows below its own. "" stands for the files beside main.c.
 ORDER = [
     [""],
-    ["health", "sentinel"],
+    ["health", "memcached", "sentinel"],
     ["commands"],
     ["console"],
     ["metrics"],

@@ -23,6 +23,7 @@
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/health/health.h"
 #include "cmd/lockstepd/health/startup.h"
+#include "cmd/lockstepd/memcached/port.h"
 #include "cmd/lockstepd/node/limits/cores.h"
 #include "cmd/lockstepd/node/limits/descriptors.h"
 #include "cmd/lockstepd/node/groups/lost/failures.h"
@@ -371,6 +372,7 @@ static int run(struct program *program)
         status = services->gate != NULL
                      ? health_open(program->node, program->sessions, &program->loop, &program->health)
                      : START_IO;
+        status = status == START_OK ? memcached_port_open(program->sessions) : status;
         status = status == START_OK ? sentinel_open(program->sessions, &program->sentinel) : status;
         if (status != START_OK) {
             program->stopping = true;

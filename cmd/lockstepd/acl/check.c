@@ -103,7 +103,7 @@ static struct acl_decision check_part(const struct acl_selector *part, const str
 {
     const struct iovec *argv = call->argv;
     const unsigned argc = call->argc;
-    const struct command_entry *row = command_leaf(entry, argv, argc);
+    const struct command_entry *row = command_leaf(entry, argv, argc)->permission;
     const bool is_free = (row->row->flags & COMMAND_NO_AUTH) != 0;
     struct key_check keys = {.part = part,
                              .follows = context == ALONE && store_command_has(entry->row, TRAIT_RELATIVE_IDS)};

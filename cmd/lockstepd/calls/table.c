@@ -54,6 +54,9 @@ static void table_add(struct command_table *table, const struct command_entry *l
     *entry = *like;
     entry->name = like->row->name;
     entry->name_len = strlen(entry->name);
+    const char *permission = entry->row->permission; /* it names an earlier row */
+    entry->permission = permission != NULL ? command_table_find(table, permission, strlen(permission)) : entry;
+    assert(entry->permission != NULL);
     if ((entry->row->traits & TRAIT_SETS_STATE) != 0) {
         assert(table->n_state_bits < 31); /* session/client_state.c uses the last bit */
         entry->state_bit = 1u << table->n_state_bits++;

@@ -37,11 +37,12 @@ struct command_entry {
     const struct store_command *row;
     const char *name; /* row->name */
     size_t name_len;
-    void (*run)(struct call *call);   /* how a node answers it by itself; NULL: the store executes it */
-    const struct confirm_rule *rules; /* own_commands.rules, from the first one for this row on; NULL: none */
-    bool stored;                      /* the store can execute the command, so it may appear in the log */
-    bool is_container;                /* `run` only chooses a subcommand */
-    uint32_t state_bit;               /* a bit of its own if the row has TRAIT_SETS_STATE; otherwise 0 */
+    void (*run)(struct call *call);         /* how a node answers it by itself; NULL: the store executes it */
+    const struct confirm_rule *rules;       /* own_commands.rules, from the first one for this row on; NULL: none */
+    const struct command_entry *permission; /* the entry that ACL rules are asked about: usually this one */
+    bool stored;                            /* the store can execute the command, so it may appear in the log */
+    bool is_container;                      /* `run` only chooses a subcommand */
+    uint32_t state_bit;                     /* a bit of its own if the row has TRAIT_SETS_STATE; otherwise 0 */
     unsigned number; /* index of the row: the store's commands come first (as in store_command_at), then the others */
 };
 

@@ -71,9 +71,13 @@ struct config {
     char *tls_protocols;                              /* NULL: all */
     int tls_auth_clients, peer_auth;                  /* enum tls_auth */
     bool health_tls;
-    unsigned peer_port;       /* for other nodes */
-    unsigned health_port;     /* for load balancers; 0: none */
-    unsigned sentinel_port;   /* 0: none */
+    unsigned peer_port;      /* for other nodes */
+    unsigned health_port;    /* for load balancers; 0: none */
+    unsigned sentinel_port;  /* 0: none */
+    unsigned memcached_port; /* 0: none */
+    unsigned memcached_database;
+    char *memcached_user; /* NULL: none */
+    uint64_t memcached_item_bytes_max;
     unsigned redirect_port;   /* 0: the default, see config_redirect_port */
     char *shard_of;           /* HOST:PORT of a node of the cluster that this shard is for; NULL: none */
     unsigned pipeline_order;  /* enum config_pipeline_order */

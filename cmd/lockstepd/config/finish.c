@@ -116,6 +116,23 @@ static bool finish_redirect_port(const struct config *config, char *error)
            refuse(error, "redirect-port %u is another port of this node, too: choose another", port);
 }
 
+static bool finish_memcached(const struct config *config, char *error)
+{
+    const unsigned port = config->memcached_port;
+
+    if (port != 0 && config->memcached_database >= config->databases) {
+        return refuse(error, "memcached-database %u is not below databases: choose another, or raise that option",
+                      config->memcached_database);
+    }
+    if (port != 0 && port == config_redirect_port(config)) {
+        return refuse(error, "memcached-port %u is this node's redirect-port, too: change one of them", port);
+    }
+    return port == 0 ||
+           (port != config->port && port != config->tls_port && port != config->peer_port &&
+            port != config->health_port && port != config->sentinel_port) ||
+           refuse(error, "memcached-port %u is another port of this node, too: choose another", port);
+}
+
 static bool finish_ports(struct config *config, const struct config_member *own, char *error)
 {
     if (!given(config, "port")) {
@@ -302,7 +319,8 @@ bool config_finish(struct config *config, char *error)
 
     note(&errors,
          finish_join(config, why) && finish_members(config, &own, why) && finish_spare(config, &own, why) &&
-             finish_ports(config, own, why) && finish_sentinel(config, own, why) && finish_redirect_port(config, why),
+             finish_ports(config, own, why) && finish_sentinel(config, own, why) && finish_redirect_port(config, why) &&
+             finish_memcached(config, why),
          why);
     note(&errors, finish_shard_of(config, why), why);
     note(&errors, config_check_tls(config, why), why);

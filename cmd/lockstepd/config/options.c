@@ -4,6 +4,7 @@
 
 #include "cmd/lockstepd/config/internal.h"
 #include "store/arg.h"
+#include "store/item.h"
 #include "store/store.h"
 
 #define KIB UINT64_C(1024)
@@ -76,6 +77,17 @@ static const struct config_option options[] = {
     {"sentinel-tls", CONFIG_BOOL, FIELD(sentinel_tls), 0, 0, "no", CONFIG_FIXED,
      "yes: sentinel-port speaks TLS, with the settings of tls-port. Without this option it does if port is 0, or if "
      "this node's member line names tls-port."},
+    {"memcached-port", CONFIG_NUMBER32, FIELD(memcached_port), 0, CONFIG_PORT_MAX, "0", CONFIG_FIXED,
+     "Port for Memcached's clients, with its text, meta and binary protocols. The usual one is 11211. With tls-port it "
+     "accepts TLS as well, and requires it if port is 0. 0: none."},
+    {"memcached-database", CONFIG_NUMBER32, FIELD(memcached_database), 0, STORE_DATABASES - 1, "0", CONFIG_FIXED,
+     "Database that holds the items of memcached-port. flush_all empties it. Give all nodes the same one."},
+    {"memcached-user", CONFIG_TEXT, FIELD(memcached_user), 0, 200, "", CONFIG_FIXED,
+     "User as which memcached-port serves clients that don't log in. Whoever reaches the port has that user's "
+     "permissions. \"\": they must log in, unless the user default needs no password."},
+    {"memcached-max-item-size", CONFIG_SIZE64, FIELD(memcached_item_bytes_max), 1024, ITEM_VALUE_BYTES_MAX, "1mb",
+     CONFIG_FIXED,
+     "Largest item that memcached-port stores, as Memcached's -I counts it: key, value and about 60 bytes."},
     {"cluster-name", CONFIG_TEXT, FIELD(cluster_name), 1, 64, "lockstep", CONFIG_FIXED,
      "Name of the cluster. A node refuses nodes of a cluster with another name."},
     {"member", CONFIG_MEMBER, FIELD(members), 0, 0, "", CONFIG_FIXED,

@@ -155,6 +155,22 @@ bool permissions_login(struct session *s, struct iovec name, struct iovec passwo
     return true;
 }
 
+bool permissions_assume(struct session *s, struct iovec name)
+{
+    struct acl_user *user = acl_users_find(&s->owner->permissions->users, name);
+
+    if (user == NULL || !user->enabled) {
+        return false;
+    }
+    s->user = user;
+    s->logins++;
+    s->is_trusted = true;
+    s->is_provisional = false; /* there is no password that might be outdated */
+    apply_user(s);
+    audit_login(s, name, true);
+    return true;
+}
+
 void permissions_note_refusal(struct session *s, struct iovec name)
 {
     const struct acl_decision refused = {ACL_WRONG_PASSWORD, arg_of("AUTH")};

@@ -78,6 +78,8 @@ void permissions_protect(struct session *session);
 /* Authenticate the session as that user. False if, as far as this node knows, the user does not exist or the password
  * is wrong. */
 bool permissions_login(struct session *session, struct iovec name, struct iovec password);
+/* Authenticate the session as that user without a password. False: the user does not exist, or is disabled. */
+bool permissions_assume(struct session *session, struct iovec name);
 /* A login as `name` was refused: ACL LOG shows it. */
 void permissions_note_refusal(struct session *session, struct iovec name);
 

@@ -102,6 +102,7 @@ struct session {
     bool pipeline_order_is_chosen;       /* by CLIENT PIPELINE-ORDER */
     uint8_t pipeline_order;              /* if chosen: enum config_pipeline_order */
     bool takes_redirects;                /* CLIENT CAPA */
+    bool knows_no_redirects;             /* it is served as without `redirect yes` */
     bool closes;                         /* close the connection once all requests are answered */
     bool is_light;                       /* SESSION_PAUSE_CONGESTED ends when its own requests have */
     bool input_ended;                    /* the client can send nothing more */

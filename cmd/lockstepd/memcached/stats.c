@@ -1,0 +1,136 @@
+/* Memcached's statistics, made of the reply to INFO. So they need that command's permission, and count the node's Redis
+ * clients too. */
+#include "cmd/lockstepd/memcached/internal.h"
+
+#include <stdio.h>
+
+struct statistic {
+    const char *name;
+    const char *field; /* of INFO, with the text up to the value. NULL: `value` is constant */
+    const char *value; /* if INFO lacks the field */
+    const char *plus;  /* another field, whose value is added; NULL: none */
+};
+
+#define CALLS(command) "cmdstat_" command ":calls="
+#define FIELD(name, field)                                                                                             \
+    {                                                                                                                  \
+        name, field, "0", NULL                                                                                         \
+    }
+#define CONSTANT(name, value)                                                                                          \
+    {                                                                                                                  \
+        name, NULL, value, NULL                                                                                        \
+    }
+
+static const struct statistic general[] = {
+    FIELD("pid", "process_id:"),
+    FIELD("uptime", "uptime_in_seconds:"),
+    FIELD("time", "server_time_usec:"),
+    CONSTANT("version", MEMCACHED_VERSION),
+    FIELD("lockstep_version", "lockstep_version:"),
+    FIELD("pointer_size", "arch_bits:"),
+    FIELD("rusage_user", "used_cpu_user:"),
+    FIELD("rusage_system", "used_cpu_sys:"),
+    FIELD("max_connections", "maxclients:"),
+    FIELD("curr_connections", "connected_clients:"),
+    FIELD("total_connections", "total_connections_received:"),
+    FIELD("rejected_connections", "rejected_connections:"),
+    {"cmd_get", CALLS("memcached.get"), "0", CALLS("memcached.gat")},
+    {"cmd_set", CALLS("memcached.set"), "0", CALLS("memcached.append")},
+    FIELD("cmd_flush", CALLS("flushdb")),
+    {"cmd_touch", CALLS("memcached.touch"), "0", CALLS("memcached.gat")},
+    FIELD("get_hits", "keyspace_hits:"),
+    FIELD("get_misses", "keyspace_misses:"),
+    FIELD("bytes_read", "total_net_input_bytes:"),
+    FIELD("bytes_written", "total_net_output_bytes:"),
+    FIELD("limit_maxbytes", "maxmemory:"),
+    CONSTANT("accepting_conns", "1"),
+    CONSTANT("threads", "1"),
+    FIELD("bytes", "used_memory_dataset:"),
+    FIELD("evictions", "evicted_keys:"),
+    FIELD("reclaimed", "expired_keys:"),
+    {NULL},
+};
+
+static const struct statistic settings[] = {
+    FIELD("maxbytes", "maxmemory:"), FIELD("maxconns", "maxclients:"), CONSTANT("udpport", "0"),
+    CONSTANT("cas_enabled", "yes"),  CONSTANT("flush_enabled", "yes"), {NULL},
+};
+
+bool stats_submit(struct translator *t, struct iovec argument, const struct pending *pending)
+{
+    static const char *const of_slabs[] = {"items", "slabs", "sizes"};
+    const struct iovec info[] = {arg_of("INFO"),  arg_of("server"), arg_of("clients"),      arg_of("memory"),
+                                 arg_of("stats"), arg_of("cpu"),    arg_of("commandstats"), arg_of("keyspace")};
+    const struct iovec reset[] = {arg_of("CONFIG"), arg_of("RESETSTAT")};
+    uint8_t group = argument.iov_len == 0                  ? STATS_GENERAL
+                    : arg_is(argument, "settings")         ? STATS_SETTINGS
+                    : arg_is(argument, "reset")            ? STATS_RESET
+                    : arg_is_one_of(argument, of_slabs, 3) ? STATS_EMPTY
+                                                           : STATS_UNKNOWN;
+    const struct iovec context = {&group, 1};
+
+    if (group == STATS_RESET) {
+        (void)translator_submit(t, reset, 2, pending, context);
+    } else if (group != STATS_UNKNOWN) {
+        (void)translator_submit(t, info, sizeof info / sizeof info[0], pending, context);
+    }
+    return group != STATS_UNKNOWN;
+}
+
+/* The value after `field`, which begins a line. Empty: there is none. */
+static struct iovec find(struct iovec info, const char *field)
+{
+    char wanted[64];
+    const size_t len = (size_t)snprintf(wanted, sizeof wanted, "\n%s", field);
+    char *const found = memmem(info.iov_base, info.iov_len, wanted, len), *const end =
+                                                                              (char *)info.iov_base + info.iov_len;
+    struct iovec value = {found != NULL ? found + len : end, 0};
+
+    for (const char *at = value.iov_base; at < end && *at != '\r' && *at != ','; at++) {
+        value.iov_len++;
+    }
+    return value;
+}
+
+static uint64_t find_number(struct iovec info, const char *field)
+{
+    uint64_t number;
+
+    return arg_digits(find(info, field), &number) ? number : 0;
+}
+
+static void give_number(const struct stats_sink *sink, const char *name, uint64_t number)
+{
+    char text[sizeof "18446744073709551615"];
+
+    sink->each(sink, name,
+               (struct iovec){text, (size_t)snprintf(text, sizeof text, "%llu", (unsigned long long)number)});
+}
+
+static void give_all(const struct statistic *s, struct iovec info, const struct stats_sink *sink)
+{
+    for (; s->name != NULL; s++) {
+        const struct iovec value = s->field != NULL ? find(info, s->field) : (struct iovec){0};
+        if (s->plus != NULL) {
+            give_number(sink, s->name, find_number(info, s->field) + find_number(info, s->plus));
+        } else if (strcmp(s->name, "time") == 0) {
+            give_number(sink, s->name, find_number(info, s->field) / 1000000);
+        } else {
+            sink->each(sink, s->name, value.iov_len > 0 ? value : arg_of(s->value));
+        }
+    }
+}
+
+void stats_each(const struct translator *t, enum stats_group group, struct iovec info, const struct stats_sink *sink)
+{
+    char keys[sizeof "db4294967295:keys="];
+
+    if (group == STATS_GENERAL) {
+        (void)snprintf(keys, sizeof keys, "db%u:keys=", t->database);
+        give_all(general, info, sink);
+        give_number(sink, "curr_items", find_number(info, keys));
+    } else if (group == STATS_SETTINGS) {
+        give_all(settings, info, sink);
+        give_number(sink, "item_size_max", t->item_bytes_max);
+    }
+}
