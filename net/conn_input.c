@@ -74,6 +74,7 @@ void conn_make_ready(struct conn *conn)
 struct previews {
     unsigned n;
     struct server_preview all[SERVER_PREVIEWS_MAX];
+    struct iovec guessed[SERVER_PREVIEWS_MAX][2]; /* arguments for those of a codec */
 };
 
 static void previews_add(struct previews *previews, const struct conn *conn, const struct resp_batch *batch)
@@ -82,6 +83,17 @@ static void previews_add(struct previews *previews, const struct conn *conn, con
         const unsigned argc = (unsigned)batch->cells[at].iov_len;
         previews->all[previews->n++] = (struct server_preview){conn->session, &batch->cells[at + 1], argc};
         at += 1 + argc;
+    }
+}
+
+static void previews_guess(struct previews *previews, const struct conn *conn, struct transport_report *report)
+{
+    if (previews->n < SERVER_PREVIEWS_MAX) {
+        struct iovec *argv = previews->guessed[previews->n];
+        argv[0] = (struct iovec){report->bytes, 0};
+        argv[1] = conn->codec->guess_key((struct iovec){report->bytes, report->len});
+        previews->all[previews->n++] = (struct server_preview){conn->session, argv, 2};
+        __builtin_prefetch(conn->codec_state);
     }
 }
 
@@ -335,7 +347,12 @@ void conn_receive(void *ctx, struct transport_report *const *reports, unsigned n
     previews.n = 0;
     for (unsigned i = 0; i < n; i++) {
         const struct conn *conn = conn_of(reports[i]);
-        if (reports[i]->event == TRANSPORT_INPUT && conn->state == CONN_OPEN && conn->session != NULL) {
+        if (reports[i]->event != TRANSPORT_INPUT || conn->state != CONN_OPEN || conn->session == NULL) {
+            continue;
+        }
+        if (conn->codec_state != NULL) {
+            previews_guess(&previews, conn, reports[i]);
+        } else {
             previews_add(&previews, conn, transport_report_batch(reports[i]));
         }
     }

@@ -94,6 +94,8 @@ enum codec_step {
 struct server_codec {
     /* Called after server_config.accepted. Returns the `state` of the other calls; NULL refuses the connection. */
     void *(*open)(void *session);
+    /* A guess at the key of the request with which `input` begins, for server_config.preview. It may be empty. */
+    struct iovec (*guess_key)(struct iovec input);
     /* Handles the request with which `input` begins, or a part of it. `*used` bytes are not offered again. */
     enum codec_step (*decode)(void *state, struct iovec input, size_t *used);
     /* Appends the translation of the complete replies in `resp` to `out`; they have `*used` bytes. False: close the

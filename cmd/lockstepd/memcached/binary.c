@@ -356,6 +356,16 @@ static bool refuses(const struct packet *packet, bool is_consistent)
     return true;
 }
 
+struct iovec binary_guess_key(struct iovec input)
+{
+    struct header h = {0};
+
+    memcpy(&h, input.iov_base, input.iov_len < sizeof h ? input.iov_len : sizeof h);
+    const size_t at = sizeof h + h.extras_len, len = be16toh(h.key_len);
+    return at + len <= input.iov_len ? (struct iovec){(char *)input.iov_base + at, len}
+                                     : (struct iovec){input.iov_base, 0};
+}
+
 bool binary_decode(struct translator *t, struct iovec input, size_t *used)
 {
     struct header h;

@@ -121,6 +121,9 @@ void command_flush(struct translator *t, const struct pending *pending);
 /* As translator_decode. */
 bool text_decode(struct translator *t, struct iovec input, size_t *used);
 bool binary_decode(struct translator *t, struct iovec input, size_t *used);
+/* As translator_guess_key. */
+struct iovec text_guess_key(struct iovec input);
+struct iovec binary_guess_key(struct iovec input);
 #define BINARY_REQUEST_MAGIC 0x80
 
 /* Writes an error that answers no request. */

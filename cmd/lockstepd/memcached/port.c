@@ -124,7 +124,7 @@ static void close_cb(void *state)
 
 enum start_error memcached_port_open(struct sessions *sessions)
 {
-    static const struct server_codec codec = {open_cb, decode_cb, encode_cb, memory_cb, close_cb};
+    static const struct server_codec codec = {open_cb, translator_guess_key, decode_cb, encode_cb, memory_cb, close_cb};
     const unsigned port = sessions->config->memcached_port;
     const char *error = NULL;
 

@@ -397,6 +397,16 @@ static void refuse_long(const struct line *line, const struct command *command)
     }
 }
 
+struct iovec text_guess_key(struct iovec input)
+{
+    struct iovec rest = {input.iov_base, input.iov_len < KEY_BYTES_MAX ? input.iov_len : KEY_BYTES_MAX};
+    const char *cr = memchr(rest.iov_base, '\r', rest.iov_len);
+
+    rest.iov_len = cr != NULL ? (size_t)(cr - (char *)rest.iov_base) : rest.iov_len;
+    (void)line_take_word(&rest);
+    return line_take_word(&rest);
+}
+
 bool text_decode(struct translator *t, struct iovec input, size_t *used)
 {
     char *const begin = input.iov_base, *const lf = memchr(begin + t->scanned, '\n', input.iov_len - t->scanned);

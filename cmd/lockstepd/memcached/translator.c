@@ -22,6 +22,13 @@ size_t translator_memory(const struct translator *t)
 
 /* --- Requests ----------------------------------------------------------------------------------------------------- */
 
+struct iovec translator_guess_key(struct iovec input)
+{
+    const bool is_binary = input.iov_len > 0 && *(const uint8_t *)input.iov_base == BINARY_REQUEST_MAGIC;
+
+    return is_binary ? binary_guess_key(input) : text_guess_key(input);
+}
+
 bool translator_decode(struct translator *t, struct iovec input, size_t *used)
 {
     assert(input.iov_len > 0);

@@ -52,6 +52,8 @@ void translator_init(struct translator *translator, const struct translator_ops 
                      unsigned database);
 void translator_fini(struct translator *translator);
 size_t translator_memory(const struct translator *translator);
+/* The key of the request with which `input` may begin, or any other part of it. For prefetching. */
+struct iovec translator_guess_key(struct iovec input);
 /* Handles the request with which `input` begins, or a part of it. The next call gets the bytes after the first `*used`
  * again. `input` must not be empty. False: more input is needed first. */
 bool translator_decode(struct translator *translator, struct iovec input, size_t *used);
