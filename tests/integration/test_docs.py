@@ -456,6 +456,12 @@ def guide_tiering():
 
 
 @test
+def guide_memcached():
+    """Move from Memcached."""
+    return run_guide("memcached")
+
+
+@test
 def guide_cache():
     """Run a cache."""
     return run_guide("cache")

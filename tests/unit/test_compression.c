@@ -197,6 +197,25 @@ START_TEST(commands_observers_and_snapshots_see_no_difference)
 }
 END_TEST
 
+/* Flags are stored after the value, which may be compressed. */
+START_TEST(commands_and_observers_see_no_flags)
+{
+    packed.probe.compresses = _i % 2;
+    make_text(lengths[_i / 2 % LENGTHS], 3);
+    run(&plain, "SET a @; SET b !@ EX 100");
+    run(&packed, "memcached.set a @ FLAGS 1; memcached.set b !@ EXPTIME 100 FLAGS 825307441");
+    run_both(rows[_i / 2 / LENGTHS].script);
+    run_both("MGET a b c d e");
+    ck_assert_uint_eq(plain.effects.len, packed.effects.len);
+    ck_assert_mem_eq(plain.effects.data, packed.effects.data, plain.effects.len);
+    struct bytes stream = snapshot_all(packed.probe.store);
+    struct store *loaded = load_ok(&stream, 7);
+    ck_assert_same(loaded, packed.probe.store);
+    store_free(loaded);
+    bytes_fini(&stream);
+}
+END_TEST
+
 START_TEST(a_long_number_is_a_number)
 {
     make_text(300, 3);
@@ -300,6 +319,7 @@ int main(void)
     tcase_add_checked_fixture(tests, setup, teardown);
     tcase_add_loop_test(tests, commands_observers_and_snapshots_see_no_difference, 0,
                         LENGTHS * (int)(sizeof rows / sizeof *rows));
+    tcase_add_loop_test(tests, commands_and_observers_see_no_flags, 0, 2 * LENGTHS * (int)(sizeof rows / sizeof *rows));
     tcase_add_test(tests, a_long_number_is_a_number);
     tcase_add_test(tests, short_and_random_strings_and_older_levels_stay_plain);
     tcase_add_loop_test(tests, admission_counts_the_expansion_of_an_edit, 0, 4);
