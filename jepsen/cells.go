@@ -64,8 +64,11 @@ var cells = []struct {
 	{inShards, "append", faultSet{nemesis: "move-leaders"}},
 	{inShards, "bank", faultSet{nemesis: "move-leaders"}},
 	{threeNodes, "ledger", faultSet{nemesis: "damage"}},
+	{oneGroup, "memcached", faultSet{nemesis: "partition-halves,kill-leader,pause"}},
+	{twoShards, "memcached", faultSet{nemesis: "move-leaders"}},
 	{oneGroup, "register", faultSet{nemesis: "snapshot,kill", flags: spillAll}},
 	{twoShards, "append", faultSet{nemesis: "move-leaders", flags: spillAll}},
+	{twoShards, "memcached", faultSet{nemesis: "partition-one,kill", flags: spillAll}},
 }
 
 func cellRuns(base runConfig) []*runConfig {

@@ -77,14 +77,27 @@ func sortedKeys(groups map[int][]*history.Op) []int {
 // time after its invocation, or never; one that only reads is left out.
 func Linearizable(name string, ops []history.Op, onlyReads func(*history.Op) bool, limit time.Duration,
 	step func(state int64, op *history.Op) (bool, int64)) *Result {
+	return linearizableFrom(name, ops, onlyReads, limit, sequential[int64]{history.Nil, step, show})
+}
+
+// sequential specifies what a key does when its operations come one at a time.
+type sequential[State comparable] struct {
+	absent State
+	step   func(State, *history.Op) (bool, State)
+	show   func(State) string
+}
+
+// linearizableFrom is Linearizable for any type of state.
+func linearizableFrom[State comparable](name string, ops []history.Op, onlyReads func(*history.Op) bool, limit time.Duration,
+	spec sequential[State]) *Result {
 	result := &Result{Checker: name}
 	model := porcupine.Model{
-		Init: func() interface{} { return history.Nil },
+		Init: func() interface{} { return spec.absent },
 		Step: func(state, input, _ interface{}) (bool, interface{}) {
-			return stepAny(step, state.(int64), input.(*history.Op))
+			return spec.step(state.(State), input.(*history.Op))
 		},
 		DescribeOperation: func(input, _ interface{}) string { return describe(input.(*history.Op)) },
-		DescribeState:     func(state interface{}) string { return show(state.(int64)) },
+		DescribeState:     func(state interface{}) string { return spec.show(state.(State)) },
 	}
 	groups := byKey(ops)
 	deadline := time.Now().Add(limit)
@@ -121,11 +134,6 @@ func Linearizable(name string, ops []history.Op, onlyReads func(*history.Op) boo
 		}
 	}
 	return result
-}
-
-func stepAny(step func(int64, *history.Op) (bool, int64), state int64, op *history.Op) (bool, interface{}) {
-	ok, next := step(state, op)
-	return ok, next
 }
 
 // Register: read, write, swap (GETSET), del and cas on one integer per key.

@@ -3,6 +3,7 @@ package check
 // claims are the properties that the checkers decide, in the words of the reports.
 var claims = map[string]string{
 	"register":    "each key is linearizable (Porcupine)",
+	"memcached":   "each item is linearizable, with its flags (Porcupine)",
 	"lock":        "each lock is linearizable (Porcupine)",
 	"once":        "retries execute once, and each key is linearizable (Porcupine)",
 	"append":      "transactions are strictly serializable (Elle's method)",

@@ -33,6 +33,7 @@ var meanings = []struct {
 	{regexp.MustCompile(`^NOFUNDS`), "The counter was sold out. This needs no fault."},
 	{regexp.MustCompile(`^conflict`), "A compare-and-set met another client's write. This needs no fault."},
 	{regexp.MustCompile(`^UNKNOWN`), "The node could not learn the outcome, and said so."},
+	{regexp.MustCompile(`^SERVER_ERROR`), "The node could not serve a Memcached request, which leaves its outcome open."},
 	{regexp.MustCompile(`timeout|deadline exceeded`), "No reply in time, as when a node is stopped or cut off."},
 	{regexp.MustCompile(`EOF|reset by peer|broken pipe`), "The connection broke, as when a node is killed."},
 }

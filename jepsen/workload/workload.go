@@ -61,7 +61,7 @@ type Instance interface {
 // All workloads.
 func All() []*Workload {
 	return []*Workload{register, set, counter, appendList, bank, watch, lock, ttl, modes, relay, queue, idempotent, ledger, fencing, feed,
-		duration, stream, channel, stock, merge}
+		duration, stream, channel, stock, merge, memcached}
 }
 
 // Find by name.

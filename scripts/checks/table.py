@@ -147,6 +147,7 @@ CHECKS = [
     fault_run("damage", "--workload ledger --nemesis damage --nodes 3 --time 40 --rate 300 --seed 1", gate=True),
     fault_run("tiering", "--shards 2 --workload append --time 20 --rate 300 --seed 1 "
                          "--node-flags '--tier-dir /var/tmp --tier-size 64mb --tier-spill-all yes'"),
+    fault_run("memcached", "--shards 2 --workload memcached --time 20 --rate 300 --seed 1", gate=True),
     release_run("last", f"upgrade --from {RELEASES[-1]} --topology plain", gate=True),
     behaviour_run("quick", "--suite server --suite cli --quick --part 1/6", gate=True),
     Check("releases/abbreviations", "python3 tests/integration/run.py -k releases_abbreviations_are_kept", UPGRADES,
